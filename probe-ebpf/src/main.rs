@@ -20,7 +20,10 @@ use aya_ebpf::{
     macros::{classifier, perf_event, xdp},
     programs::{PerfEventContext, TcContext, XdpContext},
 };
-use probe_ebpf::abi::{Hook, LOOPBACK_IFINDEX, REPLY_MARK, Way};
+use probe_ebpf::{
+    abi::{Hook, LOOPBACK_IFINDEX, REPLY_MARK, Way},
+    verdict::HookPoint,
+};
 use program::{
     act::{
         answer::{reject_sender, reset_sender},
@@ -28,7 +31,7 @@ use program::{
         delay::{hand_in, hand_out},
         duplicate::duplicate,
     },
-    enforce::{Decision, Place, enforce, enforce_narrowed, note_visible_bank},
+    enforce::{PacketVerdict, enforce, enforce_narrowed, note_visible_bank},
     frame::{SocketBuffer, XdpFrame, send},
 };
 
@@ -46,22 +49,22 @@ const SHOT: i32 = TC_ACT_SHOT as i32;
 /// MTU. Generic mode then still works.
 #[xdp]
 pub fn netsplit_xdp(ctx: XdpContext) -> u32 {
-    let place = Place { way: Way::Ingress, hook: Hook::Xdp, ifindex: interface(&ctx) };
-    xdp_answer(enforce(&XdpFrame::new(ctx), place))
+    let point = HookPoint { way: Way::Ingress, hook: Hook::Xdp, ifindex: interface(&ctx) };
+    xdp_answer(enforce(&XdpFrame::new(ctx), point))
 }
 
 /// Decides what happens to a parked packet that a narrowed rule matches.
 #[xdp]
 pub fn xdp_narrowed(ctx: XdpContext) -> u32 {
-    let place = Place { way: Way::Ingress, hook: Hook::Xdp, ifindex: interface(&ctx) };
-    xdp_answer(enforce_narrowed(&XdpFrame::new(ctx), place))
+    let point = HookPoint { way: Way::Ingress, hook: Hook::Xdp, ifindex: interface(&ctx) };
+    xdp_answer(enforce_narrowed(&XdpFrame::new(ctx), point))
 }
 
 #[inline(always)]
-const fn xdp_answer(decision: Decision) -> u32 {
-    match decision {
-        Decision::Pass => xdp_action::XDP_PASS,
-        Decision::Drop => xdp_action::XDP_DROP,
+const fn xdp_answer(verdict: PacketVerdict) -> u32 {
+    match verdict {
+        PacketVerdict::Pass => xdp_action::XDP_PASS,
+        PacketVerdict::Drop => xdp_action::XDP_DROP,
     }
 }
 
@@ -84,22 +87,22 @@ fn traffic_control(ctx: TcContext, way: Way) -> i32 {
         return NEXT;
     }
     let ifindex = frame.ifindex();
-    tc_answer(enforce(&frame, Place { way, hook: Hook::Tc, ifindex }))
+    tc_answer(enforce(&frame, HookPoint { way, hook: Hook::Tc, ifindex }))
 }
 
 /// Decides what happens to a parked packet that a narrowed rule matches. Its direction is stored with it.
 #[classifier]
 pub fn tc_narrowed(ctx: TcContext) -> i32 {
     let frame = SocketBuffer::new(ctx);
-    let place = Place { way: Way::Ingress, hook: Hook::Tc, ifindex: frame.ifindex() };
-    tc_answer(enforce_narrowed(&frame, place))
+    let point = HookPoint { way: Way::Ingress, hook: Hook::Tc, ifindex: frame.ifindex() };
+    tc_answer(enforce_narrowed(&frame, point))
 }
 
 #[inline(always)]
-const fn tc_answer(decision: Decision) -> i32 {
-    match decision {
-        Decision::Pass => NEXT,
-        Decision::Drop => SHOT,
+const fn tc_answer(verdict: PacketVerdict) -> i32 {
+    match verdict {
+        PacketVerdict::Pass => NEXT,
+        PacketVerdict::Drop => SHOT,
     }
 }
 

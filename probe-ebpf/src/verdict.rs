@@ -4,7 +4,8 @@ use core::hint::black_box;
 
 use crate::{
     abi::{
-        Carries, Hook, MAX_CLASSES, MAX_DEADLINES, MAX_NARROWED, MAX_RULES, RuleMask, Ruleset, Way, situation,
+        Carries, Hook, LOOPBACK_IFINDEX, MAX_CLASSES, MAX_DEADLINES, MAX_NARROWED, MAX_RULES, RuleMask,
+        Ruleset, Way, situation,
     },
     decode::{Packet, protocol, tcp_flag},
 };
@@ -22,7 +23,7 @@ pub trait Surroundings {
 
 /// Where and in which direction a program meets a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Seat {
+pub struct HookPoint {
     /// The packet's direction.
     pub way: Way,
     /// The hook of the program.
@@ -31,8 +32,8 @@ pub struct Seat {
     /// rule of XDP should have decided, the packet came over an interface without our XDP program. TC then
     /// enforces that rule, unless it is narrowed: XDP may already have checked it, and let the packet pass.
     pub hook: Hook,
-    /// Whether the interface is `lo`.
-    pub loopback: bool,
+    /// The index of the interface.
+    pub ifindex: u32,
 }
 
 /// Returns the packet's payload, as the ruleset distinguishes it.
@@ -70,7 +71,7 @@ pub fn first_look(ruleset: &Ruleset, packet: &Packet, way: Way) -> RuleMask {
 
 /// The result for a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum RuleMatch {
     /// No rule matches the packet, or XDP leaves it to TC. It passes.
     None,
     /// The rule of this rank decides. It has the lowest rank of all rules that match and are in force.
@@ -88,20 +89,20 @@ pub fn judge(
     ruleset: &Ruleset,
     candidates: &RuleMask,
     packet: &Packet,
-    seat: Seat,
+    point: HookPoint,
     now_ns: u64,
     surroundings: &impl Surroundings,
-) -> Verdict {
-    let mut rules = matching(ruleset, candidates, packet, seat, surroundings);
+) -> RuleMatch {
+    let mut rules = matching(ruleset, candidates, packet, point, surroundings);
     if now_ns >= ruleset.first_deadline_ns {
         rules = rules.and(&ruleset.live[passed(&ruleset.deadlines_ns, now_ns)]);
     }
     if !rules.and(&ruleset.narrowed).is_empty() {
-        return Verdict::Narrowed;
+        return RuleMatch::Narrowed;
     }
     match rules.pop() {
-        Some(rank) if is_due(ruleset, rank, seat) => Verdict::Rule(rank),
-        _ => Verdict::None,
+        Some(rank) if is_due(ruleset, rank, point) => RuleMatch::Rule(rank),
+        _ => RuleMatch::None,
     }
 }
 
@@ -111,11 +112,11 @@ fn matching(
     ruleset: &Ruleset,
     candidates: &RuleMask,
     packet: &Packet,
-    seat: Seat,
+    point: HookPoint,
     surroundings: &impl Surroundings,
 ) -> RuleMask {
-    let place = if seat.loopback { &ruleset.loopback } else { &ruleset.wire };
-    let mut rules = candidates.and(&ruleset.situations[situation(seat.way, carries(packet))]).and(place);
+    let place = if point.ifindex == LOOPBACK_IFINDEX { &ruleset.loopback } else { &ruleset.wire };
+    let mut rules = candidates.and(&ruleset.situations[situation(point.way, carries(packet))]).and(place);
     if !rules.without(&ruleset.any_peer).is_empty() {
         rules = rules.and(&surroundings.peer_rules().or(&ruleset.any_peer));
     }
@@ -132,19 +133,19 @@ pub fn first_that_hits(
     ruleset: &Ruleset,
     candidates: &RuleMask,
     packet: &Packet,
-    seat: Seat,
+    point: HookPoint,
     now_ns: u64,
     surroundings: &impl Surroundings,
 ) -> Option<usize> {
-    let mut rules = matching(ruleset, candidates, packet, seat, surroundings);
+    let mut rules = matching(ruleset, candidates, packet, point, surroundings);
     rules = rules.and(&ruleset.live[passed(&ruleset.deadlines_ns, now_ns)]);
-    if matches!(seat.hook, Hook::Tc) {
+    if matches!(point.hook, Hook::Tc) {
         rules = rules.without(&ruleset.narrowed_by_xdp);
     }
     let mut looked_at = 0;
     while looked_at <= MAX_NARROWED {
         let rank = rules.pop()? & (MAX_RULES - 1);
-        if !is_due(ruleset, rank, seat) {
+        if !is_due(ruleset, rank, point) {
             return None;
         }
         if !ruleset.narrowed.contains(rank) || surroundings.hits(rank, now_ns) {
@@ -157,8 +158,8 @@ pub fn first_that_hits(
 
 /// Returns whether this hook enforces the rule. If it does not, XDP leaves the whole packet to TC.
 #[inline(always)]
-fn is_due(ruleset: &Ruleset, rank: usize, seat: Seat) -> bool {
-    !matches!(seat.hook, Hook::Xdp) || ruleset.entries[rank & (MAX_RULES - 1)].hook == Hook::Xdp as u8
+fn is_due(ruleset: &Ruleset, rank: usize, point: HookPoint) -> bool {
+    !matches!(point.hook, Hook::Xdp) || ruleset.entries[rank & (MAX_RULES - 1)].hook == Hook::Xdp as u8
 }
 
 /// Returns the number of deadlines that have passed.

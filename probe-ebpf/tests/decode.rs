@@ -1,4 +1,4 @@
-//! Tests the decoder with frames that are built from descriptions, and with arbitrary bytes.
+//! Tests the decoder with frames that are built from descriptions. `probe-user/fuzz` tests it with arbitrary bytes.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -6,7 +6,6 @@ use probe_ebpf::{
     decode::{Family, Malformed, decode, mapped, protocol, tcp_flag},
     frames::{Fragment, Frame, Network, Transport},
 };
-use proptest::prelude::*;
 
 const SYN: u8 = tcp_flag::SYN;
 
@@ -157,30 +156,5 @@ fn a_truncated_packet_is_malformed_unless_all_needed_fields_are_there() {
             };
             assert_eq!(outcome, expected, "{length} bytes of {frame:?}");
         }
-    }
-}
-
-proptest! {
-    #[test]
-    fn arbitrary_bytes_are_decoded_without_panic(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
-        if let Ok(Some(packet)) = decode(bytes.as_slice()) {
-            prop_assert!(packet.network >= 14 && packet.transport > packet.network);
-            prop_assert!(packet.transport <= packet.end);
-        }
-    }
-
-    #[test]
-    fn damaged_frames_are_decoded_without_panic(
-        at in 12_usize..100,
-        with in any::<u8>(),
-        ipv6 in any::<bool>(),
-        extensions in prop::collection::vec(prop::sample::select(vec![0_u8, 43, 51, 60, 135]), 0..6),
-    ) {
-        let frame = if ipv6 { v6(&extensions) } else { syn() };
-        let mut bytes = frame.bytes();
-        if let Some(byte) = bytes.get_mut(at) {
-            *byte = with;
-        }
-        let _ = decode(bytes.as_slice());
     }
 }

@@ -7,7 +7,7 @@ use crate::{command, failure::Failure, needs::Group, setup};
 /// Measure the cost of netsplit and of other tools. Nothing is left behind.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The folder for `bench.json`, `bench.md` and `bench.svg`, instead of `target/bench`.
+    /// The folder for `bench.json` and `bench.md`, instead of `target/bench`.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Only check that the bench works. This takes about a minute, and the figures are rough.
@@ -51,6 +51,6 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         "building netsplit and the bench with optimisations; the first time, this takes some minutes …"
     );
     command::run(&mut bench)?;
-    eprintln!("written: {}/bench.{{json,md,svg}}", out.display());
+    eprintln!("written: {}/bench.{{json,md}}", out.display());
     Ok(())
 }

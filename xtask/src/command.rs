@@ -37,6 +37,12 @@ pub(crate) fn catch_signals() -> Result<(), Failure> {
     Ok(())
 }
 
+/// Returns the checkout that this program was built from.
+pub(crate) fn root() -> &'static Path {
+    let package = Path::new(env!("CARGO_MANIFEST_DIR"));
+    package.parent().unwrap_or(package)
+}
+
 /// Returns a program's name without its folder.
 fn name_of(command: &Command) -> String {
     let program = Path::new(command.get_program());
@@ -135,7 +141,7 @@ pub(crate) fn cargo() -> Command {
 /// Returns a command that runs a program in the root folder of the checkout.
 pub(crate) fn from_root(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
-    command.current_dir(crate::root());
+    command.current_dir(root());
     // `cargo run` sets variables that describe this program. Build scripts that read them would run again.
     forget(&mut command, &["CARGO_PKG_", "CARGO_MANIFEST_"], &[]);
     if LINTED.load(Ordering::Relaxed) {

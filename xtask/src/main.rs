@@ -19,9 +19,10 @@ mod setup;
 mod test;
 mod torture;
 
-use std::{path::Path, process::ExitCode};
+use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use command::root;
 
 /// The commands for contributors to netsplit.
 #[derive(Debug, Parser)]
@@ -64,10 +65,4 @@ fn main() -> ExitCode {
             failure.code()
         }
     }
-}
-
-/// Returns the checkout that this program was built from.
-fn root() -> &'static Path {
-    let package = Path::new(env!("CARGO_MANIFEST_DIR"));
-    package.parent().unwrap_or(package)
 }

@@ -70,6 +70,8 @@ pub(crate) enum Group {
     Servers,
     /// The Debian that `netsplit lab hosts` boots.
     Hosts,
+    /// podman, which runs the nodes of a test's cluster as containers.
+    Containers,
     /// To run the tests.
     Tests,
     /// The browser in which reports are tested.
@@ -121,6 +123,7 @@ pub(crate) fn missing(groups: &[Group], patronis: &[String]) -> Vec<Missing> {
             Group::Ebpf => ebpf(&mut all),
             Group::Servers => servers(&mut all, patronis),
             Group::Hosts => hosts(&mut all),
+            Group::Containers => containers(&mut all),
             Group::Tests => tests(&mut all),
             Group::Browser => browser(&mut all),
             Group::Kernel => kernel(&mut all),
@@ -229,7 +232,14 @@ fn browser(missing: &mut Vec<Missing>) {
     }
 }
 
+fn containers(missing: &mut Vec<Missing>) {
+    need(missing, "podman", &["podman"]);
+    // crun, the other runtime of podman, does not run in a sandbox.
+    need(missing, "runc", &["runc"]);
+}
+
 fn kernel(missing: &mut Vec<Missing>) {
+    containers(missing);
     for (program, packages) in [
         ("nft", ["nftables"].as_slice()),
         ("iptables", &["iptables"]),
@@ -238,10 +248,7 @@ fn kernel(missing: &mut Vec<Missing>) {
         ("tcpdump", &["tcpdump"]),
         ("tshark", &["tshark"]),
         ("python3", &["python3"]),
-        ("podman", &["podman"]),
         ("dockerd", &["docker.io"]),
-        // crun, the other runtime of podman, does not run in a sandbox.
-        ("runc", &["runc"]),
     ] {
         need(missing, program, packages);
     }
@@ -310,8 +317,10 @@ fn arm64(missing: &mut Vec<Missing>) {
 }
 
 fn need(missing: &mut Vec<Missing>, program: &'static str, packages: &'static [&'static str]) {
-    if find(program).is_none() {
-        missing.push(apt(program, packages));
+    let package = apt(program, packages);
+    // Several groups may need it.
+    if find(program).is_none() && !missing.contains(&package) {
+        missing.push(package);
     }
 }
 

@@ -109,8 +109,13 @@ fn make(need: &Missing) -> Result<(), Failure> {
             let mut install = command::cargo();
             install.args(["install", name, "--version", version, "--locked"]);
             install.env_remove("RUSTFLAGS").env_remove("RUSTC_WORKSPACE_WRAPPER");
-            // Optimising would take minutes, and these tools run only for seconds.
-            install.envs([("CARGO_PROFILE_RELEASE_LTO", "off"), ("CARGO_PROFILE_RELEASE_OPT_LEVEL", "0")]);
+            // Optimising would take minutes, and these tools run only for seconds. bpf-linker's own profile asks for debug
+            // information, which nothing reads here.
+            install.envs([
+                ("CARGO_PROFILE_RELEASE_DEBUG", "false"),
+                ("CARGO_PROFILE_RELEASE_LTO", "off"),
+                ("CARGO_PROFILE_RELEASE_OPT_LEVEL", "0"),
+            ]);
             command::run_quietly(&mut install)
         }
         InstallMethod::Venv { packages, folder } => {

@@ -26,7 +26,7 @@ use crate::{
 pub(crate) struct Args {
     /// Only this part.
     #[arg(long, value_enum, conflicts_with = "quick")]
-    only: Option<Part>,
+    only: Option<TestPart>,
     /// Only tests that end within three minutes after the build. Clusters, browser, other kernels and long
     /// searches are left out.
     #[arg(long)]
@@ -34,7 +34,7 @@ pub(crate) struct Args {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Part {
+enum TestPart {
     /// The tests that need only a compiler and a browser.
     Host,
     /// The tests that need root, network namespaces and eBPF.
@@ -44,8 +44,8 @@ enum Part {
 }
 
 /// The tests of each part, in nextest's filter language. `.config/nextest.toml` has nextest's settings.
-const KERNEL: &str = "binary(kernel) | (binary(manual) & test(/^root::/)) | test(/^backend::nft::lock::/)";
-const CLUSTER: &str = "binary(cluster) | (binary(manual) & test(/^lab::/))";
+const KERNEL: &str = "binary(kernel) | test(/^backend::nft::lock::/)";
+const CLUSTER: &str = "binary(cluster)";
 const BROWSER: &str = "binary(page)";
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
@@ -72,40 +72,38 @@ struct Took {
 
 impl Phases {
     /// Runs all phases. Phases that fail quickly come first. The first failure ends the run.
-    fn run(&mut self, only: Option<Part>) -> Result<(), Failure> {
+    fn run(&mut self, only: Option<TestPart>) -> Result<(), Failure> {
         let wants = |part| only.is_none_or(|only| only == part);
-        if wants(Part::Kernel) || wants(Part::Cluster) {
+        if wants(TestPart::Kernel) || wants(TestPart::Cluster) {
             self.phase("this machine", this_machine)?;
         }
-        if wants(Part::Host) {
+        if wants(TestPart::Host) {
             self.phase("format", format)?;
         }
-        let groups: &[(Part, &[Group])] = &[
-            (Part::Host, &[Group::Browser]),
-            (Part::Kernel, &[Group::Kernel, Group::Ebpf, Group::Guests, Group::Bench]),
-            (Part::Cluster, &[Group::Servers, Group::Hosts]),
+        let groups: &[(TestPart, &[Group])] = &[
+            (TestPart::Host, &[Group::Browser]),
+            (TestPart::Kernel, &[Group::Kernel, Group::Ebpf, Group::Guests, Group::Bench]),
+            (TestPart::Cluster, &[Group::Servers, Group::Hosts, Group::Containers]),
         ];
         let groups = groups.iter().filter(|(part, _)| wants(*part)).flat_map(|(_, groups)| *groups);
         let groups: Vec<_> = groups.copied().chain([Group::Tests]).collect();
         command::lint_what_is_compiled();
-        // Set-up waits for the network and the disk, so the compiler can use the processors meanwhile.
+        // Set-up waits for the network and the disk, so the compiler can use the processors meanwhile. So does the check of the
+        // dependencies, which downloads the crates of other systems.
+        let prepare = || {
+            setup::ensure(&groups)?;
+            if wants(TestPart::Host) { dependencies() } else { Ok(()) }
+        };
         self.beside(
-            "set-up",
-            || setup::ensure(&groups).inspect_err(|_| command::ask_to_end()),
+            "set-up, then licences, bans and sources",
+            || prepare().inspect_err(|_| command::ask_to_end()),
             |phases| phases.phase("clippy, and building the tests", build),
         )?;
-        if wants(Part::Host) {
-            // Advisories are not checked, because they change from day to day and need the network. To check
-            // them, run `cargo deny check`.
-            self.phase("licences, bans, sources", || {
-                command::run(tool("cargo-deny")?.args(["check", "bans", "licenses", "sources"]))
-            })?;
-        }
         let host = format!("not ({KERNEL} | {CLUSTER})");
         match only {
-            Some(Part::Host) => return self.tests("host tests", &host),
-            Some(Part::Cluster) => return self.tests("cluster tests", CLUSTER),
-            Some(Part::Kernel) | None => {}
+            Some(TestPart::Host) => return self.tests("host tests", &host),
+            Some(TestPart::Cluster) => return self.tests("cluster tests", CLUSTER),
+            Some(TestPart::Kernel) | None => {}
         }
         // The other tests wait most of the time, so the guests can use the processors meanwhile.
         self.beside(
@@ -115,10 +113,10 @@ impl Phases {
                 phases.beside(
                     "eBPF object",
                     || build_ebpf::run(&build_ebpf::Args::check()),
-                    |phases| if wants(Part::Host) { phases.tests("host tests", &host) } else { Ok(()) },
+                    |phases| if wants(TestPart::Host) { phases.tests("host tests", &host) } else { Ok(()) },
                 )?;
                 phases.tests("kernel tests", KERNEL)?;
-                if wants(Part::Cluster) { phases.tests("cluster tests", CLUSTER) } else { Ok(()) }
+                if wants(TestPart::Cluster) { phases.tests("cluster tests", CLUSTER) } else { Ok(()) }
             },
         )
     }
@@ -144,7 +142,7 @@ impl Phases {
         self.phase("set-up", || setup::ensure(&[Group::Tests, Group::Kernel]))?;
         self.phase("format", format)?;
         self.phase("building the tests", build)?;
-        let long = "package(netsplit-fuzz) | (package(probe-user) & test(/^(bench|left_behind|revert_all|root)::/)) | \
+        let long = "package(netsplit-fuzz) | (package(probe-user) & test(/^(bench|left_behind|manual|revert_all)::/)) | \
             test(/^datapath::(atomic|wire|verdicts::the_loaded)/) | test(/^cut::.*(a_look_at|apply_and_status)|planted_faults/)";
         // The default suits the clusters' tests. With only four threads, these would take half a minute longer on
         // two processors.
@@ -235,6 +233,12 @@ fn failure<'a, 'input>(case: Node<'a, 'input>) -> Option<Node<'a, 'input>> {
 
 fn format() -> Result<(), Failure> {
     command::run(command::cargo().args(["fmt", "--all", "--check"]))
+}
+
+/// Checks the dependencies' licences, bans and sources. Advisories are not checked, because they change from day to day and
+/// need the network. To check them, run `cargo deny check`.
+fn dependencies() -> Result<(), Failure> {
+    command::run(tool("cargo-deny")?.args(["check", "bans", "licenses", "sources"]))
 }
 
 fn build() -> Result<(), Failure> {

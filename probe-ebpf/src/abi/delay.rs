@@ -5,12 +5,12 @@
 //! tag, and changes nothing in it.
 
 /// The maximum number of delayed rules in a namespace. A rule counts once for each interface and direction.
-pub const MAX_LANES: u32 = 4094;
+pub const MAX_DELAY_ROUTES: u32 = 4094;
 
 /// The key of `LANES`: a delayed rule, and where it matched a packet.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct LaneKey {
+pub struct DelayRouteKey {
     /// The rule's index in `COUNTERS`.
     pub counter: u32,
     pub ifindex: u32,
@@ -21,7 +21,7 @@ pub struct LaneKey {
 /// The value of `LANES`: where to send the packets.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Lane {
+pub struct DelayRoute {
     /// The index of the holder's device.
     pub device: u32,
     /// The VLAN identifier that the packets get, from 1 to 4094.
@@ -29,8 +29,8 @@ pub struct Lane {
 }
 
 /// The key of `ORIGINS`: the device and the VLAN identifier with which a packet returns. They are the same as
-/// in its [`Lane`].
-pub type Return = Lane;
+/// in its [`DelayRoute`].
+pub type Return = DelayRoute;
 
 /// The value of `ORIGINS`: where a returned packet continues.
 #[repr(C)]
@@ -43,7 +43,7 @@ pub struct Origin {
 }
 
 const _: () = {
-    assert!(size_of::<LaneKey>() == 12);
-    assert!(size_of::<Lane>() == 8);
+    assert!(size_of::<DelayRouteKey>() == 12);
+    assert!(size_of::<DelayRoute>() == 8);
     assert!(size_of::<Origin>() == 8);
 };

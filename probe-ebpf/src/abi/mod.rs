@@ -10,11 +10,11 @@ mod ruleset;
 
 use core::mem::size_of;
 
-pub use delay::{Lane, LaneKey, MAX_LANES, Origin, Return};
+pub use delay::{DelayRoute, DelayRouteKey, MAX_DELAY_ROUTES, Origin, Return};
 pub use mask::RuleMask;
 pub use ruleset::{Entry, MAX_DEADLINES, NEVER_NS, Ruleset, SITUATIONS, situation};
 
-pub use crate::narrow::{Chance, FlagPattern, Flap, Length, Pace, Position, Progress, Sieve};
+pub use crate::narrow::{Chance, FlagPattern, Flap, FlowLength, Length, Pace, Position, Sieve};
 
 /// The version of these types, of the maps, and of their meaning. Raise it with every change: user space
 /// refuses a datapath of another version.
@@ -286,7 +286,7 @@ pub struct JournalPage {
 /// The events that the datapath counts besides hits. The number is an index into `OBSERVED`.
 #[repr(u32)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Observation {
+pub enum DatapathEvent {
     /// An IP packet could not be parsed, and passed.
     Unparsed = 0,
     /// A later fragment passed, because it has no ports that a rule could match.
@@ -299,8 +299,8 @@ pub enum Observation {
     Unheld = 4,
 }
 
-/// The number of [`Observation`]s.
-pub const OBSERVATIONS: u32 = 5;
+/// The number of [`DatapathEvent`]s.
+pub const DATAPATH_EVENTS: u32 = 5;
 
 const _: () = {
     assert!(size_of::<RuleMask>() == 32);
@@ -313,15 +313,15 @@ const _: () = {
     assert!(size_of::<Sieve>() == 80);
     assert!(size_of::<RuleState>() == 16);
     assert!(size_of::<FlowKey>() == 56);
-    assert!(size_of::<Progress>() == 16);
+    assert!(size_of::<FlowLength>() == 16);
     assert!(size_of::<JournalPage>() == JOURNAL_PAGE_BYTES + 8);
 };
 
 #[cfg(feature = "user")]
 mod pod {
     use super::{
-        Control, Counter, Entry, FlowKey, Hit, InterfaceKey, JournalPage, Lane, LaneKey, Origin, PeerKey,
-        Progress, RuleMask, RuleState, Ruleset, Sightings,
+        Control, Counter, DelayRoute, DelayRouteKey, Entry, FlowKey, FlowLength, Hit, InterfaceKey,
+        JournalPage, Origin, PeerKey, RuleMask, RuleState, Ruleset, Sightings,
     };
 
     // SAFETY: the type is `repr(C)` and consists of integers. The size assertions above prove that it has no
@@ -350,11 +350,11 @@ mod pod {
     // SAFETY: as for `RuleMask`.
     unsafe impl aya::Pod for FlowKey {}
     // SAFETY: as for `RuleMask`.
-    unsafe impl aya::Pod for Progress {}
+    unsafe impl aya::Pod for FlowLength {}
     // SAFETY: as for `RuleMask`.
-    unsafe impl aya::Pod for LaneKey {}
+    unsafe impl aya::Pod for DelayRouteKey {}
     // SAFETY: as for `RuleMask`.
-    unsafe impl aya::Pod for Lane {}
+    unsafe impl aya::Pod for DelayRoute {}
     // SAFETY: as for `RuleMask`.
     unsafe impl aya::Pod for Origin {}
 }

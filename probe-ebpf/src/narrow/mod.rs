@@ -18,7 +18,7 @@ pub use flags::FlagPattern;
 pub use flap::Flap;
 pub use length::Length;
 pub use pace::Pace;
-pub use position::{Position, Progress};
+pub use position::{FlowLength, Position};
 
 /// The extra conditions of a rule. A condition that is all zero matches every packet.
 #[repr(C)]
@@ -73,7 +73,7 @@ pub struct Sample {
 /// The state that a rule keeps between packets.
 pub trait Memory {
     /// Adds the packet to its flow, and returns the length of the flow so far.
-    fn advance(&self, bytes: u32) -> Progress;
+    fn advance(&self, bytes: u32) -> FlowLength;
     /// Counts a random choice, and returns the number of earlier ones.
     fn throws(&self) -> u64;
     /// Returns whether the packet is within the rate. If it is, it uses up a part of the rate.

@@ -15,7 +15,7 @@ pub struct Position {
 /// The length of a flow so far, including the current packet.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Progress {
+pub struct FlowLength {
     /// The number of packets.
     pub packets: u64,
     /// The bytes of these packets, including their IP headers.
@@ -29,7 +29,7 @@ impl Position {
     }
 
     #[inline(always)]
-    pub(super) const fn hits(&self, progress: Progress) -> bool {
-        progress.packets >= self.packet && progress.bytes >= self.byte
+    pub(super) const fn hits(&self, flow: FlowLength) -> bool {
+        flow.packets >= self.packet && flow.bytes >= self.byte
     }
 }

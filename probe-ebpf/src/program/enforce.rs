@@ -6,11 +6,11 @@ use aya_ebpf::maps::lpm_trie::Key;
 use aya_log_ebpf::debug;
 use probe_ebpf::{
     abi::{
-        Action, Entry, Hit, Hook, InterfaceKey, JOINED, LOOPBACK_IFINDEX, MAX_RULES, NARROWED, Observation,
-        PEER_KEY_BANK_BITS, PeerKey, RuleMask, Ruleset, Way, has_started,
+        Action, DatapathEvent, Entry, Hit, InterfaceKey, JOINED, MAX_RULES, NARROWED, PEER_KEY_BANK_BITS,
+        PeerKey, RuleMask, Ruleset, Way, has_started,
     },
     decode::{Malformed, decode},
-    verdict::{Seat, Surroundings, Verdict, first_look, first_that_hits, judge},
+    verdict::{HookPoint, RuleMatch, Surroundings, first_look, first_that_hits, judge},
 };
 
 use super::{
@@ -21,49 +21,34 @@ use super::{
     parked::{PARKED, Parked, park, park_counter},
 };
 
-/// Where and in which direction a program meets a packet.
-#[derive(Clone, Copy)]
-pub(crate) struct Place {
-    pub(crate) way: Way,
-    pub(crate) hook: Hook,
-    pub(crate) ifindex: u32,
-}
-
-impl Place {
-    #[inline(always)]
-    const fn seat(self) -> Seat {
-        Seat { way: self.way, hook: self.hook, loopback: self.ifindex == LOOPBACK_IFINDEX }
-    }
-}
-
 /// What the program does with the packet.
-pub(crate) enum Decision {
+pub(crate) enum PacketVerdict {
     Pass,
     Drop,
 }
 
 /// Finds the rule that decides, and carries out its action.
 #[inline(always)]
-pub(crate) fn enforce<F: Frame>(frame: &F, place: Place) -> Decision {
-    try_enforce(frame, place).unwrap_or(Decision::Pass)
+pub(crate) fn enforce<F: Frame>(frame: &F, point: HookPoint) -> PacketVerdict {
+    try_enforce(frame, point).unwrap_or(PacketVerdict::Pass)
 }
 
 #[inline(always)]
-fn try_enforce<F: Frame>(frame: &F, place: Place) -> Option<Decision> {
-    let mut seen = frame.look(place.way);
+fn try_enforce<F: Frame>(frame: &F, point: HookPoint) -> Option<PacketVerdict> {
+    let mut seen = frame.look(point.way);
     if seen == Look::Unparsed as u64 && frame.pull_headers() {
-        seen = frame.look(place.way);
+        seen = frame.look(point.way);
     }
     if seen != Look::Parked as u64 {
         if seen == Look::Unparsed as u64 {
-            observe(Observation::Unparsed);
+            observe(DatapathEvent::Unparsed);
         }
         return None;
     }
     let parked = PARKED.get(0)?;
     let ruleset = parked.ruleset()?;
     let now_ns = clock::this_tick_ns();
-    match rank(ruleset, parked, place, now_ns) {
+    match rank(ruleset, parked, point, now_ns) {
         NO_RULE => None,
         ASK_THE_NARROWED => {
             frame.hand_over(NARROWED);
@@ -77,17 +62,17 @@ fn try_enforce<F: Frame>(frame: &F, place: Place) -> Option<Decision> {
 
 /// Does the same for a parked packet, and also checks narrowed rules.
 #[inline(always)]
-pub(crate) fn enforce_narrowed<F: Frame>(frame: &F, place: Place) -> Decision {
-    try_enforce_narrowed(frame, place).unwrap_or(Decision::Pass)
+pub(crate) fn enforce_narrowed<F: Frame>(frame: &F, point: HookPoint) -> PacketVerdict {
+    try_enforce_narrowed(frame, point).unwrap_or(PacketVerdict::Pass)
 }
 
 #[inline(always)]
-fn try_enforce_narrowed<F: Frame>(frame: &F, place: Place) -> Option<Decision> {
+fn try_enforce_narrowed<F: Frame>(frame: &F, point: HookPoint) -> Option<PacketVerdict> {
     let parked = PARKED.get(0)?;
     let ruleset = parked.ruleset()?;
-    let place = Place { way: parked.way, ..place };
+    let point = HookPoint { way: parked.way, ..point };
     let now_ns = clock::now_ns();
-    match narrowed_rank(ruleset, parked, place, now_ns) {
+    match narrowed_rank(ruleset, parked, point, now_ns) {
         NO_RULE => None,
         rank => carry_out(frame, ruleset, parked, rank, now_ns),
     }
@@ -101,14 +86,14 @@ fn carry_out<F: Frame>(
     parked: &Parked,
     rank: usize,
     now_ns: u64,
-) -> Option<Decision> {
+) -> Option<PacketVerdict> {
     let entry = ruleset.entries[rank & (MAX_RULES - 1)];
     let action = Action::from_number(entry.action)?;
     if action == Action::Corrupt && !parked.packet.has_data() {
         return None;
     }
     if action == Action::Delay && !is_held(entry.counter) {
-        observe(Observation::Unheld);
+        observe(DatapathEvent::Unheld);
         return None;
     }
     record(frame, parked, entry, now_ns, CONTROL.get(0)?.recording != 0);
@@ -116,9 +101,9 @@ fn carry_out<F: Frame>(
         park_counter(entry.counter);
         // The tail call ends this program. It returns only if the program for the action is missing.
         frame.hand_over(action as u32);
-        observe(Observation::Unanswered);
+        observe(DatapathEvent::Unanswered);
     }
-    Some(Decision::Drop)
+    Some(PacketVerdict::Drop)
 }
 
 /// Returns whether a process is running that holds the packets of this rule.
@@ -177,7 +162,7 @@ fn try_look<F: Frame>(frame: &F, way: Way) -> Option<Look> {
     let candidates = first_look(ruleset, &packet, way);
     if candidates.is_empty() {
         if packet.later_fragment {
-            observe(Observation::FragmentPassed);
+            observe(DatapathEvent::FragmentPassed);
         }
         return None;
     }
@@ -192,27 +177,27 @@ const ASK_THE_NARROWED: usize = MAX_RULES + 1;
 /// Returns the rank of the rule that decides, or one of the two numbers above. It is a separate function, to
 /// save stack.
 #[inline(never)]
-fn rank(ruleset: &Ruleset, parked: &Parked, place: Place, now_ns: u64) -> usize {
-    let lookups = Lookups { parked, place };
-    match judge(ruleset, &parked.candidates, &parked.packet, place.seat(), now_ns, &lookups) {
-        Verdict::None => NO_RULE,
-        Verdict::Rule(rank) => rank,
-        Verdict::Narrowed => ASK_THE_NARROWED,
+fn rank(ruleset: &Ruleset, parked: &Parked, point: HookPoint, now_ns: u64) -> usize {
+    let lookups = Lookups { parked, point };
+    match judge(ruleset, &parked.candidates, &parked.packet, point, now_ns, &lookups) {
+        RuleMatch::None => NO_RULE,
+        RuleMatch::Rule(rank) => rank,
+        RuleMatch::Narrowed => ASK_THE_NARROWED,
     }
 }
 
 /// Returns the same, but also checks narrowed rules.
 #[inline(never)]
-fn narrowed_rank(ruleset: &Ruleset, parked: &Parked, place: Place, now_ns: u64) -> usize {
-    let lookups = Lookups { parked, place };
-    let rank = first_that_hits(ruleset, &parked.candidates, &parked.packet, place.seat(), now_ns, &lookups);
+fn narrowed_rank(ruleset: &Ruleset, parked: &Parked, point: HookPoint, now_ns: u64) -> usize {
+    let lookups = Lookups { parked, point };
+    let rank = first_that_hits(ruleset, &parked.candidates, &parked.packet, point, now_ns, &lookups);
     rank.unwrap_or(NO_RULE)
 }
 
 /// The map look-ups that some rules need.
 struct Lookups<'a> {
     parked: &'a Parked,
-    place: Place,
+    point: HookPoint,
 }
 
 impl Surroundings for Lookups<'_> {
@@ -227,7 +212,7 @@ impl Surroundings for Lookups<'_> {
 
     #[inline(always)]
     fn interface_rules(&self) -> RuleMask {
-        let key = InterfaceKey { bank: self.parked.bank, ifindex: self.place.ifindex };
+        let key = InterfaceKey { bank: self.parked.bank, ifindex: self.point.ifindex };
         // SAFETY: user space changes a bank only while no packet uses it.
         unsafe { INTERFACES.get(&key) }.copied().unwrap_or(RuleMask::EMPTY)
     }
@@ -272,7 +257,7 @@ fn record<F: Frame>(frame: &F, parked: &Parked, entry: Entry, tick_ns: u64, reco
         return;
     }
     let Some(mut slot) = HITS.reserve::<Hit>(0) else {
-        observe(Observation::HitUntold);
+        observe(DatapathEvent::HitUntold);
         return;
     };
     slot.write(Hit {
@@ -292,7 +277,7 @@ fn record<F: Frame>(frame: &F, parked: &Parked, entry: Entry, tick_ns: u64, reco
 }
 
 #[inline(always)]
-pub(super) fn observe(what: Observation) {
+pub(super) fn observe(what: DatapathEvent) {
     if let Some(count) = OBSERVED.get_ptr_mut(what as u32) {
         // SAFETY: each processor has its own element, and no other program uses it while this one runs.
         unsafe { *count += 1 }

@@ -6,9 +6,9 @@ use aya_ebpf::{
     maps::{Array, HashMap, LpmTrie, LruHashMap, PerCpuArray, ProgramArray, RingBuf},
 };
 use probe_ebpf::abi::{
-    Control, Counter, FlowKey, InterfaceKey, JournalPage, Lane, LaneKey, MAX_ACTIONS, MAX_BOUND_INTERFACES,
-    MAX_COUNTERS, MAX_FLOWS, MAX_JOURNAL_PAGES, MAX_LANES, MAX_PEERS, OBSERVATIONS, Origin, PeerKey,
-    Progress, Return, RuleMask, RuleState, Ruleset, Sightings,
+    Control, Counter, DATAPATH_EVENTS, DelayRoute, DelayRouteKey, FlowKey, FlowLength, InterfaceKey,
+    JournalPage, MAX_ACTIONS, MAX_BOUND_INTERFACES, MAX_COUNTERS, MAX_DELAY_ROUTES, MAX_FLOWS,
+    MAX_JOURNAL_PAGES, MAX_PEERS, Origin, PeerKey, Return, RuleMask, RuleState, Ruleset, Sightings,
 };
 
 #[map]
@@ -40,7 +40,7 @@ pub(super) static INTERFACES: HashMap<InterfaceKey, RuleMask> =
 pub(super) static COUNTERS: PerCpuArray<Counter> = PerCpuArray::with_max_entries(MAX_COUNTERS, 0);
 
 #[map]
-pub(super) static OBSERVED: PerCpuArray<u64> = PerCpuArray::with_max_entries(OBSERVATIONS, 0);
+pub(super) static OBSERVED: PerCpuArray<u64> = PerCpuArray::with_max_entries(DATAPATH_EVENTS, 0);
 
 #[map]
 pub(super) static HITS: RingBuf = RingBuf::with_byte_size(1 << 20, 0);
@@ -52,7 +52,7 @@ static JOURNAL: HashMap<u32, JournalPage> = HashMap::with_max_entries(MAX_JOURNA
 
 /// The lengths of the flows that rules with a [`Position`](probe_ebpf::abi::Position) follow.
 #[map]
-pub(super) static FLOWS: LruHashMap<FlowKey, Progress> = LruHashMap::with_max_entries(MAX_FLOWS, 0);
+pub(super) static FLOWS: LruHashMap<FlowKey, FlowLength> = LruHashMap::with_max_entries(MAX_FLOWS, 0);
 
 /// The states of narrowed rules. The index is the rule's counter.
 #[map]
@@ -69,11 +69,13 @@ pub(super) static TC_ACTIONS: ProgramArray = ProgramArray::with_max_entries(MAX_
 
 /// Where to send delayed packets.
 #[map]
-pub(super) static LANES: HashMap<LaneKey, Lane> = HashMap::with_max_entries(MAX_LANES, BPF_F_NO_PREALLOC);
+pub(super) static LANES: HashMap<DelayRouteKey, DelayRoute> =
+    HashMap::with_max_entries(MAX_DELAY_ROUTES, BPF_F_NO_PREALLOC);
 
 /// Where delayed packets continue when they return.
 #[map]
-pub(super) static ORIGINS: HashMap<Return, Origin> = HashMap::with_max_entries(MAX_LANES, BPF_F_NO_PREALLOC);
+pub(super) static ORIGINS: HashMap<Return, Origin> =
+    HashMap::with_max_entries(MAX_DELAY_ROUTES, BPF_F_NO_PREALLOC);
 
 /// Until when a rule's packets can be sent to their holder, on the boot clock in nanoseconds. The index is
 /// the rule's counter. A running holder renews the time again and again. After it has ended, packets pass at

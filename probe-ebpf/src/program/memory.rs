@@ -3,7 +3,7 @@
 use core::intrinsics::{AtomicOrdering, atomic_xadd};
 
 use probe_ebpf::{
-    abi::{FlowKey, MAX_RULES, Pace, Progress, RuleState},
+    abi::{FlowKey, FlowLength, MAX_RULES, Pace, RuleState},
     narrow::{Memory, hits},
 };
 
@@ -52,7 +52,7 @@ impl Remembered<'_> {
 
 impl Memory for Remembered<'_> {
     #[inline(always)]
-    fn advance(&self, bytes: u32) -> Progress {
+    fn advance(&self, bytes: u32) -> FlowLength {
         let (own, peer) = self.parked.ends();
         let (own_port, peer_port) = self.parked.ports();
         let key = FlowKey {
@@ -68,13 +68,13 @@ impl Memory for Remembered<'_> {
         if let Some(known) = FLOWS.get_ptr_mut(&key) {
             // SAFETY: the entry's memory stays valid while the program runs.
             return unsafe {
-                Progress {
+                FlowLength {
                     packets: add(&raw mut (*known).packets, 1) + 1,
                     bytes: add(&raw mut (*known).bytes, u64::from(bytes)) + u64::from(bytes),
                 }
             };
         }
-        let first = Progress { packets: 1, bytes: u64::from(bytes) };
+        let first = FlowLength { packets: 1, bytes: u64::from(bytes) };
         // If the map is full, the kernel removes other flows. If it refuses the entry anyway, the flow starts
         // again at 0.
         let _ = FLOWS.insert(&key, &first, 0);

@@ -1,9 +1,11 @@
 //! Finds out what an inventory needs: from the Patroni that runs at a target, its configuration and its REST API.
 
+mod endpoints;
+mod virtual_address;
+
 use std::{
-    collections::BTreeSet,
     fs,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket},
+    net::{IpAddr, SocketAddr},
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     time::Duration,
@@ -16,19 +18,22 @@ use crate::{
     act::unit_of,
     cut::own_connections,
     host::{
-        Container, NamespaceError, Process, ProcessError, Program, command_of, names_of_containers, path_on,
-        within,
+        NamespaceError, Process, ProcessError, address_towards, is_own, names_of, names_of_containers,
+        path_on, resolve, resolve_beside, within,
     },
-    observe::{self, EtcdMember, Gateway, gateways, get},
+    observe::{self, gateways, get, physical_slots, replication_peers},
 };
+use endpoints::{addressed, apart, endpoints_of, port_of, store_ports};
 use netsplit_model::{
-    agent::{Discovered, FoundHaproxy, RefusalReason, Refused},
+    agent::{Discovered, FoundHaproxy, FoundPgbouncer, RefusalReason, Refused},
+    at_once,
     causes::in_a_line,
     cluster::{
-        EtcdEndpoints, Inventory, LocalConnection, Log, Node, PatroniSetup, Protected, Server, Store, Target,
-        Timings, endpoint_address, is_on, replayed_hosts,
+        EtcdEndpoints, Inventory, LocalConnection, LogLocation, Node, PatroniSetup, Protected, Server, Store,
+        Target, Timings, is_on, replayed_hosts,
     },
 };
+use virtual_address::virtual_address;
 
 /// How long Patroni may take to answer.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -37,7 +42,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 pub(crate) fn discover(target: &Target) -> Result<Discovered, Refused> {
     let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let mut node = Node::new(&host, target.clone(), IpAddr::from([127, 0, 0, 1]));
-    let mut found = Discovery { unknown: Vec::new() };
+    let mut found = Discovery::default();
     let config = match PatroniConfig::of(&node) {
         Ok(config) => config,
         Err(error) => {
@@ -53,13 +58,13 @@ pub(crate) fn discover(target: &Target) -> Result<Discovered, Refused> {
         patroni: setup(&config, None, None),
         ..Inventory::new(&scope, Timings::DEFAULT, vec![node])
     };
-    let place = |error: NamespaceError| Refused::because(RefusalReason::Place, &error);
+    let place = |error: NamespaceError| Refused::because(RefusalReason::Namespace, &error);
     let asked = within(target, || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         runtime.map(|runtime| runtime.block_on(found.ask(&mut cluster, &config)))
     });
     if let Err(error) = asked.map_err(place)? {
-        found.unknown.push(in_a_line(&error));
+        found.refusal = Some(in_a_line(&error));
     }
     let haproxy = found.haproxy(cluster.nodes[0].clone());
     Ok(found.described(target, cluster, haproxy))
@@ -87,14 +92,38 @@ const STORES: [(&str, Store); 7] = [
 ];
 
 /// A search for a cluster from one machine.
+#[derive(Default)]
 struct Discovery {
+    /// The replication slots of members.
+    slots: Vec<String>,
+    /// The servers with which PostgreSQL replicates, if Patroni's REST API does not list the members.
+    peers: Vec<IpAddr>,
+    pgbouncer: Option<FoundPgbouncer>,
+    /// Why Patroni's REST API did not give the members or their settings.
+    refusal: Option<String>,
     /// What could not be found out, and why.
     unknown: Vec<String>,
 }
 
+/// Returns the address of a host, as the processes at this place find it.
+fn address_of(place: &Target, host: &str) -> Option<IpAddr> {
+    // An address has no port, so any port will do.
+    resolve(place, &format!("{host}:5432")).map(|address| address.ip())
+}
+
 impl Discovery {
     fn described(self, target: &Target, cluster: Inventory, haproxy: Option<FoundHaproxy>) -> Discovered {
+        let others = cluster.nodes.iter().skip(1).chain(&cluster.etcd.on).map(|machine| machine.address);
+        let names_at =
+            |address| names_of(address).into_iter().map(|name| (address, name)).collect::<Vec<_>>();
+        // Only ssh needs the names of hosts.
+        let names = if is_own(target) {
+            at_once(others.chain(self.peers.iter().copied()), names_at).concat()
+        } else {
+            Vec::new()
+        };
         Discovered {
+            names,
             cluster,
             haproxy,
             way_in: own_connections().iter().map(|(client, server)| way_in(*client, *server)).collect(),
@@ -103,6 +132,11 @@ impl Discovery {
             } else {
                 Vec::new()
             },
+            slots: self.slots,
+            peers: self.peers,
+            pgbouncer: self.pgbouncer,
+            virtual_address: virtual_address(target),
+            refusal: self.refusal,
             unknown: self.unknown,
         }
     }
@@ -135,7 +169,7 @@ impl Discovery {
         let mut servers = Vec::new();
         for host in hosts {
             let address: Option<IpAddr> = host.parse().ok();
-            let address = address.or_else(|| Some(resolve(&machine.transport, &format!("{host}:0"))?.ip()));
+            let address = address.or_else(|| address_of(&machine.transport, host));
             if let Some(address) = address {
                 *host = address.to_string();
                 servers.push(address);
@@ -159,13 +193,10 @@ impl Discovery {
             (node.address, node.postgres_port) = (address.ip(), address.port());
         }
         let listen = config.text("restapi.listen").and_then(|host| host.parse::<SocketAddr>().ok());
-        // Debian's `/etc/hosts` gives a host's own name a loopback address. Patroni may not answer there.
-        if let Some(listen) = listen
-            && node.address.is_loopback()
-            && !listen.ip().is_unspecified()
-        {
-            node.address = listen.ip();
-        }
+        let connect = rest.as_deref().and_then(|host| resolve_beside(node.address, &node.transport, host));
+        // Debian's `/etc/hosts` gives a host's own name a loopback address, and Patroni may not answer there.
+        let mut usable = [connect, listen].into_iter().flatten().map(|address| address.ip());
+        node.rest_address = usable.find(|address| !address.is_loopback() && !address.is_unspecified());
         if let Some(port) = rest.as_deref().and_then(port_of) {
             node.rest_port = port;
         }
@@ -180,10 +211,10 @@ impl Discovery {
         let process = Process::of(Server::Patroni, node).ok();
         // Without `log.dir`, Patroni writes its log to stderr, which leads to a file or to systemd.
         let file = || fs::read_link(format!("/proc/{}/fd/2", process.as_ref()?.pid())).ok();
-        let file = || file().filter(|file| file.is_file()).map(Log::File);
-        let unit = || process.as_ref().and_then(unit_of).map(Log::Journal);
+        let file = || file().filter(|file| file.is_file()).map(LogLocation::File);
+        let unit = || process.as_ref().and_then(unit_of).map(LogLocation::Journal);
         node.patroni_log = match config.text("log.dir") {
-            Some(folder) => Some(Log::File(Path::new(&folder).join("patroni.log"))),
+            Some(folder) => Some(LogLocation::File(Path::new(&folder).join("patroni.log"))),
             None if matches!(node.transport, Target::Container(_)) => None,
             None => file().or_else(unit),
         };
@@ -202,21 +233,31 @@ impl Discovery {
         let access = Access::of(cluster);
         self.unknown.extend(access.troubles.iter().cloned());
         let api = access.rest(&cluster.nodes[0]);
-        let mut answer = async |path| match tokio::time::timeout(PATIENCE, get(&api, path)).await {
-            Ok(Ok((_, body))) => serde_json::from_slice::<Map<String, Value>>(&body).ok(),
-            Ok(Err(error)) => {
-                self.unknown.push(format!("{}: {}", api.url(path), in_a_line(&error)));
-                None
-            }
-            Err(_) => {
-                self.unknown.push(format!("{}: no answer in time", api.url(path)));
-                None
-            }
+        let mut refusals = Vec::new();
+        let mut answer = async |path| {
+            let why = match tokio::time::timeout(PATIENCE, get(&api, path)).await {
+                Ok(Ok((status, body))) => match serde_json::from_slice::<Map<String, Value>>(&body) {
+                    Ok(answer) => return Some(answer),
+                    Err(_) => format!("status {status}"),
+                },
+                Ok(Err(error)) => in_a_line(&error),
+                Err(_) => "no answer in time".to_owned(),
+            };
+            refusals.push(format!("{}: {why}", api.url(path)));
+            None
         };
         let about = answer("/patroni").await.unwrap_or_default();
         let dynamic = answer("/config").await;
-        let members = answer("/cluster").await.unwrap_or_default();
-        let version = about.get("patroni").and_then(|patroni| patroni["version"].as_str());
+        let members = answer("/cluster").await;
+        if dynamic.is_some() && members.is_some() {
+            self.unknown.extend(refusals);
+        } else {
+            // All requests most often fail for the same reason.
+            self.refusal = refusals.into_iter().next();
+            self.peers = self.peers_of(&cluster.nodes[0], &access).await;
+        }
+        let members = members.unwrap_or_default();
+        let version = PatroniSetup::version_in(&about);
         let own = &cluster.nodes[0];
         let patroni = Process::of(Server::Patroni, own).ok();
         let watchdog = watchdog(config)
@@ -228,6 +269,14 @@ impl Discovery {
         if let Some(dynamic) = &dynamic {
             cluster.timings = Timings::DEFAULT.configured(dynamic);
             cluster.patroni.standby_cluster = self.sources(&cluster.nodes[0].transport, dynamic);
+            match physical_slots(&cluster.nodes[0], &access).await {
+                Ok(slots) => {
+                    self.slots = slots.into_iter().filter(|slot| !is_configured(dynamic, slot)).collect();
+                }
+                Err(why) => {
+                    self.unknown.push(format!("the replication slots of {}: {why}", cluster.nodes[0].name));
+                }
+            }
         }
         let members: Vec<_> =
             members.get("members").and_then(Value::as_array).into_iter().flatten().collect();
@@ -247,20 +296,30 @@ impl Discovery {
         if let Some(own) = cluster.nodes.first_mut()
             && own.address.is_loopback()
         {
-            own.address = towards_peer.unwrap_or(own.address);
+            own.address = towards_peer.or(own.rest_address).unwrap_or(own.address);
         }
+        self.pgbouncer = observe::pgbouncer_of(&cluster.nodes[0]).await;
         if config.has("etcd3") {
             cluster.etcd = self.etcd(cluster, config).await;
         }
+    }
+
+    /// Returns the addresses of the servers with which a node's PostgreSQL replicates.
+    async fn peers_of(&mut self, node: &Node, access: &Access) -> Vec<IpAddr> {
+        let hosts = replication_peers(node, access).await.unwrap_or_else(|why| {
+            self.unknown.push(format!("with which servers PostgreSQL on {} replicates: {why}", node.name));
+            Vec::new()
+        });
+        let addresses = hosts.iter().filter_map(|host| address_of(&node.transport, host));
+        addresses.filter(|address| !address.is_loopback()).collect()
     }
 
     /// Returns the addresses of the servers that a standby cluster replays, or `None` if it is no standby cluster.
     fn sources(&mut self, place: &Target, dynamic: &Map<String, Value>) -> Option<Vec<IpAddr>> {
         let mut addresses = Vec::new();
         for host in replayed_hosts(dynamic)? {
-            // An address has no port, so any port will do.
-            match resolve(place, &format!("{host}:5432")) {
-                Some(address) => addresses.push(address.ip()),
+            match address_of(place, host) {
+                Some(address) => addresses.push(address),
                 None => self.unknown.push(format!(
                     "the address of {host}, which this standby cluster replays: add it to `standby_cluster` in [patroni]"
                 )),
@@ -278,12 +337,14 @@ impl Discovery {
             return EtcdEndpoints::at(urls);
         }
         let asked = Inventory { etcd: EtcdEndpoints::at(named), ..cluster.clone() };
+        let mut members = Err("Patroni's configuration names no endpoint".to_owned());
         // The certificates depend on whether an endpoint is served by HTTPS.
-        let members = match gateways(&asked, &Access::of(&asked)).ok().and_then(|all| all.into_iter().next())
-        {
-            Some(etcd) => Gateway::members(&etcd).await.map_err(|why| why.to_string()),
-            None => Err("Patroni's configuration names no endpoint".to_owned()),
-        };
+        for etcd in gateways(&asked, &Access::of(&asked)).unwrap_or_default() {
+            members = etcd.members().await.map_err(|why| why.to_string());
+            if members.is_ok() {
+                break;
+            }
+        }
         let mut members = members.unwrap_or_else(|why| {
             self.unknown.push(format!("the members of etcd: {why}"));
             Vec::new()
@@ -297,37 +358,15 @@ impl Discovery {
     }
 }
 
-/// Returns the machines of these endpoints that are not nodes, by the names of etcd's members. How netsplit can enter them is unknown.
-fn apart(nodes: &[Node], endpoints: &[String], members: &[EtcdMember]) -> Vec<Node> {
-    let mut apart: Vec<Node> = Vec::new();
-    for address in endpoints.iter().filter_map(|url| endpoint_address(url)).filter(|ip| !ip.is_loopback()) {
-        let known = nodes.iter().chain(&apart);
-        if known.clone().any(|node| node.address == address) {
-            continue;
-        }
-        let is_there = |url: &String| endpoint_address(url) == Some(address);
-        let member = members.iter().find(|member| member.urls.iter().any(is_there));
-        // `default` is etcd's default.
-        let is_free = |name: &str| {
-            !["default", "local"].contains(&name) && !known.clone().any(|node| node.name == name)
-        };
-        let name = member.map(|member| member.name.clone()).filter(|name| {
-            let is_word = name.chars().all(|one| one.is_alphanumeric() || "-_.".contains(one));
-            is_word && name.starts_with(char::is_alphanumeric) && is_free(name)
-        });
-        let name = name.unwrap_or_else(|| {
-            let mut number = apart.len() + 1;
-            while !is_free(&format!("etcd{number}")) {
-                number += 1;
-            }
-            format!("etcd{number}")
-        });
-        apart.push(Node::new(&name, Target::Local, address));
-    }
-    apart
+/// Returns whether Patroni's dynamic configuration names a replication slot. Then it belongs to another program, such as one that archives
+/// WAL. Patroni removes every other slot that belongs to no member.
+fn is_configured(dynamic: &Map<String, Value>, slot: &str) -> bool {
+    let mut ignored = dynamic.get("ignore_slots").and_then(Value::as_array).into_iter().flatten();
+    dynamic.get("slots").is_some_and(|slots| slots.get(slot).is_some())
+        || ignored.any(|one| one["name"] == *slot)
 }
 
-/// Returns what decides how Patroni takes a fault.
+/// Returns the settings that decide how Patroni reacts to a fault.
 fn setup(
     config: &PatroniConfig,
     version: Option<&str>,
@@ -340,11 +379,15 @@ fn setup(
     };
     // The node's own configuration takes precedence over the dynamic one.
     let inside = config.text(key).map(|_| config.flag(key)).or_else(|| dynamic.map(shared));
+    let store = STORES.iter().find(|(section, _)| config.has(section));
+    // `[etcd]` has the ports of etcd 3.
+    let with_ports = store.filter(|(_, store)| *store != Store::Etcd3);
     let known = PatroniSetup {
         version: version.map(str::to_owned),
         local: inside.map(|inside| if inside { LocalConnection::Socket } else { LocalConnection::Tcp }),
         https: config.text("restapi.certfile").is_some(),
-        store: STORES.iter().find(|(section, _)| config.has(section)).map(|(_, store)| *store),
+        store: store.map(|(_, store)| *store),
+        store_ports: with_ports.map(|(section, _)| store_ports(config, section)).unwrap_or_default(),
         log_level: config.text("log.level"),
         ..PatroniSetup::default()
     };
@@ -392,85 +435,13 @@ fn member(place: &Target, value: &Value) -> Option<Node> {
     let address = resolve(place, &format!("{host}:{}", value["port"].as_u64().unwrap_or(5432)))?;
     let mut node = Node::new(name, Target::Local, address.ip());
     node.postgres_port = address.port();
-    if let Some(port) = value["api_url"].as_str().and_then(|url| port_of(url.split('/').nth(2)?)) {
+    let api = value["api_url"].as_str().and_then(|url| url.split('/').nth(2));
+    if let Some(port) = api.and_then(port_of) {
         node.rest_port = port;
     }
+    let api = api.and_then(|host| resolve_beside(node.address, place, host)).map(|address| address.ip());
+    node.rest_address = api.filter(|address| !address.is_loopback());
     Some(node)
-}
-
-/// Returns the endpoints as Patroni's configuration names them.
-fn endpoints_of(config: &PatroniConfig) -> Vec<String> {
-    let protocol = config.text("etcd3.protocol").unwrap_or_else(|| "http".to_owned());
-    let one = || config.text("etcd3.host").or_else(|| config.text("etcd3.url")).into_iter().collect();
-    let hosts = Some(config.list("etcd3.hosts")).filter(|hosts| !hosts.is_empty()).unwrap_or_else(one);
-    let url = |host: String| {
-        let url = if host.contains("://") { host } else { format!("{protocol}://{host}") };
-        let has_port = url.rsplit('/').next().is_some_and(|host| port_of(host).is_some());
-        if has_port { url } else { format!("{url}:2379") }
-    };
-    hosts.into_iter().map(url).collect()
-}
-
-/// Returns URLs with addresses instead of names, and whether other hosts can reach one of them. If they can, a loopback address
-/// beside it becomes the node's own.
-fn addressed(own: &Node, urls: &[String]) -> (bool, Vec<String>) {
-    let parts = urls.iter().filter_map(|url| url.trim_end_matches('/').split_once("://"));
-    let mut found: Vec<(&str, SocketAddr)> =
-        parts.filter_map(|(scheme, host)| Some((scheme, resolve(&own.transport, host)?))).collect();
-    let reachable = found.iter().any(|(_, address)| !address.ip().is_loopback());
-    for (_, address) in &mut found {
-        if reachable && address.ip().is_loopback() {
-            address.set_ip(own.address);
-        }
-    }
-    let mut seen = BTreeSet::new();
-    found.retain(|one| seen.insert(*one));
-    (reachable, found.into_iter().map(|(scheme, address)| format!("{scheme}://{address}")).collect())
-}
-
-/// Returns the address of `NAME:PORT`, as the processes at `place` find it. Other hosts cannot use a loopback address, so it is only
-/// taken if there is no other.
-fn resolve(place: &Target, host: &str) -> Option<SocketAddr> {
-    let mut addresses = match place {
-        Target::Container(container) => resolve_inside(container, host).unwrap_or_default(),
-        _ => Vec::new(),
-    };
-    if addresses.is_empty() {
-        addresses = host.to_socket_addrs().ok()?.collect();
-    }
-    let usable = addresses.into_iter().filter(|address| !address.ip().is_unspecified());
-    usable.min_by_key(|address| address.ip().is_loopback())
-}
-
-/// Asks a container for the addresses of `NAME:PORT`, because it has its own `/etc/hosts` and name servers. Returns `None` if it cannot
-/// say.
-///
-/// A thread that entered the container's mounts to look up a name would load the container's libraries, with the rights of root.
-fn resolve_inside(container: &str, host: &str) -> Option<Vec<SocketAddr>> {
-    if host.parse::<SocketAddr>().is_ok() {
-        return None;
-    }
-    let (name, port) = (host.rsplit_once(':')?.0, port_of(host)?);
-    let mut ask = command_of(Container::named(container).ok()?.engine);
-    ask.args(["exec", container, "getent", "ahosts", name]);
-    let answer = Program::new(ask).succeed(PATIENCE, &|| false).ok()?.stdout;
-    let addresses = answer.lines().filter_map(|line| line.split_whitespace().next()?.parse::<IpAddr>().ok());
-    Some(addresses.map(|address| SocketAddr::new(address, port)).collect())
-}
-
-/// Returns the address from which this host reaches a peer. Sends nothing.
-fn address_towards(peer: IpAddr) -> Option<IpAddr> {
-    let any: IpAddr =
-        if peer.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-    let socket = UdpSocket::bind((any, 0)).ok()?;
-    // The port does not matter, but must not be 0.
-    socket.connect((peer, 1)).ok()?;
-    let own = socket.local_addr().ok()?.ip();
-    (own != peer).then_some(own)
-}
-
-fn port_of(host: &str) -> Option<u16> {
-    host.rsplit_once(':')?.1.parse().ok()
 }
 
 /// Returns the folder of the Unix socket, which is the fifth line of `postmaster.pid`.
@@ -484,68 +455,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_endpoints_of_etcd_as_people_write_them() {
-        for (text, urls) in [
-            (
-                "etcd3: {hosts: '10.0.0.1:2379,10.0.0.2:2379', protocol: https}",
-                vec!["https://10.0.0.1:2379", "https://10.0.0.2:2379"],
-            ),
-            ("etcd3: {host: 127.0.0.1}", vec!["http://127.0.0.1:2379"]),
-            ("etcd3: {url: 'https://10.0.0.1:2390'}", vec!["https://10.0.0.1:2390"]),
-            ("consul: {host: x}", vec![]),
-        ] {
-            assert_eq!(endpoints_of(&PatroniConfig::parsed(text, &[])), urls, "{text}");
-        }
-    }
-
-    #[test]
     fn a_member_as_patroni_lists_it() {
         let listed = serde_json::json!({
             "name": "db1", "role": "leader", "state": "running", "host": "10.0.0.1", "port": 5433,
-            "api_url": "https://10.0.0.1:8009/patroni"
+            "api_url": "https://10.1.0.1:8009/patroni"
         });
         let node = member(&Target::Local, &listed).expect("a member");
         assert_eq!((node.name.as_str(), node.postgres_port, node.rest_port), ("db1", 5433, 8009));
+        assert_eq!(node.addresses().collect::<Vec<_>>(), [[10, 0, 0, 1], [10, 1, 0, 1]].map(IpAddr::from));
         // A member that has not started yet has no address.
         let stopped = serde_json::json!({"name": "db2", "role": "replica", "state": "stopped"});
         assert_eq!(member(&Target::Local, &stopped), None);
     }
 
     #[test]
-    fn other_hosts_reach_etcd_on_this_one() {
-        let own = Node::new("db1", Target::Local, [10, 0, 0, 1].into());
-        for (named, reachable, urls) in [
-            (
-                ["http://127.0.1.1:2379", "http://10.0.0.2:2379/"],
-                true,
-                ["http://10.0.0.1:2379", "http://10.0.0.2:2379"],
-            ),
-            (
-                ["http://127.0.0.1:2379", "http://127.0.0.1:2389"],
-                false,
-                ["http://127.0.0.1:2379", "http://127.0.0.1:2389"],
-            ),
-        ] {
-            let expected = (reachable, urls.map(str::to_owned).to_vec());
-            assert_eq!(addressed(&own, &named.map(str::to_owned)), expected);
+    fn a_slot_that_the_configuration_names_belongs_to_no_member() {
+        let dynamic = serde_json::json!({
+            "slots": {"archive": {"type": "physical"}},
+            "ignore_slots": [{"type": "logical"}, {"name": "backup", "type": "physical"}]
+        });
+        let dynamic = dynamic.as_object().expect("a configuration");
+        for (slot, expected) in [("archive", true), ("backup", true), ("db1", false)] {
+            assert_eq!(is_configured(dynamic, slot), expected, "{slot}");
+            assert!(!is_configured(&Map::new(), slot), "{slot}");
         }
-    }
-
-    #[test]
-    fn etcd_on_other_machines_has_the_names_of_its_members() {
-        let nodes = [Node::new("db1", Target::Local, [10, 0, 0, 1].into())];
-        let member = |name: &str, last: u8| EtcdMember {
-            name: name.to_owned(),
-            urls: vec![format!("https://10.0.0.{last}:2379")],
-        };
-        let members = [member("db1", 1), member("infra-a", 4), member("default", 5), member("db1", 6)];
-        let urls = [1, 4, 5, 6, 7, 4].map(|last| format!("https://10.0.0.{last}:2379"));
-        let found = apart(&nodes, &urls, &members);
-        let found: Vec<_> = found.iter().map(|one| format!("{} {}", one.name, one.address)).collect();
-        assert_eq!(found, ["infra-a 10.0.0.4", "etcd2 10.0.0.5", "etcd3 10.0.0.6", "etcd4 10.0.0.7"]);
-        assert!(apart(&nodes, &urls[..1], &members).is_empty());
-        let names = apart(&nodes, &urls[1..3], &[member("etcd2", 4)]).into_iter().map(|one| one.name);
-        assert_eq!(names.collect::<Vec<_>>(), ["etcd2", "etcd3"], "each name is there once");
     }
 
     #[test]
@@ -585,14 +518,18 @@ mod tests {
             let own = PatroniConfig::parsed(own, &[]);
             assert_eq!(setup(&own, None, dynamic.as_object()).local, local, "{dynamic}");
         }
-        for (own, store) in [
-            ("etcd3: {host: x}", Some(Store::Etcd3)),
-            ("consul: {host: '127.0.0.1:8500'}", Some(Store::Consul)),
-            ("exhibitor: {hosts: [x], port: 8181}", Some(Store::Zookeeper)),
-            ("kubernetes: {}", Some(Store::Kubernetes)),
-            ("x: 1", None),
+        for (own, store, ports) in [
+            ("etcd3: {host: 'x:2389'}", Some(Store::Etcd3), &[][..]),
+            ("consul: {host: '127.0.0.1:8501'}", Some(Store::Consul), &[8501]),
+            ("consul: {url: 'https://x:8502/'}", Some(Store::Consul), &[8502]),
+            ("zookeeper: {hosts: ['x:2182', 'y:2183', z]}", Some(Store::Zookeeper), &[2182, 2183]),
+            ("exhibitor: {hosts: [x], port: 8181}", Some(Store::Zookeeper), &[8181]),
+            ("raft: {self_addr: 'x:5010', partner_addrs: ['y:5011']}", Some(Store::Raft), &[5010, 5011]),
+            ("kubernetes: {}", Some(Store::Kubernetes), &[]),
+            ("x: 1", None, &[]),
         ] {
-            assert_eq!(setup(&PatroniConfig::parsed(own, &[]), None, None).store, store, "{own}");
+            let read = setup(&PatroniConfig::parsed(own, &[]), None, None);
+            assert_eq!((read.store, read.store_ports), (store, ports.iter().copied().collect()), "{own}");
         }
         assert_eq!(namespace(&PatroniConfig::parsed("namespace: /db/", &[])), "/db/");
         assert_eq!(namespace(&PatroniConfig::parsed("x: 1", &[])), "/service/");

@@ -16,7 +16,7 @@ use rustix::{
 use crate::{
     backend::{
         Interface, InterfaceError, bring_up,
-        datapath::{Answer, Datapath, DatapathError, part_from_the_machines, program_names},
+        datapath::{Datapath, DatapathError, TestRunOutput, part_from_the_machines, program_names},
         interfaces, link,
     },
     cut::{self, CutError, Guard},
@@ -208,7 +208,7 @@ fn hit(before: &[CutStatus], after: &[CutStatus]) -> Option<usize> {
 }
 
 /// Translates a program's verdict (`linux/bpf.h`, `linux/pkt_cls.h`).
-fn outcome(hook: HookKind, answer: &Answer) -> Result<Outcome, TrialError> {
+fn outcome(hook: HookKind, answer: &TestRunOutput) -> Result<Outcome, TrialError> {
     use HookKind::{TcEgress, TcIngress, Xdp};
     let answered = || {
         let packet = Packet::of_frame(&answer.frame).ok().flatten();

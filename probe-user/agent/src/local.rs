@@ -8,24 +8,24 @@ use std::{
 
 use crate::{
     act::{self, ServiceManager, UntilEnd},
-    backend::{Reach, why_nft},
+    backend::{RevertScope, why_nft},
     cut::{self, CutError, Ready},
     discover::discover,
     examine::{examine, inspect},
     explain::{self, TrialError},
-    host::{check_whereabouts, identify, installed_servers, is_own},
+    host::{Process, check_whereabouts, identify, installed_servers, is_own},
     observe::{
         HitCount, ObserveError, Watch,
-        probe::{Hosts, Prover, ThisMachine, probe_edges},
+        probe::{ProbeHosts, Prover, ThisMachine, probe_edges},
         roles_now,
     },
 };
 use netsplit_model::{
-    agent::{Agent, Answer, HostFacts, PutBack, RefusalReason, Refused, Request, Stop, Watching},
+    agent::{Agent, Answer, HostFacts, PutBack, RefusalReason, Refused, Request, StopCheck, Watching},
     clock::BootInstant,
     cluster::Inventory,
     cut::{CutId, CutStatus},
-    events::EventSink,
+    events::{Event, EventSink, Reverted, Source},
     lock,
     proof::PlannedEdge,
 };
@@ -129,30 +129,25 @@ impl Local {
         let own_cut = lock(&self.own_cuts).remove(id);
         match own_cut {
             None => Ok(cut::revert(id)?),
-            Some(mut own_cut) => match own_cut.revert() {
-                Ok(ended) => Ok(ended),
-                Err(error) => {
+            Some(mut own_cut) => {
+                let ended = own_cut.revert();
+                if own_cut.in_force {
                     // The agent tries again when it ends; if that fails too, the lease ends the cut.
                     lock(&self.own_cuts).insert(id.clone(), own_cut);
-                    Err(error.into())
                 }
-            },
+                Ok(ended?)
+            }
         }
     }
 
     fn watch(&self, whom: Watching) -> Result<(), Refused> {
-        let (cluster, events) = (self.cluster()?, self.events.clone());
-        let started = match whom {
-            Watching::Run => Watch::start(cluster, events),
-            Watching::Live { writes } => Watch::start_live(cluster, events, writes),
-        };
-        *lock(&self.watch) = Some(started?);
+        *lock(&self.watch) = Some(Watch::start(self.cluster()?, self.events.clone(), whom)?);
         Ok(())
     }
 }
 
 impl Agent for Local {
-    fn ask(&self, request: Request, stop: &Stop<'_>) -> Result<Answer, Refused> {
+    fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         match request {
             Request::Describe => return Ok(Answer::Host(self.describe())),
             Request::Roles => return Ok(Answer::Roles(roles_now(self.cluster()?)?)),
@@ -166,7 +161,7 @@ impl Agent for Local {
             Request::Discover(target) => return Ok(Answer::Discovered(Box::new(discover(&target)?))),
             Request::Identify(target) => {
                 let found = identify(&target);
-                let found = found.map_err(|error| Refused::because(RefusalReason::Place, &error))?;
+                let found = found.map_err(|error| Refused::because(RefusalReason::Namespace, &error))?;
                 return Ok(Answer::Namespace(found));
             }
             Request::Prepare(asked) => {
@@ -192,11 +187,24 @@ impl Agent for Local {
             Request::Inspect => {
                 return Ok(Answer::Findings(inspect(self.cluster()?, self.services.as_ref())?));
             }
+            Request::Reserve(run) => act::reserve(&run, self.cluster()?, &self.until_end)?,
             Request::Status => return Ok(Answer::Parts(cut::status()?)),
-            Request::Revert(id) => return Ok(Answer::Parts(self.revert(&id)?)),
+            Request::OtherHosts => return Ok(Answer::OtherHosts(cut::other_hosts()?)),
+            Request::Revert(id) => {
+                let ended = self.revert(&id)?;
+                // Other hosts of the cut may answer much later, so each one reports the moment itself. The runner records
+                // the end of a lease, because an event from here would count as late.
+                for last in ended.iter().filter(|last| !last.expired) {
+                    self.events.send(Event::now(Some(&last.node), Source::Cut, None, Reverted::of(last)));
+                }
+                return Ok(Answer::Parts(ended));
+            }
+            Request::RevertOn { cut, targets } => {
+                return Ok(Answer::Parts(cut::revert_on(&cut, &targets)?));
+            }
             Request::RevertAll { every_host } => {
-                let reach = if every_host { Reach::EveryHost } else { Reach::OwnHost };
-                return Ok(Answer::Removed(cut::revert_all(reach)?));
+                let scope = if every_host { RevertScope::EveryHost } else { RevertScope::OwnHost };
+                return Ok(Answer::Removed(cut::revert_all(scope)?));
             }
             Request::Watch(whom) => self.watch(whom)?,
             Request::Seen { within } => {
@@ -207,7 +215,7 @@ impl Agent for Local {
             Request::EndWatch { last_check } => {
                 let watch = lock(&self.watch).take();
                 if let Some(watch) = watch {
-                    watch.stop_within(last_check);
+                    watch.stop(last_check);
                 }
             }
             Request::Act(act) => {
@@ -216,9 +224,14 @@ impl Agent for Local {
             }
             Request::PutBack => {
                 let (done, failed) = self.until_end.undo();
-                return Ok(Answer::PutBack(PutBack { done, failed }));
+                return Ok(Answer::PutBack(PutBack { done, failed, unknown: None }));
             }
-            Request::LeftStopped { start } => return Ok(Answer::PutBack(act::left_stopped(start))),
+            Request::KillAgent((pid, begin)) => {
+                if let Some(agent) = Process::begun_at(pid, begin) {
+                    agent.kill();
+                }
+            }
+            Request::LeftBehind { undo } => return Ok(Answer::PutBack(act::left_behind(undo))),
         }
         Ok(Answer::Done)
     }
@@ -227,6 +240,7 @@ impl Agent for Local {
 /// A cut that the agent made for its cluster. Dropping it reverts the cut.
 struct OwnCut {
     cut: CutId,
+    /// Whether it still has to be reverted.
     in_force: bool,
     /// The prover, if there is something to probe, and the hit counter, once the controller has asked for them.
     observers: Option<(Option<Prover>, HitCount)>,
@@ -240,9 +254,9 @@ impl OwnCut {
     fn revert(&mut self) -> Result<Vec<CutStatus>, CutError> {
         // The prover stops first: a running probe must still meet the cut, and its hits must still be counted.
         self.observers = None;
-        let ended = cut::revert(&self.cut)?;
-        self.in_force = false;
-        Ok(ended)
+        let ended = cut::revert(&self.cut);
+        self.in_force = !matches!(ended, Ok(_) | Err(CutError::NoSuchCut(_)));
+        ended
     }
 }
 
@@ -250,6 +264,7 @@ impl Drop for OwnCut {
     fn drop(&mut self) {
         if self.in_force
             && let Err(error) = self.revert()
+            && self.in_force
         {
             tracing::error!(cut = %self.cut, %error, "a cut could not be reverted; its lease ends it");
         }
@@ -279,8 +294,11 @@ impl From<TrialError> for Refused {
 
 impl From<ObserveError> for Refused {
     fn from(error: ObserveError) -> Self {
-        let reason =
-            if matches!(error, ObserveError::Place(_)) { RefusalReason::Place } else { RefusalReason::Host };
+        let reason = if matches!(error, ObserveError::Namespace(_)) {
+            RefusalReason::Namespace
+        } else {
+            RefusalReason::Host
+        };
         Self::because(reason, &error)
     }
 }

@@ -28,7 +28,7 @@ use crate::{
     act::Systemd,
     backend::{HostId, missing_capabilities},
     cut::own_connections,
-    host::{call_this_host, check_whereabouts, is_own},
+    host::{begin_of, call_this_host, check_whereabouts, is_own},
 };
 use netsplit_model::{
     agent::{Agent, Answer, RefusalReason, Refused, Request},
@@ -90,6 +90,7 @@ pub fn serve() -> io::Result<()> {
 
 fn hello() -> Hello {
     let system = rustix::system::uname();
+    let pid = std::process::id();
     Hello {
         protocol: PROTOCOL,
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -97,19 +98,17 @@ fn hello() -> Hello {
         uid: rustix::process::geteuid().as_raw(),
         kernel: system.release().to_string_lossy().into_owned(),
         boot: boot(),
+        process: (pid, begin_of(pid).unwrap_or_default()),
         way_in: own_connections(),
         missing: missing_capabilities().into_iter().map(str::to_owned).collect(),
     }
 }
 
-/// Returns what distinguishes this boot of this host from all others: the kernel's name for its own boot, the PID namespace, and the start
+/// Returns what distinguishes this boot of this host from all others: the random id of the kernel's boot, the PID namespace, and the start
 /// time of the first process there. A container boots without its kernel.
 pub fn boot() -> String {
     let kernel = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
-    let first = fs::read_to_string("/proc/1/stat").unwrap_or_default();
-    // Field 22 (`proc_pid_stat(5)`); the second one is a name in parentheses.
-    let started =
-        first.rsplit_once(')').and_then(|(_, rest)| rest.split_whitespace().nth(19)).unwrap_or_default();
+    let started = begin_of(1).map(|ticks| ticks.to_string()).unwrap_or_default();
     format!("{}/{}/{started}", kernel.trim(), HostId::own().0)
 }
 
@@ -216,7 +215,7 @@ impl Session {
                     "the agent failed unexpectedly; its stderr says why".to_owned(),
                 ))
             });
-            if leave_nothing && answer.is_ok() {
+            if leave_nothing {
                 remove_own_file();
             }
             session.outbox.push(FromAgent::Answer(number, Box::new(answer)));

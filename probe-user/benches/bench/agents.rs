@@ -1,14 +1,14 @@
 //! Measures a cut over many hosts: how long it takes, how far apart the hosts start it, and what it costs the controller.
 
 use std::{
-    fs,
+    env, fs,
     os::unix::fs::PermissionsExt,
     path::Path,
-    thread,
+    process::{Command, Stdio},
     time::{Duration, Instant},
 };
 
-use netsplit_fleet::{Fleet, Member, Remote};
+use netsplit_fleet::{Fleet, FleetMember, Remote};
 use netsplit_model::{
     agent::{self, Agent, TO_THE_END},
     cluster::{SshHost, Target},
@@ -16,17 +16,22 @@ use netsplit_model::{
     events::EventSink,
     policy::NodePlan,
 };
-use rustix::time::{ClockId, clock_gettime};
+use rustix::{
+    process::{Signal, set_parent_process_death_signal},
+    time::{ClockId, clock_gettime},
+};
 
 use crate::{
-    Args, Explain, Failure, harness,
+    Explain, Failure, harness,
     report::{Better, Goal, Measurement, Row},
     statistics::Summary,
 };
 
 const METHOD: &str = "Each host is an agent in network, mount and process namespaces of its own on this machine, started by the \
-real code with a stand-in for ssh. They share one clock, so the true spread is measured: from the last moment at which a kernel used \
-the old rules to the first at which all used the new ones. A commit includes the time for which it is armed ahead.";
+real code with a stand-in for ssh. The spread is from the last moment at which a kernel used the old rules to the first at which all used \
+the new ones. The controller compares its clock with that of each host, as it does over a network. The true spread can be longer by up to \
+twice the largest error of a clock. A commit includes the time for which it is armed ahead. Each number of hosts has a controller process \
+of its own: its memory is the most that this process had resident.";
 
 /// A script that stands in for ssh. It runs the command in new namespaces, as `ssh HOST COMMAND` runs it on a host.
 const SSH: &str = r#"#!/bin/sh
@@ -36,7 +41,7 @@ exec unshare --net --pid --mount --fork --kill-child --mount-proc sh -c '
     mount -t bpf bpf /sys/fs/bpf; ip link set lo up; exec sh -c "$1"' sh "$3"
 "#;
 
-/// The goal for three hosts on one machine, in microseconds.
+/// The goal for three hosts on one machine, in microseconds. With more hosts, the goal is the largest error of a clock.
 const SPREAD: f64 = 100.0;
 
 /// Puts the stand-in for ssh into a folder, which has to come first in `PATH`.
@@ -46,25 +51,18 @@ pub(crate) fn install_ssh(folder: &Path) -> std::io::Result<()> {
     fs::set_permissions(file, fs::Permissions::from_mode(0o755))
 }
 
-pub(crate) fn measure(args: &Args) -> Result<(Measurement, Vec<Goal>), Failure> {
-    let (sizes, rounds): (&[usize], _) = if args.quick { (&[3], 2) } else { (&[3, 10, 30, 100], 10) };
+pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> {
+    let sizes: &[usize] = if quick { &[3] } else { &[3, 10, 30, 100] };
     let (mut rows, mut goals) = (Vec::new(), Vec::new());
     for &hosts in sizes {
-        let figures = many(hosts, rounds)?;
-        for (case, samples) in figures {
+        let measured = with_own_controller(hosts, quick)?;
+        goals.extend(goal(hosts, &measured));
+        for (case, samples) in measured {
             let Some(figures) = Summary::of(&samples) else { continue };
-            if hosts == 3 && case == SPREAD_CASE {
-                goals.push(Goal {
-                    what: "a cut of three hosts starts on all of them within 0.1 ms".to_owned(),
-                    figure: format!("{:.0} µs", figures.median),
-                    met: figures.median < SPREAD,
-                });
-            }
-            let (case, size) = (case.to_owned(), format!("{hosts} hosts"));
             rows.push(Row {
                 case,
                 contender: "netsplit".to_owned(),
-                size,
+                size: format!("{hosts} hosts"),
                 figures,
                 above: None,
                 ratio: None,
@@ -84,25 +82,55 @@ pub(crate) fn measure(args: &Args) -> Result<(Measurement, Vec<Goal>), Failure> 
 }
 
 const SPREAD_CASE: &str = "spread, µs";
+const CLOCK_CASE: &str = "largest error of a clock, µs";
 
-/// Connects to this many hosts, then applies and reverts a cut of all of them in each round. Returns the samples of each case.
-fn many(hosts: usize, rounds: usize) -> Result<Vec<(&'static str, Vec<f64>)>, Failure> {
+/// Returns whether a cut of this many hosts starts on all of them soon enough, at the median.
+fn goal(hosts: usize, measured: &[(String, Vec<f64>)]) -> Option<Goal> {
+    let median = |wanted: &str| {
+        let (_, samples) = measured.iter().find(|(case, _)| case == wanted)?;
+        Summary::of(samples).map(|figures| figures.median)
+    };
+    let spread = median(SPREAD_CASE)?;
+    let (most, words) =
+        if hosts == 3 { (SPREAD, "0.1 ms") } else { (median(CLOCK_CASE)?, "the largest error of a clock") };
+    Some(Goal {
+        what: format!("a cut of {hosts} hosts starts on all of them within {words}"),
+        figure: format!("{spread:.0} µs, of at most {most:.0} µs"),
+        met: spread <= most,
+    })
+}
+
+/// Runs [`control`] in a new process, because this one keeps memory of earlier measurements. Returns the samples of each case.
+fn with_own_controller(hosts: usize, quick: bool) -> Result<Vec<(String, Vec<f64>)>, Failure> {
+    let mut controller = Command::new(env::current_exe().explain("the program of the bench")?);
+    controller.arg("--controller").arg(hosts.to_string()).args(quick.then_some("--quick"));
+    let output = controller.stderr(Stdio::inherit()).output().explain("the controller")?;
+    if !output.status.success() {
+        return Err(Failure::new(format!("the controller of {hosts} hosts failed ({})", output.status)));
+    }
+    serde_json::from_slice(&output.stdout).explain("the figures of the controller")
+}
+
+/// Connects to this many hosts, then applies and reverts a cut of all of them in each round. Returns the samples of each case, as
+/// JSON.
+pub(crate) fn control(hosts: usize, quick: bool) -> Result<String, Failure> {
+    // This process ends with the bench.
+    set_parent_process_death_signal(Some(Signal::KILL)).explain("the signal at the end of the bench")?;
+    let rounds = if quick { 2 } else { 10 };
     let names: Vec<_> =
         (1..=hosts).map(|number| SshHost { user: None, host: format!("host{number}"), port: None }).collect();
-    let (memory, began) = (resident(), Instant::now());
-    let connected = thread::scope(|scope| {
-        let connect = |host| move || Remote::connect(host, None, false, EventSink::discard());
-        let connecting: Vec<_> = names.iter().map(|host| scope.spawn(connect(host))).collect();
-        let joined = connecting.into_iter().map(|one| one.join().expect("a connection does not panic"));
-        joined.collect::<Result<Vec<_>, _>>()
-    });
-    let agents = connected.explain("the agents")?;
+    let began = Instant::now();
+    let connected = harness::at_once(&names, |host| Remote::connect(host, None, false, EventSink::discard()));
+    let agents = connected.into_iter().collect::<Result<Vec<_>, _>>().explain("the agents")?;
     let connect = vec![milliseconds(began.elapsed())];
-    let members = names.iter().zip(agents).map(|(host, agent)| Member::on(host.clone(), agent)).collect();
+    let members =
+        names.iter().zip(agents).map(|(host, agent)| FleetMember::on(host.clone(), agent)).collect();
     let fleet = Fleet::new(members, None, EventSink::discard());
     let fleet: &dyn Agent = &fleet;
 
-    let (mut prepare, mut commit, mut spread, mut work) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let (mut prepare, mut commit, mut work) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut spread, mut clock_error) = (Vec::new(), Vec::new());
+    let microseconds = |us: Option<u64>| us.and_then(|us| u32::try_from(us).ok()).map(f64::from);
     for _ in 0..rounds {
         let node = |host: &SshHost| {
             let target = Target::Ssh(host.clone());
@@ -118,18 +146,20 @@ fn many(hosts: usize, rounds: usize) -> Result<Vec<(&'static str, Vec<f64>)>, Fa
         let cut: Cut = fleet.call(agent::Request::Commit(id), TO_THE_END).explain("commit")?;
         commit.push(milliseconds(began.elapsed()));
         work.push(milliseconds(processor_time().saturating_sub(worked)));
-        spread.extend(cut.within_us().and_then(|us| u32::try_from(us).ok()).map(f64::from));
+        spread.extend(microseconds(cut.within_us()));
+        clock_error.extend(microseconds(cut.clock_error_us));
         let _: Vec<CutStatus> = fleet.call(agent::Request::Revert(cut.id), TO_THE_END).explain("revert")?;
     }
-    let memory = vec![(resident() - memory).max(0.0)];
-    Ok(vec![
+    let samples = [
         ("connect, ms", connect),
         ("prepare, ms", prepare),
         ("commit, ms", commit),
         (SPREAD_CASE, spread),
+        (CLOCK_CASE, clock_error),
         ("controller: processor time of a cut, ms", work),
-        ("controller: memory, KiB", memory),
-    ])
+        ("controller: peak memory, KiB", peak_memory().into_iter().collect()),
+    ];
+    serde_json::to_string(&samples).explain("the figures")
 }
 
 fn milliseconds(time: Duration) -> f64 {
@@ -142,9 +172,9 @@ fn processor_time() -> Duration {
     Duration::new(time.tv_sec.cast_unsigned(), u32::try_from(time.tv_nsec).unwrap_or_default())
 }
 
-/// Returns this process's memory in KiB (`proc_pid_status(5)`).
-fn resident() -> f64 {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    line.and_then(|line| line.trim().trim_end_matches(" kB").parse().ok()).unwrap_or_default()
+/// Returns the most memory that this process had resident, in KiB (`proc_pid_status(5)`).
+fn peak_memory() -> Option<f64> {
+    let status = fs::read_to_string("/proc/self/status").ok()?;
+    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
+    peak.trim().strip_suffix(" kB")?.parse().ok()
 }

@@ -14,7 +14,7 @@ use self::{
     sender::{Sender, Template},
 };
 use crate::{
-    Args, Explain, Failure,
+    Explain, Failure,
     harness::{self, Pair},
     report::{Better, Goal, Measurement, Missing, Row, some},
     statistics::Summary,
@@ -30,9 +30,8 @@ The ratio is to no filter at all.";
 
 const BASELINE: &str = "no filter";
 
-pub(crate) fn measure(args: &Args) -> (Measurement, Vec<Goal>) {
-    let (sizes, rounds): (&[usize], _) =
-        if args.quick { (&[1, 100], 3) } else { (&[1, 100, 1000, 10_000], 15) };
+pub(crate) fn measure(quick: bool) -> (Measurement, Vec<Goal>) {
+    let (sizes, rounds): (&[usize], _) = if quick { (&[1, 100], 1) } else { (&[1, 100, 1000, 10_000], 15) };
     let (mut rows, mut missing) = (Vec::new(), Vec::new());
     for &entries in sizes {
         let (figures, lacking) = of_size(entries, rounds);

@@ -1,4 +1,4 @@
-//! Calls `bpf(2)` directly, to load programs of a few instructions and to measure how long one run of a program takes.
+//! Calls `bpf(2)` directly, to load programs that only return a verdict, and to measure how long one run of a program takes.
 //!
 //! aya 0.14 has neither `BPF_PROG_TEST_RUN` nor programs without an object file.
 
@@ -53,8 +53,6 @@ impl Attributes {
     }
 }
 
-const BPF_MAP_CREATE: libc::c_int = 0;
-const BPF_MAP_UPDATE_ELEM: libc::c_int = 2;
 const BPF_PROG_LOAD: libc::c_int = 5;
 const BPF_PROG_TEST_RUN: libc::c_int = 10;
 const BPF_PROG_GET_FD_BY_ID: libc::c_int = 13;
@@ -68,79 +66,24 @@ pub(crate) enum Kind {
     Xdp = 6,
 }
 
-/// `struct bpf_insn`.
-#[repr(C)]
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Instruction {
-    code: u8,
-    registers: u8,
-    offset: i16,
-    immediate: i32,
-}
-
-impl Instruction {
-    /// Makes an instruction from its fields. "eBPF instruction set" in the kernel's documentation explains them.
-    pub(crate) const fn new(code: u8, target: u8, source: u8, offset: i16, immediate: i32) -> Self {
-        Self { code, registers: source << 4 | target, offset, immediate }
-    }
-
-    /// `rN = value`
-    pub(crate) const fn set(target: u8, value: i32) -> Self {
-        Self::new(0xb7, target, 0, 0, value)
-    }
-
-    /// `exit`
-    pub(crate) const fn exit() -> Self {
-        Self::new(0x95, 0, 0, 0, 0)
-    }
-}
-
-/// Loads a program. Its licence is GPL-compatible, because some helpers require that.
-pub(crate) fn load(kind: Kind, instructions: &[Instruction]) -> io::Result<OwnedFd> {
-    let mut log = vec![0_u8; 1 << 16];
-    let count = u32::try_from(instructions.len()).map_err(io::Error::other)?;
+/// Loads a program that only returns a verdict.
+pub(crate) fn load(kind: Kind, verdict: i32) -> io::Result<OwnedFd> {
+    // Two of `struct bpf_insn`: `r0 = verdict`, then `exit`.
+    let [a, b, c, d] = verdict.to_ne_bytes();
+    let instructions = [[0xb7, 0, 0, 0, a, b, c, d], [0x95, 0, 0, 0, 0, 0, 0, 0]];
     Attributes::new()
         .word(0, kind as u32)
-        .word(4, count)
+        .word(4, 2)
         .pointer(8, instructions.as_ptr())
         .pointer(16, c"Dual MIT/GPL".as_ptr())
-        .word(24, 1)
-        .word(28, 1 << 16)
-        .pointer(32, log.as_mut_ptr())
         .call_for_fd(BPF_PROG_LOAD)
-        .map_err(|error| {
-            let said = String::from_utf8_lossy(&log);
-            io::Error::other(format!("{error}: {}", said.trim_end_matches('\0')))
-        })
 }
 
 /// Loads a program that only lets packets pass. No program costs less.
 pub(crate) fn load_empty(kind: Kind) -> io::Result<OwnedFd> {
     const XDP_PASS: i32 = 2;
     const TC_ACT_UNSPEC: i32 = -1;
-    let pass = if kind == Kind::Xdp { XDP_PASS } else { TC_ACT_UNSPEC };
-    load(kind, &[Instruction::set(0, pass), Instruction::exit()])
-}
-
-/// Makes a map. `kind` is an `enum bpf_map_type`. The sizes of the key and the value are in bytes.
-pub(crate) fn make_map(kind: u32, key: u32, value: u32, entries: u32, flags: u32) -> io::Result<OwnedFd> {
-    Attributes::new()
-        .word(0, kind)
-        .word(4, key)
-        .word(8, value)
-        .word(12, entries)
-        .word(16, flags)
-        .call_for_fd(BPF_MAP_CREATE)
-}
-
-/// Writes one element. The slices must be as long as the map's keys and values.
-pub(crate) fn update(map: &impl AsFd, key: &[u8], value: &[u8]) -> io::Result<()> {
-    Attributes::new()
-        .word(0, raw(map.as_fd()))
-        .pointer(8, key.as_ptr())
-        .pointer(16, value.as_ptr())
-        .call(BPF_MAP_UPDATE_ELEM)
-        .map(drop)
+    load(kind, if kind == Kind::Xdp { XDP_PASS } else { TC_ACT_UNSPEC })
 }
 
 /// Returns a program by the id that the kernel gave it.

@@ -15,7 +15,7 @@ use netsplit_agent::{
 use netsplit_model::{cluster::Target, cut::BackendChoice, policy::Action};
 
 use crate::{
-    Args, Explain, Failure,
+    Explain, Failure,
     datapaths::Size,
     harness::{self, Pair},
     report::{Better, Goal, Measurement, Row},
@@ -26,12 +26,12 @@ const METHOD: &str = "Apply and revert inside this process, in a namespace whose
 the kernel says of each pinned map and program (`memlock` in /proc/self/fdinfo). \"Verified\" is how many instructions the \
 verifier walked through for all programs together.";
 
-pub(crate) fn measure(args: &Args) -> Result<(Measurement, Vec<Goal>), Failure> {
+pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> {
     // The time limit ends the measurement, however long the verifier takes.
-    let (rounds, patience) = if args.quick { (2, 5) } else { (15, 60) };
+    let (rounds, patience) = if quick { (2, 5) } else { (15, 60) };
     let all = [(1, 1), (16, 16), (64, 64), (256, 256), (1, 1000), (1, 10_000), (1, 100_000), (256, 100_000)];
     let sizes: Vec<_> = all.iter().map(|&(rules, peers)| Size { rules, peers }).collect();
-    let sizes = if args.quick { &sizes[..4] } else { &sizes[..] };
+    let sizes = if quick { &sizes[..4] } else { &sizes[..] };
     let pair = Pair::new();
     let mut rows = Vec::new();
     for choice in [BackendChoice::Xdp, BackendChoice::Tc] {

@@ -7,7 +7,6 @@ mod flood;
 mod kernel;
 mod load;
 mod packet;
-mod parts;
 mod reaction;
 mod report;
 mod statistics;
@@ -33,7 +32,7 @@ use report::{Environment, Report};
 /// What to measure, and how long.
 #[derive(Debug, Parser)]
 struct Args {
-    /// Where `bench.json`, `bench.md` and `bench.svg` go.
+    /// Where `bench.json` and `bench.md` go.
     #[arg(long, value_name = "DIR", default_value = "target/bench")]
     out: PathBuf,
     /// A smoke run of a minute or so: fewer sizes and rounds, rough figures.
@@ -42,6 +41,9 @@ struct Args {
     /// Only these.
     #[arg(long, value_enum, num_args = 1..)]
     only: Vec<Name>,
+    /// Run as the controller of this many hosts and print the samples. The measurement of agents starts such processes.
+    #[arg(long, hide = true, value_name = "HOSTS")]
+    controller: Option<usize>,
     /// What `cargo bench` says to every bench.
     #[arg(long, hide = true)]
     bench: bool,
@@ -54,8 +56,6 @@ enum Name {
     Packet,
     /// Packets a second over veth, past the same cuts by different hands.
     Flood,
-    /// Nanoseconds of single things that a program can do.
-    Parts,
     /// From the call of apply or revert to the first packet that notices.
     Reaction,
     /// Traffic that no rule concerns, with and without netsplit on its way.
@@ -68,6 +68,9 @@ enum Name {
 
 fn main() -> ExitCode {
     let args = Args::parse();
+    if let Some(hosts) = args.controller {
+        return finish(agents::control(hosts, args.quick));
+    }
     let Ok(ssh) = stand_in_for_ssh() else {
         eprintln!("bench: no folder for temporary files");
         return ExitCode::from(3);
@@ -78,10 +81,15 @@ fn main() -> ExitCode {
     }
     let done = run(&args);
     drop(ssh);
+    finish(done)
+}
+
+/// Prints the result, or why there is none.
+fn finish(done: Result<String, Failure>) -> ExitCode {
     match done {
-        Ok(table) => {
+        Ok(text) => {
             // The reader may have closed the pipe.
-            let _ = writeln!(std::io::stdout(), "{table}");
+            let _ = writeln!(std::io::stdout(), "{text}");
             ExitCode::SUCCESS
         }
         Err(failure) => {
@@ -113,13 +121,12 @@ fn run(args: &Args) -> Result<String, Failure> {
         let began = Instant::now();
         eprintln!("bench: {name:?} …");
         let measured = match name {
-            Name::Packet => packet::measure(args),
-            Name::Flood => Ok(flood::measure(args)),
-            Name::Parts => parts::measure(args),
-            Name::Reaction => reaction::measure(args),
-            Name::Unconcerned => unconcerned::measure(args),
-            Name::Load => load::measure(args),
-            Name::Agents => agents::measure(args),
+            Name::Packet => packet::measure(args.quick),
+            Name::Flood => Ok(flood::measure(args.quick)),
+            Name::Reaction => reaction::measure(args.quick),
+            Name::Unconcerned => unconcerned::measure(args.quick),
+            Name::Load => load::measure(args.quick),
+            Name::Agents => agents::measure(args.quick),
         };
         eprintln!("bench: {name:?} took {:.0} s", began.elapsed().as_secs_f64());
         match measured {

@@ -9,7 +9,7 @@ use probe_ebpf::{
 };
 
 use crate::{
-    Args, Explain, Failure,
+    Explain, Failure,
     datapaths::{Loaded, PORT, Size},
     kernel::{Kind, load_empty, test_run},
     report::{Better, Goal, Measurement, Missing, Row},
@@ -112,8 +112,8 @@ impl Ours {
     }
 }
 
-pub(crate) fn measure(args: &Args) -> Result<(Measurement, Vec<Goal>), Failure> {
-    let sizes: &[Size] = if args.quick {
+pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> {
+    let sizes: &[Size] = if quick {
         &[SMALL, Size { rules: 256, peers: 1000 }]
     } else {
         &[
@@ -142,7 +142,7 @@ pub(crate) fn measure(args: &Args) -> Result<(Measurement, Vec<Goal>), Failure> 
         &empties,
         &Frames { hit: &hit, near: &near, missed: &missed },
     );
-    let samples = race(args, &contenders)?;
+    let samples = race(quick, &contenders)?;
     let rows = rows(&contenders, &samples);
     let goals = goals(&rows, sizes);
     let measurement = Measurement {
@@ -218,8 +218,8 @@ fn contenders<'a>(
 }
 
 /// Runs the contenders in turn. Returns the nanoseconds of each round for each contender.
-fn race(args: &Args, contenders: &[Contender<'_>]) -> Result<Vec<Vec<f64>>, Failure> {
-    let (rounds, repeats, calls) = if args.quick { (20, 10_000, 200) } else { (150, 50_000, 1000) };
+fn race(quick: bool, contenders: &[Contender<'_>]) -> Result<Vec<Vec<f64>>, Failure> {
+    let (rounds, repeats, calls) = if quick { (20, 10_000, 200) } else { (150, 50_000, 1000) };
     let mut samples = vec![Vec::with_capacity(rounds); contenders.len()];
     for _ in 0..rounds {
         for (contender, samples) in contenders.iter().zip(&mut samples) {

@@ -14,7 +14,7 @@ use self::{
     line::Line,
 };
 use crate::{
-    Args, Explain, Failure,
+    Explain, Failure,
     harness::Pair,
     report::{Better, Goal, Measurement, Missing, Row},
     statistics::Summary,
@@ -28,8 +28,6 @@ iptables call.";
 
 /// The goal for netsplit as a library, as a running controller uses it.
 const CONTROLLER_MS: f64 = 1.0;
-
-const PORT: u16 = 7000;
 
 const CASES: [&str; 4] =
     ["apply to first drop", "apply to return", "revert to first pass", "revert to return"];
@@ -47,9 +45,9 @@ struct Rig {
     failed: Option<Failure>,
 }
 
-pub(crate) fn measure(args: &Args) -> Result<(Measurement, Vec<Goal>), Failure> {
+pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> {
     // A slow contender, such as one that loads programs each time, gets fewer rounds.
-    let (rounds, patience) = if args.quick { (5, 2) } else { (200, 20) };
+    let (rounds, patience) = if quick { (3, 2) } else { (200, 20) };
     let folder = tempfile::tempdir().explain("a folder")?;
     let mut contenders = others(folder.path())?;
     for choice in [BackendChoice::Xdp, BackendChoice::Tc] {

@@ -1,10 +1,9 @@
 //! Statistics of many samples of one thing.
 
-use schemars::JsonSchema;
 use serde::Serialize;
 
 /// Samples of one thing, summed up. In the unit of the samples.
-#[derive(Clone, Copy, Debug, PartialEq, JsonSchema, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(crate) struct Summary {
     /// The smallest: what it costs where nothing disturbs.
     pub(crate) min: f64,

@@ -11,7 +11,7 @@ use netsplit_agent::{cut::Guard, host::within};
 use netsplit_model::cut::{BackendChoice, CutRequest};
 
 use crate::{
-    Args, Explain, Failure,
+    Explain, Failure,
     harness::{self, Pair},
     report::{Better, Goal, Measurement, Row},
     statistics::Summary,
@@ -38,8 +38,8 @@ struct Rig {
     _pair: Pair,
 }
 
-pub(crate) fn measure(args: &Args) -> Result<(Measurement, Vec<Goal>), Failure> {
-    let (rounds, slice) = if args.quick { (5, 50) } else { (60, 100) };
+pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> {
+    let (rounds, slice) = if quick { (5, 50) } else { (60, 100) };
     let slice = Duration::from_millis(slice);
     let ways = [
         (WITHOUT, None),

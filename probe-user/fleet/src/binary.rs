@@ -21,6 +21,8 @@ pub(crate) struct Binary {
     /// The version, the architecture and a part of the hash, such as `netsplit-agent-0.1.0-x86_64-0f3a…`.
     pub(crate) name: String,
     pub(crate) content: Vec<u8>,
+    /// The file on this machine.
+    pub(crate) file: PathBuf,
 }
 
 impl Binary {
@@ -51,7 +53,7 @@ impl Binary {
                 let hash = Sha256::digest(&content);
                 let hash = hash.first_chunk().map_or(0, |first| u64::from_be_bytes(*first));
                 let version = env!("CARGO_PKG_VERSION");
-                return Ok(Self { name: format!("{NAME}-{version}-{machine}-{hash:016x}"), content });
+                return Ok(Self { name: format!("{NAME}-{version}-{machine}-{hash:016x}"), content, file });
             }
         }
         let folders: Vec<_> = folders.iter().map(|folder| folder.display().to_string()).collect();

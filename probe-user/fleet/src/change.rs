@@ -7,14 +7,14 @@ use netsplit_model::{
 
 /// A change that an agent undoes at the end.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Change {
+pub(crate) enum UndoableChange {
     /// A server on this node was stopped or paused.
     Server(String, Server),
     /// Maintenance mode was switched on.
     Maintenance,
 }
 
-impl Change {
+impl UndoableChange {
     /// Returns the change that an action makes (`true`) or undoes (`false`); `None` if there is nothing to undo.
     pub(crate) fn of(act: &ActionRequest) -> Option<(Self, bool)> {
         let (server, made) = match &act.operation {
@@ -45,7 +45,7 @@ mod tests {
 
     #[test]
     fn only_stopping_and_pausing_have_to_be_undone() {
-        let on_pg1 = |server, made| Some((Change::Server("pg1".to_owned(), server), made));
+        let on_pg1 = |server, made| Some((UndoableChange::Server("pg1".to_owned(), server), made));
         let kill = |server, signal| Operation::Kill { server, signal };
         for (operation, change) in [
             (Operation::Stop(Server::Patroni), on_pg1(Server::Patroni, true)),
@@ -59,7 +59,7 @@ mod tests {
             (Operation::Reboot { clean: true, off: Duration::ZERO }, None),
         ] {
             let act = ActionRequest { node: Some("pg1".to_owned()), timeout: Duration::ZERO, operation };
-            assert_eq!(Change::of(&act), change, "{act:?}");
+            assert_eq!(UndoableChange::of(&act), change, "{act:?}");
         }
     }
 }

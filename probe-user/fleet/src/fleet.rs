@@ -1,45 +1,36 @@
 //! The agents of several hosts as one agent.
-//!
-//! **Invariant: a cut is in force on all its hosts or on none.** Every host prepares its part. Then all hosts are armed for the same
-//! moment, a little later. If a host cannot be armed, or does not confirm before that moment, the cut is abandoned on all hosts.
+
+mod cuts;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard},
-    time::{Duration, Instant},
+    sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use serde_json::json;
 
-use netsplit_agent::observe::probe::{Hosts, Prover, probe_edges};
+use cuts::{Cuts, FleetCut, together};
+use netsplit_agent::observe::probe::ProbeHosts;
 use netsplit_model::{
     agent::{
-        ActionOutcome, ActionRequest, Agent, Answer, Finding, HostFacts, Operation, PatroniChange,
-        PatroniRequest, PutBack, RefusalReason, Refused, Request, Stop, TO_THE_END, Via,
+        ActionOutcome, ActionRequest, Agent, Answer, CheckResult, HostFacts, Operation, PatroniChange,
+        PatroniRequest, PutBack, RefusalReason, Refused, Request, StopCheck, TO_THE_END, Via,
     },
     causes::in_a_line,
-    clock::BootInstant,
     cluster::{Inventory, Node, Target},
-    cut::{self, Cut, CutId, CutStatus},
     events::{EventSink, HostSeen, LeftBehind},
     lock,
-    policy::Plan,
-    proof::PlannedEdge,
 };
 
-use super::members::{Member, Members};
-
-/// How far ahead the moment is at which a cut comes into force on several hosts, and how much more for each host. All have to
-/// confirm before it.
-const LEAD: Duration = Duration::from_millis(400);
-const LEAD_PER_HOST: Duration = Duration::from_millis(20);
+use super::members::{FleetMember, FleetMembers};
 
 /// How long a host may take to switch maintenance mode off.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The agents of several hosts.
 pub struct Fleet {
-    members: Arc<Members>,
+    members: Arc<FleetMembers>,
     /// Where the outside view is taken from.
     observer: Target,
     /// Where the client writes, if there is one.
@@ -48,22 +39,14 @@ pub struct Fleet {
     machines: BTreeMap<String, Target>,
     /// The names of the nodes, which have Patroni.
     patronis: Vec<String>,
-    events: EventSink,
-    cuts: Mutex<BTreeMap<CutId, FleetCut>>,
-}
-
-/// A cut, from its preparation to its end.
-#[derive(Default)]
-struct FleetCut {
-    /// The members that have a part of it, by their place.
-    parts: Vec<usize>,
-    lease: Duration,
-    prover: Option<Prover>,
+    cuts: Cuts,
+    /// Maintenance mode that no host could switch off yet.
+    maintenance: Mutex<Option<LeftBehind>>,
 }
 
 impl Fleet {
     /// Makes one agent of these members. The inventory says which node is on which host.
-    pub fn new(mut members: Vec<Member>, cluster: Option<&Inventory>, events: EventSink) -> Self {
+    pub fn new(mut members: Vec<FleetMember>, cluster: Option<&Inventory>, events: EventSink) -> Self {
         for member in &mut members {
             let is_there = |machine: &Node| match &member.host {
                 Some(host) => machine.transport == Target::Ssh(host.clone()),
@@ -73,19 +56,16 @@ impl Fleet {
         }
         let machines = cluster.iter().flat_map(|cluster| cluster.machines());
         let written = cluster.filter(|cluster| cluster.is_written_from(cluster.written_from()));
+        let members = Arc::new(FleetMembers(members));
         Self {
-            members: Arc::new(Members(members)),
             observer: cluster.map_or(Target::Local, |cluster| cluster.observed_from().clone()),
             client: written.map(|cluster| cluster.written_from().clone()),
             machines: machines.map(|machine| (machine.name.clone(), machine.transport.clone())).collect(),
             patronis: cluster.iter().flat_map(|cluster| cluster.names()).map(str::to_owned).collect(),
-            events,
-            cuts: Mutex::default(),
+            cuts: Cuts::new(Arc::clone(&members), events),
+            maintenance: Mutex::default(),
+            members,
         }
-    }
-
-    fn cuts(&self) -> MutexGuard<'_, BTreeMap<CutId, FleetCut>> {
-        lock(&self.cuts)
     }
 
     fn describe(&self) -> Result<HostFacts, Refused> {
@@ -121,165 +101,8 @@ impl Fleet {
         Ok(all)
     }
 
-    /// Prepares a cut on each host that has a node of it.
-    ///
-    /// A prepared host is locked until the cut is in force. So all controllers prepare the hosts one by one, in the same order:
-    /// otherwise two of them could wait for each other.
-    fn prepare(&self, request: &cut::CutRequest) -> Result<CutId, Refused> {
-        let id = request.id.clone().unwrap_or_else(CutId::random);
-        let mut plans: BTreeMap<usize, Plan> = BTreeMap::new();
-        for node in &request.plan.nodes {
-            let place = self.members.place_of(&node.target)?;
-            let description = request.plan.description.clone();
-            let plan = plans.entry(place).or_insert_with(|| Plan { description, nodes: Vec::new() });
-            plan.nodes.push(node.clone());
-        }
-        let mut plans: Vec<_> = plans.into_iter().collect();
-        plans.sort_by_cached_key(|(place, _)| self.members.0[*place].agent.boot());
-        let members = plans.iter().map(|(place, _)| &self.members.0[*place]);
-        if let Some((one, other)) =
-            members.clone().zip(members.skip(1)).find(|(one, other)| one.agent.boot() == other.agent.boot())
-        {
-            // The second agent would wait for the lock that the first one holds.
-            let said = format!(
-                "{} and {} are the same host: use one of these names everywhere; in an inventory, both entries also need the same `name` \
-                 and `address`",
-                one.name(),
-                other.name()
-            );
-            return Err(Refused::of(RefusalReason::Request, said));
-        }
-        let parts = plans.iter().map(|(place, _)| *place).collect();
-        self.cuts().insert(id.clone(), FleetCut { parts, lease: request.lease, prover: None });
-        let prepared = plans.into_iter().try_for_each(|(place, plan)| {
-            let member = &self.members.0[place];
-            let mut part = cut::CutRequest { id: Some(id.clone()), plan, ..request.clone() };
-            if !request.cut_own_session {
-                part.protect.extend(self.members.jumps_from(member));
-            }
-            member.ask::<CutId>(Request::Prepare(Box::new(part)), TO_THE_END).map(drop)
-        });
-        if let Err(refused) = prepared {
-            self.abandon(&id);
-            return Err(refused);
-        }
-        Ok(id)
-    }
-
-    /// Puts a prepared cut in force on all its hosts at one moment, or on none.
-    fn commit(&self, id: &CutId) -> Result<Cut, Refused> {
-        let parts = self.parts(id);
-        if parts.len() > 1 {
-            self.arm(id, &parts)?;
-        }
-        let (began, lease) = (Instant::now(), self.cuts().get(id).map(|held| held.lease).unwrap_or_default());
-        let commit = |_, member: &Member| member.ask::<Cut>(Request::Commit(id.clone()), TO_THE_END);
-        let committed: Result<Vec<Cut>, _> = self.members.these(&parts, commit).into_iter().collect();
-        let joined = committed.and_then(|cuts| {
-            let first = cuts.into_iter().reduce(|mut all, part| {
-                all.deadline = all.deadline.min(part.deadline);
-                all.nodes.extend(part.nodes);
-                all.closed_sockets.extend(part.closed_sockets);
-                all.in_force = all.in_force.zip(part.in_force).map(|(one, other)| one.and(other));
-                all
-            });
-            first.ok_or_else(|| no_such_cut(id))
-        });
-        joined.map_err(|refused| match self.revert(id) {
-            Err(left) if left.reason != RefusalReason::NoSuchCut => {
-                let said = match lease.saturating_sub(began.elapsed()).as_secs() {
-                    0 => format!("it is unknown whether the cut {id} came into force; its lease is over"),
-                    left => format!("the cut {id} may be in force; its lease ends it in about {left} s"),
-                };
-                Refused { reason: RefusalReason::Host, said, cause: Some(Box::new(refused)) }
-            }
-            _ => refused,
-        })
-    }
-
-    /// Makes a prepared cut start on all its hosts at one moment. If one does not confirm before it, the cut is abandoned on all.
-    fn arm(&self, id: &CutId, parts: &[usize]) -> Result<(), Refused> {
-        let clocks = self.members.these(parts, |_, member| member.agent.compare_clocks().map(drop));
-        if let Err(refused) = clocks.into_iter().collect::<Result<(), _>>() {
-            self.abandon(id);
-            return Err(refused);
-        }
-        let at = BootInstant::now() + LEAD + LEAD_PER_HOST * u32::try_from(parts.len()).unwrap_or(u32::MAX);
-        let arm = |_, member: &Member| member.ask::<()>(Request::Arm { cut: id.clone(), at }, TO_THE_END);
-        let armed: Result<(), _> = self.members.these(parts, arm).into_iter().collect();
-        let late = || Refused::of(RefusalReason::Host, "a host has confirmed the cut too late".to_owned());
-        let armed = armed.and_then(|()| if BootInstant::now() < at { Ok(()) } else { Err(late()) });
-        let Err(refused) = armed else { return Ok(()) };
-        let lease = self.cuts().get(id).map(|held| held.lease).unwrap_or_default().as_secs();
-        let silent = self.abandon(id).join(", ");
-        let (reason, said) = if silent.is_empty() {
-            (refused.reason.clone(), format!("the cut {id} was abandoned on all hosts"))
-        } else {
-            let said = format!(
-                "the cut {id} was abandoned, but {silent} did not confirm that: it may be in force there, and its lease ends it within \
-                 {lease} s"
-            );
-            (RefusalReason::Host, said)
-        };
-        Err(Refused { reason, said, cause: Some(Box::new(refused)) })
-    }
-
-    /// Discards a prepared cut on all its hosts. Returns the hosts that have not confirmed that.
-    fn abandon(&self, id: &CutId) -> Vec<String> {
-        let parts = self.cuts().remove(id).unwrap_or_default().parts;
-        let abandon = |_, member: &Member| member.ask::<()>(Request::Abandon(id.clone()), TO_THE_END);
-        let abandoned = self.members.these(&parts, abandon);
-        let silent = parts.iter().zip(abandoned).filter(|(_, abandoned)| abandoned.is_err());
-        silent.map(|(place, _)| self.members.0[*place].name()).collect()
-    }
-
-    /// Returns the members that have a part of a cut; all of them if this session did not make it.
-    fn parts(&self, id: &CutId) -> Vec<usize> {
-        self.cuts().get(id).map_or_else(|| self.members.with_machines(), |held| held.parts.clone())
-    }
-
-    fn follow(&self, id: &CutId, edges: Vec<PlannedEdge>) -> Result<(), Refused> {
-        let count = |_, member: &Member| {
-            member.ask::<()>(Request::Follow { cut: id.clone(), edges: Vec::new() }, TO_THE_END)
-        };
-        let counting: Result<(), _> = self.members.these(&self.parts(id), count).into_iter().collect();
-        let prover = Prover::start(
-            Arc::clone(&self.members) as Arc<dyn Hosts>,
-            id.clone(),
-            edges,
-            self.events.clone(),
-        );
-        self.cuts().entry(id.clone()).or_default().prover = Some(prover);
-        counting
-    }
-
-    /// Ends a cut on all its hosts. If this fails on one host, the cut is still reverted on the others.
-    fn revert(&self, id: &CutId) -> Result<Vec<CutStatus>, Refused> {
-        let parts = self.parts(id);
-        // The prover stops first: a running probe must still meet the cut.
-        let prover = self.cuts().get_mut(id).and_then(|held| held.prover.take());
-        drop(prover);
-        let revert =
-            |_, member: &Member| member.ask::<Vec<CutStatus>>(Request::Revert(id.clone()), TO_THE_END);
-        let answers = self.members.these(&parts, revert);
-        let is_known = answers.iter().any(Result::is_ok);
-        let ended = together(answers)?;
-        self.cuts().remove(id);
-        // The cut has ended already where the host was reset.
-        if is_known { Ok(ended) } else { Err(no_such_cut(id)) }
-    }
-
-    fn prove(&self, id: &CutId, edges: &[PlannedEdge]) -> Result<Vec<CutStatus>, Refused> {
-        let probes = probe_edges(&*self.members, id, edges);
-        self.members.note(id, probes);
-        let status = |_, member: &Member| member.ask(Request::Status, TO_THE_END);
-        let mut all = together(self.members.these(&self.members.with_machines(), status))?;
-        all.retain(|part: &CutStatus| part.id == *id);
-        Ok(all)
-    }
-
     /// Carries out an action on the host that it is about.
-    fn act(&self, act: ActionRequest, stop: &Stop<'_>) -> Result<Answer, Refused> {
+    fn act(&self, act: ActionRequest, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         let member = match &act.operation {
             // A program of the scenario runs where the scenario does.
             Operation::Run(_) => self.members.0.iter().find(|member| member.host.is_none()),
@@ -305,7 +128,12 @@ impl Fleet {
     }
 
     /// Reboots a host. Then connects again to it, and to the hosts that are reached through it.
-    fn reboot(&self, member: &Member, act: ActionRequest, stop: &Stop<'_>) -> Result<ActionOutcome, Refused> {
+    fn reboot(
+        &self,
+        member: &FleetMember,
+        act: ActionRequest,
+        stop: &StopCheck<'_>,
+    ) -> Result<ActionOutcome, Refused> {
         let behind: Vec<_> = self.members.behind(member).into_iter().map(|(behind, _)| behind).collect();
         self.check_reboot(member, &behind)?;
         for one in &behind {
@@ -329,7 +157,7 @@ impl Fleet {
     }
 
     /// Refuses a reboot that would end more than the host's servers: what a run does on a host ends with the connection to it.
-    fn check_reboot(&self, member: &Member, behind: &[&Member]) -> Result<(), Refused> {
+    fn check_reboot(&self, member: &FleetMember, behind: &[&FleetMember]) -> Result<(), Refused> {
         let refuse = |why: String| {
             Err(Refused::of(
                 RefusalReason::Request,
@@ -347,12 +175,14 @@ impl Fleet {
                 return refuse(format!("netsplit's client writes from {there}"));
             }
             let is_there = |place: &usize| self.members.0[*place].host == one.host;
-            if let Some((id, _)) = self.cuts().iter().find(|(_, held)| held.parts.iter().any(is_there)) {
+            let ends = |held: &FleetCut| !held.is_over() && held.parts.iter().any(is_there);
+            if let Some((id, _)) = self.cuts.held().iter().find(|(_, held)| ends(held)) {
                 return refuse(format!("the cut {id} would end on {there}; revert the cut first"));
             }
         }
         for one in behind {
-            let PutBack { mut done, failed } = one.ask(Request::PutBack, TO_THE_END)?;
+            let PutBack { mut done, failed, unknown } = one.ask(Request::PutBack, TO_THE_END)?;
+            unknown.map_or(Ok(()), Err)?;
             done.extend(failed.iter().map(ToString::to_string));
             if !done.is_empty() {
                 let (there, done) = (one.name(), done.join("; "));
@@ -373,9 +203,10 @@ impl Fleet {
             .zip(self.members.each(|member| member.ask::<PutBack>(Request::PutBack, TO_THE_END)))
         {
             match undone {
-                Ok(PutBack { done, failed }) => {
+                Ok(PutBack { done, failed, unknown }) => {
                     all.done.extend(done);
                     all.failed.extend(failed);
+                    all.unknown = all.unknown.or(unknown);
                 }
                 Err(refused) => all.failed.push(LeftBehind {
                     what: format!(
@@ -389,13 +220,22 @@ impl Fleet {
                 }),
             }
         }
-        // Several hosts may say so.
+        // Several hosts may say so, but each of them only once.
+        let mut maintenance = lock(&self.maintenance);
         if let Some(left) = all.failed.extract_if(.., |left| left.is_maintenance()).last() {
+            *maintenance = Some(left);
+        }
+        if let Some(left) = maintenance.clone() {
             match self.end_maintenance(left) {
-                Ok(done) => all.done.push(done),
+                Ok(done) => {
+                    *maintenance = None;
+                    all.done.push(done);
+                }
                 Err(left) => all.failed.push(left),
             }
         }
+        // Each host removes the notes that a killed agent has left of what is undone now.
+        self.members.each(|member| member.ask::<PutBack>(Request::LeftBehind { undo: false }, TO_THE_END));
         all
     }
 
@@ -438,7 +278,7 @@ impl Fleet {
 }
 
 impl Agent for Fleet {
-    fn ask(&self, request: Request, stop: &Stop<'_>) -> Result<Answer, Refused> {
+    fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         let all = |request: &Request| -> Result<Answer, Refused> {
             let done = self.members.each(|member| member.ask::<()>(request.clone(), stop));
             done.into_iter().collect::<Result<(), _>>().map(|()| Answer::Done)
@@ -453,38 +293,50 @@ impl Agent for Fleet {
                 self.members.of(target)?.agent.ask(request, stop)
             }
             Request::Locate(nodes) => self.members.locate(&nodes).map(Answer::Misplaced),
-            Request::Prepare(asked) => self.prepare(&asked).map(Answer::Prepared),
-            Request::Commit(id) => self.commit(&id).map(Answer::Cut),
+            Request::Prepare(asked) => self.cuts.prepare(&asked).map(Answer::Prepared),
+            Request::Commit(id) => self.cuts.commit(&id).map(Answer::Cut),
             Request::Arm { .. } => Err(Refused::of(
                 RefusalReason::Request,
                 "a cut of several hosts is armed when it is committed".to_owned(),
             )),
             Request::Abandon(id) => {
-                self.abandon(&id);
+                self.cuts.abandon(&id);
                 Ok(Answer::Done)
             }
-            Request::Follow { cut, edges } => self.follow(&cut, edges).map(|()| Answer::Done),
-            Request::Prove { cut, edges } => self.prove(&cut, &edges).map(Answer::Parts),
+            Request::Follow { cut, edges } => self.cuts.follow(&cut, edges).map(|()| Answer::Done),
+            Request::Prove { cut, edges } => self.cuts.prove(&cut, &edges).map(Answer::Parts),
             Request::Probe(probes) => Ok(Answer::Met(self.members.probe(probes))),
             Request::Count { cut, servers } => Ok(Answer::Counted(self.members.count(&cut, servers))),
             Request::Note { cut, probes } => {
                 self.members.note(&cut, probes);
                 Ok(Answer::Done)
             }
-            Request::Revert(id) => self.revert(&id).map(Answer::Parts),
-            Request::RevertAll { .. } | Request::LeftStopped { .. } => {
+            Request::Revert(id) => self.cuts.revert(&id).map(Answer::Parts),
+            Request::RevertAll { .. }
+            | Request::RevertOn { .. }
+            | Request::LeftBehind { .. }
+            | Request::KillAgent(_)
+            | Request::OtherHosts => {
                 let said = "what is left on a host is asked of that host alone".to_owned();
                 Err(Refused::of(RefusalReason::Request, said))
             }
+            // One host after the other, and all controllers in the same order: of two runs that begin at the same moment, one gets the
+            // cluster.
+            Request::Reserve(_) => {
+                let mut places = self.members.with_machines();
+                places.sort_by_cached_key(|place| self.members.0[*place].agent.boot());
+                let reserve = |place: usize| self.members.0[place].ask::<()>(request.clone(), stop);
+                places.into_iter().try_for_each(reserve).map(|()| Answer::Done)
+            }
             Request::Status => {
-                let cuts = |_, member: &Member| member.ask(request.clone(), stop);
+                let cuts = |_, member: &FleetMember| member.ask(request.clone(), stop);
                 together(self.members.these(&self.members.with_machines(), cuts)).map(Answer::Parts)
             }
             Request::Examine | Request::Inspect => {
-                let found = |_, member: &Member| {
-                    let found: Vec<Finding> = member.ask(request.clone(), stop)?;
+                let found = |_, member: &FleetMember| {
+                    let found: Vec<CheckResult> = member.ask(request.clone(), stop)?;
                     let of_host =
-                        |one: Finding| if one.place.is_empty() { one.of(&member.name()) } else { one };
+                        |one: CheckResult| if one.place.is_empty() { one.of(&member.name()) } else { one };
                     Ok(if request == Request::Examine {
                         found.into_iter().map(of_host).collect()
                     } else {
@@ -504,41 +356,27 @@ impl Agent for Fleet {
     }
 }
 
-/// Joins the cuts of all hosts. A host without the cut is no error.
-fn together(answers: Vec<Result<Vec<CutStatus>, Refused>>) -> Result<Vec<CutStatus>, Refused> {
-    let mut all = Vec::new();
-    let mut failed = None;
-    for answer in answers {
-        match answer {
-            Ok(cuts) => all.extend(cuts),
-            Err(refused) if refused.reason == RefusalReason::NoSuchCut => {}
-            Err(refused) => failed = failed.or(Some(refused)),
-        }
-    }
-    failed.map_or(Ok(all), Err)
-}
-
-fn no_such_cut(id: &CutId) -> Refused {
-    Refused::of(
-        RefusalReason::NoSuchCut,
-        format!("no cut {id} is in force; `netsplit status` lists the cuts"),
-    )
-}
-
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use jiff::Timestamp;
+
     use super::*;
+    use crate::members::Connected;
     use netsplit_model::{
+        agent::Reservation,
+        clock::BootInstant,
         cluster::{Client, HaproxyEndpoints, Timings},
         cut::{BackendChoice, CutRequest, TcFlavour},
-        events::Answered,
-        policy::NodePlan,
+        events::{Answered, ClockOffset},
+        policy::{NodePlan, Plan},
     };
 
     struct Idle;
 
     impl Agent for Idle {
-        fn ask(&self, _: Request, _: &Stop<'_>) -> Result<Answer, Refused> {
+        fn ask(&self, _: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
             Ok(Answer::Done)
         }
     }
@@ -547,18 +385,21 @@ mod tests {
     struct Patroni {
         node: &'static str,
         status: Option<u16>,
+        was_asked: AtomicBool,
     }
 
     impl Agent for Patroni {
-        fn ask(&self, request: Request, _: &Stop<'_>) -> Result<Answer, Refused> {
+        fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
             match request {
-                // The agent of pg1 had switched maintenance mode on.
-                Request::PutBack if self.node == "pg1" => {
+                // The agent of pg1 had switched maintenance mode on. It says so only once.
+                Request::PutBack if self.node == "pg1" && !self.was_asked.swap(true, Ordering::Relaxed) => {
                     let left =
                         LeftBehind::in_maintenance("maintenance mode may still be on".to_owned(), "main");
-                    Ok(Answer::PutBack(PutBack { done: Vec::new(), failed: vec![left] }))
+                    Ok(Answer::PutBack(PutBack { failed: vec![left], ..PutBack::default() }))
                 }
-                Request::PutBack => Ok(Answer::PutBack(PutBack::default())),
+                Request::PutBack | Request::LeftBehind { undo: false } => {
+                    Ok(Answer::PutBack(PutBack::default()))
+                }
                 Request::Act(ActionRequest { operation: Operation::Patroni(request), .. }) => {
                     assert_eq!((request.members[0].as_str(), request.members.len()), (self.node, 3));
                     let (status, said) = (self.status, format!("{:?}", self.status));
@@ -589,19 +430,21 @@ mod tests {
             Inventory { haproxy: Some(haproxy), ..Inventory::new("main", Timings::DEFAULT, nodes.into()) };
         let done = "maintenance mode is off again";
         let left = "maintenance mode may still be on (db1: None; db2: Some(503); db3: None); fix it with `patronictl resume main`";
-        for (statuses, words) in [
-            ([Some(200), None, None], done),
-            ([None, Some(503), Some(200)], done),
-            ([None, Some(503), None], left),
+        for (statuses, first, second) in [
+            ([Some(200), None, None], done, None),
+            ([None, Some(503), Some(200)], done, None),
+            ([None, Some(503), None], left, Some(left)),
         ] {
-            let members = hosts.into_iter().zip(statuses).map(|((node, host), status)| Member {
+            let members = hosts.into_iter().zip(statuses).map(|((node, host), status)| FleetMember {
                 host: Some(host.parse().unwrap()),
-                ..Member::here(Patroni { node, status })
+                ..FleetMember::here(Patroni { node, status, was_asked: false.into() })
             });
-            let PutBack { done, failed } =
-                Fleet::new(members.collect(), Some(&cluster), EventSink::discard()).put_back();
-            let messages: Vec<_> = done.into_iter().chain(failed.iter().map(ToString::to_string)).collect();
-            assert_eq!(messages, [words], "{statuses:?}");
+            let fleet = Fleet::new(members.collect(), Some(&cluster), EventSink::discard());
+            for expected in [Some(first), second] {
+                let PutBack { done, failed, .. } = fleet.put_back();
+                let messages = done.into_iter().chain(failed.iter().map(ToString::to_string));
+                assert_eq!(messages.collect::<Vec<_>>(), Vec::from_iter(expected), "{statuses:?}");
+            }
         }
     }
 
@@ -615,21 +458,32 @@ mod tests {
         for (standby_cluster, can_reboot) in [(None, false), (Some(Vec::new()), true)] {
             cluster.patroni.standby_cluster = standby_cluster;
             let hosts = ["db1", "app1"]
-                .map(|host| Member { host: Some(host.parse().unwrap()), ..Member::here(Idle) });
+                .map(|host| FleetMember { host: Some(host.parse().unwrap()), ..FleetMember::here(Idle) });
             let fleet = Fleet::new(hosts.into(), Some(&cluster), EventSink::discard());
             assert_eq!(fleet.check_reboot(&fleet.members.0[1], &[]).is_ok(), can_reboot);
         }
     }
 
     #[test]
-    fn a_host_with_two_names_is_not_cut_twice() {
+    fn a_host_can_reboot_when_the_lease_of_its_cut_has_ended() {
+        let host = FleetMember { host: Some("db1".parse().unwrap()), ..FleetMember::here(Idle) };
+        let fleet = Fleet::new(vec![host], None, EventSink::discard());
+        for (lease, can_reboot) in [(Duration::from_mins(1), false), (Duration::ZERO, true)] {
+            let mut held = fleet.cuts.held();
+            let cut = held.entry("c0ffee".parse().unwrap()).or_default();
+            (cut.parts, cut.deadline) = (vec![0], Some(BootInstant::now() + lease));
+            drop(held);
+            assert_eq!(fleet.check_reboot(&fleet.members.0[0], &[]).is_ok(), can_reboot);
+        }
+    }
+
+    fn cut_of<const COUNT: usize>(hosts: [&str; COUNT]) -> CutRequest {
         let node = |host: &str| NodePlan {
             node: host.to_owned(),
             target: format!("ssh:{host}").parse().unwrap(),
             rules: Vec::new(),
         };
-        let hosts = ["db1", "dba@db1"];
-        let request = CutRequest {
+        CutRequest {
             id: None,
             plan: Plan { description: String::new(), nodes: hosts.map(node).into() },
             lease: Duration::from_secs(1),
@@ -638,18 +492,95 @@ mod tests {
             cut_own_session: false,
             protect: Vec::new(),
             edges: Vec::new(),
-        };
+        }
+    }
+
+    /// A host that was booted in the order of its name. Only db2 cannot prepare a cut, and another run uses it.
+    struct FakeHost {
+        name: &'static str,
+        asked: Arc<Mutex<Vec<String>>>,
+    }
+
+    impl Agent for FakeHost {
+        fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
+            let (what, answer) = match request {
+                Request::Prepare(_) if self.name == "db2" => {
+                    ("prepare", Err(Refused::of(RefusalReason::Host, "no BPF".to_owned())))
+                }
+                Request::Prepare(cut) => ("prepare", Ok(Answer::Prepared(cut.id.unwrap()))),
+                Request::Abandon(_) => ("abandon", Ok(Answer::Done)),
+                Request::Reserve(_) if self.name == "db2" => {
+                    ("reserve", Err(Refused::of(RefusalReason::Host, "another run is using db2".to_owned())))
+                }
+                Request::Reserve(_) => ("reserve", Ok(Answer::Done)),
+                other => panic!("{other:?}"),
+            };
+            lock(&self.asked).push(format!("{what} {}", self.name));
+            answer
+        }
+    }
+
+    impl Connected for FakeHost {
+        fn compare_clocks(&self) -> Result<ClockOffset, Refused> {
+            Ok(ClockOffset::default())
+        }
+
+        fn boot(&self) -> String {
+            self.name.to_owned()
+        }
+    }
+
+    fn fake_hosts<const COUNT: usize>(
+        hosts: [&'static str; COUNT],
+        asked: &Arc<Mutex<Vec<String>>>,
+    ) -> Fleet {
+        let members = hosts.map(|name| FleetMember {
+            host: Some(name.parse().unwrap()),
+            agent: Arc::new(FakeHost { name, asked: Arc::clone(asked) }),
+            has_machines: true,
+        });
+        Fleet::new(members.into(), None, EventSink::discard())
+    }
+
+    #[test]
+    fn of_two_runs_that_begin_at_the_same_moment_one_gets_the_cluster() {
+        let asked = Arc::default();
+        // Each inventory has its own order of the hosts.
+        let fleet = fake_hosts(["db3", "db2", "db1"], &asked);
+        let run = Reservation { by: "me@laptop".to_owned(), since: Timestamp::UNIX_EPOCH };
+        let refused = fleet.ask(Request::Reserve(run), TO_THE_END).unwrap_err();
+        assert_eq!(refused.said, "another run is using db2");
+        assert_eq!(*lock(&asked), ["reserve db1", "reserve db2"], "the other run may still want db3");
+    }
+
+    #[test]
+    fn a_cut_that_one_host_cannot_prepare_is_abandoned_on_all() {
+        let (asked, hosts) = (Arc::default(), ["db1", "db2", "db3"]);
+        let fleet = fake_hosts(hosts, &asked);
+        assert_eq!(fleet.cuts.prepare(&cut_of(hosts)).unwrap_err().said, "db2: no BPF");
+        let mut asked = lock(&asked).clone();
+        // All hosts are asked at the same time to abandon it.
+        asked[2..].sort();
+        assert_eq!(asked, ["prepare db1", "prepare db2", "abandon db1", "abandon db2", "abandon db3"]);
+    }
+
+    #[test]
+    fn a_host_with_two_names_is_not_cut_twice() {
+        let hosts = ["db1", "dba@db1"];
+        let request = cut_of(hosts);
         // Both agents are on this machine.
-        let members = hosts.map(|host| Member { host: Some(host.parse().unwrap()), ..Member::here(Idle) });
-        let refused = Fleet::new(members.into(), None, EventSink::discard()).prepare(&request).unwrap_err();
+        let members =
+            hosts.map(|host| FleetMember { host: Some(host.parse().unwrap()), ..FleetMember::here(Idle) });
+        let refused =
+            Fleet::new(members.into(), None, EventSink::discard()).cuts.prepare(&request).unwrap_err();
         assert!(refused.said.starts_with("db1 and dba@db1 are the same host"), "{refused}");
     }
 
     #[test]
     fn only_hosts_of_the_inventory_need_privileges() {
-        let member = |host: Option<&str>| Member {
+        let member = |host: Option<&str>| FleetMember {
             host: host.map(|host| host.parse().unwrap()),
-            ..Member::here(Idle)
+            ..FleetMember::here(Idle)
         };
         for (transport, places) in [("ssh:db1", [1]), ("ssh:app1", [2]), ("container:db1", [0])] {
             let node = Node::new("pg1", transport.parse().unwrap(), [10, 0, 0, 1].into());

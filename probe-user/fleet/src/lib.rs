@@ -1,9 +1,11 @@
 //! The controller's side of a cluster on several hosts.
 //!
-//! `ssh` starts an agent on a host, and copies it there if necessary. `session` speaks with it, and converts its clock. `remote` opens a
-//! new session if the host was reset or the agent has ended. `members` knows which agent can enter which node. `Fleet` makes one agent of
-//! all: it sends each part of a request to the host that it is about, and puts the answers together.
+//! `ssh` starts an agent on a host, and copies it there if necessary. `session` speaks with it, and converts its clock. `arrivals` says
+//! which events came late or are lost. `remote` opens a new session if the host was reset or the agent has ended. `members` knows which
+//! agent can enter which node. `Fleet` makes one agent of all: it sends each part of a request to the host that it is about, and puts the
+//! answers together.
 
+mod arrivals;
 mod binary;
 mod change;
 mod clock;
@@ -14,5 +16,5 @@ mod session;
 mod ssh;
 
 pub use fleet::Fleet;
-pub use members::Member;
+pub use members::FleetMember;
 pub use remote::Remote;

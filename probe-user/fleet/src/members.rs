@@ -1,10 +1,11 @@
 //! The agents of a cluster, and which of them can enter which node.
 
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, thread, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
-use netsplit_agent::observe::probe::Hosts;
+use netsplit_agent::observe::probe::ProbeHosts;
 use netsplit_model::{
-    agent::{Agent, Answer, Counted, RefusalReason, Refused, Request, Stop, TO_THE_END},
+    agent::{Agent, Answer, Counted, RefusalReason, Refused, Request, StopCheck, TO_THE_END},
+    at_once,
     causes::in_a_line,
     cluster::{Misplaced, Node, Protected, SshHost, Target},
     cut::CutId,
@@ -15,7 +16,7 @@ use netsplit_model::{
 use super::Remote;
 
 /// An agent, and the host that it works on.
-pub struct Member {
+pub struct FleetMember {
     /// `None` for this machine.
     pub(super) host: Option<SshHost>,
     pub(super) agent: Arc<dyn Connected>,
@@ -24,7 +25,7 @@ pub struct Member {
 }
 
 /// An agent, with what a connection knows of its host.
-pub(super) trait Connected: Agent + Send + Sync {
+pub(super) trait Connected: Agent + Send {
     /// Compares the clocks, and returns how far the host's is ahead.
     fn compare_clocks(&self) -> Result<ClockOffset, Refused>;
 
@@ -37,7 +38,7 @@ pub(super) trait Connected: Agent + Send + Sync {
     }
 
     /// Waits until the host has rebooted. Returns `None` if the agent has done so itself.
-    fn come_back(&self, _limit: Duration, _stop: &Stop<'_>) -> Result<Option<Duration>, Refused> {
+    fn come_back(&self, _limit: Duration, _stop: &StopCheck<'_>) -> Result<Option<Duration>, Refused> {
         Ok(None)
     }
 
@@ -45,7 +46,7 @@ pub(super) trait Connected: Agent + Send + Sync {
     fn hang_up(&self) {}
 
     /// Opens a new session after that.
-    fn reconnect(&self, _limit: Duration, _stop: &Stop<'_>) -> Result<(), Refused> {
+    fn reconnect(&self, _limit: Duration, _stop: &StopCheck<'_>) -> Result<(), Refused> {
         Ok(())
     }
 }
@@ -63,7 +64,7 @@ impl Connected for Remote {
         Self::way_in(self)
     }
 
-    fn come_back(&self, limit: Duration, stop: &Stop<'_>) -> Result<Option<Duration>, Refused> {
+    fn come_back(&self, limit: Duration, stop: &StopCheck<'_>) -> Result<Option<Duration>, Refused> {
         Self::come_back(self, limit, stop).map(Some)
     }
 
@@ -71,7 +72,7 @@ impl Connected for Remote {
         Self::hang_up(self);
     }
 
-    fn reconnect(&self, limit: Duration, stop: &Stop<'_>) -> Result<(), Refused> {
+    fn reconnect(&self, limit: Duration, stop: &StopCheck<'_>) -> Result<(), Refused> {
         Self::reconnect(self, limit, stop)
     }
 }
@@ -80,12 +81,12 @@ impl Connected for Remote {
 struct Here<A>(A);
 
 impl<A: Agent> Agent for Here<A> {
-    fn ask(&self, request: Request, stop: &Stop<'_>) -> Result<Answer, Refused> {
+    fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         self.0.ask(request, stop)
     }
 }
 
-impl<A: Agent + Send + Sync> Connected for Here<A> {
+impl<A: Agent + Send> Connected for Here<A> {
     fn compare_clocks(&self) -> Result<ClockOffset, Refused> {
         Ok(ClockOffset::default())
     }
@@ -95,9 +96,9 @@ impl<A: Agent + Send + Sync> Connected for Here<A> {
     }
 }
 
-impl Member {
+impl FleetMember {
     /// The agent of this machine.
-    pub fn here(agent: impl Agent + Send + Sync + 'static) -> Self {
+    pub fn here(agent: impl Agent + Send + 'static) -> Self {
         Self { host: None, agent: Arc::new(Here(agent)), has_machines: true }
     }
 
@@ -106,7 +107,7 @@ impl Member {
         Self { host: Some(host), agent: Arc::new(agent), has_machines: true }
     }
 
-    pub(super) fn ask<T>(&self, request: Request, stop: &Stop<'_>) -> Result<T, Refused>
+    pub(super) fn ask<T>(&self, request: Request, stop: &StopCheck<'_>) -> Result<T, Refused>
     where
         Answer: TryInto<T>,
     {
@@ -120,17 +121,18 @@ impl Member {
 }
 
 /// All agents of a cluster.
-pub(super) struct Members(pub(super) Vec<Member>);
+pub(super) struct FleetMembers(pub(super) Vec<FleetMember>);
 
-impl Members {
+impl FleetMembers {
     /// Returns the place of the member that can enter a target.
     pub(super) fn place_of(&self, target: &Target) -> Result<usize, Refused> {
         let host = if let Target::Ssh(host) = target { Some(host) } else { None };
         let place = self.0.iter().position(|member| member.host.as_ref() == host);
-        place.ok_or_else(|| Refused::of(RefusalReason::Place, format!("there is no agent for `{target}`")))
+        place
+            .ok_or_else(|| Refused::of(RefusalReason::Namespace, format!("there is no agent for `{target}`")))
     }
 
-    pub(super) fn of(&self, target: &Target) -> Result<&Member, Refused> {
+    pub(super) fn of(&self, target: &Target) -> Result<&FleetMember, Refused> {
         self.place_of(target).map(|place| &self.0[place])
     }
 
@@ -140,43 +142,36 @@ impl Members {
     }
 
     /// Returns the SSH servers of the hosts that are reached through this one: a cut may not end the way to them.
-    pub(super) fn jumps_from(&self, jump_host: &Member) -> Vec<Protected> {
+    pub(super) fn jumps_from(&self, jump_host: &FleetMember) -> Vec<Protected> {
         let servers = self.behind(jump_host).into_iter().map(|(_, server)| server);
         servers.map(|server| Protected { addresses: server.ip().into(), port: Some(server.port()) }).collect()
     }
 
     /// Returns the members that are reached through this one, each with the address of its SSH server.
-    pub(super) fn behind(&self, jump_host: &Member) -> Vec<(&Member, SocketAddr)> {
+    pub(super) fn behind(&self, jump_host: &FleetMember) -> Vec<(&FleetMember, SocketAddr)> {
         let own: Vec<_> = jump_host.agent.way_in().iter().map(|(_, server)| server.ip()).collect();
         let through = |(client, server): &(SocketAddr, SocketAddr)| {
             own.contains(&client.ip()) && !own.contains(&server.ip())
         };
-        let way = |member: &Member| member.agent.way_in().into_iter().find(through);
+        let way = |member: &FleetMember| member.agent.way_in().into_iter().find(through);
         self.0.iter().filter_map(|member| Some((member, way(member)?.1))).collect()
     }
 
     /// Asks all members at the same time.
     pub(super) fn each<T: Send>(
         &self,
-        ask: impl Fn(&Member) -> Result<T, Refused> + Sync,
+        ask: impl Fn(&FleetMember) -> Result<T, Refused> + Sync,
     ) -> Vec<Result<T, Refused>> {
-        let all: Vec<_> = (0..self.0.len()).collect();
-        self.these(&all, |_, member| ask(member))
+        at_once(&self.0, ask)
     }
 
     /// Asks some members at the same time.
     pub(super) fn these<T: Send>(
         &self,
         places: &[usize],
-        ask: impl Fn(usize, &Member) -> Result<T, Refused> + Sync,
+        ask: impl Fn(usize, &FleetMember) -> Result<T, Refused> + Sync,
     ) -> Vec<Result<T, Refused>> {
-        thread::scope(|scope| {
-            let ask = &ask;
-            let asked: Vec<_> =
-                places.iter().map(|&place| scope.spawn(move || ask(place, &self.0[place]))).collect();
-            let answers = asked.into_iter().map(thread::ScopedJoinHandle::join);
-            answers.map(|answer| answer.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
-        })
+        at_once(places, |&place| ask(place, &self.0[place]))
     }
 
     /// Asks each member about its own nodes.
@@ -207,7 +202,7 @@ impl Members {
     }
 }
 
-impl Hosts for Members {
+impl ProbeHosts for FleetMembers {
     fn count(&self, cut: &CutId, servers: Vec<Target>) -> Counted {
         let servers = self.split(&servers, |server| server);
         let counted = self.these(&self.with_machines(), |place, member| {

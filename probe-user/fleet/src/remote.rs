@@ -1,7 +1,7 @@
 //! The agent of another host, also after a reboot of the host or the end of the agent.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     net::SocketAddr,
     sync::{
         Arc, Mutex,
@@ -12,18 +12,18 @@ use std::{
 };
 
 use super::{
-    change::Change,
+    change::UndoableChange,
     session::{Order, Session},
 };
 use netsplit_model::{
     agent::{
         ActionOutcome, ActionRequest, Agent, Answer, Operation, PutBack, RefusalReason, Refused, Request,
-        Stop, TO_THE_END, Watching,
+        Reservation, StopCheck, TO_THE_END, Watching,
     },
     causes::in_a_line,
     clock::BootInstant,
     cluster::{Inventory, Server, SshHost, Target},
-    cut::CutId,
+    cut::{CutId, CutStatus},
     events::{ClockOffset, Event, EventSink, LeftBehind, Reverted, Source, Trouble},
     lock,
 };
@@ -54,16 +54,14 @@ struct Connection {
     opening: Mutex<()>,
     /// The purpose of the agent's watch, if it watches.
     watching: Mutex<Option<Watching>>,
+    /// The run for which the host is reserved, if it is.
+    reserved: Mutex<Option<Reservation>>,
     /// Whether the controller watches for a live view, not for the record of a run.
     is_live_view: AtomicBool,
-    /// The cuts in force on the host, with their nodes.
-    cuts: Mutex<BTreeMap<CutId, Vec<String>>>,
-    /// The cuts that ended with a reset of the host.
-    ended: Mutex<BTreeSet<CutId>>,
+    /// The cuts in force on the host, with the ends of their leases and their nodes.
+    cuts: Mutex<BTreeMap<CutId, (BootInstant, Vec<String>)>>,
     /// What actions changed, and whether the agent that had to undo it has ended.
-    changes: Mutex<BTreeMap<Change, bool>>,
-    /// Whether the run has failed because the agent was silent. Its process may be stopped, so another agent may take its place.
-    gave_up: AtomicBool,
+    changes: Mutex<BTreeMap<UndoableChange, bool>>,
     over: AtomicBool,
 }
 
@@ -94,18 +92,8 @@ impl Remote {
 
     fn open(order: Order, patience: Option<Duration>) -> Result<Self, Refused> {
         let runs = order.runs;
-        let connection = Arc::new(Connection {
-            session: Mutex::new(Arc::new(Session::open(&order, patience)?)),
-            order,
-            opening: Mutex::default(),
-            watching: Mutex::default(),
-            is_live_view: AtomicBool::new(false),
-            cuts: Mutex::default(),
-            ended: Mutex::default(),
-            changes: Mutex::default(),
-            gave_up: AtomicBool::new(false),
-            over: AtomicBool::new(false),
-        });
+        let session = Session::open(&order, patience)?;
+        let connection = Arc::new(Connection::new(order, session));
         let keeper = runs.then(|| {
             let connection = Arc::clone(&connection);
             thread::spawn(move || connection.keep())
@@ -134,7 +122,7 @@ impl Remote {
     }
 
     /// Waits until the host has rebooted, opens a new session, and watches again. Returns how long that took.
-    pub(crate) fn come_back(&self, limit: Duration, stop: &Stop<'_>) -> Result<Duration, Refused> {
+    pub(crate) fn come_back(&self, limit: Duration, stop: &StopCheck<'_>) -> Result<Duration, Refused> {
         let before = self.connection.session();
         before.goes_down();
         self.connection.open_again(limit, stop, |session| session.boot() != before.boot())
@@ -146,7 +134,7 @@ impl Remote {
     }
 
     /// Opens a new session after the old one has ended, and watches again.
-    pub(crate) fn reconnect(&self, limit: Duration, stop: &Stop<'_>) -> Result<(), Refused> {
+    pub(crate) fn reconnect(&self, limit: Duration, stop: &StopCheck<'_>) -> Result<(), Refused> {
         self.connection.open_again(limit, stop, |_| true).map(drop)
     }
 }
@@ -162,20 +150,52 @@ impl Drop for Remote {
 }
 
 impl Connection {
+    fn new(order: Order, session: Session) -> Self {
+        Self {
+            order,
+            session: Mutex::new(Arc::new(session)),
+            opening: Mutex::default(),
+            watching: Mutex::default(),
+            reserved: Mutex::default(),
+            is_live_view: AtomicBool::new(false),
+            cuts: Mutex::default(),
+            changes: Mutex::default(),
+            over: AtomicBool::new(false),
+        }
+    }
+
     fn session(&self) -> Arc<Session> {
         Arc::clone(&lock(&self.session))
     }
 
-    /// Replaces the session. The new agent does not know what the old one had to undo.
-    fn replace(&self, new: Session) {
-        let new = Arc::new(new);
-        let old = std::mem::replace(&mut *lock(&self.session), Arc::clone(&new));
-        let mut changes = lock(&self.changes);
-        if new.boot() != old.boot() {
-            // The host starts its servers when it boots.
-            changes.retain(|change, _| *change == Change::Maintenance);
+    /// Replaces the session, and records why the old one ended. If the host has booted since, it was reset, and its servers ended.
+    /// Otherwise only the agent has ended, and the host was not watched. Returns that in words.
+    fn replace(&self, new: Session) -> String {
+        let old = self.session();
+        let was_reset = new.boot() != old.boot();
+        if !was_reset {
+            // The old agent may be alive. At the end of its connection, it would revert the run's cuts and undo its actions.
+            let _ = new.ask(Request::KillAgent(old.process()), TO_THE_END);
         }
+        old.give_up();
+        let since = if was_reset { old.was_reset() } else { old.stays_lost() };
+        *lock(&self.session) = Arc::new(new);
+        self.end_cuts(was_reset, since.unwrap_or_else(BootInstant::now));
+        let what = if was_reset {
+            "was reset".to_owned()
+        } else {
+            let seconds = since.map(|since| BootInstant::now().since(since).as_secs_f64());
+            let span = seconds.map(|seconds| format!(" for {seconds:.1} s")).unwrap_or_default();
+            format!("was not watched{span}")
+        };
+        let mut changes = lock(&self.changes);
+        if was_reset {
+            // The host starts its servers when it boots.
+            changes.retain(|change, _| *change == UndoableChange::Maintenance);
+        }
+        // The new agent does not know what the old one had to undo.
         changes.values_mut().for_each(|is_orphaned| *is_orphaned = true);
+        what
     }
 
     fn call<T>(&self, request: Request) -> Result<T, Refused>
@@ -190,23 +210,26 @@ impl Connection {
     fn open_again(
         &self,
         limit: Duration,
-        stop: &Stop<'_>,
+        stop: &StopCheck<'_>,
         is_new: impl Fn(&Session) -> bool,
     ) -> Result<Duration, Refused> {
+        let _opening = lock(&self.opening);
+        let old = self.session();
         let began = Instant::now();
         loop {
             thread::sleep(PAUSE);
             if stop() {
                 return Err(Refused::of(RefusalReason::Interrupted, "interrupted".to_owned()));
             }
-            // The host may still go down, or not be up yet.
-            let why = match Session::open(&self.order, Some(ATTEMPT)) {
-                Ok(session) if is_new(&session) => {
+            // While the old connection lasts, the host has not gone down. Later it may still go down, or not be up yet.
+            let opened = (!old.is_up()).then(|| Session::open(&self.order, Some(ATTEMPT)));
+            let why = match opened {
+                Some(Ok(session)) if is_new(&session) => {
                     self.replace(session);
                     break;
                 }
-                Ok(_) => None,
-                Err(refused) => Some(Box::new(refused)),
+                Some(Err(refused)) => Some(Box::new(refused)),
+                _ => None,
             };
             if began.elapsed() > limit {
                 let said = format!(
@@ -221,7 +244,14 @@ impl Connection {
         Ok(began.elapsed())
     }
 
+    /// Lets a new agent watch the host as the old one did, and reserve it.
     fn watch_again(&self) -> Result<(), Refused> {
+        let run = lock(&self.reserved).clone();
+        if let Some(refused) = run.and_then(|run| self.session().ask(Request::Reserve(run), TO_THE_END).err())
+        {
+            // The other hosts are still reserved.
+            tracing::debug!(refused = in_a_line(&refused), "{} is no longer reserved", self.order.host);
+        }
         let whom = *lock(&self.watching);
         whom.map_or(Ok(()), |whom| self.session().ask(Request::Watch(whom), TO_THE_END).map(drop))
     }
@@ -243,42 +273,49 @@ impl Connection {
                 continue;
             }
             let since = *lost_since.get_or_insert_with(Instant::now);
-            if self.find_again().is_err() && since.elapsed() > LONGEST_BOOT {
+            if self.find_again(false).is_err() && since.elapsed() > LONGEST_BOOT {
                 self.session().stays_lost();
             }
         }
     }
 
-    /// Opens a new session if the old one has ended, and watches the host again. If the host was reset, everything there has ended.
-    /// Otherwise only the agent has, and the record says for how long the host was not watched.
+    /// Opens a new session if the old one has ended or the host was reset, and watches the host again. The record says what happened.
     ///
-    /// While a run goes on, a silent agent keeps its place: it may only be out of reach, and would end the run's cuts with its session.
-    fn find_again(&self) -> Result<(), Refused> {
+    /// An agent that is only silent keeps its place, because it still watches the host. With `replaces_silent`, another agent takes its place,
+    /// because its process may be stopped.
+    fn find_again(&self, replaces_silent: bool) -> Result<(), Refused> {
         let _opening = lock(&self.opening);
         let old = self.session();
-        if old.answers() || (!old.has_ended() && !self.gave_up.load(Ordering::Relaxed)) {
+        if old.answers() {
             return Ok(());
         }
-        let new = Session::open(&self.order, Some(ATTEMPT))?;
-        old.give_up();
-        let Order { host, events, .. } = &self.order;
-        let what = if new.boot() == old.boot() {
-            let since = old.stays_lost().map(|since| BootInstant::now().since(since).as_secs_f64());
-            let span = since.map(|seconds| format!(" for {seconds:.1} s")).unwrap_or_default();
-            format!("{host} was not watched{span}")
-        } else {
-            old.was_reset();
-            self.end_cuts();
-            format!("{host} was reset")
-        };
-        self.replace(new);
+        let new = Session::open(&self.order, Some(ATTEMPT)).map_err(|refused| self.perhaps_reset(refused))?;
+        // TCP may notice only minutes after a reset that the old connection has ended.
+        let was_reset = new.boot() != old.boot();
+        if !was_reset && !old.has_ended() && !replaces_silent {
+            return Ok(());
+        }
+        let what = self.replace(new);
         self.leave_out_client();
         let now = match self.watch_again() {
             Ok(()) => "it is watched again".to_owned(),
             Err(refused) => format!("it cannot be watched again: {}", in_a_line(&refused)),
         };
-        events.send(Event::now(None, Source::Agent, None, Trouble(format!("{what}; {now}"))));
+        let Order { host, events, .. } = &self.order;
+        events.send(Event::now(None, Source::Agent, None, Trouble(format!("{host} {what}; {now}"))));
         Ok(())
+    }
+
+    /// If the host takes part in a run and has a watchdog, the refusal also says that the watchdog may have reset it.
+    fn perhaps_reset(&self, refused: Refused) -> Refused {
+        let Order { host, cluster, runs, .. } = &self.order;
+        let has_watchdog = cluster.as_ref().is_some_and(|cluster| cluster.setup().watchdog == Some(true));
+        // A started agent refuses for other reasons, such as an address that is not there.
+        if !runs || !has_watchdog || refused.reason != RefusalReason::Host {
+            return refused;
+        }
+        let said = format!("{host} does not answer, and its watchdog may have reset it");
+        Refused { reason: RefusalReason::Reset, said, cause: Some(Box::new(refused)) }
     }
 
     /// If the client of a run wrote from this host, the next watch starts no client. A new client would have a table of its own, and the
@@ -296,32 +333,67 @@ impl Connection {
         }
     }
 
-    /// Records that the cuts on the host have ended with its reset.
-    fn end_cuts(&self) {
-        let events = &self.order.events;
-        for (id, nodes) in std::mem::take(&mut *lock(&self.cuts)) {
-            for node in nodes {
-                let reverted =
-                    Reverted { cut: id.to_string(), why: Reverted::RESET.to_owned(), rules: Vec::new() };
-                events.send(Event::now(Some(&node), Source::Cut, None, reverted));
-            }
-            lock(&self.ended).insert(id);
+    /// Records which cuts on the host ended with the agent at this moment: all if the host was reset. Otherwise the agent has reverted them,
+    /// unless it was killed. The runner records the ends of leases.
+    fn end_cuts(&self, was_reset: bool, at: BootInstant) {
+        if lock(&self.cuts).is_empty() {
+            return;
         }
+        let left = if was_reset { Ok(Vec::new()) } else { self.call::<Vec<CutStatus>>(Request::Status) };
+        let Ok(left) = left else { return };
+        let is_gone = |id: &CutId| left.iter().all(|cut| cut.id != *id);
+        let why = if was_reset { Reverted::RESET } else { Reverted::REVERT };
+        let mut cuts = lock(&self.cuts);
+        let gone = cuts.extract_if(.., |id, _| is_gone(id));
+        for (id, (_, nodes)) in gone.filter(|(_, (deadline, _))| at < *deadline) {
+            for node in nodes {
+                let reverted = Reverted { cut: id.to_string(), why: why.to_owned(), rules: Vec::new() };
+                self.order.events.send(Event::now(Some(&node), Source::Cut, None, reverted).seen_at(at));
+            }
+        }
+    }
+
+    /// Asks the agent to revert or to undo something. If it does not answer, asks another one.
+    fn insist<T>(&self, request: &Request) -> Result<T, Refused>
+    where
+        Answer: TryInto<T>,
+    {
+        self.find_again(true)?;
+        self.call(request.clone()).or_else(|refused| {
+            if self.session().answers() {
+                return Err(refused);
+            }
+            self.find_again(true)?;
+            self.call(request.clone())
+        })
+    }
+
+    /// Ends a cut on the host.
+    fn revert(&self, id: &CutId) -> Result<Vec<CutStatus>, Refused> {
+        let ended = self.insist(&Request::Revert(id.clone()));
+        if ended.as_ref().err().is_none_or(|refused| refused.reason == RefusalReason::NoSuchCut) {
+            lock(&self.cuts).remove(id);
+        }
+        ended
     }
 
     /// Undoes what actions changed. If their agent has ended before it could do so, the present one does.
     fn put_back(&self) -> PutBack {
-        let ask = || self.find_again().and_then(|()| self.call::<PutBack>(Request::PutBack));
-        // The agent may end while it is asked, or be stopped.
-        let undone = ask().or_else(|_| {
-            self.gave_up.store(true, Ordering::Relaxed);
-            ask()
-        });
+        let undone = self.insist::<PutBack>(&Request::PutBack);
         let mut changes = std::mem::take(&mut *lock(&self.changes));
-        if undone.is_ok() {
-            changes.retain(|_, is_orphaned| *is_orphaned);
-        }
-        let mut all = undone.unwrap_or_default();
+        let mut all = match undone {
+            Ok(undone) => {
+                changes.retain(|_, is_orphaned| *is_orphaned);
+                undone
+            }
+            Err(refused) if refused.reason == RefusalReason::Reset => {
+                // If the host was reset, it starts its servers when it boots. Any host can switch maintenance mode off.
+                let servers = changes.extract_if(.., |change, _| *change != UndoableChange::Maintenance);
+                *lock(&self.changes) = servers.collect();
+                PutBack { unknown: Some(refused), ..PutBack::default() }
+            }
+            Err(_) => PutBack::default(),
+        };
         // Patroni needs its etcd, so it comes later.
         for change in changes.into_keys().rev() {
             match self.undo(change) {
@@ -333,9 +405,9 @@ impl Connection {
     }
 
     /// Makes a server go on that another agent has paused, or starts it.
-    fn undo(&self, change: Change) -> Result<String, LeftBehind> {
+    fn undo(&self, change: UndoableChange) -> Result<String, LeftBehind> {
         let Order { host, cluster, .. } = &self.order;
-        let Change::Server(node, server) = change else {
+        let UndoableChange::Server(node, server) = change else {
             // The whole cluster has this mode, so `Fleet` lets any host switch it off.
             let what = format!("maintenance mode may still be on, because the connection to {host} was lost");
             let scope = cluster.as_ref().map(|cluster| cluster.scope.as_str()).unwrap_or_default();
@@ -364,7 +436,7 @@ impl Connection {
 }
 
 impl Agent for Remote {
-    fn ask(&self, request: Request, stop: &Stop<'_>) -> Result<Answer, Refused> {
+    fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         let connection = &self.connection;
         match &request {
             Request::Watch(whom) => {
@@ -372,45 +444,68 @@ impl Agent for Remote {
                 *lock(&connection.watching) = Some(*whom);
             }
             Request::EndWatch { .. } => *lock(&connection.watching) = None,
+            Request::Reserve(run) => *lock(&connection.reserved) = Some(run.clone()),
             Request::PutBack => return Ok(Answer::PutBack(connection.put_back())),
+            Request::Revert(id) => return connection.revert(id).map(Answer::Parts),
             _ => {}
         }
-        // If the agent was killed, its cuts are still in force, and a new one can end them.
         let needs_an_agent = matches!(
             request,
-            Request::Revert(_)
-                | Request::RevertAll { .. }
-                | Request::Status
-                | Request::Act(_)
-                | Request::Prepare(_)
+            Request::RevertAll { .. } | Request::Status | Request::Act(_) | Request::Prepare(_)
         );
         if needs_an_agent {
-            connection.find_again()?;
+            connection.find_again(false)?;
         }
-        let reverted = if let Request::Revert(id) = &request { Some(id.clone()) } else { None };
-        if reverted.as_ref().is_some_and(|id| lock(&connection.ended).remove(id)) {
-            return Ok(Answer::Parts(Vec::new()));
-        }
-        let change = if let Request::Act(act) = &request { Change::of(act) } else { None };
+        let change = if let Request::Act(act) = &request { UndoableChange::of(act) } else { None };
         if let Some((change, true)) = &change {
             lock(&connection.changes).entry(change.clone()).or_insert(false);
         }
-        let answer = connection.session().ask(request, stop);
-        if needs_an_agent && connection.order.runs && answer.is_err() && !connection.session().answers() {
-            // A run ends if one of these requests fails.
-            connection.gave_up.store(true, Ordering::Relaxed);
-        }
-        let answer = answer?;
+        let answer = connection.session().ask(request, stop)?;
         if let Some((change, false)) = &change {
             lock(&connection.changes).remove(change);
         }
         if let Answer::Cut(cut) = &answer {
             let nodes = cut.nodes.iter().map(|status| status.node.clone()).collect();
-            lock(&connection.cuts).insert(cut.id.clone(), nodes);
-        }
-        if let Some(id) = reverted {
-            lock(&connection.cuts).remove(&id);
+            lock(&connection.cuts).insert(cut.id.clone(), (cut.deadline, nodes));
         }
         Ok(answer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::session::tests::{order, session};
+    use netsplit_model::events::InsideState;
+
+    #[test]
+    fn postgresql_ended_if_its_host_was_reset_and_is_unseen_if_only_the_connection_was_lost() {
+        let unseen = || InsideState::Unseen { unseen: "the connection to db1 was lost".to_owned() };
+        let (in_force, lease) = (CutStatus::sample(), Duration::from_mins(1));
+        // The old agent is killed first.
+        let left = |cuts| vec![Answer::Done, Answer::Parts(cuts)];
+        for (boot, answers, lease, state, why) in [
+            ("second", Vec::new(), lease, InsideState::Silent, Some(Reverted::RESET)),
+            ("second", Vec::new(), Duration::ZERO, InsideState::Silent, None),
+            // The old agent has reverted the cut, or has not.
+            ("first", left(Vec::new()), lease, unseen(), Some(Reverted::REVERT)),
+            ("first", left(vec![in_force.clone()]), lease, unseen(), None),
+        ] {
+            let (order, recorded) = order();
+            let old = session(&order, "first", Vec::new());
+            let connection = Connection::new(order, old);
+            let cut = (BootInstant::now() + lease, vec!["pg1".to_owned()]);
+            lock(&connection.cuts).insert(in_force.id.clone(), cut);
+            let watch = connection.session().ask(Request::Watch(Watching::Run), TO_THE_END);
+            assert!(watch.is_err(), "the agent has ended");
+            let new = session(&connection.order, boot, answers);
+            connection.replace(new);
+            let events: Vec<_> = recorded.try_iter().collect();
+            let seen: Vec<_> = events.iter().filter(|event| event.after::<InsideState>().is_some()).collect();
+            assert!(seen.len() == 1 && seen[0].after() == Some(&state), "{seen:?}");
+            let ended =
+                events.iter().find_map(|event| Some((event.boot_ns, &*event.after::<Reverted>()?.why)));
+            assert_eq!(ended, why.map(|why| (seen[0].boot_ns, why)), "the cut ended at the same moment");
+        }
     }
 }

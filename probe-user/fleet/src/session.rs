@@ -21,12 +21,13 @@ use jiff::Timestamp;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::{
+    arrivals::Arrivals,
     clock::{Ahead, Exchange, best},
     ssh::{self, Started},
 };
 use netsplit_agent::backend::PRIVILEGE_FIX;
 use netsplit_model::{
-    agent::{Agent, Answer, RefusalReason, Refused, Request, Stop},
+    agent::{Agent, Answer, RefusalReason, Refused, Request, StopCheck},
     clock::{BootInstant, on_clock_ahead},
     cluster::{Inventory, SshHost, Target},
     events::{ClockOffset, Event, EventSink, InsideState, LostAgent, Payload, Source, Trouble},
@@ -58,11 +59,7 @@ const LAST_WORDS: Duration = Duration::from_mins(1);
 /// How long a silent host may take to answer after all, and the end of a killed ssh to be seen.
 const SOON: Duration = Duration::from_secs(1);
 
-/// An event that arrives after this time comes late.
-const LATE: Duration = Duration::from_secs(5);
-
 /// What a session is opened for.
-#[derive(Clone)]
 pub(crate) struct Order {
     pub(crate) host: SshHost,
     pub(crate) cluster: Option<Inventory>,
@@ -91,6 +88,8 @@ struct Link {
     ahead: Mutex<Ahead>,
     last_message: Mutex<BootInstant>,
     over: AtomicBool,
+    /// Whether the agent was asked to watch. Otherwise the record lacks nothing if the connection ends.
+    watches: AtomicBool,
     goes_down: AtomicBool,
     hung_up: AtomicBool,
     /// Since when the host is not watched, if the connection ended by itself, and the record does not say why yet.
@@ -108,21 +107,14 @@ struct Waiting {
 impl Session {
     /// Starts the agent of a host, and opens a session. `patience` limits the time in which the host must accept a connection.
     pub(crate) fn open(order: &Order, patience: Option<Duration>) -> Result<Self, Refused> {
-        let Order { host, cluster, runs, events } = order;
-        let Started { child, input, output, hello, said } = ssh::start(host, patience)?;
-        let own = cluster.iter().flat_map(|cluster| &cluster.nodes);
-        let here = Target::Ssh(host.clone());
-        let own = own.filter(|node| node.transport == here);
-        let nodes = own.map(|node| node.name.clone()).collect();
-        let has_client = cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(&here));
-        let link = Arc::new(Link::new(host.to_string(), events.clone(), nodes, has_client, Some(input)));
-        let listener = Listener { link: Arc::clone(&link), late: None };
-        let listening = thread::spawn(move || listener.listen(output));
-        let mut session = Self { link, hello, child, threads: vec![listening] };
+        let started = ssh::start(&order.host, patience)?;
+        let said = started.said.clone();
+        let mut session = Self::listen_to(started, order);
         // The steps that need more compare again.
         session.link.compare_clocks(FEW)?;
         let (answered, answer) = mpsc::channel();
         session.link.waiting().answers.insert(0, answered);
+        let Order { host, cluster, runs, .. } = order;
         let cluster = cluster.clone().map(Box::new);
         session.link.send(&ToAgent::Open { own: host.clone(), cluster, runs: *runs })?;
         session.link.wait_for(0, &answer, None, &|| false).map_err(|refused| {
@@ -135,6 +127,21 @@ impl Session {
             move || link.keep_comparing()
         }));
         Ok(session)
+    }
+
+    /// Receives what a started agent sends.
+    fn listen_to(started: Started, order: &Order) -> Self {
+        let Started { child, input, output, hello, .. } = started;
+        let Order { host, cluster, events, .. } = order;
+        let own = cluster.iter().flat_map(|cluster| &cluster.nodes);
+        let here = Target::Ssh(host.clone());
+        let own = own.filter(|node| node.transport == here);
+        let nodes = own.map(|node| node.name.clone()).collect();
+        let has_client = cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(&here));
+        let link = Arc::new(Link::new(host.to_string(), events.clone(), nodes, has_client, Some(input)));
+        let listener = Listener { link: Arc::clone(&link), arrivals: Arrivals::default() };
+        let listening = thread::spawn(move || listener.listen(output));
+        Self { link, hello, child, threads: vec![listening] }
     }
 
     /// Compares the clocks again, more carefully than between the steps of a run.
@@ -153,6 +160,11 @@ impl Session {
         &self.hello.boot
     }
 
+    /// Returns the agent's process: its id, and when it began.
+    pub(crate) fn process(&self) -> (u32, u64) {
+        self.hello.process
+    }
+
     /// Returns whether the connection has ended.
     pub(crate) fn has_ended(&self) -> bool {
         lock(&self.link.input).is_none()
@@ -161,6 +173,11 @@ impl Session {
     /// Returns whether the connection lasts, and the host has sent a message lately.
     pub(crate) fn answers(&self) -> bool {
         !self.has_ended() && !self.link.is_silent()
+    }
+
+    /// Returns whether the host has not gone down yet, as far as this connection shows: it lasts, and no message is overdue.
+    pub(crate) fn is_up(&self) -> bool {
+        !self.has_ended() && BootInstant::now() < self.link.overdue()
     }
 
     /// Notes that the host goes down on purpose. The end of the connection then means the end of the host's servers.
@@ -173,19 +190,20 @@ impl Session {
         lock(&self.link.lost).is_some()
     }
 
-    /// Records that the host was reset: since its last message, it ran no server.
-    pub(crate) fn was_reset(&self) {
-        if let Some(since) = lock(&self.link.lost).take() {
-            self.link.tell_silent(since);
-            if self.link.has_client {
-                self.link.tell_lost(since);
-            }
+    /// Records that the host was reset: since its last message, it ran no server. Returns since when, or `None` if there is nothing to
+    /// record.
+    pub(crate) fn was_reset(&self) -> Option<BootInstant> {
+        let since = self.link.take_loss()?;
+        self.link.tell_silent(since);
+        if self.link.has_client {
+            self.link.tell_lost(since);
         }
+        Some(since)
     }
 
-    /// Records that what happens on the host is no longer seen. Returns since when, unless the record says that already.
+    /// Records that netsplit no longer observes the host. Returns since when, or `None` if there is nothing to record.
     pub(crate) fn stays_lost(&self) -> Option<BootInstant> {
-        let since = lock(&self.link.lost).take()?;
+        let since = self.link.take_loss()?;
         self.link.tell_unseen(since);
         Some(since)
     }
@@ -234,17 +252,9 @@ impl Session {
             self.hello.host
         )
     }
-}
 
-impl Agent for Session {
-    fn ask(&self, request: Request, stop: &Stop<'_>) -> Result<Answer, Refused> {
-        if matches!(
-            request,
-            Request::Prepare(_) | Request::Revert(_) | Request::RevertAll { .. } | Request::Status
-        ) && let Some(lacks) = self.lacks()
-        {
-            return Err(Refused::of(RefusalReason::Host, lacks));
-        }
+    /// Sends a request to the agent, and waits for the answer.
+    fn exchange(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         let (answered, answer) = mpsc::channel();
         let number = {
             let mut waiting = self.link.waiting();
@@ -255,11 +265,34 @@ impl Agent for Session {
         };
         let start = if let Request::Arm { at, .. } = &request { Some(*at) } else { None };
         self.link.send(&ToAgent::Ask(number, Box::new(request)))?;
-        let mut answer = self.link.wait_for(number, &answer, start, stop)?;
+        self.link.wait_for(number, &answer, start, stop)
+    }
+}
+
+impl Agent for Session {
+    fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
+        let removes_agent = matches!(request, Request::RevertAll { .. });
+        let needs_privileges = matches!(
+            request,
+            Request::Prepare(_) | Request::Revert(_) | Request::Reserve(_) | Request::Status
+        );
+        if (removes_agent || needs_privileges)
+            && let Some(lacks) = self.lacks()
+        {
+            if removes_agent {
+                // The agent cannot look for cuts, but it can remove its own file.
+                let _ = self.exchange(request, stop);
+            }
+            return Err(Refused::of(RefusalReason::Host, lacks));
+        }
+        if matches!(request, Request::Watch(_)) {
+            self.link.watches.store(true, Ordering::Relaxed);
+        }
+        let mut answer = self.exchange(request, stop)?;
         // The agent names the fix for a machine where netsplit is installed.
         if let Answer::Findings(found) = &mut answer {
-            for one in found.iter_mut().filter(|one| one.mend.as_deref() == Some(PRIVILEGE_FIX)) {
-                one.mend = Some(self.privilege_fix());
+            for one in found.iter_mut().filter(|one| one.fix.as_deref() == Some(PRIVILEGE_FIX)) {
+                one.fix = Some(self.privilege_fix());
             }
         }
         Ok(answer)
@@ -314,6 +347,7 @@ impl Link {
             ahead: Mutex::new(Ahead::UNKNOWN),
             last_message: Mutex::new(BootInstant::now()),
             over: AtomicBool::new(false),
+            watches: AtomicBool::new(false),
             goes_down: AtomicBool::new(false),
             hung_up: AtomicBool::new(false),
             lost: Mutex::default(),
@@ -328,9 +362,19 @@ impl Link {
         BootInstant::now().since(*lock(&self.last_message)) > SILENCE
     }
 
+    /// Returns by when the next message arrives if the host still runs.
+    fn overdue(&self) -> BootInstant {
+        *lock(&self.last_message) + 2 * PACE
+    }
+
     /// Returns until when the host can have run. A later message would have arrived.
     fn last(&self) -> BootInstant {
-        BootInstant::now().min(*lock(&self.last_message) + 2 * PACE)
+        BootInstant::now().min(self.overdue())
+    }
+
+    /// Returns since when the record lacks what the agent saw, and forgets it. Returns `None` if the record lacks nothing.
+    fn take_loss(&self) -> Option<BootInstant> {
+        lock(&self.lost).take().filter(|_| self.watches.load(Ordering::Relaxed))
     }
 
     fn tell_silent(&self, since: BootInstant) {
@@ -380,7 +424,7 @@ impl Link {
         number: u64,
         answer: &Receiver<Result<Answer, Refused>>,
         start: Option<BootInstant>,
-        stop: &Stop<'_>,
+        stop: &StopCheck<'_>,
     ) -> Result<Answer, Refused> {
         let (mut stopped, mut silent_since) = (false, None);
         loop {
@@ -454,8 +498,7 @@ impl Link {
 /// Receives the agent's lines.
 struct Listener {
     link: Arc<Link>,
-    /// The events that came late since the connection was interrupted: their number, and the longest delay.
-    late: Option<(u64, Duration)>,
+    arrivals: Arrivals,
 }
 
 impl Listener {
@@ -470,6 +513,8 @@ impl Listener {
                 Err(error) => self.link.trouble(format!("a message of the agent cannot be read: {error}")),
             }
         }
+        let late = self.arrivals.late();
+        self.tell(late);
         if self.link.goes_down.load(Ordering::Relaxed) {
             self.link.tell_silent(self.link.last());
         } else if self.link.hung_up.load(Ordering::Relaxed) {
@@ -496,41 +541,105 @@ impl Listener {
                     let _ = asked.send(Exchange { sent, received, wall_here, boot_ns, wall });
                 }
             }
-            FromAgent::Event(event) => {
+            FromAgent::Event(number, event) => {
                 let delay = received.since(event.boot_ns);
-                if delay > LATE {
-                    let (count, longest) = self.late.unwrap_or_default();
-                    self.late = Some((count + 1, longest.max(delay)));
-                } else if let Some((count, longest)) = self.late.take() {
-                    let longest = longest.as_secs_f64();
-                    self.link.trouble(format!("{count} events came up to {longest:.0} s late"));
+                if let Some(said) = self.arrivals.add(number, delay) {
+                    self.tell(said);
+                    self.link.events.send(Event { wall: wall_here - delay, ..*event });
                 }
-                self.link.events.send(Event { wall: wall_here - delay, ..*event });
             }
-            FromAgent::Lost(count) => {
-                self.link.trouble(format!("{count} events were lost while the connection was interrupted"));
-            }
+        }
+    }
+
+    /// Records how many events came late or are lost.
+    fn tell(&self, said: impl IntoIterator<Item = (u64, String)>) {
+        for (count, what) in said {
+            self.link.trouble(format!("{count} events from {} {what}", self.link.host));
         }
     }
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
+    use std::process::{Command, Stdio};
+
     use super::*;
+    use crate::ssh::Said;
+    use netsplit_model::{
+        agent::{TO_THE_END, Watching},
+        cluster::{Node, Timings},
+        wire::PROTOCOL,
+    };
+
+    /// Returns an order for db1, the host of pg1, and the receiver of the events.
+    pub(crate) fn order() -> (Order, Receiver<Event>) {
+        let node = Node::new("pg1", "ssh:db1".parse().unwrap(), [10, 0, 0, 1].into());
+        let cluster = Some(Inventory::new("main", Timings::DEFAULT, vec![node]));
+        let (events, recorded) = mpsc::channel();
+        (
+            Order { host: "db1".parse().unwrap(), cluster, runs: true, events: EventSink::new(events) },
+            recorded,
+        )
+    }
+
+    /// Returns a session with an agent that gives these answers to its first messages, and ends when it gets another one.
+    pub(crate) fn session(order: &Order, boot: &str, answers: Vec<Answer>) -> Session {
+        let answers =
+            (1..).zip(answers).map(|(number, answer)| FromAgent::Answer(number, Box::new(Ok(answer))));
+        let mut command = Command::new("sh");
+        command.args([
+            "-c",
+            r#"for line; do read -r message; printf '%s\n' "$line"; done; read -r message"#,
+            "sh",
+        ]);
+        command.args(answers.map(|answer| serde_json::to_string(&answer).unwrap()));
+        command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+        let (input, output) = (child.stdin.take().unwrap(), child.stdout.take().unwrap());
+        let hello = Hello {
+            protocol: PROTOCOL,
+            version: String::new(),
+            host: "db1".to_owned(),
+            uid: 0,
+            kernel: String::new(),
+            boot: boot.to_owned(),
+            process: (0, 0),
+            way_in: Vec::new(),
+            missing: Vec::new(),
+        };
+        let output = BufReader::new(output);
+        Session::listen_to(Started { child, input, output, hello, said: Said::default() }, order)
+    }
+
+    #[test]
+    fn a_connection_that_watched_nothing_records_no_loss() {
+        for (request, expected) in [(Request::Describe, 0), (Request::Watch(Watching::Run), 1)] {
+            let (order, recorded) = order();
+            let session = session(&order, "", Vec::new());
+            assert!(session.ask(request.clone(), TO_THE_END).is_err(), "the agent has ended");
+            drop(session);
+            let lost = recorded.try_iter().filter(|event| event.after::<LostAgent>().is_some());
+            assert_eq!(lost.count(), expected, "{request:?}");
+        }
+    }
 
     #[test]
     fn the_record_says_which_events_came_late_and_how_many_are_lost() {
         let (events, recorded) = mpsc::channel();
         let link = Link::new("db1".to_owned(), EventSink::new(events), Vec::new(), false, None);
-        let mut listener = Listener { link: Arc::new(link), late: None };
-        let event = |words: &str| {
+        let mut listener = Listener { link: Arc::new(link), arrivals: Arrivals::default() };
+        let event = |number: u64, words: &str| {
             let event = Event::now(None, Source::Agent, None, Trouble(words.to_owned()));
-            FromAgent::Event(Box::new(event))
+            FromAgent::Event(number, Box::new(event))
         };
         // The network fails for nine seconds.
-        for (message, seconds) in
-            [(event("one"), 9), (event("two"), 7), (event("three"), 0), (FromAgent::Lost(3), 0)]
-        {
+        for (message, seconds) in [
+            (event(1, "one"), 9),
+            (event(2, "two"), 7),
+            (event(2, "two again"), 7),
+            (event(3, "three"), 0),
+            (event(7, "seven"), 0),
+        ] {
             listener.take(message, Timestamp::now(), BootInstant::now() + Duration::from_secs(seconds));
         }
         let words = |event: Event| event.after::<Trouble>().expect("only words").0.clone();
@@ -539,9 +648,10 @@ mod tests {
             [
                 "one",
                 "two",
-                "2 events came up to 9 s late",
+                "2 events from db1 came up to 9 s late",
                 "three",
-                "3 events were lost while the connection was interrupted"
+                "3 events from db1 were lost while the connection was interrupted",
+                "seven",
             ]
         );
     }

@@ -35,7 +35,7 @@ const TRIES: u32 = 4;
 /// The pause before the second attempt. The next ones are longer.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// What the error says of an agent that is installed on the host, and of another build.
+/// What the error says of an agent from another build.
 const FOREIGN: &str = "speaks another protocol";
 
 /// A version that no installed agent has.
@@ -52,21 +52,25 @@ const NONE: &str = "netsplit-none";
 
 /// The script that the host runs. A login shell of any kind passes it on to `sh`, so it has no single quote, exclamation mark, backslash or
 /// line break. Apart from an installed agent, the script runs only files in folders that belong to the user alone, because another user may
-/// have prepared /tmp. It tries each file in the same way as it will start the agent, because root cannot always read a home on NFS.
+/// have prepared /tmp. It makes only the agent's own folder, which `revert --all` removes. So it does not make `~/.cache`. It tries each file
+/// in the same way as it will start the agent, because root cannot always read a home on NFS. Hosts of several architectures may share a
+/// home, so the script removes only old agents of its own architecture.
 const SCRIPT: &str = concat!(
-    r#"LC_ALL=C; export LC_ALL; umask 077; echo; echo netsplit-host $(uname -m); "#,
+    r#"LC_ALL=C; export LC_ALL; umask 077; m=$(uname -m); echo; echo netsplit-host "$m"; "#,
     r#"read -r name size version || exit 1; u=$(id -u); f=; s=; "#,
     r#"if test "$u" -gt 0 && sudo -n true 2>/dev/null; then s="sudo -n"; fi; "#,
-    r#"mine() { test -L "$1" && return 1; test -O "$1"; }; "#,
+    r#"mine() { test -L "$1" && return 1; test -O "$1"; }; drop() { rmdir "$d" 2>/dev/null; }; "#,
     r#"for p in /usr/lib/netsplit/netsplit-agent /usr/local/lib/netsplit/netsplit-agent; do "#,
     r#"if test -x "$p" && test "$($s "$p" --version 2>/dev/null)" = "netsplit-agent $version"; then f=$p; fi; done; "#,
-    r#"set -- "$HOME/.cache/netsplit" "/run/user/$u/netsplit" "/var/tmp/netsplit-$u" "/tmp/netsplit-$u" "/dev/shm/netsplit-$u"; "#,
+    r#"set -- "$HOME/.cache/netsplit" "$HOME/.netsplit" "/run/user/$u/netsplit" "/var/tmp/netsplit-$u" "/tmp/netsplit-$u" "#,
+    r#""/dev/shm/netsplit-$u"; "#,
     r#"for d; do if test -z "$f" && mine "$d" && mine "$d/$name" && $s "$d/$name" --version >/dev/null 2>&1; then f=$d/$name; fi; done; "#,
-    r#"for d; do test -z "$f" || break; mkdir -p "$d" 2>/dev/null; mine "$d" && chmod 700 "$d" || continue; "#,
-    r#"free=$(df -Pk "$d" | tail -n 1 | tr -s " " | cut -d " " -f 4); test "$free" -gt $((size / 1024 + 1024)) || continue; "#,
-    r#"t=$d/try.$$; mkdir "$t" && cp /bin/sh "$t/sh" && $s "$t/sh" -c : ; can=$?; rm -rf "$t"; test $can = 0 || continue; "#,
-    r#"for o in "$d"/netsplit-agent-*; do test "$o" = "$d/$name" || rm -f "$o"; done; echo netsplit-need; head -c "$size" > "$d/new.$$"; chmod 700 "$d/new.$$"; "#,
-    r#"if $s "$d/new.$$" --version >/dev/null; then mv "$d/new.$$" "$d/$name"; f=$d/$name; else rm -f "$d/new.$$"; break; fi; done; "#,
+    r#"for d; do test -z "$f" || break; mkdir "$d" 2>/dev/null; mine "$d" && chmod 700 "$d" || continue; "#,
+    r#"free=$(df -Pk "$d" | tail -n 1 | tr -s " " | cut -d " " -f 4); test "$free" -gt $((size / 1024 + 1024)) || { drop; continue; }; "#,
+    r#"t=$d/try.$$; mkdir "$t" && cp /bin/sh "$t/sh" && $s "$t/sh" -c : ; can=$?; rm -rf "$t"; test $can = 0 || { drop; continue; }; "#,
+    r#"for o in "$d"/netsplit-agent-*-"$m"-*; do test "$o" = "$d/$name" || rm -f "$o"; done; "#,
+    r#"echo netsplit-need; head -c "$size" > "$d/new.$$"; chmod 700 "$d/new.$$"; "#,
+    r#"if $s "$d/new.$$" --version >/dev/null; then mv "$d/new.$$" "$d/$name"; f=$d/$name; else rm -f "$d/new.$$"; drop; exit 1; fi; done; "#,
     r#"if test -z "$f"; then echo netsplit-none; exit 1; fi; "#,
     r#"if test "$u" -gt 0 && test -z "$s" && sudo -n "$f" --version >/dev/null; then s="sudo -n"; fi; exec $s "$f""#,
 );
@@ -93,7 +97,8 @@ pub(crate) fn start(host: &SshHost, patience: Option<Duration>) -> Result<Starte
             }
             // A copy of this build's agent takes its place, if the host can run one.
             Err(refused) if refused.said.contains(FOREIGN) => {
-                return attempt(host, patience, NOT_INSTALLED).map_err(|_| refused);
+                let copied = attempt(host, patience, NOT_INSTALLED);
+                return copied.map_err(|again| if again.said.contains(FOREIGN) { again } else { refused });
             }
             other => return other,
         }
@@ -188,9 +193,17 @@ fn greet(input: &mut impl Write, output: &mut impl BufRead, version: &str) -> Re
                 env!("CARGO_PKG_VERSION")
             );
             return Err(Refused::of(RefusalReason::Host, said));
-        } else if binary.is_some()
-            && let Ok(hello) = serde_json::from_str(line)
+        } else if let Some(binary) = &binary
+            && let Ok(hello) = serde_json::from_str::<Hello>(line)
         {
+            if version == NOT_INSTALLED && hello.protocol != PROTOCOL {
+                let said = format!(
+                    "its agent is a copy of {}, which {FOREIGN} than this netsplit, because it is from another build: replace this \
+                     file by the agent of the same build (in the source tree: `cargo build`)",
+                    binary.file.display()
+                );
+                return Err(Refused::of(RefusalReason::Host, said));
+            }
             return Ok(Some(hello));
         }
     }

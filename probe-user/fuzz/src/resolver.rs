@@ -1,12 +1,12 @@
-//! Checks the resolver: any policy, cluster and roles give a plan or a reason why not. No node appears twice, and no role cuts a
-//! node from itself, except on `lo`.
+//! Checks the resolver: any policy, cluster and roles give a plan, always the same one, or a reason why not. No node appears twice,
+//! and no role cuts a node from itself, except on `lo`.
 
 use std::collections::BTreeSet;
 
 use arbitrary::{Result, Unstructured};
 use netsplit_model::{
     cluster::{Inventory, Target},
-    policy::{Peer, Plan, Policy, Roles, Targets, parse, resolve},
+    policy::{Peer, Plan, Policy, Port, PortRange, Roles, Targets, parse, resolve},
 };
 
 use crate::written::{self, Scope};
@@ -25,7 +25,10 @@ fn try_check(bytes: &mut Unstructured<'_>) -> Result<()> {
     let Ok(policy) = parse("made.toml", &written::policy(bytes, Scope::Cluster)?) else { return Ok(()) };
     let place = Targets { cluster: Some(&inventory).filter(|_| known), local };
     match resolve(&policy, &place, &roles) {
-        Ok(plan) => holds(&policy, &place, &plan),
+        Ok(plan) => {
+            assert_eq!(resolve(&policy, &place, &roles).unwrap(), plan);
+            holds(&policy, &place, &plan);
+        }
         Err(error) => {
             assert!(error.origin < policy.rules.len());
             assert!(!error.why().is_empty() && !error.fix().is_empty());
@@ -62,6 +65,11 @@ fn holds(policy: &Policy, place: &Targets<'_>, plan: &Plan) {
                 rule.peers.is_empty(),
                 planned.peers.is_empty(),
                 "everyone, and only then: {planned:?}"
+            );
+            let numbers = |ports: &[PortRange]| ports.iter().copied().map(Port::Range).collect::<Vec<_>>();
+            assert_eq!(
+                (numbers(&planned.ports), numbers(&planned.peer_ports)),
+                (rule.ports.clone(), rule.peer_ports.clone())
             );
             let written = rule
                 .peers

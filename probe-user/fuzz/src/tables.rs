@@ -10,7 +10,7 @@ use netsplit_model::{
     tables::{RankedRule, Segment, compile},
 };
 use probe_ebpf::{
-    abi::{Hook, Way},
+    abi::Way,
     frames::{Frame, Network},
 };
 
@@ -36,14 +36,7 @@ fn try_check(bytes: &mut Unstructured<'_>) -> Result<()> {
         .collect::<Result<Vec<_>>>()?;
     let ranked: Vec<_> = (0..)
         .zip(rules.iter().zip(&deadlines))
-        .map(|(counter, (rule, &deadline))| RankedRule {
-            rule,
-            since: BootInstant { ns: 0 },
-            deadline,
-            counter,
-            ingress: Hook::Tc,
-            bound_to: Vec::new(),
-        })
+        .map(|(counter, (rule, &deadline))| RankedRule { deadline, ..RankedRule::in_force(counter, rule) })
         .collect();
     let tables = compile(&ranked).unwrap();
     for _ in 0..8 {

@@ -1,4 +1,4 @@
-//! Writes the observers' events to `events.jsonl`, keeps them in memory, and passes them on.
+//! Writes the observers' events to `events.jsonl`, and keeps them in memory.
 
 use std::{
     fs::{self, File},
@@ -49,20 +49,14 @@ pub enum RecordError {
 /// kernel as soon as no further event waits, and at least every 100 ms, so a SIGKILL loses almost nothing. It does not sync to
 /// the disk, so a crash of the machine loses more.
 ///
-/// After the first write error the thread writes no more, but the run goes on: events are still kept and passed on, and
+/// After the first write error the thread writes no more, but the run goes on: events are still kept, and
 /// [`Recorder::finish`] returns the error.
 #[derive(Debug)]
 pub struct Recorder {
     sender: Sender<Event>,
-    kept: Arc<Mutex<Recorded>>,
+    kept: Arc<Mutex<Vec<Event>>>,
     ending: Arc<AtomicBool>,
     writer: Option<JoinHandle<Result<(), RecordError>>>,
-}
-
-#[derive(Debug, Default)]
-struct Recorded {
-    events: Vec<Event>,
-    subscribers: Vec<Sender<Event>>,
 }
 
 impl Recorder {
@@ -78,12 +72,12 @@ impl Recorder {
 
     fn onto(file: File, path: PathBuf) -> Self {
         let (sender, receiver) = mpsc::channel();
-        let kept = Arc::new(Mutex::new(Recorded::default()));
+        let kept = Arc::new(Mutex::new(Vec::new()));
         let ending = Arc::new(AtomicBool::new(false));
         let writer = thread::spawn({
             let (kept, ending) = (Arc::clone(&kept), Arc::clone(&ending));
             move || {
-                let mut log = Log { lines: BufWriter::new(file), failure: None };
+                let mut log = EventsFile { lines: BufWriter::new(file), failure: None };
                 record_until_end(&receiver, &kept, &ending, &mut log);
                 log.failure.map_or(Ok(()), |source| Err(RecordError::Write { path, source }))
             }
@@ -96,20 +90,6 @@ impl Recorder {
         EventSink::new(self.sender.clone())
     }
 
-    /// Returns a receiver of all events of the run, past and future, in the order of arrival.
-    ///
-    /// The receiver ends when the recorder does.
-    pub fn subscribe(&self) -> Receiver<Event> {
-        let (sender, receiver) = mpsc::channel();
-        let mut kept = lock(&self.kept);
-        for event in &kept.events {
-            // The receiver is in this very function: sending cannot fail.
-            let _ = sender.send(event.clone());
-        }
-        kept.subscribers.push(sender);
-        receiver
-    }
-
     /// Returns the events so far, in the order of arrival.
     pub fn events(&self) -> Vec<Event> {
         self.events_since(0)
@@ -117,7 +97,7 @@ impl Recorder {
 
     /// Returns the events so far without the first `seen`, for a caller that polls.
     pub fn events_since(&self, seen: usize) -> Vec<Event> {
-        lock(&self.kept).events.get(seen..).unwrap_or_default().to_vec()
+        lock(&self.kept).get(seen..).unwrap_or_default().to_vec()
     }
 
     /// Writes all events that were sent before this call, and returns every event, sorted by the boot clock.
@@ -125,19 +105,15 @@ impl Recorder {
     /// After [`RecordError::Write`] the file is incomplete. To have all events even then, call [`Recorder::events`] first.
     pub fn finish(mut self) -> Result<Vec<Event>, RecordError> {
         self.end()?;
-        let mut events = std::mem::take(&mut lock(&self.kept).events);
+        let mut events = std::mem::take(&mut *lock(&self.kept));
         events.sort_by_key(|event| event.boot_ns);
         Ok(events)
     }
 
     fn end(&mut self) -> Result<(), RecordError> {
         self.ending.store(true, Ordering::Release);
-        let ended = self
-            .writer
-            .take()
-            .map(|writer| writer.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
-        lock(&self.kept).subscribers.clear();
-        ended.unwrap_or(Ok(()))
+        let Some(writer) = self.writer.take() else { return Ok(()) };
+        writer.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }
 }
 
@@ -152,12 +128,12 @@ impl Drop for Recorder {
 }
 
 /// The events file. After the first error, nothing more is written to it.
-struct Log {
+struct EventsFile {
     lines: BufWriter<File>,
     failure: Option<io::Error>,
 }
 
-impl Log {
+impl EventsFile {
     fn write(&mut self, event: &Event) {
         self.attempt(|lines| {
             serde_json::to_writer(&mut *lines, event)?;
@@ -177,7 +153,12 @@ impl Log {
 }
 
 /// Runs in the writer's thread: records events until it must end and none are left.
-fn record_until_end(receiver: &Receiver<Event>, kept: &Mutex<Recorded>, ending: &AtomicBool, log: &mut Log) {
+fn record_until_end(
+    receiver: &Receiver<Event>,
+    kept: &Mutex<Vec<Event>>,
+    ending: &AtomicBool,
+    log: &mut EventsFile,
+) {
     loop {
         // Read this flag before the channel: then the channel surely has everything that was sent before `finish`.
         let last_round = ending.load(Ordering::Acquire);
@@ -205,11 +186,10 @@ fn record_until_end(receiver: &Receiver<Event>, kept: &Mutex<Recorded>, ending: 
     }
 }
 
-fn keep(kept: &Mutex<Recorded>, mut event: Event) {
+fn keep(kept: &Mutex<Vec<Event>>, mut event: Event) {
     let mut kept = lock(kept);
-    event.line = Some(kept.events.len() + 1);
-    kept.subscribers.retain(|subscriber| subscriber.send(event.clone()).is_ok());
-    kept.events.push(event);
+    event.line = Some(kept.len() + 1);
+    kept.push(event);
 }
 
 /// Reads an events file, and sorts the events by the boot clock.
@@ -246,7 +226,7 @@ mod tests {
     use super::*;
     use netsplit_model::{
         clock::BootInstant,
-        events::{Kind, Source, WalPosition},
+        events::{EventKind, Source, WalPosition},
     };
 
     fn event(boot_ns: u64) -> Event {
@@ -256,22 +236,30 @@ mod tests {
         }
     }
 
+    /// Waits until the recorder has kept this many events, and returns their times in the order of arrival.
+    fn kept(recorder: &Recorder, count: usize) -> Vec<u64> {
+        let deadline = Instant::now() + Duration::from_secs(5);
+        while recorder.events().len() < count {
+            assert!(Instant::now() < deadline, "an event was not kept");
+            thread::sleep(Duration::from_millis(5));
+        }
+        recorder.events().iter().map(|event| event.boot_ns.ns).collect()
+    }
+
     #[test]
-    fn events_are_written_kept_passed_on_and_sorted() {
+    fn events_are_written_kept_and_sorted() {
         let dir = tempfile::tempdir().unwrap();
         let recorder = Recorder::create(&dir.path().join("run")).unwrap();
         recorder.sink().send(event(2));
-        let live = recorder.subscribe();
         let sink = recorder.sink();
         thread::spawn(move || sink.send(event(1))).join().unwrap();
-        assert_eq!(live.recv_timeout(Duration::from_secs(5)).unwrap().boot_ns.ns, 2);
-        assert_eq!(live.recv_timeout(Duration::from_secs(5)).unwrap().boot_ns.ns, 1);
+        assert_eq!(kept(&recorder, 2), [2, 1]);
 
-        let outliving = recorder.sink();
+        let (outliving, memory) = (recorder.sink(), Arc::downgrade(&recorder.kept));
         let events = recorder.finish().unwrap();
+        assert!(memory.upgrade().is_none(), "the writer's thread ends with the recorder");
         assert_eq!(events.iter().map(|event| event.boot_ns.ns).collect::<Vec<_>>(), [1, 2]);
         assert_eq!(events.iter().map(|event| event.line).collect::<Vec<_>>(), [Some(2), Some(1)]);
-        assert!(live.recv().is_err(), "the live view ends with the recorder");
         outliving.send(event(3));
         assert_eq!(read_events(&dir.path().join("run").join(EVENTS_FILE)).unwrap(), events);
     }
@@ -308,13 +296,12 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_is_reported_at_the_end_and_live_events_continue() {
+    fn a_full_disk_is_reported_at_the_end_and_events_are_still_kept() {
         let full = OpenOptions::new().write(true).open("/dev/full").unwrap();
         let recorder = Recorder::onto(full, "/dev/full".into());
-        let live = recorder.subscribe();
-        for n in 1..=3 {
+        for (n, count) in (1..=3).zip(1..) {
             recorder.sink().send(event(n));
-            assert_eq!(live.recv_timeout(Duration::from_secs(5)).unwrap().boot_ns.ns, n);
+            assert_eq!(kept(&recorder, count).last(), Some(&n));
         }
         assert_eq!(recorder.events().len(), 3);
         assert!(matches!(recorder.finish(), Err(RecordError::Write { .. })));
@@ -350,7 +337,7 @@ mod tests {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/page/sample/events.jsonl");
         let mut events = read_events(&path).unwrap();
         events.sort_by_key(|event| event.line);
-        assert!(events.iter().all(|event| event.kind() != Kind::Unknown));
+        assert!(events.iter().all(|event| event.kind() != EventKind::Unknown));
         let lines = events.iter().map(|event| serde_json::to_string(event).unwrap() + "\n");
         assert_eq!(lines.collect::<String>(), fs::read_to_string(&path).unwrap());
     }

@@ -12,7 +12,7 @@ use std::{
 use serde::Serialize;
 
 use super::{
-    ClusterView, Host, Lab, LabError, Layout, Options, Progress, Step,
+    Lab, LabError, LabMachine, LabProgress, LabView, Layout, Options, StartupStage,
     daemon::Running,
     etcd, haproxy,
     health::{self, Probe},
@@ -24,36 +24,48 @@ use super::{
 use netsplit_agent::host::within;
 
 /// A callback that gets the lab's progress. It can ask to stop.
-pub(super) type Listener<'a> = &'a mut (dyn FnMut(Progress) -> ControlFlow<()> + Send);
+type Listener<'a> = &'a mut (dyn FnMut(LabProgress) -> ControlFlow<()> + Send);
 
-/// How often the cluster is asked whether it is ready.
-const BEAT: Duration = Duration::from_millis(100);
+/// How often the cluster is asked whether it is healthy. Each answer takes processor time from the cluster.
+pub(super) const BEAT: Duration = Duration::from_millis(250);
 
 /// How many lines of a log an error shows.
 const TAIL: usize = 12;
 
-/// Creates the lab. If that fails, nothing of it is left.
-pub(super) fn up(options: &Options, listener: Listener<'_>) -> Result<Lab, LabError> {
-    if !rustix::process::geteuid().is_root() {
-        return Err(LabError::NotRoot);
-    }
-    let servers = Servers::locate(&options.patroni)?;
-    let layout = Layout::of(&options.name);
-    claim(&layout)?;
-
-    let unfinished = Unfinished { layout: &layout };
-    let mut birth =
-        Birth { layout: &layout, servers, options, listener, started: Instant::now(), running: Vec::new() };
-    match birth.run() {
-        Ok(lab) => {
-            std::mem::forget(unfinished);
-            Ok(lab)
+impl Lab {
+    /// Creates a lab and returns when it is healthy: one leader, two replicas that stream on its timeline, and
+    /// `HAProxy` has found them. If that fails, everything is removed again.
+    ///
+    /// `listener` gets the progress several times a second. If it returns [`ControlFlow::Break`], the attempt ends
+    /// ([`LabError::Interrupted`]).
+    pub fn up(options: &Options, listener: Listener<'_>) -> Result<Self, LabError> {
+        if !rustix::process::geteuid().is_root() {
+            return Err(LabError::NotRoot);
         }
-        Err(error) => {
-            if matches!(error, LabError::Died { .. } | LabError::Timeout { .. }) {
-                remove::keep_logs(&layout);
+        let servers = Servers::locate(&options.patroni)?;
+        let layout = Layout::of(&options.name);
+        claim(&layout)?;
+
+        let unfinished = Unfinished { layout: &layout };
+        let mut birth = Birth {
+            layout: &layout,
+            servers,
+            options,
+            listener,
+            started: Instant::now(),
+            running: Vec::new(),
+        };
+        match birth.run() {
+            Ok(lab) => {
+                std::mem::forget(unfinished);
+                Ok(lab)
             }
-            Err(error)
+            Err(error) => {
+                if matches!(error, LabError::Died { .. } | LabError::Timeout { .. }) {
+                    remove::keep_logs(&layout);
+                }
+                Err(error)
+            }
         }
     }
 }
@@ -120,20 +132,20 @@ struct Birth<'a> {
     running: Vec<Running>,
 }
 
-/// The reason why a step is not finished yet.
+/// The reason why a stage is not finished yet.
 struct Pending {
     seen: String,
-    /// The daemon whose log to read if the step never finishes.
-    blame: (&'static str, Host),
+    /// The daemon whose log to read if the stage never finishes.
+    blame: (&'static str, LabMachine),
 }
 
 impl Birth<'_> {
     fn run(&mut self) -> Result<Lab, LabError> {
-        self.tell(Step::Network)?;
+        self.tell(StartupStage::Network)?;
         let layout = self.layout;
         network::create(layout)?;
         self.furnish()?;
-        within(&layout.target(Host::Mon), || health::runtime()?.block_on(self.start()))??;
+        within(&layout.target(LabMachine::Mon), || health::runtime()?.block_on(self.start()))??;
         let inventory = inventory_of(layout, self.options);
         inventory.save(&layout.inventory())?;
         Ok(Lab::new(layout.clone(), inventory))
@@ -142,24 +154,24 @@ impl Birth<'_> {
     /// Creates folders and configuration files.
     fn furnish(&self) -> Result<(), LabError> {
         let layout = self.layout;
-        for host in Host::ALL {
+        for host in LabMachine::ALL {
             self.folder(&layout.home(host))?;
         }
-        for host in Host::POSTGRES {
+        for host in LabMachine::POSTGRES {
             self.folder(&layout.socket_dir(host))?;
             let config = patroni::Config::new(layout, &self.servers, self.options, host);
             self.write_json(&patroni::config_file(layout, host), &config)?;
         }
         self.write_json(&layout.patronictl_config(), &patroni::CtlConfig::new(self.options.etcd))?;
         let config = haproxy::config(layout, self.options.is_fast());
-        self.write(&layout.home(Host::Ha).join("haproxy.cfg"), &config)
+        self.write(&layout.home(LabMachine::Ha).join("haproxy.cfg"), &config)
     }
 
     async fn start(&mut self) -> Result<(), LabError> {
         let probe = Probe::new();
         let layout = self.layout;
 
-        self.tell(Step::Etcd)?;
+        self.tell(StartupStage::Etcd)?;
         for host in self.options.etcd.hosts() {
             let member = etcd::member(layout, &self.servers, self.options.etcd, *host);
             self.running.push(member.start(layout, &self.servers)?);
@@ -167,9 +179,9 @@ impl Birth<'_> {
         // If Patroni finds no etcd, it sleeps for five seconds.
         let endpoints = self.options.etcd.endpoints();
         let members = self.options.etcd.hosts();
-        self.wait(Step::Etcd, async || etcd_is_ready(&probe, &endpoints, members).await).await?;
+        self.wait(StartupStage::Etcd, async || etcd_is_ready(&probe, &endpoints, members).await).await?;
 
-        for host in Host::POSTGRES {
+        for host in LabMachine::POSTGRES {
             if self.options.watchdog {
                 let watchdog = watchdog::daemon(layout, &self.servers, self.options.etcd, host);
                 self.running.push(watchdog.start(layout, &self.servers)?);
@@ -177,18 +189,19 @@ impl Birth<'_> {
             let daemon = patroni::daemon(layout, &self.servers, host);
             self.running.push(daemon.start(layout, &self.servers)?);
         }
-        self.wait(Step::Leader, async || has_leader(&probe.cluster().await.unwrap_or_default())).await?;
-        let timings = self.options.timings;
+        self.wait(StartupStage::Leader, async || has_leader(&probe.cluster().await.unwrap_or_default()))
+            .await?;
+        let settled = patroni::settled(self.options.timings);
         let synchronous = self.options.settings.setup().synchronous == Some(true);
-        self.wait(Step::Replicas, async || {
+        self.wait(StartupStage::Replicas, async || {
             let view = probe.cluster().await.unwrap_or_default();
             streams(&view)?;
             if let Some(seen) = view.without_sync_standby().filter(|_| synchronous) {
-                return Err(Pending { seen, blame: ("patroni", Host::Pg1) });
+                return Err(Pending { seen, blame: ("patroni", LabMachine::Pg1) });
             }
-            patroni::settle(&probe, timings).await.then_some(()).ok_or_else(|| Pending {
+            probe.configure(LabMachine::Pg1, &settled).await.then_some(()).ok_or_else(|| Pending {
                 seen: "Patroni does not take its timings".to_owned(),
-                blame: ("patroni", Host::Pg1),
+                blame: ("patroni", LabMachine::Pg1),
             })
         })
         .await?;
@@ -197,7 +210,7 @@ impl Birth<'_> {
 
         // Started last, so that its first check already finds every server in its final state.
         self.running.push(haproxy::daemon(layout, &self.servers).start(layout, &self.servers)?);
-        self.wait(Step::Haproxy, async || {
+        self.wait(StartupStage::Haproxy, async || {
             let view = probe.cluster().await.unwrap_or_default();
             haproxy_is_ready(&layout.haproxy_socket(), view.leader().map_or("no node", |leader| &leader.name))
         })
@@ -207,7 +220,7 @@ impl Birth<'_> {
     /// Checks that Patroni has the requested version, because the inventory will name it.
     async fn is_the_patroni_asked_for(&self, probe: &Probe) -> Result<(), LabError> {
         let asked = &self.options.patroni;
-        match probe.version(Host::Pg1).await {
+        match probe.version(LabMachine::Pg1).await {
             Some(is) if is != *asked => Err(LabError::OtherPatroni {
                 asked: asked.clone(),
                 is,
@@ -217,20 +230,20 @@ impl Birth<'_> {
         }
     }
 
-    /// Asks until the step is finished, the lab is interrupted, a daemon has ended, or the timeout has passed.
+    /// Asks until the stage is finished, the lab is interrupted, a daemon has ended, or the timeout has passed.
     async fn wait(
         &mut self,
-        step: Step,
+        stage: StartupStage,
         mut ask: impl AsyncFnMut() -> Result<(), Pending>,
     ) -> Result<(), LabError> {
         loop {
-            self.tell(step)?;
-            if let Some((dead, status)) = self.running.iter().find_map(|d| Some((d, d.ended()?))) {
+            self.tell(stage)?;
+            if let Some((dead, status)) = self.running.iter().find_map(|d| Some((d, *d.exit.get()?))) {
                 return Err(LabError::Died {
-                    daemon: dead.to_string(),
+                    daemon: dead.daemon.clone(),
                     status,
-                    log: remove::kept(self.layout, dead.log()),
-                    tail: tail(dead.log()),
+                    log: remove::kept(self.layout, &dead.log),
+                    tail: tail(&dead.log),
                 });
             }
             let Err(pending) = ask().await else { return Ok(()) };
@@ -238,7 +251,7 @@ impl Birth<'_> {
                 let (daemon, host) = pending.blame;
                 let log = self.layout.log(host, daemon);
                 return Err(LabError::Timeout {
-                    step,
+                    stage,
                     waited_s: self.options.patience.as_secs(),
                     seen: pending.seen,
                     daemon: format!("{daemon} on {host}"),
@@ -250,8 +263,8 @@ impl Birth<'_> {
         }
     }
 
-    fn tell(&mut self, step: Step) -> Result<(), LabError> {
-        match (self.listener)(Progress { step, elapsed: self.started.elapsed() }) {
+    fn tell(&mut self, stage: StartupStage) -> Result<(), LabError> {
+        match (self.listener)(LabProgress { stage, elapsed: self.started.elapsed() }) {
             ControlFlow::Continue(()) => Ok(()),
             ControlFlow::Break(()) => Err(LabError::Interrupted),
         }
@@ -281,7 +294,7 @@ impl Birth<'_> {
     }
 }
 
-async fn etcd_is_ready(probe: &Probe, endpoints: &[String], hosts: &[Host]) -> Result<(), Pending> {
+async fn etcd_is_ready(probe: &Probe, endpoints: &[String], hosts: &[LabMachine]) -> Result<(), Pending> {
     for (endpoint, host) in endpoints.iter().zip(hosts) {
         if !probe.etcd_is_ready(endpoint).await {
             return Err(Pending { seen: format!("{endpoint} is not ready"), blame: ("etcd", *host) });
@@ -290,35 +303,35 @@ async fn etcd_is_ready(probe: &Probe, endpoints: &[String], hosts: &[Host]) -> R
     Ok(())
 }
 
-fn has_leader(view: &ClusterView) -> Result<(), Pending> {
+fn has_leader(view: &LabView) -> Result<(), Pending> {
     match view.leader() {
         Some(leader) if leader.state == "running" => Ok(()),
         leader => {
-            let host = leader.and_then(|leader| Host::named(&leader.name)).unwrap_or(Host::Pg1);
+            let host = leader.and_then(|leader| LabMachine::named(&leader.name)).unwrap_or(LabMachine::Pg1);
             Err(Pending { seen: view.words(), blame: ("patroni", host) })
         }
     }
 }
 
-fn streams(view: &ClusterView) -> Result<(), Pending> {
+fn streams(view: &LabView) -> Result<(), Pending> {
     if view.is_healthy() {
         return Ok(());
     }
-    let well = |host: &Host| {
+    let well = |host: &LabMachine| {
         view.members.iter().any(|member| {
             member.name == host.name() && (member.role == "leader" || view.streaming.contains(&member.name))
         })
     };
-    let late = Host::POSTGRES.into_iter().find(|host| !well(host)).unwrap_or(Host::Pg1);
+    let late = LabMachine::POSTGRES.into_iter().find(|host| !well(host)).unwrap_or(LabMachine::Pg1);
     Err(Pending { seen: view.words(), blame: ("patroni", late) })
 }
 
 fn haproxy_is_ready(socket: &Path, leader: &str) -> Result<(), Pending> {
-    let amiss = haproxy::amiss(&haproxy::servers(socket).unwrap_or_default(), leader);
-    if amiss.is_empty() {
+    let problems = haproxy::problems(&haproxy::servers(socket).unwrap_or_default(), leader);
+    if problems.is_empty() {
         return Ok(());
     }
-    Err(Pending { seen: amiss.join(", "), blame: ("haproxy", Host::Ha) })
+    Err(Pending { seen: problems.join(", "), blame: ("haproxy", LabMachine::Ha) })
 }
 
 fn tail(log: &Path) -> String {

@@ -18,16 +18,22 @@ use std::{
 
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 
-use super::{Host, LabError, Layout, servers::Servers};
-use netsplit_agent::host::{namespace_id, namespace_of_process, pids, within};
+use super::{LabError, LabMachine, Layout, servers::Servers};
+use netsplit_agent::host::{is_stopped, namespace_id, namespace_of_process, pids, within};
 use netsplit_model::{agent::NamespaceId, cluster::Target};
+
+/// Settings for etcd, which other servers ignore. They are variables, because an old etcd refuses options that it does not know.
+///
+/// Servers are killed, never the machine, so etcd need not wait for the disk. Go collects garbage a quarter as often as by
+/// default.
+const FOR_ETCD: [(&str, &str); 2] = [("ETCD_UNSAFE_NO_FSYNC", "true"), ("GOGC", "400")];
 
 /// A program to start, and its machine.
 #[derive(Clone, Debug)]
 pub(super) struct Daemon {
     /// The name of its log and its pid file, also used in messages.
     pub name: &'static str,
-    pub host: Host,
+    pub host: LabMachine,
     pub program: PathBuf,
     pub args: Vec<OsString>,
 }
@@ -35,10 +41,11 @@ pub(super) struct Daemon {
 /// A daemon that this process has started.
 #[derive(Clone, Debug)]
 pub(super) struct Running {
-    name: &'static str,
-    host: Host,
-    log: PathBuf,
-    exit: Arc<OnceLock<ExitStatus>>,
+    /// Its name and machine, in words.
+    pub daemon: String,
+    pub log: PathBuf,
+    /// Its exit status, if it has ended.
+    pub exit: Arc<OnceLock<ExitStatus>>,
 }
 
 impl Daemon {
@@ -60,6 +67,7 @@ impl Daemon {
             .env("USER", &servers.user.name)
             .env("LANG", "C.UTF-8")
             .env("PATH", format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", servers.path()))
+            .envs(FOR_ETCD)
             .current_dir("/")
             .stdin(Stdio::null())
             .stdout(out)
@@ -78,7 +86,7 @@ impl Daemon {
         }
 
         let exit = Arc::new(OnceLock::new());
-        let running = Running { name: self.name, host: self.host, log, exit: Arc::clone(&exit) };
+        let running = Running { daemon: self.to_string(), log, exit: Arc::clone(&exit) };
         // Waits for the daemon as long as this process lives, so that its end is noticed and leaves no zombie.
         thread::spawn(move || {
             if let Ok(status) = child.wait() {
@@ -89,24 +97,7 @@ impl Daemon {
     }
 }
 
-impl Running {
-    /// Returns its exit status if it has ended.
-    pub(super) fn ended(&self) -> Option<ExitStatus> {
-        self.exit.get().copied()
-    }
-
-    pub(super) fn log(&self) -> &Path {
-        &self.log
-    }
-}
-
 impl fmt::Display for Daemon {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} on {}", self.name, self.host)
-    }
-}
-
-impl fmt::Display for Running {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} on {}", self.name, self.host)
     }
@@ -123,14 +114,10 @@ fn pids_in(targets: &[Target]) -> Vec<u32> {
     pids().filter(|pid| namespace_of_process(*pid).is_some_and(|id| namespaces.contains(&id))).collect()
 }
 
-/// Returns the processes of a namespace that SIGSTOP has stopped (`T` in `proc_pid_stat(5)`).
+/// Returns the processes of a namespace that SIGSTOP has stopped.
 pub(super) fn stopped_in(target: &Target) -> Vec<u32> {
     let mut pids = pids_in(std::slice::from_ref(target));
-    pids.retain(|pid| {
-        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-        // The process's name before the state is in parentheses, and may contain some itself.
-        stat.rsplit_once(')').is_some_and(|(_, rest)| rest.trim_start().starts_with('T'))
-    });
+    pids.retain(|pid| is_stopped(*pid));
     pids
 }
 

@@ -2,7 +2,7 @@
 
 use std::{io, path::PathBuf, process::ExitStatus};
 
-use super::{LabName, Options, Step};
+use super::{LabName, Options, StartupStage};
 use netsplit_agent::{cut::CutError, host::NamespaceError};
 use netsplit_model::{cluster::InventoryError, document::list_of};
 
@@ -15,12 +15,6 @@ pub enum LabError {
     Missing { what: Vec<String>, patroni: String },
     #[error("Patroni {is} is installed where Patroni {asked} should be: {}", folder.display())]
     OtherPatroni { asked: String, is: String, folder: PathBuf },
-    #[error("`{0}` cannot be a lab's name: use lower-case letters, digits and hyphens, 32 at most")]
-    BadName(String),
-    #[error("`{0}` is no setting: write KEY=VALUE, such as `synchronous_mode=true`")]
-    BadSetting(String),
-    #[error("`{0}` is no tag of a node: write NODE.TAG=VALUE, such as `pg3.nofailover=true`")]
-    BadTag(String),
     #[error("a lab named `{0}` is up already")]
     Exists(LabName),
     #[error("no lab named `{0}` is up")]
@@ -59,12 +53,12 @@ pub enum LabError {
         log: PathBuf,
         tail: String,
     },
-    #[error("still waiting for {step} after {waited_s} s: {seen}; the end of the log of {daemon}:\n{tail}")]
-    Timeout { step: Step, waited_s: u64, seen: String, daemon: String, log: PathBuf, tail: String },
+    #[error("still waiting for {stage} after {waited_s} s: {seen}; the end of the log of {daemon}:\n{tail}")]
+    Timeout { stage: StartupStage, waited_s: u64, seen: String, daemon: String, log: PathBuf, tail: String },
     #[error("interrupted; the incomplete lab was removed")]
     Interrupted,
-    #[error("the lab `{name}` is not healthy after {waited_s} s: {}", .amiss.join("; "))]
-    Unhealthy { name: LabName, waited_s: u64, amiss: Vec<String> },
+    #[error("the lab `{name}` is not healthy after {waited_s} s: {}", .problems.join("; "))]
+    Unhealthy { name: LabName, waited_s: u64, problems: Vec<String> },
     #[error("interrupted before the lab was healthy")]
     NotHealed,
     #[error("there is no Debian that can be booted as hosts in {}", .0.display())]
@@ -142,10 +136,7 @@ impl LabError {
     pub fn is_host(&self) -> bool {
         !matches!(
             self,
-            Self::BadName(_)
-                | Self::BadSetting(_)
-                | Self::BadTag(_)
-                | Self::Exists(_)
+            Self::Exists(_)
                 | Self::NotUp(_)
                 | Self::NoneUp
                 | Self::SeveralUp(_)

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::{EtcdMembers, Host, Layout, daemon::Daemon, servers::Servers};
+use super::{EtcdMembers, LabMachine, Layout, daemon::Daemon, servers::Servers};
 
 const CLIENT_PORT: u16 = 2379;
 
@@ -10,10 +10,10 @@ const PEER_PORT: u16 = 2380;
 
 impl EtcdMembers {
     /// Returns the machines that run a member.
-    pub(super) fn hosts(self) -> &'static [Host] {
+    pub(super) fn hosts(self) -> &'static [LabMachine] {
         match self {
-            Self::One => &[Host::Dcs],
-            Self::Three => &Host::POSTGRES,
+            Self::One => &[LabMachine::Dcs],
+            Self::Three => &LabMachine::POSTGRES,
         }
     }
 
@@ -27,12 +27,12 @@ impl EtcdMembers {
     }
 }
 
-pub(super) fn endpoint(host: Host) -> String {
+pub(super) fn endpoint(host: LabMachine) -> String {
     format!("http://{}:{CLIENT_PORT}", host.address())
 }
 
 /// Returns the daemon for the member on this machine.
-pub(super) fn member(layout: &Layout, servers: &Servers, members: EtcdMembers, host: Host) -> Daemon {
+pub(super) fn member(layout: &Layout, servers: &Servers, members: EtcdMembers, host: LabMachine) -> Daemon {
     let client = endpoint(host);
     let peer = format!("http://{}:{PEER_PORT}", host.address());
     let options = [

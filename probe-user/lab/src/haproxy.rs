@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use super::{Host, Layout, daemon::Daemon, servers::Servers};
+use super::{LabMachine, Layout, daemon::Daemon, servers::Servers};
 
 pub(super) const PRIMARY_PORT: u16 = 5000;
 
@@ -81,7 +81,7 @@ listen {proxy}
     http-check expect status 200
 "
         );
-        for host in Host::POSTGRES {
+        for host in LabMachine::POSTGRES {
             let _ = writeln!(text, "    server {host} {}:5432 maxconn 100 check port 8008", host.address());
         }
     }
@@ -89,9 +89,9 @@ listen {proxy}
 }
 
 pub(super) fn daemon(layout: &Layout, servers: &Servers) -> Daemon {
-    let config = layout.home(Host::Ha).join("haproxy.cfg");
+    let config = layout.home(LabMachine::Ha).join("haproxy.cfg");
     let args = vec!["-db".into(), "-f".into(), config.into()];
-    Daemon { name: "haproxy", host: Host::Ha, program: servers.haproxy.clone(), args }
+    Daemon { name: "haproxy", host: LabMachine::Ha, program: servers.haproxy.clone(), args }
 }
 
 /// Asks the admin socket (`show stat`) for the state of every server.
@@ -106,11 +106,11 @@ pub(super) fn servers(socket: &Path) -> io::Result<Vec<ProxyServer>> {
 }
 
 /// Returns what is missing until checks have found the leader as primary and the other nodes as replicas.
-pub(super) fn amiss(servers: &[ProxyServer], leader: &str) -> Vec<String> {
+pub(super) fn problems(servers: &[ProxyServer], leader: &str) -> Vec<String> {
     if servers.is_empty() {
         return vec!["HAProxy does not answer".to_owned()];
     }
-    let mut amiss = Vec::new();
+    let mut problems = Vec::new();
     for server in servers {
         let wanted = (server.proxy == "primary") == (server.server == leader);
         let word = match (wanted, server.is_up(), server.status.as_str()) {
@@ -119,9 +119,9 @@ pub(super) fn amiss(servers: &[ProxyServer], leader: &str) -> Vec<String> {
             (false, ..) => "not DOWN",
         };
         let ProxyServer { proxy, server, status, .. } = server;
-        amiss.push(format!("HAProxy has {proxy} {server} {status}, {word}"));
+        problems.push(format!("HAProxy has {proxy} {server} {status}, {word}"));
     }
-    amiss
+    problems
 }
 
 /// Parses the servers in the output of `show stat`. Columns are found by their names in the first line.
@@ -139,7 +139,7 @@ fn parse(csv: &str) -> Vec<ProxyServer> {
                 status: cell("status")?,
                 check: cell("check_status")?,
             };
-            Host::named(&server.server).is_some().then_some(server)
+            LabMachine::named(&server.server).is_some().then_some(server)
         })
         .collect()
 }
@@ -182,13 +182,13 @@ mod tests {
             server("replica", "pg1", "DOWN"),
             server("replica", "pg2", "UP"),
         ];
-        assert_eq!(amiss(&servers, "pg1"), [""; 0]);
+        assert_eq!(problems(&servers, "pg1"), [""; 0]);
         assert_eq!(
-            amiss(&servers[..2], "pg2"),
+            problems(&servers[..2], "pg2"),
             ["HAProxy has primary pg1 UP, not DOWN", "HAProxy has primary pg2 DOWN, not UP"]
         );
         let going = [server("primary", "pg1", "UP 1/3"), server("primary", "pg2", "UP 1/3")];
-        assert_eq!(amiss(&going, "pg1").len(), 2, "a server on its way is neither");
-        assert_eq!(amiss(&[], "pg1"), ["HAProxy does not answer"]);
+        assert_eq!(problems(&going, "pg1").len(), 2, "a server on its way is neither");
+        assert_eq!(problems(&[], "pg1"), ["HAProxy does not answer"]);
     }
 }

@@ -7,16 +7,15 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::{
-    ClusterView, Host, Lab, LabError, Options, Progress, Settings, daemon, etcd, haproxy,
+    Lab, LabError, LabMachine, LabProgress, LabView, Options, Settings,
+    create::BEAT,
+    daemon, etcd, haproxy,
     health::{self, Probe},
     network,
     patroni::SUPERUSER,
 };
 use netsplit_agent::host::within;
 use netsplit_model::cluster::Healed;
-
-/// How often the cluster is asked whether it is healthy.
-const BEAT: Duration = Duration::from_millis(100);
 
 /// How long replication may take to continue by itself.
 const STUCK: Duration = Duration::from_secs(1);
@@ -49,12 +48,12 @@ impl Lab {
     /// [`LabError::NotHealed`]. Repairs made until then are kept.
     pub fn heal(&self, patience: Duration, stop: &(dyn Fn() -> bool + Sync)) -> Result<Healed, LabError> {
         let began = Instant::now();
-        let mut mended = self.plug_in()?;
-        mended.extend(self.let_go_on()?);
-        within(&self.layout().target(Host::Mon), || {
+        let mut repaired = self.bring_links_up()?;
+        repaired.extend(self.resume_stopped()?);
+        within(&self.layout().target(LabMachine::Mon), || {
             health::runtime()?.block_on(async {
                 let probe = Probe::new();
-                self.start_missing(&probe, &mut mended).await?;
+                self.start_missing(&probe, &mut repaired).await?;
                 let mut paused = false;
                 let mut written = None;
                 let (mut stuck, mut reconnected) = (None, false);
@@ -65,11 +64,11 @@ impl Lab {
                     let view = probe.cluster().await;
                     if !paused && view.as_ref().is_some_and(|view| view.paused) {
                         paused = end_maintenance(&probe).await;
-                        mended.extend(paused.then(|| "ended maintenance mode".to_owned()));
+                        repaired.extend(paused.then(|| "ended maintenance mode".to_owned()));
                         continue;
                     }
-                    let mut amiss = self.amiss(&probe, view.as_ref()).await;
-                    if let Some(view) = view.filter(|_| amiss.is_empty()) {
+                    let mut problems = self.problems(&probe, view.as_ref()).await;
+                    if let Some(view) = view.filter(|_| problems.is_empty()) {
                         let behind = behind(&probe, &view, &mut written).await;
                         if let Ok(hosts) = &behind
                             && !reconnected
@@ -78,7 +77,7 @@ impl Lab {
                             reconnected = true;
                             self.reconnect(hosts)?;
                         }
-                        amiss = match behind {
+                        problems = match behind {
                             Ok(hosts) => hosts
                                 .iter()
                                 .map(|host| format!("{host} lacks what the leader has written"))
@@ -86,12 +85,12 @@ impl Lab {
                             Err(why) => vec![why],
                         };
                     }
-                    if amiss.is_empty() {
-                        return Ok(Healed { took: began.elapsed(), mended: std::mem::take(&mut mended) });
+                    if problems.is_empty() {
+                        return Ok(Healed { took: began.elapsed(), repaired: std::mem::take(&mut repaired) });
                     }
                     if began.elapsed() > patience {
                         let name = self.layout().name().clone();
-                        return Err(LabError::Unhealthy { name, waited_s: patience.as_secs(), amiss });
+                        return Err(LabError::Unhealthy { name, waited_s: patience.as_secs(), problems });
                     }
                     tokio::time::sleep(BEAT).await;
                 }
@@ -104,44 +103,44 @@ impl Lab {
     /// `listener` gets the progress as in [`Lab::up`]. If the new lab cannot be created, no lab is left.
     pub fn rebuild(
         self,
-        listener: &mut (dyn FnMut(Progress) -> std::ops::ControlFlow<()> + Send),
+        listener: &mut (dyn FnMut(LabProgress) -> std::ops::ControlFlow<()> + Send),
     ) -> Result<Self, LabError> {
         let options = self.options();
         self.down()?;
         Self::up(&options, listener)
     }
 
-    fn plug_in(&self) -> Result<Vec<String>, LabError> {
-        let mut mended = Vec::new();
-        for host in Host::ALL {
+    fn bring_links_up(&self) -> Result<Vec<String>, LabError> {
+        let mut repaired = Vec::new();
+        for host in LabMachine::ALL {
             let target = self.layout().target(host);
             for interface in network::links_down(&target)? {
                 network::switch_link(&target, interface, true)?;
-                mended.push(format!("brought {interface} of {host} up"));
+                repaired.push(format!("brought {interface} of {host} up"));
             }
         }
-        Ok(mended)
+        Ok(repaired)
     }
 
-    fn let_go_on(&self) -> Result<Vec<String>, LabError> {
-        let mut mended = Vec::new();
-        for host in Host::ALL {
+    fn resume_stopped(&self) -> Result<Vec<String>, LabError> {
+        let mut repaired = Vec::new();
+        for host in LabMachine::ALL {
             let target = self.layout().target(host);
             let mut names: Vec<String> = Vec::new();
             for pid in daemon::stopped_in(&target) {
                 let name = daemon::name(pid);
                 if self.signal(host, pid, Signal::CONT)? && !names.contains(&name) {
-                    mended.push(format!("resumed {name} on {host}"));
+                    repaired.push(format!("resumed {name} on {host}"));
                     names.push(name);
                 }
             }
         }
-        Ok(mended)
+        Ok(repaired)
     }
 
     /// Makes standbys connect to the leader again. Otherwise a connection that was cut waits for TCP's next attempt, for half a minute or
     /// more.
-    fn reconnect(&self, standbys: &[Host]) -> Result<(), LabError> {
+    fn reconnect(&self, standbys: &[LabMachine]) -> Result<(), LabError> {
         for host in standbys {
             for pid in daemon::titled(&self.layout().target(*host), "walreceiver") {
                 self.signal(*host, pid, Signal::TERM)?;
@@ -150,13 +149,13 @@ impl Lab {
         Ok(())
     }
 
-    async fn start_missing(&self, probe: &Probe, mended: &mut Vec<String>) -> Result<(), LabError> {
+    async fn start_missing(&self, probe: &Probe, repaired: &mut Vec<String>) -> Result<(), LabError> {
         let members = self.etcd_members();
         let mut etcds = Vec::new();
         for host in members.hosts() {
             if self.pids(*host).etcd.is_none() {
                 self.start_etcd(*host)?;
-                mended.push(format!("started etcd on {host}"));
+                repaired.push(format!("started etcd on {host}"));
                 etcds.push(etcd::endpoint(*host));
             }
         }
@@ -167,40 +166,40 @@ impl Lab {
                 tokio::time::sleep(BEAT).await;
             }
         }
-        for host in Host::POSTGRES {
+        for host in LabMachine::POSTGRES {
             if self.pids(host).patroni.is_none() {
                 self.start_patroni(host)?;
-                mended.push(format!("started Patroni on {host}"));
+                repaired.push(format!("started Patroni on {host}"));
             }
         }
-        if self.pids(Host::Ha).haproxy.is_none() {
+        if self.pids(LabMachine::Ha).haproxy.is_none() {
             self.start_haproxy()?;
-            mended.push("started HAProxy".to_owned());
+            repaired.push("started HAProxy".to_owned());
         }
         Ok(())
     }
 
     /// Returns what differs from the state after [`Lab::up`], in words.
-    async fn amiss(&self, probe: &Probe, view: Option<&ClusterView>) -> Vec<String> {
-        let mut amiss = Vec::new();
+    async fn problems(&self, probe: &Probe, view: Option<&LabView>) -> Vec<String> {
+        let mut problems = Vec::new();
         for host in self.etcd_members().hosts() {
             if !probe.etcd_is_ready(&etcd::endpoint(*host)).await {
-                amiss.push(format!("etcd on {host} is not ready"));
+                problems.push(format!("etcd on {host} is not ready"));
             }
         }
         match view {
-            None => amiss.push("no Patroni answers".to_owned()),
+            None => problems.push("no Patroni answers".to_owned()),
             Some(view) => {
-                amiss.extend(view.paused.then(|| "Patroni is in maintenance mode".to_owned()));
-                amiss.extend(view.amiss());
+                problems.extend(view.paused.then(|| "Patroni is in maintenance mode".to_owned()));
+                problems.extend(view.problems());
                 let synchronous = self.inventory().patroni.synchronous == Some(true);
-                amiss.extend(view.without_sync_standby().filter(|_| synchronous));
+                problems.extend(view.without_sync_standby().filter(|_| synchronous));
                 let leader = view.leader().map_or("no node", |leader| &leader.name);
                 let servers = haproxy::servers(&self.layout().haproxy_socket()).unwrap_or_default();
-                amiss.extend(haproxy::amiss(&servers, leader));
+                problems.extend(haproxy::problems(&servers, leader));
             }
         }
-        let nodes = Host::POSTGRES.map(async |host| {
+        let nodes = LabMachine::POSTGRES.map(async |host| {
             let patroni = probe.postgres_runs(host).await;
             let login = takes_logins(host).await;
             let words = [
@@ -209,8 +208,8 @@ impl Lab {
             ];
             words.into_iter().filter(|(well, _)| !well).map(|(_, words)| words).collect::<Vec<_>>()
         });
-        amiss.extend(join_all(nodes).await.into_iter().flatten());
-        amiss
+        problems.extend(join_all(nodes).await.into_iter().flatten());
+        problems
     }
 }
 
@@ -220,16 +219,17 @@ impl Lab {
 /// stopped although everything looks healthy, and the next leader would lack what was written meanwhile.
 async fn behind(
     probe: &Probe,
-    view: &ClusterView,
-    written: &mut Option<(Host, u64)>,
-) -> Result<Vec<Host>, String> {
-    let leader = view.leader().and_then(|leader| Host::named(&leader.name)).ok_or("no node is the leader")?;
+    view: &LabView,
+    written: &mut Option<(LabMachine, u64)>,
+) -> Result<Vec<LabMachine>, String> {
+    let leader =
+        view.leader().and_then(|leader| LabMachine::named(&leader.name)).ok_or("no node is the leader")?;
     if written.is_none_or(|(host, _)| host != leader) {
         *written = probe.wal(leader).await.map(|end| (leader, end));
     }
     let (_, end) = written.ok_or_else(|| format!("Patroni on {leader} does not report its WAL position"))?;
     let mut behind = Vec::new();
-    for host in Host::POSTGRES.into_iter().filter(|host| *host != leader) {
+    for host in LabMachine::POSTGRES.into_iter().filter(|host| *host != leader) {
         if probe.wal(host).await.is_none_or(|received| received < end) {
             behind.push(host);
         }
@@ -239,7 +239,7 @@ async fn behind(
 
 /// Ends maintenance mode through the first Patroni that accepts the request. Returns whether one did.
 async fn end_maintenance(probe: &Probe) -> bool {
-    for host in Host::POSTGRES {
+    for host in LabMachine::POSTGRES {
         if probe.configure(host, &json!({"pause": Value::Null})).await {
             return true;
         }
@@ -248,7 +248,7 @@ async fn end_maintenance(probe: &Probe) -> bool {
 }
 
 /// Returns whether PostgreSQL accepts a login of the lab's own role over the lab's network.
-async fn takes_logins(host: Host) -> bool {
+async fn takes_logins(host: LabMachine) -> bool {
     let mut config = tokio_postgres::Config::new();
     config.user(SUPERUSER.username).password(SUPERUSER.password).dbname("postgres");
     config.host(host.address().to_string()).application_name("netsplit");

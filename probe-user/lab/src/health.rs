@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Host, Lab, LabError, ProxyServer, haproxy};
+use super::{Lab, LabError, LabMachine, ProxyServer, haproxy};
 use netsplit_agent::host::within;
 use netsplit_model::cluster::is_synchronous;
 
@@ -24,7 +24,7 @@ pub struct MemberView {
 
 /// The cluster as one Patroni lists it, as in `patronictl list`, with the replicas that stream according to the leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterView {
+pub struct LabView {
     /// The members that have a key in the DCS.
     pub members: Vec<MemberView>,
     #[serde(default, rename = "pause")]
@@ -35,7 +35,7 @@ pub struct ClusterView {
     pub streaming: Vec<String>,
 }
 
-impl ClusterView {
+impl LabView {
     /// Returns the member that holds the leader key.
     pub fn leader(&self) -> Option<&MemberView> {
         self.members.iter().find(|member| member.role == "leader")
@@ -43,34 +43,34 @@ impl ClusterView {
 
     /// Returns whether a leader runs and every other node streams from it on its timeline.
     pub fn is_healthy(&self) -> bool {
-        self.amiss().is_empty()
+        self.problems().is_empty()
     }
 
     /// Returns what is missing for that, in words.
-    pub(super) fn amiss(&self) -> Vec<String> {
+    pub(super) fn problems(&self) -> Vec<String> {
         let Some(leader) = self.leader() else { return vec!["no node is the leader".to_owned()] };
-        let mut amiss = Vec::new();
+        let mut problems = Vec::new();
         if leader.state != "running" || leader.timeline.is_none() {
-            amiss.push(format!("{}, the leader, is {}", leader.name, leader.state));
+            problems.push(format!("{}, the leader, is {}", leader.name, leader.state));
         }
-        for host in Host::POSTGRES {
+        for host in LabMachine::POSTGRES {
             let name = host.name();
             match self.members.iter().find(|member| member.name == name) {
-                None => amiss.push(format!("Patroni does not list {name}")),
+                None => problems.push(format!("Patroni does not list {name}")),
                 Some(member) if member.role == "leader" => {}
                 Some(member) if !["streaming", "running"].contains(&member.state.as_str()) => {
-                    amiss.push(format!("{name} is {}", member.state));
+                    problems.push(format!("{name} is {}", member.state));
                 }
                 Some(_) if !self.streaming.iter().any(|streaming| streaming == name) => {
-                    amiss.push(format!("{name} does not stream from {}", leader.name));
+                    problems.push(format!("{name} does not stream from {}", leader.name));
                 }
                 Some(member) if member.timeline != leader.timeline => {
-                    amiss.push(format!("{name} is not on the timeline of {}", leader.name));
+                    problems.push(format!("{name} is not on the timeline of {}", leader.name));
                 }
                 Some(_) => {}
             }
         }
-        amiss
+        problems
     }
 
     /// Returns what is missing for writes that wait for a standby, in words.
@@ -128,11 +128,11 @@ impl Probe {
 
     /// Returns the members as the first node that answers lists them, with the replicas that stream according to the
     /// leader.
-    pub(super) async fn cluster(&self) -> Option<ClusterView> {
-        for host in Host::POSTGRES {
+    pub(super) async fn cluster(&self) -> Option<LabView> {
+        for host in LabMachine::POSTGRES {
             let url = format!("http://{}:8008/cluster", host.address());
-            if let Some(mut view) = self.get::<ClusterView>(&url).await {
-                view.streaming = match view.leader().and_then(|leader| Host::named(&leader.name)) {
+            if let Some(mut view) = self.get::<LabView>(&url).await {
+                view.streaming = match view.leader().and_then(|leader| LabMachine::named(&leader.name)) {
                     Some(leader) => self.streaming_from(leader).await,
                     None => Vec::new(),
                 };
@@ -142,7 +142,7 @@ impl Probe {
         None
     }
 
-    async fn streaming_from(&self, leader: Host) -> Vec<String> {
+    async fn streaming_from(&self, leader: LabMachine) -> Vec<String> {
         #[derive(Deserialize)]
         struct Node {
             #[serde(default)]
@@ -161,7 +161,7 @@ impl Probe {
 
     /// Returns the end of a node's WAL according to its Patroni (`GET /patroni`), in bytes: what a primary has written,
     /// or what a replica has received or replayed.
-    pub(super) async fn wal(&self, host: Host) -> Option<u64> {
+    pub(super) async fn wal(&self, host: LabMachine) -> Option<u64> {
         #[derive(Deserialize)]
         struct Node {
             xlog: Wal,
@@ -171,7 +171,7 @@ impl Probe {
     }
 
     /// Returns the version of a node's Patroni (`GET /patroni`), if it answers.
-    pub(super) async fn version(&self, host: Host) -> Option<String> {
+    pub(super) async fn version(&self, host: LabMachine) -> Option<String> {
         #[derive(Deserialize)]
         struct Node {
             patroni: Patroni,
@@ -185,13 +185,13 @@ impl Probe {
     }
 
     /// Returns whether this node's Patroni reports that its PostgreSQL runs (`GET /health`).
-    pub(super) async fn postgres_runs(&self, host: Host) -> bool {
+    pub(super) async fn postgres_runs(&self, host: LabMachine) -> bool {
         let url = format!("http://{}:8008/health", host.address());
         self.http.get(url).send().await.is_ok_and(|answer| answer.status().is_success())
     }
 
     /// Changes Patroni's dynamic configuration (`PATCH /config`). Every node applies it at once.
-    pub(super) async fn configure(&self, host: Host, change: &serde_json::Value) -> bool {
+    pub(super) async fn configure(&self, host: LabMachine, change: &serde_json::Value) -> bool {
         let url = format!("http://{}:8008/config", host.address());
         let answer = self.http.patch(url).json(change).send().await;
         answer.is_ok_and(|answer| answer.status().is_success())
@@ -267,10 +267,10 @@ pub struct HostStatus {
 impl Lab {
     /// Reads the state of every machine, Patroni's list and `HAProxy`'s view.
     pub fn status(&self) -> Result<LabStatus, LabError> {
-        let view = within(&self.layout().target(Host::Mon), || {
+        let view = within(&self.layout().target(LabMachine::Mon), || {
             Ok::<_, LabError>(runtime()?.block_on(Probe::new().cluster()).unwrap_or_default())
         })??;
-        let hosts = Host::ALL
+        let hosts = LabMachine::ALL
             .into_iter()
             .map(|host| {
                 let member = view.members.iter().find(|member| member.name == host.name());
@@ -307,7 +307,7 @@ impl Lab {
 mod tests {
     use super::*;
 
-    fn view(members: &[(&str, &str, &str, Option<u64>)]) -> ClusterView {
+    fn view(members: &[(&str, &str, &str, Option<u64>)]) -> LabView {
         let members = members
             .iter()
             .map(|(name, role, state, timeline)| MemberView {
@@ -317,7 +317,7 @@ mod tests {
                 timeline: *timeline,
             })
             .collect();
-        ClusterView { members, paused: false, streaming: ["pg1", "pg2", "pg3"].map(str::to_owned).into() }
+        LabView { members, paused: false, streaming: ["pg1", "pg2", "pg3"].map(str::to_owned).into() }
     }
 
     #[test]
@@ -360,10 +360,10 @@ mod tests {
             replica("pg2", "stopped", None),
             replica("pg3", "running", Some(2)),
         ];
-        let seen = ClusterView { streaming: Vec::new(), ..view(&members) };
-        assert_eq!(seen.amiss(), ["pg2 is stopped", "pg3 does not stream from pg1"]);
-        assert_eq!(view(&members[1..]).amiss(), ["no node is the leader"]);
+        let seen = LabView { streaming: Vec::new(), ..view(&members) };
+        assert_eq!(seen.problems(), ["pg2 is stopped", "pg3 does not stream from pg1"]);
+        assert_eq!(view(&members[1..]).problems(), ["no node is the leader"]);
         let old = [members[0], replica("pg3", "streaming", Some(1))];
-        assert_eq!(view(&old).amiss(), ["Patroni does not list pg2", "pg3 is not on the timeline of pg1"]);
+        assert_eq!(view(&old).problems(), ["Patroni does not list pg2", "pg3 is not on the timeline of pg1"]);
     }
 }

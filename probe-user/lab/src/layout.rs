@@ -2,12 +2,78 @@
 
 use std::{
     fmt,
+    hash::{DefaultHasher, Hash, Hasher},
     net::Ipv4Addr,
     path::{Path, PathBuf},
+    str::FromStr,
 };
 
-use super::LabName;
-use netsplit_model::cluster::Target;
+use netsplit_model::cluster::{Inventory, Target};
+
+/// A lab's name: lower-case letters, digits and hyphens, 32 at most.
+///
+/// The limit keeps Unix socket paths below the 107 bytes that fit into `sockaddr_un`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct LabName(String);
+
+impl LabName {
+    pub const LONGEST: usize = 32;
+
+    /// Returns the name of the lab that an inventory describes, whether that lab exists or not.
+    pub fn of(inventory: &Inventory) -> Option<Self> {
+        inventory.lab.as_ref()?.name.parse().ok()
+    }
+
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    /// Returns this name with a suffix. If that is too long, it is shortened, with a number that distinguishes it from
+    /// other shortened names.
+    #[must_use]
+    pub fn with(&self, more: &str) -> Self {
+        let full = format!("{self}-{more}");
+        if full.len() <= Self::LONGEST {
+            return Self(full);
+        }
+        let mut hasher = DefaultHasher::new();
+        full.hash(&mut hasher);
+        let number = hasher.finish() & u64::from(u32::MAX);
+        let short: String = format!("side-{number:08x}-{more}").chars().take(Self::LONGEST).collect();
+        Self(short.trim_end_matches('-').to_owned())
+    }
+
+    /// Returns whether this is the lab that is used if none is named.
+    pub fn is_default(&self) -> bool {
+        self.0 == "default"
+    }
+}
+
+impl Default for LabName {
+    fn default() -> Self {
+        Self("default".to_owned())
+    }
+}
+
+impl FromStr for LabName {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let letters = text.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');
+        if text.is_empty() || text.len() > Self::LONGEST || text.starts_with('-') || !letters {
+            return Err(format!(
+                "`{text}` cannot be a lab's name: use lower-case letters, digits and hyphens, 32 at most"
+            ));
+        }
+        Ok(Self(text.to_owned()))
+    }
+}
+
+impl fmt::Display for LabName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0)
+    }
+}
 
 /// Every path and name of one lab. Pure: nothing here touches the disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,31 +115,36 @@ impl Layout {
         self.root().join("patronictl.yml")
     }
 
-    pub fn home(&self, host: Host) -> PathBuf {
+    pub fn home(&self, host: LabMachine) -> PathBuf {
         self.root().join(host.name())
     }
 
-    pub fn data_dir(&self, host: Host) -> PathBuf {
+    pub fn data_dir(&self, host: LabMachine) -> PathBuf {
         self.home(host).join("data")
     }
 
-    pub fn socket_dir(&self, host: Host) -> PathBuf {
+    pub fn socket_dir(&self, host: LabMachine) -> PathBuf {
         self.home(host).join("run")
     }
 
-    pub fn log(&self, host: Host, daemon: &str) -> PathBuf {
+    pub fn log(&self, host: LabMachine, daemon: &str) -> PathBuf {
         self.home(host).join(format!("{daemon}.log"))
     }
 
-    pub fn pid_file(&self, host: Host, daemon: &str) -> PathBuf {
+    pub fn pid_file(&self, host: LabMachine, daemon: &str) -> PathBuf {
         self.home(host).join(format!("{daemon}.pid"))
     }
 
     pub fn haproxy_socket(&self) -> PathBuf {
-        self.home(Host::Ha).join("haproxy.sock")
+        self.home(LabMachine::Ha).join("haproxy.sock")
     }
 
-    pub fn target(&self, host: Host) -> Target {
+    /// Returns the pipe that replaces `/dev/watchdog`.
+    pub(super) fn watchdog(&self, host: LabMachine) -> PathBuf {
+        self.home(host).join("watchdog")
+    }
+
+    pub fn target(&self, host: LabMachine) -> Target {
         self.namespace(host.name())
     }
 
@@ -84,7 +155,7 @@ impl Layout {
 
     pub fn targets(&self) -> Vec<Target> {
         let mut targets = vec![self.switch()];
-        targets.extend(Host::ALL.map(|host| self.target(host)));
+        targets.extend(LabMachine::ALL.map(|host| self.target(host)));
         targets
     }
 
@@ -100,7 +171,7 @@ impl Layout {
 
 /// A machine of the lab: a network namespace with an address of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, clap::ValueEnum)]
-pub enum Host {
+pub enum LabMachine {
     /// The first PostgreSQL node.
     Pg1,
     /// The second PostgreSQL node.
@@ -115,7 +186,7 @@ pub enum Host {
     Mon,
 }
 
-impl Host {
+impl LabMachine {
     /// The nodes that run PostgreSQL under Patroni.
     pub const POSTGRES: [Self; 3] = [Self::Pg1, Self::Pg2, Self::Pg3];
 
@@ -157,7 +228,7 @@ impl Host {
     }
 }
 
-impl fmt::Display for Host {
+impl fmt::Display for LabMachine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(self.name())
     }
@@ -170,7 +241,7 @@ mod tests {
     #[test]
     fn the_default_lab_has_the_short_names() {
         let layout = Layout::of(&LabName::default());
-        assert_eq!(layout.target(Host::Pg1).to_string(), "netns:netsplit-pg1");
+        assert_eq!(layout.target(LabMachine::Pg1).to_string(), "netns:netsplit-pg1");
         assert_eq!(layout.switch().to_string(), "netns:netsplit-sw");
         assert_eq!(layout.inventory(), Path::new("/var/lib/netsplit/lab/default/inventory.toml"));
     }
@@ -180,7 +251,7 @@ mod tests {
         let layout = Layout::of(&"n".repeat(32).parse().unwrap());
         // PostgreSQL adds `.lock` to its socket's name; HAProxy binds to a temporary name first.
         for socket in [
-            layout.socket_dir(Host::Pg1).join(".s.PGSQL.5432.lock"),
+            layout.socket_dir(LabMachine::Pg1).join(".s.PGSQL.5432.lock"),
             layout.haproxy_socket().with_extension("sock.12345678.tmp"),
         ] {
             assert!(socket.as_os_str().len() < 107, "{}", socket.display());
@@ -191,5 +262,30 @@ mod tests {
     fn two_labs_share_no_namespace() {
         let (one, two) = (Layout::of(&LabName::default()), Layout::of(&"pg1".parse().unwrap()));
         assert!(one.targets().iter().all(|target| !two.targets().contains(target)));
+    }
+
+    #[test]
+    fn a_name_with_a_suffix_is_valid_and_unique() {
+        let name = |text: &str| text.parse::<LabName>().expect("a good name");
+        assert_eq!(name("a").with("socket").as_str(), "a-socket");
+        let long = "n".repeat(31);
+        let short = [(long.as_str(), "1"), (&long, "2"), (&"m".repeat(32), "1"), ("m", &"9".repeat(40))]
+            .map(|(text, more)| name(text).with(more));
+        for (index, one) in short.iter().enumerate() {
+            assert_eq!(&name(one.as_str()), one, "a good name, too");
+            assert!(!short[..index].contains(one), "{one}");
+        }
+        assert_eq!(short[0], name(&long).with("1"), "the same again");
+    }
+
+    #[test]
+    fn a_name_is_safe_in_paths_and_namespaces() {
+        for good in ["default", "a", "la-1", "0"] {
+            assert!(good.parse::<LabName>().is_ok(), "{good}");
+        }
+        let long = "a".repeat(33);
+        for bad in ["", "-a", "A", "a/b", "..", "a.failed", "ä", "a b", &long] {
+            assert!(bad.parse::<LabName>().is_err(), "{bad}");
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! The embedded cluster: three Patroni nodes, etcd, `HAProxy` and an observer in network namespaces.
 //!
 //! [`Lab::up`] makes everything and returns when the cluster is healthy; [`Lab::down`] leaves no trace.
-//! Each machine of the cluster is a [`Host`]: a network namespace with one interface on a common bridge.
+//! Each machine of the cluster is a [`LabMachine`]: a network namespace with one interface on a common bridge.
 //! Nothing appears in the caller's own network namespace.
 //!
 //! [`hosts`] are the other kind of cluster: complete servers that are reached by SSH.
@@ -27,10 +27,10 @@ mod watchdog;
 
 pub use error::LabError;
 pub use haproxy::ProxyServer;
-pub use health::{ClusterView, HostStatus, LabStatus, MemberView};
-pub use layout::{Host, Layout};
+pub use health::{HostStatus, LabStatus, LabView, MemberView};
+pub use layout::{LabMachine, LabName, Layout};
 pub use lifecycle::{Lab, Occupied, Pids, choose, list};
-pub use options::{EtcdMembers, LabName, Options, Progress, Step};
+pub use options::{EtcdMembers, LabProgress, Options, StartupStage};
 pub use services::LabServices;
 pub use settings::{Setting, Settings};
 

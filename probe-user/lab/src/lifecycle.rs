@@ -6,7 +6,6 @@ use std::{
     fs::{self, File},
     io,
     net::SocketAddr,
-    ops::ControlFlow,
     os::unix::process::CommandExt,
     process::Command,
 };
@@ -18,8 +17,8 @@ use rustix::{
 };
 
 use super::{
-    Host, LabError, LabName, Layout, Options, Progress, create, daemon, etcd, haproxy, network, patroni,
-    remove, servers::Servers, watchdog,
+    LabError, LabMachine, LabName, Layout, Options, daemon, etcd, haproxy, network, patroni, remove,
+    servers::Servers, watchdog,
 };
 use netsplit_agent::host::within;
 use netsplit_model::cluster::{
@@ -46,18 +45,6 @@ pub struct Pids {
 }
 
 impl Lab {
-    /// Creates a lab and returns when it is healthy: one leader, two replicas that stream on its timeline, and
-    /// `HAProxy` has found them. If that fails, everything is removed again.
-    ///
-    /// `listener` gets the progress several times a second. If it returns [`ControlFlow::Break`], the attempt ends
-    /// ([`LabError::Interrupted`]).
-    pub fn up(
-        options: &Options,
-        listener: &mut (dyn FnMut(Progress) -> ControlFlow<()> + Send),
-    ) -> Result<Self, LabError> {
-        create::up(options, listener)
-    }
-
     /// Returns the lab with this name, if it is up.
     pub fn open(name: &LabName) -> Result<Self, LabError> {
         let layout = Layout::of(name);
@@ -98,7 +85,7 @@ impl Lab {
     }
 
     /// Returns the processes of a machine. Each is checked to be in the machine's namespace.
-    pub fn pids(&self, host: Host) -> Pids {
+    pub fn pids(&self, host: LabMachine) -> Pids {
         let target = self.layout.target(host);
         let daemon = |name| daemon::pid_of(&self.layout.pid_file(host, name), &target);
         Pids {
@@ -110,7 +97,7 @@ impl Lab {
     }
 
     /// Sends a signal to a process if it runs on that machine, and returns whether it was sent.
-    pub fn signal(&self, host: Host, pid: u32, signal: Signal) -> Result<bool, LabError> {
+    pub fn signal(&self, host: LabMachine, pid: u32, signal: Signal) -> Result<bool, LabError> {
         daemon::signal(pid, &[self.layout.target(host)], signal).map_err(|source| LabError::File {
             what: "signal",
             path: format!("/proc/{pid}").into(),
@@ -119,18 +106,18 @@ impl Lab {
     }
 
     /// Kills every process of a machine, as a power cut does.
-    pub fn kill_host(&self, host: Host) -> Result<(), LabError> {
+    pub fn kill_host(&self, host: LabMachine) -> Result<(), LabError> {
         daemon::kill_all(&[self.layout.target(host)])
     }
 
     /// Switches a machine off. Its link goes down first, so that no peer notices the end of its processes.
-    pub fn power_off(&self, host: Host) -> Result<(), LabError> {
+    pub fn power_off(&self, host: LabMachine) -> Result<(), LabError> {
         network::switch_power(&self.layout.target(host), false)?;
         self.kill_host(host)
     }
 
     /// Switches a PostgreSQL node on again: its link, etcd if it has a member, and Patroni.
-    pub fn power_on(&self, host: Host) -> Result<(), LabError> {
+    pub fn power_on(&self, host: LabMachine) -> Result<(), LabError> {
         network::switch_power(&self.layout.target(host), true)?;
         if self.etcd_members() == super::EtcdMembers::Three {
             self.start_etcd(host)?;
@@ -139,7 +126,7 @@ impl Lab {
     }
 
     /// Starts Patroni on a node. Patroni starts PostgreSQL, or manages the one that already runs.
-    pub fn start_patroni(&self, host: Host) -> Result<(), LabError> {
+    pub fn start_patroni(&self, host: LabMachine) -> Result<(), LabError> {
         let servers = self.servers()?;
         let watched = daemon::pid_of(&self.layout.pid_file(host, watchdog::NAME), &self.layout.target(host));
         if self.has_watchdog() && watched.is_none() {
@@ -150,7 +137,7 @@ impl Lab {
     }
 
     /// Starts the etcd member of a machine, with its existing data.
-    pub fn start_etcd(&self, host: Host) -> Result<(), LabError> {
+    pub fn start_etcd(&self, host: LabMachine) -> Result<(), LabError> {
         let servers = self.servers()?;
         let members = self.etcd_members();
         etcd::member(&self.layout, &servers, members, host).start(&self.layout, &servers).map(drop)
@@ -236,9 +223,9 @@ pub(super) fn presence(layout: &Layout) -> Presence {
 
 /// Returns a lab's inventory.
 pub(super) fn inventory_of(layout: &Layout, options: &Options) -> Inventory {
-    let at = |port| SocketAddr::new(Host::Ha.address().into(), port);
+    let at = |port| SocketAddr::new(LabMachine::Ha.address().into(), port);
     let proxies = ["primary", "replica"].map(|proxy| (proxy.to_owned(), proxy.to_owned()));
-    let nodes = Host::POSTGRES.into_iter().map(|host| Node {
+    let nodes = LabMachine::POSTGRES.into_iter().map(|host| Node {
         socket_dir: Some(layout.socket_dir(host)),
         data_dir: Some(layout.data_dir(host)),
         patroni_log: Some(layout.log(host, "patroni").into()),
@@ -246,7 +233,7 @@ pub(super) fn inventory_of(layout: &Layout, options: &Options) -> Inventory {
     });
     Inventory {
         namespace: patroni::NAMESPACE.to_owned(),
-        observer: Some(Observer { transport: layout.target(Host::Mon) }),
+        observer: Some(Observer { transport: layout.target(LabMachine::Mon) }),
         postgres: Some(Postgres {
             user: patroni::SUPERUSER.username.to_owned(),
             password: patroni::SUPERUSER.password.to_owned(),
@@ -294,7 +281,7 @@ impl Lab {
     /// Returns a command with everything that it needs on a machine. `PATH` has PostgreSQL and Patroni first, and
     /// `psql`, `patronictl` and `etcdctl` need no arguments. On a PostgreSQL node `psql` uses the Unix socket;
     /// elsewhere it connects through `HAProxy` to the primary. Start the command inside the machine's namespace.
-    pub fn command(&self, host: Host, program: &OsStr, args: &[OsString]) -> Result<Command, LabError> {
+    pub fn command(&self, host: LabMachine, program: &OsStr, args: &[OsString]) -> Result<Command, LabError> {
         let servers = self.servers()?;
         let mut path = OsString::from(servers.path());
         if let Some(old) = std::env::var_os("PATH") {
@@ -312,18 +299,18 @@ impl Lab {
             .env("PATRONICTL_CONFIG_FILE", self.layout().patronictl_config())
             .env("ETCDCTL_API", "3")
             .env("ETCDCTL_ENDPOINTS", self.inventory().etcd.endpoints.join(","));
-        if Host::POSTGRES.contains(&host) {
+        if LabMachine::POSTGRES.contains(&host) {
             command.env("PGHOST", self.layout().socket_dir(host)).env("PGPORT", "5432");
         } else {
             let port = haproxy::PRIMARY_PORT.to_string();
-            command.env("PGHOST", Host::Ha.address().to_string()).env("PGPORT", port);
+            command.env("PGHOST", LabMachine::Ha.address().to_string()).env("PGPORT", port);
         }
         Ok(command)
     }
 
     /// Replaces this process by that command on that machine, with the same pid, terminal and exit code. Returns only
     /// on failure.
-    pub fn become_command(&self, host: Host, program: &OsStr, args: &[OsString]) -> LabError {
+    pub fn become_command(&self, host: LabMachine, program: &OsStr, args: &[OsString]) -> LabError {
         let mut command = match self.command(host, program, args) {
             Ok(command) => command,
             Err(error) => return error,

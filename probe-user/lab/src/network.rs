@@ -5,7 +5,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use super::{Host, LabError, Layout};
+use super::{LabError, LabMachine, Layout};
 use netsplit_model::cluster::Target;
 
 /// The interface of each machine.
@@ -20,11 +20,11 @@ pub(super) fn create(layout: &Layout) -> Result<(), LabError> {
         layout.targets().iter().map(|target| format!("netns add {}", name(target))).collect();
     ip(&[], &namespaces)?;
     let mut ports = vec!["link add br0 type bridge".to_owned(), "link set br0 up".to_owned()];
-    for host in Host::ALL {
+    for host in LabMachine::ALL {
         let (machine, port, address) = (layout.target(host), format!("v-{host}"), host.address());
         let link = [
             format!("link add {INTERFACE} type veth peer name {port} netns {}", name(&switch)),
-            format!("address add {address}/{} dev {INTERFACE}", Host::PREFIX),
+            format!("address add {address}/{} dev {INTERFACE}", LabMachine::PREFIX),
             format!("link set {INTERFACE} up"),
             "link set lo up".to_owned(),
         ];

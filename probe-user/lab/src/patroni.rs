@@ -3,12 +3,12 @@
 //! It is written as JSON, which is valid YAML. The settings are Patroni's own:
 //! <https://patroni.readthedocs.io/en/latest/yaml_configuration.html>.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{EtcdMembers, Host, Layout, Options, daemon::Daemon, health::Probe, servers::Servers, watchdog};
+use super::{EtcdMembers, LabMachine, Layout, Options, daemon::Daemon, servers::Servers};
 use netsplit_model::cluster::{LocalConnection, Timings, merge};
 
 /// The cluster's name in the DCS.
@@ -66,22 +66,9 @@ struct Etcd {
 
 #[derive(Debug, Serialize)]
 struct Bootstrap {
+    /// The dynamic configuration. Patroni keeps it in the DCS after the cluster was created.
     dcs: Value,
-    initdb: Vec<Value>,
-}
-
-/// The dynamic configuration. Patroni keeps it in the DCS after the cluster was created.
-#[derive(Debug, Serialize)]
-struct Dynamic {
-    maximum_lag_on_failover: u32,
-    postgresql: DynamicPostgresql,
-}
-
-#[derive(Debug, Serialize)]
-struct DynamicPostgresql {
-    use_pg_rewind: bool,
-    use_slots: bool,
-    parameters: BTreeMap<&'static str, Value>,
+    initdb: Value,
 }
 
 #[derive(Debug, Serialize)]
@@ -94,8 +81,8 @@ struct Postgresql {
     use_unix_socket: bool,
     use_unix_socket_repl: bool,
     authentication: Authentication,
-    basebackup: Vec<Value>,
-    parameters: BTreeMap<&'static str, Value>,
+    basebackup: Value,
+    parameters: Value,
     pg_hba: Vec<String>,
 }
 
@@ -107,20 +94,20 @@ struct Authentication {
 }
 
 impl Config {
-    pub(super) fn new(layout: &Layout, servers: &Servers, options: &Options, host: Host) -> Self {
+    pub(super) fn new(layout: &Layout, servers: &Servers, options: &Options, host: LabMachine) -> Self {
         let by_socket = options.local == LocalConnection::Socket;
-        let mut dcs = json!(Dynamic {
-            maximum_lag_on_failover: 1 << 20,
-            postgresql: DynamicPostgresql {
-                use_pg_rewind: true,
-                use_slots: true,
-                parameters: BTreeMap::from([
-                    ("wal_log_hints", json!("on")),
-                    ("max_connections", json!(50)),
-                    ("shared_buffers", json!("32MB")),
-                    ("wal_keep_size", json!("128MB")),
-                    (RETRY, json!("100ms")),
-                ]),
+        let mut dcs = json!({
+            "maximum_lag_on_failover": 1 << 20,
+            "postgresql": {
+                "use_pg_rewind": true,
+                "use_slots": true,
+                "parameters": {
+                    "wal_log_hints": "on",
+                    "max_connections": 50,
+                    "shared_buffers": "32MB",
+                    "wal_keep_size": "128MB",
+                    RETRY: "100ms",
+                },
             },
         });
         options.settings.change(&mut dcs);
@@ -137,14 +124,14 @@ impl Config {
             bootstrap: Bootstrap {
                 dcs,
                 // The data need not survive a crash of the machine, so the first sync to disk would only take time.
-                initdb: vec![
-                    json!({"encoding": "UTF8"}),
-                    json!({"locale": "C.UTF-8"}),
-                    json!("data-checksums"),
-                    json!("no-sync"),
+                initdb: json!([
+                    {"encoding": "UTF8"},
+                    {"locale": "C.UTF-8"},
+                    "data-checksums",
+                    "no-sync",
                     // Each SCRAM login takes milliseconds, and observers and clients log in all the time.
-                    json!({"auth-host": "md5"}),
-                ],
+                    {"auth-host": "md5"},
+                ]),
             },
             postgresql: Postgresql {
                 listen: "0.0.0.0:5432".to_owned(),
@@ -160,28 +147,28 @@ impl Config {
                     rewind: REWIND,
                 },
                 // Without it, pg_basebackup waits for the next checkpoint, which is spread over minutes.
-                basebackup: vec![json!({"checkpoint": "fast"}), json!("no-sync")],
-                parameters: BTreeMap::from([
-                    ("unix_socket_directories", json!(layout.socket_dir(host))),
+                basebackup: json!([{"checkpoint": "fast"}, "no-sync"]),
+                parameters: json!({
+                    "unix_socket_directories": layout.socket_dir(host),
                     // Servers are killed, never the machine. If each commit waited for the disk, whatever else uses it would stop the
                     // clients' writes for seconds, and the figures would be those of the disk.
-                    ("fsync", json!("off")),
+                    "fsync": "off",
                     // PostgreSQL would compile pg_rewind's query, which takes longer than to run it.
-                    ("jit", json!("off")),
+                    "jit": "off",
                     // Files in the data directory are removed with it; segments in /dev/shm survive a SIGKILL.
-                    ("dynamic_shared_memory_type", json!("mmap")),
+                    "dynamic_shared_memory_type": "mmap",
                     // PostgreSQL's log is a file of its own, separate from Patroni's.
-                    ("logging_collector", json!("on")),
-                    ("log_directory", json!(layout.home(host))),
-                    ("log_filename", json!("postgresql.log")),
-                    ("log_file_mode", json!("0644")),
-                    ("log_rotation_age", json!(0)),
-                    ("log_rotation_size", json!(0)),
-                    ("log_line_prefix", json!("%m [%p] %q%u@%d %h ")),
-                ]),
+                    "logging_collector": "on",
+                    "log_directory": layout.home(host),
+                    "log_filename": "postgresql.log",
+                    "log_file_mode": "0644",
+                    "log_rotation_age": 0,
+                    "log_rotation_size": 0,
+                    "log_line_prefix": "%m [%p] %q%u@%d %h ",
+                }),
                 pg_hba: pg_hba(),
             },
-            watchdog: options.watchdog.then(|| watchdog::config(&watchdog::device(layout, host))),
+            watchdog: options.watchdog.then(|| watchdog(&layout.watchdog(host))),
             tags: options.settings.by_node().remove(host.name()),
         }
     }
@@ -195,7 +182,7 @@ impl CtlConfig {
 }
 
 /// Returns the timings for the start. A new replica waits one or two rounds for its turn, and rounds of ten seconds
-/// would take most of the start. Only `loop_wait` differs, so no lease changes when [`settle`] restores it.
+/// would take most of the start. Only `loop_wait` differs, so no lease changes when [`settled`] restores it.
 fn hurried(timings: Timings) -> Timings {
     Timings { loop_wait: 1, ..timings }
 }
@@ -203,28 +190,32 @@ fn hurried(timings: Timings) -> Timings {
 /// A new replica asks for its slot before the leader has created it. By default it would ask again only after 5 s.
 const RETRY: &str = "wal_retrieve_retry_interval";
 
-/// Gives a complete cluster its final settings, and returns whether Patroni accepted them.
-pub(super) async fn settle(probe: &Probe, timings: Timings) -> bool {
-    let kept = json!({"loop_wait": timings.loop_wait, "postgresql": {"parameters": {RETRY: null}}});
-    probe.configure(Host::Pg1, &kept).await
+/// Returns the change that gives a complete cluster its final settings.
+pub(super) fn settled(timings: Timings) -> Value {
+    json!({"loop_wait": timings.loop_wait, "postgresql": {"parameters": {RETRY: null}}})
+}
+
+/// Returns Patroni's configuration for the watchdog. With the driver `testing`, Patroni writes to a pipe what it would send to the kernel.
+pub(super) fn watchdog(device: &Path) -> Value {
+    json!({"mode": "required", "driver": "testing", "device": device})
 }
 
 /// Returns who may connect: every user over the socket, and over TCP with a password, from the node itself and the
 /// lab's network.
 fn pg_hba() -> Vec<String> {
     let mut rules = vec!["local all all trust".to_owned(), "local replication all trust".to_owned()];
-    for source in ["127.0.0.1/32", Host::NETWORK] {
+    for source in ["127.0.0.1/32", LabMachine::NETWORK] {
         rules.push(format!("host all all {source} md5"));
         rules.push(format!("host replication {} {source} md5", REPLICATION.username));
     }
     rules
 }
 
-pub(super) fn config_file(layout: &Layout, host: Host) -> PathBuf {
+pub(super) fn config_file(layout: &Layout, host: LabMachine) -> PathBuf {
     layout.home(host).join("patroni.yml")
 }
 
-pub(super) fn daemon(layout: &Layout, servers: &Servers, host: Host) -> Daemon {
+pub(super) fn daemon(layout: &Layout, servers: &Servers, host: LabMachine) -> Daemon {
     Daemon {
         name: "patroni",
         host,
@@ -239,7 +230,8 @@ mod tests {
 
     fn json(options: &Options) -> String {
         let layout = Layout::of(&options.name);
-        serde_json::to_string_pretty(&Config::new(&layout, &Servers::example(), options, Host::Pg1)).unwrap()
+        serde_json::to_string_pretty(&Config::new(&layout, &Servers::example(), options, LabMachine::Pg1))
+            .unwrap()
     }
 
     #[test]

@@ -10,7 +10,7 @@ use std::{
 
 use rustix::process::Signal;
 
-use super::{Host, LabError, Layout, daemon, network};
+use super::{LabError, LabMachine, Layout, daemon, network};
 use netsplit_agent::cut::revert_targets;
 
 /// Removes everything of a lab except the logs of a failed `up`. Returns whether there was anything.
@@ -22,7 +22,7 @@ pub(super) fn remove(layout: &Layout) -> Result<bool, LabError> {
     let cuts = revert_targets(&targets);
     stop_postgres(layout);
     daemon::kill_all(&targets)?;
-    for host in Host::POSTGRES {
+    for host in LabMachine::POSTGRES {
         release_shared_memory(&layout.data_dir(host).join("postmaster.pid"));
     }
     network::remove(layout)?;
@@ -38,7 +38,7 @@ pub(super) fn remove(layout: &Layout) -> Result<bool, LabError> {
 
 /// Copies the logs and configurations of a failed lab to a folder that is not removed.
 pub(super) fn keep_logs(layout: &Layout) {
-    for host in Host::ALL {
+    for host in LabMachine::ALL {
         for entry in fs::read_dir(layout.home(host)).into_iter().flatten().flatten() {
             let from = entry.path();
             let worth = from.extension().is_some_and(|e| e == "log" || e == "yml" || e == "cfg");
@@ -67,7 +67,7 @@ pub(super) fn kept(layout: &Layout, log: &Path) -> PathBuf {
 /// (<https://www.postgresql.org/docs/15/server-shutdown.html>).
 fn stop_postgres(layout: &Layout) {
     let mut waiting = Vec::new();
-    for host in Host::POSTGRES {
+    for host in LabMachine::POSTGRES {
         let target = layout.target(host);
         let send = |pid, signal| daemon::signal(pid, std::slice::from_ref(&target), signal).unwrap_or(false);
         if let Some(patroni) = daemon::pid_of(&layout.pid_file(host, "patroni"), &target) {

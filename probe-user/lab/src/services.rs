@@ -2,7 +2,7 @@
 
 use std::{ffi::OsString, process::Command};
 
-use super::{EtcdMembers, Host, Lab, LabName};
+use super::{EtcdMembers, Lab, LabMachine, LabName};
 use netsplit_agent::ServiceManager;
 use netsplit_model::{
     causes::Failure,
@@ -18,9 +18,9 @@ impl LabServices {
         Self(name)
     }
 
-    fn host(&self, node: &Node) -> Result<(Lab, Host), Failure> {
+    fn host(&self, node: &Node) -> Result<(Lab, LabMachine), Failure> {
         let lab = Lab::open(&self.0)?;
-        let host = Host::named(&node.name).filter(|host| lab.layout().target(*host) == node.transport);
+        let host = LabMachine::named(&node.name).filter(|host| lab.layout().target(*host) == node.transport);
         let host = host.ok_or_else(|| format!("{} is no machine of the lab `{}`", node.name, self.0))?;
         Ok((lab, host))
     }
@@ -28,7 +28,7 @@ impl LabServices {
 
 impl ServiceManager for LabServices {
     fn machine(&self, name: &str) -> Option<Node> {
-        let (lab, host) = (Lab::open(&self.0).ok()?, Host::named(name)?);
+        let (lab, host) = (Lab::open(&self.0).ok()?, LabMachine::named(name)?);
         let node = Node::new(name, lab.layout().target(host), host.address().into());
         Some(Node { postgres_port: 0, rest_port: 0, ..node })
     }
@@ -37,7 +37,7 @@ impl ServiceManager for LabServices {
         let one_etcd = Lab::open(&self.0).is_ok_and(|lab| lab.etcd_members() == EtcdMembers::One);
         match server.own_machine() {
             Some(name) if server == Server::Haproxy || one_etcd => vec![name],
-            _ => Host::POSTGRES.map(Host::name).to_vec(),
+            _ => LabMachine::POSTGRES.map(LabMachine::name).to_vec(),
         }
     }
 
@@ -61,7 +61,7 @@ impl ServiceManager for LabServices {
 
     fn patronictl(&self, _: &Node, arguments: &[String]) -> Result<Command, Failure> {
         let arguments: Vec<OsString> = arguments.iter().map(OsString::from).collect();
-        Ok(Lab::open(&self.0)?.command(Host::Mon, "patronictl".as_ref(), &arguments)?)
+        Ok(Lab::open(&self.0)?.command(LabMachine::Mon, "patronictl".as_ref(), &arguments)?)
     }
 
     fn remedy(&self, _: Server, _: &Node) -> String {
@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn scenarios_and_the_lab_mean_the_same_machines() {
-        assert_eq!(Server::Etcd.own_machine(), Some(Host::Dcs.name()));
-        assert_eq!(Server::Haproxy.own_machine(), Some(Host::Ha.name()));
+        assert_eq!(Server::Etcd.own_machine(), Some(LabMachine::Dcs.name()));
+        assert_eq!(Server::Haproxy.own_machine(), Some(LabMachine::Ha.name()));
     }
 }

@@ -4,7 +4,7 @@ use std::{fmt, str::FromStr};
 
 use serde_json::{Map, Value, json};
 
-use super::{Host, LabError};
+use super::LabMachine;
 use netsplit_model::cluster::{LabFacts, PatroniSetup, Timings, merge};
 
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -22,22 +22,26 @@ pub struct Settings {
 pub struct Setting(String);
 
 impl FromStr for Setting {
-    type Err = LabError;
+    type Err = String;
 
-    fn from_str(text: &str) -> Result<Self, LabError> {
+    fn from_str(text: &str) -> Result<Self, String> {
         let is_setting = text
             .split_once('=')
             .is_some_and(|(key, value)| !value.is_empty() && key.split('.').all(|part| !part.is_empty()));
-        if is_setting { Ok(Self(text.to_owned())) } else { Err(LabError::BadSetting(text.to_owned())) }
+        if is_setting {
+            Ok(Self(text.to_owned()))
+        } else {
+            Err(format!("`{text}` is no setting: write KEY=VALUE, such as `synchronous_mode=true`"))
+        }
     }
 }
 
-fn tag(text: &str) -> Result<Setting, LabError> {
-    let node = text.split_once('.').and_then(|(node, _)| Host::named(node));
-    if node.is_some_and(|node| Host::POSTGRES.contains(&node)) {
+fn tag(text: &str) -> Result<Setting, String> {
+    let node = text.split_once('.').and_then(|(node, _)| LabMachine::named(node));
+    if node.is_some_and(|node| LabMachine::POSTGRES.contains(&node)) {
         text.parse()
     } else {
-        Err(LabError::BadTag(text.to_owned()))
+        Err(format!("`{text}` is no tag of a node: write NODE.TAG=VALUE, such as `pg3.nofailover=true`"))
     }
 }
 
@@ -88,7 +92,7 @@ impl Settings {
         timings.configured(&self.changes())
     }
 
-    /// Returns what decides how the cluster takes a fault.
+    /// Returns the settings that decide how Patroni reacts to a fault.
     pub(super) fn setup(&self) -> PatroniSetup {
         let mut setup = PatroniSetup::default();
         for (node, tags) in self.by_node() {

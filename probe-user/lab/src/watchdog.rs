@@ -1,31 +1,18 @@
 //! A machine's watchdog, which resets the machine if its leading Patroni hangs. The kernel gives network namespaces and containers no
 //! watchdog of their own.
 
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-};
+use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::{EtcdMembers, Host, Layout, daemon::Daemon, etcd, patroni, servers::Servers};
+use super::{EtcdMembers, LabMachine, Layout, daemon::Daemon, etcd, patroni, servers::Servers};
 
 pub(super) const NAME: &str = "watchdog";
 
 pub(super) const PROGRAM: &str = include_str!("watchdog.py");
 
-/// Returns the pipe that replaces `/dev/watchdog`.
-pub(super) fn device(layout: &Layout, host: Host) -> PathBuf {
-    layout.home(host).join(NAME)
-}
-
-/// Returns Patroni's configuration for the watchdog. With the driver `testing`, Patroni writes to a pipe what it would send to the kernel.
-pub(super) fn config(device: &Path) -> Value {
-    json!({"mode": "required", "driver": "testing", "device": device})
-}
-
 /// Returns the watchdog of a machine. It starts the machine's servers again after a reset.
-pub(super) fn daemon(layout: &Layout, servers: &Servers, members: EtcdMembers, host: Host) -> Daemon {
+pub(super) fn daemon(layout: &Layout, servers: &Servers, members: EtcdMembers, host: LabMachine) -> Daemon {
     let etcd = members.hosts().contains(&host).then(|| etcd::member(layout, servers, members, host));
     let enabled = etcd.into_iter().chain([patroni::daemon(layout, servers, host)]);
     let commands: BTreeMap<_, Vec<_>> = enabled
@@ -41,7 +28,7 @@ pub(super) fn daemon(layout: &Layout, servers: &Servers, members: EtcdMembers, h
         args: vec![
             "-c".into(),
             PROGRAM.into(),
-            device(layout, host).into(),
+            layout.watchdog(host).into(),
             json!(commands).to_string().into(),
         ],
     }

@@ -1,6 +1,6 @@
 //! What is acceptable: the `[accept]` table of a scenario, a suite or an inventory.
 //!
-//! An expectation predicts what the cluster does. A limit says what its owner can live with. A run passes only if both hold.
+//! An expectation predicts what the cluster does. A limit says what the operator accepts. A run passes only if both hold.
 //! Without a table, no acknowledged write may be lost, two nodes may never be writable at the same time, and an outage may last
 //! for any time.
 
@@ -18,14 +18,14 @@ use crate::document::{Problem, Reported, Value};
 pub struct Accept {
     /// The longest acceptable time without an acknowledged write (RTO), such as `30s`, or `any`. The default is `any`, if no table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub outage: Option<Time>,
+    pub outage: Option<TimeLimit>,
     /// The largest acceptable number of lost acknowledged writes (RPO), or `any`. The default is 0, if no table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub lost_writes: Option<Count>,
+    pub lost_writes: Option<CountLimit>,
     /// The longest acceptable time with two writable nodes (split brain), such as `10s`, or `any`. The default is `0s`, if no
     /// table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub split_brain: Option<Time>,
+    pub split_brain: Option<TimeLimit>,
     /// The reason for the limits. Required if they accept lost writes or two writable nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub because: Option<String>,
@@ -35,7 +35,7 @@ pub struct Accept {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 #[schemars(with = "String", extend("examples" = ["30s", "1m 30s", "any"]))]
-pub enum Time {
+pub enum TimeLimit {
     /// The longest acceptable time.
     AtMost(Duration),
     /// There is no limit.
@@ -45,7 +45,7 @@ pub enum Time {
 /// The largest acceptable number: a whole number, or `any` for no limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(untagged)]
-pub enum Count {
+pub enum CountLimit {
     /// The largest acceptable number.
     AtMost(u64),
     /// There is no limit.
@@ -94,8 +94,8 @@ impl Accept {
 
     /// Returns whether it allows more than the default.
     fn allows_more(&self) -> bool {
-        self.lost_writes.is_some_and(|limit| limit != Count::AtMost(0))
-            || self.split_brain.is_some_and(|limit| limit != Time::AtMost(Duration::ZERO))
+        self.lost_writes.is_some_and(|limit| limit != CountLimit::AtMost(0))
+            || self.split_brain.is_some_and(|limit| limit != TimeLimit::AtMost(Duration::ZERO))
     }
 
     /// Returns these limits, and those of `outer` where this table has no limit.
@@ -124,7 +124,7 @@ impl Accept {
 
     /// Returns the longest acceptable outage in seconds; `None` for any.
     pub fn outage_s(&self) -> Option<f64> {
-        self.outage.unwrap_or(Time::Any).seconds()
+        self.outage.unwrap_or(TimeLimit::Any).seconds()
     }
 
     /// Returns the largest acceptable number of lost writes; `None` for any.
@@ -132,27 +132,27 @@ impl Accept {
     pub fn lost_writes(&self) -> Option<f64> {
         match self.lost_writes {
             None => Some(0.0),
-            Some(Count::AtMost(most)) => Some(most as f64),
-            Some(Count::Any(_)) => None,
+            Some(CountLimit::AtMost(most)) => Some(most as f64),
+            Some(CountLimit::Any(_)) => None,
         }
     }
 
     /// Returns the longest acceptable split brain in seconds; `None` for any.
     pub fn split_brain_s(&self) -> Option<f64> {
-        self.split_brain.unwrap_or(Time::AtMost(Duration::ZERO)).seconds()
+        self.split_brain.unwrap_or(TimeLimit::AtMost(Duration::ZERO)).seconds()
     }
 }
 
 const TIME: &str = "write a time span, as in \"30s\" or \"1m 30s\", or \"any\"";
 
-fn count(value: &Value<'_>) -> Result<Count, Reported> {
+fn count(value: &Value<'_>) -> Result<CountLimit, Reported> {
     match value.as_text() {
-        Some(_) => value.keyword(&[("any", Count::Any(Any::Any))]),
-        None => value.integer(0..=i64::MAX).map(Count::AtMost),
+        Some(_) => value.keyword(&[("any", CountLimit::Any(Any::Any))]),
+        None => value.integer(0..=i64::MAX).map(CountLimit::AtMost),
     }
 }
 
-impl Time {
+impl TimeLimit {
     fn seconds(self) -> Option<f64> {
         match self {
             Self::AtMost(most) => Some(most.as_secs_f64()),
@@ -161,7 +161,7 @@ impl Time {
     }
 }
 
-impl FromStr for Time {
+impl FromStr for TimeLimit {
     type Err = NoTime;
 
     fn from_str(text: &str) -> Result<Self, NoTime> {
@@ -173,7 +173,7 @@ impl FromStr for Time {
     }
 }
 
-impl TryFrom<String> for Time {
+impl TryFrom<String> for TimeLimit {
     type Error = NoTime;
 
     fn try_from(text: String) -> Result<Self, NoTime> {
@@ -181,7 +181,7 @@ impl TryFrom<String> for Time {
     }
 }
 
-impl fmt::Display for Time {
+impl fmt::Display for TimeLimit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::AtMost(most) => {
@@ -192,8 +192,8 @@ impl fmt::Display for Time {
     }
 }
 
-impl From<Time> for String {
-    fn from(time: Time) -> Self {
+impl From<TimeLimit> for String {
+    fn from(time: TimeLimit) -> Self {
         time.to_string()
     }
 }

@@ -3,9 +3,17 @@
 //! An [`Agent`] does on its host what a controller asks, and sends its observations as events. Only the agent needs privileges.
 //! An agent that was opened for a cluster reverts its cuts when it ends, undoes what actions left behind, and stops its observers.
 
-use std::{collections::BTreeMap, error::Error, fmt, path::PathBuf, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    error::Error,
+    fmt,
+    net::IpAddr,
+    path::PathBuf,
+    time::Duration,
+};
 
 use derive_more::TryInto;
+use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -13,7 +21,7 @@ use serde_json::Value;
 use crate::{
     causes::chain,
     clock::BootInstant,
-    cluster::{HaproxyConfig, Inventory, Misplaced, Node, Protected, Server, Target},
+    cluster::{HaproxyConfig, Inventory, Misplaced, Node, Protected, Server, SshHost, Target},
     cut::{self, BackendChoice, Cut, CutId, CutStatus, PlannedHooks, UnsupportedRule},
     events::{Answered, EdgeProbe, HostSeen, LeftBehind, ProbeMet},
     explain::Decision,
@@ -22,21 +30,21 @@ use crate::{
     proof::{self, PlannedEdge, RuleHits},
 };
 
-/// The part of netsplit that works on one host.
-pub trait Agent {
+/// The part of netsplit that works on one host. It carries out several requests at the same time.
+pub trait Agent: Sync {
     /// Carries out a request, and returns when it is done. Gives up early when `stop` returns true.
-    fn ask(&self, request: Request, stop: &Stop<'_>) -> Result<Answer, Refused>;
+    fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused>;
 }
 
 /// Returns true when the controller no longer wants the answer.
-pub type Stop<'a> = dyn Fn() -> bool + Sync + 'a;
+pub type StopCheck<'a> = dyn Fn() -> bool + Sync + 'a;
 
 /// Never stops: for requests that are too short to interrupt.
-pub const TO_THE_END: &Stop<'static> = &|| false;
+pub const TO_THE_END: &StopCheck<'static> = &|| false;
 
 impl dyn Agent + '_ {
     /// Calls [`Agent::ask`], and returns the answer as the type that belongs to the request.
-    pub fn call<T>(&self, request: Request, stop: &Stop<'_>) -> Result<T, Refused>
+    pub fn call<T>(&self, request: Request, stop: &StopCheck<'_>) -> Result<T, Refused>
     where
         Answer: TryInto<T>,
     {
@@ -121,14 +129,26 @@ pub enum Request {
         /// The results.
         probes: Vec<EdgeProbe>,
     },
-    /// Try what this host can do. Answer: a [`Finding`] for each thing that was tried.
+    /// Try what this host can do. Answer: a [`CheckResult`] for each thing that was tried.
     Examine,
-    /// Try what a run needs of the cluster. Answer: a [`Finding`] for each thing that was tried.
+    /// Try what a run needs of the cluster. Answer: a [`CheckResult`] for each thing that was tried.
     Inspect,
+    /// Reserve the cluster's nodes on the host for a run, until the session ends. Refused while another run uses one of them.
+    Reserve(Reservation),
     /// Read all cuts from the kernel. Answer: their status on each node.
     Status,
-    /// End a cut. Answer: its status on each node, with the last counters.
+    /// Find the other hosts on the same kernel that have cuts which [`Request::Status`] does not list. Answer: [`OtherHosts`].
+    OtherHosts,
+    /// End a cut. The end on each node is also sent as an event, unless the lease had ended the cut before. Answer: the cut's status on each
+    /// node, with the last counters.
     Revert(CutId),
+    /// End a cut on some of its nodes only. Answer: its status on each of them, with the last counters.
+    RevertOn {
+        /// The cut.
+        cut: CutId,
+        /// The nodes' targets, as [`Request::Status`] names them.
+        targets: Vec<Target>,
+    },
     /// Remove everything that netsplit created on the host. Answer: [`Removed`].
     RevertAll {
         /// Whether the other hosts that share its kernel lose their cuts, too.
@@ -150,11 +170,13 @@ pub enum Request {
     Act(ActionRequest),
     /// Undo what actions left behind, the last action first. Answer: [`PutBack`].
     PutBack,
-    /// Find the servers that killed agents have left stopped on the host. Answer: [`PutBack`], with the servers that are still stopped
-    /// in `failed`.
-    LeftStopped {
-        /// Whether they are started again.
-        start: bool,
+    /// Kill an earlier agent of this controller, whose process [`Hello`](crate::wire::Hello) names. So it undoes nothing when its connection
+    /// ends. Does nothing if it has ended.
+    KillAgent((u32, u64)),
+    /// Find what the actions of killed agents have left behind on the host. Answer: [`PutBack`], with what is still left in `failed`.
+    LeftBehind {
+        /// Whether it is undone.
+        undo: bool,
     },
 }
 
@@ -187,9 +209,11 @@ pub enum Answer {
     /// How often the rules of a cut were hit.
     Counted(Counted),
     /// What the host can do.
-    Findings(Vec<Finding>),
+    Findings(Vec<CheckResult>),
     /// The status of each cut on each of its nodes.
     Parts(Vec<CutStatus>),
+    /// The other hosts on the same kernel that have cuts.
+    OtherHosts(OtherHosts),
     /// What was removed from the host.
     Removed(Removed),
     /// The result of an action.
@@ -224,7 +248,19 @@ pub struct Discovered {
     pub way_in: Vec<Protected>,
     /// Where other members may be.
     pub neighbours: Vec<Target>,
-    /// What could not be found out, and why.
+    /// The replication slots that the target's PostgreSQL has for members. Patroni 4 keeps a slot for some time after the member is gone.
+    pub slots: Vec<String>,
+    /// The addresses of the servers with which the target's PostgreSQL replicates. They are only looked for if there is a `refusal`.
+    pub peers: Vec<IpAddr>,
+    /// The names that the target's host has for the addresses of the cluster's other machines.
+    pub names: Vec<(IpAddr, String)>,
+    /// The target's pgbouncer, if other hosts can use it.
+    pub pgbouncer: Option<FoundPgbouncer>,
+    /// The virtual address that vip-manager or keepalived has given to the target.
+    pub virtual_address: Option<IpAddr>,
+    /// Why the target's Patroni did not give the cluster's members or settings by its REST API.
+    pub refusal: Option<String>,
+    /// What else could not be found out, and why.
     pub unknown: Vec<String>,
 }
 
@@ -237,6 +273,17 @@ pub struct FoundHaproxy {
     pub file: PathBuf,
     /// The configuration, with addresses instead of names.
     pub config: HaproxyConfig,
+}
+
+/// pgbouncer on a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FoundPgbouncer {
+    /// The name of the node.
+    pub node: String,
+    /// The port at which pgbouncer listens.
+    pub port: u16,
+    /// The names of its databases. With a fallback for all databases (`*`), only those that clients have used are known.
+    pub databases: Vec<String>,
 }
 
 /// The identity of a network namespace: the device and inode of its file (`namespaces(7)`). A lab that replaces another one has
@@ -260,11 +307,23 @@ pub struct Removed {
     pub ended: Vec<CutStatus>,
     /// Whether it removed rules that were in force, and could not read which cuts they belonged to.
     pub unlisted: bool,
+    /// The hosts whose cuts it left alone.
+    #[serde(default)]
+    pub other_hosts: OtherHosts,
+}
+
+/// The other hosts on a kernel that have cuts, such as containers. Each host has a name that no host on another kernel has.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OtherHosts {
+    /// The host that answers.
+    pub own: String,
+    /// The hosts whose cuts it neither lists nor ends.
+    pub others: BTreeSet<String>,
 }
 
 /// One thing that was tried on a host.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-pub struct Finding {
+pub struct CheckResult {
     /// The node or host that it is about; missing if there is only one, or if it is about the cluster.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub place: String,
@@ -275,24 +334,52 @@ pub struct Finding {
     /// What was seen.
     pub seen: String,
     /// The fix, where it does not work.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub mend: Option<String>,
+    #[serde(rename = "mend", default, skip_serializing_if = "Option::is_none")]
+    pub fix: Option<String>,
 }
 
-impl Finding {
+impl CheckResult {
+    /// The name of the check whether netsplit's client can write.
+    pub const CLIENT: &str = "client";
+
+    /// The name of the check whether a machine's servers run.
+    pub const PROCESSES: &str = "processes";
+
+    /// The name of the check whether each node's Patroni answers requests.
+    pub const REST: &str = "Patroni's REST API";
+
+    /// The name of the check whether the inventory lacks settings of Patroni. If a scenario depends on them, a run takes them from Patroni.
+    pub const UNNAMED_SETTINGS: &str = "unnamed settings";
+
+    /// The name of the check whether a node leads.
+    pub const LEADER_KEY: &str = "leader key";
+
+    /// The name of the check whether Patroni is in maintenance mode.
+    pub const MAINTENANCE: &str = "maintenance mode";
+
     pub fn works(what: &str, seen: String) -> Self {
-        Self { place: String::new(), what: what.to_owned(), verdict: Ability::Works, seen, mend: None }
+        Self { place: String::new(), what: what.to_owned(), verdict: Ability::Works, seen, fix: None }
     }
 
-    /// Makes a finding about something that does not work, with the fix.
-    pub fn fails(what: &str, verdict: Ability, seen: String, mend: &str) -> Self {
-        Self { verdict, mend: Some(mend.to_owned()), ..Self::works(what, seen) }
+    /// Makes a result about something that does not work, with the fix.
+    pub fn fails(what: &str, verdict: Ability, seen: String, fix: &str) -> Self {
+        Self { verdict, fix: Some(fix.to_owned()), ..Self::works(what, seen) }
     }
 
     /// Says which node or host it is about.
     #[must_use]
     pub fn of(self, place: &str) -> Self {
         Self { place: place.to_owned(), ..self }
+    }
+}
+
+/// Writes the place, the check and what was seen, such as `pg1: processes: Patroni does not run on pg1`.
+impl fmt::Display for CheckResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.place.is_empty() {
+            write!(f, "{}: ", self.place)?;
+        }
+        write!(f, "{}: {}", self.what, self.seen)
     }
 }
 
@@ -319,6 +406,15 @@ pub enum Watching {
         /// Whether a client writes. Its rows are not read back.
         writes: bool,
     },
+}
+
+/// The run that uses a cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reservation {
+    /// The operator and the controller's machine, such as `me@laptop`.
+    pub by: String,
+    /// When the run began.
+    pub since: Timestamp,
 }
 
 /// An action on the cluster.
@@ -444,6 +540,8 @@ pub struct PutBack {
     pub done: Vec<String>,
     /// What could not be restored.
     pub failed: Vec<LeftBehind>,
+    /// Why it is unknown what is left to restore on a host: its watchdog may have reset it. Ask again when it has booted.
+    pub unknown: Option<Refused>,
 }
 
 /// Why an agent did not carry out a request, with the causes.
@@ -464,7 +562,8 @@ pub enum RefusalReason {
     /// The host lacks something.
     Host,
     /// The network namespace to work in cannot be entered.
-    Place,
+    #[serde(rename = "place")]
+    Namespace,
     /// No host can meet the request.
     Request,
     /// No backend can enforce a rule as it is written.
@@ -475,6 +574,8 @@ pub enum RefusalReason {
     NoSuchNode,
     /// The controller no longer wanted the answer.
     Interrupted,
+    /// The host does not answer, and its watchdog may have reset it. It answers again when it has booted.
+    Reset,
 }
 
 impl Refused {
@@ -492,6 +593,16 @@ impl Refused {
             .rev()
             .fold(None, |cause, said| Some(Box::new(Self { reason: reason.clone(), said, cause })));
         Self { reason, said: first, cause }
+    }
+
+    /// Adds the host that refuses to the words, unless they name it.
+    #[must_use]
+    pub fn by(self, host: &SshHost) -> Self {
+        let host = host.to_string();
+        if self.said.contains(&host) {
+            return self;
+        }
+        Self { said: format!("{host}: {}", self.said), ..self }
     }
 }
 
@@ -530,6 +641,18 @@ mod tests {
         let answer = Answer::Decisions(vec![decision(explain::Outcome::Passes), decision(answered)]);
         let text = serde_json::to_string(&answer).unwrap();
         assert_eq!(serde_json::from_str::<Answer>(&text).unwrap(), answer);
+    }
+
+    #[test]
+    fn a_refusal_names_its_host_once() {
+        let host: SshHost = "dba@db1".parse().unwrap();
+        for (said, words) in [
+            ("no BPF", "dba@db1: no BPF"),
+            ("dba@db1: no BPF", "dba@db1: no BPF"),
+            ("ssh:dba@db1 has no BPF", "ssh:dba@db1 has no BPF"),
+        ] {
+            assert_eq!(Refused::of(RefusalReason::Host, said.to_owned()).by(&host).said, words);
+        }
     }
 
     #[derive(Debug, thiserror::Error)]

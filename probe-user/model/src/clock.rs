@@ -40,7 +40,7 @@ impl BootInstant {
 }
 
 thread_local! {
-    /// How far the boot clock of the host that a message is for, or comes from, is ahead of this one, in nanoseconds.
+    /// How far the other host's boot clock is ahead of this one, in nanoseconds, while a message is written or read.
     static AHEAD: Cell<i64> = const { Cell::new(0) };
 }
 

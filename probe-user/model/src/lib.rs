@@ -12,13 +12,13 @@ pub mod cut;
 pub mod document;
 pub mod events;
 pub mod explain;
-mod lock;
 pub mod packet;
 pub mod policy;
 pub mod proof;
 pub mod schema;
 pub mod tables;
+mod threads;
 pub mod visible;
 pub mod wire;
 
-pub use lock::lock;
+pub use threads::{at_once, lock};

@@ -14,8 +14,12 @@ use crate::{
     events::Event,
 };
 
-/// The protocol's version. Raise it when a message changes: a controller refuses agents with another one.
-pub const PROTOCOL: u32 = 6;
+/// The protocol's version. A controller refuses agents with another version. `build.rs` computes it from the source of this crate, so
+/// every change of a message changes it.
+pub const PROTOCOL: u32 = match u32::from_str_radix(env!("NETSPLIT_PROTOCOL"), 16) {
+    Ok(version) => version,
+    Err(_) => panic!("build.rs writes 32 bits in hexadecimal"),
+};
 
 /// An agent's first line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +35,10 @@ pub struct Hello {
     pub kernel: String,
     /// What distinguishes this boot of the host from others.
     pub boot: String,
-    /// The client's and the host's end of the SSH connections that the agent was started from. Agents of protocol 1 do not say it.
+    /// The agent's process: its id, and when it began, in ticks since the machine booted. The oldest agents do not say it.
+    #[serde(default)]
+    pub process: (u32, u64),
+    /// The client's and the host's end of the SSH connections that the agent was started from. The oldest agents do not say it.
     #[serde(default)]
     pub way_in: Vec<(SocketAddr, SocketAddr)>,
     /// The capabilities that cuts need and the agent lacks.
@@ -66,10 +73,9 @@ pub enum ToAgent {
 pub enum FromAgent {
     /// The answer to the request with this number.
     Answer(u64, Box<Result<Answer, Refused>>),
-    /// An event.
-    Event(Box<Event>),
-    /// So many events are lost here: the controller did not take them in time, and the agent's memory for them was full.
-    Lost(u64),
+    /// An event. The agent numbers the events of a session from 1. If a number is missing, its event is lost: the controller did not take
+    /// the events in time, and the agent's memory for them was full.
+    Event(u64, Box<Event>),
     /// The answer to the question for the time with this number.
     Time {
         number: u64,

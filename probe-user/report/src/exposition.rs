@@ -7,7 +7,7 @@ use super::junit::set_apart;
 use crate::prometheus::{Exposition, Labels};
 use netsplit_judge::{
     record::Metrics,
-    scenario::{Judgement, Verdict},
+    scenario::{ExpectationVerdict, Judgement},
     verdict::{RuleResult, RunResult, RunVerdict},
 };
 use netsplit_model::proof::EdgeVerdict;
@@ -81,7 +81,7 @@ fn about(out: &mut Exposition, runs: &Runs<'_>) {
         runs.iter().flat_map(|(labels, run)| {
             let names = set_apart(run.expectations.iter().map(|one| one.name.as_str()));
             let met = |(one, name): (&Judgement, String)| {
-                (with(labels, [("expectation", name)]), one_if(one.verdict == Verdict::Pass))
+                (with(labels, [("expectation", name)]), one_if(one.verdict == ExpectationVerdict::Pass))
             };
             run.expectations.iter().zip(names).map(met).collect::<Vec<_>>()
         }),
@@ -168,7 +168,7 @@ fn writes(out: &mut Exposition, runs: &Runs<'_>) {
         ]
     });
     out.counter("run_writes", None, "The client's writes, by how they ended for the client.", ended);
-    let amiss = samples("amiss", |of| {
+    let differing = samples("amiss", |of| {
         [
             ("lost", of.writes_lost),
             ("duplicated", of.writes_duplicated),
@@ -176,7 +176,7 @@ fn writes(out: &mut Exposition, runs: &Runs<'_>) {
         ]
     });
     let help = "Rows that differ from what the client was told, read back after the run.";
-    out.counter("run_rows_amiss", None, help, amiss);
+    out.counter("run_rows_amiss", None, help, differing);
 }
 
 fn cuts(out: &mut Exposition, runs: &Runs<'_>) {

@@ -5,9 +5,8 @@ use maud::Markup;
 use super::{
     Paint, Tone,
     directory::link,
-    html::class,
-    markdown::plain,
     page::{Tile, tiles},
+    table::plain,
 };
 use netsplit_judge::{
     record::{Accepted, Figures},
@@ -25,7 +24,7 @@ fn tone(row: &InWords<'_>) -> Tone {
 }
 
 /// A figure in the form that reports show.
-pub(super) struct Shown {
+pub(super) struct ReportFigure {
     name: String,
     term: &'static str,
     value: String,
@@ -37,7 +36,7 @@ pub(super) struct Shown {
     link: String,
 }
 
-impl Shown {
+impl ReportFigure {
     fn of(row: &InWords<'_>, note: String, needed: bool, link: String) -> Self {
         let mut letters = row.name.chars();
         let name = letters.next().map(|first| first.to_uppercase().chain(letters).collect());
@@ -47,11 +46,11 @@ impl Shown {
 }
 
 /// Returns the figures of one run; `links` lead to the details on its page.
-pub(super) fn of_run(figures: &Figures, links: [String; 3]) -> Vec<Shown> {
+pub(super) fn of_run(figures: &Figures, links: [String; 3]) -> Vec<ReportFigure> {
     let each = rows(figures).into_iter().zip(links);
     each.map(|(row, link)| {
         let needed = row.figure.at_least || row.figure.value.is_none();
-        Shown::of(&row, row.figure.rests_on.clone(), needed, link)
+        ReportFigure::of(&row, row.figure.rests_on.clone(), needed, link)
     })
     .collect()
 }
@@ -59,7 +58,7 @@ pub(super) fn of_run(figures: &Figures, links: [String; 3]) -> Vec<Shown> {
 /// Returns the worst of each figure over several runs. Each run has its name, its directory and its figures. Empty without runs.
 pub(super) fn worst<'r>(
     runs: &(impl DoubleEndedIterator<Item = (&'r str, Option<&'r str>, &'r Figures)> + Clone),
-) -> Vec<Shown> {
+) -> Vec<ReportFigure> {
     let worst = |place: usize| {
         let unknown = runs.clone().filter(|(.., figures)| figures.each()[place].value.is_none()).count();
         // Of equal figures, take the first.
@@ -75,18 +74,18 @@ pub(super) fn worst<'r>(
         if row.figure.value == Some(0.0) {
             let needed = elsewhere.is_some();
             let note = elsewhere.unwrap_or_else(|| "in every run".to_owned());
-            return Some(Shown::of(row, note, needed, String::new()));
+            return Some(ReportFigure::of(row, note, needed, String::new()));
         }
         let note: Vec<String> = std::iter::once(format!("worst in {name}")).chain(elsewhere).collect();
         let link = directory.map_or_else(String::new, |directory| link(directory, "report.html"));
-        Some(Shown::of(row, note.join("; "), true, link))
+        Some(ReportFigure::of(row, note.join("; "), true, link))
     };
     (0..3).filter_map(worst).collect()
 }
 
 /// Returns one line for each figure.
-pub(super) fn in_terminal(figures: &[Shown], paint: Paint) -> Vec<String> {
-    let line = |Shown { name, term, value, tone, note, needed, .. }: &Shown| {
+pub(super) fn in_terminal(figures: &[ReportFigure], paint: Paint) -> Vec<String> {
+    let line = |ReportFigure { name, term, value, tone, note, needed, .. }: &ReportFigure| {
         let value = paint.tone(&format!("{value:<17}"), *tone);
         let note = if *needed { format!(": {note}") } else { String::new() };
         format!("{name:<25} {value} {term}{note}")
@@ -95,8 +94,8 @@ pub(super) fn in_terminal(figures: &[Shown], paint: Paint) -> Vec<String> {
 }
 
 /// Returns a table without its last line break; empty without figures.
-pub(super) fn in_markdown(figures: &[Shown]) -> String {
-    let row = |Shown { name, term, value, note, .. }: &Shown| {
+pub(super) fn in_markdown(figures: &[ReportFigure]) -> String {
+    let row = |ReportFigure { name, term, value, note, .. }: &ReportFigure| {
         format!("| {name} ({term}) | **{value}** | {} |", plain(note))
     };
     let rows: Vec<String> = figures.iter().map(row).collect();
@@ -104,13 +103,13 @@ pub(super) fn in_markdown(figures: &[Shown]) -> String {
 }
 
 /// Returns the figures as large tiles for the top of a page.
-pub(super) fn in_html(figures: Vec<Shown>) -> Markup {
-    let tile = |Shown { name, term, value, tone, note, link, .. }: Shown| Tile {
+pub(super) fn in_html(figures: Vec<ReportFigure>) -> Markup {
+    let tile = |ReportFigure { name, term, value, tone, note, link, .. }: ReportFigure| Tile {
         name: format!("{name} ({term})"),
         value,
         link,
         note,
-        class: class(tone),
+        class: tone.class(),
     };
     tiles(&figures.into_iter().map(tile).collect::<Vec<_>>())
 }

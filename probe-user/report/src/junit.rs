@@ -2,7 +2,7 @@
 //!
 //! The format has no standard, so this file suits two servers. Jenkins' xUnit plugin validates files with its own schema
 //! (junit-10.xsd). GitLab identifies cases by `classname` and `name` alone, and shows the text of a failure, not its `message`:
-//! <https://docs.gitlab.com/ci/testing/unit_test_reports>. `rules` has the rules of both as code.
+//! <https://docs.gitlab.com/ci/testing/unit_test_reports>. `junit_rules` has the rules of both as code.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -11,7 +11,7 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use super::left_behind;
 use netsplit_judge::{
     record::Accepted,
-    scenario::Verdict,
+    scenario::ExpectationVerdict,
     verdict::{RunResult, RunVerdict, figures::rows, proof},
 };
 use netsplit_model::proof::EdgeVerdict;
@@ -85,9 +85,9 @@ pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
     for one in &result.expectations {
         let message = format!("expected: {}; observed: {}", one.expected, one.observed);
         let status = match one.verdict {
-            Verdict::Pass => TestCaseStatus::success(),
-            Verdict::Fail => non_success(NonSuccessKind::Failure, &message),
-            Verdict::Error => non_success(NonSuccessKind::Error, &message),
+            ExpectationVerdict::Pass => TestCaseStatus::success(),
+            ExpectationVerdict::Fail => non_success(NonSuccessKind::Failure, &message),
+            ExpectationVerdict::Error => non_success(NonSuccessKind::Error, &message),
         };
         let mut case = TestCase::new(one.name.as_str(), status);
         case.set_classname(name);

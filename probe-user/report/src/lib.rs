@@ -10,13 +10,14 @@ mod figures;
 mod html;
 pub mod hunt;
 mod junit;
+#[cfg(test)]
+mod junit_rules;
 mod lanes;
 mod left_behind;
 mod markdown;
 mod page;
+mod paint;
 pub mod prometheus;
-#[cfg(test)]
-mod rules;
 pub mod screen;
 pub mod status;
 pub mod suite;
@@ -33,6 +34,7 @@ pub use exposition::exposition;
 pub use html::html;
 pub use junit::junit;
 pub use markdown::markdown;
-pub use terminal::{Paint, closing, terminal};
+pub use paint::Paint;
+pub use terminal::{closing, terminal};
 pub use timeline::{Line, Tone, line, timeline};
 pub use trace_events::trace_events;

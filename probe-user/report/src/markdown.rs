@@ -4,12 +4,13 @@ use std::fmt::Write;
 
 use super::{
     figures, left_behind,
+    table::plain,
     terminal::{verdict_sentence, verdict_word},
     timeline::{rows, signed, timeline, warning},
 };
 use crate::html::host_in_words;
 use netsplit_judge::{
-    scenario::Verdict,
+    scenario::ExpectationVerdict,
     verdict::{RunResult, deviations, proof},
 };
 use netsplit_model::{cluster::Timings, events::Environment};
@@ -52,9 +53,9 @@ pub fn markdown(result: &RunResult) -> String {
     say("| | Expected | Observed | At |\n|---|---|---|---:|");
     for one in &result.expectations {
         let symbol = match one.verdict {
-            Verdict::Pass => "✓",
-            Verdict::Fail => "✗",
-            Verdict::Error => "?",
+            ExpectationVerdict::Pass => "✓",
+            ExpectationVerdict::Fail => "✗",
+            ExpectationVerdict::Error => "?",
         };
         let at = one.at_s.map(|at_s| format!("{} s", signed(at_s))).unwrap_or_default();
         say(&format!("| {symbol} | {} | {} | {at} |", plain(&one.expected), plain(&one.observed)));
@@ -125,17 +126,4 @@ pub(super) fn in_markdown(environment: &Environment) -> String {
     let rows: Vec<_> =
         rows.map(|(name, value)| format!("\n| {} | {} |", plain(name), plain(&value))).collect();
     format!("| | |\n|---|---|{}", rows.concat())
-}
-
-/// Escapes Markdown's special characters, and keeps the text on one line, so that it stays in its table cell.
-pub(super) fn plain(text: &str) -> String {
-    let mut plain = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '\n' | '\r' => plain.push(' '),
-            '|' | '*' | '`' | '<' | '\\' | '[' => plain.extend(['\\', c]),
-            _ => plain.push(c),
-        }
-    }
-    plain
 }

@@ -16,7 +16,7 @@ pub fn ruled<H: Into<Row>, R: Into<Row>>(
 }
 
 /// Keeps a table within `width` columns. Cells wrap between words, if every word fits.
-pub fn fit(table: &mut Table, width: u16) {
+pub(crate) fn fit(table: &mut Table, width: u16) {
     table.set_content_arrangement(ContentArrangement::Dynamic).set_width(width);
     let mut words = vec![0; table.column_count()];
     for row in table.header().into_iter().chain(table.row_iter()) {
@@ -39,11 +39,32 @@ fn longest_words(row: &Row) -> impl Iterator<Item = usize> {
     row.cell_iter().map(move |cell| longest(cell.content()).unwrap_or_default())
 }
 
+/// Returns rows as text in columns, within `width`, without borders and without a newline at the end.
+pub fn columns<R: Into<Row>>(rows: impl IntoIterator<Item = R>, width: u16) -> String {
+    let mut table = Table::new();
+    table.load_preset(presets::NOTHING).add_rows(rows);
+    fit(&mut table, width);
+    bare(&table)
+}
+
 /// Returns the text of a table without borders, and without spaces around it.
-pub fn bare(table: &Table) -> String {
+fn bare(table: &Table) -> String {
     let lines: Vec<_> = table.lines().collect();
     let lines = lines.iter().map(|line| line.strip_prefix(' ').unwrap_or(line).trim_end());
     lines.collect::<Vec<_>>().join("\n")
+}
+
+/// Escapes Markdown's special characters, and keeps the text on one line, so that it stays in its table cell.
+pub(crate) fn plain(text: &str) -> String {
+    let mut plain = String::with_capacity(text.len());
+    for c in text.chars() {
+        match c {
+            '\n' | '\r' => plain.push(' '),
+            '|' | '*' | '`' | '<' | '\\' | '[' => plain.extend(['\\', c]),
+            _ => plain.push(c),
+        }
+    }
+    plain
 }
 
 #[cfg(test)]

@@ -2,52 +2,17 @@
 
 use std::fmt::Write;
 
-use owo_colors::{OwoColorize, Style};
+use owo_colors::Style;
 
 use super::{
-    Tone, figures, left_behind,
+    Paint, Tone, figures, left_behind,
     timeline::{rows, signed, timeline, warning},
 };
 use netsplit_judge::{
-    scenario::{Judgement, Verdict},
+    scenario::{ExpectationVerdict, Judgement},
     verdict::{NOT_AS_EXPECTED, RunResult, RunVerdict, deviations, figures::accepted_because, proof},
 };
 use netsplit_model::proof::EdgeVerdict;
-
-/// Whether to color.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Paint {
-    /// With ANSI colors.
-    Colors,
-    /// Text only.
-    Plain,
-}
-
-impl Paint {
-    /// Returns the text in this style, if styles are used.
-    pub fn text(self, text: &str, style: Style) -> String {
-        match self {
-            Self::Colors => text.style(style).to_string(),
-            Self::Plain => text.to_owned(),
-        }
-    }
-
-    /// Returns the text in the style of this tone.
-    pub fn tone(self, text: &str, tone: Tone) -> String {
-        let style = Style::new();
-        self.text(
-            text,
-            match tone {
-                Tone::Cut => style.magenta().bold(),
-                Tone::Bad => style.red(),
-                Tone::Good => style.green(),
-                Tone::Change => style.yellow(),
-                Tone::Alarm => style.white().on_red().bold(),
-                Tone::Step => style.dimmed(),
-            },
-        )
-    }
-}
 
 /// Returns the whole report: timeline, warning, expectations, numbers, figures, verdict.
 pub fn terminal(result: &RunResult, paint: Paint) -> String {
@@ -59,7 +24,7 @@ pub fn terminal(result: &RunResult, paint: Paint) -> String {
         let _ = writeln!(out, "{}", text.trim_end());
     };
     say(format!("{}  {}", paint.text(&result.scenario, bold), result.title));
-    if !began(result) {
+    if !result.has_begun() {
         return out + &ending(result, paint);
     }
     say(String::new());
@@ -104,7 +69,7 @@ pub fn terminal(result: &RunResult, paint: Paint) -> String {
     say(String::new());
     say(paint.text("Numbers", bold));
     for (name, value) in rows(result) {
-        say(format!("  {name:25} {value:>10}"));
+        say(format!("  {name:29} {value:>10}"));
     }
     for cut in &result.cuts {
         let hook = if cut.hook.is_empty() { &cut.backend } else { &cut.hook };
@@ -133,22 +98,19 @@ pub fn terminal(result: &RunResult, paint: Paint) -> String {
 /// verdict.
 pub fn closing(result: &RunResult, paint: Paint) -> String {
     let mut out = String::new();
-    for one in result.expectations.iter().filter(|one| one.verdict != Verdict::Pass && began(result)) {
+    for one in
+        result.expectations.iter().filter(|one| one.verdict != ExpectationVerdict::Pass && result.has_begun())
+    {
         out.push_str(&expectation(one, paint));
         out.push('\n');
     }
     out + "\n" + &ending(result, paint)
 }
 
-/// Returns whether the run did anything. Otherwise, the reason is all that a reader needs.
-fn began(result: &RunResult) -> bool {
-    result.verdict != RunVerdict::Error || !result.steps.is_empty()
-}
-
 /// Returns the last lines of every report: the figures and the verdict.
 fn ending(result: &RunResult, paint: Paint) -> String {
     let mut lines = Vec::new();
-    if began(result) {
+    if result.has_begun() {
         lines.extend(figures::in_terminal(&figures::of_run(&result.figures, Default::default()), paint));
     }
     let (word, tone) = verdict_word(result.verdict);
@@ -160,7 +122,7 @@ fn ending(result: &RunResult, paint: Paint) -> String {
 /// Explains the verdict for this run.
 pub(super) fn verdict_sentence(result: &RunResult) -> String {
     let all = result.expectations.len();
-    let failed = result.expectations.iter().filter(|one| one.verdict != Verdict::Pass).count();
+    let failed = result.expectations.iter().filter(|one| one.verdict != ExpectationVerdict::Pass).count();
     let reason = result.reason.as_deref().unwrap_or("no reason was recorded");
     let expected = match all {
         0 => "Nothing was expected of the cluster".to_owned(),
@@ -185,9 +147,9 @@ pub(super) fn verdict_sentence(result: &RunResult) -> String {
 
 fn expectation(one: &Judgement, paint: Paint) -> String {
     let (symbol, tone) = match one.verdict {
-        Verdict::Pass => ("✓", Tone::Good),
-        Verdict::Fail => ("✗", Tone::Bad),
-        Verdict::Error => ("?", Tone::Change),
+        ExpectationVerdict::Pass => ("✓", Tone::Good),
+        ExpectationVerdict::Fail => ("✗", Tone::Bad),
+        ExpectationVerdict::Error => ("?", Tone::Change),
     };
     format!("  {} {} — {}", paint.tone(symbol, tone), one.expected, paint.tone(&one.observed, tone))
 }

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::{
-    Paint, closing, exposition, html, json, junit, markdown, rules::assert_accepted, terminal, write,
+    Paint, closing, exposition, html, json, junit, junit_rules::assert_accepted, markdown, terminal, write,
 };
 use crate::prometheus::tests::assert_exposition;
 use netsplit_judge::{
@@ -12,7 +12,7 @@ use netsplit_judge::{
     scenario::Scenario,
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_model::events::Kind;
+use netsplit_model::events::EventKind;
 
 const SCENARIO: &str = r#"
 title = "PostgreSQL's port on the primary is dropped"
@@ -132,6 +132,7 @@ fn the_page_is_self_contained_and_escapes_text() {
     let addresses = page.replace("http://www.w3.org/2000/svg", "");
     assert!(!addresses.contains("http://") && !addresses.contains("https://"));
     assert!(page.contains("TWO NODES WERE WRITABLE AT THE SAME TIME"));
+    assert!(page.contains("Tested: the cluster <code>main</code> (patroni 4.1.5)."), "above the signature");
 }
 
 #[test]
@@ -187,7 +188,7 @@ fn a_pass_needs_what_is_acceptable_as_well_as_what_was_expected() {
     let short = "[accept]\noutage = '20s'\nlost_writes = 1\nsplit_brain = 'any'\nbecause = 'x'";
     let long = "[accept]\nlost_writes = 1\nsplit_brain = '1m'\nbecause = 'x'";
     let mut blind = Story::failover();
-    blind.events.retain(|event| !matches!(event.kind(), Kind::Write | Kind::RowsFound));
+    blind.events.retain(|event| !matches!(event.kind(), EventKind::Write | EventKind::RowsFound));
     for (accept, story, verdict, reason) in [
         (
             "",

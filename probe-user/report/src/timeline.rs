@@ -4,7 +4,7 @@ use netsplit_judge::{
     record::{Transition, TransitionKind},
     verdict::RunResult,
 };
-use netsplit_model::clock::in_seconds;
+use netsplit_model::{clock::in_seconds, events::Reverted};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Line {
@@ -41,6 +41,18 @@ impl Tone {
             Self::Change => "◆",
             Self::Alarm => "‼",
             Self::Step => "·",
+        }
+    }
+
+    /// Returns the name of its CSS class.
+    pub(super) fn class(self) -> &'static str {
+        match self {
+            Self::Cut => "cut",
+            Self::Bad => "bad",
+            Self::Good => "good",
+            Self::Change => "change",
+            Self::Alarm => "alarm",
+            Self::Step => "step",
         }
     }
 }
@@ -80,8 +92,10 @@ pub fn line(transition: &Transition) -> Line {
         TransitionKind::CutInForce => (Tone::Cut, format!("cut in force: {to}")),
         TransitionKind::CutHit if to.is_empty() => (Tone::Cut, "first packet hit".to_owned()),
         TransitionKind::CutHit => (Tone::Cut, format!("first packet hit: {to}")),
-        TransitionKind::CutReverted if to == "revert" => (Tone::Cut, "cut reverted".to_owned()),
-        TransitionKind::CutReverted if to == "lease" => (Tone::Cut, "cut ended by its lease".to_owned()),
+        TransitionKind::CutReverted if to == Reverted::REVERT => (Tone::Cut, "cut reverted".to_owned()),
+        TransitionKind::CutReverted if to == Reverted::LEASE => {
+            (Tone::Cut, "cut ended by its lease".to_owned())
+        }
         TransitionKind::CutReverted => (Tone::Cut, format!("cut reverted: {to}")),
         TransitionKind::CutsUnknown => (Tone::Bad, format!("cuts are unknown: {to}")),
         TransitionKind::CutsKnown => (Tone::Good, "cuts are known".to_owned()),
@@ -164,7 +178,7 @@ pub(super) fn rows(result: &RunResult) -> Vec<(&'static str, String)> {
         ("two writable primaries", seconds(metrics.two_writable_primaries_s)),
         ("writes acknowledged", count(metrics.writes_acknowledged)),
         ("write attempts failed", count(metrics.writes_failed)),
-        ("writes of unknown fate", count(metrics.writes_unknown)),
+        ("writes with an unknown result", count(metrics.writes_unknown)),
         ("acknowledged writes lost", count(metrics.writes_lost)),
         ("writes duplicated", count(metrics.writes_duplicated)),
         ("WAL timeline", timeline),

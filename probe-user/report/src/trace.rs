@@ -3,7 +3,7 @@
 use netsplit_judge::record::{Transition, TransitionKind, Zero, hits};
 use netsplit_model::{
     clock::BootInstant,
-    events::{ClientWrite, Event, Kind},
+    events::{ClientWrite, Event, EventKind},
 };
 
 /// Returns the event that caused a transition. `ordered` is the record, sorted by the boot clock.
@@ -25,36 +25,38 @@ fn attempt(event: &Event) -> Option<BootInstant> {
 }
 
 /// Returns the kinds of event that can cause this change.
-fn kinds(what: TransitionKind) -> &'static [Kind] {
+fn kinds(what: TransitionKind) -> &'static [EventKind] {
     match what {
-        TransitionKind::CutInForce => &[Kind::Applied],
-        TransitionKind::CutHit => &[Kind::Hit, Kind::Reverted],
-        TransitionKind::CutReverted => &[Kind::Reverted],
+        TransitionKind::CutInForce => &[EventKind::Applied],
+        TransitionKind::CutHit => &[EventKind::Hit, EventKind::Reverted],
+        TransitionKind::CutReverted => &[EventKind::Reverted],
         TransitionKind::CutsUnknown | TransitionKind::CutsKnown => &[],
         TransitionKind::LeaderLost | TransitionKind::LeaderElected | TransitionKind::LeaderMoved => {
-            &[Kind::LeaderKey]
+            &[EventKind::LeaderKey]
         }
-        TransitionKind::MemberLost | TransitionKind::MemberBack => &[Kind::MemberKey],
+        TransitionKind::MemberLost | TransitionKind::MemberBack => &[EventKind::MemberKey],
         TransitionKind::ListState | TransitionKind::MaintenanceBegins | TransitionKind::MaintenanceEnds => {
-            &[Kind::List]
+            &[EventKind::List]
         }
-        TransitionKind::StreamingBegins | TransitionKind::StreamingEnds => &[Kind::Replication],
-        TransitionKind::Traceback | TransitionKind::BenignTraceback => &[Kind::Log],
+        TransitionKind::StreamingBegins | TransitionKind::StreamingEnds => &[EventKind::Replication],
+        TransitionKind::Traceback | TransitionKind::BenignTraceback => &[EventKind::Log],
         TransitionKind::RestAnswers
         | TransitionKind::RestSilent
         | TransitionKind::RestRole
-        | TransitionKind::RestStatus => &[Kind::Rest],
-        TransitionKind::PortAccepts | TransitionKind::PortFails => &[Kind::Port],
-        TransitionKind::ServerUp | TransitionKind::ServerDown => &[Kind::Server],
-        TransitionKind::NoPrimaryBegins | TransitionKind::NoPrimaryEnds => &[Kind::Server, Kind::LeaderKey],
+        | TransitionKind::RestStatus => &[EventKind::Rest],
+        TransitionKind::PortAccepts | TransitionKind::PortFails => &[EventKind::Port],
+        TransitionKind::ServerUp | TransitionKind::ServerDown => &[EventKind::Server],
+        TransitionKind::NoPrimaryBegins | TransitionKind::NoPrimaryEnds => {
+            &[EventKind::Server, EventKind::LeaderKey]
+        }
         TransitionKind::PostgresWritable
         | TransitionKind::PostgresReadOnly
         | TransitionKind::PostgresStopped
         | TransitionKind::TimelineGrew
         | TransitionKind::TwoPrimariesBegin
-        | TransitionKind::TwoPrimariesEnd => &[Kind::Inside],
-        TransitionKind::WritesStopped | TransitionKind::WritesBack => &[Kind::Write],
-        TransitionKind::EtcdUnreachable | TransitionKind::EtcdReachable => &[Kind::EtcdReachable],
+        | TransitionKind::TwoPrimariesEnd => &[EventKind::Inside],
+        TransitionKind::WritesStopped | TransitionKind::WritesBack => &[EventKind::Write],
+        TransitionKind::EtcdUnreachable | TransitionKind::EtcdReachable => &[EventKind::EtcdReachable],
     }
 }
 
@@ -70,5 +72,5 @@ pub(crate) fn of_moment<'e>(
     let mut cause = transitions.iter().filter(|transition| then(transition.at_s));
     let cause = cause.find_map(|transition| of_transition(ordered, transition));
     let seen = || ordered.iter().copied().filter(|event| then(zero.seconds(event.boot_ns)));
-    cause.or_else(|| seen().find(|event| event.kind() != Kind::Write)).or_else(|| seen().next())
+    cause.or_else(|| seen().find(|event| event.kind() != EventKind::Write)).or_else(|| seen().next())
 }

@@ -1,14 +1,15 @@
 //! The agents that a command needs: of this machine, and of other hosts over SSH.
 
-use std::{collections::BTreeSet, sync::Arc, thread, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use super::{ExitCode, HostCannot};
 use netsplit_agent::{Local, ServiceManager, Systemd};
-use netsplit_fleet::{Fleet, Member, Remote};
+use netsplit_fleet::{Fleet, FleetMember, Remote};
 use netsplit_judge::runner::Connect;
 use netsplit_lab::{LabName, LabServices};
 use netsplit_model::{
     agent::{Agent, HostFacts, NamespaceId, RefusalReason, Refused, Request, TO_THE_END},
+    at_once,
     causes::in_a_line,
     cluster::{Inventory, Misplaced, Node, Observer, SshHost, Target},
     cut::{BackendChoice, CutStatus},
@@ -17,12 +18,15 @@ use netsplit_model::{
 };
 
 /// How long a host may take to accept a connection, if it is only a guess that this host is the right one.
-const GUESS: Duration = Duration::from_secs(10);
+pub(super) const GUESS: Duration = Duration::from_secs(10);
+
+/// The same for its other names, after one has timed out. Most often, they lead to the same address.
+const OTHER_NAME: Duration = Duration::from_secs(3);
 
 /// Connects to the hosts of a cluster.
-pub(crate) struct Hosts;
+pub(crate) struct HostConnector;
 
-impl Connect for Hosts {
+impl Connect for HostConnector {
     fn connect(&self, cluster: &Inventory, events: EventSink) -> Result<Box<dyn Agent>, Refused> {
         let hosts = hosts_of(cluster);
         if hosts.is_empty() {
@@ -33,10 +37,9 @@ impl Connect for Hosts {
     }
 }
 
-/// Returns the agent of this machine for a cluster, with what starts and stops the servers here.
+/// Returns this machine's agent for a cluster, with the service manager of the lab or of this machine.
 pub(super) fn agent_here(cluster: &Inventory, events: &EventSink) -> Local {
-    let lab = cluster.lab.as_ref().and_then(|facts| facts.name.parse::<LabName>().ok());
-    let services = match lab {
+    let services = match LabName::of(cluster) {
         Some(name) => Some(Arc::new(LabServices::of(name)) as Arc<dyn ServiceManager>),
         None => Systemd::of_this_host().map(|systemd| Arc::new(systemd) as Arc<dyn ServiceManager>),
     };
@@ -54,7 +57,7 @@ fn reachable_of(
     cluster: &Inventory,
     events: &EventSink,
 ) -> (Box<dyn Agent>, Vec<(SshHost, Refused)>) {
-    let mut members = vec![Member::here(agent_here(cluster, events))];
+    let mut members = vec![FleetMember::here(agent_here(cluster, events))];
     let mut others = Vec::new();
     for (host, connected) in connect(hosts, Some(cluster), true, events) {
         match connected {
@@ -82,63 +85,43 @@ pub(super) fn agent_on(targets: &[&Target], cluster: Option<&Inventory>) -> Resu
     let connected = connect(&hosts, cluster, false, &events).into_iter();
     let mut members: Vec<_> = connected.map(|(_, member)| member).collect::<Result<_, _>>()?;
     if targets.iter().any(|target| target.is_here()) {
-        members.push(Member::here(Local::without_cluster(events.clone())));
+        members.push(FleetMember::here(Local::without_cluster(events.clone())));
     }
     Ok(Box::new(Fleet::new(members, None, events)))
 }
 
 /// Returns the agent of a place that is only a guess. Gives up early: if a firewall drops the packets to a host, ssh waits for minutes.
-pub(super) fn agent_at_guess(target: &Target) -> Result<Box<dyn Agent>, Refused> {
-    match target {
-        Target::Ssh(host) => Ok(Box::new(Remote::connect_within(GUESS, host, None, EventSink::discard())?)),
-        _ => Ok(this_machine()),
+/// `patience` is [`GUESS`] at first, and becomes shorter when a connection times out.
+pub(super) fn agent_at_guess(target: &Target, patience: &mut Duration) -> Result<Box<dyn Agent>, Refused> {
+    let Target::Ssh(host) = target else { return Ok(this_machine()) };
+    let connected = Remote::connect_within(*patience, host, None, EventSink::discard());
+    if connected.as_ref().is_err_and(|refused| refused.said.contains("timed out")) {
+        *patience = OTHER_NAME;
     }
+    Ok(Box::new(connected?))
 }
 
-/// Asks the host of each target, all at the same time. Returns the answers, and why the other hosts gave none.
+/// Asks the host of each target, all at the same time. Returns the hosts' answers, and why the other hosts gave none.
 ///
 /// `ask` also gets the network namespaces and containers to which the targets limit the request. Without any, it is about the whole
 /// host.
 pub(super) fn ask_hosts<T: Send>(
     targets: &[Target],
     ask: impl Fn(&dyn Agent, &[Target]) -> Result<T, Refused> + Sync,
-) -> (Vec<T>, Vec<Refused>) {
+) -> (Vec<(Target, T)>, Vec<Refused>) {
     let here: Vec<Target> = targets.iter().filter(|target| target.is_here()).cloned().collect();
     let places: &[Target] = if here.contains(&Target::Local) { &[] } else { &here };
-    let answers: Vec<Result<T, Refused>> = thread::scope(|scope| {
-        let ask = &ask;
-        let asked: Vec<_> = other_hosts(targets)
-            .into_iter()
-            .map(|host| {
-                scope.spawn(move || {
-                    let agent = Remote::connect(&host, None, false, EventSink::discard())?;
-                    ask(&agent, &[]).map_err(|refused| on_host(&host, refused))
-                })
-            })
-            .collect();
-        let own = (!here.is_empty()).then(|| ask(&*this_machine(), places));
-        let others = asked
-            .into_iter()
-            .map(|asked| asked.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
-        own.into_iter().chain(others).collect()
+    // `None` is this machine.
+    let own = (!here.is_empty()).then_some(None);
+    let hosts = own.into_iter().chain(other_hosts(targets).into_iter().map(Some));
+    let answers = at_once(hosts, |host| {
+        let Some(host) = host else { return Ok((Target::Local, ask(&*this_machine(), places)?)) };
+        let agent = Remote::connect(&host, None, false, EventSink::discard())?;
+        let answer = ask(&agent, &[]).map_err(|refused| refused.by(&host))?;
+        Ok((Target::Ssh(host), answer))
     });
-    let (mut answered, mut failed) = (Vec::new(), Vec::new());
-    for answer in answers {
-        match answer {
-            Ok(answer) => answered.push(answer),
-            Err(refused) => failed.push(refused),
-        }
-    }
-    (answered, failed)
-}
-
-/// Adds the host to the words of a refusal, unless they begin with it.
-fn on_host(host: &SshHost, refused: Refused) -> Refused {
-    let host = host.to_string();
-    if refused.said.starts_with(&host) {
-        return refused;
-    }
-    Refused { said: format!("{host}: {}", refused.said), ..refused }
+    let (answered, failed): (Vec<_>, Vec<_>) = answers.into_iter().partition(Result::is_ok);
+    (answered.into_iter().flatten().collect(), failed.into_iter().filter_map(Result::err).collect())
 }
 
 /// Returns the cuts on a host. If places are given, returns only the cuts that are in force there.
@@ -153,14 +136,17 @@ pub(super) fn cuts_on(agent: &dyn Agent, places: &[Target]) -> Result<Vec<CutSta
             agent.call::<NamespaceId>(Request::Identify(place.clone()), TO_THE_END)?;
         }
     }
+    cuts.retain(is_in(places));
+    Ok(cuts)
+}
+
+/// Returns a function that says whether a cut is in the network namespace of one of these places.
+pub(super) fn is_in(places: &[Target]) -> impl Fn(&CutStatus) -> bool {
     // A namespace can have several names. One without a name is called by its number.
     let ids: Vec<NamespaceId> = places.iter().filter_map(namespace_of).collect();
     let numbers = ids.iter().map(|(_, number)| Target::Netns(number.to_string()));
     let names: Vec<Target> = places.iter().cloned().chain(numbers).collect();
-    cuts.retain(|cut| {
-        names.contains(&cut.target) || namespace_of(&cut.target).is_some_and(|id| ids.contains(&id))
-    });
-    Ok(cuts)
+    move |cut| names.contains(&cut.target) || namespace_of(&cut.target).is_some_and(|id| ids.contains(&id))
 }
 
 /// Returns the agent of this machine, for commands that cut and do not watch.
@@ -212,26 +198,13 @@ fn connect(
     cluster: Option<&Inventory>,
     runs: bool,
     events: &EventSink,
-) -> Vec<(SshHost, Result<Member, Refused>)> {
+) -> Vec<(SshHost, Result<FleetMember, Refused>)> {
     let cluster = cluster.map(Inventory::as_seen_elsewhere);
     let agents = at_once(hosts, |host| Remote::connect(host, cluster.clone(), runs, events.clone()));
     let member = |(host, agent): (&SshHost, Result<Remote, Refused>)| {
-        (host.clone(), agent.map(|agent| Member::on(host.clone(), agent)))
+        (host.clone(), agent.map(|agent| FleetMember::on(host.clone(), agent)))
     };
     hosts.iter().zip(agents).map(member).collect()
-}
-
-/// Does the same work for all items at the same time. Returns the results in the order of the items.
-pub(super) fn at_once<I: Send, T: Send>(
-    items: impl IntoIterator<Item = I>,
-    work: impl Fn(I) -> T + Sync,
-) -> Vec<T> {
-    thread::scope(|scope| {
-        let work = &work;
-        let working: Vec<_> = items.into_iter().map(|item| scope.spawn(move || work(item))).collect();
-        let results = working.into_iter().map(thread::ScopedJoinHandle::join);
-        results.map(|result| result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
-    })
 }
 
 /// Returns why `auto` has chosen nft although eBPF comes first; `None` if it has not.
@@ -249,7 +222,7 @@ pub(super) fn joined(mut failed: Vec<Refused>) -> Option<Refused> {
         return failed.pop();
     }
     let of_host =
-        failed.iter().any(|refused| matches!(refused.reason, RefusalReason::Host | RefusalReason::Place));
+        failed.iter().any(|refused| matches!(refused.reason, RefusalReason::Host | RefusalReason::Namespace));
     let lines: Vec<_> = failed.iter().map(|refused| in_a_line(refused)).collect();
     Some(Refused::of(if of_host { RefusalReason::Host } else { RefusalReason::Request }, lines.join("\n")))
 }
@@ -262,7 +235,7 @@ pub(super) fn outcome(failed: Vec<Refused>) -> miette::Result<ExitCode> {
 /// Converts an agent's refusal to an error with its help and its exit code.
 pub(super) fn refused(refused: Refused) -> miette::Report {
     match refused.reason {
-        RefusalReason::Host | RefusalReason::Place => HostCannot::new(refused, None).into(),
+        RefusalReason::Host | RefusalReason::Namespace => HostCannot::new(refused, None).into(),
         _ => miette::Report::from_err(refused),
     }
 }
@@ -285,13 +258,5 @@ mod tests {
             assert_eq!((ExitCode::of(&report), report.to_string().as_str()), (code, words));
         }
         assert_eq!(outcome(Vec::new()).unwrap(), ExitCode::Success);
-    }
-
-    #[test]
-    fn a_refusal_names_its_host_once() {
-        let host: SshHost = "dba@db1".parse().unwrap();
-        for (said, words) in [("no BPF", "dba@db1: no BPF"), ("dba@db1: no BPF", "dba@db1: no BPF")] {
-            assert_eq!(on_host(&host, Refused::of(RefusalReason::Host, said.to_owned())).said, words);
-        }
     }
 }

@@ -1,9 +1,6 @@
 //! `netsplit apply`.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use miette::IntoDiagnostic;
 use schemars::JsonSchema;
@@ -15,11 +12,12 @@ use super::{
     output::{Format, print, print_json, say, width},
     planned::{PolicyArgs, plan_table},
     protect::ProtectArgs,
+    revert::revert_command,
 };
 use netsplit_model::{
     agent::{self, Agent, Refused, TO_THE_END},
     clock::BootInstant,
-    cluster::{Inventory, Node, Target},
+    cluster::{Inventory, Node},
     cut::{BackendChoice, Cut, CutId, CutRequest, CutStatus, DEFAULT_LEASE, PlannedHooks, TcFlavour},
     events::{closed_in_words, within_in_words},
     policy::{NodePlan, Plan, Policy},
@@ -58,7 +56,7 @@ pub(super) struct Args {
     /// a second. Exit code 4 if an edge leaked; the cut stays
     #[arg(long, conflicts_with = "dry_run")]
     prove: bool,
-    /// Print the plan, and change nothing
+    /// Print the plan, and cut nothing
     #[arg(long)]
     dry_run: bool,
     /// How to print the result
@@ -80,6 +78,12 @@ pub(super) struct Applied<'a> {
     lease_s: f64,
     /// The state of the cut on each node.
     nodes: &'a [CutStatus],
+    /// The measured time within which the cut came into force on all its nodes, in microseconds. Missing if it has only one node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    within_us: Option<u64>,
+    /// The largest possible error of a host's clock in `within_us`, in microseconds. Missing if the cut is on one machine.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    clock_error_us: Option<u64>,
     /// The number of sockets that netsplit closed, by node. Only nodes with a `close_sockets` rule are listed.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     closed_sockets: &'a BTreeMap<String, u64>,
@@ -175,6 +179,8 @@ fn tell(args: &Args, cut: &Cut, lease: Duration) -> miette::Result<()> {
             id: cut.id.to_string(),
             lease_s: lease.as_secs_f64(),
             nodes: &cut.nodes,
+            within_us: cut.within_us(),
+            clock_error_us: cut.clock_error_us,
             closed_sockets: &cut.closed_sockets,
         }),
         Format::Table => {
@@ -183,7 +189,7 @@ fn tell(args: &Args, cut: &Cut, lease: Duration) -> miette::Result<()> {
                 say(&format!("{}: in force on {}", node.node, hooks.join(", ")));
             }
             if let Some(within) = cut.within_us() {
-                say(&within_in_words(within));
+                say(&within_in_words(within, cut.clock_error_us));
             }
             for (node, sockets) in &cut.closed_sockets {
                 say(&format!("{node}: {}", closed_in_words(*sockets)));
@@ -205,12 +211,7 @@ fn tell(args: &Args, cut: &Cut, lease: Duration) -> miette::Result<()> {
 
 /// Returns the command that ends a cut on all its hosts.
 fn revert(cut: &Cut) -> String {
-    let hosts: BTreeSet<Target> = cut.nodes.iter().map(|node| node.target.host()).collect();
-    if hosts.iter().all(Target::is_here) {
-        return format!("netsplit revert {}", cut.id);
-    }
-    let hosts: Vec<_> = hosts.iter().map(ToString::to_string).collect();
-    format!("netsplit revert {} --on {}", cut.id, hosts.join(","))
+    revert_command(&cut.id.to_string(), cut.nodes.iter().map(|node| &node.target))
 }
 
 fn dry_run(args: &Args, agent: &dyn Agent, policy: &Policy, plan: &Plan) -> miette::Result<ExitCode> {
@@ -233,7 +234,7 @@ fn dry_run(args: &Args, agent: &dyn Agent, policy: &Policy, plan: &Plan) -> miet
             say(&format!("{}: {} by {hooks}", node.node, policy.part(rule.origin)));
         }
     }
-    say("a dry run: nothing was touched");
+    say("a dry run: nothing was cut");
     Ok(ExitCode::Success)
 }
 
@@ -253,6 +254,8 @@ mod tests {
                     id,
                     lease_s: 60.0,
                     nodes: &nodes,
+                    within_us: Some(30),
+                    clock_error_us: None,
                     closed_sockets: &closed_sockets,
                 },
             );
@@ -271,6 +274,7 @@ mod tests {
                 id: CutStatus::sample().id,
                 deadline: CutStatus::sample().deadline,
                 in_force: None,
+                clock_error_us: None,
                 nodes: targets.iter().map(node).collect(),
                 closed_sockets: BTreeMap::new(),
             };

@@ -11,7 +11,7 @@ use output::{Format, Output};
 use super::ExitCode;
 use netsplit_judge::suite::SuiteError;
 
-pub(super) use output::Verdicts;
+pub(super) use output::FileResults;
 
 /// Parse and validate policies, scenarios, suites and inventories; touches nothing.
 ///

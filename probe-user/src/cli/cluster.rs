@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use super::HostCannot;
 use netsplit_lab::{LabError, LabName, Layout};
 
 /// The cluster. `--name` means a lab, here as in `netsplit lab`.
@@ -40,5 +41,22 @@ impl LabArgs {
     /// Returns the selected lab, which must be up.
     pub(super) fn chosen(&self) -> Result<LabName, LabError> {
         netsplit_lab::choose(self.name.as_ref())
+    }
+}
+
+/// Adds the help and the exit code to a lab's error. All commands use this function.
+pub(super) fn report(error: LabError) -> miette::Report {
+    let help = error.help();
+    match error {
+        LabError::Inventory(error) => error.into(),
+        error if error.is_host() => HostCannot::new(error, help).into(),
+        error => {
+            let report = miette::MietteDiagnostic::new(error.to_string());
+            match help {
+                Some(help) => report.with_help(help),
+                None => report,
+            }
+            .into()
+        }
     }
 }

@@ -5,16 +5,14 @@ mod progress;
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
-use jiff::Timestamp;
 use miette::IntoDiagnostic;
 use progress::ComparisonProgress;
 
 use super::{
     ExitCode,
     interrupt::Interrupt,
-    output::{print, print_painted, say, width},
-    protect::ProtectArgs,
-    run::{Format as RunFormat, RunClusterArgs},
+    output::{self, print, print_painted, say, width},
+    run::{RunClusterArgs, complete, directory, reserve},
 };
 use netsplit_judge::{
     compare::{self, Comparison, ComparisonSettings, Factor, Variant, variants},
@@ -58,8 +56,6 @@ pub(super) struct Args {
     seed: Option<u64>,
     #[command(flatten)]
     cluster: RunClusterArgs,
-    #[command(flatten)]
-    protect: ProtectArgs,
     /// The backend that enforces the cuts, if it is not varied.
     #[arg(long, value_enum, default_value_t)]
     backend: BackendChoice,
@@ -103,22 +99,18 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     }
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
-    let (mut labs, _occupied) = args.cluster.labs("compare", Some(args.labs), &stop)?;
-    if let Some(standing) = labs[0].main() {
+    let (mut labs, _occupied) = args.cluster.labs("compare", Some(args.labs), args.backend, &stop)?;
+    let scenarios = variants.iter().map(|variant| &variant.prepared);
+    let reserved = reserve(&mut labs, true)?;
+    if let Some(standing) = &mut labs[0].given {
+        complete(scenarios.clone(), standing, reserved.as_deref())?;
         check_needs(&variants, standing)?;
     }
-    if !args.cluster.agrees(variants.iter().map(|variant| &variant.prepared), &labs)? {
+    if !args.cluster.agrees(scenarios, &labs, reserved.as_deref())? {
         return Ok(ExitCode::Interrupted);
     }
-    let cutting = args.protect.cutting(args.backend)?;
-    for one in &mut labs {
-        one.cutting = cutting.clone();
-    }
     let settings = settings(args, &variants);
-    let directory = args.out.clone().unwrap_or_else(|| {
-        let time = Timestamp::now().strftime("%Y%m%dT%H%M%SZ");
-        Path::new("runs").join(format!("{time}-compare-{}", settings.scenario))
-    });
+    let directory = directory(args.out.as_deref(), &format!("compare-{}", settings.scenario));
     let mut progress = ComparisonProgress::begin(&settings, &directory);
     let mut pools: Vec<_> = labs.iter_mut().map(|one| one as &mut dyn ClusterPool).collect();
     let outcome = compare::run(&settings, &variants, &directory, &mut pools, &stop, &mut progress);
@@ -126,7 +118,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         let paths = write(&directory, &comparison)?;
         Ok((comparison, paths))
     });
-    progress.end();
+    drop(progress);
     let (comparison, paths) = written?;
     show(&comparison, &paths, args.format)
 }
@@ -161,11 +153,11 @@ fn settings(args: &Args, variants: &[Variant]) -> ComparisonSettings {
 }
 
 /// Rebuilds a comparison's reports, and shows it as `compare` did.
-pub(super) fn show_again(directory: &Path, format: RunFormat) -> miette::Result<ExitCode> {
+pub(super) fn show_again(directory: &Path, format: output::Format) -> miette::Result<ExitCode> {
     let (comparison, paths) = rebuild(directory)?;
     let format = match format {
-        RunFormat::Table => Format::Table,
-        RunFormat::Json => Format::Json,
+        output::Format::Table => Format::Table,
+        output::Format::Json => Format::Json,
     };
     show(&comparison, &paths, format)
 }

@@ -1,9 +1,9 @@
 //! `netsplit completions`.
 
-use clap::CommandFactory;
+use clap::Command;
 use clap_complete::{Shell, generate};
 
-use super::{Cli, ExitCode, output::print};
+use super::{ExitCode, output::print};
 
 /// Print the completions for a shell: what Tab offers after `netsplit`.
 ///
@@ -18,9 +18,9 @@ pub(super) struct Args {
     shell: Shell,
 }
 
-pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
+pub(super) fn run(args: &Args, netsplit: &mut Command) -> miette::Result<ExitCode> {
     let mut script = Vec::new();
-    generate(args.shell, &mut Cli::command(), "netsplit", &mut script);
+    generate(args.shell, netsplit, "netsplit", &mut script);
     print(&String::from_utf8_lossy(&script))?;
     Ok(ExitCode::Success)
 }

@@ -1,8 +1,12 @@
 //! `netsplit discover`.
 
+mod client;
+mod places;
+mod search;
+mod unlisted;
+
 use std::{
-    collections::BTreeSet,
-    fs::OpenOptions,
+    fs::{self, OpenOptions},
     io::{self, Write},
     net::SocketAddr,
     path::{Path, PathBuf},
@@ -12,14 +16,15 @@ use miette::{IntoDiagnostic, WrapErr, miette};
 
 use super::{
     ExitCode,
-    agent::{agent_at_guess, agent_on, at_once, refused},
+    agent::{agent_on, refused},
     output::{print, say},
 };
+use client::path_through;
 use netsplit_model::{
-    agent::{Agent, Discovered, FoundHaproxy, Refused, Request, TO_THE_END},
-    causes::in_a_line,
-    cluster::{Client, HaproxyEndpoints, Inventory, Misplaced, Node, Protected, SshHost, Target},
+    agent::FoundHaproxy,
+    cluster::{Client, HaproxyEndpoints, Inventory, Node, Protected, Target},
 };
+use search::{DiscoveredCluster, discover};
 
 /// Find a cluster from any of its nodes, and write its inventory.
 ///
@@ -40,12 +45,13 @@ pub(super) struct Args {
     /// The inventory to write; `-` prints it
     #[arg(long, value_name = "FILE", default_value = "inventory.toml")]
     out: PathBuf,
-    /// Replace the file if it exists
+    /// Replace the file if it exists. Keep its tables `[accept]` and `[client]` if it is about the same cluster
     #[arg(long)]
     force: bool,
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
+    let old = replaced(args)?;
     let mut found = DiscoveredCluster::default();
     for target in &args.targets {
         say(&format!("asking {target}"));
@@ -62,9 +68,16 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         "Patroni does not run on {}",
         others.join(", ")
     );
+    found.look_for_peers();
     found.look_for_others();
+    found.look_for_unlisted();
     found.look_for_etcd();
     found.describe_haproxy();
+    if let Some(old) = old {
+        found.keep_old_tables(old);
+    }
+    found.describe_client();
+    found.describe_refusals();
     let text = found.written(args)?;
     if args.out == Path::new("-") {
         print(&text)?;
@@ -80,9 +93,24 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     Ok(ExitCode::Success)
 }
 
-fn discover(target: &Target, agent: Result<Box<dyn Agent>, Refused>) -> Result<Discovered, Refused> {
-    let seen: Box<Discovered> = agent?.call(Request::Discover(target.clone()), TO_THE_END)?;
-    Ok(*seen)
+/// Reads the inventory that `--force` replaces. An empty file has nothing to keep.
+fn replaced(args: &Args) -> miette::Result<Option<Inventory>> {
+    let has_text = fs::metadata(&args.out).is_ok_and(|file| file.is_file() && file.len() > 0);
+    if !args.force || !has_text {
+        return Ok(None);
+    }
+    let unread = || {
+        let file = args.out.display();
+        format!(
+            "`--force` keeps `[accept]` and `[client]` of {file}, but cannot read them: correct or delete the file"
+        )
+    };
+    Inventory::load(&args.out).map(Some).wrap_err_with(unread)
+}
+
+/// Returns whether two entries mean the same machine. Two clusters may have the same names.
+fn is_same_machine(one: &Node, other: &Node) -> bool {
+    one.address == other.address || one.transport == other.transport
 }
 
 fn write(path: &Path, text: &str, force: bool) -> miette::Result<()> {
@@ -100,145 +128,15 @@ fn write(path: &Path, text: &str, force: bool) -> miette::Result<()> {
     }
 }
 
-/// What the nodes said so far.
-#[derive(Default)]
-struct DiscoveredCluster {
-    cluster: Option<Inventory>,
-    /// The names of the members whose inside is known.
-    asked: BTreeSet<String>,
-    way_in: Vec<Protected>,
-    neighbours: Vec<Target>,
-    /// The targets that the operator has named, and that have no Patroni.
-    others: Vec<Target>,
-    haproxies: Vec<FoundHaproxy>,
-    /// What the file says about nodes, by their names, and about tables.
-    notes: Vec<(String, String)>,
-    unknown: Vec<String>,
-}
-
 impl DiscoveredCluster {
-    /// Adds what one host said.
-    fn add(&mut self, seen: Discovered) -> miette::Result<()> {
-        if let Some(own) = seen.cluster.nodes.first() {
-            self.add_node(own.clone(), &seen.cluster)?;
-        }
-        let new: Vec<_> = seen.way_in.into_iter().filter(|way| !self.way_in.contains(way)).collect();
-        self.way_in.extend(new);
-        self.neighbours.extend(seen.neighbours);
-        self.haproxies.extend(seen.haproxy);
-        self.unknown.extend(seen.unknown);
-        Ok(())
-    }
-
-    /// Adds a node, and the cluster as this node sees it.
-    fn add_node(&mut self, own: Node, seen: &Inventory) -> miette::Result<()> {
-        let cluster = self.cluster.get_or_insert_with(|| seen.clone());
-        if cluster.scope != seen.scope {
-            let (one, other) = (&cluster.scope, &seen.scope);
-            return Err(miette!(
-                help = "name nodes of one cluster; each cluster has an inventory of its own",
-                "{} belongs to the cluster `{other}`, and the first node to `{one}`",
-                own.name
-            ));
-        }
-        self.asked.insert(own.name.clone());
-        // A host may know only a loopback address for its own name. Its peers know the other one.
-        for node in cluster.nodes.iter_mut().filter(|node| node.address.is_loopback()) {
-            node.address = seen.node(&node.name).map_or(node.address, |seen| seen.address);
-        }
-        match cluster.nodes.iter_mut().find(|node| node.name == own.name) {
-            Some(node) if own.address.is_loopback() => *node = Node { address: node.address, ..own },
-            Some(node) => *node = own,
-            None => cluster.nodes.push(own),
-        }
-        cluster.nodes.sort_by(|one, other| one.name.cmp(&other.name));
-        Ok(())
-    }
-
-    /// Asks the members that were only listed. They are most often reached as the first one was.
-    fn look_for_others(&mut self) {
-        let nodes = self.cluster.iter().flat_map(|cluster| &cluster.nodes);
-        let Some(first) = nodes.clone().find(|node| self.asked.contains(&node.name)).cloned() else { return };
-        let others: Vec<Node> = nodes.filter(|node| !self.asked.contains(&node.name)).cloned().collect();
-        for node in others {
-            let candidates = candidates(&first, &node, &self.neighbours);
-            let mut why = "no target leads there".to_owned();
-            let found = candidates.iter().find_map(|target| {
-                say(&format!("asking {target}, which may be {}", node.name));
-                match discover(target, agent_at_guess(target)) {
-                    Ok(seen) if seen.cluster.nodes.first().is_some_and(|own| own.name == node.name) => {
-                        Some(seen)
-                    }
-                    Ok(seen) => {
-                        if seen.cluster.nodes.is_empty() {
-                            "Patroni does not run there".clone_into(&mut why);
-                        }
-                        None
-                    }
-                    Err(refused) => {
-                        why = in_a_line(&refused);
-                        None
-                    }
-                }
-            });
-            let added = found.is_some_and(|seen| self.add(seen).is_ok());
-            if !added {
-                let transport = candidates.first().cloned().unwrap_or_else(|| first.transport.clone());
-                let nodes = self.cluster.iter_mut().flat_map(|cluster| &mut cluster.nodes);
-                for own in nodes.filter(|own| own.name == node.name) {
-                    own.transport = transport.clone();
-                }
-                self.unknown.push(format!("the inside of {}: {why}", node.name));
-                let note = format!(
-                    "netsplit could not ask this node ({why}). Run `netsplit discover` again with all nodes as targets and `--force`."
-                );
-                self.notes.push((node.name, note));
-            }
-        }
-    }
-
-    /// Looks for the machines of etcd that are not nodes. They are most often reached as the nodes are.
-    fn look_for_etcd(&mut self) {
-        let Some(cluster) = &mut self.cluster else { return };
-        let Some(first) = cluster.nodes.iter().find(|node| self.asked.contains(&node.name)) else { return };
-        let mut machines = std::mem::take(&mut cluster.etcd.on);
-        machines.retain(|machine| cluster.nodes.iter().all(|node| node.address != machine.address));
-        // A firewall may keep the operator from these machines. So netsplit tries all at the same time.
-        let entered = at_once(&machines, |machine| {
-            let candidates = [candidates(first, machine, &self.neighbours), self.others.clone()].concat();
-            enter(machine, &candidates)
-        });
-        for (machine, entered) in machines.into_iter().zip(entered) {
-            match entered {
-                Ok((transport, seen)) => {
-                    self.haproxies.extend(seen.haproxy);
-                    cluster.etcd.on.push(Node { transport, ..machine });
-                }
-                Err(why) => {
-                    let Node { name, address, .. } = machine;
-                    // Patroni no longer lists a node that has been down for longer than the ttl.
-                    self.unknown.push(format!(
-                        "how to enter {name}, a machine of etcd: {why}; if it is a node that is down, start it, and run this again"
-                    ));
-                    let note = format!(
-                        "netsplit could not enter a machine of etcd ({why}). Runs do without it. If a step should stop etcd there, or a \
-                         rule cut the machine, fill in its `transport` and remove the `#` before these four lines:\n[[etcd.on]]\nname = \"{name}\"\n\
-                         transport = \"ssh:HOST\"\naddress = \"{address}\""
-                    );
-                    self.notes.push(("[etcd]".to_owned(), note));
-                }
-            }
-        }
-    }
-
     /// Adds the `HAProxy` through which clients reach the nodes, and makes netsplit's client write through it, too.
     fn describe_haproxy(&mut self) {
         let Some(cluster) = &mut self.cluster else { return };
         let mut all: Vec<(Node, FoundHaproxy, HaproxyEndpoints)> = Vec::new();
         for found in std::mem::take(&mut self.haproxies) {
             let FoundHaproxy { machine, file, config } = &found;
-            let is_same = |one: &&Node| one.address == machine.address || one.transport == machine.transport;
-            let machine = cluster.machines().into_iter().find(is_same).unwrap_or(machine).clone();
+            let known = cluster.machines().into_iter().find(|known| is_same_machine(known, machine));
+            let machine = known.unwrap_or(machine).clone();
             match config.endpoints(&cluster.nodes, machine.address) {
                 Some(_) if all.iter().any(|(known, ..)| *known == machine) => {}
                 Some(endpoints) => all.push((machine, found, endpoints)),
@@ -258,7 +156,12 @@ impl DiscoveredCluster {
         let names: Vec<_> = machines.iter().map(|machine| machine.name.as_str()).collect();
         let mut note = format!("HAProxy, as {} on {} describes it.", file.display(), names.join(", "));
         if machines.len() > 1 && endpoints.primary.ip() == first.address {
-            note += " If your applications use another address, such as a virtual one, correct `primary`, `replica` and `connect`.";
+            let other = self
+                .virtual_address
+                .map_or_else(|| "a virtual one".to_owned(), |address| address.to_string());
+            note = format!(
+                "{note} If your applications use another address, such as {other}, correct `primary`, `replica` and `connect`."
+            );
         }
         self.notes.push(("[haproxy]".to_owned(), note));
         // If every node has `HAProxy`, the node that watches the cluster has it, too.
@@ -273,15 +176,58 @@ impl DiscoveredCluster {
         cluster.haproxy = Some(HaproxyEndpoints { on, ..endpoints });
     }
 
+    /// Keeps what only the operator knows of the cluster.
+    fn keep_old_tables(&mut self, old: Inventory) {
+        let Some(cluster) = &mut self.cluster else { return };
+        let is_known = |node: &Node| old.nodes.iter().any(|known| is_same_machine(known, node));
+        if old.scope != cluster.scope || !cluster.nodes.iter().any(is_known) {
+            if old.client.is_some() || !old.accept.is_default() {
+                say(
+                    "not keeping [accept] and [client], because the old inventory is about a cluster with another scope or other nodes",
+                );
+            }
+            return;
+        }
+        cluster.accept = old.accept;
+        let found = cluster.client.take();
+        if let (Some(old), Some(found)) = (&old.client, &found)
+            && old != found
+        {
+            say(&format!(
+                "keeping [client] as it was; through HAProxy, it would be: connect = \"{}\"",
+                found.connect
+            ));
+        }
+        cluster.client = old.client.or(found);
+    }
+
+    /// Prepares the lines of `[client]` for applications that use the virtual address or the nodes' pgbouncers. Whether they do is unknown.
+    fn describe_client(&mut self) {
+        let needs_client =
+            |cluster: &&Inventory| cluster.client.is_none() && cluster.why_no_client().is_none();
+        let Some(cluster) = self.cluster.as_ref().filter(needs_client) else { return };
+        let Some((path, note)) = path_through(self.virtual_address, &self.pgbouncers, cluster) else {
+            return;
+        };
+        say(&format!(
+            "found {path}: if your applications use it, remove the `#` before `[client]` and `connect` in the inventory, so \
+             that runs test this path"
+        ));
+        self.notes.push(("[client]".to_owned(), note));
+    }
+
     fn written(&mut self, args: &Args) -> miette::Result<String> {
         let Some(cluster) = &mut self.cluster else { return Ok(String::new()) };
+        for node in &mut cluster.nodes {
+            node.rest_address.take_if(|address| *address == node.address);
+        }
         // The inventory need not list netsplit's own sessions between nodes, because netsplit protects them by itself.
         let is_node =
             |way: &&Protected| cluster.machines().iter().any(|node| way.addresses.contains(&node.address));
         cluster.protect = self.way_in.iter().filter(|way| !is_node(way)).copied().collect();
         let targets: Vec<_> = args.targets.iter().map(ToString::to_string).collect();
         let title = format!(
-            "The cluster `{}`, as `netsplit discover {}` found it. It has no passwords: they stay on the hosts.",
+            "The cluster `{}`, as `netsplit discover {}` found it. netsplit added no passwords: they stay on the hosts.",
             cluster.scope,
             targets.join(" ")
         );
@@ -305,91 +251,10 @@ impl DiscoveredCluster {
     }
 }
 
-/// Finds the target that leads to a machine of etcd, and asks the machine. Returns why if there is none.
-fn enter(machine: &Node, candidates: &[Target]) -> Result<(Target, Discovered), String> {
-    let mut why = "no target leads there".to_owned();
-    for target in candidates {
-        say(&format!("asking {target}, which may be {}", machine.name));
-        let there = Node { transport: target.clone(), ..machine.clone() };
-        let asked = agent_at_guess(target).and_then(|agent| {
-            let misplaced: Option<Misplaced> = agent.call(Request::Locate(vec![there]), TO_THE_END)?;
-            let seen: Box<Discovered> = agent.call(Request::Discover(target.clone()), TO_THE_END)?;
-            Ok((misplaced, *seen))
-        });
-        match asked {
-            Ok((None, seen)) if seen.cluster.nodes.is_empty() => return Ok((target.clone(), seen)),
-            Ok(_) => {}
-            Err(refused) => why = in_a_line(&refused),
-        }
-    }
-    Err(why)
-}
-
-/// Returns where a member may be. Its place often has its name where the first member's place has that of the first.
-fn candidates(first: &Node, node: &Node, neighbours: &[Target]) -> Vec<Target> {
-    let alike = |place: &str| place.replacen(&first.name, &node.name, 1);
-    // A name can have a domain that the operator does not write.
-    let short = |node: &Node| node.name.split('.').next().unwrap_or_default().to_owned();
-    match &first.transport {
-        Target::Ssh(host) => {
-            let like = |name: String| Target::Ssh(SshHost { host: name, ..host.clone() });
-            let by_short_name = host.host.replacen(&short(first), &short(node), 1);
-            let mut hosts =
-                vec![alike(&host.host), by_short_name, node.name.clone(), node.address.to_string()];
-            hosts.retain(|name| *name != host.host);
-            hosts.dedup();
-            hosts.into_iter().map(like).collect()
-        }
-        Target::Container(_) => {
-            let mut neighbours = neighbours.to_vec();
-            neighbours.sort_by_key(|target| !target.to_string().contains(&node.name));
-            neighbours
-        }
-        Target::Netns(name) => vec![Target::Netns(alike(name))],
-        Target::Local => {
-            let at = |host: String| Target::Ssh(SshHost { user: None, host, port: None });
-            vec![at(node.name.clone()), at(node.address.to_string())]
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use netsplit_model::cluster::{HaproxyConfig, Timings};
-
-    #[test]
-    fn a_loopback_address_stays_only_if_no_member_knows_another() {
-        let seen = |nodes: [(&str, [u8; 4]); 2]| {
-            let nodes = nodes.map(|(name, address)| Node::new(name, Target::Local, address.into()));
-            Discovered {
-                cluster: Inventory::new("main", Timings::DEFAULT, nodes.to_vec()),
-                haproxy: None,
-                way_in: Vec::new(),
-                neighbours: Vec::new(),
-                unknown: Vec::new(),
-            }
-        };
-        for (one, other, expected) in [
-            (
-                [("db1", [127, 0, 1, 1]), ("db2", [10, 0, 0, 2])],
-                [("db2", [127, 0, 1, 1]), ("db1", [10, 0, 0, 1])],
-                ["10.0.0.1", "10.0.0.2"],
-            ),
-            (
-                [("db1", [127, 0, 0, 1]), ("db2", [127, 0, 0, 2])],
-                [("db2", [127, 0, 0, 2]), ("db1", [127, 0, 0, 1])],
-                ["127.0.0.1", "127.0.0.2"],
-            ),
-        ] {
-            let mut found = DiscoveredCluster::default();
-            for nodes in [one, other] {
-                found.add(seen(nodes)).expect("one cluster");
-            }
-            let nodes = found.cluster.expect("a cluster").nodes;
-            assert_eq!(nodes.iter().map(|node| node.address.to_string()).collect::<Vec<_>>(), expected);
-        }
-    }
 
     #[test]
     fn applications_write_through_haproxy() {
@@ -432,22 +297,58 @@ mod tests {
     }
 
     #[test]
-    fn members_are_looked_for_where_the_first_one_was() {
-        let node = |name: &str, target: &str| Node::new(name, target.parse().unwrap(), [10, 0, 0, 2].into());
-        let neighbours = ["container:web", "container:demo-db2"].map(|text| text.parse().unwrap());
-        for (first, expected) in [
-            ("ssh:dba@db1:2222", vec!["ssh:dba@db2:2222", "ssh:dba@10.0.0.2:2222"]),
-            ("ssh:db1.example.com", vec!["ssh:db2.example.com", "ssh:db2", "ssh:10.0.0.2"]),
-            ("ssh:jump", vec!["ssh:db2", "ssh:10.0.0.2"]),
-            ("netns:lab-db1", vec!["netns:lab-db2"]),
-            ("container:demo-db1", vec!["container:demo-db2", "container:web"]),
-            ("local", vec!["ssh:db2", "ssh:10.0.0.2"]),
+    fn a_new_inventory_keeps_what_the_operator_wrote() {
+        use netsplit_model::accept::Accept;
+
+        let folder = tempfile::tempdir().expect("a folder");
+        let out = folder.path().join("inventory.toml");
+        let client = |port| Client { connect: format!("host=10.0.0.9 port={port}"), from: None };
+        let cluster = |scope, host: &str, last, client| {
+            let node = Node::new("db1", host.parse().expect("a target"), [10, 0, 0, last].into());
+            Inventory { client, ..Inventory::new(scope, Timings::DEFAULT, vec![node]) }
+        };
+        let accept = Accept { outage: Some("60s".parse().expect("a limit")), ..Accept::default() };
+        let same = |client| cluster("main", "ssh:db1", 1, client);
+        for (old, found, force, is_kept, expected) in [
+            (same(Some(client(6432))), None, true, true, Some(client(6432))),
+            (same(Some(client(6432))), Some(client(5000)), true, true, Some(client(6432))),
+            (same(None), Some(client(5000)), true, true, Some(client(5000))),
+            (same(Some(client(6432))), None, false, false, None),
+            // The operator calls the host by another name, or it has another address.
+            (cluster("main", "ssh:dba@db1", 1, Some(client(6432))), None, true, true, Some(client(6432))),
+            (cluster("main", "ssh:db1", 9, Some(client(6432))), None, true, true, Some(client(6432))),
+            // Another cluster.
+            (cluster("test", "ssh:db1", 1, Some(client(6432))), None, true, false, None),
+            (
+                cluster("main", "ssh:test1", 9, Some(client(6432))),
+                Some(client(5000)),
+                true,
+                false,
+                Some(client(5000)),
+            ),
         ] {
-            let found = candidates(&node("db1", first), &node("db2", "local"), &neighbours);
-            assert_eq!(found.iter().map(ToString::to_string).collect::<Vec<_>>(), expected);
+            let old = Inventory { accept: accept.clone(), ..old };
+            old.save(&out).expect("a file");
+            let mut found = DiscoveredCluster { cluster: Some(same(found)), ..DiscoveredCluster::default() };
+            let args = Args { targets: vec![Target::Local], out: out.clone(), force };
+            if let Some(old) = replaced(&args).expect("an inventory") {
+                found.keep_old_tables(old);
+            }
+            let text = found.written(&args);
+            let written = Inventory::parse(&text.expect("TOML"), "x.toml").expect("a good inventory");
+            assert_eq!((written.accept == accept, written.client), (is_kept, expected), "{force} {old:?}");
         }
-        let found = candidates(&node("Db1.far.example", "ssh:Db1"), &node("Db2.far.example", "local"), &[]);
-        let found: Vec<_> = found.iter().map(ToString::to_string).collect();
-        assert_eq!(found, ["ssh:Db2", "ssh:Db2.far.example", "ssh:10.0.0.2"]);
+    }
+
+    #[test]
+    fn an_inventory_that_cannot_be_read_is_not_replaced() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let out = folder.path().join("inventory.toml");
+        let args = Args { targets: vec![Target::Local], out: out.clone(), force: true };
+        assert_eq!(replaced(&args).expect("no file"), None);
+        for (text, is_refused) in [("", false), ("[client]\nconect = \"host=10.0.0.9\"\n", true)] {
+            fs::write(&out, text).expect("a file");
+            assert_eq!(replaced(&args).is_err(), is_refused, "{text}");
+        }
     }
 }

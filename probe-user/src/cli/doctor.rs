@@ -3,7 +3,6 @@
 use std::{fmt::Write, path::PathBuf};
 
 use comfy_table::{Cell, Table};
-use miette::miette;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -14,24 +13,30 @@ use super::{
 };
 use netsplit_agent::backend::kernels::{MILESTONES, Milestone, OLDEST, Release};
 use netsplit_model::{
-    agent::{Ability, Finding, HostFacts, Refused, Request, TO_THE_END},
+    agent::{
+        Ability, Agent, CheckResult, HostFacts, NamespaceId, RefusalReason, Refused, Request, TO_THE_END,
+    },
     causes::in_a_line,
     cluster::{Inventory, SshHost, Target},
+    cut::{BackendChoice, PlannedHooks},
+    policy::{NodePlan, PlannedRule},
 };
 use netsplit_report::table::ruled;
 
 /// Say what a host and its kernel can and cannot do, and how to fix it.
 ///
-/// Tries each thing in its own network namespace, and does not guess from version numbers.
-/// Exits with 3 if no cut can be made here, or no run on the cluster.
+/// Tries each thing in its own network namespace, and does not guess from version numbers. For `netns:NAME` and `container:NAME`,
+/// also says how a cut would be enforced there, and changes nothing there. Exits with 3 if no cut can be made, or no run on the
+/// cluster.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit doctor
   netsplit doctor --on ssh:db1
+  netsplit doctor --on container:db1
   netsplit doctor --cluster inventory.toml
   netsplit doctor --format json")]
 pub(super) struct Args {
-    /// The host to examine: `local`, or `ssh:[USER@]HOST[:PORT]`
+    /// What to examine: `local`, `netns:NAME`, `container:NAME` or `ssh:[USER@]HOST[:PORT]`
     #[arg(long, value_name = "TARGET", default_value = "local", conflicts_with = "cluster")]
     on: Target,
     /// Examine every host of this inventory, and say what a run can and cannot do there
@@ -65,17 +70,10 @@ pub(super) struct Report<'a> {
     /// The kernel releases that added features for netsplit, the newest first.
     kernels: &'a [Milestone],
     /// The result of each check.
-    findings: &'a [Finding],
+    findings: &'a [CheckResult],
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
-    if let Target::Netns(_) | Target::Container(_) = args.on {
-        return Err(miette!(
-            help = "leave out `--on` to examine this machine",
-            "`doctor` examines whole hosts, and {} is a part of this machine",
-            args.on
-        ));
-    }
     let cluster = args.cluster.as_ref().map(|file| Inventory::load(file)).transpose()?;
     let (agent, away) = match &cluster {
         Some(cluster) => {
@@ -84,15 +82,23 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         }
         None => (agent_on(&[&args.on], None).map_err(refused)?, Vec::new()),
     };
+    if let Target::Netns(_) | Target::Container(_) = &args.on {
+        // A target that does not exist cannot be checked.
+        agent.call::<NamespaceId>(Request::Identify(args.on.clone()), TO_THE_END).map_err(refused)?;
+    }
     let HostFacts { kernel, .. } = agent.call(Request::Describe, TO_THE_END).map_err(refused)?;
-    let mut findings: Vec<Finding> = agent.call(Request::Examine, TO_THE_END).map_err(refused)?;
+    let mut findings: Vec<CheckResult> = agent.call(Request::Examine, TO_THE_END).map_err(refused)?;
     if cluster.is_some() {
-        let mut of_cluster: Vec<Finding> = agent.call(Request::Inspect, TO_THE_END).map_err(refused)?;
+        let mut of_cluster: Vec<CheckResult> = agent.call(Request::Inspect, TO_THE_END).map_err(refused)?;
         of_cluster.sort_by(|one, other| one.place.cmp(&other.place));
         findings.extend(of_cluster);
         findings.extend(away.iter().map(|(host, why)| unreachable(host, why)));
-    } else if args.on == Target::Local {
-        findings.push(servers());
+    } else {
+        findings.extend(match &args.on {
+            Target::Local => vec![servers()],
+            Target::Netns(_) | Target::Container(_) => network(&*agent, &args.on),
+            Target::Ssh(_) => Vec::new(),
+        });
     }
     match args.format {
         Format::Json => print_json(&Report {
@@ -102,52 +108,76 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
             kernels: &MILESTONES,
             findings: &findings,
         })?,
-        Format::Table => print(&in_words(&kernel, &findings, width()))?,
+        Format::Table => print(&in_words(&kernel, &findings, cluster.is_some(), width()))?,
     }
     let can = findings.iter().all(|finding| finding.verdict != Ability::Missing);
     Ok(if can { ExitCode::Success } else { ExitCode::HostCannot })
 }
 
 /// Makes a finding of a host that no agent works on.
-pub(super) fn unreachable(host: &SshHost, why: &Refused) -> Finding {
-    let mend = "start the host if it is down; otherwise repair the way to it by SSH";
-    Finding::fails("agent", Ability::Missing, in_a_line(why), mend).of(&host.to_string())
+pub(super) fn unreachable(host: &SshHost, why: &Refused) -> CheckResult {
+    let fix = "start the host if it is down; otherwise repair the way to it by SSH";
+    CheckResult::fails("agent", Ability::Missing, in_a_line(why), fix).of(&host.to_string())
 }
 
-fn servers() -> Finding {
+/// Finds out how cuts would be enforced in a network namespace or a container of this machine. Changes nothing there.
+fn network(agent: &dyn Agent, target: &Target) -> Vec<CheckResult> {
+    let what = "network";
+    let node =
+        NodePlan { node: target.to_string(), target: target.clone(), rules: vec![PlannedRule::sample()] };
+    let preview = |choice| {
+        let request = Request::Preview { node: node.clone(), choice };
+        agent.call::<Vec<PlannedHooks>>(request, TO_THE_END)
+    };
+    let hooks = match preview(BackendChoice::Auto) {
+        Ok(hooks) => hooks,
+        Err(why) => {
+            // If no interface is up, a rule can still name one.
+            let is_there = why.reason == RefusalReason::Request;
+            let verdict = if is_there { Ability::Lacking } else { Ability::Missing };
+            return vec![CheckResult { verdict, ..CheckResult::works(what, in_a_line(&why)) }];
+        }
+    };
+    let hooks: Vec<_> = hooks.iter().map(ToString::to_string).collect();
+    let seen = format!("in {target}, netsplit would cut incoming packets by {}", hooks.join(", "));
+    let mut findings = vec![CheckResult::works(what, seen)];
+    // Another tool may use XDP there.
+    if let Err(Refused { reason: RefusalReason::Rule(rule), .. }) = preview(BackendChoice::Xdp) {
+        findings.push(CheckResult::fails("XDP in this network", Ability::Lacking, rule.why, &rule.fix));
+    }
+    findings
+}
+
+fn servers() -> CheckResult {
     let what = "the lab's servers";
     let missing = netsplit_lab::missing_servers();
     if missing.is_empty() {
-        return Finding::works(what, "PostgreSQL, Patroni, etcd and HAProxy are here".to_owned());
+        return CheckResult::works(what, "PostgreSQL, Patroni, etcd and HAProxy are here".to_owned());
     }
-    let mend = "`cargo xtask setup` installs them on Debian 12; only `netsplit lab` needs them";
-    Finding::fails(what, Ability::Lacking, format!("without {}", missing.join(", ")), mend)
+    let fix = "`cargo xtask setup` installs them on Debian 12; only `netsplit lab` needs them";
+    CheckResult::fails(what, Ability::Lacking, format!("without {}", missing.join(", ")), fix)
 }
 
 /// Prints the problems that prevent cuts at the end, where the operator sees them.
-fn in_words(kernel: &str, findings: &[Finding], width: u16) -> String {
+fn in_words(kernel: &str, findings: &[CheckResult], of_cluster: bool, width: u16) -> String {
     // The kernels of a cluster are given.
-    let of_cluster = findings.iter().any(|one| !one.place.is_empty());
     let milestones = if of_cluster { String::new() } else { format!("{}\n\n", milestones(width)) };
-    let cannot = if of_cluster { "no run can begin" } else { "no cut can be made here" };
+    let cannot = if of_cluster { "no run can begin" } else { "no cut can be made" };
     let mut text = format!("Linux {kernel}\n{milestones}{}\n", findings_table(findings, width));
-    for Finding { place, what, seen, mend, .. } in
-        findings.iter().filter(|one| one.verdict == Ability::Missing)
-    {
-        let what = if place.is_empty() { what.clone() } else { format!("{what} of {place}") };
-        let fix = mend.as_ref().map(|mend| format!("\n  fix: {mend}")).unwrap_or_default();
+    for one in joined(findings.iter().filter(|one| one.verdict == Ability::Missing)) {
+        let fix = one.fix.as_ref().map(|fix| format!("\n  fix: {fix}")).unwrap_or_default();
         // Writing to a string cannot fail.
-        let _ = writeln!(text, "\n{cannot}: {what}: {seen}{fix}");
+        let _ = writeln!(text, "\n{cannot}: {one}{fix}");
     }
     text
 }
 
-fn findings_table(findings: &[Finding], width: u16) -> Table {
+fn findings_table(findings: &[CheckResult], width: u16) -> Table {
     // Only a cluster has several places.
     let several = findings.iter().any(|one| !one.place.is_empty());
     let joined = joined(findings);
-    let row = |one: &Finding| {
-        let cells = [&*one.what, word(one.verdict), &one.seen, one.mend.as_deref().unwrap_or_default()];
+    let row = |one: &CheckResult| {
+        let cells = [&*one.what, word(one.verdict), &one.seen, one.fix.as_deref().unwrap_or_default()];
         several.then_some(&*one.place).into_iter().chain(cells).map(Cell::new).collect::<Vec<_>>()
     };
     let headings = several.then_some("where").into_iter().chain(["what", "verdict", "seen", "fix"]);
@@ -155,11 +185,12 @@ fn findings_table(findings: &[Finding], width: u16) -> Table {
 }
 
 /// Makes one finding of those that say the same of several places.
-pub(super) fn joined<'f>(findings: impl IntoIterator<Item = &'f Finding>) -> Vec<Finding> {
-    let mut joined: Vec<Finding> = Vec::new();
+pub(super) fn joined<'f>(findings: impl IntoIterator<Item = &'f CheckResult>) -> Vec<CheckResult> {
+    let mut joined: Vec<CheckResult> = Vec::new();
     for one in findings {
-        let same =
-            |earlier: &&mut Finding| *one == Finding { place: one.place.clone(), ..(**earlier).clone() };
+        let same = |earlier: &&mut CheckResult| {
+            *one == CheckResult { place: one.place.clone(), ..(**earlier).clone() }
+        };
         match joined.iter_mut().find(same) {
             Some(earlier) => earlier.place = format!("{}, {}", earlier.place, one.place),
             None => joined.push(one.clone()),
@@ -178,20 +209,44 @@ fn milestones(width: u16) -> Table {
 mod tests {
     use super::*;
     use crate::cli::schema::tests::assert_fits;
+    use netsplit_model::agent::{Answer, StopCheck};
+
+    /// An agent that refuses every request for this reason.
+    struct Refusing(RefusalReason);
+
+    impl Agent for Refusing {
+        fn ask(&self, _: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
+            Err(Refused::of(self.0.clone(), "no".to_owned()))
+        }
+    }
+
+    #[test]
+    fn no_cut_can_be_made_in_a_network_that_cannot_be_entered() {
+        for (reason, verdict) in
+            [(RefusalReason::Host, Ability::Missing), (RefusalReason::Request, Ability::Lacking)]
+        {
+            let findings = network(&Refusing(reason), &Target::Netns("pg1".to_owned()));
+            assert_eq!(findings, [CheckResult { verdict, ..CheckResult::works("network", "no".to_owned()) }]);
+        }
+    }
 
     #[test]
     fn the_summary_names_what_is_missing() {
-        let missing = Finding::fails("drop by TC", Ability::Missing, "no".to_owned(), "another kernel");
-        let findings = [missing, Finding::works("drop by TC", "no".to_owned())];
-        let text = in_words("6.1", &findings, 80);
-        assert!(text.ends_with("no cut can be made here: drop by TC: no\n  fix: another kernel\n"), "{text}");
-        assert!(in_words("6.1", &findings[1..], 80).trim_end().ends_with('─'), "{text}");
+        let missing = CheckResult::fails("drop by TC", Ability::Missing, "no".to_owned(), "another kernel");
+        let findings = [missing.of("db1"), CheckResult::works("drop by TC", "no".to_owned())];
+        for (of_cluster, cannot) in [(false, "no cut can be made"), (true, "no run can begin")] {
+            let text = in_words("6.1", &findings, of_cluster, 80);
+            let end = format!("\n{cannot}: db1: drop by TC: no\n  fix: another kernel\n");
+            assert!(text.ends_with(&end), "{text}");
+        }
+        let text = in_words("6.1", &findings[1..], false, 80);
+        assert!(text.trim_end().ends_with('─'), "{text}");
     }
 
     #[test]
     fn the_json_fits_its_schema() {
-        let lacking = Finding::fails("TCX", Ability::Lacking, "no".to_owned(), "x");
-        let findings = [lacking, Finding::works("TCX", "no".to_owned())];
+        let lacking = CheckResult::fails("TCX", Ability::Lacking, "no".to_owned(), "x");
+        let findings = [lacking, CheckResult::works("TCX", "no".to_owned())];
         let kernels = &MILESTONES;
         let kernel = "6.1.0".to_owned();
         let report = Report { schema: SCHEMA, kernel, oldest_kernel: OLDEST, kernels, findings: &findings };

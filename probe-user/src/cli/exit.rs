@@ -22,9 +22,15 @@ pub enum ExitCode {
 }
 
 impl ExitCode {
-    /// Returns the exit code of an error: that of [`HostCannot`] for this type, [`Self::Usage`] for all others.
+    /// Returns the exit code of an error: those of [`HostCannot`] and `Interrupted` for these types, [`Self::Usage`] for all others.
     pub fn of(report: &miette::Report) -> Self {
-        if report.downcast_ref::<HostCannot>().is_some() { Self::HostCannot } else { Self::Usage }
+        if report.is::<Interrupted>() {
+            Self::Interrupted
+        } else if report.is::<HostCannot>() {
+            Self::HostCannot
+        } else {
+            Self::Usage
+        }
     }
 }
 
@@ -33,6 +39,11 @@ impl From<ExitCode> for std::process::ExitCode {
         Self::from(code as u8)
     }
 }
+
+/// An error because the operator interrupted netsplit before a run began: exit code 130.
+#[derive(Debug, thiserror::Error, Diagnostic)]
+#[error("interrupted before a run began")]
+pub(super) struct Interrupted;
 
 /// An error because this host cannot do what was asked: exit code 3.
 #[derive(Debug)]

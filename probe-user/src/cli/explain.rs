@@ -20,17 +20,17 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Target},
     cut::{BackendChoice, CutStatus},
-    document::{Position, Source},
-    explain::{Decision, Outcome, ReachTable, checkpoints, parties, reach, reach_tables},
+    document::{QuotedText, TextPosition},
+    explain::{Decision, Outcome, Party, ReachTable, checkpoints, parties, reach, reach_tables},
     packet::{self, Packet},
     policy::{self, NodePlan, Plan, PlannedRule, Policy},
 };
 
 /// Say what a policy would do, and touch nothing.
 ///
-/// Prints the plan, and which node reaches which: with the cuts in force, and with this policy as well. With --packet, shows what
-/// happens to a packet: loads the eBPF programs with the plan's rules into a private network namespace, and runs them on the
-/// packet.
+/// Prints the plan, and which node reaches which: with the cuts in force on this machine, and with this policy as well. With
+/// --packet, shows what happens to a packet: loads the eBPF programs with the plan's rules into a private network namespace, and
+/// runs them on the packet.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit explain policies/topologies/bridge.toml
@@ -114,27 +114,31 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
 }
 
 fn explain_reach(args: &Args, plan: &Plan, cluster: Option<&Inventory>) -> miette::Result<()> {
+    let parties = parties(plan, cluster);
     let cuts: Result<Vec<CutStatus>, _> = this_machine().call(Request::Status, TO_THE_END);
-    print_reach(args, plan, cluster, cuts.as_deref().unwrap_or_default())?;
+    print_reach(args, plan, &parties, cuts.as_deref().unwrap_or_default())?;
     // Print this below the plan, where the operator sees it.
     if let Err(error) = cuts {
         say(&format!("the cuts in force cannot be read, and are left out: {}", in_a_line(&error)));
     }
+    // This command touches no other host.
+    let others = parties.iter().filter_map(|party| party.target.as_ref()).filter(|target| !target.is_here());
+    let others: Vec<_> = others.map(ToString::to_string).collect();
+    if !others.is_empty() {
+        let others = others.join(",");
+        say(&format!(
+            "cuts in force on other hosts are left out: `netsplit status --on {others}` lists them"
+        ));
+    }
     Ok(())
 }
 
-fn print_reach(
-    args: &Args,
-    plan: &Plan,
-    cluster: Option<&Inventory>,
-    cuts: &[CutStatus],
-) -> miette::Result<()> {
-    let parties = parties(plan, cluster);
-    let reached = reach(plan, &parties, &in_force(cuts)).map_err(miette::Report::from_err)?;
+fn print_reach(args: &Args, plan: &Plan, parties: &[Party], cuts: &[CutStatus]) -> miette::Result<()> {
+    let reached = reach(plan, parties, &in_force(cuts)).map_err(miette::Report::from_err)?;
     if args.format == Format::Json {
         return print_json(&Explained {
             plan: Some(&plan.nodes),
-            reach: Some(reach_tables(&reached, &parties)),
+            reach: Some(reach_tables(&reached, parties)),
             ..Explained::new(plan)
         });
     }
@@ -142,7 +146,7 @@ fn print_reach(
         "{}\n\n{}\n\n{}\n",
         plan.description,
         plan_table(plan, width()),
-        picture(&reached, &parties, width())
+        picture(&reached, parties, width())
     ))
 }
 
@@ -210,10 +214,10 @@ fn explain_packets(
 #[derive(Debug, thiserror::Error, Diagnostic)]
 #[error("{title}")]
 #[diagnostic(severity(Advice))]
-struct Shown {
+struct DecidingPart {
     title: String,
     #[source_code]
-    text: NamedSource<Source>,
+    text: NamedSource<QuotedText>,
     #[label("decides")]
     span: SourceSpan,
 }
@@ -232,10 +236,13 @@ fn place(decision: &Decision, policy: &Policy, file: Option<&(String, String)>) 
     let origin = decision.origin?;
     let Some((name, text)) = file else { return Some(format!("    {}", policy.part(origin))) };
     let (part, span) = policy::part(name, text, origin).ok()?;
-    let Position { line, .. } = Position::of(text, span.offset());
+    let TextPosition { line, .. } = TextPosition::of(text, span.offset());
     let title = format!("{part} of {name}, line {line}");
-    let shown =
-        Shown { title: title.clone(), text: NamedSource::new(name, Source::new(text.as_str())), span };
+    let shown = DecidingPart {
+        title: title.clone(),
+        text: NamedSource::new(name, QuotedText::new(text.as_str())),
+        span,
+    };
     let handler = GraphicalReportHandler::new_themed(GraphicalTheme::unicode_nocolor())
         .with_context_lines(2)
         .with_links(false)

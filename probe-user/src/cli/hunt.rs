@@ -5,20 +5,18 @@ use std::{
     time::Duration,
 };
 
-use jiff::Timestamp;
 use miette::IntoDiagnostic;
 
 use super::{
     ExitCode,
     apply::span,
     interrupt::Interrupt,
-    output::{print, print_painted, say, width},
-    protect::ProtectArgs,
-    run::{Format, ProgressOutput, RunClusterArgs},
+    output::{Format, print, print_painted, say, width},
+    run::{ProgressOutput, RunClusterArgs, directory, reserve},
 };
 use netsplit_judge::{
     crew::{ClusterPool, about},
-    hunt::{self, HuntResult, HuntSettings, Notice, Progress, Trial, finds},
+    hunt::{self, HuntListener, HuntNotice, HuntResult, HuntSettings, Trial, finds},
 };
 use netsplit_model::cut::BackendChoice;
 use netsplit_report::{
@@ -29,10 +27,10 @@ use netsplit_report::{
 
 /// Look for the cuts that hurt a cluster most: many short runs, each with one to three faults.
 ///
-/// A find is a run that loses acknowledged writes, leaves two nodes writable, keeps clients out for longer than a failover, or leaves
-/// a cluster that does not recover. It runs again to tell a fact from an accident, and becomes the smallest scenario that still
-/// shows it. `[accept]` of an inventory says what is no find. The hunt's directory has a report, a scenario for each find and the
-/// directory of each run.
+/// A find is a run in which acknowledged writes are lost, two nodes are writable at the same time, clients cannot write for longer
+/// than a failover takes, or the cluster does not recover. Results that the inventory's `[accept]` allows are not reported as finds.
+/// netsplit repeats a find to rule out an accident, and looks for the smallest scenario that still shows it. The hunt's directory
+/// has a report, a scenario for each find and the directory of each run.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     netsplit hunt --lab fast --labs 4 --for 30m\n  \
@@ -58,8 +56,6 @@ pub(super) struct Args {
     may_destroy: Option<String>,
     #[command(flatten)]
     cluster: RunClusterArgs,
-    #[command(flatten)]
-    protect: ProtectArgs,
     /// The backend that enforces the cuts.
     #[arg(long, value_enum, default_value_t)]
     backend: BackendChoice,
@@ -74,14 +70,15 @@ pub(super) struct Args {
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
-    let (mut labs, _occupied) = args.cluster.labs("hunt", Some(args.labs), &stop)?;
+    let (mut labs, _occupied) = args.cluster.labs("hunt", Some(args.labs), args.backend, &stop)?;
     if let Some(cluster) = labs[0].main().filter(|_| !labs[0].is_lab()) {
-        miette::ensure!(
-            cluster.patroni.standby_cluster.is_none(),
-            help = "hunt on the cluster that it replays, or on a lab (`--lab fast`)",
-            "clients cannot write to the standby cluster `{}`, so a hunt would find no lost writes there",
-            cluster.scope
-        );
+        if let Some(why) = cluster.why_no_client() {
+            miette::bail!(
+                help = "hunt on a cluster to which netsplit's client can write, or on a lab (`--lab fast`)",
+                "a hunt on `{}` would find no lost writes: {why}",
+                cluster.scope
+            );
+        }
         miette::ensure!(
             args.may_destroy.as_ref() == Some(&cluster.scope),
             help = "a hunt loses data and can leave a cluster broken; if nothing on it is of value, add \
@@ -90,19 +87,14 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
             cluster.scope
         );
     }
-    let cutting = args.protect.cutting(args.backend)?;
-    for one in &mut labs {
-        one.cutting = cutting.clone();
-    }
+    let _reserved = reserve(&mut labs, true)?;
     let settings = HuntSettings {
         seed: args.seed.unwrap_or_else(|| fastrand::u32(..).into()),
         for_s: args.time.as_secs(),
         labs: args.labs,
         by_chance: args.by_chance,
     };
-    let directory = args.out.clone().unwrap_or_else(|| {
-        Path::new("runs").join(format!("{}-hunt", Timestamp::now().strftime("%Y%m%dT%H%M%SZ")))
-    });
+    let directory = directory(args.out.as_deref(), "hunt");
     let mut progress = HuntProgress::begin(&settings, &directory);
     let mut pools: Vec<_> = labs.iter_mut().map(|one| one as &mut dyn ClusterPool).collect();
     let outcome = hunt::run(&settings, &directory, &mut pools, &stop, &mut progress);
@@ -110,7 +102,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         let paths = write(&directory, &result)?;
         Ok((result, paths))
     });
-    progress.output.end();
+    drop(progress);
     let (result, paths) = written?;
     let code = show(&result, &paths, args.format)?;
     Ok(if interrupt.came() { ExitCode::Interrupted } else { code })
@@ -156,11 +148,11 @@ impl HuntProgress {
     }
 }
 
-impl Progress for HuntProgress {
-    fn notice(&mut self, notice: Notice<'_>) {
+impl HuntListener for HuntProgress {
+    fn notice(&mut self, notice: HuntNotice<'_>) {
         match notice {
-            Notice::Lab(text) => self.output.say(text),
-            Notice::Trial { trial, all, left } => {
+            HuntNotice::Lab(text) => self.output.say(text),
+            HuntNotice::Trial { trial, all, left } => {
                 if trial.outcome.is_some() || trial.error.is_some() {
                     self.output.say(&line(trial));
                 }

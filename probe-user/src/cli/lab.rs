@@ -7,14 +7,15 @@ mod up;
 use std::ffi::OsString;
 
 use clap::Subcommand;
+use up::Name;
 pub(super) use up::Preset;
 
 use super::{
-    ExitCode, HostCannot,
-    cluster::LabArgs,
+    ExitCode,
+    cluster::{LabArgs, report},
     output::{print, say},
 };
-use netsplit_lab::{Host, Lab, LabError, LabName};
+use netsplit_lab::{Lab, LabMachine};
 
 /// Bring the embedded Patroni cluster up or down, and look into it.
 ///
@@ -55,14 +56,6 @@ struct Down {
     lab: Name,
 }
 
-/// A lab to make, or to take down.
-#[derive(Debug, clap::Args)]
-struct Name {
-    /// The lab's name. Labs with different names do not touch each other.
-    #[arg(long, default_value_t, value_name = "NAME")]
-    name: LabName,
-}
-
 /// Run a command on one of the lab's machines.
 ///
 /// It replaces netsplit, so its exit code is the command's. On a PostgreSQL node `psql` reaches the node's own server.
@@ -74,7 +67,7 @@ struct Exec {
     #[command(flatten)]
     lab: LabArgs,
     /// The machine.
-    node: Host,
+    node: LabMachine,
     /// The command and its arguments; `psql`, `patronictl` and `etcdctl` need none.
     #[arg(last = true, required = true, value_name = "CMD")]
     command: Vec<OsString>,
@@ -114,21 +107,4 @@ fn list() -> miette::Result<ExitCode> {
     }
     print(&text)?;
     Ok(ExitCode::Success)
-}
-
-/// Adds the help and the exit code to a lab's error. All commands use this function.
-pub(super) fn report(error: LabError) -> miette::Report {
-    let help = error.help();
-    match error {
-        LabError::Inventory(error) => error.into(),
-        error if error.is_host() => HostCannot::new(error, help).into(),
-        error => {
-            let report = miette::MietteDiagnostic::new(error.to_string());
-            match help {
-                Some(help) => report.with_help(help),
-                None => report,
-            }
-            .into()
-        }
-    }
 }

@@ -2,10 +2,10 @@
 
 use std::{ops::ControlFlow, path::Path, time::Duration};
 
-use super::{agent::Hosts, run::write_reports};
+use super::agent::HostConnector;
 use netsplit_judge::{
     crew::{ClusterPool, Job},
-    runner::{self, Cluster, Cutting, Progress, RunError},
+    runner::{self, Cluster, Cutting, RunError, RunListener},
     scenario::LabNeeds,
     verdict::RunResult,
 };
@@ -13,7 +13,9 @@ use netsplit_lab::{EtcdMembers, Lab, LabError, LabName, Options};
 use netsplit_model::{
     causes::Failure,
     cluster::{Healed, Inventory},
+    events::Event,
 };
+use netsplit_report::write;
 
 /// The main cluster, which exists already or is a lab to be made, and extra labs for runs with other needs.
 ///
@@ -22,10 +24,10 @@ pub(super) struct Labs<'s> {
     /// The main cluster, if it is a lab.
     main: Option<Main>,
     /// The operator's inventory of the main cluster, if that cluster existed already. It may say more than a lab's own inventory.
-    given: Option<Inventory>,
+    pub(super) given: Option<Inventory>,
     /// Extra labs, by the needs that they meet.
     beside: Vec<(LabNeeds, Lab)>,
-    stop: &'s (dyn Fn() -> bool + Sync),
+    pub(super) stop: &'s (dyn Fn() -> bool + Sync),
     pub(super) cutting: Cutting,
 }
 
@@ -38,19 +40,18 @@ struct Main {
 
 impl<'s> Labs<'s> {
     /// Uses an existing cluster. It counts as a lab only if netsplit made it and it is up.
-    pub(super) fn on(inventory: Inventory, stop: &'s (dyn Fn() -> bool + Sync)) -> Self {
-        let name = inventory.lab.as_ref().and_then(|facts| facts.name.parse().ok());
+    pub(super) fn on(inventory: Inventory, cutting: Cutting, stop: &'s (dyn Fn() -> bool + Sync)) -> Self {
         // Any inventory can have a [lab] table. The cluster is a lab only if its nodes are those of the lab that is up.
-        let lab = name.and_then(|name: LabName| Lab::open(&name).ok());
+        let lab = LabName::of(&inventory).and_then(|name| Lab::open(&name).ok());
         let lab = lab.filter(|lab| lab.inventory().nodes == inventory.nodes);
         let main = lab.map(|lab| Main { options: lab.options(), lab: Some(lab), ours: false });
-        Self { main, given: Some(inventory), beside: Vec::new(), stop, cutting: Cutting::default() }
+        Self { main, given: Some(inventory), beside: Vec::new(), stop, cutting }
     }
 
     /// Prepares a lab that [`Labs::make_main`] makes and that is removed at the end.
-    pub(super) fn of(options: Options, stop: &'s (dyn Fn() -> bool + Sync)) -> Self {
+    pub(super) fn of(options: Options, cutting: Cutting, stop: &'s (dyn Fn() -> bool + Sync)) -> Self {
         let main = Some(Main { lab: None, options, ours: true });
-        Self { main, given: None, beside: Vec::new(), stop, cutting: Cutting::default() }
+        Self { main, given: None, beside: Vec::new(), stop, cutting }
     }
 
     /// Returns the main cluster, if it exists.
@@ -150,14 +151,20 @@ impl ClusterPool for Labs<'_> {
         cluster: &LabNeeds,
         job: &Job<'_>,
         directory: &Path,
-        progress: &mut dyn Progress,
+        progress: &mut dyn RunListener,
     ) -> Result<RunResult, RunError> {
         let inventory = self.inventory(cluster).unwrap_or_else(|| unreachable!("a run has a cluster"));
         let choice = job.backend.unwrap_or(self.cutting.choice);
         let cutting = Cutting { choice, ..self.cutting.clone() };
-        let cluster = Cluster { inventory, connect: &Hosts, cutting: &cutting };
+        let cluster = Cluster { inventory, connect: &HostConnector, cutting: &cutting };
         runner::run(job.prepared, &cluster, directory, write_reports, self.stop, progress)
     }
+}
+
+/// Writes the reports of a run that has just ended.
+pub(super) fn write_reports(directory: &Path, result: &RunResult, events: &[Event]) -> Result<(), Failure> {
+    write(directory, result, events)?;
+    Ok(())
 }
 
 fn up(options: &Options, stop: &(dyn Fn() -> bool + Sync)) -> Result<Lab, LabError> {

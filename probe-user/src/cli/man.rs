@@ -6,14 +6,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use clap::{Command, CommandFactory};
+use clap::Command;
 use clap_mangen::{
     Man,
     roff::{Roff, roman},
 };
 use miette::{IntoDiagnostic, WrapErr};
 
-use super::{Cli, ExitCode, output::print};
+use super::{ExitCode, output::print};
 
 /// Print the man page, or write those of all verbs into a folder.
 ///
@@ -28,8 +28,8 @@ pub(super) struct Args {
     out: Option<PathBuf>,
 }
 
-pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
-    let pages = pages().into_diagnostic()?;
+pub(super) fn run(args: &Args, netsplit: Command) -> miette::Result<ExitCode> {
+    let pages = pages(netsplit).into_diagnostic()?;
     match &args.out {
         Some(folder) => save(folder, &pages)?,
         None => print(&String::from_utf8_lossy(&pages[0].text))?,
@@ -54,9 +54,9 @@ fn save(folder: &Path, pages: &[Page]) -> miette::Result<()> {
 }
 
 /// Returns the page of netsplit itself, then those of all visible verbs.
-fn pages() -> io::Result<Vec<Page>> {
+fn pages(netsplit: Command) -> io::Result<Vec<Page>> {
     let mut all = Vec::new();
-    let mut netsplit = Cli::command().disable_help_subcommand(true);
+    let mut netsplit = netsplit.disable_help_subcommand(true);
     netsplit.build();
     collect(&netsplit, &mut all)?;
     Ok(all)
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn every_verb_has_a_page_with_the_usual_sections() {
-        let pages = pages().unwrap();
+        let pages = pages(Cli::command()).unwrap();
         let files: Vec<_> = pages.iter().map(|page| page.file.as_str()).collect();
         for file in
             ["netsplit.1", "netsplit-apply.1", "netsplit-lab.1", "netsplit-lab-up.1", "netsplit-man.1"]
@@ -137,7 +137,8 @@ mod tests {
 
     #[test]
     fn a_page_reads_well() {
-        let page = pages().unwrap().into_iter().find(|page| page.file == "netsplit-revert.1").unwrap();
+        let pages = pages(Cli::command()).unwrap();
+        let page = pages.into_iter().find(|page| page.file == "netsplit-revert.1").unwrap();
         insta::assert_snapshot!(String::from_utf8(page.text).unwrap());
     }
 

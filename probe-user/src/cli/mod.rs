@@ -23,7 +23,6 @@ mod planned;
 mod protect;
 mod report;
 mod revert;
-mod rule;
 mod run;
 mod schema;
 mod status;
@@ -31,7 +30,7 @@ mod watch;
 
 use std::env;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 
 use netsplit_model::visible::visible;
 
@@ -40,11 +39,11 @@ pub use output::say_error;
 
 /// Cuts a cluster on purpose, in the kernel, and records what the cluster does about it.
 ///
-/// A policy says who can no longer reach whom, on which ports, and how: packets vanish (drop), are refused by ICMP (reject)
-/// or reset (reset), or worse. `apply` puts one in force, always for a limited time; `run` does so to a cluster that it
-/// watches, and judges what the cluster did. The first cluster is PostgreSQL under Patroni, and `lab` makes one of its own.
+/// A policy says which hosts can no longer reach each other, on which ports, and what happens to their packets: they are
+/// dropped, refused by ICMP (reject), answered by a TCP reset, duplicated, corrupted or delayed. `apply` puts a policy in
+/// force, always for a limited time. `run` does so to a cluster of PostgreSQL under Patroni, and judges what the cluster did.
 ///
-/// Where to begin: `doctor` says what works on this machine, `lab up` makes a cluster, `run` a scenario shows the rest.
+/// Where to begin: `doctor` says what works on this machine, `lab up` makes a cluster, `run` tests a cluster with a scenario.
 #[derive(Debug, Parser)]
 #[command(name = "netsplit", version, propagate_version = true)]
 #[command(after_help = "Examples:
@@ -58,9 +57,10 @@ Exit codes:
   0    as expected, and acceptable
   1    an expectation failed, or what happened is not acceptable
   2    bad usage or a bad file
-  3    this host cannot do it, or a figure was not measured
+  3    this host or the cluster cannot do it, a run could not begin, be completed or be judged,
+       or a figure was not measured
   4    the run is invalid: a cut never hit a packet, or leaked
-  130  interrupted, and reverted
+  130  interrupted, and reverted; or you did not answer `yes`
 
 `netsplit VERB --help` explains each verb, with examples. The manual is in probe-user/manual, and begins with a tutorial.")]
 pub struct Cli {
@@ -119,8 +119,8 @@ impl Cli {
             Verb::Discover(args) => discover::run(&args),
             Verb::Doctor(args) => doctor::run(&args),
             Verb::Schema(args) => schema::run(&args),
-            Verb::Man(args) => man::run(&args),
-            Verb::Completions(args) => completions::run(&args),
+            Verb::Man(args) => man::run(&args, Self::command()),
+            Verb::Completions(args) => completions::run(&args, &mut Self::command()),
             Verb::Hold(args) => Ok(hold::run(&args)),
         }
     }

@@ -2,13 +2,11 @@
 
 use std::path::PathBuf;
 
-use comfy_table::{Table, presets};
+use comfy_table::Row;
 
 use super::{
     agent::{refused, roles_of},
-    cluster::ClusterArgs,
-    lab::report,
-    rule::RuleArgs,
+    cluster::{ClusterArgs, report},
 };
 use netsplit_lab::LabError;
 use netsplit_model::{
@@ -16,9 +14,9 @@ use netsplit_model::{
     cluster::{Inventory, Target},
     cut::UnsupportedRule,
     document::{self, Problem},
-    policy::{Plan, PlannedRule, Policy, Roles, Targets, reject_part, resolve},
+    policy::{Plan, PlannedRule, Policy, Roles, RuleOptions, Targets, reject_part, resolve},
 };
-use netsplit_report::table::{bare, fit};
+use netsplit_report::table::columns;
 
 /// The policy and the place that it is resolved in.
 #[derive(Debug, clap::Args)]
@@ -27,7 +25,7 @@ pub(super) struct PolicyArgs {
     #[arg(value_name = "POLICY", required_unless_present = "rule", conflicts_with = "rule")]
     policy: Option<PathBuf>,
     #[command(flatten)]
-    rule: RuleArgs,
+    rule: RuleOptions,
     #[command(flatten)]
     cluster: ClusterArgs,
     /// What `local` means: `local`, `netns:NAME`, `container:NAME` or `ssh:[USER@]HOST[:PORT]`
@@ -97,22 +95,19 @@ impl PolicyArgs {
 
 /// Returns a plan as a table of at most `width` columns, without a newline at its end.
 pub(super) fn plan_table(plan: &Plan, width: u16) -> String {
-    let mut table = Table::new();
-    table.load_preset(presets::NOTHING);
-    table.set_header(["NODE", "TARGET", "RULE", "INTERFACES", "WHAT"]);
+    let mut rows = vec![Row::from(["NODE", "TARGET", "RULE", "INTERFACES", "WHAT"])];
     for node in &plan.nodes {
         for rule in &node.rules {
-            table.add_row([
+            rows.push(Row::from([
                 node.node.clone(),
                 node.target.to_string(),
                 (rule.origin + 1).to_string(),
                 interfaces(rule),
                 rule.to_string(),
-            ]);
+            ]));
         }
     }
-    fit(&mut table, width);
-    bare(&table)
+    columns(rows, width)
 }
 
 fn interfaces(rule: &PlannedRule) -> String {
@@ -125,8 +120,13 @@ fn interfaces(rule: &PlannedRule) -> String {
 
 #[cfg(test)]
 mod tests {
+    use clap::Parser;
+    use netsplit_model::{
+        causes::drawn,
+        policy::{NodePlan, parse},
+    };
+
     use super::*;
-    use netsplit_model::policy::NodePlan;
 
     #[test]
     fn a_plan_is_a_table() {
@@ -150,5 +150,71 @@ mod tests {
         pg1   netns:lab-pg1  2     eth0, eth1  in tcp 5432 from everyone: drop, only on eth0,eth1, open sockets closed
         pg2   netns:lab-pg2  2     eth0, eth1  in tcp 5432 from everyone: drop, only on eth0,eth1, open sockets closed
         ");
+    }
+
+    /// The arguments as a verb has them. Requires either a file or a rule.
+    #[derive(Debug, clap::Parser)]
+    struct Command {
+        #[command(flatten)]
+        policy: PolicyArgs,
+    }
+
+    fn argued(line: &str) -> miette::Result<Policy> {
+        let words = std::iter::once("netsplit").chain(line.split_whitespace());
+        Command::try_parse_from(words).expect("arguments").policy.policy()
+    }
+
+    #[test]
+    fn options_can_replace_a_policy_file() {
+        for (line, good) in [
+            ("netsplit policy.toml", true),
+            ("netsplit --action drop", true),
+            ("netsplit --loopback", true),
+            ("netsplit", false),
+            ("netsplit policy.toml --ports 5432", false),
+            ("netsplit --action vanish", false),
+        ] {
+            let parsed = Command::try_parse_from(line.split(' '));
+            assert_eq!(parsed.is_ok(), good, "{line}: {parsed:?}");
+        }
+    }
+
+    #[test]
+    fn options_make_the_same_rule_as_a_file() {
+        let line = "--action reject --direction both --ports 5432,6000-6010 --peers 10.0.0.0/8,@leader \
+                    --close-sockets --loopback --interfaces eth0,lo";
+        let file = r#"
+            description = "x"
+            [[rule]]
+            node = "local"
+            action = "reject"
+            direction = "both"
+            ports = [5432, "6000-6010"]
+            peers = ["10.0.0.0/8", "@leader"]
+            close_sockets = true
+            loopback = true
+            interfaces = ["eth0", "lo"]
+        "#;
+        let policy = argued(line).expect("a good rule");
+        assert_eq!(policy.rules, parse("x", file).expect("a good policy").rules);
+        insta::assert_snapshot!(
+            policy.description,
+            @"--action reject --direction both --ports 5432,6000-6010 --peers 10.0.0.0/8,@leader --close-sockets --loopback --interfaces eth0,lo"
+        );
+    }
+
+    #[test]
+    fn mistakes_in_arguments_are_reported_at_the_argument() {
+        let lines = [
+            "--ports 5432",
+            "--action drop --ports 5432,0,5440-5432 --peers 10.0.0.1/8,*",
+            "--action reset --protocol udp --loopback --interfaces eth0",
+            "--action drop --with probability=0.5 --close-sockets",
+        ];
+        let messages = lines.map(|line| match argued(line) {
+            Ok(policy) => panic!("{line} should be rejected: {policy:?}"),
+            Err(rejected) => drawn(&*rejected),
+        });
+        insta::assert_snapshot!(messages.join("\n"));
     }
 }

@@ -6,8 +6,8 @@ use miette::{IntoDiagnostic, miette};
 
 use super::{
     ExitCode,
-    output::print,
-    run::{Format as Shown, exit_code, show, show_suite, suite_exit_code},
+    output::{Format as Shown, print},
+    run::{exit_code, show, show_suite, suite_exit_code},
 };
 use netsplit_judge::{
     compare::JOURNAL as COMPARISON,

@@ -1,6 +1,6 @@
 //! `netsplit revert`.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, iter};
 
 use super::{
     ExitCode,
@@ -8,7 +8,8 @@ use super::{
     output::say,
 };
 use netsplit_model::{
-    agent::{Agent, PutBack, RefusalReason, Refused, Removed, Request, TO_THE_END},
+    agent::{Agent, OtherHosts, PutBack, RefusalReason, Refused, Removed, Request, TO_THE_END},
+    causes::in_a_line,
     cluster::Target,
     cut::{CutId, CutStatus},
 };
@@ -17,7 +18,8 @@ use netsplit_model::{
 ///
 /// An ID is what `apply` printed, and what `status` lists. `--all` always works: it needs no file and no id, and finds everything
 /// of netsplit's in the kernel, in every network namespace. Containers on one machine share a kernel: `--all` ends only the cuts
-/// that this host made. It also starts servers that a killed run had stopped.
+/// that this host made. If a run was killed, it also starts the servers that the run had stopped, and ends the maintenance mode
+/// that the run had begun.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 #[command(after_help = "Examples:
@@ -35,23 +37,30 @@ pub(super) struct Args {
     #[arg(long, requires = "all")]
     every_host: bool,
     /// The hosts: `local`, or `ssh:[USER@]HOST[:PORT]`. With --all, the copy of netsplit's agent is removed there, too. With
-    /// `netns:NAME` or `container:NAME`, only cuts that are in force there end, each on all its nodes
+    /// `netns:NAME` or `container:NAME`, cuts end only there, and stay in force on their other nodes
     #[arg(long, value_name = "TARGET", value_delimiter = ',', default_value = "local")]
     on: Vec<Target>,
 }
 
 /// What was ended on one host.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Ended {
     cuts: BTreeSet<CutId>,
     /// Whether rules were removed that belonged to unknown cuts.
     unlisted: bool,
+    /// The other hosts on its kernel that still have cuts.
+    others: Result<OtherHosts, Refused>,
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let (answers, mut failed) = ask_hosts(&args.on, |agent, places| revert(args, agent, places));
+    let others = about_other_hosts(answers.iter().map(|(host, ended)| (host, &ended.others)));
+    for message in &others {
+        say(message);
+    }
+    let answers: Vec<Ended> = answers.into_iter().map(|(_, ended)| ended).collect();
     if args.all
-        && let Some(words) = not_listed(&answers, failed.is_empty())
+        && let Some(words) = not_listed(&answers, !others.is_empty(), failed.is_empty())
     {
         say(&words);
     }
@@ -65,17 +74,18 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
 }
 
 /// Says what the list of ended cuts does not show: that some cuts are unknown, or that there was none.
-fn not_listed(answers: &[Ended], all_answered: bool) -> Option<String> {
+fn not_listed(answers: &[Ended], others: bool, all_answered: bool) -> Option<String> {
     if answers.iter().any(|ended| ended.unlisted) {
         let words = "netsplit removed rules that were in force, and cannot list their cuts, because it could not read them";
         return Some(words.to_owned());
     }
     let there = if all_answered { "" } else { " on the hosts that answered" };
     let none = !answers.is_empty() && answers.iter().all(|ended| ended.cuts.is_empty());
-    none.then(|| format!("no cut was in force{there}"))
+    let words = if others { "netsplit ended no cut" } else { "no cut was in force" };
+    none.then(|| format!("{words}{there}"))
 }
 
-/// Ends cuts on one host. If places are given, ends only cuts that are in force there.
+/// Ends cuts on one host. If places are given, ends cuts only there.
 fn revert(args: &Args, agent: &dyn Agent, places: &[Target]) -> Result<Ended, Refused> {
     if args.all && places.is_empty() {
         return revert_all(args.every_host, agent);
@@ -103,7 +113,13 @@ fn revert(args: &Args, agent: &dyn Agent, places: &[Target]) -> Result<Ended, Re
         if ended.contains(id) {
             continue;
         }
-        match agent.call::<Vec<CutStatus>>(Request::Revert(id.clone()), TO_THE_END) {
+        let request = if places.is_empty() {
+            Request::Revert(id.clone())
+        } else {
+            let parts = known.iter().filter(|cut| cut.id == *id);
+            Request::RevertOn { cut: id.clone(), targets: parts.map(|cut| cut.target.clone()).collect() }
+        };
+        match agent.call::<Vec<CutStatus>>(request, TO_THE_END) {
             Ok(parts) => {
                 tell(&parts);
                 ended.insert(id.clone());
@@ -117,11 +133,12 @@ fn revert(args: &Args, agent: &dyn Agent, places: &[Target]) -> Result<Ended, Re
             Err(error) => failed.push(error),
         }
     }
-    joined(failed).map_or(Ok(Ended { cuts: ended, unlisted: false }), Err)
+    let others =
+        if args.all { agent.call(Request::OtherHosts, TO_THE_END) } else { Ok(OtherHosts::default()) };
+    joined(failed).map_or(Ok(Ended { cuts: ended, unlisted: false, others }), Err)
 }
 
-/// Removes everything from one host, and starts the servers there that killed runs have left stopped. If one fails, still does the
-/// other.
+/// Removes everything from one host, and undoes there what the actions of killed runs have left behind. If one fails, still does the other.
 fn revert_all(every_host: bool, agent: &dyn Agent) -> Result<Ended, Refused> {
     let mut failed = Vec::new();
     let removed = agent.call(Request::RevertAll { every_host }, TO_THE_END);
@@ -130,8 +147,8 @@ fn revert_all(every_host: bool, agent: &dyn Agent) -> Result<Ended, Refused> {
         Removed::default()
     });
     tell(&removed.ended);
-    match agent.call(Request::LeftStopped { start: true }, TO_THE_END) {
-        Ok(PutBack { done, failed: left }) => {
+    match agent.call(Request::LeftBehind { undo: true }, TO_THE_END) {
+        Ok(PutBack { done, failed: left, .. }) => {
             for done in &done {
                 say(done);
             }
@@ -142,7 +159,37 @@ fn revert_all(every_host: bool, agent: &dyn Agent) -> Result<Ended, Refused> {
         Err(refused) => failed.push(refused),
     }
     let cuts = removed.ended.into_iter().map(|cut| cut.id).collect();
-    joined(failed).map_or(Ok(Ended { cuts, unlisted: removed.unlisted }), Err)
+    let others = Ok(removed.other_hosts);
+    joined(failed).map_or(Ok(Ended { cuts, unlisted: removed.unlisted, others }), Err)
+}
+
+/// Returns a message for each host on whose kernel hosts that were not asked, such as containers, have cuts or may have some. `answers` are
+/// those of all hosts that were asked.
+pub(super) fn about_other_hosts<'h>(
+    answers: impl Iterator<Item = (&'h Target, &'h Result<OtherHosts, Refused>)> + Clone,
+) -> Vec<String> {
+    let mut known: BTreeSet<_> = answers.clone().flat_map(|(_, seen)| seen).map(|seen| &seen.own).collect();
+    let mut messages = Vec::new();
+    for (host, seen) in answers {
+        match seen {
+            Ok(seen) => {
+                let before = known.len();
+                known.extend(&seen.others);
+                if known.len() > before {
+                    let command = revert_command("--all", iter::once(host));
+                    messages.push(format!(
+                        "{host}: other hosts on its kernel, such as containers, have cuts that this command neither lists \
+                         nor ends; `{command} --every-host` ends all cuts on the kernel"
+                    ));
+                }
+            }
+            Err(error) => messages.push(format!(
+                "{host}: it is unknown whether other hosts on its kernel have cuts: {}",
+                in_a_line(error)
+            )),
+        }
+    }
+    messages
 }
 
 fn no_such_cut(id: &CutId, on: &[Target]) -> Refused {
@@ -153,6 +200,16 @@ fn no_such_cut(id: &CutId, on: &[Target]) -> Refused {
         format!("no cut {id} is in force on {on}; `netsplit status --on {on}` lists the cuts there")
     };
     Refused::of(RefusalReason::NoSuchCut, said)
+}
+
+/// Returns the command that ends cuts on the hosts of these targets.
+pub(super) fn revert_command<'t>(cuts: &str, targets: impl Iterator<Item = &'t Target>) -> String {
+    let hosts: BTreeSet<Target> = targets.map(Target::host).collect();
+    if hosts.iter().all(Target::is_here) {
+        return format!("netsplit revert {cuts}");
+    }
+    let hosts: Vec<_> = hosts.iter().map(ToString::to_string).collect();
+    format!("netsplit revert {cuts} --on {}", hosts.join(","))
 }
 
 fn tell(ended: &[CutStatus]) {
@@ -176,21 +233,45 @@ mod tests {
         let ended = |(cuts, unlisted): &(usize, bool)| Ended {
             cuts: ["c3f9a1", "c0ffee"][..*cuts].iter().map(|id| id.parse().unwrap()).collect(),
             unlisted: *unlisted,
+            others: Ok(OtherHosts::default()),
         };
-        for (answers, all_answered, words) in [
-            (&[(0, false)][..], true, Some("no cut was in force")),
-            (&[(0, false)], false, Some("no cut was in force on the hosts that answered")),
-            (&[(0, false), (2, false)], true, None),
-            (&[(0, false), (0, true)], true, Some("cannot list their cuts")),
-            (&[(1, true)], false, Some("cannot list their cuts")),
-            (&[], false, None),
+        for (answers, others, all_answered, words) in [
+            (&[(0, false)][..], false, true, Some("no cut was in force")),
+            (&[(0, false)], false, false, Some("no cut was in force on the hosts that answered")),
+            (&[(0, false), (0, false)], true, true, Some("netsplit ended no cut")),
+            (&[(0, false), (2, false)], true, true, None),
+            (&[(0, false), (0, true)], false, true, Some("cannot list their cuts")),
+            (&[(1, true)], false, false, Some("cannot list their cuts")),
+            (&[], false, false, None),
         ] {
-            let message = not_listed(&answers.iter().map(ended).collect::<Vec<_>>(), all_answered);
+            let message = not_listed(&answers.iter().map(ended).collect::<Vec<_>>(), others, all_answered);
             let fits = match (&message, words) {
                 (Some(message), Some(words)) => message.contains(words),
                 (message, words) => message.is_none() && words.is_none(),
             };
             assert!(fits, "{answers:?}: {message:?}");
+        }
+    }
+
+    #[test]
+    fn each_host_that_was_not_asked_and_has_cuts_is_reported_once() {
+        let sees = |own: &str, others: &[&str]| {
+            let others = others.iter().map(|&other| other.to_owned()).collect();
+            Ok(OtherHosts { own: own.to_owned(), others })
+        };
+        let fails = || Err(Refused::of(RefusalReason::Host, "out of memory".to_owned()));
+        let db1 = "ssh:db1: other hosts on its kernel, such as containers, have cuts that this command neither lists nor \
+            ends; `netsplit revert --all --on ssh:db1 --every-host` ends all cuts on the kernel";
+        let unknown = "ssh:db2: it is unknown whether other hosts on its kernel have cuts: out of memory";
+        for (answers, expected) in [
+            ([sees("a/1", &["a/2"]), sees("a/2", &["a/1"])], &[][..]),
+            ([sees("a/1", &["a/2", "a/3"]), sees("a/2", &["a/1", "a/3"])], &[db1]),
+            // The same number on another kernel is another host.
+            ([sees("a/1", &["a/2"]), sees("b/2", &[])], &[db1]),
+            ([sees("a/1", &[]), fails()], &[unknown]),
+        ] {
+            let hosts = ["ssh:db1", "ssh:db2"].map(|host| host.parse::<Target>().unwrap());
+            assert_eq!(about_other_hosts(hosts.iter().zip(&answers)), expected);
         }
     }
 }

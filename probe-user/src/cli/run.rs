@@ -4,7 +4,8 @@ mod briefing;
 mod cluster;
 mod list;
 mod progress;
-mod several;
+mod reserve;
+mod settings;
 mod show;
 mod suite_progress;
 
@@ -17,29 +18,29 @@ use show::show_end;
 
 use super::{
     ExitCode,
-    agent::{Hosts, this_machine, why_nft},
+    agent::{HostConnector, this_machine, why_nft},
+    cluster::report,
     interrupt::Interrupt,
-    lab::report,
-    labs::Labs,
-    output::say,
-    protect::ProtectArgs,
+    labs::{Labs, write_reports},
+    output::{Format, say},
 };
 use netsplit_judge::{
     crew::{ClusterPool, GoOn},
     runner::{Cluster, run as run_scenario},
     scenario::PreparedScenario,
-    suite::Suite,
-    verdict::RunResult,
+    suite::{Suite, SuiteOptions, run as run_suite},
 };
-use netsplit_model::{causes::Failure, cut::BackendChoice, events::Event, visible::visible};
-use netsplit_report::{Paths, write};
+use netsplit_model::{agent::Agent, cluster::Inventory, cut::BackendChoice, visible::visible};
+use netsplit_report::{Paths, SeriesError, suite::write as write_suite};
 
 pub(super) use briefing::DryRun;
 use briefing::dry_run;
 pub(super) use cluster::RunClusterArgs;
 pub(super) use progress::ProgressOutput;
-pub(super) use several::exit_code as suite_exit_code;
-pub(super) use show::{Format, exit_code, show, show_suite};
+pub(super) use reserve::reserve;
+pub(super) use settings::complete;
+pub(super) use show::{exit_code, show, show_suite, suite_exit_code};
+use suite_progress::SuiteProgress;
 
 /// Run scenarios: act, observe, judge, and always revert.
 ///
@@ -56,8 +57,6 @@ pub(super) struct Args {
     paths: Vec<PathBuf>,
     #[command(flatten)]
     cluster: RunClusterArgs,
-    #[command(flatten)]
-    protect: ProtectArgs,
     /// The run directory, or the suite's; must not contain a run yet. If not given, runs/TIME-NAME.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
@@ -81,8 +80,8 @@ pub(super) struct Args {
     /// End the suite after the first scenario that does not pass.
     #[arg(long)]
     fail_fast: bool,
-    /// Continue even if a lab cannot be made: each scenario tries again. Without it, a suite continues after failures, errors and
-    /// a replaced lab, and ends when no cluster is left.
+    /// Continue even if a lab cannot be made, or if your own cluster is not ready for a run: each scenario tries again. Without it, a
+    /// suite ends then, but continues after failures, errors and a replaced lab.
     #[arg(long, conflicts_with = "fail_fast")]
     keep_going: bool,
 }
@@ -114,13 +113,15 @@ impl Args {
             && self.only.is_empty()
             && !self.preview.list
     }
+}
 
-    fn directory(&self, name: &str) -> PathBuf {
-        self.out.clone().unwrap_or_else(|| {
-            let time = Timestamp::now().strftime("%Y%m%dT%H%M%SZ");
-            Path::new("runs").join(format!("{time}-{}", visible(name)))
-        })
+/// Returns the directory for the record of a run, a suite, a comparison or a hunt: `out`, or a new one below `runs`.
+pub(super) fn directory(out: Option<&Path>, name: &str) -> PathBuf {
+    if let Some(out) = out {
+        return out.to_owned();
     }
+    let time = Timestamp::now().strftime("%Y%m%dT%H%M%SZ");
+    Path::new("runs").join(format!("{time}-{}", visible(name)))
 }
 
 pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
@@ -130,24 +131,23 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
         return list::list(&suite, args.format);
     }
     if args.preview.dry_run {
-        return dry_run(suite.scenarios(), &args.cluster.inventory()?, args.format);
+        let mut cluster = args.cluster.inventory()?;
+        if cluster.lab.is_none() {
+            fit(&mut suite, &mut cluster, None)?;
+        }
+        return dry_run(suite.scenarios(), &cluster, args.format);
     }
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
-    let cutting = args.protect.cutting(args.backend)?;
     let numbered = (args.labs > 1).then_some(args.labs);
-    let (mut labs, _occupied) = args.cluster.labs("run", numbered, &stop)?;
-    if let Some(cluster) = labs[0].main().filter(|_| !labs[0].is_lab() && !args.single()) {
-        for left_out in suite.fitting(cluster) {
-            say(&left_out);
-        }
-        miette::ensure!(
-            !suite.sections.is_empty(),
-            help = "`--lab fast` makes the clusters that they need, and `netsplit lab hosts --standby` a standby cluster",
-            "no scenario is for this cluster"
-        );
+    let (mut labs, _occupied) = args.cluster.labs("run", numbered, args.backend, &stop)?;
+    let reserved = reserve(&mut labs, false)?;
+    if !labs[0].is_lab()
+        && let Some(cluster) = &mut labs[0].given
+    {
+        fit(&mut suite, cluster, reserved.as_deref())?;
     }
-    if !args.cluster.agrees(suite.scenarios(), &labs)? {
+    if !args.cluster.agrees(suite.scenarios(), &labs, reserved.as_deref())? {
         return Ok(ExitCode::Interrupted);
     }
     let is_here = |labs: &Labs<'_>| {
@@ -158,17 +158,29 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
     {
         say(&format!("nft enforces the cuts: {why}"));
     }
-    for labs in &mut labs {
-        labs.cutting = cutting.clone();
-    }
     match suite
         .scenarios()
         .next()
         .filter(|_| args.single() && suite.sections.iter().all(|one| one.title.is_none()))
     {
         Some(prepared) => one(args, prepared, &mut labs[0], &stop),
-        None => several::run(args, &suite, &mut labs, &stop, verbose),
+        None => several(args, &suite, &mut labs, &stop, verbose),
     }
+}
+
+/// Leaves out the scenarios that are not for this cluster, which is no lab. Fails if none is left. `reserved` is the cluster's agent, if
+/// there is one already.
+fn fit(suite: &mut Suite, cluster: &mut Inventory, reserved: Option<&dyn Agent>) -> miette::Result<()> {
+    complete(suite.scenarios(), cluster, reserved)?;
+    for left_out in suite.fitting(cluster) {
+        say(&left_out);
+    }
+    miette::ensure!(
+        !suite.sections.is_empty(),
+        help = "`--lab fast` makes the clusters that they need, and `netsplit lab hosts --standby` a standby cluster",
+        "no scenario is for this cluster"
+    );
+    Ok(())
 }
 
 fn one(
@@ -188,19 +200,35 @@ fn one(
         }
     }
     let Some(inventory) = labs.main() else { return Ok(ExitCode::HostCannot) };
-    let directory = args.directory(&prepared.scenario().id);
+    let directory = directory(args.out.as_deref(), &prepared.scenario().id);
     let mut progress = RunProgress::begin(prepared.scenario(), &directory);
-    let cluster = Cluster { inventory, connect: &Hosts, cutting: &labs.cutting };
+    let cluster = Cluster { inventory, connect: &HostConnector, cutting: &labs.cutting };
     let outcome = run_scenario(prepared, &cluster, &directory, write_reports, stop, &mut progress);
-    progress.end();
+    drop(progress);
     let result = outcome?;
     labs.clear().map_err(report)?;
     show_end(&result, &Paths::of(&directory), args.format)?;
     Ok(exit_code(&result))
 }
 
-/// Writes the reports of a run that has just ended.
-pub(super) fn write_reports(directory: &Path, result: &RunResult, events: &[Event]) -> Result<(), Failure> {
-    write(directory, result, events)?;
-    Ok(())
+fn several(
+    args: &Args,
+    suite: &Suite,
+    labs: &mut [Labs<'_>],
+    stop: &(dyn Fn() -> bool + Sync),
+    verbose: u8,
+) -> miette::Result<ExitCode> {
+    let directory = directory(args.out.as_deref(), &suite.id);
+    let options = SuiteOptions { repeat: args.repeat, go_on: args.go_on() };
+    let mut progress = SuiteProgress::begin(suite, &directory, verbose > 0);
+    let mut pools: Vec<_> = labs.iter_mut().map(|labs| labs as &mut dyn ClusterPool).collect();
+    let outcome = run_suite(suite, options, &directory, &mut pools, stop, &mut progress);
+    let written = outcome.map_err(SeriesError::from).and_then(|(result, runs)| {
+        let paths = write_suite(&directory, &result, &runs)?;
+        Ok((result, paths))
+    });
+    drop(progress);
+    let (result, paths) = written?;
+    show_suite(&result, &paths, args.format)?;
+    Ok(suite_exit_code(&result))
 }

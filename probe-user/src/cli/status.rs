@@ -3,7 +3,7 @@
 use std::{fmt::Write, time::Duration};
 
 use clap::ValueEnum;
-use comfy_table::{Table, presets};
+use comfy_table::Table;
 use jiff::Timestamp;
 use miette::IntoDiagnostic;
 use schemars::JsonSchema;
@@ -13,6 +13,7 @@ use super::{
     ExitCode,
     agent::{ask_hosts, cuts_on, outcome},
     output::{print, print_json, say, width},
+    revert::about_other_hosts,
 };
 use netsplit_model::{
     agent::{PutBack, Request, TO_THE_END},
@@ -24,13 +25,15 @@ use netsplit_model::{
 use netsplit_report::{
     prometheus::{Dialect, Exposition},
     status::exposition,
-    table::fit,
+    table::ruled,
 };
 
 /// Show the cuts in force, with their counters and the time left.
 ///
 /// One line for each rule: what enforces it, how many packets it hit and when, whether probes confirmed it, and when the kernel
-/// ends it. Prints nothing on stdout if no cut is in force. Also names servers that a killed run had stopped.
+/// ends it. Prints nothing on stdout if no cut is in force. If a run was killed, also names the servers that the run had stopped,
+/// and the cluster that it had left in maintenance mode. Also says if other hosts on the same kernel, such as containers, have cuts that
+/// it does not list.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit status
@@ -72,31 +75,49 @@ pub(super) struct Status<'a> {
     now: BootInstant,
     /// Every cut on every node, including cuts whose lease has ended.
     cuts: &'a [CutStatus],
+    /// Whether hosts that were not asked, such as containers, have cuts on the same kernels that `cuts` does not list, or may have some.
+    other_hosts_may_have_cuts: bool,
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let (answers, failed) = ask_hosts(&args.on, |agent, places| {
         let cuts = cuts_on(agent, places)?;
-        // Places are parts of this machine, and such servers are asked of the whole machine.
-        let stopped = match places {
-            [] => agent.call::<PutBack>(Request::LeftStopped { start: false }, TO_THE_END)?.failed,
+        // Places are parts of this machine, and what killed runs have left behind is asked of the whole machine.
+        let left = match places {
+            [] => agent.call::<PutBack>(Request::LeftBehind { undo: false }, TO_THE_END)?.failed,
             _ => Vec::new(),
         };
-        Ok((cuts, stopped))
+        Ok((cuts, left, agent.call(Request::OtherHosts, TO_THE_END)))
     });
     if answers.is_empty() {
         return outcome(failed);
     }
-    let (cuts, stopped): (Vec<_>, Vec<_>) = answers.into_iter().unzip();
-    stopped.iter().flatten().for_each(|left| say(&left.to_string()));
-    let cuts: Vec<CutStatus> = cuts.concat();
+    let others = about_other_hosts(answers.iter().map(|(host, (_, _, others))| (host, others)));
+    for message in &others {
+        say(message);
+    }
+    let mut cuts = Vec::new();
+    for (_, (listed, left, _)) in answers {
+        cuts.extend(listed);
+        for change in left {
+            say(&change.to_string());
+        }
+    }
     let now = BootInstant::now();
+    let none = if others.is_empty() { "no cut is in force" } else { "netsplit lists no cut" };
+    let there = if failed.is_empty() { "" } else { " on the hosts that answered" };
     match args.format {
-        Format::Json => print_json(&Status { schema: SCHEMA, now, cuts: &cuts })?,
+        Format::Json => {
+            print_json(&Status {
+                schema: SCHEMA,
+                now,
+                cuts: &cuts,
+                other_hosts_may_have_cuts: !others.is_empty(),
+            })?;
+        }
         Format::OpenMetrics => print(&numbers(&cuts, now).text(Dialect::OpenMetrics).into_diagnostic()?)?,
         Format::Prometheus => print(&numbers(&cuts, now).text(Dialect::Prometheus).into_diagnostic()?)?,
-        Format::Table if cuts.is_empty() && failed.is_empty() => say("no cut is in force"),
-        Format::Table if cuts.is_empty() => say("no cut is in force on the hosts that answered"),
+        Format::Table if cuts.is_empty() => say(&format!("{none}{there}")),
         Format::Table => print(&format!("{}\n{}", rules(&cuts, now, width()), leaks(&cuts)))?,
     }
     outcome(failed)
@@ -108,9 +129,7 @@ fn numbers(cuts: &[CutStatus], now: BootInstant) -> Exposition {
 
 /// Returns a table with one row for each rule.
 fn rules(cuts: &[CutStatus], now: BootInstant, width: u16) -> Table {
-    let mut table = Table::new();
-    table.load_preset(presets::UTF8_HORIZONTAL_ONLY);
-    table.set_header(["cut", "node", "rule", "hits", "time left"]);
+    let mut rows = Vec::new();
     for cut in cuts {
         let left =
             if cut.expired { "ended by its lease".to_owned() } else { seconds(cut.deadline.since(now)) };
@@ -119,11 +138,10 @@ fn rules(cuts: &[CutStatus], now: BootInstant, width: u16) -> Table {
             let detached = cut.hooks.iter().any(|hook| hook.detached && hook.enforces(rule));
             let state = if detached { vec!["DETACHED".to_owned()] } else { Vec::new() };
             let hits = [state, hits(rule, now), proof(cut, rule)].concat().join("\n");
-            table.add_row([cut.id.to_string(), cut.node.clone(), words, hits, left.clone()]);
+            rows.push([cut.id.to_string(), cut.node.clone(), words, hits, left.clone()]);
         }
     }
-    fit(&mut table, width);
-    table
+    ruled(["cut", "node", "rule", "hits", "time left"], rows, width)
 }
 
 /// Describes how many packets a rule hit, and when.
@@ -191,6 +209,7 @@ mod tests {
     #[test]
     fn the_json_fits_its_schema() {
         let now = BootInstant { ns: 100_000_000_000 };
-        assert_fits("status", &Status { schema: SCHEMA, now, cuts: &[CutStatus::sample()] });
+        let cuts = &[CutStatus::sample()];
+        assert_fits("status", &Status { schema: SCHEMA, now, cuts, other_hosts_may_have_cuts: true });
     }
 }

@@ -11,13 +11,17 @@ use std::{
     io::{self, IsTerminal},
 };
 
-use clap::ValueEnum;
 use feed::Feed;
+use lines::Format;
 use miette::IntoDiagnostic;
 use terminal::Suspend;
 
-use super::{ExitCode, cluster::ClusterArgs, interrupt::Interrupt, lab::report};
-use netsplit_report::screen::Look;
+use super::{
+    ExitCode,
+    cluster::{ClusterArgs, report},
+    interrupt::Interrupt,
+};
+use netsplit_report::screen::ScreenLook;
 
 /// Watch a cluster live: who leads, who lags, what is cut, and what changes.
 ///
@@ -44,16 +48,6 @@ pub(super) struct Args {
     format: Format,
 }
 
-/// How changes are printed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-enum Format {
-    /// For people: a screen on a terminal, lines elsewhere.
-    #[default]
-    Table,
-    /// For programs: one JSON object on each line, also on a terminal.
-    Json,
-}
-
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let can_place = env::var("TERM").is_ok_and(|terminal| !terminal.is_empty() && terminal != "dumb");
     let screen = args.format == Format::Table && io::stdout().is_terminal() && can_place;
@@ -61,7 +55,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let suspend = screen.then(Suspend::catch).transpose().into_diagnostic()?;
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let feed = Feed::begin(args.cluster.inventory().map_err(report)?, args.writes)?;
-    let look = Look::of(|name| env::var(name).ok());
+    let look = ScreenLook::of(|name| env::var(name).ok());
     match suspend {
         Some(suspend) => live::show(feed, look, &interrupt, &suspend),
         None => lines::print(feed, look, args.format, &interrupt),

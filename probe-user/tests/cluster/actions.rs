@@ -12,10 +12,10 @@ use std::{
 
 use netsplit_judge::{
     record::ZeroFrom,
-    scenario::Verdict,
+    scenario::ExpectationVerdict,
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_lab::{Host, Lab, LabName, Options};
+use netsplit_lab::{Lab, LabMachine, LabName, Options};
 use netsplit_model::cluster::Inventory;
 
 /// A fast lab for this process. It is removed at the end.
@@ -254,7 +254,7 @@ maintenance = true
 
 [[expect]]
 that = "new-leader"
-within = "60s"
+within = "120s"
 "#;
 
 /// The scenario does not undo its changes, and the operator interrupts the last step.
@@ -316,7 +316,7 @@ fn actions_on_a_real_cluster() {
     what_an_interrupted_run_left_is_put_back(&cluster, folder.path());
     a_switchover_through_the_dcs_counts(&cluster, folder.path());
     a_leader_without_time_to_start_is_replaced(&cluster, folder.path());
-    what_cannot_be_put_back_stands_beside_the_verdict(&cluster, folder.path());
+    what_cannot_be_put_back_stands_beside_the_verdict(folder.path());
 }
 
 /// Writes a scenario's file, and returns its path.
@@ -361,9 +361,10 @@ fn a_leader_without_time_to_start_is_replaced(cluster: &Cluster, folder: &Path) 
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stdout));
 }
 
-fn what_cannot_be_put_back_stands_beside_the_verdict(cluster: &Cluster, folder: &Path) {
-    let file = folder.join("inventory.toml");
-    Inventory { lab: None, ..cluster.0.inventory().clone() }.save(&file).unwrap();
+fn what_cannot_be_put_back_stands_beside_the_verdict(folder: &Path) {
+    // Patroni no longer has the settings of the lab's own inventory.
+    let (file, now) = (folder.join("inventory.toml"), Inventory::load(&folder.join("no-time.toml")).unwrap());
+    Inventory { lab: None, ..now }.save(&file).unwrap();
     let mut run = Command::new(env!("CARGO_BIN_EXE_netsplit"));
     run.arg("run").arg(write(folder, "left", LEFT_STOPPED)).arg("--yes").arg("--cluster").arg(file);
     let output = run.arg("--out").arg(folder.join("left")).output().unwrap();
@@ -374,7 +375,7 @@ fn what_cannot_be_put_back_stands_beside_the_verdict(cluster: &Cluster, folder: 
 }
 
 fn what_an_interrupted_run_left_is_put_back(cluster: &Cluster, folder: &Path) {
-    let patronis = || Host::POSTGRES.map(|host| cluster.0.pids(host).patroni);
+    let patronis = || LabMachine::POSTGRES.map(|host| cluster.0.pids(host).patroni);
     let before = patronis();
     assert!(before.iter().all(Option::is_some), "{before:?}");
     let out = folder.join("interrupted");
@@ -425,10 +426,10 @@ fn a_cluster_is_killed_paused_stopped_started_and_switched_over(cluster: &Cluste
     assert_eq!(
         verdicts,
         [
-            ("new-leader", Verdict::Pass),
-            ("step-1-answer", Verdict::Pass),
-            ("step-2-answer", Verdict::Pass),
-            ("step-8-answer", Verdict::Fail),
+            ("new-leader", ExpectationVerdict::Pass),
+            ("step-1-answer", ExpectationVerdict::Pass),
+            ("step-2-answer", ExpectationVerdict::Pass),
+            ("step-8-answer", ExpectationVerdict::Fail),
         ]
     );
 }

@@ -19,7 +19,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 /// A cut of the REST API that is too short for Patroni to react to, so the test is quick. It is known what a client meets
 /// during the cut.
-const SCENARIO: &str = r#"
+pub(crate) const SCENARIO: &str = r#"
 title = "The primary's REST API is cut for a moment"
 [[step]]
 as = "cut"

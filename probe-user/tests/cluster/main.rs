@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test ends where its surroundings fail it")]
 
+#[path = "../harness/documentation/mod.rs"]
+mod documentation;
 #[path = "../harness/mod.rs"]
 mod harness;
 #[path = "../harness/hosts/mod.rs"]
@@ -11,9 +13,11 @@ mod terminal;
 
 mod actions;
 mod compare;
+mod containers;
 mod hosts;
 mod hunt;
 mod lab;
+mod manual;
 mod observe;
 mod observer_cost;
 mod procedure;

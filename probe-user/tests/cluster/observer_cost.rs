@@ -21,7 +21,7 @@ use std::{
 use netsplit_agent::{host::within, observe::Watch};
 use netsplit_judge::recorder::Recorder;
 use netsplit_lab::{Lab, LabName, Options};
-use netsplit_model::cluster::Inventory;
+use netsplit_model::{agent::Watching, cluster::Inventory};
 use tokio_postgres::NoTls;
 
 const WINDOW: Duration = Duration::from_secs(6);
@@ -175,15 +175,15 @@ fn observers_cost_a_cluster_next_to_nothing() {
     for round in 0..ROUNDS {
         without.window(&lab, &writes);
         let recorder = Recorder::create(&folder.path().join(format!("reading-{round}"))).unwrap();
-        let watch = Watch::start_reading_only(&inventory, recorder.sink()).unwrap();
+        let watch = Watch::start(&inventory, recorder.sink(), Watching::Live { writes: false }).unwrap();
         watch.ready(Duration::from_secs(20)).unwrap();
         reading.window(&lab, &writes);
-        watch.stop();
+        watch.stop(Duration::from_secs(20));
         let recorder = Recorder::create(&folder.path().join(format!("all-{round}"))).unwrap();
-        let watch = Watch::start(&inventory, recorder.sink()).unwrap();
+        let watch = Watch::start(&inventory, recorder.sink(), Watching::Run).unwrap();
         watch.ready(Duration::from_secs(20)).unwrap();
         all.window(&lab, &writes);
-        watch.stop();
+        watch.stop(Duration::from_secs(20));
     }
     end.store(true, Ordering::Relaxed);
     at_work.join().unwrap().unwrap();

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_judge::suite::{JOURNAL, JournalEntry, SuiteResult, SuiteVerdict, read_journal};
+use netsplit_judge::suite::{JOURNAL, SuiteJournalEntry, SuiteResult, SuiteVerdict, read_journal};
 use netsplit_lab::LabName;
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -76,7 +76,7 @@ impl Bench {
         let files = folder.path().join("scenarios");
         fs::create_dir(&files).unwrap();
         let lab: LabName = format!("test-{}-{what}", std::process::id()).parse().unwrap();
-        let pid_file = netsplit_lab::Layout::of(&lab).pid_file(netsplit_lab::Host::Pg2, "patroni");
+        let pid_file = netsplit_lab::Layout::of(&lab).pid_file(netsplit_lab::LabMachine::Pg2, "patroni");
         for (name, text) in [
             ("suite", SUITE),
             ("quiet", QUIET),
@@ -139,7 +139,7 @@ fn a_lab_is_repaired_after_a_scenario_and_the_repair_is_reported() {
     assert_eq!((suite.totals.runs, suite.totals.runs_passed), (6, 4));
     for run in &suite.scenario("stopped").unwrap().runs {
         let healing = run.healing.as_ref().unwrap();
-        assert!(healing.mended.iter().any(|mended| mended.contains("Patroni on pg")), "{healing:?}");
+        assert!(healing.repaired.iter().any(|repair| repair.contains("Patroni on pg")), "{healing:?}");
         assert!(healing.lost.is_none() && healing.seconds > 0.1, "{healing:?}");
     }
     assert!(
@@ -199,5 +199,5 @@ fn an_interrupted_suite_reports_what_it_has_and_leaves_no_lab() {
     assert_eq!((verdict("long"), verdict("late")), (SuiteVerdict::Interrupted, SuiteVerdict::NotRun));
     assert!(table.contains("INTERRUPTED") && table.contains("1 interrupted, 1 not run"), "{table}");
     let last = read_journal(&out).unwrap().pop().unwrap();
-    assert!(matches!(last, JournalEntry::Ended { interrupted: true, .. }), "{last:?} in {JOURNAL}");
+    assert!(matches!(last, SuiteJournalEntry::Ended { interrupted: true, .. }), "{last:?} in {JOURNAL}");
 }

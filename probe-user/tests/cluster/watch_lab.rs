@@ -20,7 +20,8 @@ const NAME: &str = "watch-live";
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-fn watch(inventory: &str, arguments: &[&str]) -> Command {
+/// Returns the command `netsplit watch` for a terminal.
+pub(crate) fn watch(inventory: &str, arguments: &[&str]) -> Command {
     let mut command = netsplit_command();
     command.args(["watch", "--cluster", inventory]).args(arguments);
     command.env("TERM", "xterm-256color").env("LC_ALL", "C.UTF-8");

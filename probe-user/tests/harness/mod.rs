@@ -21,6 +21,7 @@ use netsplit_agent::{
     cut::{Guard, apply, status},
     host::within,
 };
+pub use netsplit_model::at_once;
 use netsplit_model::{
     causes::in_a_line,
     cluster::Target,
@@ -83,12 +84,12 @@ impl Pair {
                 &pair.peer,
             ],
         );
-        pair.plug_in();
+        pair.set_up_cable();
         pair
     }
 
     /// Gives both ends of a new cable their addresses, and waits until it carries packets.
-    pub fn plug_in(&self) {
+    pub fn set_up_cable(&self) {
         for (namespace, last) in [(&self.node, 1), (&self.peer, 2)] {
             run("ip", &["-n", namespace, "addr", "add", &format!("10.99.0.{last}/24"), "dev", "eth0"]);
             run("ip", &["-n", namespace, "addr", "add", &format!("fd99::{last}/64"), "dev", "eth0", "nodad"]);
@@ -316,15 +317,6 @@ pub fn packets(guard: &Guard) -> u64 {
     let id = &guard.cut().unwrap().id;
     let cuts = status().unwrap();
     cuts.iter().filter(|cut| cut.id == *id).flat_map(|cut| &cut.rules).map(|rule| rule.packets).sum()
-}
-
-/// Does the same work for all items at once, because most tests wait more than they work.
-pub fn at_once<T: Sync>(all: &[T], work: impl Fn(&T) + Sync) {
-    thread::scope(|scope| {
-        for one in all {
-            scope.spawn(|| work(one));
-        }
-    });
 }
 
 /// Waits until `done`, at most `limit`.

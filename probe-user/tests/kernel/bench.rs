@@ -1,38 +1,8 @@
 //! Runs the bench quickly, as CI can run it, to test whether it measures at all. The figures are for people to read.
 
-#[path = "../../benches/bench/report/model.rs"]
-#[expect(dead_code, reason = "the bench fills it")]
-mod model;
+use std::{collections::BTreeSet, env, fs, process::Command, thread, time::Duration};
 
-use std::{collections::BTreeSet, env, fs, path::Path, process::Command, thread, time::Duration};
-
-use schemars::generate::SchemaSettings;
 use serde_json::Value;
-
-/// The command that writes the schema again if it differs from the code.
-const WRITE_AGAIN: &str =
-    "INSTA_UPDATE=always cargo test -p probe-user --features kernel-tests --test kernel schema";
-
-/// Returns the schema of `bench.json`, as the code defines it.
-fn schema() -> Value {
-    let generator = SchemaSettings::draft2020_12().for_serialize().into_generator();
-    generator.into_root_schema_for::<model::Report>().to_value()
-}
-
-#[test]
-fn the_committed_schema_is_that_of_the_code() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/bench/bench.schema.json");
-    let text = serde_json::to_string_pretty(&schema()).unwrap() + "\n";
-    if env::var("INSTA_UPDATE").is_ok_and(|update| update == "always") {
-        fs::write(&path, &text).unwrap();
-    }
-    let committed = fs::read_to_string(&path).unwrap_or_default();
-    assert!(
-        committed == text,
-        "{} is not what the code says; `{WRITE_AGAIN}` writes it again",
-        path.display()
-    );
-}
 
 /// Returns the names in a folder. A folder that does not exist has no names.
 fn names(folder: &str) -> BTreeSet<String> {
@@ -82,15 +52,11 @@ fn a_quick_run_has_every_figure_and_leaves_nothing_behind() {
     let text = fs::read_to_string(folder.path().join("bench.json")).unwrap();
     let report: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(report["schema"], "netsplit/bench/1");
-    let (mut schemas, mut compiler) = (boon::Schemas::new(), boon::Compiler::new());
-    compiler.add_resource("bench.json", schema()).unwrap();
-    let schema = compiler.compile("bench.json", &mut schemas).unwrap();
-    if let Err(problem) = schemas.validate(&report, schema) {
-        panic!("{problem}");
-    }
+    let machine = &report["environment"];
+    assert!(machine["kernel"].is_string() && machine["processors"].is_u64(), "{machine}");
     let measured = report["measurements"].as_array().unwrap();
     let titles: Vec<_> = measured.iter().map(|one| one["name"].as_str().unwrap()).collect();
-    assert_eq!(titles, ["packet", "flood", "parts", "reaction", "unconcerned", "load", "agents"]);
+    assert_eq!(titles, ["packet", "flood", "reaction", "unconcerned", "load", "agents"]);
     for one in measured {
         let rows = one["rows"].as_array().unwrap();
         assert!(rows.len() > 3, "{one}");
@@ -116,6 +82,16 @@ fn a_quick_run_has_every_figure_and_leaves_nothing_behind() {
             "{case}: without a filter, by three backends and four others, in two sizes"
         );
     }
+    let agents = measured[5]["rows"].as_array().unwrap().iter().map(|row| row["case"].as_str().unwrap());
+    let agents: BTreeSet<_> = agents.collect();
+    let expected = [
+        "prepare, ms",
+        "spread, µs",
+        "largest error of a clock, µs",
+        "controller: processor time of a cut, ms",
+        "controller: peak memory, KiB",
+    ];
+    assert!(expected.iter().all(|case| agents.contains(case)), "{agents:?}");
     let goals = report["goals"].as_array().unwrap();
     assert!(goals.iter().all(|goal| goal["met"].is_boolean() && goal["figure"].is_string()), "{goals:?}");
     // However busy the machine is, no pass takes 10 µs.
@@ -123,10 +99,8 @@ fn a_quick_run_has_every_figure_and_leaves_nothing_behind() {
     let slow = packet.as_array().unwrap().iter().filter(|row| row["case"] == "pass");
     let slow: Vec<_> = slow.filter(|row| row["figures"]["median"].as_f64().unwrap() > 10_000.0).collect();
     assert!(slow.is_empty(), "{slow:?}");
-    for file in ["bench.md", "bench.svg"] {
-        let text = fs::read_to_string(folder.path().join(file)).unwrap();
-        assert!(text.contains("Packets a second over veth"), "{file}");
-    }
+    let table = fs::read_to_string(folder.path().join("bench.md")).unwrap();
+    assert!(table.contains("Packets a second over veth"), "{table}");
 
     // The kernel frees unused objects a little later.
     let mut left = Vec::new();

@@ -24,7 +24,7 @@ use serde_json::Value;
 
 use crate::{
     cut::traffic::{Met, new_connection},
-    harness::{Pair, netsplit, poll_until, run},
+    harness::{Pair, json, netsplit, poll_until, run},
 };
 
 /// The first process of the container. It poses as Patroni, starts a process that poses as PostgreSQL, and listens on
@@ -130,7 +130,7 @@ impl Container {
             run("ip", &[&["-n", &pair.node][..], &cable].concat());
             let ipv6 = "net.ipv6.conf.all.disable_ipv6=0";
             run("ip", &["netns", "exec", &pair.node, "sysctl", "--quiet", "--write", ipv6]);
-            pair.plug_in();
+            pair.set_up_cable();
         }
         Self { engine, name, pair, _root: root, _dockerd: dockerd }
     }
@@ -173,6 +173,7 @@ fn a_container_of_docker_is_cut_and_its_servers_are_stopped_and_started() {
 fn a_container_is_cut_and_its_servers_are_stopped_and_started(engine: &'static str) {
     let container = Container::start(engine);
     is_cut(&container);
+    is_examined(&container);
     let node = Inventory::parse(&container.inventory("10.99.0.1"), "x.toml").unwrap().nodes.remove(0);
     poll_until("PostgreSQL runs", Duration::from_secs(20), || Process::of(Server::Postgres, &node).is_ok());
     is_discovered(&container);
@@ -221,6 +222,16 @@ fn is_cut(container: &Container) {
     assert_eq!(unknown.code, Some(3), "{unknown:?}");
 }
 
+fn is_examined(container: &Container) {
+    let target = format!("container:{}", container.name);
+    let said = json(&netsplit(&["doctor", "--on", &target, "--format", "json"]).data());
+    assert_eq!(container.pair.traces(), Vec::<String>::new());
+    let findings = said["findings"].as_array().unwrap();
+    let network = findings.iter().find(|finding| finding["what"] == "network").unwrap();
+    let seen = network["seen"].as_str().unwrap();
+    assert!(network["verdict"] == "works" && seen.contains(&target) && seen.contains("eth0"), "{network:#}");
+}
+
 fn is_acted_on(container: &Container, node: &Node) {
     let inventory = Inventory::parse(&container.inventory("10.99.0.1"), "x.toml").unwrap();
     let agent = Local::of(inventory, None, EventSink::discard());
@@ -242,6 +253,10 @@ fn is_acted_on(container: &Container, node: &Node) {
     let postgres = Process::of(Server::Postgres, node).unwrap().pid();
     assert!(act(Operation::Pause(Server::Postgres)).contains(&format!("(pid {postgres}) is stopped")));
     act(Operation::Resume(Server::Postgres));
+    // PostgreSQL is a child of the container's first process, and goes on.
+    let paused = act(Operation::Pause(Server::Patroni));
+    assert!(paused.ends_with(" is stopped"), "{paused}");
+    act(Operation::Resume(Server::Patroni));
     act(Operation::Kill { server: Server::Postgres, signal: Signal::Kill });
     assert!(!runs(Server::Postgres) && runs(Server::Patroni));
 

@@ -227,6 +227,17 @@ fn the_answer_shows_the_rule_in_its_file() {
 }
 
 #[test]
+fn the_matrix_leaves_out_the_cuts_of_other_hosts_and_says_so() {
+    let policy = "[[rule]]\nnode = \"db1\"\nports = [5432]\naction = \"drop\"\n";
+    let nodes = [("db1", "ssh:db1", "10.88.0.11"), ("db2", "ssh:dba@db2", "10.88.0.12")];
+    let output = Files::new(&nodes, policy).explain(&[]);
+    let words =
+        "cuts in force on other hosts are left out: `netsplit status --on ssh:db1,ssh:dba@db2` lists them";
+    assert!(output.code == Some(0) && output.complaint().contains(words), "{output:?}");
+    assert!(!Files::of_three(policy.replace("db1", "pg1").as_str()).explain(&[]).err.contains("other hosts"));
+}
+
+#[test]
 fn the_matrix_is_before_and_after() {
     let pair = Pair::new();
     let (node, peer) = (pair.node_target().to_string(), pair.peer_target().to_string());

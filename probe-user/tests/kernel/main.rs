@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test ends where its surroundings fail it")]
 
+#[path = "../harness/documentation/mod.rs"]
+mod documentation;
 #[path = "../harness/mod.rs"]
 mod harness;
 
@@ -13,10 +15,6 @@ mod datapath_log;
 mod doctor;
 mod explain;
 mod left_behind;
+mod manual;
 mod revert_all;
 mod verifier;
-
-// The schema of the bench's report needs this module.
-#[path = "../../benches/bench/statistics.rs"]
-#[expect(dead_code, reason = "the bench counts by it")]
-mod statistics;

@@ -12,8 +12,8 @@ use std::{
 };
 
 use crate::harness::{
-    self, CommandOutput, Pair, at_once, has_tcx, holder, netsplit, netsplit_command, output_of, pin_folder,
-    run, signal, traces,
+    self, CommandOutput, Pair, at_once, has_tcx, holder, json, netsplit, netsplit_command, output_of,
+    pin_folder, run, signal, traces,
 };
 use netsplit_agent::host::within;
 use netsplit_model::cluster::Target;
@@ -257,12 +257,25 @@ fn each_host_on_a_kernel_ends_its_own_cuts() {
             let status = other.netsplit(&["status"]).data();
             theirs.iter().filter(|id| status.contains(*id)).count()
         };
+        // This host cannot list the eBPF cut of the other one, but says that it exists.
+        let here = pair.node_target().to_string();
+        for limited in [&["status", "--on", &here][..], &["revert", "--all", "--on", &here]] {
+            let output = netsplit(limited);
+            assert!(
+                output.code == Some(0)
+                    && output.err.contains("local: other hosts on its kernel")
+                    && output.err.contains("`netsplit revert --all --every-host`")
+                    && !output.err.contains("in force"),
+                "{bpffs}: {output:?}"
+            );
+        }
+        let status = netsplit(&["status", "--format", "json"]).data();
+        assert_eq!(json(&status)["other_hosts_may_have_cuts"], true, "{bpffs}: {status}");
+        assert_eq!(in_force(), 2, "{bpffs}");
+
         cut_here();
         let output = netsplit(&["revert", "--all"]);
-        assert!(
-            output.err.contains("rulesets=2") && output.err.contains("--every-host"),
-            "{bpffs}: {output:?}"
-        );
+        assert!(output.err.contains("--every-host"), "{bpffs}: {output:?}");
         assert_eq!((pair.traces(), in_force()), (Vec::new(), 2), "{bpffs}: {output:?}");
 
         // An ordinary cut does not touch the other host's cuts, either.
@@ -288,6 +301,7 @@ fn each_host_on_a_kernel_ends_its_own_cuts() {
         assert_eq!(output.code, Some(0), "{bpffs}: {output:?}");
         let status = other.netsplit(&["status"]);
         assert!(!again.iter().any(|id| status.out.contains(id)), "{bpffs}: {status:?}");
+        assert!(status.err.contains("no cut is in force"), "{bpffs}: {status:?}");
         assert_eq!(pair.traces(), Vec::<String>::new(), "{bpffs}");
 
         // When the other host ends, the next cut on the machine removes what it has left.

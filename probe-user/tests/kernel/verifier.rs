@@ -4,7 +4,7 @@
 use std::time::Instant;
 
 use aya::{EbpfLoader, programs::Program};
-use netsplit_agent::backend::datapath::object;
+use netsplit_agent::backend::datapath::OBJECT;
 
 /// The verifier gives up at a million instructions (`BPF_COMPLEXITY_LIMIT_INSNS`). This limit is lower, because another
 /// kernel's verifier may need more.
@@ -12,7 +12,7 @@ const MOST_INSTRUCTIONS: u32 = 500_000;
 
 #[test]
 fn every_program_is_accepted() {
-    let mut object = EbpfLoader::new().load(object()).unwrap();
+    let mut object = EbpfLoader::new().load(OBJECT).unwrap();
     let names: Vec<String> = object.programs().map(|(name, _)| name.to_owned()).collect();
     assert!(names.len() >= 3, "{names:?}");
     let mut refused = Vec::new();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use netsplit_model::policy::{Action, Flows, Narrowing, Policy, ShapeKind, parse};
 
-use crate::{
+use crate::documentation::{
     block::{BlockContent, Class},
     page::{self, Page},
 };

@@ -1,6 +1,6 @@
 //! Tests that links lead somewhere.
 
-use crate::page;
+use crate::documentation::page;
 
 /// Returns the targets of a page's links: `](target)`.
 fn targets(text: &str) -> Vec<&str> {

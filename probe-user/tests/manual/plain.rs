@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::{
+use crate::documentation::{
     block::{BlockContent, Class},
     page::{self, Page},
     script::Script,

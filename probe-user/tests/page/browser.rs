@@ -197,7 +197,7 @@ impl Reader {
     }
 
     /// Scrolls to the first element that a selector finds, and sends a mouse event to the middle of the element.
-    pub(crate) async fn mouse(&self, selector: &str, kind: &str, change: Change) {
+    pub(crate) async fn mouse(&self, selector: &str, kind: &str, change: MouseInput) {
         let place = format!(
             "(() => {{ const one = document.querySelector({selector:?}); one.scrollIntoView({{ block: 'center', behavior: 'instant' }}); \
              const box = one.getBoundingClientRect(); return [box.left + box.width / 2, box.top + box.height / 2]; }})()"
@@ -215,11 +215,11 @@ impl Reader {
 
     /// Moves the mouse over an element.
     pub(crate) async fn point(&self, selector: &str) {
-        self.mouse(selector, "mouseMoved", Change::default()).await;
+        self.mouse(selector, "mouseMoved", MouseInput::default()).await;
     }
 
     pub(crate) async fn click(&self, selector: &str) {
-        let held = Change { held: true, ..Change::default() };
+        let held = MouseInput { held: true, ..MouseInput::default() };
         self.point(selector).await;
         self.mouse(selector, "mousePressed", held).await;
         self.mouse(selector, "mouseReleased", held).await;
@@ -250,7 +250,7 @@ impl Reader {
 
 /// The details of a mouse event.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Change {
+pub(crate) struct MouseInput {
     /// How many pixels to the right of the element's middle the mouse is.
     pub(crate) by: f64,
     /// The button is down.

@@ -7,7 +7,7 @@ mod colours;
 mod comparison;
 mod records;
 
-use browser::{CONTROL, Change, Reader, SHIFT, with_reader};
+use browser::{CONTROL, MouseInput, Reader, SHIFT, with_reader};
 use records::Made;
 
 /// Returns every kind of page, and the end of its heading.
@@ -217,7 +217,7 @@ async fn zooming_and_panning_change_the_axis_and_the_whole_run_comes_back() {
         assert!((after / before - 2.0).abs() < 0.1, "what is drawn follows the axis: {before} to {after}");
         reader.click("[data-do=later]").await;
         changed(&reader, "panning").await;
-        let away = Change { wheel: -100.0, modifiers: CONTROL, ..Change::default() };
+        let away = MouseInput { wheel: -100.0, modifiers: CONTROL, ..MouseInput::default() };
         reader.mouse(".scroll > svg", "mouseWheel", away).await;
         changed(&reader, "the wheel").await;
         let _: bool = reader.ask("(document.querySelector('.scroll').focus(), true)").await;
@@ -225,16 +225,16 @@ async fn zooming_and_panning_change_the_axis_and_the_whole_run_comes_back() {
         changed(&reader, "a key").await;
         reader.press("ArrowLeft", SHIFT).await;
         changed(&reader, "a key and Shift").await;
-        let held = Change { held: true, ..Change::default() };
+        let held = MouseInput { held: true, ..MouseInput::default() };
         reader.mouse(".scroll > svg", "mousePressed", held).await;
-        reader.mouse(".scroll > svg", "mouseMoved", Change { by: 150.0, ..held }).await;
+        reader.mouse(".scroll > svg", "mouseMoved", MouseInput { by: 150.0, ..held }).await;
         reader
-            .mouse(".scroll > svg", "mouseReleased", Change { by: 150.0, ..held })
+            .mouse(".scroll > svg", "mouseReleased", MouseInput { by: 150.0, ..held })
             .await;
         changed(&reader, "dragging").await;
         // The wheel alone scrolls the page, not the picture.
         let zoomed: String = reader.ask(AXIS).await;
-        let alone = Change { wheel: 10.0, ..Change::default() };
+        let alone = MouseInput { wheel: 10.0, ..MouseInput::default() };
         reader.mouse(".scroll > svg", "mouseWheel", alone).await;
         assert_eq!(reader.ask::<String>(AXIS).await, zoomed);
         reader.press("0", 0).await;
@@ -304,7 +304,10 @@ async fn a_printed_page_shows_the_whole_run_in_light_colours() {
     with_reader(|reader| async move {
         reader.open(&made.page(), "").await;
         reader.click("[data-do=in]").await;
+        let signature = "getComputedStyle(document.querySelector('.signature')).display";
+        assert_eq!(reader.ask::<String>(signature).await, "none", "a screen cannot be signed");
         reader.medium("print", "dark").await;
+        assert_eq!(reader.ask::<String>(signature).await, "block");
         let ground: String = reader.ask("getComputedStyle(document.body).backgroundColor").await;
         assert_eq!(ground, "rgb(255, 255, 255)");
         for selector in ["nav", ".tools", ".detail"] {

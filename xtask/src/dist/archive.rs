@@ -5,7 +5,7 @@
 
 use std::{path::Path, process::Command};
 
-use super::{VERSION, target::Target};
+use super::target::{Target, VERSION};
 use crate::{command, failure::Failure};
 
 /// Packs `tree/usr` as an archive that can be unpacked anywhere, for example below `/usr/local`.

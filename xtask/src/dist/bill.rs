@@ -2,7 +2,10 @@
 
 use std::{fs, path::Path, process::Command};
 
-use super::{VERSION, target::Target, tree};
+use super::{
+    target::{Target, VERSION},
+    tree,
+};
 use crate::{command, failure::Failure, needs};
 
 pub(super) fn write(target: Target, out: &Path, made_at: &str) -> Result<(), Failure> {

@@ -1,8 +1,10 @@
-//! Installs the packages in a bare Debian 12, by the commands that the documentation shows.
+//! Installs the packages in a bare Debian 12, by the commands that the documentation shows. Then cuts a host
+//! with the packed programs.
 
 use std::{fs, path::Path, process::Command};
 
-use crate::{command, failure::Failure};
+use super::target::{Target, VERSION};
+use crate::{command, failure::Failure, needs::Group, setup};
 
 /// The pages that show commands for a server, in blocks of class `bare`.
 const PAGES: [&str; 2] = ["README.md", "probe-user/manual/installing.md"];
@@ -16,6 +18,10 @@ mount --bind /dev \"$1/dev\"
 ip link set lo up
 exec chroot \"$1\" sh -exc \"cd /packages
 $2\"";
+
+/// What an ordinary user runs on the laptop of the hosts.
+const CUT_A_HOST: &str = "netsplit apply --ports 5432 --action drop --for 60s --on ssh:pg1
+netsplit revert --all --on ssh:pg1";
 
 pub(super) fn install(packages: &Path) -> Result<(), Failure> {
     if !command::is_root() {
@@ -42,6 +48,21 @@ pub(super) fn install(packages: &Path) -> Result<(), Failure> {
             .arg(bare.path())
             .arg(commands.join("\n")),
     )
+}
+
+/// Unpacks the archive, and lets its `netsplit` send its agent to a host. The bare Debian cannot boot hosts, so
+/// this machine does.
+pub(super) fn cut_a_host(packages: &Path) -> Result<(), Failure> {
+    setup::ensure(&[Group::Servers, Group::Hosts])?;
+    eprintln!("cutting a host with the packed programs …");
+    let unpacked = tempfile::tempdir_in(crate::root().join("target"))
+        .map_err(Failure::io("cannot make a folder for the packed programs"))?;
+    let archive = packages.join(format!("netsplit-{VERSION}-{}.tar.gz", Target::own()?.machine()));
+    let mut tar = Command::new("tar");
+    tar.args(["--extract", "--strip-components=1", "--directory"]).arg(unpacked.path());
+    command::run(tar.arg("--file").arg(archive))?;
+    let mut netsplit = Command::new(unpacked.path().join("bin/netsplit"));
+    command::run(netsplit.args(["lab", "hosts", "--", "sh", "-exc", CUT_A_HOST]))
 }
 
 /// Returns the commands that a page shows for a bare server.

@@ -18,13 +18,11 @@ pub(crate) struct Args {
     /// Only for this architecture.
     #[arg(long, value_enum)]
     target: Option<Target>,
-    /// Also install the packages in a bare Debian 12, as the README says, and run `netsplit doctor` there.
-    /// Needs root.
+    /// Also install the packages in a bare Debian 12, as the README says, run `netsplit doctor` there, and cut
+    /// a host of `netsplit lab hosts` with the packed programs. Needs root.
     #[arg(long)]
     check: bool,
 }
-
-const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     setup::ensure(&[Group::Dist])?;
@@ -58,7 +56,11 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let sums = sums(&out).map_err(Failure::io("cannot read what was made"))?;
     fs::write(out.join("SHA256SUMS"), &sums).map_err(failed())?;
     eprint!("{}:\n{sums}", out.display());
-    if args.check { check::install(&out) } else { Ok(()) }
+    if args.check {
+        check::install(&out)?;
+        check::cut_a_host(&out)?;
+    }
+    Ok(())
 }
 
 /// Returns the time that all files in the packages get, in seconds since 1970. It is the time of the commit,

@@ -15,6 +15,8 @@ use crate::{
     setup,
 };
 
+pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Target {
     #[value(name = "x86_64", alias = "amd64")]

@@ -2,7 +2,10 @@
 
 use std::{fs, path::Path, process::Command};
 
-use super::{VERSION, notices, target::Target};
+use super::{
+    notices,
+    target::{Target, VERSION},
+};
 use crate::{command, failure::Failure};
 
 /// The documents. They keep their places relative to each other, so the links between them work.

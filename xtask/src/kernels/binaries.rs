@@ -29,7 +29,7 @@ pub(super) const TESTS: [&str; 18] = [
     "datapath::verdicts::",
     "datapath::wire::nft_means_what_generated",
     "datapath::wire::packets_that_cannot",
-    "doctor::",
+    "doctor::doctor_agrees",
     // Tests with several hosts on one kernel are left out, because they do not depend on the kernel's version.
     "revert_all::revert_all_leaves",
     "verifier::",

@@ -10,7 +10,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{console::Console, image::Image, run::Kernel};
+use super::{
+    console::Console,
+    image::{Image, Kernel},
+};
 use crate::{command, failure::Failure, qemu};
 
 /// The time limit for a guest. On an idle machine, a guest needs five minutes. Beside the other tests, it

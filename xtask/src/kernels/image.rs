@@ -6,8 +6,16 @@ use std::{
     process::Command,
 };
 
-use super::run::Kernel;
 use crate::{command, failure::Failure};
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Kernel {
+    pub(super) name: &'static str,
+    /// The package that depends on the newest image of this kernel.
+    pub(super) package: &'static str,
+    /// The tests that cannot run on this kernel, by parts of their names.
+    pub(super) lacks: &'static [&'static str],
+}
 
 pub(super) struct Image {
     pub(super) tree: PathBuf,

@@ -11,8 +11,7 @@ use std::{
 
 use super::{
     binaries::{self, Binaries, TESTS},
-    image::Image,
-    run::Kernel,
+    image::{Image, Kernel},
 };
 use crate::{command, failure::Failure};
 

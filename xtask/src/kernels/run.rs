@@ -4,7 +4,11 @@ use std::{panic::resume_unwind, path::Path, thread, time::Instant};
 
 use clap::ValueEnum;
 
-use super::{binaries, guest, image::Image, initramfs};
+use super::{
+    binaries, guest,
+    image::{Image, Kernel},
+    initramfs,
+};
 use crate::{failure::Failure, needs::Group, setup};
 
 /// Run the kernel tests on other kernels, under emulation. A test that a guest does not report is a failure.
@@ -32,15 +36,6 @@ enum Which {
     #[value(name = "6.12")]
     Backports,
     All,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Kernel {
-    pub(super) name: &'static str,
-    /// The package that depends on the newest image of this kernel.
-    pub(super) package: &'static str,
-    /// The tests that cannot run on this kernel, by parts of their names.
-    pub(super) lacks: &'static [&'static str],
 }
 
 /// The kernel of Debian 12, which is the oldest that netsplit supports. It has no TCX, which came with 6.6.

@@ -6,7 +6,7 @@ use core::{hint::black_box, ptr};
 
 use aya_ebpf::{helpers::generated::bpf_csum_diff, macros::map, maps::PerCpuArray};
 use probe_ebpf::{
-    abi::{Observation, Way},
+    abi::{DatapathEvent, Way},
     decode::{ETHERNET, Family, Packet},
     reply::{
         Checksum, ICMPV4_LENGTH, ICMPV6_LENGTH, RESET_V4_LENGTH, RESET_V6_LENGTH, icmp_due, quoted_length,
@@ -46,7 +46,7 @@ fn answer<F: Frame>(
 ) -> Option<Way> {
     let answered = try_answer(frame, loopback, is_due, put);
     if answered.is_none() {
-        observe(Observation::Unanswered);
+        observe(DatapathEvent::Unanswered);
     }
     answered
 }

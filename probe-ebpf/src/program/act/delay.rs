@@ -6,7 +6,7 @@
 
 use aya_ebpf::helpers::generated::{bpf_skb_vlan_pop, bpf_skb_vlan_push};
 use probe_ebpf::{
-    abi::{LaneKey, REPLY_MARK, Return, Way},
+    abi::{DelayRouteKey, REPLY_MARK, Return, Way},
     decode::{ETHERTYPE_VLAN, VLAN_IDENTIFIER},
 };
 
@@ -20,11 +20,11 @@ use super::super::{
 #[inline(always)]
 pub(crate) fn hand_out(frame: &SocketBuffer) -> Option<i32> {
     let parked = PARKED.get(0)?;
-    let key = LaneKey { counter: parked.counter, ifindex: frame.ifindex(), way: parked.way as u32 };
+    let key = DelayRouteKey { counter: parked.counter, ifindex: frame.ifindex(), way: parked.way as u32 };
     // SAFETY: an entry does not change, and the kernel frees it only after all programs that read it have
     // ended.
-    let lane = unsafe { LANES.get(&key) }?;
-    let (device, tag) = (lane.device, lane.tag);
+    let route = unsafe { LANES.get(&key) }?;
+    let (device, tag) = (route.device, route.tag);
     // SAFETY: the context comes from the kernel. No packet pointer is used after this.
     let pushed = unsafe { bpf_skb_vlan_push(frame.raw(), ETHERTYPE_VLAN.to_be(), tag as u16) };
     (pushed == 0).then(|| send(device, Way::Egress))

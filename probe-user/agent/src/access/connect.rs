@@ -11,31 +11,49 @@ use tokio_postgres::{
 };
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::Tls;
+use super::{Tls, passfile};
 use netsplit_model::{causes::in_a_line, cluster::Certificates};
 
 /// How long an application waits for one host, if its connection string does not say it.
 pub(crate) const CONNECT: Duration = Duration::from_secs(2);
 
 /// Settings of libpq that are not passed to the library. They change nothing for netsplit, or [`client`] reads them.
-const IGNORED: [&str; 12] = [
+///
+/// Some of them let an application refuse a server that is not its own, such as `require_auth`, `requirepeer` and `sslcrl`. The client of
+/// a run does not need that: a cut does not replace the server. So it does not verify the certificate either.
+const IGNORED: [&str; 24] = [
     "channel_binding",
     "client_encoding",
     "fallback_application_name",
+    "gssdelegation",
     "gssencmode",
+    "gsslib",
+    "keepalives_count",
     "krbsrvname",
     "load_balance_hosts",
+    "max_protocol_version",
+    "min_protocol_version",
     "passfile",
+    "require_auth",
+    "requirepeer",
+    "ssl_max_protocol_version",
+    "ssl_min_protocol_version",
     "sslcert",
+    "sslcertmode",
     "sslcompression",
     "sslcrl",
+    "sslcrldir",
     "sslkey",
     "sslrootcert",
+    "sslsni",
 ];
 
-/// Reads an application's connection string, and the certificate that it names. Settings that the string lacks come from `own`, netsplit's
-/// login.
-pub(crate) fn client(text: &str, own: &Config) -> Result<(Config, MakeRustlsConnect), String> {
+/// Reads an application's connection string, and the certificate and the password file that it names. Settings that the string lacks come
+/// from `own`, netsplit's login. If netsplit needs the password file and does not use it, also returns why.
+pub(crate) fn client(
+    text: &str,
+    own: &Config,
+) -> Result<(Config, MakeRustlsConnect, Option<String>), String> {
     let mut config: Config = understood(text).parse().map_err(|error: Error| {
         let why = std::error::Error::source(&error).map_or_else(|| error.to_string(), ToString::to_string);
         format!("the connection string of [client] cannot be read: {why}")
@@ -56,6 +74,13 @@ pub(crate) fn client(text: &str, own: &Config) -> Result<(Config, MakeRustlsConn
     if config.get_dbname().is_none() {
         config.dbname(own.get_dbname().unwrap_or("postgres"));
     }
+    let found = match config.get_password() {
+        None => passfile::password(&config, file(text, "passfile")),
+        Some(_) => Ok(None),
+    };
+    if let Ok(Some(password)) = &found {
+        config.password(password);
+    }
     if config.get_connect_timeout().is_none() {
         config.connect_timeout(CONNECT);
     }
@@ -69,13 +94,18 @@ pub(crate) fn client(text: &str, own: &Config) -> Result<(Config, MakeRustlsConn
         file(text, "sslcert").filter(|cert| cert.exists() && config.get_ssl_mode() != SslMode::Disable);
     let key = file(text, "sslkey");
     if cert.is_none() {
-        return Ok((config, connector()));
+        return Ok((config, connector(), found.err()));
     }
     let tls = Tls::new(&Certificates { cacert: None, cert, key }).map_err(|error| {
         let fix = "`sslcert` and `sslkey` must name files on the host where the client runs";
         format!("the certificate of [client] cannot be used: {}; {fix}", in_a_line(&error))
     })?;
-    Ok((config, MakeRustlsConnect::new(tls.config())))
+    Ok((config, MakeRustlsConnect::new(tls.config()), found.err()))
+}
+
+/// Returns whether an application's connection string names the user.
+pub(crate) fn names_user(text: &str) -> bool {
+    understood(text).parse::<Config>().is_ok_and(|config| config.get_user().is_some())
 }
 
 /// Returns the connector to PostgreSQL. It uses TLS if the settings ask for it. It accepts every certificate, as libpq does with
@@ -176,20 +206,40 @@ pub(crate) async fn each_address(host: &Config) -> io::Result<Vec<Config>> {
     Ok(found.map(|address| host.clone().hostaddr(address.ip()).clone()).collect())
 }
 
-/// Splits a connection string into what is before its settings, the settings, and their separator.
-fn parts(text: &str) -> (&str, &str, char) {
-    if !text.contains("://") {
-        return ("", text, ' ');
+/// Splits a connection string into what is before its settings, and the name and value of each. Values keep their quotes and escapes.
+fn parts(text: &str) -> (&str, Vec<(&str, &str)>) {
+    if text.contains("://") {
+        let (base, settings) = text.split_at(text.find('?').map_or(text.len(), |mark| mark + 1));
+        let all = settings.split('&').filter(|setting| !setting.is_empty());
+        return (base, all.map(|setting| setting.split_once('=').unwrap_or((setting, ""))).collect());
     }
-    let (base, settings) = text.split_at(text.find('?').map_or(text.len(), |mark| mark + 1));
-    (base, settings, '&')
+    let (mut all, mut rest) = (Vec::new(), text.trim());
+    while !rest.is_empty() {
+        let (name, after) = rest.split_once('=').unwrap_or((rest, ""));
+        let after = after.trim_start();
+        let (value, after) = after.split_at(length_of_value(after));
+        all.push((name.trim(), value));
+        rest = after.trim_start();
+    }
+    ("", all)
+}
+
+/// Returns the length of the value at the beginning of `text`. A value ends at a space, or at the quote that closes it.
+fn length_of_value(text: &str) -> usize {
+    let (is_quoted, mut is_escaped) = (text.starts_with('\''), false);
+    let is_end = |(at, character): &(usize, char)| {
+        let can_end = if is_quoted { *at > 0 && *character == '\'' } else { character.is_whitespace() };
+        let was_escaped = is_escaped;
+        is_escaped = *character == '\\' && !was_escaped;
+        can_end && !was_escaped
+    };
+    text.char_indices().find(is_end).map_or(text.len(), |(at, _)| at + usize::from(is_quoted))
 }
 
 /// Returns the file that a setting names.
 fn file(text: &str, setting: &str) -> Option<PathBuf> {
-    let (base, settings, separator) = parts(text);
-    let mut all = settings.split(separator).filter_map(|option| option.split_once('='));
-    let (_, value) = all.find(|(name, _)| name.trim() == setting)?;
+    let (base, settings) = parts(text);
+    let (_, value) = settings.into_iter().find(|(name, _)| *name == setting)?;
     // The library removes quotes and escapes, if it knows the setting.
     let start = if base.is_empty() { "" } else { "postgres://?" };
     let read: Config = format!("{start}options={value}").parse().ok()?;
@@ -198,21 +248,20 @@ fn file(text: &str, setting: &str) -> Option<PathBuf> {
 
 /// Translates settings that the library does not know, and leaves out those that netsplit does not need.
 fn understood(text: &str) -> String {
-    let (base, settings, separator) = parts(text);
-    let kept = settings.split(separator).filter_map(|option| {
-        let (name, value) = option.split_once('=').unwrap_or((option, ""));
-        let value = match (name.trim(), value) {
-            (name, _) if IGNORED.contains(&name) => return None,
+    let (base, settings) = parts(text);
+    let kept = settings.into_iter().filter(|(name, _)| !IGNORED.contains(name)).map(|(name, value)| {
+        let value = match (name, value.trim_matches('\'')) {
             ("target_session_attrs", "primary") => "read-write",
             ("target_session_attrs", "standby" | "prefer-standby") => "any",
             // The certificate is not verified, because a cut does not replace it.
             ("sslmode", "verify-ca" | "verify-full") => "require",
             ("sslmode", "allow") => "prefer",
-            _ => return Some(option.to_owned()),
+            _ => value,
         };
-        Some(format!("{name}={value}"))
+        format!("{name}={value}")
     });
-    base.to_owned() + &kept.collect::<Vec<_>>().join(&separator.to_string())
+    let separator = if base.is_empty() { " " } else { "&" };
+    base.to_owned() + &kept.collect::<Vec<_>>().join(separator)
 }
 
 #[cfg(test)]
@@ -248,8 +297,30 @@ mod tests {
                 SslMode::Disable,
             ),
             ("postgres://vip", 1, "netsplit", "postgres", SslMode::Disable),
+            (
+                "host = vip user = 'app' sslmode = verify-full sslrootcert = '/a file/ca.crt' dbname=shop",
+                1,
+                "app",
+                "shop",
+                SslMode::Require,
+            ),
+            (
+                "host=vip keepalives_count=3 require_auth=scram-sha-256 requirepeer=postgres gsslib=gssapi gssdelegation=0 \
+                 sslmode='allow' sslsni=0 sslcertmode=disable sslcrldir=/x",
+                1,
+                "netsplit",
+                "postgres",
+                SslMode::Prefer,
+            ),
+            (
+                "postgres://a/shop?ssl_min_protocol_version=TLSv1.2&ssl_max_protocol_version=TLSv1.3&sslmode=verify-ca",
+                1,
+                "netsplit",
+                "shop",
+                SslMode::Require,
+            ),
         ] {
-            let (config, _) = client(text, &own).expect(text);
+            let (config, ..) = client(text, &own).expect(text);
             let read =
                 (config.get_hosts().len(), config.get_user(), config.get_dbname(), config.get_ssl_mode());
             assert_eq!(read, (hosts, Some(user), Some(database), tls), "{text}");
@@ -268,7 +339,7 @@ mod tests {
             assert!(rejected.contains("[client]") && rejected.contains(why), "{rejected}");
         }
         own.ssl_mode(SslMode::Require);
-        let (config, _) = client("host=pooler", &own).expect("a good string");
+        let (config, ..) = client("host=pooler", &own).expect("a good string");
         assert_eq!(config.get_ssl_mode(), SslMode::Prefer, "as libpq");
     }
 

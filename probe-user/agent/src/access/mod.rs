@@ -1,17 +1,24 @@
-//! How this host reaches the cluster's servers: certificates and logins. They come from the inventory, or from the configuration of
-//! this host's Patroni, and never leave the host.
+//! How this host reaches the cluster's servers: certificates and logins. They come from the inventory, from the configuration of this
+//! host's Patroni, or from libpq's password file, and never leave the host.
 
 mod config;
 mod connect;
 mod haproxy;
+mod passfile;
 mod tls;
 
-use std::net::SocketAddr;
+use std::{
+    net::SocketAddr,
+    sync::{Arc, Mutex},
+};
 
 use tokio_postgres::{Config, config::SslMode};
 
+use config::ConfigError;
 pub(crate) use config::PatroniConfig;
-pub(crate) use connect::{CONNECT, client, connect, connector, each_address, each_host, without_hosts};
+pub(crate) use connect::{
+    CONNECT, client, connect, connector, each_address, each_host, names_user, without_hosts,
+};
 pub(crate) use haproxy::haproxy_config;
 pub(crate) use tls::{Tls, TlsError};
 
@@ -31,6 +38,8 @@ pub(crate) struct Access {
     /// For etcd; `None` if it is served by HTTP.
     etcd: Option<Tls>,
     pub(crate) etcd_login: Option<Login>,
+    /// The token of the last login to etcd, or `None` before the first. All requests share it.
+    pub(crate) etcd_token: Arc<Mutex<Option<String>>>,
     /// For every PostgreSQL, without a host.
     postgres: Config,
     /// What is missing, in words.
@@ -44,9 +53,10 @@ impl Access {
         let needed = cluster.postgres.is_none() || with_tls || cluster.patroni.https;
         // A host that has only etcd or `HAProxy` needs no login.
         let nodes = cluster.nodes.iter().map(|node| &node.transport);
-        let is_used = nodes.chain([cluster.observed_from(), cluster.written_from()]).any(is_here);
+        let is_watched_from = nodes.chain([cluster.observed_from()]).any(is_here);
+        let is_written_from = is_here(cluster.written_from());
         let mut troubles = Vec::new();
-        let config = match node_here(cluster).filter(|_| cluster.lab.is_none()).map(PatroniConfig::of) {
+        let config = match config_here(cluster) {
             Some(Ok(config)) => config,
             Some(Err(error)) if needed => {
                 troubles.push(in_a_line(&error));
@@ -66,8 +76,13 @@ impl Access {
         let rest = tls(cluster.patroni.https, rest_certificates(&config));
         let etcd = tls(with_tls, etcd_certificates(&config));
         let postgres = postgres(cluster, &config);
-        if postgres.get_user().is_none() {
-            let help = "add [postgres] with `user`, `password` and `database` to the inventory";
+        let needs_login = is_watched_from || !names_user(&cluster.written_to());
+        if postgres.get_user().is_none() && needs_login {
+            let help = if is_watched_from {
+                "add [postgres] with `user`, `password` and `database` to the inventory"
+            } else {
+                "name a `user` in `connect` of [client]"
+            };
             troubles.push(format!("no login for PostgreSQL is known on this host: {help}"));
         }
         Self {
@@ -76,14 +91,15 @@ impl Access {
                 .or_else(|| login(&config, "restapi.authentication")),
             etcd,
             etcd_login: cluster.etcd.login.clone().or_else(|| login(&config, "etcd3")),
+            etcd_token: Arc::default(),
             postgres,
-            troubles: if is_used { troubles } else { Vec::new() },
+            troubles: if is_watched_from || is_written_from { troubles } else { Vec::new() },
         }
     }
 
     /// Returns a node's REST API.
     pub(crate) fn rest(&self, node: &Node) -> RestApi {
-        let address = SocketAddr::new(node.address, node.rest_port);
+        let address = SocketAddr::new(node.rest_address.unwrap_or(node.address), node.rest_port);
         RestApi { address, tls: self.rest.clone() }
     }
 
@@ -127,10 +143,15 @@ fn http(tls: Option<&Tls>) -> reqwest::ClientBuilder {
     }
 }
 
-/// Returns the node whose Patroni this process can ask, preferably the one on this host itself.
-fn node_here(cluster: &Inventory) -> Option<&Node> {
-    let here = || cluster.nodes.iter().filter(|node| is_here(&node.transport));
-    here().find(|node| is_own(&node.transport)).or_else(|| here().next())
+/// Reads the configuration of a Patroni on this machine, preferably of the one on this host itself. If the first node's container is
+/// stopped, the next node has the same logins. The inventory of a lab has all of them.
+fn config_here(cluster: &Inventory) -> Option<Result<PatroniConfig, ConfigError>> {
+    let is_used = |node: &&Node| cluster.lab.is_none() && is_here(&node.transport);
+    let mut here: Vec<&Node> = cluster.nodes.iter().filter(is_used).collect();
+    here.sort_by_key(|node| !is_own(&node.transport));
+    let mut configs = here.into_iter().map(PatroniConfig::of);
+    let first = configs.next()?;
+    Some(first.or_else(|error| configs.find_map(Result::ok).ok_or(error)))
 }
 
 /// Returns the files that Patroni's own requests to other members use.
@@ -189,6 +210,7 @@ fn postgres(cluster: &Inventory, config: &PatroniConfig) -> Config {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use netsplit_model::cluster::{Client, Observer, Target, Timings};
 
     #[test]
     fn logins_come_from_the_inventory_or_else_from_patroni() {
@@ -215,6 +237,46 @@ mod tests {
             let text = format!("postgresql: {{authentication: {{superuser: {{{superuser}}}}}}}");
             let seen = postgres(&cluster, &PatroniConfig::parsed(&text, &[])).get_ssl_mode();
             assert_eq!(seen, expected, "{superuser}");
+        }
+    }
+
+    #[test]
+    fn a_host_with_only_the_client_needs_only_the_login_of_the_client() {
+        let elsewhere = |name: &str| format!("ssh:{name}").parse().expect("a target");
+        for (connect, observer, is_missing) in [
+            ("host=10.0.0.9 user=app password=x", elsewhere("db1"), false),
+            ("postgres://app:x@10.0.0.9/shop", elsewhere("db1"), false),
+            ("host=10.0.0.9", elsewhere("db1"), true),
+            ("host=10.0.0.9 user=app", Target::Local, true),
+        ] {
+            let node = Node::new("db1", elsewhere("db1"), [10, 0, 0, 1].into());
+            let cluster = Inventory {
+                observer: Some(Observer { transport: observer }),
+                client: Some(Client { connect: connect.to_owned(), from: Some(Target::Local) }),
+                ..Inventory::new("main", Timings::DEFAULT, vec![node])
+            };
+            let troubles = Access::of(&cluster).troubles;
+            assert_eq!(!troubles.is_empty(), is_missing, "{connect}: {troubles:?}");
+        }
+    }
+
+    #[test]
+    fn a_stopped_container_hides_no_login() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let file = folder.path().join("patroni.yml");
+        std::fs::write(&file, "postgresql: {authentication: {superuser: {username: admin}}}")
+            .expect("a file");
+        let node = |name: &str, place: &str, last| {
+            Node::new(name, place.parse().expect("a target"), [10, 0, 0, last].into())
+        };
+        let stopped = node("pg1", "container:netsplit-there-is-none-of-this-name", 1);
+        let next = node("pg2", "netns:netsplit-there-is-none-of-this-name", 2);
+        let next = Node { patroni_config: Some(file), ..next };
+        for (nodes, user, troubles) in
+            [(vec![stopped.clone(), next], Some("admin"), 0), (vec![stopped], None, 2)]
+        {
+            let access = Access::of(&Inventory::new("main", Timings::DEFAULT, nodes));
+            assert_eq!((access.postgres.get_user(), access.troubles.len()), (user, troubles), "{access:?}");
         }
     }
 

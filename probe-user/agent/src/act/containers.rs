@@ -1,6 +1,6 @@
 //! docker and podman as the service managers of their containers.
 
-use std::{ffi::OsStr, process::Command, time::Duration};
+use std::{ffi::OsStr, process::Command, sync::Arc, time::Duration};
 
 use super::ServiceManager;
 use crate::host::{Container, ContainerError, PatroniProcess, Process, Program, command_of};
@@ -17,7 +17,7 @@ const GRACE: &str = "3600";
 
 /// All containers of this machine. netsplit assumes that each container runs exactly as long as its Patroni, or as its etcd or `HAProxy` if
 /// it has no Patroni.
-pub(super) struct Containers;
+struct Containers;
 
 /// Returns a command for a node's container, such as `docker stop NAME`. The container may be stopped.
 fn command(node: &Node, verb: impl IntoIterator<Item: AsRef<OsStr>>) -> Result<Command, Failure> {
@@ -82,4 +82,15 @@ impl ServiceManager for Containers {
         let restart = command(node, ["restart"]).map(|restart| Program::new(restart).words);
         restart.unwrap_or_else(|error| format!("make the container again: {error}"))
     }
+}
+
+/// Returns what manages a node's servers: docker or podman for a container, or else the cluster's own manager.
+pub(crate) fn manager_of(
+    node: &Node,
+    services: Option<&Arc<dyn ServiceManager>>,
+) -> Option<Arc<dyn ServiceManager>> {
+    if let Target::Container(_) = node.transport {
+        return Some(Arc::new(Containers));
+    }
+    services.filter(|services| services.manages(node)).cloned()
 }

@@ -3,9 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use super::{ActError, ServiceManager, Undo, UntilEnd, manager_of};
-use crate::host::{Process, is_here};
+use crate::host::{Process, observer};
 use netsplit_model::{
-    agent::Stop,
+    agent::StopCheck,
     cluster::{Inventory, Node, Target},
 };
 
@@ -21,7 +21,7 @@ pub(super) struct ActionContext<'a> {
     /// How long the action may take.
     pub(super) timeout: Duration,
     /// Returns whether the run was interrupted.
-    pub(super) stop: &'a Stop<'a>,
+    pub(super) stop: &'a StopCheck<'a>,
     /// Collects what must be undone at the end of the run.
     pub(super) until_end: &'a UntilEnd,
 }
@@ -97,9 +97,4 @@ impl<'a> ActionContext<'a> {
             ))
         })
     }
-}
-
-/// Returns where requests to the cluster start: at the observer's place, or here if that is on another host.
-pub(super) fn observer(cluster: &Inventory) -> &Target {
-    Some(cluster.observed_from()).filter(|target| is_here(target)).unwrap_or(&Target::Local)
 }

@@ -11,7 +11,7 @@ use netsplit_model::{
 pub(crate) enum ActError {
     /// The network namespace could not be entered.
     #[error(transparent)]
-    Place(#[from] NamespaceError),
+    Namespace(#[from] NamespaceError),
     /// A server's process could not be found or signalled.
     #[error(transparent)]
     Process(#[from] ProcessError),

@@ -3,9 +3,11 @@
 mod containers;
 mod context;
 mod error;
+mod left_behind;
 mod notes;
 mod patroni;
 mod reboot;
+mod reserve;
 mod run;
 mod server;
 mod services;
@@ -14,19 +16,21 @@ mod undo;
 
 use std::sync::Arc;
 
-use containers::Containers;
+pub(crate) use containers::manager_of;
 use context::ActionContext;
 use error::ActError;
-pub(crate) use notes::left_stopped;
+pub(crate) use left_behind::left_behind;
+#[cfg(test)]
+pub(crate) use patroni::fakes::patroni as made_up_patroni;
+pub(crate) use reserve::reserve;
 pub use services::ServiceManager;
-pub(crate) use services::manager_of;
 pub use systemd::Systemd;
 pub(crate) use systemd::unit_of;
 pub(crate) use undo::UntilEnd;
 use undo::{Undo, Undone};
 
 use netsplit_model::{
-    agent::{ActionOutcome, ActionRequest, Operation, Stop},
+    agent::{ActionOutcome, ActionRequest, Operation, StopCheck},
     cluster::Inventory,
 };
 
@@ -37,12 +41,12 @@ pub(crate) fn perform(
     cluster: &Inventory,
     services: Option<&Arc<dyn ServiceManager>>,
     until_end: &UntilEnd,
-    stop: &Stop<'_>,
+    stop: &StopCheck<'_>,
 ) -> Result<ActionOutcome, ActError> {
     let node = act.node.as_ref().map(|name| context::node_of(name, cluster, services)).transpose()?;
     let context =
         ActionContext { cluster, services, node: node.as_ref(), timeout: act.timeout, stop, until_end };
-    let done = match &act.operation {
+    match &act.operation {
         Operation::Kill { server, signal } => server::kill(*server, *signal, &context),
         Operation::Pause(server) => server::pause(*server, &context),
         Operation::Resume(server) => server::resume(*server, &context),
@@ -51,9 +55,5 @@ pub(crate) fn perform(
         Operation::Reboot { clean, off } => reboot::reboot(*clean, *off, &context),
         Operation::Run(words) => run::run(words, &context),
         Operation::Patroni(request) => patroni::ask(request, &context),
-    }?;
-    if let (Operation::Start(server) | Operation::Resume(server), Some(node)) = (&act.operation, &node) {
-        notes::forget(*server, node);
     }
-    Ok(done)
 }

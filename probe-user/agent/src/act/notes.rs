@@ -1,38 +1,83 @@
-//! Notes on this host of the servers that agents have stopped or paused. If netsplit is killed before it lets them run again, the next
-//! command on the host learns that from the notes.
+//! Notes on this host of what agents have changed: servers that they have stopped or paused, and maintenance mode. If netsplit is killed
+//! before it undoes a change, the next command on the host learns that from the note. The nodes that a run has reserved have notes, too.
 //!
-//! Each note is a file, and its agent keeps it locked. So a note that is not locked is that of a killed agent.
+//! Each note is a file, and its agent keeps it locked. So a note that is not locked is that of a killed agent. A stopped agent never
+//! unlocks its notes, so the next agent that finds one of them kills it.
 
 use std::{
     fs::{self, DirBuilder, File},
     io::{self, Write},
     os::unix::fs::{DirBuilderExt, MetadataExt, lchown},
     path::{Path, PathBuf},
-    sync::Arc,
 };
 
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 
-use super::{ServiceManager, Systemd, manager_of, server::recover};
-use crate::host::is_own;
+use crate::{
+    backend::lock_holder,
+    host::{Process, arguments, file_name, is_own, observer},
+};
 use netsplit_model::{
-    agent::PutBack,
-    cluster::{Inventory, Node, Server, Target},
+    agent::Reservation,
+    cluster::{Inventory, Node, Observer, Server, Target},
     events::LeftBehind,
 };
 
-/// The folder of the notes. A reboot empties it, and starts the servers.
-const FOLDER: &str = "/run/netsplit";
+/// The folder of the notes. A reboot empties it, and starts the servers. It does not end maintenance mode.
+pub(super) const FOLDER: &str = "/run/netsplit";
 
-/// The content of a note.
+/// The content of a note: what has to be undone, and what another agent needs for that. Or the run that has reserved a node.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
-struct Stopped {
-    server: Server,
-    /// The node that it ran on. Its transport is `local` if that is this host, because each controller has its own name for the host.
-    node: Node,
-    /// The systemd unit that ran it.
-    unit: Option<String>,
+#[serde(untagged)]
+pub(super) enum NotedChange {
+    /// A server was stopped or paused.
+    Server {
+        server: Server,
+        /// The node that it ran on.
+        node: Box<Node>,
+        /// The systemd unit that ran it.
+        unit: Option<String>,
+    },
+    /// Maintenance mode was switched on.
+    Maintenance { cluster: Box<Inventory> },
+    /// A run uses the node at this place. There is nothing to undo.
+    Run { place: Target, run: Reservation },
+}
+
+impl NotedChange {
+    /// Describes a server that is about to be stopped or paused.
+    pub(super) fn of_server(server: Server, node: &Node, unit: Option<String>) -> Self {
+        Self::Server { server, node: Box::new(as_seen_here(node)), unit }
+    }
+
+    /// Describes a cluster whose maintenance mode is about to be switched on. The note gets no password of the inventory.
+    pub(super) fn of_maintenance(cluster: &Inventory) -> Self {
+        let nodes = cluster.nodes.iter().map(as_seen_here).collect();
+        let known = Inventory {
+            patroni: cluster.patroni.clone(),
+            observer: Some(Observer { transport: place_of(observer(cluster)) }),
+            tls: cluster.tls.clone(),
+            ..Inventory::new(&cluster.scope, cluster.timings, nodes)
+        };
+        Self::Maintenance { cluster: Box::new(known) }
+    }
+
+    /// Describes a run that reserves a node.
+    pub(super) fn of_run(run: &Reservation, node: &Node) -> Self {
+        Self::Run { place: place_of(&node.transport), run: run.clone() }
+    }
+
+    /// Returns the name of the note's file. Two clusters on this machine may have the same names, so it begins with a place.
+    pub(super) fn file_name(&self) -> String {
+        match self {
+            Self::Server { server, node, .. } => format!("{}-{server}", node.transport),
+            Self::Maintenance { cluster } => {
+                format!("{}-{}-maintenance", cluster.observed_from(), cluster.scope.replace('/', "-"))
+            }
+            Self::Run { place, .. } => format!("{place}-run"),
+        }
+    }
 }
 
 /// A note that this process has locked. Dropping it removes the file.
@@ -44,23 +89,25 @@ pub(super) struct Note {
 }
 
 impl Note {
-    /// Notes that a server is about to be stopped or paused. Returns `None` if that is noted already, or if the node is in a lab, which
-    /// netsplit repairs as a whole.
-    pub(super) fn of(server: Server, node: &Node, unit: Option<String>, cluster: &Inventory) -> Option<Self> {
+    /// Notes a change before it is made. Returns `None` if that is noted already, or if the cluster is a lab, which netsplit repairs as a
+    /// whole.
+    pub(super) fn of(change: &NotedChange, cluster: &Inventory) -> Option<Self> {
         if cluster.lab.is_some() {
             return None;
         }
-        let stopped = Stopped { server, node: Node { transport: place_of(node), ..node.clone() }, unit };
-        Self::write(Path::new(FOLDER), &stopped).unwrap_or_else(|error| {
-            let node = &node.name;
-            tracing::warn!(%error, "{FOLDER} cannot be written: if netsplit is killed, start {server} on {node} by hand");
+        Self::write(Path::new(FOLDER), change).unwrap_or_else(|error| {
+            tracing::warn!(
+                %error,
+                "{FOLDER} cannot be written: if netsplit is killed, undo by hand what this step changes"
+            );
             None
         })
     }
 
-    fn write(folder: &Path, stopped: &Stopped) -> io::Result<Option<Self>> {
-        let text = serde_json::to_vec(stopped)?;
-        let path = path_of(folder, stopped.server, &stopped.node);
+    /// Does the same in this folder, for any cluster.
+    pub(super) fn write(folder: &Path, change: &NotedChange) -> io::Result<Option<Self>> {
+        let text = serde_json::to_vec(change)?;
+        let path = folder.join(change.file_name());
         loop {
             DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
             // A process with capabilities may run as another user. That user could then write notes that root believes.
@@ -72,7 +119,7 @@ impl Note {
                 Ok(file) => match Self::lock(path.clone(), file) {
                     None => return Ok(None),
                     // Another agent has just removed this note.
-                    Some(note) if note.locked.metadata()?.nlink() == 0 => note.leave(),
+                    Some(note) if note.is_removed() => {}
                     Some(mut note) => {
                         note.locked.set_len(0)?;
                         note.locked.write_all(&text)?;
@@ -83,10 +130,13 @@ impl Note {
         }
     }
 
-    /// Returns `None` if the agent that wrote the note still runs.
+    /// Returns `None` if the agent that wrote the note still runs. Kills that agent if it is stopped.
     fn lock(path: PathBuf, locked: File) -> Option<Self> {
-        flock(&locked, FlockOperation::NonBlockingLockExclusive).ok()?;
-        Some(Self { path, stays: false, locked })
+        let lock = || flock(&locked, FlockOperation::NonBlockingLockExclusive).is_ok();
+        if lock() || (kill_stopped_agent(&locked) && lock()) {
+            return Some(Self { path, stays: false, locked });
+        }
+        None
     }
 
     /// Returns the note of a killed agent.
@@ -95,8 +145,19 @@ impl Note {
         Self::lock(path, file)
     }
 
-    /// Leaves the file for the next command on this host.
-    pub(super) fn leave(mut self) {
+    /// Removes the file. If the change could not be undone, leaves it for the next command on this host.
+    pub(super) fn close(self, is_undone: bool) {
+        if !is_undone {
+            self.leave();
+        }
+    }
+
+    /// Returns whether the file has been removed. Another agent may have written a file with the same name since.
+    fn is_removed(&self) -> bool {
+        self.locked.metadata().is_ok_and(|file| file.nlink() == 0)
+    }
+
+    fn leave(mut self) {
         self.stays = true;
     }
 }
@@ -104,92 +165,84 @@ impl Note {
 impl Drop for Note {
     fn drop(&mut self) {
         // The folder stays if it has other notes.
-        if !self.stays && fs::remove_file(&self.path).is_ok() {
+        if !self.stays && !self.is_removed() && fs::remove_file(&self.path).is_ok() {
             let _ = self.path.parent().map(fs::remove_dir);
         }
     }
 }
 
-/// Removes the note that a killed agent has left of a server that runs again. An agent that still runs removes its own notes.
-pub(super) fn forget(server: Server, node: &Node) {
-    drop(Note::orphan(path_of(Path::new(FOLDER), server, node)));
+/// Returns the process that keeps a note locked, if a signal has stopped that process.
+pub(super) fn stopped_holder(note: &File) -> Option<Process> {
+    let file = note.metadata().ok()?;
+    Process::open(lock_holder((file.dev(), file.ino()))?).filter(Process::is_paused)
 }
 
-/// Finds the servers that killed agents have left stopped or paused. With `start`, lets them run again.
-pub(crate) fn left_stopped(start: bool) -> PutBack {
-    let mut all = PutBack::default();
-    for orphan in orphans(Path::new(FOLDER)) {
-        let (note, Stopped { server, node, unit }) = match orphan {
-            Ok(orphan) => orphan,
-            Err(unreadable) => {
-                all.failed.push(unreadable);
-                continue;
-            }
-        };
-        let systemd = Systemd::of_this_host().map(|systemd| systemd.with_unit(server, unit));
-        let systemd = systemd.map(|systemd| Arc::new(systemd) as Arc<dyn ServiceManager>);
-        match recover(server, &node, manager_of(&node, systemd.as_ref()).as_deref(), start) {
-            Ok(done) => all.done.extend(done),
-            Err(left) => {
-                note.leave();
-                all.failed.push(left);
-            }
-        }
-    }
-    all
+/// Kills the agent that keeps a note locked, if it is stopped. Returns whether it has ended. If its run goes on, the controller opens
+/// another agent.
+///
+/// On its own machine, the controller itself has the notes. It is not killed: its operator may have pressed Ctrl-Z.
+fn kill_stopped_agent(note: &File) -> bool {
+    let is_agent = |process: &Process| {
+        arguments(process.pid())
+            .first()
+            .is_some_and(|program| file_name(program).starts_with("netsplit-agent"))
+    };
+    let Some(agent) = stopped_holder(note).filter(is_agent) else { return false };
+    tracing::warn!("the agent of a run was stopped (process {}), so netsplit kills it", agent.pid());
+    agent.kill()
 }
 
 /// Returns the notes of killed agents. A note that cannot be read stays for the operator.
-fn orphans(folder: &Path) -> Vec<Result<(Note, Stopped), LeftBehind>> {
+pub(super) fn orphans(folder: &Path) -> Vec<Result<(Note, NotedChange), LeftBehind>> {
     let notes = fs::read_dir(folder).into_iter().flatten().flatten();
     let read = |path| {
         let note = Note::orphan(path)?;
         match serde_json::from_reader(&note.locked) {
-            Ok(stopped) => Some(Ok((note, stopped))),
-            // The agent was killed while it wrote the note, before it stopped the server. Dropping the note removes it.
+            Ok(change) => Some(Ok((note, change))),
+            // The agent was killed while it wrote the note, before it changed anything. Dropping the note removes it.
             Err(error) if error.is_eof() => None,
             Err(error) => {
                 let path = note.path.display().to_string();
                 note.leave();
                 let what = format!(
-                    "a server may be stopped: {path} names it, but another version of netsplit wrote this note, and this version cannot \
-                     read it ({error}). Start the server if it does not run, then delete the note"
+                    "a server may be stopped, or maintenance mode may be on: {path} says which, but another version of netsplit wrote \
+                     this note, and this version cannot read it ({error}). Undo the change, then delete the note"
                 );
                 Some(Err(LeftBehind { what, node: None, command: format!("rm '{path}'") }))
             }
         }
     };
-    notes.filter_map(|entry| read(entry.path())).collect()
+    let mut all: Vec<_> = notes.filter_map(|entry| read(entry.path())).collect();
+    // The login for Patroni's REST API is known only while Patroni runs here.
+    all.sort_by_key(|orphan| matches!(orphan, Ok((_, NotedChange::Maintenance { .. }))));
+    all
 }
 
-/// Returns the place of a node, by a name that does not depend on the controller.
-fn place_of(node: &Node) -> Target {
-    if is_own(&node.transport) { Target::Local } else { node.transport.clone() }
+/// Returns a node with a place whose name does not depend on the controller.
+fn as_seen_here(node: &Node) -> Node {
+    Node { transport: place_of(&node.transport), ..node.clone() }
 }
 
-/// Two clusters on this machine may have nodes of the same name, so the file is named after the node's place.
-fn path_of(folder: &Path, server: Server, node: &Node) -> PathBuf {
-    folder.join(format!("{}-{server}", place_of(node)))
+fn place_of(target: &Target) -> Target {
+    if is_own(target) { Target::Local } else { target.clone() }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::host::{Process, fakes::Postmaster};
+    use crate::host::fakes::INVENTORY;
 
     #[test]
     fn only_the_notes_of_killed_agents_are_found() {
         let parent = tempfile::tempdir().expect("a folder");
         let folder = parent.path().join("notes");
-        let stopped = |server| Stopped {
-            server,
-            node: Node::new("pg1", Target::Local, [10, 0, 0, 1].into()),
-            unit: Some("patroni@16-main.service".to_owned()),
-        };
+        let pg1 = Node::new("pg1", Target::Local, [10, 0, 0, 1].into());
+        let stopped =
+            |server| NotedChange::of_server(server, &pg1, Some("patroni@16-main.service".to_owned()));
         let write = |server| Note::write(&folder, &stopped(server)).expect("a folder of its own");
         let found = || {
             let orphans = orphans(&folder).into_iter().filter_map(Result::ok);
-            let leave = |(note, found): (Note, Stopped)| {
+            let leave = |(note, found): (Note, NotedChange)| {
                 note.leave();
                 found
             };
@@ -213,6 +266,26 @@ mod tests {
     }
 
     #[test]
+    fn servers_are_started_before_maintenance_mode_is_switched_off() {
+        let parent = tempfile::tempdir().expect("a folder");
+        let folder = parent.path().join("notes");
+        let cluster = Inventory::parse(INVENTORY, "x.toml").expect("an inventory");
+        let written =
+            Note::write(&folder, &NotedChange::of_maintenance(&cluster)).expect("a folder of its own");
+        written.expect("the first note").leave();
+        let text = fs::read_to_string(folder.join("local-main-maintenance")).expect("the note");
+        assert!(!text.contains("secret"), "no password is written: {text}");
+        // The first versions noted only servers.
+        let old = r#"{"server":"patroni","node":{"name":"pg1","transport":"local","address":"10.0.0.1"},"unit":null}"#;
+        fs::write(folder.join("local-Patroni"), old).expect("a file");
+        let found = orphans(&folder).into_iter().map(|orphan| orphan.expect("a note that can be read").1);
+        let pg1 = Node::new("pg1", Target::Local, [10, 0, 0, 1].into());
+        let expected =
+            [NotedChange::of_server(Server::Patroni, &pg1, None), NotedChange::of_maintenance(&cluster)];
+        assert!(found.eq(expected));
+    }
+
+    #[test]
     fn a_note_of_another_version_is_left_to_the_operator() {
         let folder = tempfile::tempdir().expect("a folder");
         let file = folder.path().join("local-etcd");
@@ -221,27 +294,5 @@ mod tests {
         let [Err(left)] = &orphans[..] else { panic!("{orphans:?}") };
         assert!(left.command.starts_with("rm ") && left.command.contains("local-etcd"), "{left}");
         assert!(file.exists());
-    }
-
-    #[test]
-    fn only_a_server_that_does_not_run_is_left_behind() {
-        let postmaster = Postmaster::start();
-        let node = postmaster.node();
-        let recover = |start| recover(Server::Postgres, &node, None, start);
-        assert_eq!(recover(false), Ok(None));
-        let paused = Process::of(Server::Postgres, &node).expect("it runs").pause().expect("its own child");
-        postmaster.wait_for_state('T');
-        let left = recover(false).expect_err("it is paused");
-        assert!(left.to_string().starts_with("pg1: PostgreSQL is paused"), "{left}");
-        assert!(recover(true).is_ok_and(|done| done.is_some_and(|done| done.ends_with("goes on"))));
-        postmaster.wait_for_state('S');
-        drop(paused);
-    }
-
-    #[test]
-    fn the_servers_of_a_node_that_is_gone_need_no_start() {
-        let place = "netns:there-is-none-of-this-name".parse().expect("a target");
-        let node = Node::new("pg1", place, [10, 0, 0, 1].into());
-        assert_eq!(recover(Server::Patroni, &node, None, true), Ok(None));
     }
 }

@@ -11,10 +11,14 @@ use super::{
     server::{runs_again, shut_down, started},
     systemd::reboot_soon,
 };
-use crate::host::{Process, ProcessError, is_own};
+use crate::{
+    cut,
+    host::{Process, ProcessError, is_own},
+};
 use netsplit_model::{
     agent::ActionOutcome,
     cluster::{Node, Server, Target},
+    cut::CutStatus,
     events::LeftBehind,
 };
 
@@ -42,6 +46,18 @@ pub(super) fn reboot(
     if node.transport == Target::Local {
         return Err(ActError::Impossible(format!(
             "{} is the machine that netsplit itself runs on, and its reboot would end the run: start the run on another host",
+            node.name
+        )));
+    }
+    // A container that starts again gets a new network namespace, unless it shares that of another one.
+    if let Target::Container(_) = node.transport
+        && let Some(CutStatus { id, .. }) = cut::status()
+            .unwrap_or_default()
+            .into_iter()
+            .find(|cut| !cut.expired && cut.target == node.transport)
+    {
+        return Err(ActError::Impossible(format!(
+            "netsplit cannot reboot {}: the cut {id} would end there; revert the cut first",
             node.name
         )));
     }

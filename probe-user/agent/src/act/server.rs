@@ -7,7 +7,10 @@ use std::{
 
 use rustix::process::Signal as Number;
 
-use super::{ActError, ActionContext, ServiceManager, Undo, Undone, notes::Note};
+use super::{
+    ActError, ActionContext, ServiceManager, Undo, Undone,
+    notes::{Note, NotedChange},
+};
 use crate::host::{Process, ProcessError, Program, revert_command};
 use netsplit_model::{
     agent::{ActionOutcome, Signal},
@@ -54,17 +57,14 @@ pub(super) fn pause(server: Server, context: &ActionContext<'_>) -> Result<Actio
     let node = home(server, context)?;
     let process = Process::of(server, node)?;
     let what = named(server, node, &process);
-    let record = Note::of(server, node, None, context.cluster);
+    let record = Note::of(&NotedChange::of_server(server, node, None), context.cluster);
     let paused = process.pause()?;
     let stopped = match paused.count() {
         1 => format!("{what} is stopped"),
         several => format!("{what} is stopped, {several} processes in all"),
     };
-    context.until_end(Undo::new(move || {
-        let resumed = paused.resume();
-        drop(record);
-        Ok((resumed > 0).then(|| format!("{what} goes on")))
-    }));
+    context
+        .until_end(Undo::noted(record, move || Ok((paused.resume() > 0).then(|| format!("{what} goes on")))));
     Ok(said(stopped))
 }
 
@@ -171,16 +171,10 @@ pub(super) fn runs_again(server: Server, context: &ActionContext<'_>, node: &Nod
     }
     let manager = context.manager(node);
     let unit = manager.as_ref().and_then(|manager| manager.remember(server, node));
-    let record = Note::of(server, node, unit, context.cluster);
+    let record = Note::of(&NotedChange::of_server(server, node, unit), context.cluster);
     let (node, before) = (node.clone(), Process::of(server, node).ok());
-    context.until_end(Undo::new(move || {
-        let undone = start_again(server, &node, manager.as_deref(), before.as_ref());
-        if undone.is_err()
-            && let Some(record) = record
-        {
-            record.leave();
-        }
-        undone
+    context.until_end(Undo::noted(record, move || {
+        start_again(server, &node, manager.as_deref(), before.as_ref())
     }));
 }
 

@@ -1,11 +1,10 @@
 //! The interface to what starts a cluster's servers and switches its machines off and on.
 
-use std::{process::Command, sync::Arc};
+use std::process::Command;
 
-use super::Containers;
 use netsplit_model::{
     causes::Failure,
-    cluster::{Node, Server, Target},
+    cluster::{Node, Server},
 };
 
 /// Starts and stops the servers of one cluster. A lab implements it for its own machines, [`Systemd`](super::Systemd) for
@@ -53,15 +52,4 @@ pub trait ServiceManager: Send + Sync {
 
     /// Returns the command with which an operator starts a server again.
     fn remedy(&self, server: Server, node: &Node) -> String;
-}
-
-/// Returns what manages a node's servers: docker or podman for a container, or else the cluster's own manager.
-pub(crate) fn manager_of(
-    node: &Node,
-    services: Option<&Arc<dyn ServiceManager>>,
-) -> Option<Arc<dyn ServiceManager>> {
-    if let Target::Container(_) = node.transport {
-        return Some(Arc::new(Containers));
-    }
-    services.filter(|services| services.manages(node)).cloned()
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Mutex;
 
+use super::notes::Note;
 use netsplit_model::{events::LeftBehind, lock};
 
 /// The result of undoing something: what was done, `None` if there was nothing to do, or what could not be undone.
@@ -18,6 +19,17 @@ impl Undo {
     /// Creates an entry for the end of the run.
     pub(super) fn new(undo: impl FnOnce() -> Undone + Send + 'static) -> Self {
         Self(Box::new(undo))
+    }
+
+    /// Creates an entry for a change that is noted on this host. The note stays if the change cannot be undone.
+    pub(super) fn noted(note: Option<Note>, undo: impl FnOnce() -> Undone + Send + 'static) -> Self {
+        Self::new(move || {
+            let undone = undo();
+            if let Some(note) = note {
+                note.close(undone.is_ok());
+            }
+            undone
+        })
     }
 }
 

@@ -16,24 +16,42 @@ use std::{collections::BTreeSet, fmt};
 
 use probe_ebpf::abi::{Hook, LOOPBACK_IFINDEX};
 
-use super::{Capabilities, Enforcer, Interface, XdpState, datapath::Ebpf, nft::Nft};
+use super::{Capabilities, CutError, Interface, XdpState, datapath::is_device, interface::named};
 use netsplit_model::{
+    cluster::Target,
     cut::{Backend, BackendChoice, HookKind, UnsupportedRule},
     policy::{Action, Direction, PlannedRule},
 };
 
-/// Returns the enforcer for this choice.
-pub fn enforcer(choice: BackendChoice) -> &'static dyn Enforcer {
-    match choice {
-        BackendChoice::Nft => &Nft,
-        BackendChoice::Auto if why_nft().is_some() => &Nft,
-        BackendChoice::Xdp | BackendChoice::Tc | BackendChoice::Auto => &Ebpf,
+/// Returns the interfaces on which a rule applies: those that it names, or else all that are up.
+pub fn holds_on<'a>(
+    target: &Target,
+    rule: &'a PlannedRule,
+    present: &'a [Interface],
+) -> Result<Vec<&'a Interface>, CutError> {
+    let number = rule.origin + 1;
+    let missing = |name: &&String| !present.iter().any(|interface| interface.name == **name);
+    if let Some(interface) = rule.interfaces.iter().find(missing) {
+        return Err(CutError::NoSuchInterface {
+            rule: number,
+            interface: interface.clone(),
+            target: target.clone(),
+            present: present.iter().map(|interface| interface.name.clone()).collect(),
+        });
     }
-}
-
-/// Returns why `auto` uses nft on this host, or `None` if it does not.
-pub fn why_nft() -> Option<String> {
-    Ebpf.missing()
+    let on: Vec<&Interface> = if rule.interfaces.is_empty() {
+        present
+            .iter()
+            .filter(|interface| interface.up && !is_device(&interface.name))
+            .filter(|interface| interface.index != LOOPBACK_IFINDEX || rule.loopback)
+            .collect()
+    } else {
+        named(rule, present).collect()
+    };
+    if on.is_empty() {
+        return Err(CutError::NoInterfaceUp { rule: number, target: target.clone() });
+    }
+    Ok(on)
 }
 
 /// The hook of an interface at which a program is attached.

@@ -1,16 +1,18 @@
 //! The interface of all backends. The code that applies, reverts and reads cuts knows nothing of eBPF or netfilter.
 //!
-//! To add a backend, implement these traits and add it to [`ENFORCERS`].
+//! To add a backend, implement these traits and add it to [`ENFORCERS`](super::ENFORCERS).
 
-use std::{collections::HashMap, fmt};
+use std::{
+    collections::{BTreeSet, HashMap},
+    fmt,
+};
 
 use jiff::Timestamp;
 use probe_ebpf::abi::Hit;
 
 use super::{
-    CutError, Interface, Reach, datapath,
+    CutError, HostId, Interface, RevertScope,
     datapath::{CutRecord, RuleRecord},
-    nft,
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -20,9 +22,6 @@ use netsplit_model::{
     policy::{NodePlan, PlannedRule},
     proof::PlannedEdge,
 };
-
-/// All enforcers. One of them enforces a cut on all its nodes.
-pub const ENFORCERS: [&dyn Enforcer; 2] = [&datapath::Ebpf, &nft::Nft];
 
 /// A backend that can enforce cuts in the network namespaces of this machine.
 pub trait Enforcer: fmt::Debug + Sync {
@@ -44,14 +43,20 @@ pub trait Enforcer: fmt::Debug + Sync {
     fn is_idle(&self) -> bool;
 
     /// Waits until no other netsplit process changes these namespaces, and locks them.
-    fn turn(&self, targets: &[&Target]) -> Result<Box<dyn Turn>, CutError>;
+    fn lock(&self, targets: &[&Target]) -> Result<Box<dyn NamespaceLock>, CutError>;
 
     /// Returns every cut that it enforces on this machine.
     fn status(&self) -> Result<Vec<CutStatus>, CutError>;
 
-    /// Removes everything that it put on this kernel for the hosts within reach, whatever its state. An error does not
+    /// Returns the other hosts whose cuts it sees on this kernel, and [`Self::status`] does not list. There are none if that lists every
+    /// cut that it sees.
+    fn unlisted_hosts(&self) -> Result<BTreeSet<HostId>, CutError> {
+        Ok(BTreeSet::new())
+    }
+
+    /// Removes everything that it put on this kernel for the hosts in scope, whatever its state. An error does not
     /// stop it: it continues to the end.
-    fn clear(&self, reach: Reach) -> Result<Cleared, CutError>;
+    fn clear(&self, scope: RevertScope) -> Result<Cleared, CutError>;
 
     /// Returns the counters of a cut, one entry for each of its nodes.
     fn meters(&self, cut: &CutId) -> Result<Vec<Box<dyn Meter>>, CutError>;
@@ -64,8 +69,8 @@ pub struct Cleared {
     pub ended: Vec<CutStatus>,
     /// Whether it also removed rules that were in force, and could not read which cuts they belonged to.
     pub unlisted: bool,
-    /// How many rulesets of other hosts it left alone, one for each of their nodes.
-    pub left_alone: usize,
+    /// The other hosts whose cuts it left alone.
+    pub left_alone: BTreeSet<HostId>,
 }
 
 impl Cleared {
@@ -78,20 +83,20 @@ impl Cleared {
     }
 }
 
-/// Removes everything from these sites, and returns the cuts that it removed.
-pub fn remove_sites<'turn>(
-    sites: impl IntoIterator<Item = Box<dyn Site + 'turn>>,
+/// Removes everything from these namespaces, and returns the cuts that it removed.
+pub fn clear_namespaces<'lock>(
+    namespaces: impl IntoIterator<Item = Box<dyn CutNamespace + 'lock>>,
 ) -> Result<Vec<CutStatus>, CutError> {
     let mut ended = Vec::new();
     let mut failed = None;
-    for site in sites {
-        match site.status() {
+    for namespace in namespaces {
+        match namespace.status() {
             Ok(status) => ended.extend(status),
             Err(error) => tracing::debug!(%error, "the cuts of a network namespace could not be read; they \
                 are removed anyway"),
         }
-        // If one site cannot be removed, the others are still removed.
-        if let Err(error) = site.remove() {
+        // If one namespace cannot be cleared, the others are still cleared.
+        if let Err(error) = namespace.clear() {
             failed = failed.or(Some(error));
         }
     }
@@ -99,14 +104,14 @@ pub fn remove_sites<'turn>(
 }
 
 /// The exclusive right to change namespaces, held until it is dropped.
-pub trait Turn: Sync {
+pub trait NamespaceLock: Sync {
     /// Prepares the calling thread's network namespace for a node's rules. All errors should occur here. After an error
     /// the node is as it was.
-    fn prepare<'turn>(
-        &'turn self,
+    fn prepare<'lock>(
+        &'lock self,
         node: &NodePlan,
         options: BackendOptions,
-    ) -> Result<Box<dyn PreparedNode + 'turn>, CutError>;
+    ) -> Result<Box<dyn PreparedNode + 'lock>, CutError>;
 
     /// Separates nodes that an earlier commit has joined, so that nodes can [join](PreparedNode::join) again.
     fn separate(&self) -> Result<(), CutError> {
@@ -114,7 +119,7 @@ pub trait Turn: Sync {
     }
 
     /// Returns every network namespace of this machine in which it enforces something, including incomplete ones.
-    fn sites(&self) -> Result<Vec<Box<dyn Site + '_>>, CutError>;
+    fn namespaces(&self) -> Result<Vec<Box<dyn CutNamespace + '_>>, CutError>;
 }
 
 /// The operator's options.
@@ -173,7 +178,7 @@ pub trait PreparedNode: Send + Sync {
         Ok(())
     }
 
-    /// Has the kernel note some times from now on whether packets already meet the rules of an armed node.
+    /// Lets the kernel record several times, from now on, whether packets already meet the rules of an armed node.
     fn look(&self, _times: u16) {}
 
     /// Returns when packets began to meet the rules. `committed` is when all nodes were committed.
@@ -199,10 +204,11 @@ pub enum Held {
 }
 
 /// A network namespace in which cuts are enforced.
-pub trait Site {
+pub trait CutNamespace {
     /// Returns the target's name, or `None` if it cannot be read.
     fn target(&self) -> Option<Target>;
 
+    /// Returns its cuts. Each names its target as the caller does.
     fn status(&self) -> Result<Vec<CutStatus>, CutError>;
 
     fn holds(&self, cut: &CutId) -> Result<Held, CutError>;
@@ -211,11 +217,16 @@ pub trait Site {
     /// counters or the lease.
     fn note(&mut self, cut: &CutId, probes: &[EdgeProbe]) -> Result<bool, CutError>;
 
+    /// Keeps a cut in force here although it is about to end where it is [`Held::Last`]. Does nothing if the backend never says that.
+    fn keep_without_last(&mut self, _cut: &CutId) -> Result<(), CutError> {
+        Ok(())
+    }
+
     /// Removes one cut if it is here, and returns its final counters.
     fn revert(&mut self, cut: &CutId) -> Result<Option<CutStatus>, CutError>;
 
     /// Removes everything, whatever its state.
-    fn remove(self: Box<Self>) -> Result<(), CutError>;
+    fn clear(self: Box<Self>) -> Result<(), CutError>;
 }
 
 /// The counters of one cut on one node.

@@ -1,6 +1,6 @@
 //! Why a cut could not be applied, read or reverted.
 
-use super::{NftError, PRIVILEGE_FIX, datapath::DatapathError};
+use super::{NftError, PRIVILEGE_FIX, datapath::DatapathError, missing_capabilities};
 use crate::host::NamespaceError;
 use netsplit_model::{
     cluster::{Protected, Target},
@@ -155,4 +155,10 @@ impl From<DatapathError> for CutError {
     fn from(source: DatapathError) -> Self {
         Self::Datapath { target: Target::Local, source: Box::new(source) }
     }
+}
+
+/// Returns an error if a capability is missing.
+pub(crate) fn check_privilege() -> Result<(), CutError> {
+    let missing = missing_capabilities();
+    if missing.is_empty() { Ok(()) } else { Err(CutError::Privilege(missing)) }
 }

@@ -2,7 +2,6 @@
 
 use std::io;
 
-use probe_ebpf::abi::LOOPBACK_IFINDEX;
 use rtnetlink::{
     LinkUnspec,
     packet_core::{NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL},
@@ -13,9 +12,8 @@ use rtnetlink::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{CutError, datapath::is_device};
 use crate::host::netlink::ask;
-use netsplit_model::{cluster::Target, policy::PlannedRule};
+use netsplit_model::policy::PlannedRule;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Interface {
@@ -131,37 +129,6 @@ fn xdp_state(attributes: &[LinkXdp], ours: Option<u32>) -> XdpState {
         Some(id) if Some(id) == ours => XdpState::Ours(mode),
         Some(program) => XdpState::Foreign { program },
     }
-}
-
-/// Returns the interfaces on which a rule applies: those that it names, or else all that are up.
-pub fn holds_on<'a>(
-    target: &Target,
-    rule: &'a PlannedRule,
-    present: &'a [Interface],
-) -> Result<Vec<&'a Interface>, CutError> {
-    let number = rule.origin + 1;
-    let missing = |name: &&String| !present.iter().any(|interface| interface.name == **name);
-    if let Some(interface) = rule.interfaces.iter().find(missing) {
-        return Err(CutError::NoSuchInterface {
-            rule: number,
-            interface: interface.clone(),
-            target: target.clone(),
-            present: present.iter().map(|interface| interface.name.clone()).collect(),
-        });
-    }
-    let on: Vec<&Interface> = if rule.interfaces.is_empty() {
-        present
-            .iter()
-            .filter(|interface| interface.up && !is_device(&interface.name))
-            .filter(|interface| interface.index != LOOPBACK_IFINDEX || rule.loopback)
-            .collect()
-    } else {
-        named(rule, present).collect()
-    };
-    if on.is_empty() {
-        return Err(CutError::NoInterfaceUp { rule: number, target: target.clone() });
-    }
-    Ok(on)
 }
 
 /// Returns the interfaces that a rule names, if they exist.

@@ -69,13 +69,13 @@ pub struct Busy {
 impl Busy {
     /// Creates the error for the lock on the file with this device and inode. netsplit has waited for it since `begun`.
     pub(super) fn with(what: &'static str, begun: Instant, file: (u64, u64)) -> Self {
-        Self { what, waited: begun.elapsed(), holder: holder(file) }
+        Self { what, waited: begun.elapsed(), holder: lock_holder(file) }
     }
 }
 
-/// Returns the process that holds a lock on a file, from a line of `/proc/locks`:
+/// Returns the process that holds a lock on the file with this device and inode, from a line of `/proc/locks`:
 /// `1: FLOCK ADVISORY WRITE PID MAJOR:MINOR:INODE 0 EOF`.
-fn holder((device, inode): (u64, u64)) -> Option<u32> {
+pub(crate) fn lock_holder((device, inode): (u64, u64)) -> Option<u32> {
     let locks = fs::read_to_string("/proc/locks").ok()?;
     let file = format!(" {:02x}:{:02x}:{inode} ", major(device), minor(device));
     let line = locks.lines().find(|line| line.contains(" FLOCK ") && line.contains(&file))?;

@@ -2,12 +2,13 @@
 //!
 //! The code that applies, reverts and reads cuts uses only the traits in `enforcer`. There are two backends: `datapath`
 //! loads eBPF programs into a namespace, attaches them, and switches their tables; `nft` manages a netfilter table.
-//! `choice` selects the backend and the hook, and is pure.
+//! `enforcers` selects the backend. `choice` selects the hook, and is pure.
 
 mod capabilities;
 mod choice;
 pub mod datapath;
 mod enforcer;
+mod enforcers;
 mod error;
 mod interface;
 pub mod kernels;
@@ -18,16 +19,19 @@ mod real_time;
 mod whose;
 
 pub use capabilities::Capabilities;
-pub use choice::{Attachment, Enforcement, choose, enforcer, one_mode_each, why_nft};
+pub use choice::{Attachment, Enforcement, choose, holds_on, one_mode_each};
 pub use enforcer::{
-    BackendOptions, Cleared, CounterSum, CounterValues, ENFORCERS, Enforcer, Held, Meter, PreparedNode, Site,
-    Stamp, Turn, remove_sites,
+    BackendOptions, Cleared, CounterSum, CounterValues, CutNamespace, Enforcer, Held, Meter, NamespaceLock,
+    PreparedNode, Stamp, clear_namespaces,
 };
+pub use enforcers::{ENFORCERS, enforcer, why_nft};
 pub use error::CutError;
-pub use interface::{Interface, InterfaceError, XdpMode, XdpState, bring_up, holds_on, interfaces, link};
+pub(crate) use error::check_privilege;
+pub use interface::{Interface, InterfaceError, XdpMode, XdpState, bring_up, interfaces, link};
 pub use lock::Busy;
+pub(crate) use lock::lock_holder;
 pub use nft::{Nft, NftError};
+pub(crate) use privilege::needed_capabilities;
 pub use privilege::{PRIVILEGE_FIX, missing_capabilities};
-pub(crate) use privilege::{check_privilege, needed_capabilities};
 pub use real_time::RealTimePriority;
-pub use whose::{HostId, Reach};
+pub use whose::{HostId, RevertScope};

@@ -2,8 +2,6 @@
 
 use rustix::thread::{CapabilitySet, capabilities};
 
-use super::CutError;
-
 /// The capabilities that netsplit needs (capabilities(7)), and why. Without one of them netsplit could not see a part
 /// of the machine, and would report no cuts there.
 const NEEDED: [(CapabilitySet, &str); 9] = [
@@ -39,12 +37,6 @@ pub fn missing_capabilities() -> Vec<&'static str> {
 pub const PRIVILEGE_FIX: &str = "run it as root, or give it all that it needs with \
     `setcap cap_net_admin,cap_bpf,cap_perfmon,cap_sys_admin,cap_sys_ptrace,cap_sys_chroot,cap_dac_override,cap_chown,\
     cap_fowner=ep $(command -v netsplit)`";
-
-/// Returns an error if a capability is missing.
-pub(crate) fn check_privilege() -> Result<(), CutError> {
-    let missing = missing_capabilities();
-    if missing.is_empty() { Ok(()) } else { Err(CutError::Privilege(missing)) }
-}
 
 #[cfg(test)]
 mod tests {

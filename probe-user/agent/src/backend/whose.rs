@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::host::pids;
 
 /// A host, by the inode number of its PID namespace (`pid_namespaces(7)`).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct HostId(pub u32);
 
@@ -32,6 +32,14 @@ impl HostId {
         namespace.map_or(Self::UNKNOWN, |file| Self(u32::try_from(file.ino()).unwrap_or(0)))
     }
 
+    /// Returns a name by which the answers of several hosts can be compared. It changes if the wall clock is set.
+    pub fn unique_name(self) -> String {
+        // Containers of systemd-nspawn and LXC have a `boot_id` of their own. All containers see in which second the kernel booted.
+        let stat = fs::read_to_string("/proc/stat").unwrap_or_default();
+        let booted = stat.lines().find_map(|line| line.strip_prefix("btime ")).unwrap_or_default();
+        format!("{booted}/{}", self.0)
+    }
+
     pub fn is_unknown(&self) -> bool {
         *self == Self::UNKNOWN
     }
@@ -46,14 +54,14 @@ impl HostId {
 
 /// The cuts that are ended, by the host that made them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reach {
+pub enum RevertScope {
     /// Those of this host, and those that no running host has made.
     OwnHost,
     /// All on this kernel.
     EveryHost,
 }
 
-impl Reach {
+impl RevertScope {
     pub fn includes(self, host: HostId) -> bool {
         self == Self::EveryHost || !host.is_another()
     }
@@ -65,11 +73,11 @@ mod tests {
 
     #[test]
     fn a_host_ends_its_own_cuts_and_those_without_a_host() {
-        assert!(Reach::OwnHost.includes(HostId::own()));
+        assert!(RevertScope::OwnHost.includes(HostId::own()));
         for none in [HostId(1), HostId::UNKNOWN] {
-            assert!(Reach::EveryHost.includes(none));
+            assert!(RevertScope::EveryHost.includes(none));
             // In a container it cannot be known whether another host still runs.
-            assert_eq!(Reach::OwnHost.includes(none), HostId::own() == HostId::MACHINE);
+            assert_eq!(RevertScope::OwnHost.includes(none), HostId::own() == HostId::MACHINE);
         }
     }
 }

@@ -7,13 +7,11 @@
 use std::collections::BTreeSet;
 
 use super::{
-    CutError, Ready, protect,
-    ready::{Controller, Start},
-    sockets, ssh_session,
-    start::{arm, commit, wait},
+    CutError, protect, sockets, ssh_session,
+    start::{Controller, Start, arm, commit, wait},
 };
 use crate::{
-    backend::{BackendOptions, PreparedNode, Stamp, Turn, check_privilege, enforcer, holds_on},
+    backend::{BackendOptions, NamespaceLock, PreparedNode, Stamp, check_privilege, enforcer, holds_on},
     host::within,
 };
 use netsplit_model::{
@@ -22,11 +20,6 @@ use netsplit_model::{
     cut::{BackendChoice, Cut, CutId, CutRequest, CutStatus, PlannedHooks, random},
     policy::NodePlan,
 };
-
-/// Puts a plan in force on all its nodes, or on none. When it returns, the rules are enforced.
-pub fn apply(request: &CutRequest) -> Result<Cut, CutError> {
-    Ready::prepare(request.clone())?.commit()
-}
 
 /// Prepares a plan on all its nodes, and puts it in force when the controller wants it to start. Returns `None` if the
 /// controller abandons it.
@@ -50,11 +43,11 @@ pub(super) fn apply_for(
         return Err(CutError::TwiceTheSame(twice.target.clone()));
     }
     let targets: Vec<&Target> = request.plan.nodes.iter().map(|node| &node.target).collect();
-    let turn = enforcer.turn(&targets)?;
+    let lock = enforcer.lock(&targets)?;
     let options = BackendOptions { choice: request.choice, flavour: request.flavour };
     let mut ready: Vec<Box<dyn PreparedNode + '_>> = Vec::new();
     for node in &request.plan.nodes {
-        match within(&node.target, || turn.prepare(node, options)).map_err(CutError::from).flatten() {
+        match within(&node.target, || lock.prepare(node, options)).map_err(CutError::from).flatten() {
             Ok(prepared) => ready.push(prepared),
             Err(error) => {
                 abandon(ready);
@@ -78,7 +71,7 @@ pub(super) fn apply_for(
         edges: request.edges.clone(),
         last: targets.last().filter(|_| targets.len() > 1).map(|&last| last.clone()),
     };
-    if let Err(error) = stage(&mut ready, turn.as_ref(), &stamp, start) {
+    if let Err(error) = stage(&mut ready, lock.as_ref(), &stamp, start) {
         abandon(ready);
         return Err(error);
     }
@@ -93,11 +86,11 @@ pub(super) fn apply_for(
         Ok((in_force, closed, parts_of(&ready, &stamp.id)?))
     });
     drop(ready);
-    drop(turn);
+    drop(lock);
     match applied {
         Ok((in_force, closed_sockets, nodes)) => {
             ssh_session::tell_of_others(&request.plan, connections);
-            Ok(Some(Cut { id: stamp.id, deadline, in_force, nodes, closed_sockets }))
+            Ok(Some(Cut { id: stamp.id, deadline, in_force, clock_error_us: None, nodes, closed_sockets }))
         }
         Err(error) => {
             // Some nodes may be cut already, and the caller would not know it. So the cut is reverted on all nodes.
@@ -111,13 +104,13 @@ pub(super) fn apply_for(
 /// the cut starts at a given moment.
 fn stage(
     ready: &mut [Box<dyn PreparedNode + '_>],
-    turn: &dyn Turn,
+    lock: &dyn NamespaceLock,
     stamp: &Stamp,
     start: Start,
 ) -> Result<(), CutError> {
     ready.iter_mut().try_for_each(|prepared| prepared.stage(stamp))?;
     if ready.len() > 1 || start.is_some() {
-        turn.separate()?;
+        lock.separate()?;
         ready.iter_mut().try_for_each(|prepared| prepared.join())?;
     }
     start.map_or(Ok(()), |at| arm(ready, at))

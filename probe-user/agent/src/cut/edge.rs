@@ -11,12 +11,12 @@ pub fn remember(id: &CutId, probes: &[EdgeProbe]) -> Result<(), CutError> {
     }
     let mut failed = None;
     for enforcer in busy() {
-        let turn = enforcer.turn(&[])?;
+        let lock = enforcer.lock(&[])?;
         let mut here = false;
-        for mut site in turn.sites()? {
-            match site.note(id, probes) {
+        for mut namespace in lock.namespaces()? {
+            match namespace.note(id, probes) {
                 Ok(found) => here |= found,
-                // The site may belong to another version of netsplit. So it is unknown whether it holds the cut.
+                // Another version of netsplit may have cut there. So it is unknown whether this cut is there.
                 Err(error) => failed = failed.or(Some(error)),
             }
         }

@@ -13,11 +13,11 @@ mod start;
 mod status;
 
 pub use crate::backend::CutError;
-pub use apply::{apply, plan_enforcement};
+pub use apply::plan_enforcement;
 pub use edge::remember;
 pub use guard::Guard;
-pub use ready::Ready;
-pub use revert::{revert, revert_all, revert_targets};
+pub use ready::{Ready, apply};
+pub use revert::{revert, revert_all, revert_on, revert_targets};
 pub use sockets::SocketError;
 pub(crate) use ssh::own_connections;
-pub use status::{parts_of, status};
+pub use status::{other_hosts, parts_of, status};

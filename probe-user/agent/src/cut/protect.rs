@@ -4,9 +4,8 @@
 
 use super::CutError;
 use netsplit_model::{
-    clock::BootInstant,
     cluster::Protected,
-    policy::{NodePlan, Plan, PlannedRule},
+    policy::{NodePlan, Plan},
     tables::{RankedRule, Tables, Traffic, compile},
 };
 
@@ -31,26 +30,12 @@ pub(super) fn check(plan: &Plan, protected: &[Protected]) -> Result<(), CutError
     Ok(())
 }
 
-/// Compiles a node's rules without a deadline. Each rule's counter is its index.
+/// Compiles a node's rules without a deadline. Each rule's counter is its index. The routes choose a packet's interface, and they may
+/// change, so all interfaces but `lo` are alike.
 pub(super) fn tables(node: &NodePlan) -> Result<Tables, CutError> {
-    let rules: Vec<_> = (0..).zip(&node.rules).map(|(place, rule)| in_force(place, rule)).collect();
+    let rules: Vec<_> =
+        (0..).zip(&node.rules).map(|(place, rule)| RankedRule::in_force(place, rule)).collect();
     compile(&rules).map_err(|source| CutError::Compile { target: node.target.clone(), source })
-}
-
-/// Binds a rule that names interfaces to `lo`, if it names `lo`, and to one index that represents all others. The
-/// routes choose a packet's interface, and they may change.
-fn in_force(place: u32, rule: &PlannedRule) -> RankedRule<'_> {
-    const LO: u32 = probe_ebpf::abi::LOOPBACK_IFINDEX;
-    let bound_to = rule.interfaces.iter().map(|name| if name == "lo" { LO } else { LO + 1 }).collect();
-    let deadline = BootInstant { ns: u64::MAX };
-    RankedRule {
-        rule,
-        since: BootInstant::default(),
-        deadline,
-        counter: place,
-        ingress: probe_ebpf::abi::Hook::Tc,
-        bound_to,
-    }
 }
 
 #[cfg(test)]
@@ -58,7 +43,7 @@ mod tests {
     use super::*;
     use netsplit_model::{
         cluster::Target,
-        policy::{Direction, Flows, Protocol},
+        policy::{Direction, Flows, PlannedRule, Protocol},
     };
 
     fn refused(rule: PlannedRule, protected: &str) -> Option<(usize, String)> {

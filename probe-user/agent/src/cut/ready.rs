@@ -2,19 +2,24 @@
 
 use std::{
     convert::Infallible,
-    sync::mpsc::{self, Receiver, RecvTimeoutError, Sender},
+    sync::mpsc::{self, Receiver, Sender},
     thread::{self, JoinHandle},
-    time::Duration,
 };
 
-use super::{CutError, Guard, apply::apply_for};
+use super::{
+    CutError, Guard,
+    apply::apply_for,
+    start::{Controller, Start},
+};
 use netsplit_model::{
     clock::BootInstant,
     cut::{Cut, CutId, CutRequest},
 };
 
-/// The moment at which a cut starts. `None` means immediately.
-pub(super) type Start = Option<BootInstant>;
+/// Puts a plan in force on all its nodes, or on none. When it returns, the rules are enforced.
+pub fn apply(request: &CutRequest) -> Result<Cut, CutError> {
+    Ready::prepare(request.clone())?.commit()
+}
 
 /// A cut that is ready on all its nodes, but does not affect packets yet. A thread of its own locks the nodes until the
 /// cut is in force, so no other cut can change them. Dropping it undoes everything, also if the cut has started.
@@ -106,30 +111,5 @@ impl Drop for Ready {
         if let Ok(Ok(Some(cut))) = self.outcome.try_recv() {
             drop(Guard::new(cut));
         }
-    }
-}
-
-/// The controller of a cut, as the thread that applies the cut sees it.
-pub(super) struct Controller {
-    start: Receiver<Start>,
-    wanted: Receiver<Infallible>,
-    steps: Sender<()>,
-}
-
-impl Controller {
-    /// Reports that a step is done.
-    pub(super) fn report(&self) {
-        // If the channel is closed, the cut was abandoned. The next wait shows it.
-        let _ = self.steps.send(());
-    }
-
-    /// Waits for the start of the cut. Returns `None` if the controller abandons it.
-    pub(super) fn start(&self) -> Option<Start> {
-        self.start.recv().ok()
-    }
-
-    /// Waits this long. Returns false at once if the controller abandons the cut.
-    pub(super) fn wants_it_for(&self, time: Duration) -> bool {
-        matches!(self.wanted.recv_timeout(time), Err(RecvTimeoutError::Timeout))
     }
 }

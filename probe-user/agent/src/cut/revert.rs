@@ -1,6 +1,12 @@
 //! Reverts one cut, or everything.
 
-use crate::backend::{CutError, ENFORCERS, Enforcer, Held, Reach, Site, Turn, check_privilege, remove_sites};
+use std::collections::BTreeSet;
+
+use super::status::named;
+use crate::backend::{
+    CutError, CutNamespace, ENFORCERS, Enforcer, Held, NamespaceLock, RevertScope, check_privilege,
+    clear_namespaces,
+};
 use netsplit_model::{
     agent::Removed,
     causes::in_a_line,
@@ -10,24 +16,38 @@ use netsplit_model::{
 
 /// Removes one cut from every node, and returns its final counters.
 pub fn revert(id: &CutId) -> Result<Vec<CutStatus>, CutError> {
+    revert_within(id, None)
+}
+
+/// Removes one cut from its nodes at these targets, as [`status`](super::status()) names them. The cut stays in force on its other nodes.
+pub fn revert_on(id: &CutId, targets: &[Target]) -> Result<Vec<CutStatus>, CutError> {
+    revert_within(id, Some(targets))
+}
+
+/// Without targets, removes the cut from every node.
+fn revert_within(id: &CutId, targets: Option<&[Target]>) -> Result<Vec<CutStatus>, CutError> {
     check_privilege()?;
     let mut ended = Vec::new();
     let mut failed = None;
     let mut unread = None;
     for enforcer in busy() {
-        let turn = enforcer.turn(&[])?;
-        let mut sites: Vec<_> = turn.sites()?.into_iter().map(|site| (site.holds(id), site)).collect();
-        sites.sort_by_key(|(held, _)| matches!(held, Ok(Held::Last)));
-        for (held, mut site) in sites {
+        let lock = enforcer.lock(&[])?;
+        let mut namespaces: Vec<_> =
+            lock.namespaces()?.into_iter().map(|namespace| (namespace.holds(id), namespace)).collect();
+        namespaces.sort_by_key(|(held, _)| matches!(held, Ok(Held::Last)));
+        if let Some(targets) = targets {
+            namespaces = limit(id, targets, namespaces)?;
+        }
+        for (held, mut namespace) in namespaces {
             // If the cut cannot be reverted on one node, it is still reverted on the others.
             match held {
                 Ok(Held::No) => {}
-                Ok(Held::Yes | Held::Last) => match site.revert(id) {
+                Ok(Held::Yes | Held::Last) => match namespace.revert(id) {
                     Ok(status) => ended.extend(status),
                     Err(error) => failed = failed.or(Some(error)),
                 },
-                // The site may belong to another version of netsplit, or its pins were deleted by hand. So it is
-                // unknown whether it holds the cut.
+                // Another version of netsplit may have cut there, or the pins were deleted by hand. So it is
+                // unknown whether this cut is there.
                 Err(error) => unread = unread.or(Some(error)),
             }
         }
@@ -49,32 +69,53 @@ pub fn revert(id: &CutId) -> Result<Vec<CutStatus>, CutError> {
     }
 }
 
-/// Removes everything that netsplit put into the kernel for the hosts within reach, whatever its state.
+/// A network namespace, and whether a cut is there.
+type Searched<'lock> = (Result<Held, CutError>, Box<dyn CutNamespace + 'lock>);
+
+/// Leaves out the nodes of a cut that are not at these targets, and makes sure that the cut stays in force there.
+fn limit<'lock>(
+    id: &CutId,
+    targets: &[Target],
+    namespaces: Vec<Searched<'lock>>,
+) -> Result<Vec<Searched<'lock>>, CutError> {
+    let (mut ending, mut staying) = (Vec::new(), Vec::new());
+    for (held, namespace) in namespaces {
+        let is_staying = match held {
+            Ok(Held::Yes | Held::Last) => {
+                let parts = namespace.status()?;
+                !parts.iter().any(|part| part.id == *id && targets.contains(&part.target))
+            }
+            Ok(Held::No) | Err(_) => false,
+        };
+        if is_staying { staying.push(namespace) } else { ending.push((held, namespace)) }
+    }
+    if ending.iter().any(|(held, _)| matches!(held, Ok(Held::Last))) {
+        staying.iter_mut().try_for_each(|namespace| namespace.keep_without_last(id))?;
+    }
+    Ok(ending)
+}
+
+/// Removes everything that netsplit put into the kernel for the hosts in scope, whatever its state.
 ///
 /// First it removes what the pins list. Then it searches the kernel for the rest, because pins may be lost, hidden or
 /// incomplete. An error does not stop it: it continues to the end.
-pub fn revert_all(reach: Reach) -> Result<Removed, CutError> {
+pub fn revert_all(scope: RevertScope) -> Result<Removed, CutError> {
     check_privilege()?;
     let mut removed = Removed::default();
-    let mut rulesets = 0;
+    let mut left_alone = BTreeSet::new();
     let mut failed = None;
     // Includes enforcers that seem idle, because they may hold objects that no pin lists.
     for enforcer in ENFORCERS {
-        match enforcer.clear(reach) {
+        match enforcer.clear(scope) {
             Ok(cleared) => {
                 removed.ended.extend(cleared.ended);
                 removed.unlisted |= cleared.unlisted;
-                rulesets += cleared.left_alone;
+                left_alone.extend(cleared.left_alone);
             }
             Err(error) => failed = failed.or(Some(error)),
         }
     }
-    if rulesets > 0 {
-        tracing::warn!(
-            rulesets,
-            "left the cuts of other hosts on this kernel alone; `netsplit revert --all --every-host` ends them, too"
-        );
-    }
+    removed.other_hosts = named(left_alone);
     failed.map_or(Ok(removed), Err)
 }
 
@@ -89,13 +130,14 @@ pub fn revert_targets(targets: &[Target]) -> Result<Vec<CutStatus>, CutError> {
     check_privilege()?;
     let mut ended = Vec::new();
     let mut failed = None;
-    // If a site's target cannot be read, the site is left alone.
-    let is_theirs = |site: &dyn Site| site.target().is_some_and(|target| targets.contains(&target));
+    // If a namespace's target cannot be read, the namespace is left alone.
+    let is_theirs =
+        |namespace: &dyn CutNamespace| namespace.target().is_some_and(|target| targets.contains(&target));
     for enforcer in busy {
-        let remove = |turn: Box<dyn Turn>| {
-            remove_sites(turn.sites()?.into_iter().filter(|site| is_theirs(site.as_ref())))
+        let remove = |lock: Box<dyn NamespaceLock>| {
+            clear_namespaces(lock.namespaces()?.into_iter().filter(|namespace| is_theirs(namespace.as_ref())))
         };
-        match enforcer.turn(&[]).and_then(remove) {
+        match enforcer.lock(&[]).and_then(remove) {
             Ok(status) => ended.extend(status),
             Err(error) => failed = failed.or(Some(error)),
         }

@@ -1,11 +1,12 @@
 //! The start of a cut at a moment, and the measurement of when packets met it.
 
-use std::time::Duration;
-
-use super::{
-    CutError,
-    ready::{Controller, Start},
+use std::{
+    convert::Infallible,
+    sync::mpsc::{Receiver, RecvTimeoutError, Sender},
+    time::Duration,
 };
+
+use super::CutError;
 use crate::backend::{PreparedNode, RealTimePriority};
 use netsplit_model::{clock::BootInstant, cut::InForce};
 
@@ -19,6 +20,34 @@ const LOOKS: [(Duration, u16); 2] = [(Duration::from_millis(100), 1), (Duration:
 
 /// How long after the start it is certain that the kernel has checked.
 const TAIL: Duration = Duration::from_micros(100);
+
+/// The moment at which a cut starts. `None` means immediately.
+pub(super) type Start = Option<BootInstant>;
+
+/// The controller of a cut, as the thread that applies the cut sees it.
+pub(super) struct Controller {
+    pub(super) start: Receiver<Start>,
+    pub(super) wanted: Receiver<Infallible>,
+    pub(super) steps: Sender<()>,
+}
+
+impl Controller {
+    /// Reports that a step is done.
+    pub(super) fn report(&self) {
+        // If the channel is closed, the cut was abandoned. The next wait shows it.
+        let _ = self.steps.send(());
+    }
+
+    /// Waits for the start of the cut. Returns `None` if the controller abandons it.
+    pub(super) fn start(&self) -> Option<Start> {
+        self.start.recv().ok()
+    }
+
+    /// Waits this long. Returns false at once if the controller abandons the cut.
+    pub(super) fn wants_it_for(&self, time: Duration) -> bool {
+        matches!(self.wanted.recv_timeout(time), Err(RecvTimeoutError::Timeout))
+    }
+}
 
 /// Arms joined nodes for a moment. Returns an error if the moment came before all were armed.
 pub(super) fn arm(ready: &mut [Box<dyn PreparedNode + '_>], at: BootInstant) -> Result<(), CutError> {

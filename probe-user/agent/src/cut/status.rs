@@ -1,7 +1,12 @@
 //! The cuts in force, always read from the kernel, never from memory.
 
-use crate::backend::{CutError, ENFORCERS, check_privilege};
-use netsplit_model::cut::{CutId, CutStatus};
+use std::collections::BTreeSet;
+
+use crate::backend::{CutError, ENFORCERS, HostId, check_privilege};
+use netsplit_model::{
+    agent::OtherHosts,
+    cut::{CutId, CutStatus},
+};
 
 /// Returns every cut that netsplit has in the kernel, on every node of this machine.
 pub fn status() -> Result<Vec<CutStatus>, CutError> {
@@ -11,6 +16,22 @@ pub fn status() -> Result<Vec<CutStatus>, CutError> {
         cuts.extend(enforcer.status()?);
     }
     Ok(cuts)
+}
+
+/// Finds the other hosts on this kernel that have cuts which [`status`] does not list, such as containers.
+pub fn other_hosts() -> Result<OtherHosts, CutError> {
+    check_privilege()?;
+    let mut others = BTreeSet::new();
+    for enforcer in ENFORCERS {
+        others.extend(enforcer.unlisted_hosts()?);
+    }
+    Ok(named(others))
+}
+
+/// Names this host and the others, so that the answers of several hosts can be compared.
+pub(super) fn named(others: BTreeSet<HostId>) -> OtherHosts {
+    let others = others.into_iter().map(HostId::unique_name).collect();
+    OtherHosts { own: HostId::own().unique_name(), others }
 }
 
 /// Reads each node's part of one cut from the kernel. Returns nothing if the cut has ended.

@@ -1,6 +1,7 @@
 //! Tries what this host can do, and what a run needs of a cluster: the part of `netsplit doctor` that runs on each host.
 
 mod cluster;
+mod settings;
 mod trial;
 
 use crate::backend::{
@@ -9,10 +10,10 @@ use crate::backend::{
     missing_capabilities,
 };
 pub(crate) use cluster::inspect;
-use netsplit_model::agent::{Ability, Finding};
+use netsplit_model::agent::{Ability, CheckResult};
 
 /// Tries each way of cutting. Changes nothing outside network namespaces that it makes itself.
-pub(crate) fn examine() -> Vec<Finding> {
+pub(crate) fn examine() -> Vec<CheckResult> {
     let mut findings = vec![age(&rustix::system::uname().release().to_string_lossy()), privileges()];
     if findings.iter().all(|finding| finding.verdict != Ability::Missing) {
         findings.extend(trial::trials());
@@ -21,20 +22,20 @@ pub(crate) fn examine() -> Vec<Finding> {
 }
 
 /// Reports whether netsplit is tested on this kernel. On older kernels, everything is still tried.
-fn age(kernel: &str) -> Finding {
+fn age(kernel: &str) -> CheckResult {
     if Release::of(kernel).is_some_and(|release| release >= OLDEST) {
-        return Finding::works("kernel", format!("{OLDEST}, the oldest that is supported, or newer"));
+        return CheckResult::works("kernel", format!("{OLDEST}, the oldest that is supported, or newer"));
     }
     let seen = format!("older than {OLDEST}, the oldest that is supported");
-    let mend = "netsplit is not tested on this kernel; the checks below show what works";
-    Finding::fails("kernel", Ability::Lacking, seen, mend)
+    let fix = "netsplit is not tested on this kernel; the checks below show what works";
+    CheckResult::fails("kernel", Ability::Lacking, seen, fix)
 }
 
-fn privileges() -> Finding {
+fn privileges() -> CheckResult {
     let missing = missing_capabilities();
     if missing.is_empty() {
-        return Finding::works("privileges", "all that netsplit needs".to_owned());
+        return CheckResult::works("privileges", "all that netsplit needs".to_owned());
     }
     let seen = format!("{} missing, so nothing else could be tried", missing.join(", "));
-    Finding::fails("privileges", Ability::Missing, seen, PRIVILEGE_FIX)
+    CheckResult::fails("privileges", Ability::Missing, seen, PRIVILEGE_FIX)
 }

@@ -15,7 +15,7 @@ use crate::{
     cut::{self, CutError},
 };
 use netsplit_model::{
-    agent::{Ability, Finding},
+    agent::{Ability, CheckResult},
     causes::in_a_line,
     cluster::Target,
     cut::{BackendChoice, CutRequest, TcFlavour},
@@ -34,8 +34,14 @@ struct TrialCut {
     /// What a client meets.
     met: ErrorKind,
     lacking: Ability,
-    mend: &'static str,
+    fix: &'static str,
 }
+
+/// The fix if a cut by TC does not work.
+const NO_TC: &str = "eBPF needs a supported kernel with CONFIG_BPF_SYSCALL and CONFIG_NET_CLS_ACT; \
+    without it, use `--backend nft`";
+
+const DROP_BY_NFT: &str = "drop by nft";
 
 const TRIAL_CUTS: [TrialCut; 7] = [
     TrialCut {
@@ -45,7 +51,7 @@ const TRIAL_CUTS: [TrialCut; 7] = [
         action: Action::Drop,
         met: ErrorKind::TimedOut,
         lacking: Ability::Lacking,
-        mend: "use `--backend tc`; the list above says which kernels can cut by XDP",
+        fix: "use `--backend tc`; cuts by XDP need Linux 5.18",
     },
     TrialCut {
         what: "answer by XDP",
@@ -54,7 +60,7 @@ const TRIAL_CUTS: [TrialCut; 7] = [
         action: Action::Reset,
         met: ErrorKind::ConnectionRefused,
         lacking: Ability::Lacking,
-        mend: "use `--backend tc`, or `auto`, which answers by TC",
+        fix: "use `--backend tc`, or `auto`, which answers by TC",
     },
     TrialCut {
         what: "drop by TC",
@@ -63,7 +69,7 @@ const TRIAL_CUTS: [TrialCut; 7] = [
         action: Action::Drop,
         met: ErrorKind::TimedOut,
         lacking: Ability::Missing,
-        mend: "netsplit needs CONFIG_BPF_SYSCALL and CONFIG_NET_CLS_ACT, and a kernel that is supported",
+        fix: NO_TC,
     },
     TrialCut {
         what: "answer by TC",
@@ -72,7 +78,7 @@ const TRIAL_CUTS: [TrialCut; 7] = [
         action: Action::Reset,
         met: ErrorKind::ConnectionRefused,
         lacking: Ability::Missing,
-        mend: "netsplit needs CONFIG_BPF_SYSCALL and CONFIG_NET_CLS_ACT, and a kernel that is supported",
+        fix: NO_TC,
     },
     TrialCut {
         what: "TCX",
@@ -81,16 +87,16 @@ const TRIAL_CUTS: [TrialCut; 7] = [
         action: Action::Drop,
         met: ErrorKind::TimedOut,
         lacking: Ability::Lacking,
-        mend: "nothing to fix: before Linux 6.6, netsplit uses a clsact qdisc",
+        fix: "nothing to fix: before Linux 6.6, netsplit uses a clsact qdisc",
     },
     TrialCut {
-        what: "drop by nft",
+        what: DROP_BY_NFT,
         choice: BackendChoice::Nft,
         flavour: TcFlavour::Auto,
         action: Action::Drop,
         met: ErrorKind::TimedOut,
         lacking: Ability::Lacking,
-        mend: "needed only without eBPF: install nftables; Linux needs CONFIG_NF_TABLES and its ingress \
+        fix: "needed only without eBPF: install nftables; Linux needs CONFIG_NF_TABLES and its ingress \
             hook (5.10)",
     },
     TrialCut {
@@ -100,20 +106,27 @@ const TRIAL_CUTS: [TrialCut; 7] = [
         action: Action::Reset,
         met: ErrorKind::ConnectionRefused,
         lacking: Ability::Lacking,
-        mend: "needed only without eBPF: install nftables; Linux needs CONFIG_NFT_REJECT_INET",
+        fix: "needed only without eBPF: install nftables; Linux needs CONFIG_NFT_REJECT_INET",
     },
 ];
 
-pub(super) fn trials() -> Vec<Finding> {
-    let cuts = TRIAL_CUTS.iter().map(|one| trial(one.what, one.lacking, one.mend, || attempt(one)));
-    cuts.chain([delay(), closing()]).collect()
+pub(super) fn trials() -> Vec<CheckResult> {
+    let cuts = TRIAL_CUTS.iter().map(|one| trial(one.what, one.lacking, one.fix, || attempt(one)));
+    let mut found: Vec<_> = cuts.chain([delay(), closing()]).collect();
+    // If nft works, cuts can be made without eBPF.
+    if found.iter().any(|one| one.what == DROP_BY_NFT && one.verdict == Ability::Works) {
+        for one in found.iter_mut().filter(|one| one.verdict == Ability::Missing) {
+            one.verdict = Ability::Lacking;
+        }
+    }
+    found
 }
 
 /// Checks whether packets can be delayed. netsplit does not use a qdisc for that: netem may be missing, or another qdisc may be
 /// in its place.
-fn delay() -> Finding {
-    let mend = "`modprobe tun` (CONFIG_TUN), and /dev/net/tun; only rules that delay need it";
-    trial("delay by TC", Ability::Lacking, mend, || {
+fn delay() -> CheckResult {
+    let fix = "`modprobe tun` (CONFIG_TUN), and /dev/net/tun; only rules that delay need it";
+    trial("delay by TC", Ability::Lacking, fix, || {
         // SAFETY: as in `listener`.
         unsafe { unshare_unsafe(UnshareFlags::NEWNET) }
             .map_err(io::Error::from)
@@ -127,27 +140,27 @@ fn delay() -> Finding {
 }
 
 /// Tries to close an open connection.
-fn closing() -> Finding {
-    let mend =
+fn closing() -> CheckResult {
+    let fix =
         "needed only for `close_sockets`: Linux needs CONFIG_INET_DIAG_DESTROY, and the module tcp_diag";
-    trial("close sockets", Ability::Lacking, mend, attempt_to_close)
+    trial("close sockets", Ability::Lacking, fix, attempt_to_close)
 }
 
 fn trial(
     what: &'static str,
     lacking: Ability,
-    mend: &'static str,
+    fix: &'static str,
     attempt: impl FnOnce() -> Result<String, String> + Send,
-) -> Finding {
+) -> CheckResult {
     let outcome = thread::scope(|scope| scope.spawn(attempt).join());
     let outcome = outcome.unwrap_or_else(|_| Err("the check itself failed".to_owned()));
     match outcome {
-        Ok(seen) => Finding::works(what, seen),
+        Ok(seen) => CheckResult::works(what, seen),
         Err(seen) => {
             // If the kernel lacks a feature, it returns other errors. EPERM and EACCES mean that this process is not allowed to
             // use it.
             let forbidden = ["(os error 1)", "(os error 13)"].iter().any(|error| seen.contains(error));
-            Finding::fails(what, lacking, seen, if forbidden { FORBIDDEN } else { mend })
+            CheckResult::fails(what, lacking, seen, if forbidden { FORBIDDEN } else { fix })
         }
     }
 }

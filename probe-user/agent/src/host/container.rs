@@ -11,8 +11,8 @@ use std::{
 };
 
 use super::{
-    process::begin_of,
     program::{Program, ProgramError},
+    stat::begin_of,
 };
 use netsplit_model::{causes::in_a_line, cluster::Target, lock};
 
@@ -49,7 +49,7 @@ pub enum ContainerError {
         name: String,
         /// What docker and podman said.
         answers: String,
-        /// Whether they know all containers, and this is none of them. Otherwise, an engine may only be down.
+        /// Whether the container certainly does not exist. If this is false, an engine may only be down.
         is_gone: bool,
     },
     #[error("the container `{name}` does not run; `{engine} start {name}` starts it")]
@@ -57,12 +57,12 @@ pub enum ContainerError {
 }
 
 /// An answer of docker and podman, and when it came.
-type Answer = (Instant, Result<Container, ContainerError>);
+type EngineAnswer = (Instant, Result<Container, ContainerError>);
 
 impl Container {
     /// Asks docker and podman for a container. An answer counts as long as the container's first process lives.
     pub(crate) fn named(name: &str) -> Result<Self, ContainerError> {
-        static ANSWERS: Mutex<BTreeMap<String, Answer>> = Mutex::new(BTreeMap::new());
+        static ANSWERS: Mutex<BTreeMap<String, EngineAnswer>> = Mutex::new(BTreeMap::new());
         let answers = || lock(&ANSWERS);
         if let Some((asked, answer)) = answers().get(name) {
             let counts = match answer {

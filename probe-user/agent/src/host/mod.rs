@@ -1,5 +1,6 @@
 //! The nodes' hosts: network namespaces, processes, installed servers.
 
+mod address;
 mod container;
 #[cfg(test)]
 pub(crate) mod fakes;
@@ -9,18 +10,24 @@ mod own;
 mod patroni;
 mod process;
 mod program;
+mod stat;
 mod versions;
 
+pub use address::names_of;
+pub(crate) use address::{address_towards, resolve, resolve_beside};
 pub(crate) use container::{Container, command_of, names_of_containers};
 pub use container::{ContainerError, path_on};
+pub(crate) use namespace::has_address;
 pub use namespace::{
     NamespaceError, check_whereabouts, identify, namespace_file, namespace_files, namespace_id, namespace_of,
     namespace_of_process, pids, target_of, within, within_file, within_mounts,
 };
-pub(crate) use own::{call_this_host, is_here, is_own, revert_command};
+pub(crate) use own::{call_this_host, is_here, is_own, observer, revert_command};
 pub(crate) use patroni::{PATRONICTL_CONFIG, PatroniProcess};
-pub(crate) use process::arguments;
 pub use process::{Paused, Process, ProcessError};
+pub(crate) use process::{arguments, file_name};
 pub(crate) use program::Program;
 pub use program::ProgramError;
+pub(crate) use stat::begin_of;
+pub use stat::is_stopped;
 pub use versions::installed_servers;

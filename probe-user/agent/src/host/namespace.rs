@@ -41,7 +41,7 @@ pub enum NamespaceError {
     Enter { target: Target, source: io::Error },
 }
 
-/// Returns the file of a target's network namespace. That of a container is its first process's.
+/// Returns the file of a target's network namespace. A container uses its first process's namespace.
 pub fn namespace_file(target: &Target) -> Result<PathBuf, NamespaceError> {
     match target {
         own if is_own(own) => Ok(Target::Local.namespace_path()),
@@ -59,9 +59,18 @@ pub fn namespace_of(target: &Target) -> Option<NamespaceId> {
 
 /// Like [`namespace_of`], but says why there is none.
 pub fn identify(target: &Target) -> Result<NamespaceId, NamespaceError> {
-    let file = fs::metadata(namespace_file(target)?);
-    let file = file.map_err(|source| NamespaceError::Open { target: target.clone(), source })?;
+    let file = fs::metadata(namespace_file(target)?).map_err(|source| unopened(target, source))?;
     Ok((file.dev(), file.ino()))
+}
+
+/// Returns the error for a namespace whose file cannot be opened. Only root can open that of a container.
+fn unopened(target: &Target, source: io::Error) -> NamespaceError {
+    let target = target.clone();
+    if source.kind() == io::ErrorKind::PermissionDenied {
+        NamespaceError::Enter { target, source }
+    } else {
+        NamespaceError::Open { target, source }
+    }
 }
 
 /// Runs `work` inside the target's network namespace and waits for it. It runs on a thread of its own, unless the
@@ -74,8 +83,7 @@ pub fn within<T: Send>(target: &Target, work: impl FnOnce() -> T + Send) -> Resu
     if is_own(target) {
         return Ok(work());
     }
-    let file = File::open(namespace_file(target)?)
-        .map_err(|source| NamespaceError::Open { target: target.clone(), source })?;
+    let file = File::open(namespace_file(target)?).map_err(|source| unopened(target, source))?;
     enter(&file, work).map_err(|source| NamespaceError::Enter { target: target.clone(), source })
 }
 
@@ -154,7 +162,7 @@ pub fn target_of(file: &Path) -> Target {
 /// The node of a container may have an address of this machine, which forwards the published ports.
 pub fn check_whereabouts<'n>(nodes: impl IntoIterator<Item = &'n Node>) -> Result<(), Misplaced> {
     for Node { name, address, transport, .. } in nodes {
-        let has_it = |target: &Target| within(target, || has(*address)).ok().and_then(Result::ok);
+        let has_it = |target: &Target| within(target, || has_address(*address)).ok().and_then(Result::ok);
         let is_published =
             || matches!(transport, Target::Container(_)) && has_it(&Target::Local) == Some(true);
         if has_it(transport) == Some(false) && !is_published() {
@@ -166,7 +174,7 @@ pub fn check_whereabouts<'n>(nodes: impl IntoIterator<Item = &'n Node>) -> Resul
 }
 
 /// Returns whether the calling thread's network namespace has this address.
-fn has(address: IpAddr) -> io::Result<bool> {
+pub(crate) fn has_address(address: IpAddr) -> io::Result<bool> {
     if address.is_loopback() {
         return Ok(true);
     }
@@ -192,6 +200,17 @@ mod tests {
     use super::*;
     use crate::host::fakes::INVENTORY;
     use netsplit_model::cluster::Inventory;
+
+    #[test]
+    fn a_namespace_that_only_root_can_open_is_not_called_missing() {
+        for (kind, fix) in [
+            (io::ErrorKind::PermissionDenied, "netsplit needs root"),
+            (io::ErrorKind::NotFound, "`ip netns list` shows the ones that exist"),
+        ] {
+            let error = unopened(&Target::Container("db1".to_owned()), kind.into()).to_string();
+            assert!(error.contains(fix), "{error}");
+        }
+    }
 
     #[test]
     fn a_node_is_where_its_address_is() {

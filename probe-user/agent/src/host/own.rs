@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use netsplit_model::cluster::{SshHost, Target};
+use netsplit_model::cluster::{Inventory, SshHost, Target};
 
 static OWN_NAME: OnceLock<SshHost> = OnceLock::new();
 
@@ -30,4 +30,9 @@ pub(crate) fn is_here(target: &Target) -> bool {
 pub(crate) fn revert_command() -> String {
     let on = OWN_NAME.get().map(|host| format!(" --on ssh:{host}")).unwrap_or_default();
     format!("netsplit revert --all{on}")
+}
+
+/// Returns where requests to the cluster start: at the observer's place, or here if that is on another host.
+pub(crate) fn observer(cluster: &Inventory) -> &Target {
+    Some(cluster.observed_from()).filter(|target| is_here(target)).unwrap_or(&Target::Local)
 }

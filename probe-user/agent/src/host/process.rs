@@ -2,6 +2,7 @@
 
 use std::{
     fs, io,
+    iter::successors,
     os::fd::OwnedFd,
     path::Path,
     time::{Duration, Instant},
@@ -13,8 +14,10 @@ use rustix::{
 };
 
 use super::{
-    NamespaceError, container::ContainerError, namespace_file, namespace_id, namespace_of_process, path_on,
-    pids,
+    NamespaceError,
+    container::ContainerError,
+    namespace_file, namespace_id, namespace_of_process, path_on, pids,
+    stat::{begin_of, is_stopped, parent_of},
 };
 use netsplit_model::{
     agent::NamespaceId,
@@ -23,6 +26,9 @@ use netsplit_model::{
 
 /// How often a wait checks whether it should end.
 const GLANCE: Duration = Duration::from_millis(50);
+
+/// How long the kernel may take to end a killed process.
+const PATIENCE: Duration = Duration::from_secs(5);
 
 #[derive(Debug, thiserror::Error)]
 pub enum ProcessError {
@@ -33,13 +39,13 @@ pub enum ProcessError {
     )]
     NoNamespace { node: String, target: Target },
     #[error(transparent)]
-    Place(#[from] NamespaceError),
+    Namespace(#[from] NamespaceError),
     #[error("{server} does not run on {node}")]
     NotRunning { server: Server, node: String },
     /// It runs as another user, whose namespaces only root can see.
     #[error(
         "netsplit cannot see whether {server} runs on {node}, because without root it cannot see the processes of other users: \
-         run netsplit as root"
+         run netsplit as root; on a host reached by SSH, log in as root or allow `sudo` without a password"
     )]
     Hidden { server: Server, node: String },
     /// Several such processes run on the node, and netsplit cannot tell which one is meant.
@@ -62,7 +68,7 @@ impl ProcessError {
     pub(crate) fn is_without_node(&self) -> bool {
         match self {
             Self::NoNamespace { .. } => true,
-            Self::Place(NamespaceError::Container(ContainerError::Unknown { is_gone, .. })) => *is_gone,
+            Self::Namespace(NamespaceError::Container(ContainerError::Unknown { is_gone, .. })) => *is_gone,
             _ => false,
         }
     }
@@ -91,9 +97,14 @@ impl Process {
         if same { Ok(process) } else { Err(not_running()) }
     }
 
-    fn open(pid: u32) -> Option<Self> {
+    pub(crate) fn open(pid: u32) -> Option<Self> {
         let raw = Pid::from_raw(i32::try_from(pid).ok()?)?;
         Some(Self { pid, handle: pidfd_open(raw, PidfdFlags::empty()).ok()? })
+    }
+
+    /// Returns the process with this id if it began at this moment, in ticks since the machine booted.
+    pub(crate) fn begun_at(pid: u32, begin: u64) -> Option<Self> {
+        Self::open(pid).filter(|process| begin_of(process.pid) == Some(begin))
     }
 
     pub fn pid(&self) -> u32 {
@@ -136,10 +147,29 @@ impl Process {
         poll(&mut polled, Some(&timeout)).is_ok_and(|ready| ready > 0)
     }
 
-    /// Returns its children, each held by a pidfd.
+    /// Kills the process, and returns whether it has ended. Then continues its stopped ancestors, because `sudo` stops with its command.
+    pub(crate) fn kill(&self) -> bool {
+        let ancestors = successors(parent_of(self.pid), |pid| parent_of(*pid)).filter_map(Self::open);
+        let stopped: Vec<Self> = ancestors.filter(Self::is_paused).collect();
+        let has_ended = self.signal(Signal::KILL).is_ok() && self.ended_within(PATIENCE, &|| false);
+        if has_ended {
+            for ancestor in stopped {
+                let _ = ancestor.signal(Signal::CONT);
+            }
+        }
+        has_ended
+    }
+
+    /// Returns its children, each held by a pidfd. Other servers do not count: the first process of a container is the parent of all
+    /// orphans there, so PostgreSQL may be a child of Patroni.
     fn children(&self) -> Vec<Self> {
+        let own = arguments(self.pid);
+        let is_other_server = |pid| {
+            let words = arguments(pid);
+            Server::ALL.iter().any(|server| is_server(*server, &words) && !is_server(*server, &own))
+        };
         let mut children: Vec<Self> = pids().filter_map(Self::open).collect();
-        children.retain(|child| parent_of(child.pid) == Some(self.pid));
+        children.retain(|child| parent_of(child.pid) == Some(self.pid) && !is_other_server(child.pid));
         children
     }
 
@@ -287,7 +317,7 @@ fn is_program(arguments: &[String], names: &[&str]) -> bool {
     arguments.first().is_some_and(|program| names.contains(&file_name(program)))
 }
 
-fn file_name(path: &str) -> &str {
+pub(crate) fn file_name(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or(path)
 }
 
@@ -297,36 +327,11 @@ pub(crate) fn arguments(pid: u32) -> Vec<String> {
     line.split(|byte| *byte == 0).map(|word| String::from_utf8_lossy(word).into_owned()).collect()
 }
 
-/// Returns the parent's id, the fourth field of `/proc/PID/stat`.
-fn parent_of(pid: u32) -> Option<u32> {
-    behind_the_name(pid)?.split_whitespace().nth(1)?.parse().ok()
-}
-
-/// Returns when a process began, in ticks since the machine booted, the field 22 of `/proc/PID/stat`. A zombie has ended.
-pub(super) fn begin_of(pid: u32) -> Option<u64> {
-    let fields = behind_the_name(pid)?;
-    let mut fields = fields.split_whitespace();
-    let state = fields.next()?;
-    fields.nth(18)?.parse().ok().filter(|_| !["Z", "X"].contains(&state))
-}
-
 /// Returns the id that a process has in its own PID namespace, the last one in its `NSpid` (`proc_pid_status(5)`).
 fn innermost_id(pid: u32) -> Option<u32> {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
     let ids = status.lines().find_map(|line| line.strip_prefix("NSpid:"))?;
     ids.split_whitespace().next_back()?.parse().ok()
-}
-
-/// Returns whether a signal has stopped the process (`proc_pid_stat(5)`: `T`).
-fn is_stopped(pid: u32) -> bool {
-    behind_the_name(pid).is_some_and(|fields| fields.trim_start().starts_with('T'))
-}
-
-/// Returns the fields of `/proc/PID/stat` from the third on. The second is the name, which can contain anything, so it
-/// ends at the last `)`.
-fn behind_the_name(pid: u32) -> Option<String> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    Some(stat.rsplit_once(')')?.1.to_owned())
 }
 
 #[cfg(test)]
@@ -388,7 +393,9 @@ mod tests {
         postmaster.wait_for_state('S');
         assert_eq!(again.expect("its own child").resume(), 0, "another process was faster");
         assert!(!process.ended_within(Duration::from_millis(10), &|| false));
-        process.signal(Signal::KILL).expect("its own child");
+        let (pid, begin) = (process.pid(), begin_of(process.pid()).expect("it runs"));
+        assert!(Process::begun_at(pid, begin - 1).is_none(), "an earlier process had the same id");
+        assert!(Process::begun_at(pid, begin).expect("the same process").kill());
         assert!(process.ended_within(Duration::from_secs(10), &|| false));
     }
 

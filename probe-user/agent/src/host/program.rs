@@ -21,7 +21,7 @@ pub(crate) struct Program {
 
 /// A program's exit status and output.
 #[derive(Debug)]
-pub(crate) struct Ended {
+pub(crate) struct ProgramOutput {
     /// Its exit code, or the signal that ended it.
     pub(crate) status: ExitStatus,
     /// What it wrote to stdout.
@@ -73,7 +73,11 @@ impl Program {
     }
 
     /// Runs it, and returns an error if it fails.
-    pub(crate) fn succeed(self, limit: Duration, stop: &dyn Fn() -> bool) -> Result<Ended, ProgramError> {
+    pub(crate) fn succeed(
+        self,
+        limit: Duration,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<ProgramOutput, ProgramError> {
         let command = self.words.clone();
         let ended = self.run(limit, stop)?;
         if ended.status.success() {
@@ -84,7 +88,7 @@ impl Program {
     }
 
     /// Runs it, and returns its result even if it fails.
-    pub(crate) fn run(self, limit: Duration, stop: &dyn Fn() -> bool) -> Result<Ended, ProgramError> {
+    pub(crate) fn run(self, limit: Duration, stop: &dyn Fn() -> bool) -> Result<ProgramOutput, ProgramError> {
         let Self { mut command, words } = self;
         let mut child = command
             .stdin(Stdio::null())
@@ -97,7 +101,7 @@ impl Program {
         loop {
             match child.try_wait() {
                 Ok(Some(status)) => {
-                    return Ok(Ended { status, stdout: text_of(stdout), stderr: text_of(stderr) });
+                    return Ok(ProgramOutput { status, stdout: text_of(stdout), stderr: text_of(stderr) });
                 }
                 Ok(None) => {}
                 Err(source) => return Err(ProgramError::Start { command: words, source }),
@@ -141,7 +145,7 @@ fn end(child: &mut Child) {
 mod tests {
     use super::*;
 
-    fn run(words: &[&str], limit: Duration, stop: bool) -> Result<Ended, ProgramError> {
+    fn run(words: &[&str], limit: Duration, stop: bool) -> Result<ProgramOutput, ProgramError> {
         let mut command = Command::new(words[0]);
         command.args(&words[1..]);
         Program::new(command).run(limit, &|| stop)

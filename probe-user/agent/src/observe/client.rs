@@ -22,7 +22,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{
     postgres_session::{PostgresSession, StatementError},
-    stop::Stop,
+    stop::StopSignal,
     subject::{Reporter, Subject},
 };
 use crate::access::without_hosts;
@@ -126,7 +126,7 @@ impl Client {
     }
 
     /// Creates the table, then writes until the watch is stopped.
-    pub(super) async fn write(mut self, stop: &mut Stop) -> Ledger {
+    pub(super) async fn write(mut self, stop: &mut StopSignal) -> Ledger {
         let mut ready = tokio::select! {
             () = self.make_table() => true,
             () = stop.asked() => false,
@@ -176,7 +176,7 @@ impl Client {
         }
     }
 
-    async fn write_next(&mut self, stop: Stop) {
+    async fn write_next(&mut self, stop: StopSignal) {
         self.ledger.tried += 1;
         let (id, began) = (self.ledger.tried, Instant::now());
         let attempt = self.attempt(id, stop).await;
@@ -200,7 +200,7 @@ impl Client {
         self.reporter.awaited().seen(WRITES);
     }
 
-    async fn attempt(&mut self, id: u64, stop: Stop) -> Attempt {
+    async fn attempt(&mut self, id: u64, stop: StopSignal) -> Attempt {
         let kept = self.session.take().filter(|session| !session.is_over());
         let session = if let Some(session) = kept {
             session
@@ -224,7 +224,7 @@ impl Client {
 }
 
 /// Waits for `work`, and only a little longer after the watch is stopped.
-async fn unless_stopped<T>(mut stop: Stop, work: impl Future<Output = T>) -> Option<T> {
+async fn unless_stopped<T>(mut stop: StopSignal, work: impl Future<Output = T>) -> Option<T> {
     let stopped = async {
         stop.asked().await;
         sleep(LAST_GRACE).await;

@@ -3,7 +3,7 @@
 use std::{
     io::{BufRead, BufReader, Read, Write},
     net::{SocketAddr, TcpListener, TcpStream},
-    sync::mpsc,
+    sync::{Arc, mpsc},
     thread,
     time::Duration,
 };
@@ -45,6 +45,17 @@ pub(super) fn resets() -> Fake {
 /// Answers the request with these bytes, and closes.
 pub(super) fn says(answer: &'static [u8]) -> Fake {
     serves(move |mut stream| stream.write_all(answer).unwrap())
+}
+
+/// Answers the request with these bytes one by one, each after a delay, and closes.
+pub(super) fn says_slowly(delay: Duration, answer: &'static [u8]) -> Fake {
+    serves(move |mut stream| {
+        for byte in answer {
+            thread::sleep(delay);
+            // The client may have closed the connection.
+            let _ = stream.write_all(&[*byte]);
+        }
+    })
 }
 
 /// Answers the first requests of a connection, each with the next of these, and no other. The connection stays open.
@@ -122,7 +133,7 @@ pub(super) fn etcd(ranges: &'static [&'static str], watches: &'static [&'static 
         let mut open = Vec::new();
         for stream in listener.incoming() {
             let mut stream = stream.unwrap();
-            let (path, body) = request(&mut stream);
+            let Request { path, body, .. } = request(&mut stream);
             let last;
             let answer = if path == "/v3/watch" {
                 let body: serde_json::Value = serde_json::from_slice(&body).unwrap();
@@ -148,21 +159,49 @@ pub(super) fn etcd(ranges: &'static [&'static str], watches: &'static [&'static 
     FakeEtcd { endpoint: format!("http://{address}"), watched_from }
 }
 
-/// Reads the path and the body of an HTTP request.
-fn request(stream: &mut TcpStream) -> (String, Vec<u8>) {
+/// An etcd gateway that answers requests side by side. `answer` receives a request's path and its token, which can be empty, and returns
+/// the status and the body. Returns the endpoint.
+pub(super) fn gateway(answer: impl Fn(&str, &str) -> (u16, String) + Send + Sync + 'static) -> String {
+    let (listener, address) = listener();
+    let answer = Arc::new(answer);
+    thread::spawn(move || {
+        for stream in listener.incoming() {
+            let answer = answer.clone();
+            thread::spawn(move || {
+                let mut stream = stream.unwrap();
+                let Request { path, token, .. } = request(&mut stream);
+                let (status, body) = answer(&path, &token);
+                // The client may have closed the connection.
+                let _ = write!(stream, "HTTP/1.1 {status} \r\nconnection: close\r\n\r\n{body}");
+            });
+        }
+    });
+    format!("http://{address}")
+}
+
+struct Request {
+    path: String,
+    /// Empty if there is no header `authorization`.
+    token: String,
+    body: Vec<u8>,
+}
+
+/// Reads an HTTP request.
+fn request(stream: &mut TcpStream) -> Request {
     let mut lines = BufReader::new(stream);
-    let (mut first, mut length) = (String::new(), 0);
+    let (mut first, mut length, mut token) = (String::new(), 0, String::new());
     lines.read_line(&mut first).unwrap();
     loop {
         let mut line = String::new();
         lines.read_line(&mut line).unwrap();
         match line.trim().to_ascii_lowercase().split_once(": ") {
             Some(("content-length", value)) => length = value.parse().unwrap(),
+            Some(("authorization", value)) => value.clone_into(&mut token),
             Some(_) => {}
             None => break,
         }
     }
     let mut body = vec![0; length];
     lines.read_exact(&mut body).unwrap();
-    (first.split(' ').nth(1).unwrap().to_owned(), body)
+    Request { path: first.split(' ').nth(1).unwrap().to_owned(), token, body }
 }

@@ -7,24 +7,22 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt,
-    io::{self, Read, Write},
-    net::{TcpStream, ToSocketAddrs},
+    fmt, io,
+    net::{self, ToSocketAddrs},
     path::{Path, PathBuf},
     time::Duration,
 };
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde::Deserialize;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::UnixStream,
+    net::{TcpStream, UnixStream},
     task::spawn_blocking,
     time::timeout,
 };
 
 use super::{
-    reach::response,
+    reach::ask,
     subject::{Reporter, Subject, poll},
 };
 use crate::{
@@ -32,7 +30,7 @@ use crate::{
     host::{is_here, path_on, within},
 };
 use netsplit_model::{
-    agent::{Ability, Finding},
+    agent::{Ability, CheckResult},
     causes::in_a_line,
     cluster::{Inventory, Login, Node, Target},
     events::{ServerState, Source, Trouble},
@@ -46,7 +44,7 @@ const SERVERS: &str = "haproxy servers";
 
 /// The observer of the servers behind the proxies that the inventory names.
 pub(super) struct Servers {
-    view: View,
+    view: NamedStatistics,
     seen: BTreeMap<(String, String), Subject<ServerState>>,
     trouble: Subject<Trouble>,
     reporter: Reporter,
@@ -55,7 +53,7 @@ pub(super) struct Servers {
 impl Servers {
     /// Returns `None` if the inventory names no statistics, or if this process cannot enter the machine that has them.
     pub(super) fn new(reporter: &Reporter, inventory: &Inventory) -> Option<Self> {
-        let view = View::of(inventory)?;
+        let view = NamedStatistics::of(inventory)?;
         reporter.awaited().expect(SERVERS);
         Some(Self {
             view,
@@ -81,9 +79,9 @@ impl Servers {
         .await;
     }
 
-    fn tell(&mut self, servers: Vec<Server>) {
+    fn tell(&mut self, servers: Vec<ListedServer>) {
         let count = servers.len();
-        for Server { node, state } in servers {
+        for ListedServer { node, state } in servers {
             let Some(state) = state else { continue };
             self.seen
                 .entry((state.proxy.clone(), node.clone()))
@@ -98,7 +96,7 @@ impl Servers {
 }
 
 /// The statistics, and the inventory's names for what they show.
-struct View {
+struct NamedStatistics {
     statistics: Statistics,
     /// The proxies' keys in the inventory, by their names in `HAProxy`.
     proxies: BTreeMap<String, String>,
@@ -106,7 +104,7 @@ struct View {
     nodes: BTreeMap<String, String>,
 }
 
-impl View {
+impl NamedStatistics {
     /// Returns `None` if the inventory names no statistics, or if they are on another host.
     fn of(inventory: &Inventory) -> Option<Self> {
         let (statistics, haproxy) = (Statistics::of(inventory)?, inventory.haproxy.as_ref()?);
@@ -118,7 +116,7 @@ impl View {
     }
 
     /// Reads the servers of the named proxies, each with the name of its node.
-    async fn look(&self) -> io::Result<Vec<Server>> {
+    async fn look(&self) -> io::Result<Vec<ListedServer>> {
         let mut servers = servers(&self.statistics.read().await?, &self.proxies)?;
         for server in &mut servers {
             if let Some(node) = self.nodes.get(&server.node) {
@@ -130,7 +128,6 @@ impl View {
 }
 
 /// Where `HAProxy` shows its view of the servers.
-#[derive(Clone)]
 enum Statistics {
     /// The admin socket, as the processes of this target see it.
     Socket(Target, PathBuf),
@@ -157,16 +154,14 @@ impl Statistics {
 
     /// Reads the statistics as CSV.
     async fn read(&self) -> io::Result<Vec<u8>> {
-        match self.clone() {
+        match self {
             Self::Socket(target, socket) => {
-                let socket = path_on(&target, &socket).map_err(io::Error::other)?;
+                let socket = path_on(target, socket).map_err(io::Error::other)?;
                 timeout(ANSWER_TIMEOUT, show_stat(&socket)).await?
             }
-            Self::Page(target, url, login) => spawn_blocking(move || {
-                within(&target, || get(&url, login.as_ref())).map_err(io::Error::other)?
-            })
-            .await
-            .map_err(io::Error::other)?,
+            Self::Page(target, url, login) => {
+                timeout(ANSWER_TIMEOUT, get(target, url, login.as_ref())).await?
+            }
         }
     }
 }
@@ -188,37 +183,39 @@ async fn show_stat(socket: &Path) -> io::Result<Vec<u8>> {
     Ok(answer)
 }
 
-/// Asks a statistics page for its CSV.
-fn get(url: &str, login: Option<&Login>) -> io::Result<Vec<u8>> {
+/// Asks a statistics page for its CSV, from the network of this target.
+async fn get(target: &Target, url: &str, login: Option<&Login>) -> io::Result<Vec<u8>> {
     let url = url.trim_start_matches("http://");
     let (host, path) = url.split_once('/').unwrap_or((url, ""));
-    let address = host.to_socket_addrs()?.next().ok_or(io::ErrorKind::AddrNotAvailable)?;
-    let mut stream = TcpStream::connect_timeout(&address, ANSWER_TIMEOUT)?;
-    stream.set_read_timeout(Some(ANSWER_TIMEOUT))?;
-    let login = login.map(|login| STANDARD.encode(format!("{}:{}", login.user, login.password)));
-    let login = login.map(|login| format!("Authorization: Basic {login}\r\n")).unwrap_or_default();
-    stream.write_all(format!("GET /{path};csv HTTP/1.0\r\nHost: {host}\r\n{login}\r\n").as_bytes())?;
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer)?;
-    match response(&answer) {
-        Some((200, body)) => Ok(body),
-        Some((401, _)) => {
+    let (place, server) = (target.clone(), host.to_owned());
+    // The socket stays in the network namespace in which it is made.
+    let stream = spawn_blocking(move || within(&place, || connect(&server)).map_err(io::Error::other)?);
+    let stream = TcpStream::from_std(stream.await.map_err(io::Error::other)??)?;
+    match ask(stream, host, &format!("/{path};csv"), login).await? {
+        (200, body) => Ok(body),
+        (401, _) => {
             Err(io::Error::other("it asks for a login, and `stats auth` in haproxy.cfg does not say it"))
         }
-        Some((status, _)) => Err(io::Error::other(format!("it answers with the HTTP status {status}"))),
-        None => Err(io::ErrorKind::UnexpectedEof.into()),
+        (status, _) => Err(io::Error::other(format!("it answers with the HTTP status {status}"))),
     }
 }
 
+fn connect(host: &str) -> io::Result<net::TcpStream> {
+    let address = host.to_socket_addrs()?.next().ok_or(io::ErrorKind::AddrNotAvailable)?;
+    let stream = net::TcpStream::connect_timeout(&address, ANSWER_TIMEOUT)?;
+    stream.set_nonblocking(true)?;
+    Ok(stream)
+}
+
 /// Reads the statistics once, if this process can. A run waits for those that the inventory names, so it cannot begin without them.
-pub(crate) async fn inspect_haproxy(inventory: &Inventory) -> Option<Finding> {
+pub(crate) async fn inspect_haproxy(inventory: &Inventory) -> Option<CheckResult> {
     const WHAT: &str = "HAProxy's view";
     let haproxy = inventory.haproxy.as_ref().filter(|_| is_here(inventory.haproxy_seen_from()))?;
     let fails = |verdict, why: String| {
-        let mend = "correct [haproxy]; without `stats_socket` and `stats_url`, expectations about HAProxy are not judged";
-        Some(Finding::fails(WHAT, verdict, why, mend))
+        let fix = "correct [haproxy]; without `stats_socket` and `stats_url`, expectations about HAProxy are not judged";
+        Some(CheckResult::fails(WHAT, verdict, why, fix))
     };
-    let Some(view) = View::of(inventory) else {
+    let Some(view) = NamedStatistics::of(inventory) else {
         return fails(
             Ability::Lacking,
             "the inventory names neither `stats_socket` nor `stats_url`".to_owned(),
@@ -239,17 +236,17 @@ pub(crate) async fn inspect_haproxy(inventory: &Inventory) -> Option<Finding> {
     let named: BTreeSet<&str> = seen.iter().map(|server| server.node.as_str()).collect();
     let missing: Vec<_> = inventory.names().into_iter().filter(|name| !named.contains(*name)).collect();
     if missing.is_empty() {
-        return Some(Finding::works(WHAT, format!("{statistics} shows all nodes")));
+        return Some(CheckResult::works(WHAT, format!("{statistics} shows all nodes")));
     }
     let missing = missing.join(", ");
-    let mend = "if their servers have other names in HAProxy, add these names to `servers` in [haproxy]";
+    let fix = "if their servers have other names in HAProxy, add these names to `servers` in [haproxy]";
     let why = format!("{statistics} shows no server with the name of {missing}");
-    Some(Finding::fails(WHAT, Ability::Lacking, why, mend))
+    Some(CheckResult::fails(WHAT, Ability::Lacking, why, fix))
 }
 
 /// One server of one proxy. It has no state while its check is running.
 #[derive(Debug, PartialEq)]
-struct Server {
+struct ListedServer {
     node: String,
     state: Option<ServerState>,
 }
@@ -268,7 +265,7 @@ struct Row {
     check_code: String,
 }
 
-fn servers(csv: &[u8], proxies: &BTreeMap<String, String>) -> Result<Vec<Server>, csv::Error> {
+fn servers(csv: &[u8], proxies: &BTreeMap<String, String>) -> Result<Vec<ListedServer>, csv::Error> {
     let mut reader = csv::ReaderBuilder::new().flexible(true).from_reader(csv);
     let mut servers = Vec::new();
     for row in reader.deserialize() {
@@ -285,7 +282,7 @@ fn servers(csv: &[u8], proxies: &BTreeMap<String, String>) -> Result<Vec<Server>
                 code => format!("{}/{code}", row.check_status),
             },
         });
-        servers.push(Server { node: row.server, state });
+        servers.push(ListedServer { node: row.server, state });
     }
     Ok(servers)
 }
@@ -301,7 +298,7 @@ fn without_count(status: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::observe::fakes;
+    use crate::observe::fakes::{self, Fake};
 
     const HEADER: &str = "# pxname,svname,qcur,status,weight,check_status,check_code,check_duration,";
 
@@ -311,8 +308,9 @@ mod tests {
             .into();
         let servers = servers(format!("{HEADER}\n{rows}\n").as_bytes(), &proxies).unwrap();
         let state = |state: ServerState| format!("{} {} {}", state.proxy, state.status, state.check);
-        let server =
-            |server: Server| format!("{}: {}", server.node, server.state.map(state).unwrap_or_default());
+        let server = |server: ListedServer| {
+            format!("{}: {}", server.node, server.state.map(state).unwrap_or_default())
+        };
         servers.into_iter().map(server).collect()
     }
 
@@ -334,14 +332,27 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_page_has_the_same_statistics() {
-        let asked = |answer| {
-            let url = format!("http://{}/stats", fakes::says(answer).address);
-            get(&url, None).map_err(|error| error.to_string())
-        };
-        assert_eq!(asked(b"HTTP/1.0 200 OK\r\n\r\n# pxname,"), Ok(b"# pxname,".to_vec()));
-        assert!(asked(b"HTTP/1.0 401 Unauthorized\r\n\r\n").unwrap_err().contains("asks for a login"));
+    /// Reads the statistics page of a server.
+    async fn page_of(server: Fake) -> io::Result<Vec<u8>> {
+        let login = Login { user: "admin".to_owned(), password: "secret".to_owned() };
+        let url = format!("http://{}/stats", server.address);
+        Statistics::Page(Target::Local, url, Some(login)).read().await
+    }
+
+    const PAGE: &[u8] = b"HTTP/1.0 200 OK\r\n\r\n# pxname,";
+
+    #[tokio::test]
+    async fn a_page_has_the_same_statistics() {
+        assert_eq!(page_of(fakes::says(PAGE)).await.unwrap(), b"# pxname,");
+        let refused = page_of(fakes::says(b"HTTP/1.0 401 Unauthorized\r\n\r\n")).await.unwrap_err();
+        assert!(refused.to_string().contains("asks for a login"), "{refused}");
+    }
+
+    #[tokio::test]
+    async fn a_page_that_arrives_too_slowly_is_given_up() {
+        // Each byte arrives soon, but the page takes three seconds.
+        let error = page_of(fakes::says_slowly(Duration::from_millis(100), PAGE)).await.unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::TimedOut);
     }
 
     #[test]

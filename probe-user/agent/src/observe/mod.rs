@@ -33,6 +33,7 @@ mod fakes;
 mod haproxy;
 mod kernel;
 mod log;
+mod observers;
 mod open_session;
 mod patroni;
 mod peers;
@@ -49,17 +50,18 @@ mod stop;
 mod subject;
 mod watch;
 
-pub(crate) use etcd::{EtcdMember, Gateway, KeySpace, gateways};
+pub(crate) use etcd::{EtcdMember, KeySpace, gateways};
 pub(crate) use haproxy::inspect_haproxy;
 pub use kernel::HitCount;
 pub(crate) use log::journal_has;
-pub(crate) use postgres_session::{PostgresSession, StatementError};
+pub use observers::ObserveError;
+pub(crate) use pgbouncer::pgbouncer_of;
+pub(crate) use postgres_inside::{physical_slots, replication_peers};
+pub(crate) use postgres_session::{OpenError, PostgresSession, StatementError};
 pub(crate) use reach::get;
 pub(crate) use roles::{Roster, roles_now};
 pub(crate) use rows::Leader;
-pub use watch::{ObserveError, Watch};
-
-use std::time::Duration;
+pub use watch::Watch;
 
 use netsplit_model::cluster::{Inventory, Node};
 
@@ -67,10 +69,8 @@ use crate::{
     access::Access,
     host::{is_here, is_own},
 };
+use observers::Observers;
 use subject::Reporter;
-use watch::Observers;
-
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Finds what the observers need to know of a node and Patroni's configuration does not say. `process` is any process of the node.
 pub(crate) async fn find(node: &mut Node, process: u32) {
@@ -86,8 +86,9 @@ fn outside_of(
 ) -> Result<Observers, ObserveError> {
     let mut observers = Observers::default();
     for node in &inventory.nodes {
-        observers.add(patroni::Rest::new(reporter, node, access), patroni::Rest::run);
-        observers.add(postgres_port::Port::new(reporter, node, access), postgres_port::Port::run);
+        observers.add(patroni::RestObserver::new(reporter, node, access), patroni::RestObserver::run);
+        let port = postgres_port::PortObserver::new(reporter, node, access);
+        observers.add(port, postgres_port::PortObserver::run);
         observers.add(open_session::KeptSession::new(reporter, node, access), open_session::KeptSession::run);
     }
     observers.add(patroni::Cluster::new(reporter, inventory, access), patroni::Cluster::run);
@@ -117,9 +118,10 @@ fn inside(reporter: &Reporter, inventory: &Inventory, access: &Access) -> Observ
         }
         // If the node is this host itself, the observers here also check how it reaches its peers on other hosts.
         if is_own(&node.transport) {
-            let elsewhere = inventory.nodes.iter().filter(|peer| !is_here(&peer.transport));
-            for port in elsewhere.flat_map(|peer| peers::Port::both(reporter, &node.name, peer, access)) {
-                observers.add(port, peers::Port::run);
+            for peer in inventory.nodes.iter().filter(|peer| !is_here(&peer.transport)) {
+                for port in peers::PeerObserver::both(reporter, &node.name, peer, access) {
+                    observers.add(port, peers::PeerObserver::run);
+                }
             }
         }
     }

@@ -53,7 +53,7 @@ impl KeptSession {
         }
     }
 
-    /// Opens a session, keeps it while it lives, and opens the next one, for ever.
+    /// Opens a session, keeps it while it lives, then opens the next one. Never returns.
     pub(super) async fn run(mut self) {
         loop {
             match timeout(OPENING, connect(&self.config, connector())).await {
@@ -141,7 +141,7 @@ mod tests {
             trouble: reporter.trouble(Some("pg1"), Source::Postgres),
         };
         let ran = timeout(PATIENCE + PERIOD / 2, kept.run()).await;
-        assert!(ran.is_err(), "it goes on for ever");
+        assert!(ran.is_err(), "it goes on forever");
         events.try_iter().filter_map(|event| event.after().cloned()).collect()
     }
 

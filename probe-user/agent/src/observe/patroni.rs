@@ -1,7 +1,7 @@
 //! Watches Patroni's REST API, as a client outside the cluster sees it.
 //!
-//! - [`Rest`]: `GET /patroni` of one node, reported as [`RestState`]. Each node has its own task, so a slow one delays
-//!   no other.
+//! - [`RestObserver`]: `GET /patroni` of one node, reported as [`RestState`]. Each node has its own task, so a slow one
+//!   delays no other.
 //! - [`Cluster`]: `GET /cluster`, the members as one Patroni lists them, reported as [`ClusterView`]. The first node
 //!   that answers is used, starting with the one that answered last. If the configuration store cannot be watched, the
 //!   leader and the members are reported from this list, too. While no node answers, the list stays as it was. Then only a
@@ -50,7 +50,7 @@ const SLOW: Duration = Duration::from_secs(5);
 const REMEMBERED: Duration = Duration::from_mins(1);
 
 /// The observer of one node's `GET /patroni`.
-pub(super) struct Rest {
+pub(super) struct RestObserver {
     api: RestApi,
     /// Until this time, a late answer does not count as silence.
     slow_until: Instant,
@@ -58,7 +58,7 @@ pub(super) struct Rest {
     trouble: Subject<Trouble>,
 }
 
-impl Rest {
+impl RestObserver {
     pub(super) fn new(reporter: &Reporter, node: &Node, access: &Access) -> Self {
         Self {
             api: access.rest(node),
@@ -272,8 +272,8 @@ mod tests {
         let reporter = Reporter::new(EventSink::new(sender));
         let state = reporter.subject(Some("pg1"), Source::Patroni);
         let trouble = reporter.trouble(Some("pg1"), Source::Patroni);
-        let rest = Rest { api: RestApi { address, tls: None }, slow_until, state, trouble };
-        assert!(timeout(Duration::from_secs(4), rest.run()).await.is_err(), "it goes on for ever");
+        let rest = RestObserver { api: RestApi { address, tls: None }, slow_until, state, trouble };
+        assert!(timeout(Duration::from_secs(4), rest.run()).await.is_err(), "it goes on forever");
         events.try_iter().filter_map(|event| event.after().cloned()).collect()
     }
 

@@ -21,7 +21,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 const PATIENCE: Duration = Duration::from_secs(1);
 
 /// The observer of one port of a peer.
-pub(super) struct Port {
+pub(super) struct PeerObserver {
     by: String,
     server: Server,
     reached: Reached,
@@ -42,7 +42,7 @@ impl Reached {
     }
 }
 
-impl Port {
+impl PeerObserver {
     /// Returns the observers of a peer's PostgreSQL and of its Patroni, as the node `by` reaches them.
     pub(super) fn both(reporter: &Reporter, by: &str, peer: &Node, access: &Access) -> [Self; 2] {
         let postgres = Reached::Postgres(SocketAddr::new(peer.address, peer.postgres_port));

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use tokio::time::timeout;
+use tokio::{net::TcpStream, time::timeout};
 use tokio_postgres::Config;
 
 use super::{
@@ -18,6 +18,7 @@ use super::{
 };
 use crate::host::path_on;
 use netsplit_model::{
+    agent::FoundPgbouncer,
     cluster::{Node, Target},
     events::{PoolerState, Source},
 };
@@ -82,6 +83,18 @@ pub(super) async fn find(node: &Node, process: u32) -> Option<PathBuf> {
         }
     }
     None
+}
+
+/// Describes a node's pgbouncer. Returns `None` if it does not listen at the node's address, because other hosts cannot use it then.
+pub(crate) async fn pgbouncer_of(node: &Node) -> Option<FoundPgbouncer> {
+    let socket = node.pgbouncer.as_ref()?;
+    // pgbouncer has the same port by TCP.
+    let port = socket.extension()?.to_str()?.parse().ok()?;
+    timeout(PERIOD, TcpStream::connect((node.address, port))).await.ok()?.ok()?;
+    let session = open(&node.transport, socket).await?;
+    let databases = timeout(PERIOD, session.run("SHOW DATABASES")).await.ok()?.ok()?;
+    let databases = databases.iter().filter_map(|row| row.get(0)).filter(|name| *name != "pgbouncer");
+    Some(FoundPgbouncer { node: node.name.clone(), port, databases: databases.map(str::to_owned).collect() })
 }
 
 #[cfg(test)]

@@ -62,6 +62,34 @@ SELECT pg_is_in_recovery(),
 
 const LOOK: &str = "EXECUTE netsplit_look";
 
+/// A base backup has a temporary slot.
+const SLOTS: &str =
+    "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary";
+
+/// The host is as `primary_conninfo` names it. A session over a Unix socket has none.
+const PEERS: &str =
+    "SELECT sender_host FROM pg_stat_wal_receiver UNION SELECT host(client_addr) FROM pg_stat_replication";
+
+/// Returns the names of a node's physical replication slots, or none if its Unix socket is unknown.
+pub(crate) async fn physical_slots(node: &Node, access: &Access) -> Result<Vec<String>, String> {
+    first_column(node, access, SLOTS).await
+}
+
+/// Returns the hosts from which and to which a node's PostgreSQL streams, or none if its Unix socket is unknown.
+pub(crate) async fn replication_peers(node: &Node, access: &Access) -> Result<Vec<String>, String> {
+    first_column(node, access, PEERS).await
+}
+
+async fn first_column(node: &Node, access: &Access, sql: &str) -> Result<Vec<String>, String> {
+    let Some(folder) = &node.socket_dir else { return Ok(Vec::new()) };
+    let socket = folder.join(format!(".s.PGSQL.{}", node.postgres_port));
+    let socket = path_on(&node.transport, &socket).map_err(|error| error.to_string())?;
+    let session = PostgresSession::open_inside(&access.postgres(), &socket, ANSWER_TIMEOUT).await?;
+    let rows = timeout(ANSWER_TIMEOUT, session.run(sql)).await;
+    let rows = rows.map_err(|_| "no answer in time".to_owned())?.map_err(StatementError::words)?;
+    Ok(rows.iter().filter_map(|row| row.get(0)).map(str::to_owned).collect())
+}
+
 /// The observer of one PostgreSQL's own state.
 pub(super) struct PostgresInside {
     config: Config,
@@ -102,7 +130,7 @@ impl PostgresInside {
                     self.session = None;
                     self.inside.saw(match error {
                         OpenError::Down(_) => InsideState::Silent,
-                        OpenError::Refused(words) => InsideState::Refuses(words),
+                        refused => InsideState::Refuses(refused.into()),
                     });
                     self.replication.saw(None);
                     return;

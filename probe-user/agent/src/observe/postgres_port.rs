@@ -53,14 +53,14 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 const LONGEST_ANSWER: usize = 16 * 1024;
 
 /// The observer of one node's port.
-pub(super) struct Port {
+pub(super) struct PortObserver {
     address: SocketAddr,
     login: Config,
     state: Subject<PortState>,
     trouble: Subject<Trouble>,
 }
 
-impl Port {
+impl PortObserver {
     pub(super) fn new(reporter: &Reporter, node: &Node, access: &Access) -> Self {
         Self {
             address: SocketAddr::new(node.address, node.postgres_port),

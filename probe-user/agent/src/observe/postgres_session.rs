@@ -61,14 +61,21 @@ impl StatementError {
 pub(crate) enum OpenError {
     /// No server answers in time, or the server is starting up or shutting down. Other clients cannot open a session either.
     Down(String),
-    /// The server runs and refuses this session: a wrong password, or too many clients.
+    /// The server runs and refuses this session, for example because it has too many.
     Refused(String),
+    /// The server does not accept netsplit's login, for example because of a wrong password.
+    NoLogin(String),
+    /// One host does not accept netsplit's login, and another one failed in another way. That one may be the next primary.
+    NoLoginYet(String),
 }
 
 impl From<OpenError> for String {
     fn from(error: OpenError) -> Self {
         match error {
-            OpenError::Down(words) | OpenError::Refused(words) => words,
+            OpenError::Down(words)
+            | OpenError::Refused(words)
+            | OpenError::NoLogin(words)
+            | OpenError::NoLoginYet(words) => words,
         }
     }
 }
@@ -77,12 +84,28 @@ impl From<OpenError> for String {
 const NOT_NOW: [SqlState; 3] =
     [SqlState::CANNOT_CONNECT_NOW, SqlState::ADMIN_SHUTDOWN, SqlState::CRASH_SHUTDOWN];
 
+/// The errors of a server that does not accept the login.
+const NO_LOGIN: [SqlState; 3] = [
+    SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
+    SqlState::INVALID_PASSWORD,
+    SqlState::INSUFFICIENT_PRIVILEGE,
+];
+
+/// The library's messages if the server asks for a password that netsplit does not have, or for a kind of login that the library does not
+/// know. The library marks these errors in no other way.
+const CANNOT_LOG_IN: [&str; 2] = ["invalid configuration", "authentication error"];
+
 impl PostgresSession {
     /// Connects over the network and logs in. As libpq does, it tries each address of each host in turn, and each of them may take
-    /// the whole `connect_timeout`, login included.
+    /// the whole `connect_timeout`, login included. Returns the last error, or a refused login if there was one: if a standby accepts the
+    /// login later, its error only says that it is no primary.
     pub(crate) async fn open(config: &Config, tls: &MakeRustlsConnect) -> Result<Self, OpenError> {
         let limit = config.get_connect_timeout().copied().unwrap_or(CONNECT);
-        let mut why = OpenError::Down("no host is named".to_owned());
+        let (mut no_login, mut other) = (None, None);
+        let mut failed = |error| match error {
+            OpenError::NoLogin(words) => no_login = Some(words),
+            error => other = Some(error),
+        };
         for host in each_host(config) {
             let found = timeout(limit, each_address(&host)).await;
             match found.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
@@ -90,14 +113,18 @@ impl PostgresSession {
                     for server in servers {
                         match Self::within(limit, connect(&server, tls.clone())).await {
                             Ok(session) => return Ok(session),
-                            Err(error) => why = error,
+                            Err(error) => failed(error),
                         }
                     }
                 }
-                Err(error) => why = OpenError::Down(format!("the host's name is not resolved: {error}")),
+                Err(error) => failed(OpenError::Down(format!("the host's name is not resolved: {error}"))),
             }
         }
-        Err(why)
+        Err(match (no_login, other) {
+            (Some(words), None) => OpenError::NoLogin(words),
+            (Some(words), Some(_)) => OpenError::NoLoginYet(words),
+            (None, other) => other.unwrap_or_else(|| OpenError::Down("no host is named".to_owned())),
+        })
     }
 
     /// Connects to a server's Unix socket and logs in.
@@ -125,7 +152,9 @@ impl PostgresSession {
         let connected = timeout(limit, connecting).await;
         let connected = connected.map_err(|_| OpenError::Down("no session in time".to_owned()))?;
         let (client, connection) = connected.map_err(|error| match error.code() {
+            Some(code) if NO_LOGIN.contains(code) => OpenError::NoLogin(words_of(&error)),
             Some(code) if !NOT_NOW.contains(code) => OpenError::Refused(words_of(&error)),
+            None if CANNOT_LOG_IN.contains(&&*error.to_string()) => OpenError::NoLogin(words_of(&error)),
             _ => OpenError::Down(words_of(&error)),
         })?;
         // The caller that waits for a statement gets the connection's errors.
@@ -218,6 +247,26 @@ mod tests {
             let text = format!("host=127.0.0.1 port={} user=app sslmode={mode}", server.address.port());
             let opened = PostgresSession::open(&text.parse().unwrap(), &connector()).await;
             assert_eq!(opened.is_ok(), reached, "{mode}: {opened:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_refused_login_differs_from_other_failures() {
+        const WRONG_PASSWORD: &[u8] = b"E\0\0\0\x17SFATAL\0C28P01\0Mno\0\0";
+        for (first, last, expected) in [
+            // `HAProxy` closes the connection if it has no primary.
+            (&b""[..], &b""[..], OpenError::Down as fn(String) -> OpenError),
+            (b"", b"E\0\0\0\x17SFATAL\0C57P03\0Mno\0\0", OpenError::Down),
+            (b"", b"E\0\0\0\x17SFATAL\0C53300\0Mno\0\0", OpenError::Refused),
+            (b"", WRONG_PASSWORD, OpenError::NoLoginYet),
+            (WRONG_PASSWORD, b"", OpenError::NoLoginYet),
+            // The server asks for a password.
+            (WRONG_PASSWORD, b"R\0\0\0\x08\0\0\0\x03", OpenError::NoLogin),
+        ] {
+            let [one, other] = [first, last].map(|answer| fakes::says(answer).address.port());
+            let text = format!("host=127.0.0.1,127.0.0.1 port={one},{other} user=app sslmode=disable");
+            let error = PostgresSession::open(&text.parse().unwrap(), &connector()).await.unwrap_err();
+            assert_eq!(error, expected(error.clone().into()), "{first:?} {last:?}");
         }
     }
 

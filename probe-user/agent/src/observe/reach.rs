@@ -1,7 +1,8 @@
 //! Connects to services, and translates errors into states.
 
-use std::{io, net::SocketAddr, time::Duration};
+use std::{fmt::Display, io, net::SocketAddr, time::Duration};
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
@@ -10,15 +11,15 @@ use tokio::{
 };
 
 use crate::access::RestApi;
-use netsplit_model::events::PortState;
+use netsplit_model::{cluster::Login, events::PortState};
 
 /// While a SYN has no answer, another connection is tried after this time. The kernel repeats a SYN only after a second
 /// (RFC 6298 2.1). So the observer soon notices that a port answers again, or refuses, even if the kernel limits the
 /// rate of ICMP.
 const RETRY: Duration = Duration::from_millis(250);
 
-/// The longest answer to a `GET` that is read.
-const LONGEST_ANSWER: u64 = 1024 * 1024;
+/// The longest answer to a `GET` that is read. `HAProxy`'s statistics have some hundred bytes for each server.
+const LONGEST_ANSWER: u64 = 16 * 1024 * 1024;
 
 /// The text for a service that ends the connection before it sends anything.
 const CLOSED: &str = "closed the connection without an answer";
@@ -44,7 +45,7 @@ pub(super) fn port_state(error: &io::Error) -> Option<PortState> {
     })
 }
 
-/// Connects. Waits for ever if nothing answers.
+/// Connects. Waits forever if nothing answers.
 pub(super) async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     let mut attempts = FuturesUnordered::new();
     loop {
@@ -55,22 +56,25 @@ pub(super) async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     }
 }
 
-/// Sends a `GET` over a new connection, and returns the answer's status and body. With HTTP/1.0, the answer ends with
-/// the connection.
+/// Sends a `GET` over a new connection, and returns the answer's status and body.
 pub(crate) async fn get(api: &RestApi, path: &str) -> io::Result<(u16, Vec<u8>)> {
     let stream = connect(api.address).await?;
     match &api.tls {
-        Some(tls) => ask(tls.connect(api.address.ip(), stream).await?, api.address, path).await,
-        None => ask(stream, api.address, path).await,
+        Some(tls) => ask(tls.connect(api.address.ip(), stream).await?, api.address, path, None).await,
+        None => ask(stream, api.address, path, None).await,
     }
 }
 
-async fn ask(
+/// Sends a `GET`, and returns the answer's status and body. With HTTP/1.0, the answer ends with the connection.
+pub(super) async fn ask(
     mut stream: impl AsyncRead + AsyncWrite + Unpin,
-    host: SocketAddr,
+    host: impl Display,
     path: &str,
+    login: Option<&Login>,
 ) -> io::Result<(u16, Vec<u8>)> {
-    stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: {host}\r\n\r\n").as_bytes()).await?;
+    let login = login.map(|login| STANDARD.encode(format!("{}:{}", login.user, login.password)));
+    let login = login.map(|login| format!("Authorization: Basic {login}\r\n")).unwrap_or_default();
+    stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: {host}\r\n{login}\r\n").as_bytes()).await?;
     let mut answer = Vec::new();
     let read = stream.take(LONGEST_ANSWER).read_to_end(&mut answer).await;
     // A server may end a TLS connection without saying so first. The answer's length shows whether it is complete.
@@ -82,7 +86,7 @@ async fn ask(
 }
 
 /// Parses the status and the body of a response. Returns `None` if it is incomplete or not HTTP.
-pub(super) fn response(answer: &[u8]) -> Option<(u16, Vec<u8>)> {
+fn response(answer: &[u8]) -> Option<(u16, Vec<u8>)> {
     const END: &[u8] = b"\r\n\r\n";
     let end = answer.windows(END.len()).position(|bytes| bytes == END)?;
     let (head, body) = (str::from_utf8(&answer[..end]).ok()?, &answer[end + END.len()..]);

@@ -2,14 +2,15 @@
 
 use std::{collections::BTreeSet, io, time::Duration};
 
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use serde::Deserialize;
 use tokio::time::timeout;
 
 use super::{
     etcd::{Gateway, KeySpace, gateways},
+    observers::ObserveError,
     patroni::{cluster_view, leader_of},
     reach::get,
-    watch::ObserveError,
 };
 use crate::{
     access::{Access, RestApi},
@@ -62,19 +63,24 @@ impl Roster {
         roles.map(|roles| Roles { nofailover: self.nofailover.clone(), ..roles })
     }
 
+    /// Asks all endpoints at once: at the end of a run, there is no time to wait for one that hangs.
     async fn by_etcd(&self) -> Result<Roles, String> {
+        let mut answers: FuturesUnordered<_> = self.gateways.iter().map(|etcd| self.ask(etcd)).collect();
         let mut refusals = Vec::new();
-        for etcd in &self.gateways {
-            match etcd.value(&self.keys.leader()).await {
-                Ok(leader) => {
-                    let sync = etcd.value(&self.keys.sync()).await.ok().flatten();
-                    let sync = sync.as_deref().map(standbys).unwrap_or_default();
-                    return Ok(Roles { leader, sync, ..Roles::default() });
-                }
-                Err(refusal) => refusals.push(refusal.to_string()),
+        while let Some(answer) = answers.next().await {
+            match answer {
+                Ok(roles) => return Ok(roles),
+                Err(refusal) => refusals.push(refusal),
             }
         }
         Err(format!("no etcd answers: {}", refusals.join("; ")))
+    }
+
+    async fn ask(&self, etcd: &Gateway) -> Result<Roles, String> {
+        let leader = etcd.value(&self.keys.leader()).await.map_err(|why| why.to_string())?;
+        let sync = etcd.value(&self.keys.sync()).await.ok().flatten();
+        let sync = sync.as_deref().map(standbys).unwrap_or_default();
+        Ok(Roles { leader, sync, ..Roles::default() })
     }
 
     async fn by_patroni(&self) -> Result<Roles, String> {

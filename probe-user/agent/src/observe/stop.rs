@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-/// The watch's side. Creates [`Stop`]s and asks them all to stop.
+/// The watch's side. Creates [`StopSignal`]s and asks them all to stop.
 #[derive(Debug)]
 pub(super) struct Stopper {
     asked: watch::Sender<Option<Duration>>,
@@ -12,7 +12,7 @@ pub(super) struct Stopper {
 
 /// One observer's side.
 #[derive(Clone, Debug)]
-pub(super) struct Stop {
+pub(super) struct StopSignal {
     asked: watch::Receiver<Option<Duration>>,
 }
 
@@ -21,8 +21,8 @@ impl Stopper {
         Self { asked: watch::Sender::new(None) }
     }
 
-    pub(super) fn handle(&self) -> Stop {
-        Stop { asked: self.asked.subscribe() }
+    pub(super) fn handle(&self) -> StopSignal {
+        StopSignal { asked: self.asked.subscribe() }
     }
 
     /// Asks all observers to stop, and to take at most `last_check` for their last check.
@@ -31,7 +31,7 @@ impl Stopper {
     }
 }
 
-impl Stop {
+impl StopSignal {
     pub(super) async fn asked(&mut self) {
         // An error means that the sender was dropped, which is a stop as well.
         let _ = self.asked.wait_for(Option::is_some).await;

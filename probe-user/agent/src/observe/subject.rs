@@ -124,7 +124,7 @@ impl Awaited {
     }
 }
 
-/// Calls `look` every `period`, for ever. If a call takes longer, the next one is delayed, and missed calls are not
+/// Calls `look` every `period`, forever. If a call takes longer, the next one is delayed, and missed calls are not
 /// made up for.
 pub(super) async fn poll(period: Duration, mut look: impl AsyncFnMut()) {
     let mut ticks = interval(period);

@@ -10,8 +10,8 @@ use jiff::Timestamp;
 
 use netsplit_model::{clock::BootInstant, events::Event, lock, wire::FromAgent};
 
-/// The most events that wait: an hour's of one host, some ten megabytes.
-const MOST_EVENTS: usize = 50_000;
+/// The most lines that wait. Nearly all of them are events: an hour's of one host, some ten megabytes.
+const MOST_LINES: usize = 50_000;
 
 #[derive(Default)]
 pub(super) struct Outbox {
@@ -22,7 +22,8 @@ pub(super) struct Outbox {
 #[derive(Default)]
 struct Queue {
     lines: VecDeque<FromAgent>,
-    events: usize,
+    /// The number of the last event.
+    last_event: u64,
     closed: bool,
 }
 
@@ -31,17 +32,18 @@ impl Outbox {
         self.change(|queue| queue.lines.push_back(line));
     }
 
-    /// Adds an event. If too many wait, only counts it.
+    /// Adds an event. If too many lines wait, it replaces the event before it. So an event always follows the missing numbers, and the
+    /// controller sees that they are missing.
     pub(super) fn push_event(&self, event: Event) {
         self.change(|queue| {
-            if queue.events < MOST_EVENTS {
-                queue.events += 1;
-                queue.lines.push_back(FromAgent::Event(Box::new(event)));
-            } else if let Some(FromAgent::Lost(count)) = queue.lines.back_mut() {
-                *count += 1;
-            } else {
-                queue.lines.push_back(FromAgent::Lost(1));
+            let is_event = |line: &FromAgent| matches!(line, FromAgent::Event(..));
+            if queue.lines.len() >= MOST_LINES
+                && let Some(before) = queue.lines.iter().rposition(is_event)
+            {
+                queue.lines.remove(before);
             }
+            queue.last_event += 1;
+            queue.lines.push_back(FromAgent::Event(queue.last_event, Box::new(event)));
         });
     }
 
@@ -64,9 +66,6 @@ impl Outbox {
                 .wait_while(self.lock(), |queue| queue.lines.is_empty() && !queue.closed)
                 .unwrap_or_else(PoisonError::into_inner);
             let Some(line) = queue.lines.pop_front() else { return Ok(()) };
-            if matches!(line, FromAgent::Event(_)) {
-                queue.events -= 1;
-            }
             drop(queue);
             let mut text = serde_json::to_vec(&line)?;
             text.push(b'\n');
@@ -88,14 +87,19 @@ impl Outbox {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::events::{Source, Trouble};
+    use netsplit_model::{
+        agent::Answer,
+        events::{Source, Trouble},
+    };
 
     #[test]
-    fn events_that_do_not_fit_are_counted_where_they_are_missing() {
+    fn the_last_event_follows_the_numbers_of_those_that_do_not_fit() {
         let outbox = Outbox::default();
-        for number in 0..MOST_EVENTS + 3 {
+        for number in 1..=MOST_LINES + 2 {
             outbox.push_event(Event::now(None, Source::Client, None, Trouble(number.to_string())));
         }
+        outbox.push(FromAgent::Answer(1, Box::new(Ok(Answer::Done))));
+        outbox.push_event(Event::now(None, Source::Client, None, Trouble((MOST_LINES + 3).to_string())));
         outbox.tell_time(7);
         outbox.close();
         let mut written = Vec::new();
@@ -104,8 +108,13 @@ mod tests {
             .split_inclusive(|byte| *byte == b'\n')
             .map(|line| serde_json::from_slice(line).unwrap())
             .collect();
-        assert_eq!(lines.len(), MOST_EVENTS + 2);
         assert!(matches!(lines[0], FromAgent::Time { number: 7, .. }), "the time does not wait");
-        assert_eq!(lines.last(), Some(&FromAgent::Lost(3)));
+        assert!(lines.iter().any(|line| matches!(line, FromAgent::Answer(..))), "no answer is lost");
+        let events = lines.iter().filter_map(|line| match line {
+            FromAgent::Event(number, event) => Some((*number, event.after::<Trouble>()?.0.parse().ok()?)),
+            _ => None,
+        });
+        let most = MOST_LINES as u64;
+        assert!(events.eq((1..most).chain([most + 3]).map(|number| (number, number))));
     }
 }

@@ -17,7 +17,7 @@ use super::contender::{MISSED_PORT, PORT};
 use crate::{
     Explain, Failure,
     harness::{self, Pair},
-    kernel::{Instruction, Kind, load, send_frames},
+    kernel::{Kind, load, send_frames},
 };
 
 /// The fields in which the frames of the flood differ.
@@ -42,8 +42,7 @@ pub(crate) struct Sender {
 impl Sender {
     pub(crate) fn new(pair: &Pair) -> Result<Self, Failure> {
         const XDP_TX: i32 = 3;
-        let program =
-            load(Kind::Xdp, &[Instruction::set(0, XDP_TX), Instruction::exit()]).explain("a sender")?;
+        let program = load(Kind::Xdp, XDP_TX).explain("a sender")?;
         let bind = |target: &Target, address: IpAddr, port: u16| {
             let bound = within(target, || UdpSocket::bind((address, port))).explain("a namespace")?;
             bound.explain("a UDP socket")

@@ -14,7 +14,7 @@ use netsplit_model::{
     policy::{PlannedRule, PortRange, Protocol},
 };
 
-use super::PORT;
+use super::line::PORT;
 use crate::{
     Explain, Failure,
     harness::{self, Pair},

@@ -10,8 +10,9 @@ use std::{
 use netsplit_agent::host::within;
 use netsplit_model::cluster::Target;
 
-use super::PORT;
 use crate::{Explain, Failure, harness::Pair};
+
+pub(super) const PORT: u16 = 7000;
 
 const PACE: Duration = Duration::from_micros(10);
 

@@ -1,8 +1,7 @@
-//! The measurements, and their output as JSON, a table and plots.
+//! The measurements, and their output as JSON and as a table.
 
 mod model;
 mod number;
-mod plot;
 mod table;
 
 use std::{fs, path::Path};
@@ -13,13 +12,12 @@ pub(crate) use number::{number, some};
 
 use crate::{Explain, Failure};
 
-/// Writes `bench.json`, `bench.md` and `bench.svg` into a folder, and creates the folder if necessary. Returns the table.
+/// Writes `bench.json` and `bench.md` into a folder, and creates the folder if necessary. Returns the table.
 pub(crate) fn write(report: &Report, folder: &Path) -> Result<String, Failure> {
     fs::create_dir_all(folder).explain(format!("{} cannot be made", folder.display()))?;
     let json = serde_json::to_string_pretty(report).map_err(|error| Failure::because("no JSON", error))?;
     let table = table::markdown(report);
-    let plot = plot::svg(report)?;
-    for (name, text) in [("bench.json", json + "\n"), ("bench.md", table.clone()), ("bench.svg", plot)] {
+    for (name, text) in [("bench.json", json + "\n"), ("bench.md", table.clone())] {
         let path = folder.join(name);
         fs::write(&path, text).explain(format!("{} cannot be written", path.display()))?;
     }

@@ -1,12 +1,11 @@
 //! The shape of `bench.json`.
 
-use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::statistics::Summary;
 
 /// One run of the bench.
-#[derive(Debug, JsonSchema, Serialize)]
+#[derive(Debug, Serialize)]
 pub(crate) struct Report {
     /// Changes whenever a field here changes its meaning.
     pub(crate) schema: &'static str,
@@ -14,7 +13,7 @@ pub(crate) struct Report {
     pub(crate) quick: bool,
     /// Where.
     pub(crate) environment: Environment,
-    /// What was asked for, and whether it is so.
+    /// The goals, and whether each is met.
     pub(crate) goals: Vec<Goal>,
     /// What was measured.
     pub(crate) measurements: Vec<Measurement>,
@@ -26,7 +25,7 @@ impl Report {
 }
 
 /// The machine.
-#[derive(Debug, JsonSchema, Serialize)]
+#[derive(Debug, Serialize)]
 pub(crate) struct Environment {
     /// When the run began.
     pub(crate) began: jiff::Timestamp,
@@ -38,14 +37,14 @@ pub(crate) struct Environment {
     pub(crate) processors: usize,
     /// How many processes wanted to run while it ran, on average over the last minute of it (`proc_loadavg(5)`).
     pub(crate) load: f64,
-    /// What was compared with, by name and version.
+    /// The names and versions of the contenders.
     pub(crate) versions: Vec<String>,
 }
 
 /// Something that has to be true.
-#[derive(Clone, Debug, JsonSchema, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub(crate) struct Goal {
-    /// What, in words.
+    /// The goal, in words.
     pub(crate) what: String,
     /// The figure that decides, with its unit.
     pub(crate) figure: String,
@@ -54,7 +53,7 @@ pub(crate) struct Goal {
 }
 
 /// One measurement: many contenders in the same cases, side by side.
-#[derive(Debug, JsonSchema, Serialize)]
+#[derive(Debug, Serialize)]
 pub(crate) struct Measurement {
     /// A word for it.
     pub(crate) name: &'static str,
@@ -74,13 +73,13 @@ pub(crate) struct Measurement {
 }
 
 /// A figure that could not be measured.
-#[derive(Clone, Debug, JsonSchema, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub(crate) struct Missing {
-    /// What would have happened; empty for every case.
+    /// The case, or empty if the contender has no figures at all.
     pub(crate) case: String,
-    /// Who would have done it.
+    /// The contender.
     pub(crate) contender: String,
-    /// With how many rules, peers or entries.
+    /// The number of rules, peers or entries.
     pub(crate) size: String,
     /// Why there is no figure.
     pub(crate) reason: String,
@@ -95,7 +94,7 @@ impl Missing {
 }
 
 /// Which figures are good.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Better {
     /// Small ones.
@@ -105,20 +104,20 @@ pub(crate) enum Better {
 }
 
 /// One contender in one case.
-#[derive(Clone, Debug, JsonSchema, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub(crate) struct Row {
-    /// What happens.
+    /// The case that was measured.
     pub(crate) case: String,
-    /// Who does it.
+    /// The contender.
     pub(crate) contender: String,
-    /// With how many rules, peers or entries.
+    /// The number of rules, peers or entries.
     pub(crate) size: String,
     /// The figures.
     pub(crate) figures: Summary,
-    /// How much more than the one that all are compared with, in the same round, at the median.
+    /// The difference to the reference in the same round, at the median.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) above: Option<f64>,
-    /// What the same case costs the one that all are compared with, where there is one: medians, this by that.
+    /// This figure divided by that of the reference, at the median, if there is a reference.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ratio: Option<f64>,
 }

@@ -14,7 +14,7 @@ pub const JOURNAL: &str = "comparison.jsonl";
 /// A line of a comparison's journal.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
 #[serde(tag = "note", rename_all = "kebab-case")]
-pub enum JournalEntry {
+pub enum ComparisonJournalEntry {
     /// The comparison began. This is always the first line.
     Begun {
         /// When the comparison began.
@@ -66,7 +66,7 @@ pub enum JournalEntry {
 }
 
 /// The settings of a comparison: the scenario, the factors and the number of runs.
-#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct ComparisonSettings {
     /// The scenario's id.
     pub scenario: String,
@@ -86,6 +86,6 @@ pub struct ComparisonSettings {
     pub labs: u32,
 }
 
-pub fn read_journal(directory: &Path) -> Result<Vec<JournalEntry>, JournalError> {
-    journal::read(&directory.join(JOURNAL), |first| matches!(first, JournalEntry::Begun { .. }))
+pub fn read_journal(directory: &Path) -> Result<Vec<ComparisonJournalEntry>, JournalError> {
+    journal::read(&directory.join(JOURNAL), |first| matches!(first, ComparisonJournalEntry::Begun { .. }))
 }

@@ -4,14 +4,14 @@ use std::{collections::BTreeMap, path::Path};
 
 use jiff::Timestamp;
 
-use super::{Comparison, ComparisonSettings, JournalEntry, Variant, design::design, variants};
+use super::{Comparison, ComparisonJournalEntry, ComparisonSettings, Variant, design::design, variants};
 use crate::{record::story::Story, scenario::Scenario, verdict::RunResult};
 
 /// Returns a comparison of three actions and two ports, with five runs each on one lab.
 pub fn sample() -> Comparison {
     let (settings, variants) = planned(&["action=drop,reject,reset", "ports=5432,8008"], 5, 1);
     let planned = design(variants.len(), settings.repeat, settings.seed);
-    let mut entries = vec![JournalEntry::Begun { at: Timestamp::UNIX_EPOCH, settings }];
+    let mut entries = vec![ComparisonJournalEntry::Begun { at: Timestamp::UNIX_EPOCH, settings }];
     let mut runs = BTreeMap::new();
     for (number, turn) in (1..).zip(planned) {
         let variant = &variants[turn.cell];
@@ -20,7 +20,7 @@ pub fn sample() -> Comparison {
             directory.clone(),
             made_up(&directory, &variant.name, variant.prepared.scenario(), f64::from(number) / 10.0),
         );
-        entries.push(JournalEntry::Ran {
+        entries.push(ComparisonJournalEntry::Ran {
             cell: turn.cell,
             repetition: turn.repetition,
             turn: runs.len(),
@@ -30,7 +30,7 @@ pub fn sample() -> Comparison {
             error: None,
         });
     }
-    entries.push(JournalEntry::Ended { took_s: 1800.0, interrupted: false, stopped: None });
+    entries.push(ComparisonJournalEntry::Ended { took_s: 1800.0, interrupted: false, stopped: None });
     Comparison::of("out", &entries, &runs)
 }
 

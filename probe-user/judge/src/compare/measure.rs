@@ -107,7 +107,7 @@ pub const MEASURES: &[Measure] = &[
         None => Reading::Nothing,
     }),
     measure("writes_failed", "write attempts failed", Count, |of| known_count(of.writes_failed)),
-    measure("writes_unknown", "writes of unknown fate", Count, |of| known_count(of.writes_unknown)),
+    measure("writes_unknown", "writes with an unknown result", Count, |of| known_count(of.writes_unknown)),
     measure("streaming_lost", "a standby's stream broke", SecondsUntil, |of| until(of.streaming_lost_s)),
     measure("session_hung", "an open session hung", Seconds, |of| known(of.clients.session_hung_s)),
     measure("sessions_ended", "open sessions ended", Count, |of| known_count(of.clients.sessions_ended)),

@@ -6,6 +6,7 @@
 //! by more than the noise, and `result` holds the outcome.
 
 mod design;
+mod error;
 mod factor;
 mod field;
 mod journal;
@@ -19,12 +20,13 @@ mod statistics;
 mod tests;
 mod variant;
 
+pub use error::VariantError;
 pub use factor::{Factor, FactorError};
-pub use journal::{ComparisonSettings, JOURNAL, JournalEntry, read_journal};
+pub use journal::{ComparisonJournalEntry, ComparisonSettings, JOURNAL, read_journal};
 #[cfg(any(test, feature = "made-up"))]
 pub use made_up::sample;
 pub use measure::{MEASURES, Measure, Reading, Unit};
-pub use result::{Cell, Comparison, Difference, Given, Named, Run, SCHEMA, Strength};
+pub use result::{Combination, Comparison, Difference, Given, Named, Run, SCHEMA, Strength};
 pub use runner::run;
 pub use statistics::{SIGNIFICANCE, Spread};
-pub use variant::{Variant, VariantError, variants};
+pub use variant::{Variant, variants};

@@ -7,7 +7,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ComparisonSettings, Factor, JournalEntry, MEASURES, Measure, Reading, SIGNIFICANCE, Spread, Unit,
+    ComparisonJournalEntry, ComparisonSettings, Factor, MEASURES, Measure, Reading, SIGNIFICANCE, Spread,
+    Unit,
     statistics::{chance, holm, least_chance},
 };
 use crate::{
@@ -54,7 +55,7 @@ pub struct Comparison {
     /// The limit for `chance_holm`. If `chance_holm` is below this limit, the difference is larger than the noise.
     pub significance: f64,
     /// All combinations of the factors' levels, with their runs.
-    pub cells: Vec<Cell>,
+    pub cells: Vec<Combination>,
     /// The comparison of each pair of combinations that differ in only one factor, with one entry for each measure that both have.
     pub differences: Vec<Difference>,
 }
@@ -72,7 +73,7 @@ pub struct Named {
 
 /// A combination: one level of each factor.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
-pub struct Cell {
+pub struct Combination {
     /// The level of each factor, in the order of `factors`.
     pub levels: Vec<String>,
     /// The runs of this combination, in the order in which they began.
@@ -81,7 +82,7 @@ pub struct Cell {
     pub spreads: BTreeMap<String, Spread>,
 }
 
-impl Cell {
+impl Combination {
     /// Returns the first factor's level, which names the column in tables.
     pub fn level(&self) -> &str {
         self.levels.first().map(String::as_str).unwrap_or_default()
@@ -159,16 +160,16 @@ pub enum Strength {
 }
 
 impl Comparison {
-    /// Builds the result from the journal, which begins with [`JournalEntry::Begun`], and from the runs by directory.
-    pub fn of(id: &str, entries: &[JournalEntry], runs: &BTreeMap<String, RunResult>) -> Self {
+    /// Builds the result from the journal, which begins with [`ComparisonJournalEntry::Begun`], and from the runs by directory.
+    pub fn of(id: &str, entries: &[ComparisonJournalEntry], runs: &BTreeMap<String, RunResult>) -> Self {
         let begun = entries.iter().find_map(|entry| match entry {
-            JournalEntry::Begun { at, settings } => Some((*at, settings.clone())),
+            ComparisonJournalEntry::Begun { at, settings } => Some((*at, settings.clone())),
             _ => None,
         });
-        let (begun, settings) =
-            begun.map_or_else(|| (None, nothing()), |(at, settings)| (Some(at), settings));
+        let (begun, settings) = begun.unzip();
+        let settings = settings.unwrap_or_default();
         let ended = entries.iter().rev().find_map(|entry| match entry {
-            JournalEntry::Ended { took_s, interrupted, stopped } => {
+            ComparisonJournalEntry::Ended { took_s, interrupted, stopped } => {
                 Some((*took_s, *interrupted, stopped.clone()))
             }
             _ => None,
@@ -176,7 +177,7 @@ impl Comparison {
         let killed = || Some("netsplit was killed before it ended".to_owned());
         let (took_s, interrupted, stopped) =
             ended.map_or_else(|| (None, false, killed()), |(took, stop, why)| (Some(took), stop, why));
-        let cells: Vec<Cell> =
+        let cells: Vec<Combination> =
             (0..settings.cells.len()).map(|cell| cell_of(cell, &settings, entries, runs)).collect();
         let mut environments: Vec<Environment> = Vec::new();
         for environment in runs.values().filter_map(|run| run.environment.as_ref()) {
@@ -218,19 +219,6 @@ impl Comparison {
     }
 }
 
-fn nothing() -> ComparisonSettings {
-    ComparisonSettings {
-        scenario: String::new(),
-        title: String::new(),
-        description: None,
-        factors: Vec::new(),
-        cells: Vec::new(),
-        repeat: 0,
-        seed: 0,
-        labs: 0,
-    }
-}
-
 fn named(measure: &Measure) -> Named {
     Named { name: measure.name.to_owned(), title: measure.title.to_owned(), unit: measure.unit }
 }
@@ -238,13 +226,13 @@ fn named(measure: &Measure) -> Named {
 fn cell_of(
     cell: usize,
     settings: &ComparisonSettings,
-    entries: &[JournalEntry],
+    entries: &[ComparisonJournalEntry],
     results: &BTreeMap<String, RunResult>,
-) -> Cell {
+) -> Combination {
     let mut runs: Vec<Run> = entries
         .iter()
         .filter_map(|entry| match entry {
-            JournalEntry::Ran { cell: of, repetition, turn, lab, directory, took_s, error }
+            ComparisonJournalEntry::Ran { cell: of, repetition, turn, lab, directory, took_s, error }
                 if *of == cell =>
             {
                 let result = results.get(directory);
@@ -272,7 +260,11 @@ fn cell_of(
         let spread = Spread::of(&numbers(&runs, measure.name))?;
         Some((measure.name.to_owned(), spread))
     };
-    Cell { levels: settings.cells[cell].clone(), spreads: MEASURES.iter().filter_map(spread).collect(), runs }
+    Combination {
+        levels: settings.cells[cell].clone(),
+        spreads: MEASURES.iter().filter_map(spread).collect(),
+        runs,
+    }
 }
 
 fn readings(result: &RunResult) -> BTreeMap<String, Reading> {
@@ -285,7 +277,7 @@ fn numbers(runs: &[Run], measure: &str) -> Vec<f64> {
     counted.filter_map(|run| run.readings.get(measure)?.counted()).collect()
 }
 
-fn differences(factors: &[Factor], cells: &[Cell]) -> Vec<Difference> {
+fn differences(factors: &[Factor], cells: &[Combination]) -> Vec<Difference> {
     let mut all = Vec::new();
     for (place, factor) in factors.iter().enumerate() {
         for family in families(place, factor, cells) {
@@ -297,12 +289,12 @@ fn differences(factors: &[Factor], cells: &[Cell]) -> Vec<Difference> {
     all
 }
 
-/// Groups the cells that differ in this factor alone, in the order of its levels.
-fn families<'c>(place: usize, factor: &Factor, cells: &'c [Cell]) -> Vec<Vec<&'c Cell>> {
+/// Groups the combinations that differ in this factor alone, in the order of its levels.
+fn families<'c>(place: usize, factor: &Factor, cells: &'c [Combination]) -> Vec<Vec<&'c Combination>> {
     let first = factor.levels.first();
     let heads = cells.iter().filter(|cell| cell.levels.get(place) == first);
-    let like = |head: &'c Cell| {
-        let same = move |cell: &&Cell| {
+    let like = |head: &'c Combination| {
+        let same = move |cell: &&Combination| {
             let pairs = cell.levels.iter().zip(&head.levels).enumerate();
             pairs.filter(|(index, _)| *index != place).all(|(_, (one, other))| one == other)
         };
@@ -312,8 +304,8 @@ fn families<'c>(place: usize, factor: &Factor, cells: &'c [Cell]) -> Vec<Vec<&'c
 }
 
 /// Compares every pair of a family by one measure.
-fn of_family(place: usize, factors: &[Factor], family: &[&Cell], measure: &str) -> Vec<Difference> {
-    let pairs: Vec<(&Cell, &Cell)> = family
+fn of_family(place: usize, factors: &[Factor], family: &[&Combination], measure: &str) -> Vec<Difference> {
+    let pairs: Vec<(&Combination, &Combination)> = family
         .iter()
         .enumerate()
         .flat_map(|(index, one)| family[index + 1..].iter().map(|other| (*one, *other)))
@@ -327,7 +319,7 @@ fn of_family(place: usize, factors: &[Factor], family: &[&Cell], measure: &str) 
         .collect();
     let adjusted = holm(&tested.iter().map(|(_, _, chance, ..)| *chance).collect::<Vec<_>>());
     let count = tested.len();
-    let given = |cell: &Cell| {
+    let given = |cell: &Combination| {
         let levels = factors.iter().zip(&cell.levels).enumerate().filter(|(index, _)| *index != place);
         levels.map(|(_, (factor, level))| Given { key: factor.key.clone(), level: level.clone() }).collect()
     };

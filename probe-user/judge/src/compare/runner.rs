@@ -5,16 +5,16 @@ use std::{path::Path, time::Instant};
 use jiff::Timestamp;
 
 use super::{
-    Comparison, ComparisonSettings, JOURNAL, JournalEntry, Variant,
+    Comparison, ComparisonJournalEntry, ComparisonSettings, JOURNAL, Variant,
     design::{PlannedRun, design},
 };
 use crate::{
-    crew::{ClusterPool, Crew, GoOn, Job, Notice, Progress},
+    crew::{ClusterPool, Crew, CrewListener, CrewNotice, GoOn, Job},
     journal::{Journal, JournalError},
     verdict::name,
 };
 
-/// Runs a comparison into a new directory. Each pool makes one run at a time. The variants are in the order of the settings' cells.
+/// Runs a comparison into a new directory. Each pool makes one run at a time. The variants are in the order of the settings' `cells`.
 ///
 /// Errors after the journal was begun become part of the result. `stop` is called often; once it returns true, the current runs
 /// revert their cuts and report, and the comparison covers the runs made so far.
@@ -24,11 +24,11 @@ pub fn run(
     directory: &Path,
     pools: &mut [&mut dyn ClusterPool],
     stop: &(dyn Fn() -> bool + Sync),
-    progress: &mut dyn Progress,
+    progress: &mut dyn CrewListener,
 ) -> Result<Comparison, JournalError> {
     let began = Instant::now();
     let mut journal = Journal::create(directory, JOURNAL)?;
-    journal.append(JournalEntry::Begun { at: Timestamp::now(), settings: settings.clone() })?;
+    journal.append(ComparisonJournalEntry::Begun { at: Timestamp::now(), settings: settings.clone() })?;
     let runs = design(variants.len(), settings.repeat, settings.seed);
     let job = |&PlannedRun { cell, repetition }: &PlannedRun| {
         let Variant { name, prepared, backend, .. } = &variants[cell];
@@ -38,29 +38,33 @@ pub fn run(
     let jobs = runs.iter().map(job).collect();
     let crew = Crew { jobs, directory, go_on: GoOn::WhileAllLabsStand, stop };
     let mut write =
-        |notice: &Notice<'_>| entry_of(notice, &runs).map_or(Ok(()), |entry| journal.append(entry));
+        |notice: &CrewNotice<'_>| entry_of(notice, &runs).map_or(Ok(()), |entry| journal.append(entry));
     let outcome = crew.work(pools, &mut write, progress)?;
     let took_s = began.elapsed().as_secs_f64();
-    journal.append(JournalEntry::Ended { took_s, interrupted: stop(), stopped: outcome.stopped })?;
+    journal.append(ComparisonJournalEntry::Ended {
+        took_s,
+        interrupted: stop(),
+        stopped: outcome.stopped,
+    })?;
     Ok(Comparison::of(&name(directory), journal.entries(), &outcome.runs))
 }
 
 /// Returns the journal's entry for a notice, if it has one.
-fn entry_of(notice: &Notice<'_>, runs: &[PlannedRun]) -> Option<JournalEntry> {
-    let lab = |lab: &str, what: &str, took_s: f64, error: Option<&str>| JournalEntry::Lab {
+fn entry_of(notice: &CrewNotice<'_>, runs: &[PlannedRun]) -> Option<ComparisonJournalEntry> {
+    let lab = |lab: &str, what: &str, took_s: f64, error: Option<&str>| ComparisonJournalEntry::Lab {
         lab: lab.to_owned(),
         what: what.to_owned(),
         took_s,
         error: error.map(str::to_owned),
     };
     Some(match *notice {
-        Notice::LabEnds(work, took, error) => {
+        CrewNotice::LabEnds(work, took, error) => {
             lab(work.lab, if work.makes { "made" } else { "removed" }, took.as_secs_f64(), error)
         }
-        Notice::HealingEnds { lab: name, took, healed, .. } => {
+        CrewNotice::HealingEnds { lab: name, took, healed, .. } => {
             lab(name, "healed", took.as_secs_f64(), healed.err())
         }
-        Notice::Ran { number, job, lab: Some(lab), took, error, .. } => JournalEntry::Ran {
+        CrewNotice::Ran { number, job, lab: Some(lab), took, error, .. } => ComparisonJournalEntry::Ran {
             cell: runs[number - 1].cell,
             repetition: job.repetition,
             turn: number,

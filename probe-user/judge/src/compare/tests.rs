@@ -11,12 +11,12 @@ use std::{
 };
 
 use super::{
-    Comparison, JOURNAL, JournalEntry, Reading, Strength,
+    Comparison, ComparisonJournalEntry, JOURNAL, Reading, Strength,
     made_up::{made_up, planned},
     read_journal, run,
 };
 use crate::{
-    crew::{ClusterPool, Job, Notice, Progress},
+    crew::{ClusterPool, CrewListener, CrewNotice, Job},
     fakes::INVENTORY,
     runner::{self, RunError},
     scenario::LabNeeds,
@@ -107,7 +107,7 @@ impl ClusterPool for MadeUpLabs<'_> {
         if self.clusters.lost_after == Some(ran) {
             return Err("pg3 does not come back".into());
         }
-        Ok(Healed { took: Duration::ZERO, mended: Vec::new() })
+        Ok(Healed { took: Duration::ZERO, repaired: Vec::new() })
     }
 
     fn run(
@@ -115,7 +115,7 @@ impl ClusterPool for MadeUpLabs<'_> {
         cluster: &LabNeeds,
         job: &Job<'_>,
         directory: &Path,
-        _: &mut dyn runner::Progress,
+        _: &mut dyn runner::RunListener,
     ) -> Result<RunResult, RunError> {
         let number = self.clusters.ran.fetch_add(1, Ordering::Relaxed) + 1;
         let name = directory.file_name().expect("a name").to_string_lossy().into_owned();
@@ -136,13 +136,13 @@ impl ClusterPool for MadeUpLabs<'_> {
 
 struct Notices(Vec<String>);
 
-impl Progress for Notices {
-    fn notice(&mut self, notice: Notice<'_>) {
+impl CrewListener for Notices {
+    fn notice(&mut self, notice: CrewNotice<'_>) {
         self.0.push(format!("{notice:?}"));
     }
 }
 
-fn go(clusters: &MadeUp, vary: &[&str], repeat: u32, labs: u32) -> (Comparison, Vec<JournalEntry>) {
+fn go(clusters: &MadeUp, vary: &[&str], repeat: u32, labs: u32) -> (Comparison, Vec<ComparisonJournalEntry>) {
     let (settings, variants) = planned(vary, repeat, labs);
     let folder = tempfile::tempdir().expect("a folder");
     let directory = folder.path().join("out");
@@ -203,7 +203,10 @@ fn labs_side_by_side_make_each_run_once_and_are_removed() {
     let mut turns: Vec<_> = comparison.cells.iter().flat_map(|cell| &cell.runs).map(|run| run.turn).collect();
     turns.sort_unstable();
     assert_eq!(turns, (1..=24).collect::<Vec<_>>());
-    assert!(matches!(entries.last(), Some(JournalEntry::Ended { interrupted: false, stopped: None, .. })));
+    assert!(matches!(
+        entries.last(),
+        Some(ComparisonJournalEntry::Ended { interrupted: false, stopped: None, .. })
+    ));
 }
 
 #[test]
@@ -241,7 +244,7 @@ fn a_run_without_a_record_is_reported_and_does_not_count() {
 #[test]
 fn a_comparison_that_was_killed_is_reported_from_its_journal() {
     let (settings, variants) = planned(&["action=drop,reset"], 2, 1);
-    let ran = |turn: usize, cell: usize| JournalEntry::Ran {
+    let ran = |turn: usize, cell: usize| ComparisonJournalEntry::Ran {
         cell,
         repetition: 1,
         turn,
@@ -250,7 +253,8 @@ fn a_comparison_that_was_killed_is_reported_from_its_journal() {
         took_s: 60.0,
         error: None,
     };
-    let entries = [JournalEntry::Begun { at: jiff::Timestamp::UNIX_EPOCH, settings }, ran(1, 0), ran(2, 1)];
+    let entries =
+        [ComparisonJournalEntry::Begun { at: jiff::Timestamp::UNIX_EPOCH, settings }, ran(1, 0), ran(2, 1)];
     let results: BTreeMap<_, _> =
         [("run-1".to_owned(), made_up("run-1", &variants[0].name, variants[0].prepared.scenario(), 0.0))]
             .into();

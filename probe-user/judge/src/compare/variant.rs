@@ -12,7 +12,7 @@ use std::{
 use toml_edit::{Array, DocumentMut, Value};
 
 use super::{
-    Factor,
+    Factor, VariantError,
     design::combinations,
     field::{FieldPath, LAB, Segment, put, value_of},
 };
@@ -35,32 +35,6 @@ pub struct Variant {
     pub prepared: PreparedScenario,
     /// The backend that enforces its cuts, if that is varied.
     pub backend: Option<BackendChoice>,
-}
-
-#[derive(Debug, thiserror::Error, miette::Diagnostic)]
-pub enum VariantError {
-    /// The scenario, or a policy that it names, cannot be read.
-    #[error(transparent)]
-    #[diagnostic(transparent)]
-    Load(#[from] LoadError),
-    #[error("`{key}` cannot be varied: {why}")]
-    #[diagnostic(help("{help}"))]
-    Nowhere { key: String, why: String, help: String },
-    /// The edited file is not a valid scenario or policy.
-    #[error("{set}")]
-    Level {
-        /// The key and the level, in a sentence.
-        set: Box<str>,
-        #[source]
-        #[diagnostic_source]
-        source: LoadError,
-    },
-}
-
-impl VariantError {
-    pub(super) fn nowhere(key: &str, why: &str, help: String) -> Self {
-        Self::Nowhere { key: key.to_owned(), why: why.to_owned(), help }
-    }
 }
 
 /// Makes a variant of the scenario in this file for each combination of the factors' levels.
@@ -269,7 +243,7 @@ mod tests {
 
     /// Describes the cuts of a variant in one line.
     fn cuts(variant: &Variant) -> String {
-        let rules = variant.prepared.policies().flat_map(|policy| &policy.rules);
+        let rules = variant.prepared.policies.iter().flatten().flat_map(|policy| &policy.rules);
         let ports = |rule: &policy::Rule| {
             rule.terms.ports.iter().map(ToString::to_string).collect::<Vec<_>>().join("+")
         };

@@ -1,7 +1,7 @@
 //! Jobs that wait for a cluster, and the workers that run them: the common part of suites and comparisons.
 //!
 //! Each worker has its own [`ClusterPool`], its only access to the clusters. It takes one [`Job`] after another, and brings its cluster
-//! back to health between them. Every [`Notice`] goes to the journal first, then to the progress display.
+//! back to health between them. Every [`CrewNotice`] goes to the journal first, then to the progress display.
 
 mod forecast;
 mod pool;
@@ -10,41 +10,17 @@ mod worker;
 
 use std::{
     collections::BTreeMap,
-    path::Path,
     sync::{Mutex, PoisonError},
     thread,
 };
 
 pub use forecast::{Forecast, about};
-pub use pool::{ClusterPool, Job};
-pub use progress::{LabWork, Notice, Progress};
+pub(crate) use pool::Crew;
+pub use pool::{ClusterPool, GoOn, Job};
+pub use progress::{CrewListener, CrewNotice, LabWork};
 use worker::{Shared, Worker};
 
 use crate::{journal::JournalError, verdict::RunResult};
-
-/// The condition on which a crew ends early, apart from interrupts.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum GoOn {
-    /// The first run that does not pass.
-    UntilFailure,
-    /// No cluster is left to run on: the lab cannot be replaced.
-    #[default]
-    WhileThereIsACluster,
-    /// A lab cannot be made. Each lab is kept until the end, because other jobs need it.
-    WhileAllLabsStand,
-    /// No condition: each job tries again to make the cluster that it needs.
-    Always,
-}
-
-/// The jobs to run, and the conditions.
-pub(crate) struct Crew<'c> {
-    pub(crate) jobs: Vec<Job<'c>>,
-    /// Each job has a directory in this one.
-    pub(crate) directory: &'c Path,
-    pub(crate) go_on: GoOn,
-    /// Called often. Once it returns true, the current runs revert their cuts and report, and no other run begins.
-    pub(crate) stop: &'c (dyn Fn() -> bool + Sync),
-}
 
 /// The result of a crew's work.
 pub(crate) struct CrewResult {
@@ -59,8 +35,8 @@ impl Crew<'_> {
     pub(crate) fn work(
         &self,
         pools: &mut [&mut dyn ClusterPool],
-        write: &mut (dyn FnMut(&Notice<'_>) -> Result<(), JournalError> + Send),
-        progress: &mut dyn Progress,
+        write: &mut (dyn FnMut(&CrewNotice<'_>) -> Result<(), JournalError> + Send),
+        progress: &mut dyn CrewListener,
     ) -> Result<CrewResult, JournalError> {
         let labs = u32::try_from(pools.len()).unwrap_or(u32::MAX);
         let shared = Mutex::new(Shared::new(write, progress));

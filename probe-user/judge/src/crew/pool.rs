@@ -1,9 +1,9 @@
-//! The interface to clusters and to the runs on them.
+//! The jobs of a crew, and the interface to the clusters that they run on.
 
 use std::{path::Path, time::Duration};
 
 use crate::{
-    runner::{Progress, RunError},
+    runner::{RunError, RunListener},
     scenario::{LabNeeds, PreparedScenario},
     verdict::RunResult,
 };
@@ -25,6 +25,30 @@ pub struct Job<'j> {
     pub repetition: u32,
     /// The run directory within the crew's.
     pub directory: String,
+}
+
+/// The condition on which a crew ends early, apart from interrupts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum GoOn {
+    /// The first run that does not pass.
+    UntilFailure,
+    /// No cluster is left to run on: the lab cannot be replaced, or another cluster is not ready for a run.
+    #[default]
+    WhileThereIsACluster,
+    /// A lab cannot be made, or another cluster is not ready for a run. Each lab is kept until the end, because other jobs need it.
+    WhileAllLabsStand,
+    /// No condition: each job tries again to make the cluster that it needs.
+    Always,
+}
+
+/// The jobs to run, and the conditions.
+pub(crate) struct Crew<'c> {
+    pub(crate) jobs: Vec<Job<'c>>,
+    /// Each job has a directory in this one.
+    pub(crate) directory: &'c Path,
+    pub(crate) go_on: GoOn,
+    /// Called often. Once it returns true, the current runs revert their cuts and report, and no other run begins.
+    pub(crate) stop: &'c (dyn Fn() -> bool + Sync),
 }
 
 /// The clusters of one worker, and the runs on them. After an interrupt, long operations end early with an error.
@@ -58,6 +82,6 @@ pub trait ClusterPool: Send {
         cluster: &LabNeeds,
         job: &Job<'_>,
         directory: &Path,
-        progress: &mut dyn Progress,
+        progress: &mut dyn RunListener,
     ) -> Result<RunResult, RunError>;
 }

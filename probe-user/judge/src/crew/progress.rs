@@ -7,8 +7,8 @@ use crate::{runner, verdict::RunResult};
 use netsplit_model::cluster::Healed;
 
 /// The receiver of a crew's notices. Several threads call it, one at a time.
-pub trait Progress: Send {
-    fn notice(&mut self, notice: Notice<'_>);
+pub trait CrewListener: Send {
+    fn notice(&mut self, notice: CrewNotice<'_>);
 }
 
 /// Work on a lab.
@@ -23,7 +23,7 @@ pub struct LabWork<'a> {
 
 /// A message about a crew's work.
 #[derive(Clone, Copy, Debug)]
-pub enum Notice<'a> {
+pub enum CrewNotice<'a> {
     LabBegins(LabWork<'a>),
     /// With the time that it took, and the error if it failed.
     LabEnds(LabWork<'a>, Duration, Option<&'a str>),
@@ -38,7 +38,7 @@ pub enum Notice<'a> {
     /// The job's cluster is ready, and its run begins.
     Runs(&'a Job<'a>),
     /// A message of the run itself.
-    Run(runner::Notice<'a>),
+    Run(runner::RunNotice<'a>),
     /// The run ended, or there was no cluster for it.
     Ran {
         number: usize,
@@ -77,16 +77,16 @@ pub enum Notice<'a> {
 
 /// Passes on the notices of a run, and measures how long the run waits for a healthy cluster.
 pub(super) struct Stopwatch<'p> {
-    pub(super) tell: &'p mut dyn FnMut(runner::Notice<'_>),
+    pub(super) tell: &'p mut dyn FnMut(runner::RunNotice<'_>),
     pub(super) since: Option<Instant>,
     pub(super) health: Duration,
 }
 
-impl runner::Progress for Stopwatch<'_> {
-    fn notice(&mut self, notice: runner::Notice<'_>) {
+impl runner::RunListener for Stopwatch<'_> {
+    fn notice(&mut self, notice: runner::RunNotice<'_>) {
         match notice {
-            runner::Notice::Waiting(_) => self.since = Some(Instant::now()),
-            runner::Notice::Phase(_) => {
+            runner::RunNotice::Waiting(_) => self.since = self.since.or_else(|| Some(Instant::now())),
+            runner::RunNotice::Phase(_) => {
                 self.health += self.since.take().map(|since| since.elapsed()).unwrap_or_default();
             }
             _ => {}

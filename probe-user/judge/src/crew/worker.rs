@@ -8,7 +8,8 @@ use std::{
 };
 
 use super::{
-    ClusterPool, Crew, Forecast, GoOn, Job, LabWork, Notice, Progress, forecast::guess, progress::Stopwatch,
+    ClusterPool, Crew, CrewListener, CrewNotice, Forecast, GoOn, Job, LabWork, forecast::guess,
+    progress::Stopwatch,
 };
 use crate::{
     journal::JournalError,
@@ -26,8 +27,8 @@ use netsplit_model::{
 pub(super) struct Shared<'s> {
     /// How many jobs have begun.
     pub(super) begun: usize,
-    write: &'s mut (dyn FnMut(&Notice<'_>) -> Result<(), JournalError> + Send),
-    progress: &'s mut dyn Progress,
+    write: &'s mut (dyn FnMut(&CrewNotice<'_>) -> Result<(), JournalError> + Send),
+    progress: &'s mut dyn CrewListener,
     /// `None` until the first cluster exists.
     forecast: Option<Forecast>,
     /// Clusters that could not be made, and why.
@@ -44,8 +45,8 @@ pub(super) struct Shared<'s> {
 
 impl<'s> Shared<'s> {
     pub(super) fn new(
-        write: &'s mut (dyn FnMut(&Notice<'_>) -> Result<(), JournalError> + Send),
-        progress: &'s mut dyn Progress,
+        write: &'s mut (dyn FnMut(&CrewNotice<'_>) -> Result<(), JournalError> + Send),
+        progress: &'s mut dyn CrewListener,
     ) -> Self {
         Self {
             begun: 0,
@@ -60,7 +61,7 @@ impl<'s> Shared<'s> {
         }
     }
 
-    fn tell(&mut self, notice: Notice<'_>) {
+    fn tell(&mut self, notice: CrewNotice<'_>) {
         if let Err(error) = (self.write)(&notice) {
             self.broken.get_or_insert(error);
         }
@@ -79,13 +80,13 @@ pub(super) struct Worker<'w, 's> {
 }
 
 /// Why a worker takes no more jobs.
-enum End {
+enum StopReason {
     /// All workers end. After an interrupt the reason is not used.
     Crew(String),
     WithoutCluster(String),
 }
 
-impl End {
+impl StopReason {
     fn interrupted() -> Self {
         Self::Crew("interrupted".to_owned())
     }
@@ -105,8 +106,8 @@ impl<'w, 's> Worker<'w, 's> {
     pub(super) fn work(&mut self) {
         match self.go() {
             Ok(()) => {}
-            Err(End::Crew(why)) => _ = self.shared().stopped.get_or_insert(why),
-            Err(End::WithoutCluster(why)) => _ = self.shared().without_cluster.get_or_insert(why),
+            Err(StopReason::Crew(why)) => _ = self.shared().stopped.get_or_insert(why),
+            Err(StopReason::WithoutCluster(why)) => _ = self.shared().without_cluster.get_or_insert(why),
         }
         self.remove_beside();
         if self.pool.is_ours() {
@@ -118,7 +119,7 @@ impl<'w, 's> Worker<'w, 's> {
         lock(self.shared)
     }
 
-    fn tell(&self, notice: Notice<'_>) {
+    fn tell(&self, notice: CrewNotice<'_>) {
         self.shared().tell(notice);
     }
 
@@ -126,16 +127,16 @@ impl<'w, 's> Worker<'w, 's> {
         (self.crew.stop)()
     }
 
-    fn go(&mut self) -> Result<(), End> {
+    fn go(&mut self) -> Result<(), StopReason> {
         let main = LabNeeds::default();
         if self.crew.go_on != GoOn::WhileAllLabsStand {
-            self.make_main().map_err(End::WithoutCluster)?;
+            self.make_main().map_err(StopReason::WithoutCluster)?;
         }
         self.estimate(&main);
         if self.pool.is_lab() && self.pool.inventory(&main).is_some() {
             let healed = self.heal(&main, None);
             if healed.is_err() && !self.stopped() {
-                self.make(&main, "the one before was not healthy").map_err(End::WithoutCluster)?;
+                self.make(&main, "the one before was not healthy").map_err(StopReason::WithoutCluster)?;
             }
         }
         while let Some((number, job)) = self.next() {
@@ -156,21 +157,21 @@ impl<'w, 's> Worker<'w, 's> {
     }
 
     /// Runs one job, and brings the cluster back to health.
-    fn turn(&mut self, number: usize, job: &Job<'_>) -> Result<(), End> {
+    fn turn(&mut self, number: usize, job: &Job<'_>) -> Result<(), StopReason> {
         let of = self.crew.jobs.len();
         let forecast = self.shared().forecast.clone().unwrap_or_default();
-        self.tell(Notice::Begins { number, of, job, forecast: &forecast });
+        self.tell(CrewNotice::Begins { number, of, job, forecast: &forecast });
         let began = Instant::now();
         let cluster = match self.cluster(job) {
             Ok(cluster) => cluster,
-            Err(_) if self.stopped() => return Err(End::interrupted()),
+            Err(_) if self.stopped() => return Err(StopReason::interrupted()),
             Err(why) => return self.without_cluster(number, job, began.elapsed(), why),
         };
         self.estimate(&cluster);
         let (outcome, took) = self.run(&cluster, number, job);
         let heals = self.pool.is_lab() && !self.stopped();
         let healed = heals.then(|| self.heal(&cluster, Some(job)));
-        self.tell(Notice::Over {
+        self.tell(CrewNotice::Over {
             number,
             of,
             job,
@@ -179,22 +180,39 @@ impl<'w, 's> Worker<'w, 's> {
             healed: healed.as_ref().map(|healed| healed.as_ref().map_err(String::as_str)),
             left: self.left_after(number, began.elapsed()),
         });
+        let not_ready = outcome.as_ref().ok().and_then(|run| self.not_ready(&cluster, job, run));
         let lost = matches!(healed, Some(Err(_)));
         let passed = outcome.as_ref().is_ok_and(|run| run.verdict == RunVerdict::Pass) && !lost;
         if let Ok(result) = outcome {
             self.shared().runs.insert(job.directory.clone(), result);
         }
         if self.stopped() {
-            return Err(End::interrupted());
+            return Err(StopReason::interrupted());
         }
         if self.crew.go_on == GoOn::UntilFailure && !passed {
-            return Err(End::Crew(format!("`{}` did not pass, and the suite was to end there", job.id)));
+            return Err(StopReason::Crew(format!(
+                "`{}` did not pass, and the suite was to end there",
+                job.id
+            )));
+        }
+        if let Some(why) = not_ready.filter(|_| self.crew.go_on != GoOn::Always) {
+            // Comparisons have no such option.
+            let is_suite = self.crew.go_on == GoOn::WhileThereIsACluster;
+            let rule = if is_suite { "without `--keep-going`, a suite ends if " } else { "" };
+            return Err(StopReason::Crew(format!("{rule}the cluster is not ready for another run: {why}")));
         }
         if lost {
             let why = format!("the one before did not come back after {}", job.id);
             return self.make(&cluster, &why).or_else(|why| self.go_on_without(why));
         }
         Ok(())
+    }
+
+    /// Returns why a run did not begin, if the next one would not begin, either: netsplit can repair only labs. If only the scenario does not
+    /// fit the cluster, the next one may.
+    fn not_ready(&self, cluster: &LabNeeds, job: &Job<'_>, run: &RunResult) -> Option<String> {
+        let there = self.pool.inventory(cluster).filter(|_| !self.pool.is_lab())?;
+        if run.has_begun() || !job.prepared.unmet(there).is_empty() { None } else { run.reason.clone() }
     }
 
     /// Runs a job. Returns the result, or why there is no record of it, and the time that it took.
@@ -204,13 +222,13 @@ impl<'w, 's> Worker<'w, 's> {
         number: usize,
         job: &Job<'_>,
     ) -> (Result<RunResult, String>, Duration) {
-        self.tell(Notice::Runs(job));
+        self.tell(CrewNotice::Runs(job));
         let began = Instant::now();
         let (shared, alone) = (self.shared, self.labs == 1);
-        let mut tell = |notice: runner::Notice<'_>| {
+        let mut tell = |notice: runner::RunNotice<'_>| {
             // Messages of several runs at the same time would be mixed up.
-            if alone || matches!(notice, runner::Notice::Unknown(_)) {
-                lock(shared).tell(Notice::Run(notice));
+            if alone || matches!(notice, runner::RunNotice::Unknown(_)) {
+                lock(shared).tell(CrewNotice::Run(notice));
             }
         };
         let mut watch = Stopwatch { tell: &mut tell, since: None, health: Duration::ZERO };
@@ -218,7 +236,7 @@ impl<'w, 's> Worker<'w, 's> {
         let (health, took) = (watch.health, began.elapsed());
         let outcome = outcome.map_err(|error| in_a_line(&error));
         let (lab, error) = (self.pool.name(cluster), outcome.as_ref().err().map(String::as_str));
-        self.tell(Notice::Ran { number, job, lab: Some(&lab), took, health, error });
+        self.tell(CrewNotice::Ran { number, job, lab: Some(&lab), took, health, error });
         (outcome, took)
     }
 
@@ -231,19 +249,25 @@ impl<'w, 's> Worker<'w, 's> {
     }
 
     /// Reports a job for which there is no cluster.
-    fn without_cluster(&self, number: usize, job: &Job<'_>, took: Duration, why: String) -> Result<(), End> {
+    fn without_cluster(
+        &self,
+        number: usize,
+        job: &Job<'_>,
+        took: Duration,
+        why: String,
+    ) -> Result<(), StopReason> {
         let (of, left, zero) = (self.crew.jobs.len(), self.left_after(number, took), Duration::ZERO);
-        self.tell(Notice::Ran { number, job, lab: None, took: zero, health: zero, error: Some(&why) });
-        self.tell(Notice::Over { number, of, job, run: Err(&why), took, healed: None, left });
+        self.tell(CrewNotice::Ran { number, job, lab: None, took: zero, health: zero, error: Some(&why) });
+        self.tell(CrewNotice::Over { number, of, job, run: Err(&why), took, healed: None, left });
         self.go_on_without(why)
     }
 
     /// Decides whether to go on after a lab could not be made.
-    fn go_on_without(&self, why: String) -> Result<(), End> {
+    fn go_on_without(&self, why: String) -> Result<(), StopReason> {
         match self.crew.go_on {
-            GoOn::UntilFailure | GoOn::WhileAllLabsStand => Err(End::Crew(why)),
+            GoOn::UntilFailure | GoOn::WhileAllLabsStand => Err(StopReason::Crew(why)),
             GoOn::WhileThereIsACluster if self.pool.inventory(&LabNeeds::default()).is_none() => {
-                Err(End::WithoutCluster(why))
+                Err(StopReason::WithoutCluster(why))
             }
             GoOn::WhileThereIsACluster | GoOn::Always => Ok(()),
         }
@@ -314,24 +338,24 @@ impl<'w, 's> Worker<'w, 's> {
         lab: LabWork<'_>,
         work: impl FnOnce(&mut (dyn ClusterPool + '_)) -> Result<(), Failure>,
     ) -> Result<(), String> {
-        self.tell(Notice::LabBegins(lab));
+        self.tell(CrewNotice::LabBegins(lab));
         let began = Instant::now();
         let done = work(self.pool).map_err(|error| in_a_line(&*error));
-        self.tell(Notice::LabEnds(lab, began.elapsed(), done.as_ref().err().map(String::as_str)));
+        self.tell(CrewNotice::LabEnds(lab, began.elapsed(), done.as_ref().err().map(String::as_str)));
         done
     }
 
     /// Brings a cluster back to health, or returns the reason why it is not healthy.
     fn heal(&mut self, cluster: &LabNeeds, after: Option<&Job<'_>>) -> Result<Healed, String> {
-        self.tell(Notice::HealingBegins);
+        self.tell(CrewNotice::HealingBegins);
         let patience = healing_patience(self.pool.inventory(cluster));
         let began = Instant::now();
         let healed = self.pool.heal(cluster, patience).or_else(|error| {
             // After an interrupt, netsplit does not wait for the cluster, so the cluster does not count as lost.
-            let unknown = Healed { took: began.elapsed(), mended: Vec::new() };
+            let unknown = Healed { took: began.elapsed(), repaired: Vec::new() };
             if self.stopped() { Ok(unknown) } else { Err(in_a_line(&*error)) }
         });
-        self.tell(Notice::HealingEnds {
+        self.tell(CrewNotice::HealingEnds {
             after,
             lab: &self.pool.name(cluster),
             took: began.elapsed(),

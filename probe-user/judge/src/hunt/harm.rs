@@ -1,4 +1,4 @@
-//! What a run shows of a recipe: the worst that it did to the cluster, and how that came about.
+//! The worst effect of a recipe in a run, and its cause.
 
 use std::{fmt, time::Duration};
 
@@ -10,7 +10,7 @@ use crate::{
     verdict::RunResult,
 };
 use netsplit_model::{
-    accept::{Accept, Time},
+    accept::{Accept, TimeLimit},
     cluster::{Server, Timings},
     events::Event,
 };
@@ -55,11 +55,11 @@ impl fmt::Display for Harm {
     }
 }
 
-/// Returns what a hunt accepts if the cluster's owner does not say more: an outage may last as long as a failover, which begins when
-/// the leader key expires.
+/// Returns the limits of a hunt: those of the inventory. If it has none for an outage, an outage may last as long as a failover that
+/// begins when the leader key expires.
 pub fn tolerable(owner: &Accept, timings: Timings) -> Accept {
     let failover = timings.ttl() + Duration::from_secs(timings.loop_wait + 8);
-    owner.or(&Accept { outage: Some(Time::AtMost(failover)), ..Accept::default() })
+    owner.or(&Accept { outage: Some(TimeLimit::AtMost(failover)), ..Accept::default() })
 }
 
 impl Harm {

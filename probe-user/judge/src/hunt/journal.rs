@@ -18,7 +18,7 @@ pub const JOURNAL: &str = "hunt.jsonl";
 /// A line of the hunt's journal.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
 #[serde(tag = "note", rename_all = "kebab-case")]
-pub enum JournalEntry {
+pub enum HuntJournalEntry {
     /// The hunt began or continued.
     Begun {
         /// When the hunt began or continued.
@@ -92,14 +92,14 @@ impl Trial {
     }
 }
 
-pub fn read_journal(directory: &Path) -> Result<Vec<JournalEntry>, JournalError> {
-    journal::read(&directory.join(JOURNAL), |first| matches!(first, JournalEntry::Begun { .. }))
+pub fn read_journal(directory: &Path) -> Result<Vec<HuntJournalEntry>, JournalError> {
+    journal::read(&directory.join(JOURNAL), |first| matches!(first, HuntJournalEntry::Begun { .. }))
 }
 
 /// Returns the trials that are over, in the order in which they ended.
-pub(super) fn tried(entries: &[JournalEntry]) -> Vec<Trial> {
+pub(super) fn tried(entries: &[HuntJournalEntry]) -> Vec<Trial> {
     let trials = entries.iter().filter_map(|entry| match entry {
-        JournalEntry::Tried(trial) => Some((**trial).clone()),
+        HuntJournalEntry::Tried(trial) => Some((**trial).clone()),
         _ => None,
     });
     trials.collect()

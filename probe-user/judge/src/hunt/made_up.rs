@@ -1,21 +1,21 @@
 //! A hand-written hunt, for the tests of everything that reads one.
 
 use super::{
-    ActionKind, CutAction, Disruption, Harm, HarmKind, HuntSettings, JournalEntry, NodeRole, Peers, Ports,
-    Recipe, RecipeAction, RecipeCut, RecipeStep, Trial, TrialOutcome, Wait,
+    ActionKind, CutAction, Disruption, Harm, HarmKind, HuntJournalEntry, HuntSettings, NodeRole, PeerGroup,
+    Ports, Recipe, RecipeAction, RecipeCut, RecipeStep, Trial, TrialOutcome, Wait,
 };
 use crate::{record::story::Story, scenario::Scenario, verdict::RunResult};
 use netsplit_model::policy::Direction;
 
 /// Returns the journal of a hunt with a cut that hurts in two runs of three, the same before a power failure, and a cut that does no harm.
-pub fn sample() -> Vec<JournalEntry> {
+pub fn sample() -> Vec<HuntJournalEntry> {
     let scenario = Scenario::parse("s.toml", "0001", "title = \"A\"\nexpect = []\n[[step]]\nwait = \"2s\"");
     let figures =
         RunResult::of("0001", &scenario.expect("a good scenario"), &Story::failover().events).figures;
     let cut = |action| {
         let cut = RecipeCut {
             node: NodeRole::Leader,
-            peers: Peers::All,
+            peers: PeerGroup::All,
             way: Direction::In,
             ports: Ports::Postgres,
             action,
@@ -35,7 +35,7 @@ pub fn sample() -> Vec<JournalEntry> {
         let harm = hurts.then(|| harm.clone());
         let outcome = TrialOutcome { harm, figures: figures.clone(), steps_s: 30.0, pause_s: 0.1 };
         let recipe = Recipe(steps);
-        JournalEntry::Tried(Box::new(Trial {
+        HuntJournalEntry::Tried(Box::new(Trial {
             number: index + 1,
             recipe,
             outcome: Some(outcome),
@@ -43,9 +43,9 @@ pub fn sample() -> Vec<JournalEntry> {
             took_s: 40.0,
         }))
     });
-    let begun = JournalEntry::Begun {
+    let begun = HuntJournalEntry::Begun {
         at: jiff::Timestamp::UNIX_EPOCH,
         settings: HuntSettings { seed: 7, for_s: 300, labs: 2, by_chance: false },
     };
-    [begun].into_iter().chain(trials).chain([JournalEntry::Ended { took_s: 300.0 }]).collect()
+    [begun].into_iter().chain(trials).chain([HuntJournalEntry::Ended { took_s: 300.0 }]).collect()
 }

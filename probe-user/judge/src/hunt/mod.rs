@@ -16,13 +16,13 @@ mod search;
 mod tests;
 
 pub use harm::{Harm, HarmKind, tolerable};
-pub use journal::{HuntSettings, JOURNAL, JournalEntry, Trial, TrialOutcome, read_journal};
+pub use journal::{HuntJournalEntry, HuntSettings, JOURNAL, Trial, TrialOutcome, read_journal};
 #[cfg(any(test, feature = "made-up"))]
 pub use made_up::sample;
 pub use recipe::{
-    ActionKind, CutAction, DIRECTIONS, Disruption, NodeRole, Peers, Ports, Recipe, RecipeAction, RecipeCut,
-    RecipeStep, Space, Wait,
+    ActionKind, CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeAction,
+    RecipeCut, RecipeStep, Space, Wait,
 };
-pub use result::{Cell, Find, HuntResult, Variant};
-pub use runner::{Notice, Progress, run};
+pub use result::{CutSummary, Find, HuntResult, SimilarFind};
+pub use runner::{HuntListener, HuntNotice, run};
 pub use search::{HarmTrials, REPEATS, Search, finds};

@@ -3,8 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::runner::prepare;
-use netsplit_model::{cluster::Inventory, policy::Direction};
+use netsplit_model::policy::Direction;
 
 /// What a run does to the cluster: one to three steps, in order. A step is a cut, an action, or the end of all cuts.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, JsonSchema, Serialize, Deserialize)]
@@ -48,7 +47,7 @@ pub struct RecipeCut {
     /// The node on one side of the cut.
     pub node: NodeRole,
     /// The peers on the other side of the cut.
-    pub peers: Peers,
+    pub peers: PeerGroup,
     /// The direction of the packets, as the node sees it.
     pub way: Direction,
     /// The destination ports of the packets.
@@ -72,7 +71,7 @@ pub enum NodeRole {
 /// The peers on the other side of a cut, from many to few.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Peers {
+pub enum PeerGroup {
     /// Every address, and the node itself over `lo`.
     All,
     /// The other members of the cluster.
@@ -138,7 +137,7 @@ impl NodeRole {
     const ALL: [Self; 3] = [Self::Leader, Self::FirstLeader, Self::Standby];
 }
 
-impl Peers {
+impl PeerGroup {
     pub const ALL: [Self; 5] = [Self::All, Self::Members, Self::Store, Self::Proxy, Self::OneStandby];
 }
 
@@ -197,41 +196,22 @@ pub struct Space {
     pub power: bool,
 }
 
-impl Space {
-    pub(super) fn of(cluster: &Inventory) -> Self {
-        let from_proxy = Disruption::Cut(RecipeCut {
-            node: NodeRole::Leader,
-            peers: Peers::Proxy,
-            way: Direction::Both,
-            ports: Ports::All,
-            action: CutAction::Drop,
-        });
-        let proxy = prepare(&Recipe::of(&[(from_proxy, Wait::Long)]), "proxy");
-        Self {
-            store: cluster.lab.as_ref().is_some_and(|lab| lab.etcd_members == 1)
-                || cluster.machine("dcs").is_some(),
-            proxy: proxy.is_ok_and(|proxy| proxy.unmet(cluster).is_empty()),
-            power: cluster.lab.is_some(),
-        }
-    }
-}
-
 impl RecipeCut {
     /// Returns whether such packets exist.
     fn makes_sense(self, space: Space) -> bool {
-        let serves =
-            self.ports == Ports::All || matches!(self.peers, Peers::All | Peers::Members | Peers::OneStandby);
+        let serves = self.ports == Ports::All
+            || matches!(self.peers, PeerGroup::All | PeerGroup::Members | PeerGroup::OneStandby);
         match self.peers {
-            Peers::Store => self.ports == Ports::All,
+            PeerGroup::Store => self.ports == Ports::All,
             // The load balancer connects to nodes, but no node connects to it.
-            Peers::Proxy => space.proxy && (self.ports == Ports::All || self.way == Direction::In),
+            PeerGroup::Proxy => space.proxy && (self.ports == Ports::All || self.way == Direction::In),
             // Over `lo`, a packet that leaves also arrives, and no packet can be delayed.
-            Peers::All => {
+            PeerGroup::All => {
                 self.action != CutAction::Delay && (self.ports == Ports::All || self.way == Direction::In)
             }
-            Peers::OneStandby => self.node == NodeRole::Leader && serves,
+            PeerGroup::OneStandby => self.node == NodeRole::Leader && serves,
             // For a cut in one direction, policies have no word for all members except a standby.
-            Peers::Members => serves && (self.node == NodeRole::Leader || self.way == Direction::Both),
+            PeerGroup::Members => serves && (self.node == NodeRole::Leader || self.way == Direction::Both),
         }
     }
 
@@ -239,7 +219,7 @@ impl RecipeCut {
     pub fn all(space: Space) -> impl Iterator<Item = Self> {
         let ends = [NodeRole::Leader, NodeRole::Standby]
             .into_iter()
-            .flat_map(|node| Peers::ALL.map(|peers| (node, peers)));
+            .flat_map(|node| PeerGroup::ALL.map(|peers| (node, peers)));
         let packets = move |(node, peers)| {
             DIRECTIONS.into_iter().flat_map(move |way| Ports::ALL.map(|ports| (node, peers, way, ports)))
         };
@@ -252,8 +232,8 @@ impl RecipeCut {
 
     fn size(self) -> u32 {
         let peers = match self.peers {
-            Peers::All => 3,
-            Peers::Members => 2,
+            PeerGroup::All => 3,
+            PeerGroup::Members => 2,
             _ => 1,
         };
         let wide = [self.way == Direction::Both, self.ports == Ports::All, self.action < CutAction::Lose];
@@ -265,7 +245,7 @@ impl RecipeCut {
         let fewer_ports =
             Ports::ALL.into_iter().filter(|ports| *ports > self.ports && self.ports == Ports::All);
         let fewer_peers =
-            Peers::ALL.into_iter().filter(|peers| *peers > self.peers && self.peers < Peers::Store);
+            PeerGroup::ALL.into_iter().filter(|peers| *peers > self.peers && self.peers < PeerGroup::Store);
         let one_way = [Direction::In, Direction::Out].into_iter().filter(|_| self.way == Direction::Both);
         let milder = (self.action < CutAction::Lose).then_some(CutAction::Lose);
         let cuts = fewer_peers.map(|peers| Self { peers, ..self });
@@ -307,9 +287,9 @@ impl Disruption {
         match self {
             // Patroni reaches its own PostgreSQL over `lo`, and waits for it.
             Self::Cut(cut) => match cut.peers {
-                Peers::All => cut.node == NodeRole::Leader && cut.ports != Ports::Patroni,
-                Peers::Store => cut.node == NodeRole::Leader,
-                Peers::Members | Peers::Proxy | Peers::OneStandby => false,
+                PeerGroup::All => cut.node == NodeRole::Leader && cut.ports != Ports::Patroni,
+                PeerGroup::Store => cut.node == NodeRole::Leader,
+                PeerGroup::Members | PeerGroup::Proxy | PeerGroup::OneStandby => false,
             },
             Self::Act(act) => match act.what {
                 ActionKind::PauseStore => true,
@@ -323,7 +303,7 @@ impl Disruption {
     /// Returns whether it is done to a standby, or to the connection to one.
     fn names_a_standby(self) -> bool {
         match self {
-            Self::Cut(cut) => cut.node == NodeRole::Standby || cut.peers == Peers::OneStandby,
+            Self::Cut(cut) => cut.node == NodeRole::Standby || cut.peers == PeerGroup::OneStandby,
             Self::Act(act) => act.node == NodeRole::Standby,
             Self::Revert => false,
         }

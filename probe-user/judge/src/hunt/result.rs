@@ -5,8 +5,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Disruption, Harm, HarmKind, HarmTrials, JournalEntry, Recipe, RecipeCut, Trial, finds, journal::tried,
-    scenario::FindFacts,
+    Disruption, Harm, HarmKind, HarmTrials, HuntJournalEntry, Recipe, RecipeCut, Trial, finds,
+    journal::tried, scenario::FindFacts,
 };
 use crate::record::Figures;
 use netsplit_model::events::Environment;
@@ -36,7 +36,7 @@ pub struct HuntResult {
     /// Each harm that the hunt found, the worst first.
     pub finds: Vec<Find>,
     /// Each cut that the hunt tried, and the harm that it did.
-    pub map: Vec<Cell>,
+    pub map: Vec<CutSummary>,
     /// The environment of the runs, such as the kernel, the versions and Patroni's timings.
     pub environment: Option<Environment>,
 }
@@ -70,12 +70,12 @@ pub struct Find {
     /// The text of the scenario file that shows this harm.
     pub scenario: String,
     /// Other recipes that did the same harm, in the order in which the hunt found them.
-    pub variants: Vec<Variant>,
+    pub variants: Vec<SimilarFind>,
 }
 
 /// Another recipe that did the same harm.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
-pub struct Variant {
+pub struct SimilarFind {
     /// The recipe in words.
     pub title: String,
     /// The directory of the first run of this recipe.
@@ -84,7 +84,7 @@ pub struct Variant {
 
 /// A cut, and the worst harm of the runs with it. The recipes of these runs can also have other steps.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
-pub struct Cell {
+pub struct CutSummary {
     /// The cut that the hunt tried.
     pub cut: RecipeCut,
     /// The number of runs with this cut.
@@ -97,14 +97,14 @@ pub struct Cell {
 
 impl HuntResult {
     /// Calculates the result from the journal.
-    pub fn of(id: &str, entries: &[JournalEntry]) -> Self {
+    pub fn of(id: &str, entries: &[HuntJournalEntry]) -> Self {
         let trials = tried(entries);
         let environment = entries.iter().find_map(|entry| match entry {
-            JournalEntry::On(environment) => Some((**environment).clone()),
+            HuntJournalEntry::On(environment) => Some((**environment).clone()),
             _ => None,
         });
         let begun = entries.iter().find_map(|entry| match entry {
-            JournalEntry::Begun { at, settings } => Some((*at, settings)),
+            HuntJournalEntry::Begun { at, settings } => Some((*at, settings)),
             _ => None,
         });
         let outcomes = || trials.iter().filter_map(|trial| trial.outcome.as_ref());
@@ -113,7 +113,7 @@ impl HuntResult {
         let mut pauses: Vec<_> = outcomes().map(|outcome| outcome.pause_s).collect();
         pauses.sort_by(f64::total_cmp);
         let took = entries.iter().filter_map(|entry| {
-            if let JournalEntry::Ended { took_s } = entry { Some(*took_s) } else { None }
+            if let HuntJournalEntry::Ended { took_s } = entry { Some(*took_s) } else { None }
         });
         Self {
             id: id.to_owned(),
@@ -156,10 +156,10 @@ fn find(index: usize, found: &HarmTrials<'_>, on: Option<&Environment>) -> Find 
         watchdog: on.is_some_and(|on| on.setup().watchdog == Some(true)),
         outage: on.and_then(|on| on.accept.as_ref()?.outage),
     };
-    let mut variants: Vec<(&Recipe, Variant)> = Vec::new();
+    let mut variants: Vec<(&Recipe, SimilarFind)> = Vec::new();
     for trial in found.trials.iter().filter(|trial| trial.recipe != *smallest) {
         if variants.iter().all(|(recipe, _)| **recipe != trial.recipe) {
-            let variant = Variant { title: trial.recipe.in_words(), directory: trial.directory() };
+            let variant = SimilarFind { title: trial.recipe.in_words(), directory: trial.directory() };
             variants.push((&trial.recipe, variant));
         }
     }
@@ -176,14 +176,14 @@ fn find(index: usize, found: &HarmTrials<'_>, on: Option<&Environment>) -> Find 
     }
 }
 
-fn map(trials: &[Trial]) -> Vec<Cell> {
-    let mut cells: Vec<Cell> = Vec::new();
+fn map(trials: &[Trial]) -> Vec<CutSummary> {
+    let mut cells: Vec<CutSummary> = Vec::new();
     for trial in trials.iter().filter(|trial| trial.outcome.is_some()) {
         let kind = trial.harm().map(|harm| harm.kind);
         for step in &trial.recipe.0 {
             let Disruption::Cut(cut) = step.disruption else { continue };
             let place = cells.iter().position(|cell| cell.cut == cut).unwrap_or_else(|| {
-                cells.push(Cell { cut, ran: 0, hurt: 0, worst: None });
+                cells.push(CutSummary { cut, ran: 0, hurt: 0, worst: None });
                 cells.len() - 1
             });
             let cell = &mut cells[place];

@@ -10,8 +10,8 @@ use std::{
 use jiff::Timestamp;
 
 use super::{
-    Harm, HuntResult, HuntSettings, JOURNAL, JournalEntry, Recipe, Search, Space, Trial, TrialOutcome,
-    journal::tried, read_journal, tolerable,
+    Harm, HuntJournalEntry, HuntResult, HuntSettings, JOURNAL, Search, Space, Trial, TrialOutcome,
+    journal::tried, read_journal, scenario::prepare, tolerable,
 };
 use crate::{
     crew::{ClusterPool, Job},
@@ -19,7 +19,7 @@ use crate::{
     record::{in_order, longest_wait_before, zero},
     recorder::{EVENTS_FILE, read_events},
     runner,
-    scenario::{LabNeeds, PreparedScenario, Scenario},
+    scenario::LabNeeds,
     verdict::{RunResult, RunVerdict, name},
 };
 use netsplit_model::{causes::in_a_line, cluster::healing_patience, events::Event, lock};
@@ -28,12 +28,12 @@ use netsplit_model::{causes::in_a_line, cluster::healing_patience, events::Event
 const LAST_PART: f64 = 0.35;
 
 /// The receiver of a hunt's notices. Several threads call it, one at a time.
-pub trait Progress: Send {
-    fn notice(&mut self, notice: Notice<'_>);
+pub trait HuntListener: Send {
+    fn notice(&mut self, notice: HuntNotice<'_>);
 }
 
 #[derive(Clone, Copy, Debug)]
-pub enum Notice<'a> {
+pub enum HuntNotice<'a> {
     /// What happens to a lab.
     Lab(&'a str),
     /// A trial begins, or is over. `all` are the trials so far; those without an outcome are under way.
@@ -42,9 +42,9 @@ pub enum Notice<'a> {
 
 /// The state that all workers share.
 struct Shared<'s> {
-    journal: Journal<JournalEntry>,
+    journal: Journal<HuntJournalEntry>,
     trials: Vec<Trial>,
-    progress: &'s mut dyn Progress,
+    progress: &'s mut dyn HuntListener,
     /// The error of the journal, after which nothing more can be recorded.
     broken: Option<JournalError>,
 }
@@ -64,14 +64,14 @@ pub fn run(
     directory: &Path,
     pools: &mut [&mut dyn ClusterPool],
     stop: &(dyn Fn() -> bool + Sync),
-    progress: &mut dyn Progress,
+    progress: &mut dyn HuntListener,
 ) -> Result<HuntResult, JournalError> {
     let mut journal = if directory.join(JOURNAL).exists() {
         Journal::reopen(directory, JOURNAL, read_journal(directory)?)?
     } else {
         Journal::create(directory, JOURNAL)?
     };
-    journal.append(JournalEntry::Begun { at: Timestamp::now(), settings: settings.clone() })?;
+    journal.append(HuntJournalEntry::Begun { at: Timestamp::now(), settings: settings.clone() })?;
     let trials = tried(journal.entries());
     let shared = Mutex::new(Shared { journal, trials, progress, broken: None });
     let hunt = Hunt { settings, directory, stop, began: Instant::now(), shared };
@@ -84,12 +84,12 @@ pub fn run(
     let took_s = hunt.began.elapsed().as_secs_f64();
     let Shared { mut journal, broken, .. } = hunt.shared.into_inner().unwrap_or_else(PoisonError::into_inner);
     broken.map_or(Ok(()), Err)?;
-    journal.append(JournalEntry::Ended { took_s })?;
+    journal.append(HuntJournalEntry::Ended { took_s })?;
     Ok(HuntResult::of(&name(directory), journal.entries()))
 }
 
 impl Shared<'_> {
-    fn append(&mut self, entry: JournalEntry) {
+    fn append(&mut self, entry: HuntJournalEntry) {
         if let Err(error) = self.journal.append(entry) {
             self.broken.get_or_insert(error);
         }
@@ -159,7 +159,7 @@ impl<'h> Hunt<'h> {
     }
 
     fn tell(&self, text: &str) {
-        self.shared().progress.notice(Notice::Lab(text));
+        self.shared().progress.notice(HuntNotice::Lab(text));
     }
 
     /// Chooses the next trial, unless the hunt is over.
@@ -176,18 +176,18 @@ impl<'h> Hunt<'h> {
         let trial = Trial { number, recipe, outcome: None, error: None, took_s: 0.0 };
         shared.trials.push(trial.clone());
         let Shared { trials, progress, .. } = &mut *shared;
-        progress.notice(Notice::Trial { trial: &trial, all: trials, left: self.left() });
+        progress.notice(HuntNotice::Trial { trial: &trial, all: trials, left: self.left() });
         Some(trial)
     }
 
     fn end(&self, trial: &Trial) {
         let mut shared = self.shared();
-        shared.append(JournalEntry::Tried(Box::new(trial.clone())));
+        shared.append(HuntJournalEntry::Tried(Box::new(trial.clone())));
         if let Some(place) = shared.trials.iter_mut().find(|other| other.number == trial.number) {
             *place = trial.clone();
         }
         let Shared { trials, progress, .. } = &mut *shared;
-        progress.notice(Notice::Trial { trial, all: trials, left: self.left() });
+        progress.notice(HuntNotice::Trial { trial, all: trials, left: self.left() });
     }
 
     /// Returns whether a cluster that netsplit cannot repair was healthy for its last run. If not, the next one would not begin, either.
@@ -212,9 +212,10 @@ impl<'h> Hunt<'h> {
         let events = read_events(&directory.join(EVENTS_FILE)).map_err(|error| in_a_line(&error))?;
         let outcome = TrialOutcome::of(&result, &events)?;
         let mut shared = self.shared();
-        let is_recorded = shared.journal.entries().iter().any(|entry| matches!(entry, JournalEntry::On(_)));
+        let is_recorded =
+            shared.journal.entries().iter().any(|entry| matches!(entry, HuntJournalEntry::On(_)));
         if let Some(environment) = result.environment.filter(|_| !is_recorded) {
-            shared.append(JournalEntry::On(Box::new(environment)));
+            shared.append(HuntJournalEntry::On(Box::new(environment)));
         }
         Ok(outcome)
     }
@@ -238,7 +239,7 @@ impl TrialOutcome {
     fn of(result: &RunResult, events: &[Event]) -> Result<Self, NoOutcome> {
         if result.verdict == RunVerdict::Error {
             let said = result.reason.clone().unwrap_or_else(|| "the run did not end".to_owned());
-            return Err(NoOutcome { said, began: !result.steps.is_empty() });
+            return Err(NoOutcome { said, began: result.has_begun() });
         }
         let steps_s = result.steps.iter().filter_map(|step| Some(step.to_s? - step.from_s)).sum();
         let zero = zero(events).ok_or_else(|| "nothing was recorded".to_owned())?;
@@ -247,15 +248,9 @@ impl TrialOutcome {
     }
 }
 
-/// Makes a run's scenario from its recipe.
-pub(super) fn prepare(recipe: &Recipe, id: &str) -> Result<PreparedScenario, String> {
-    let scenario = Scenario::parse(id, id, &recipe.scenario(None)).map_err(|error| format!("{error:?}"))?;
-    PreparedScenario::new(scenario, Path::new("")).map_err(|error| in_a_line(&error))
-}
-
 /// Several runs at the same time are too much to read.
 struct Silent;
 
-impl runner::Progress for Silent {
-    fn notice(&mut self, _: runner::Notice<'_>) {}
+impl runner::RunListener for Silent {
+    fn notice(&mut self, _: runner::RunNotice<'_>) {}
 }

@@ -1,15 +1,21 @@
 //! From a recipe to an ordinary scenario file.
 
-use std::fmt::Write;
+use std::{fmt::Write, path::Path};
 
 use super::{
     harm::{Harm, HarmKind},
     recipe::{
-        ActionKind, CutAction, Disruption, NodeRole, Peers, Ports, Recipe, RecipeAction, RecipeCut,
-        RecipeStep, Wait,
+        ActionKind, CutAction, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeAction, RecipeCut,
+        RecipeStep, Space, Wait,
     },
 };
-use netsplit_model::{accept::Time, cluster::LabFacts, policy::Direction};
+use crate::scenario::{PreparedScenario, Scenario};
+use netsplit_model::{
+    accept::TimeLimit,
+    causes::in_a_line,
+    cluster::{Inventory, LabFacts},
+    policy::{Direction, Role},
+};
 
 /// How long a cluster may take to be healthy again once everything is undone. An old leader needs `pg_rewind`, and several attempts.
 pub(super) const HEALTHY: &str = "2 * ttl + 120s";
@@ -23,7 +29,7 @@ pub(super) struct FindFacts<'s> {
     /// Whether a watchdog resets the host of a leader that hangs.
     pub(super) watchdog: bool,
     /// The longest outage that the hunt did not count as harm.
-    pub(super) outage: Option<Time>,
+    pub(super) outage: Option<TimeLimit>,
 }
 
 impl Recipe {
@@ -135,7 +141,7 @@ fn sentence(mut words: String) -> String {
 }
 
 impl Harm {
-    /// Returns the expectation that this harm meets. There is none for a cluster that does not come back: its last step says so.
+    /// Returns the expectation that proves this harm. A cluster that does not recover needs none: the scenario's last step fails.
     fn expectation(&self) -> Option<&'static str> {
         match self.kind {
             HarmKind::LostWrites => Some("that = \"acknowledged-writes-lost\"\nat_least = 1"),
@@ -167,18 +173,26 @@ impl Disruption {
     }
 }
 
+impl NodeRole {
+    /// Returns its words in a title, and its role in a scenario.
+    fn words(self) -> (&'static str, Role) {
+        match self {
+            Self::Leader => ("the leader", Role::Leader),
+            Self::FirstLeader => ("the first leader", Role::OldLeader),
+            Self::Standby => ("a standby", Role::AnyReplica),
+        }
+    }
+}
+
 impl RecipeCut {
     fn in_words(self) -> String {
-        let node = match self.node {
-            NodeRole::Standby => "a standby",
-            _ => "the leader",
-        };
+        let (node, _) = self.node.words();
         let peers = match self.peers {
-            Peers::All => None,
-            Peers::Members => Some("the other members"),
-            Peers::Store => Some("the store"),
-            Peers::Proxy => Some("the load balancer"),
-            Peers::OneStandby => Some("one standby"),
+            PeerGroup::All => None,
+            PeerGroup::Members => Some("the other members"),
+            PeerGroup::Store => Some("the store"),
+            PeerGroup::Proxy => Some("the load balancer"),
+            PeerGroup::OneStandby => Some("one standby"),
         };
         let packets = match self.ports {
             Ports::All => "packets",
@@ -198,23 +212,20 @@ impl RecipeCut {
     }
 
     fn step(self, number: usize) -> String {
-        let node = match self.node {
-            NodeRole::Standby => "@any-replica",
-            _ => "@leader",
-        };
+        let (_, node) = self.node.words();
         let place = match (self.peers, self.way) {
             // The store may run on the node itself.
-            (Peers::All | Peers::Store, way) => {
+            (PeerGroup::All | PeerGroup::Store, way) => {
                 // No packet can be delayed on `lo`.
                 let loopback = if self.action == CutAction::Delay { "" } else { "\nloopback = true" };
                 format!("[[step.rule]]\nnode = \"{node}\"\ndirection = \"{way}\"\npeers = [\"*\"]{loopback}")
             }
             (peers, way) => {
                 let peers = match peers {
-                    Peers::Proxy => "@haproxy",
-                    Peers::OneStandby => "@any-replica",
-                    Peers::Members if way != Direction::Both => "@replica",
-                    Peers::All | Peers::Store | Peers::Members => "*",
+                    PeerGroup::Proxy => "@haproxy",
+                    PeerGroup::OneStandby => "@any-replica",
+                    PeerGroup::Members if way != Direction::Both => "@replica",
+                    PeerGroup::All | PeerGroup::Store | PeerGroup::Members => "*",
                 };
                 let (kind, one, other) = match way {
                     Direction::Both => {
@@ -231,7 +242,7 @@ impl RecipeCut {
             }
         };
         let ports = match self.ports {
-            _ if self.peers == Peers::Store => "\npeer_ports = [\"store\"]",
+            _ if self.peers == PeerGroup::Store => "\npeer_ports = [\"store\"]",
             // The operator and netsplit itself come by SSH.
             Ports::All => {
                 "\n# All but SSH.\nports = [\"1-21\", \"23-65535\"]\npeer_ports = [\"1-21\", \"23-65535\"]"
@@ -269,11 +280,7 @@ impl CutAction {
 
 impl RecipeAction {
     fn in_words(self) -> String {
-        let node = match self.node {
-            NodeRole::Leader => "the leader",
-            NodeRole::FirstLeader => "the first leader",
-            NodeRole::Standby => "a standby",
-        };
+        let (node, _) = self.node.words();
         match self.what {
             ActionKind::PausePatroni => format!("Patroni on {node} hangs"),
             ActionKind::KillPatroni => format!("Patroni on {node} is killed"),
@@ -299,22 +306,43 @@ impl RecipeAction {
             }
             ActionKind::PauseStore => return "pause = \"etcd\"".to_owned(),
         };
-        let node = match self.node {
-            NodeRole::Leader => "@leader",
-            NodeRole::FirstLeader => "@old-leader",
-            NodeRole::Standby => "@any-replica",
-        };
+        let (_, node) = self.node.words();
         format!("{action}\nnode = \"{node}\"")
     }
 
     fn undo(self) -> Option<String> {
-        let node = if self.node == NodeRole::Standby { "@any-replica" } else { "@old-leader" };
+        let node = if self.node == NodeRole::Standby { Role::AnyReplica } else { Role::OldLeader };
         match self.what {
             ActionKind::PausePatroni => Some(format!("resume = \"patroni\"\nnode = \"{node}\"")),
             ActionKind::KillPatroni => Some(format!("start = \"patroni\"\nnode = \"{node}\"")),
             ActionKind::PausePostgres => Some(format!("resume = \"postgres\"\nnode = \"{node}\"")),
             ActionKind::PauseStore => Some("resume = \"etcd\"".to_owned()),
             _ => None,
+        }
+    }
+}
+
+/// Makes a run's scenario from its recipe.
+pub(super) fn prepare(recipe: &Recipe, id: &str) -> Result<PreparedScenario, String> {
+    let scenario = Scenario::parse(id, id, &recipe.scenario(None)).map_err(|error| format!("{error:?}"))?;
+    PreparedScenario::new(scenario, Path::new("")).map_err(|error| in_a_line(&error))
+}
+
+impl Space {
+    pub(super) fn of(cluster: &Inventory) -> Self {
+        let from_proxy = Disruption::Cut(RecipeCut {
+            node: NodeRole::Leader,
+            peers: PeerGroup::Proxy,
+            way: Direction::Both,
+            ports: Ports::All,
+            action: CutAction::Drop,
+        });
+        let proxy = prepare(&Recipe::of(&[(from_proxy, Wait::Long)]), "proxy");
+        Self {
+            store: cluster.lab.as_ref().is_some_and(|lab| lab.etcd_members == 1)
+                || cluster.machine("dcs").is_some(),
+            proxy: proxy.is_ok_and(|proxy| proxy.unmet(cluster).is_empty()),
+            power: cluster.lab.is_some(),
         }
     }
 }

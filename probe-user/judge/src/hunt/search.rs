@@ -8,8 +8,8 @@ use super::{
     Trial,
     harm::{Harm, HarmKind},
     recipe::{
-        ActionKind, CutAction, Disruption, NodeRole, Peers, Ports, Recipe, RecipeAction, RecipeCut, Space,
-        Wait,
+        ActionKind, CutAction, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeAction, RecipeCut,
+        Space, Wait,
     },
 };
 use netsplit_model::policy::Direction;
@@ -133,8 +133,8 @@ impl Search {
         })
     }
 
-    /// Returns a recipe that was not tried: likely troublemakers first, then what is unlike everything before, and changes of what
-    /// did harm.
+    /// Returns a recipe that was not tried: first the recipes that are likely to do harm, then those that are most unlike all before,
+    /// and changes of recipes that did harm.
     fn explore(&self, trials: &[Trial], tried: &Tried<'_>) -> Recipe {
         // An event that does harm by itself hides what it does with others.
         let hides = |recipe: &Recipe| {
@@ -146,7 +146,7 @@ impl Search {
             .iter()
             .filter(|recipe| tried.of(recipe).is_empty())
             .min_by_key(|recipe| hides(recipe));
-        // The pairs are many. Chance finds other things meanwhile.
+        // There are many pairs. Random recipes find other harm meanwhile.
         if let Some(likely) = likely.filter(|recipe| recipe.0.len() == 1 || trials.len() % 4 < 2) {
             return likely.clone();
         }
@@ -184,15 +184,15 @@ fn likely(first: &[Disruption]) -> Vec<Recipe> {
         Disruption::Cut(RecipeCut { node: NodeRole::Leader, peers, way, ports, action: CutAction::Drop })
     };
     let possible = |disruption: &Disruption| first.contains(disruption);
-    let isolations = Peers::ALL.iter().flat_map(|peers| Ports::ALL.map(|ports| (*peers, ports)));
+    let isolations = PeerGroup::ALL.iter().flat_map(|peers| Ports::ALL.map(|ports| (*peers, ports)));
     let isolations = isolations.map(|(peers, ports)| {
         cut(peers, if ports == Ports::All { Direction::Both } else { Direction::In }, ports)
     });
     let isolations: Vec<_> = isolations.filter(possible).collect();
     let acts = ActionKind::ALL.map(|what| Disruption::Act(RecipeAction { what, node: NodeRole::Leader }));
     let acts: Vec<_> = acts.into_iter().filter(possible).collect();
-    let ways = [Direction::In, Direction::Out].map(|way| cut(Peers::Members, way, Ports::All));
-    let bad_links = [Peers::Members, Peers::Store, Peers::Proxy].into_iter().flat_map(|peers| {
+    let ways = [Direction::In, Direction::Out].map(|way| cut(PeerGroup::Members, way, Ports::All));
+    let bad_links = [PeerGroup::Members, PeerGroup::Store, PeerGroup::Proxy].into_iter().flat_map(|peers| {
         [CutAction::Delay, CutAction::Lose].map(|action| {
             Disruption::Cut(RecipeCut {
                 node: NodeRole::Leader,

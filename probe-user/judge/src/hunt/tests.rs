@@ -1,16 +1,16 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use super::{
-    ActionKind, CutAction, Disruption, Harm, HarmKind, HarmTrials, NodeRole, Peers, Ports, REPEATS, Recipe,
-    RecipeAction, RecipeCut, Search, Space, Trial, TrialOutcome, Wait, finds, runner::prepare,
-    scenario::FindFacts,
+    ActionKind, CutAction, Disruption, Harm, HarmKind, HarmTrials, NodeRole, PeerGroup, Ports, REPEATS,
+    Recipe, RecipeAction, RecipeCut, Search, Space, Trial, TrialOutcome, Wait, finds, scenario::FindFacts,
+    scenario::prepare,
 };
 use crate::{
     record::{Figures, in_order, metrics, story::Story, zero},
     scenario::Scenario,
 };
 use netsplit_model::{
-    accept::{Accept, Time},
+    accept::{Accept, TimeLimit},
     cluster::{HaproxyEndpoints, Inventory, Node, Target, Timings},
 };
 
@@ -35,7 +35,7 @@ const PLANTED: [(Planted, usize); 4] = [
                         Disruption::Cut(RecipeCut {
                             node: NodeRole::Leader,
                             ports: Ports::All | Ports::Postgres,
-                            peers: Peers::All,
+                            peers: PeerGroup::All,
                             ..
                         })
                     )
@@ -51,7 +51,7 @@ const PLANTED: [(Planted, usize); 4] = [
                 matches!(
                     disruption,
                     Disruption::Cut(RecipeCut {
-                        peers: Peers::Members | Peers::All,
+                        peers: PeerGroup::Members | PeerGroup::All,
                         ports: Ports::All | Ports::Postgres,
                         ..
                     })
@@ -77,7 +77,7 @@ const PLANTED: [(Planted, usize); 4] = [
             has(recipe, |disruption| {
                 matches!(
                     disruption,
-                    Disruption::Cut(RecipeCut { peers: Peers::Store, action: CutAction::Delay, .. })
+                    Disruption::Cut(RecipeCut { peers: PeerGroup::Store, action: CutAction::Delay, .. })
                 )
             })
             .then_some(HarmKind::Outage)
@@ -215,7 +215,7 @@ fn every_kind_of_find_has_a_good_scenario() {
     let recipe = Recipe::of(&[(Disruption::all(LAB, true)[0], Wait::Long)]);
     for kind in [HarmKind::LostWrites, HarmKind::NotHealthy, HarmKind::SplitBrain, HarmKind::Outage] {
         let harm = Harm { kind, story: kind.to_string() };
-        let outage = Some(Time::AtMost(Duration::from_secs(29)));
+        let outage = Some(TimeLimit::AtMost(Duration::from_secs(29)));
         let text = recipe.scenario(Some(&FindFacts {
             harm: &harm,
             times: "Seen".to_owned(),

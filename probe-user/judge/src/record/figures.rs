@@ -13,7 +13,7 @@ use super::{Metrics, View, WRITE_PAUSE, Zero, ZeroFrom, writes::waits};
 use netsplit_model::{
     accept::Accept,
     clock::BootInstant,
-    events::{Environment, Event, Inside, InsideState, Kind, LostAgent, Observation, Payload, Reverted},
+    events::{Environment, Event, EventKind, Inside, InsideState, LostAgent, Observation, Payload, Reverted},
 };
 
 /// The three figures of a run: RTO, RPO and split brain.
@@ -113,7 +113,6 @@ impl Figures {
 }
 
 const NOTHING: &str = "nothing was recorded";
-const NO_CLIENT: &str = "no client wrote";
 
 /// Returns whether the run was on a standby cluster, which only replays another one.
 fn on_standby_cluster(ordered: &[&Event]) -> bool {
@@ -123,11 +122,11 @@ fn on_standby_cluster(ordered: &[&Event]) -> bool {
 
 /// Returns why a record has no writes.
 fn no_client(ordered: &[&Event]) -> &'static str {
-    if on_standby_cluster(ordered) { "clients cannot write to a standby cluster" } else { NO_CLIENT }
+    if on_standby_cluster(ordered) { "clients cannot write to a standby cluster" } else { "no client wrote" }
 }
 
 fn outage(ordered: &[&Event], zero: Zero) -> Measured {
-    if !ordered.iter().any(|event| event.kind() == Kind::Write) {
+    if !ordered.iter().any(|event| event.kind() == EventKind::Write) {
         return Measured::unknown(no_client(ordered));
     }
     let waits = waits(ordered).into_iter().filter(|wait| wait.seen_until > zero.at);
@@ -224,10 +223,15 @@ fn reverted_within(ordered: &[&Event], begin: BootInstant, end: BootInstant) -> 
 pub(crate) fn blind_spots(ordered: &[&Event]) -> Vec<String> {
     let now = ordered.last().map(|event| event.boot_ns).unwrap_or_default();
     let mut spots = Vec::new();
-    if !on_standby_cluster(ordered) && !ordered.iter().any(|event| event.kind() == Kind::Write) {
+    if !ordered.iter().any(|event| event.kind() == EventKind::Write) {
+        let fix = if on_standby_cluster(ordered) {
+            ""
+        } else {
+            "; `netsplit doctor --cluster` says why, and [client] in the inventory says where clients write"
+        };
         spots.push(format!(
-            "how long clients cannot write (RTO) and whether acknowledged writes are lost (RPO): {NO_CLIENT}; `netsplit doctor --cluster` \
-             says why, and [client] in the inventory says where clients write"
+            "how long clients cannot write (RTO) and whether acknowledged writes are lost (RPO): {}{fix}",
+            no_client(ordered)
         ));
     }
     let unseen = unseen(ordered, Zero { at: now, from: ZeroFrom::Start });
@@ -323,7 +327,7 @@ mod tests {
     #[test]
     fn two_primaries_are_unknown_unless_every_member_was_watched() {
         let one_sided = without(Story::failover(), |event| {
-            event.kind() == Kind::Inside && event.node.as_deref() != Some("pg1")
+            event.kind() == EventKind::Inside && event.node.as_deref() != Some("pg1")
         });
         let seen = of(&one_sided).split_brain;
         let why = "pg2 is not watched from inside; pg3 is not watched from inside";
@@ -331,7 +335,7 @@ mod tests {
         assert_eq!(seen.accepted, Accepted::Unknown);
 
         let third = without(Story::failover(), |event| {
-            event.kind() == Kind::Inside && event.node.as_deref() == Some("pg3")
+            event.kind() == EventKind::Inside && event.node.as_deref() == Some("pg3")
         });
         let seen = of(&third).split_brain;
         assert_eq!(parts(&seen), (Some(22.0), true, "pg3 is not watched from inside"));
@@ -363,7 +367,8 @@ mod tests {
         assert_eq!(parts(&figures.outage), (None, false, why));
         assert_eq!(parts(&figures.lost_writes), (None, false, why));
         assert_eq!(parts(&figures.split_brain), (Some(0.0), false, "all 3 members were watched from inside"));
-        assert!(blind_spots(&in_order(&standby.events)).is_empty());
+        let spots = blind_spots(&in_order(&standby.events));
+        assert!(spots.len() == 1 && spots[0].ends_with(why), "{spots:?}");
         let promoted = of(&standby.clone().inside(5.0, "pg2", true, 2)).split_brain;
         let why =
             "pg2 was writable, and netsplit did not watch the cluster that this standby cluster replays";
@@ -392,7 +397,7 @@ mod tests {
         assert_eq!((parts(&figures.outage).0, parts(&figures.lost_writes).0), (None, None));
         let spots = blind_spots(&in_order(&silent.events));
         assert!(spots.len() == 1 && spots[0].contains("no client wrote"), "{spots:?}");
-        let blind = without(silent, |event| event.kind() == Kind::Inside);
+        let blind = without(silent, |event| event.kind() == EventKind::Inside);
         assert_eq!(blind_spots(&in_order(&blind.events)).len(), 2);
         assert!(blind_spots(&in_order(&Story::healthy().writing(-8.0, 0.0).events)).is_empty());
     }

@@ -86,7 +86,8 @@ impl View {
         // A standby that runs and does not stream yet would lose writes if it were promoted now. PostgreSQL shows the state only to some logins.
         let mut standbys = self.replication.values().flatten();
         let may_stream = |state: &str| ["streaming", Streaming::HIDDEN].contains(&state);
-        let streams = standbys.any(|from| from.get(node).is_some_and(|it| may_stream(&it.state)));
+        let streams = self.nostream.contains(node)
+            || standbys.any(|from| from.get(node).is_some_and(|it| may_stream(&it.state)));
         if !self.replication.is_empty() && leader.is_some_and(|leader| leader != node) && !streams {
             lacks.push("it does not stream".to_owned());
         }

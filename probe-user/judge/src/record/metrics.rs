@@ -12,7 +12,7 @@ use super::{
 };
 use netsplit_model::{
     clock::BootInstant,
-    events::{ClientWrite, Event, InsideState, Kind, OfKind, RowsFound, StepMark, WriteOutcome},
+    events::{ClientWrite, Event, EventKind, InsideState, OfKind, RowsFound, StepMark, WriteOutcome},
 };
 
 /// The measurements of a run. Times count from the event in `zero`. `null` means that something did not happen, or that netsplit could not
@@ -204,7 +204,7 @@ pub(crate) fn member_back(ordered: &[&Event]) -> Option<(BootInstant, BootInstan
     let nodes = touched(ordered);
     let starts = actions.iter().map(|(_, began, _)| *began);
     let first = cuts.first().map(|event| event.boot_ns).into_iter().chain(starts.clone()).min()?;
-    let revert = ordered.iter().rfind(|event| event.kind() == Kind::Reverted).map(|event| event.boot_ns);
+    let revert = ordered.iter().rfind(|event| event.kind() == EventKind::Reverted).map(|event| event.boot_ns);
     // The cut is still in force, so no node can be back.
     if revert.is_none() && !cuts.is_empty() {
         return None;
@@ -229,7 +229,7 @@ pub(crate) fn member_back(ordered: &[&Event]) -> Option<(BootInstant, BootInstan
 
 /// Returns the events at which cuts came into force.
 fn cuts<'event>(ordered: &[&'event Event]) -> impl Iterator<Item = &'event Event> {
-    ordered.iter().copied().filter(|event| event.kind() == Kind::Applied)
+    ordered.iter().copied().filter(|event| event.kind() == EventKind::Applied)
 }
 
 /// Returns the actions on nodes: the node, the beginning and the end.

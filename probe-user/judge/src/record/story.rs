@@ -14,7 +14,7 @@ use netsplit_model::{
     cluster::{Target, Timings},
     events::{
         Acted, Applied, Change, ClientWrite, ClusterMember, ClusterView, EdgeProbe, Environment, Event,
-        HitSummary, Inside, InsideState, Kind, LeaderKey, LogEntry, MemberKey, MemberList, Observation,
+        EventKind, HitSummary, Inside, InsideState, LeaderKey, LogEntry, MemberKey, MemberList, Observation,
         OfKind, PortState, ProbeMet, RestState, Reverted, RowsFound, ServerProcess, ServerState, Source,
         Standbys, StepMark, Streaming,
     },
@@ -93,7 +93,7 @@ impl Story {
     }
 
     /// Adds an event from JSON, for payloads that this version of netsplit does not know.
-    pub fn tell_json(self, at: f64, node: &str, source: Source, kind: Kind, after: Value) -> Self {
+    pub fn tell_json(self, at: f64, node: &str, source: Source, kind: EventKind, after: Value) -> Self {
         let mut observation = json!({"kind": kind, "before": null});
         observation["after"] = after;
         self.observe(at, node, source, serde_json::from_value(observation).expect("an observation"))
@@ -157,6 +157,7 @@ impl Story {
             ],
             closed_sockets: None,
             within_us: None,
+            clock_error_us: None,
         };
         self.tell(at, node, Source::Cut, applied)
     }

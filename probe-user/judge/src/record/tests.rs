@@ -10,8 +10,8 @@ use super::{
 };
 use netsplit_model::{
     events::{
-        ClusterView, Event, HitSummary, InsideState, Kind, MemberList, Observation, Reverted, ServerState,
-        Source, Standbys, Streaming,
+        ClusterView, Event, EventKind, HitSummary, InsideState, MemberList, Observation, Reverted,
+        ServerState, Source, Standbys, Streaming,
     },
     policy::Action,
 };
@@ -249,6 +249,20 @@ fn a_standby_whose_state_is_hidden_is_not_unhealthy() {
 }
 
 #[test]
+fn a_standby_that_replays_only_the_archive_need_not_stream() {
+    let nodes = ["pg1", "pg2", "pg3"];
+    let mut story = Story::healthy().streaming(0.0, "pg1", &["pg2"]);
+    let lacks = |story: &Story| View::after(in_order(&story.events)).lacks(&nodes);
+    assert_eq!(lacks(&story), ["pg3: it does not stream"]);
+    for event in &mut story.events {
+        if let Observation::Environment(on) = &mut event.observation {
+            on.after.patroni.nostream = ["pg3".to_owned()].into();
+        }
+    }
+    assert_eq!(lacks(&story), [""; 0]);
+}
+
+#[test]
 fn a_member_that_never_left_is_not_back() {
     let stayed = Story::healthy().applied(0.0, "pg1").reverted(5.0, "pg1").rest(6.0, "pg1", "primary");
     assert_eq!(metrics(&stayed.events).member_back_s, None);
@@ -291,9 +305,9 @@ fn a_leader_that_takes_the_key_back_is_no_new_leader() {
 #[test]
 fn events_with_unknown_payloads_are_ignored() {
     let odd = Story::failover()
-        .tell_json(30.0, "pg1", Source::Etcd, Kind::MemberKey, json!(42))
-        .tell_json(30.0, "", Source::Etcd, Kind::LeaderKey, json!("pg9"))
-        .tell_json(30.0, "", Source::Postgres, Kind::Inside, json!({"in_recovery": false}));
+        .tell_json(30.0, "pg1", Source::Etcd, EventKind::MemberKey, json!(42))
+        .tell_json(30.0, "", Source::Etcd, EventKind::LeaderKey, json!("pg9"))
+        .tell_json(30.0, "", Source::Postgres, EventKind::Inside, json!({"in_recovery": false}));
     assert_eq!(reported(&odd.events), reported(&Story::failover().events));
 }
 
@@ -491,6 +505,6 @@ fn a_standby_cluster_is_healthy_without_a_writable_node() {
     }
     assert_eq!(reported(&Story::standby_cluster().events), [""; 0]);
     let mut unlisted = Story::standby_cluster();
-    unlisted.events.retain(|event| event.kind() != Kind::List);
+    unlisted.events.retain(|event| event.kind() != EventKind::List);
     assert_eq!(reported(&unlisted.events), [""; 0], "HAProxy has no primary there, whatever is seen first");
 }

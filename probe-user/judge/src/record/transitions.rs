@@ -30,6 +30,7 @@ use super::{
 };
 use netsplit_model::{
     clock::BootInstant,
+    cluster::PatroniSetup,
     events::{Applied, Event, InsideState, Reverted, closed_in_words, within_in_words},
     policy::rule_in_words,
 };
@@ -99,6 +100,11 @@ impl Follower {
         Self::from(Zero { at: start, from: ZeroFrom::Start })
     }
 
+    /// Takes what the inventory says of Patroni, for a live view. In a record, an event says it.
+    pub fn set_up(&mut self, patroni: &PatroniSetup) {
+        self.view.set_up(patroni);
+    }
+
     pub fn take(&mut self, event: &Event) {
         self.cut(event);
         self.traceback(event);
@@ -154,7 +160,7 @@ impl Follower {
         if let Some(applied) = event.after::<Applied>() {
             let rules = applied.rules.iter().map(rule_in_words);
             let closed = applied.closed_sockets.map(closed_in_words);
-            let within = applied.within_us.map(within_in_words);
+            let within = applied.within_us.map(|within| within_in_words(within, applied.clock_error_us));
             let rules: Vec<String> = rules.chain(closed).chain(within).collect();
             self.push(event.boot_ns, node, TransitionKind::CutInForce, None, Some(rules.join("; ")));
         }

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use netsplit_model::{
-    cluster::Server,
+    cluster::{PatroniSetup, Server},
     events::{
-        ClusterView, EtcdState, Event, Inside, InsideState, Kind, MemberKey, Observation, PortState,
+        ClusterView, EtcdState, Event, EventKind, Inside, InsideState, MemberKey, Observation, PortState,
         RestState, ServerState, Standbys,
     },
 };
@@ -39,6 +39,8 @@ pub struct View {
     pub nofailover: BTreeSet<String>,
     /// The standbys to which `HAProxy` sends no clients, by Patroni's tags.
     pub noloadbalance: BTreeSet<String>,
+    /// The standbys that replay only the archive, by Patroni's tags.
+    pub nostream: BTreeSet<String>,
     /// Whether Patroni's `synchronous_mode` is on.
     pub synchronous_mode: bool,
     /// Whether it is a standby cluster, which only replays another one. None of its nodes is writable.
@@ -47,20 +49,20 @@ pub struct View {
 
 impl View {
     /// Returns whether events of this kind change the view.
-    pub fn holds(kind: Kind) -> bool {
+    pub fn holds(kind: EventKind) -> bool {
         matches!(
             kind,
-            Kind::Environment
-                | Kind::LeaderKey
-                | Kind::EtcdReachable
-                | Kind::List
-                | Kind::Replication
-                | Kind::MemberKey
-                | Kind::Rest
-                | Kind::Port
-                | Kind::Inside
-                | Kind::Process
-                | Kind::Server
+            EventKind::Environment
+                | EventKind::LeaderKey
+                | EventKind::EtcdReachable
+                | EventKind::List
+                | EventKind::Replication
+                | EventKind::MemberKey
+                | EventKind::Rest
+                | EventKind::Port
+                | EventKind::Inside
+                | EventKind::Process
+                | EventKind::Server
         )
     }
 
@@ -71,12 +73,7 @@ impl View {
                 self.leader = Some(key.after.as_ref().map(|key| key.holder.clone()));
             }
             Observation::EtcdReachable(etcd) => self.etcd = Some(etcd.after == EtcdState::Reachable),
-            Observation::Environment(on) => {
-                self.nofailover.clone_from(&on.after.patroni.nofailover);
-                self.noloadbalance.clone_from(&on.after.patroni.noloadbalance);
-                self.synchronous_mode = on.after.patroni.synchronous == Some(true);
-                self.standby_cluster = on.after.patroni.standby_cluster.is_some();
-            }
+            Observation::Environment(on) => self.set_up(&on.after.patroni),
             Observation::List(list) => {
                 // Without a leader, the list does not show what kind of cluster it is.
                 let mut roles = list.after.0.members.values().map(|member| member.role.as_str());
@@ -92,6 +89,15 @@ impl View {
             }
             _ => {}
         }
+    }
+
+    /// Takes what is known of Patroni's setup. It decides what a healthy cluster looks like.
+    pub(super) fn set_up(&mut self, patroni: &PatroniSetup) {
+        self.nofailover.clone_from(&patroni.nofailover);
+        self.noloadbalance.clone_from(&patroni.noloadbalance);
+        self.nostream.clone_from(&patroni.nostream);
+        self.synchronous_mode = patroni.synchronous == Some(true);
+        self.standby_cluster = patroni.standby_cluster.is_some();
     }
 
     fn take_of(&mut self, node: String, observation: &Observation) {

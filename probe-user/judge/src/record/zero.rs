@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use netsplit_model::{
     clock::BootInstant,
-    events::{EdgeProbe, Event, HitSummary, Kind, Observation, StepMark},
+    events::{EdgeProbe, Event, EventKind, HitSummary, Observation, StepMark},
 };
 
 /// The moment that a run counts its seconds from.
@@ -44,7 +44,7 @@ pub fn zero(events: &[Event]) -> Option<Zero> {
     let hit =
         first_of_others(events).or_else(|| events.iter().flat_map(hits).filter_map(|hit| hit.first).min());
     let applied =
-        || events.iter().filter(|event| event.kind() == Kind::Applied).map(|event| event.boot_ns).min();
+        || events.iter().filter(|event| event.kind() == EventKind::Applied).map(|event| event.boot_ns).min();
     let start = || events.iter().map(|event| event.boot_ns).min();
     hit.map(|at| Zero { at, from: ZeroFrom::Hit })
         .or_else(|| applied().map(|at| Zero { at, from: ZeroFrom::Applied }))

@@ -6,11 +6,11 @@ use std::{
 };
 
 use super::{
+    PAUSE,
     cluster::Cluster,
     cuts::Cuts,
-    event,
-    live::{LiveEvents, Notice, Progress},
-    parts::{Zero, roles_now},
+    live::{LiveEvents, RunListener, RunNotice},
+    parts::{RolesAtStart, roles_now},
 };
 use crate::{
     record::{View, blind_spots, in_order, setup},
@@ -26,7 +26,7 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{Inventory, PatroniSetup, Target},
     cut::DEFAULT_LEASE,
-    events::{Acted, Event, EventSink, LeftBehind, StepMark},
+    events::{Acted, Event, EventSink, LeftBehind, OfKind, Source, StepMark},
     policy::{Policy, Targets, resolve},
 };
 
@@ -39,14 +39,28 @@ const READY: Duration = Duration::from_secs(30);
 /// The time limit for a cluster to become healthy, in addition to its ttl. The clusters of unit tests need none.
 const HEALTHY: Duration = if cfg!(test) { Duration::ZERO } else { Duration::from_mins(1) };
 
+/// How long a cut may stay in force while a step waits for writes, if no client writes.
+const WITHOUT_CLIENT: Duration = if cfg!(test) { Duration::ZERO } else { Duration::from_secs(10) };
+
+/// How long a host may take to boot after its watchdog has reset it. The firmware of a server may need ten minutes.
+const LONGEST_BOOT: Duration = Duration::from_mins(15);
+
+/// The time limits for reading the rows back: at the end of a complete run, and after a run that ended early, whose verdict does
+/// not depend on them.
+const LAST_CHECK: Duration = Duration::from_secs(20);
+const HASTY_CHECK: Duration = Duration::from_secs(3);
+
 /// The time limit for an event to reach the record.
-const ARRIVAL: Duration = Duration::from_secs(2);
+pub(super) const ARRIVAL: Duration = Duration::from_secs(2);
+
+/// What is said if a host that may still have to be restored does not answer.
+const UNKNOWN: &str = "it is unknown what is left to undo";
 
 /// The part of a lease beyond the longest time that the scenario can take.
 const MARGIN: Duration = Duration::from_secs(30);
 
 /// Why a run ended before its last step.
-pub(super) enum Stop {
+pub(super) enum EarlyEnd {
     /// The operator interrupted it.
     Interrupted,
     /// It could not go on.
@@ -58,13 +72,13 @@ pub(super) struct Attempt<'run> {
     inventory: &'run Inventory,
     agent: &'run dyn Agent,
     stop: &'run (dyn Fn() -> bool + Sync),
-    progress: &'run mut dyn Progress,
+    progress: &'run mut dyn RunListener,
     live: LiveEvents<'run>,
     sink: EventSink,
     /// The result of the current step's action.
     acted: Option<Acted>,
     /// The roles when something was first done to the cluster.
-    zero: Option<Zero>,
+    at_start: Option<RolesAtStart>,
     /// The cuts in force. Dropping them reverts them, also in a panic. The agent restores everything else when it ends.
     cuts: Cuts<'run>,
     is_watched: bool,
@@ -77,7 +91,7 @@ impl<'run> Attempt<'run> {
         recorder: &'run Recorder,
         agent: &'run dyn Agent,
         stop: &'run (dyn Fn() -> bool + Sync),
-        progress: &'run mut dyn Progress,
+        progress: &'run mut dyn RunListener,
     ) -> Self {
         Self {
             prepared,
@@ -88,8 +102,8 @@ impl<'run> Attempt<'run> {
             live: LiveEvents::new(recorder),
             sink: recorder.sink(),
             acted: None,
-            zero: None,
-            cuts: Cuts::new(agent, cluster, recorder.sink()),
+            at_start: None,
+            cuts: Cuts::new(agent, cluster, recorder),
             is_watched: false,
         }
     }
@@ -100,16 +114,16 @@ impl<'run> Attempt<'run> {
         PatroniSetup { pooled, ..self.inventory.setup() }
     }
 
-    /// Waits for a healthy cluster, then runs the steps.
-    pub(super) fn go(&mut self) -> Result<(), Stop> {
+    /// Waits for a healthy cluster until this moment, then runs the steps.
+    pub(super) fn go(&mut self, until: Instant) -> Result<(), EarlyEnd> {
         let unmet = self.prepared.unmet(self.inventory);
         if !unmet.is_empty() {
-            return Err(Stop::Failed(format!(
+            return Err(EarlyEnd::Failed(format!(
                 "the cluster is not the one that the scenario needs: {}",
                 unmet.join("; ")
             )));
         }
-        self.baseline()?;
+        self.baseline(until)?;
         let setup = self.setup();
         let mut first = true;
         for (index, step) in self.prepared.scenario().steps.iter().enumerate() {
@@ -117,71 +131,82 @@ impl<'run> Attempt<'run> {
                 continue;
             }
             let what = step.in_words();
-            self.progress.notice(Notice::Phase(&what));
+            self.progress.notice(RunNotice::Phase(&what));
             self.mark(mark_of(index, step, "begin", None));
             // The record has everything that was seen before the mark.
             if std::mem::take(&mut first) {
                 for what in blind_spots(&in_order(&self.live.events)) {
-                    self.progress.notice(Notice::Unknown(&what));
+                    self.progress.notice(RunNotice::Unknown(&what));
                 }
             }
             let outcome = self.step(index, step);
             let error = match &outcome {
                 Ok(note) => note.clone(),
-                Err(Stop::Interrupted) => Some("interrupted".to_owned()),
-                Err(Stop::Failed(why)) => Some(why.clone()),
+                Err(EarlyEnd::Interrupted) => Some("interrupted".to_owned()),
+                Err(EarlyEnd::Failed(why)) => Some(why.clone()),
             };
             self.mark(mark_of(index, step, "end", error));
             outcome.map_err(|stop| match stop {
-                Stop::Failed(why) => Stop::Failed(format!("{what}: {why}")),
-                Stop::Interrupted => Stop::Interrupted,
+                EarlyEnd::Failed(why) => EarlyEnd::Failed(format!("{what}: {why}")),
+                EarlyEnd::Interrupted => EarlyEnd::Interrupted,
             })?;
         }
         Ok(())
     }
 
-    /// Reverts all cuts, restores what actions changed, and ends the observers, even if the attempt failed.
-    pub(super) fn end(&mut self, last_check: Duration) -> Result<(), Stop> {
-        let why = if (self.stop)() { "interrupted" } else { "revert" };
-        let reverted = self.cuts.revert(None, why).map_err(Stop::Failed);
-        self.put_back();
+    /// Restores the cluster, and ends the observers, even if the attempt failed. Only a complete attempt waits for hosts that boot.
+    pub(super) fn end(&mut self, is_complete: bool) -> Result<(), EarlyEnd> {
+        let restored = self.restore(if is_complete { LONGEST_BOOT } else { Duration::ZERO });
+        let last_check = if is_complete && restored.is_ok() { LAST_CHECK } else { HASTY_CHECK };
         let watched = if std::mem::take(&mut self.is_watched) {
-            self.progress.notice(Notice::Phase("reading the rows back"));
-            self.agent.call(Request::EndWatch { last_check }, TO_THE_END).map_err(Stop::from)
+            self.progress.notice(RunNotice::Phase("reading the rows back"));
+            self.agent.call(Request::EndWatch { last_check }, TO_THE_END).map_err(EarlyEnd::from)
         } else {
             Ok(())
         };
         self.live.look(self.progress);
-        reverted.and(watched)
+        restored.and(watched)
     }
 
-    /// Restores what actions changed. If there was anything, the record has an extra step for it after the scenario's own.
-    fn put_back(&mut self) {
-        let index = self.prepared.scenario().steps.len();
-        let (what, began) = ("undo the scenario's actions".to_owned(), BootInstant::now());
-        let mark = StepMark { index, what, phase: "begin".to_owned(), ..StepMark::default() };
-        let first = event(mark.clone());
-        let put_back = self.agent.call(Request::PutBack, TO_THE_END).unwrap_or_else(|refused| PutBack {
-            done: Vec::new(),
-            failed: vec![LeftBehind {
-                what: format!("it is unknown what the actions changed: {}", in_a_line(&refused)),
-                node: None,
-                command: "netsplit doctor".to_owned(),
-            }],
+    /// Reverts all cuts, and undoes what actions changed. If there was anything to undo, the record has an extra step for it after the
+    /// scenario's own.
+    fn restore(&mut self, patience: Duration) -> Result<(), EarlyEnd> {
+        let (began, mut all) = (BootInstant::now(), PutBack::default());
+        let restored = self.until_booted(patience, |this| {
+            let mut refusals = this.cuts.revert(None);
+            let PutBack { done, failed, unknown } = this
+                .agent
+                .call(Request::PutBack, TO_THE_END)
+                .unwrap_or_else(|refused| PutBack { unknown: Some(refused), ..PutBack::default() });
+            all.done.extend(done);
+            // Each answer says again whether maintenance mode is still on.
+            all.failed.retain(|left| !left.is_maintenance());
+            all.failed.extend(failed);
+            all.unknown.clone_from(&unknown);
+            refusals.extend(unknown.map(|refused| (UNKNOWN.to_owned(), refused)));
+            refusals
         });
-        let PutBack { done, failed } = put_back;
-        if done.is_empty() && failed.is_empty() {
-            return;
+        let PutBack { done, mut failed, unknown } = all;
+        failed.extend(unknown.map(|refused| LeftBehind {
+            what: format!("{UNKNOWN}: {}", in_a_line(&refused)),
+            node: None,
+            command: "netsplit doctor".to_owned(),
+        }));
+        if !done.is_empty() || !failed.is_empty() {
+            let index = self.prepared.scenario().steps.len();
+            let what = StepMark::UNDO.to_owned();
+            let mark = StepMark { index, what, phase: "begin".to_owned(), ..StepMark::default() };
+            self.sink.send(event(mark.clone()).seen_at(began));
+            let said = |words: &[String]| (!words.is_empty()).then(|| words.join("; "));
+            self.acted = Some(Acted { began, node: None, outcome: said(&done), request: None });
+            let error = said(&failed.iter().map(ToString::to_string).collect::<Vec<_>>());
+            self.mark(StepMark { phase: "end".to_owned(), error, left_behind: failed, ..mark });
         }
-        self.sink.send(first);
-        let said = |words: &[String]| (!words.is_empty()).then(|| words.join("; "));
-        self.acted = Some(Acted { began, node: None, outcome: said(&done), request: None });
-        let error = said(&failed.iter().map(ToString::to_string).collect::<Vec<_>>());
-        self.mark(StepMark { phase: "end".to_owned(), error, left_behind: failed, ..mark });
+        restored
     }
 
-    fn baseline(&mut self) -> Result<(), Stop> {
-        self.progress.notice(Notice::Phase("starting the observers"));
+    fn baseline(&mut self, until: Instant) -> Result<(), EarlyEnd> {
+        self.progress.notice(RunNotice::Phase("starting the observers"));
         self.agent.call::<()>(Request::Watch(Watching::Run), self.stop)?;
         self.is_watched = true;
         // Wait in short intervals, so that an interrupt is noticed.
@@ -193,9 +218,8 @@ impl<'run> Attempt<'run> {
             self.check_interrupt()?;
         }
         self.check_maintenance()?;
-        self.progress.notice(Notice::Waiting("waiting for a healthy cluster"));
-        let within = self.inventory.timings.ttl() + HEALTHY;
-        if self.wait_for(&Condition::Healthy, within)? {
+        self.progress.notice(RunNotice::Waiting("waiting for a healthy cluster"));
+        if self.wait_for(&Condition::Healthy, until.saturating_duration_since(Instant::now()))? {
             return Ok(());
         }
         let lacks = View::after(in_order(&self.live.events)).lacks(&self.inventory.names()).join("; ");
@@ -203,14 +227,14 @@ impl<'run> Attempt<'run> {
             Some(_) => "Repair it first; with `--only` or a folder, `netsplit run` repairs a lab itself",
             None => "Repair it first; netsplit repairs only labs itself",
         };
-        Err(Stop::Failed(format!(
+        Err(EarlyEnd::Failed(format!(
             "the cluster was not healthy within {} s, so the run did not start: {lacks}. {fix}",
-            within.as_secs()
+            patience(self.inventory).as_secs()
         )))
     }
 
     /// Refuses a cluster in maintenance mode, because Patroni would not repair there what the scenario breaks.
-    fn check_maintenance(&mut self) -> Result<(), Stop> {
+    fn check_maintenance(&mut self) -> Result<(), EarlyEnd> {
         let deadline = Instant::now() + ARRIVAL;
         let list = loop {
             self.live.look(self.progress);
@@ -226,7 +250,7 @@ impl<'run> Attempt<'run> {
         let in_lab = self.inventory.lab.as_ref().map(|lab| {
             format!(" (in this lab: `netsplit lab exec --name {} mon -- patronictl resume`)", lab.name)
         });
-        Err(Stop::Failed(format!(
+        Err(EarlyEnd::Failed(format!(
             "Patroni is in maintenance mode, so the run did not start. In this mode, Patroni neither starts PostgreSQL again nor \
              promotes a standby. `patronictl resume` ends it{}",
             in_lab.unwrap_or_default()
@@ -234,7 +258,7 @@ impl<'run> Attempt<'run> {
     }
 
     /// Runs a step. Returns a note if the step went on without the event that it waited for.
-    fn step(&mut self, index: usize, step: &Step) -> Result<Option<String>, Stop> {
+    fn step(&mut self, index: usize, step: &Step) -> Result<Option<String>, EarlyEnd> {
         self.check_interrupt()?;
         match &step.kind {
             StepKind::Apply(apply) => self.apply(index, apply).map(|()| None),
@@ -244,19 +268,20 @@ impl<'run> Attempt<'run> {
             }
             StepKind::Until(until) => self.until(until),
             StepKind::Revert(name) => {
-                self.cuts.revert(name.as_deref(), "revert").map(|()| None).map_err(Stop::Failed)
+                self.until_booted(LONGEST_BOOT, |this| this.cuts.revert(name.as_deref())).map(|()| None)
             }
             StepKind::Act(act) => self.act(act).map(|()| None),
         }
     }
 
-    fn apply(&mut self, index: usize, step: &ApplyStep) -> Result<(), Stop> {
+    fn apply(&mut self, index: usize, step: &ApplyStep) -> Result<(), EarlyEnd> {
         let policy = self.prepared.policies[index].as_ref();
-        let policy: &Policy = policy.ok_or_else(|| Stop::Failed("no policy was read for it".to_owned()))?;
+        let policy: &Policy =
+            policy.ok_or_else(|| EarlyEnd::Failed("no policy was read for it".to_owned()))?;
         self.live.look(self.progress);
-        let roles = roles_now(&self.live.events, &mut self.zero);
+        let roles = roles_now(&self.live.events, &mut self.at_start);
         let targets = Targets { cluster: Some(self.inventory), local: Target::Local };
-        let plan = resolve(policy, &targets, &roles).map_err(|error| Stop::Failed(in_a_line(&error)))?;
+        let plan = resolve(policy, &targets, &roles).map_err(|error| EarlyEnd::Failed(in_a_line(&error)))?;
         let lease = match &step.lease {
             Some(lease) => self.span(lease)?,
             None => self.rest_of_scenario(index, &step.name),
@@ -277,21 +302,56 @@ impl<'run> Attempt<'run> {
         bounds.map(|bound| self.span(bound).unwrap_or(DEFAULT_LEASE)).sum::<Duration>() + MARGIN
     }
 
-    fn until(&mut self, step: &UntilStep) -> Result<Option<String>, Stop> {
-        let within = self.span(&step.within)?;
+    /// Calls `ask` until nothing fails. It returns what failed, each with the reason. Gives up after `patience`, or if something fails for
+    /// another reason than a host that its watchdog may have reset.
+    fn until_booted(
+        &mut self,
+        patience: Duration,
+        mut ask: impl FnMut(&mut Self) -> Vec<(String, Refused)>,
+    ) -> Result<(), EarlyEnd> {
+        let deadline = Instant::now() + patience;
+        let mut said = String::new();
+        loop {
+            let failed = ask(self);
+            let Some((_, refused)) = failed.first() else { return Ok(()) };
+            let may_boot = failed.iter().all(|(_, refused)| refused.reason == RefusalReason::Reset);
+            if !may_boot || Instant::now() >= deadline {
+                let failed = failed.iter().map(|(what, refused)| format!("{what}: {}", in_a_line(refused)));
+                return Err(EarlyEnd::Failed(failed.collect::<Vec<_>>().join("; ")));
+            }
+            let why = in_a_line(refused);
+            if said != why {
+                self.progress.notice(RunNotice::Waiting(&format!("waiting until all hosts answer: {why}")));
+                said = why;
+            }
+            self.nap(PAUSE)?;
+            self.live.look(self.progress);
+        }
+    }
+
+    fn until(&mut self, step: &UntilStep) -> Result<Option<String>, EarlyEnd> {
+        let mut within = self.span(&step.within)?;
+        let no_client = step.condition.needs_client() && self.inventory.why_no_client().is_some();
+        if no_client && !self.cuts.in_force().is_empty() {
+            within = within.min(WITHOUT_CLIENT);
+        }
         if self.wait_for(&step.condition, within)? {
             return Ok(None);
         }
-        let missed = format!("not within {:.0} s", within.as_secs_f64());
-        if step.required { Err(Stop::Failed(missed)) } else { Ok(Some(missed)) }
+        let missed = if no_client {
+            "unknown, because no client writes".to_owned()
+        } else {
+            format!("not within {:.0} s", within.as_secs_f64())
+        };
+        if step.required { Err(EarlyEnd::Failed(missed)) } else { Ok(Some(missed)) }
     }
 
-    fn act(&mut self, act: &ActionStep) -> Result<(), Stop> {
+    fn act(&mut self, act: &ActionStep) -> Result<(), EarlyEnd> {
         let timeout = self.span(act.timeout())?;
         self.live.look(self.progress);
-        let roles = roles_now(&self.live.events, &mut self.zero);
+        let roles = roles_now(&self.live.events, &mut self.at_start);
         let context = StepContext { inventory: self.inventory, roles: &roles, node: None };
-        let node = act.node().map(|choice| context.name_of(choice)).transpose().map_err(Stop::Failed)?;
+        let node = act.node().map(|choice| context.name_of(choice)).transpose().map_err(EarlyEnd::Failed)?;
         let acted = self.acted.insert(Acted {
             began: BootInstant::now(),
             node: node.clone(),
@@ -299,7 +359,7 @@ impl<'run> Attempt<'run> {
             request: None,
         });
         let operation =
-            act.operation(&StepContext { node: node.as_deref(), ..context }).map_err(Stop::Failed)?;
+            act.operation(&StepContext { node: node.as_deref(), ..context }).map_err(EarlyEnd::Failed)?;
         let asked = Request::Act(agent::ActionRequest { node, timeout, operation });
         match self.agent.call::<ActionOutcome>(asked, self.stop) {
             Ok(ActionOutcome { said, request }) => {
@@ -316,7 +376,7 @@ impl<'run> Attempt<'run> {
     }
 
     /// Waits until the condition holds; returns `false` after the timeout.
-    fn wait_for(&mut self, condition: &Condition, within: Duration) -> Result<bool, Stop> {
+    fn wait_for(&mut self, condition: &Condition, within: Duration) -> Result<bool, EarlyEnd> {
         let nodes = self.inventory.names();
         let deadline = Instant::now() + within;
         loop {
@@ -332,7 +392,7 @@ impl<'run> Attempt<'run> {
         }
     }
 
-    fn wait(&mut self, span: Duration) -> Result<(), Stop> {
+    fn wait(&mut self, span: Duration) -> Result<(), EarlyEnd> {
         let deadline = Instant::now() + span;
         loop {
             self.live.look(self.progress);
@@ -344,22 +404,22 @@ impl<'run> Attempt<'run> {
         }
     }
 
-    fn nap(&self, span: Duration) -> Result<(), Stop> {
+    fn nap(&self, span: Duration) -> Result<(), EarlyEnd> {
         thread::sleep(span);
         self.check_interrupt()
     }
 
-    fn check_interrupt(&self) -> Result<(), Stop> {
-        if (self.stop)() { Err(Stop::Interrupted) } else { Ok(()) }
+    fn check_interrupt(&self) -> Result<(), EarlyEnd> {
+        if (self.stop)() { Err(EarlyEnd::Interrupted) } else { Ok(()) }
     }
 
-    fn span(&self, expression: &Expression) -> Result<Duration, Stop> {
+    fn span(&self, expression: &Expression) -> Result<Duration, EarlyEnd> {
         let scope = if expression.needs_cut() {
             Evidence::new(&self.live.events, self.inventory.timings).scope
         } else {
             Scope { timings: self.inventory.timings, cut: None }
         };
-        expression.evaluate(&scope).map_err(|error| Stop::Failed(error.to_string()))
+        expression.evaluate(&scope).map_err(|error| EarlyEnd::Failed(error.to_string()))
     }
 
     /// Records a mark, and waits until the record has it. Later steps then see every event before it.
@@ -379,7 +439,7 @@ impl<'run> Attempt<'run> {
     }
 }
 
-impl From<Refused> for Stop {
+impl From<Refused> for EarlyEnd {
     fn from(refused: Refused) -> Self {
         match refused.reason {
             RefusalReason::Interrupted => Self::Interrupted,
@@ -388,7 +448,16 @@ impl From<Refused> for Stop {
     }
 }
 
+/// Returns how long a run waits until all hosts answer, a node leads, and the cluster is healthy.
+pub(super) fn patience(inventory: &Inventory) -> Duration {
+    inventory.timings.ttl() + HEALTHY
+}
+
 fn mark_of(index: usize, step: &Step, phase: &str, error: Option<String>) -> StepMark {
     let (name, what, phase) = (step.name.clone(), step.in_words(), phase.to_owned());
     StepMark { index, name, what, phase, error, ..StepMark::default() }
+}
+
+pub(super) fn event(payload: impl OfKind) -> Event {
+    Event::now(None, Source::Scenario, None, payload)
 }

@@ -1,13 +1,19 @@
 //! The cuts that a run has in force. Dropping them reverts them.
 
-use std::{collections::BTreeMap, fmt::Write, time::Duration};
+use std::{
+    thread,
+    time::{Duration, Instant},
+};
 
-use super::cluster::Cluster;
+use super::{attempt::ARRIVAL, cluster::Cluster};
+use crate::recorder::Recorder;
 use netsplit_model::{
-    agent::{Agent, Refused, Request, TO_THE_END},
+    agent::{Agent, RefusalReason, Refused, Request, TO_THE_END},
+    at_once,
     causes::in_a_line,
+    clock::BootInstant,
     cut::{self, Cut, CutId, CutStatus, TcFlavour},
-    events::{Applied, Event, EventSink, HitSummary, OfKind, Reverted, Source},
+    events::{Applied, Event, Reverted, Source},
     policy::{NodePlan, Plan},
     proof::{PlannedEdge, planned_edges},
 };
@@ -15,20 +21,26 @@ use netsplit_model::{
 pub(super) struct Cuts<'run> {
     agent: &'run dyn Agent,
     cluster: &'run Cluster<'run>,
-    sink: EventSink,
+    recorder: &'run Recorder,
     held: Vec<AppliedCut>,
 }
 
 struct AppliedCut {
     name: String,
     id: CutId,
+    /// When its lease ends.
+    deadline: BootInstant,
     /// The rules that it enforces on each node.
     nodes: Vec<NodePlan>,
 }
 
 impl<'run> Cuts<'run> {
-    pub(super) fn new(agent: &'run dyn Agent, cluster: &'run Cluster<'run>, sink: EventSink) -> Self {
-        Self { agent, cluster, sink, held: Vec::new() }
+    pub(super) fn new(
+        agent: &'run dyn Agent,
+        cluster: &'run Cluster<'run>,
+        recorder: &'run Recorder,
+    ) -> Self {
+        Self { agent, cluster, recorder, held: Vec::new() }
     }
 
     /// Applies a plan, and keeps the cut under this name.
@@ -49,35 +61,91 @@ impl<'run> Cuts<'run> {
         let id: CutId = self.agent.call(Request::Prepare(Box::new(request)), TO_THE_END)?;
         let cut: Cut = self.agent.call(Request::Commit(id), TO_THE_END)?;
         // Keep the cut before anything else can fail.
-        self.held.push(AppliedCut { name: name.to_owned(), id: cut.id.clone(), nodes: plan.nodes.clone() });
+        self.held.push(AppliedCut {
+            name: name.to_owned(),
+            id: cut.id.clone(),
+            deadline: cut.deadline,
+            nodes: plan.nodes.clone(),
+        });
         self.record_applied(&cut, plan, &edges);
         self.agent.call(Request::Follow { cut: cut.id, edges }, TO_THE_END)
     }
 
-    /// Reverts the cut with this name, or all. Continues after a failure, and returns all failures.
-    pub(super) fn revert(&mut self, name: Option<&str>, why: &str) -> Result<(), String> {
-        let mut failures = String::new();
+    /// Reverts the cut with this name, or all. Returns what failed, each with the reason.
+    ///
+    /// A cut may have ended before, on some of its nodes or on all: with its lease, with a reset of the host, or by an earlier request whose
+    /// answer was lost. The record has each of these ends. If it has none, another command has ended the cut, and the run has failed.
+    pub(super) fn revert(&mut self, name: Option<&str>) -> Vec<(String, Refused)> {
         let (wanted, kept) = std::mem::take(&mut self.held)
             .into_iter()
             .partition::<Vec<_>, _>(|held| name.is_none_or(|name| held.name == name));
         self.held = kept;
-        for held in wanted {
-            match self.agent.call::<Vec<CutStatus>>(Request::Revert(held.id.clone()), TO_THE_END) {
-                Ok(nodes) => self.record_reverted(&nodes, why),
+        let agent = self.agent;
+        let revert = |held: &AppliedCut| agent.call(Request::Revert(held.id.clone()), TO_THE_END);
+        // If a host of one cut does not answer, the other cuts must not stay in force meanwhile.
+        let answers: Vec<Result<Vec<CutStatus>, Refused>> = at_once(&wanted, revert);
+        let mut failed = Vec::new();
+        for (held, answer) in wanted.into_iter().zip(answers) {
+            let ended = match answer {
+                Ok(ended) => ended,
+                Err(refused) if refused.reason == RefusalReason::NoSuchCut => Vec::new(),
                 Err(refused) => {
-                    // Writing to a string cannot fail.
-                    let _ = write!(failures, "{} cannot be reverted: {}; ", held.id, in_a_line(&refused));
-                    // The drop tries once more; the lease ends the cut in any case.
+                    failed.push((format!("{} cannot be reverted, and its lease ends it", held.id), refused));
+                    // The drop tries once more.
                     self.held.push(held);
+                    continue;
                 }
+            };
+            self.record_lease(&held, &ended);
+            let nodes = self.ended_by_others(&held, &ended);
+            if !nodes.is_empty() {
+                let said = format!("it was no longer in force on {}", nodes.join(", "));
+                let what = format!("another command has ended the cut {}", held.id);
+                failed.push((what, Refused::of(RefusalReason::NoSuchCut, said)));
             }
         }
-        if failures.is_empty() { Ok(()) } else { Err(failures + "its lease ends it") }
+        failed
+    }
+
+    /// If the lease of a cut is over, records that as the end on each node for which the record has none. `ended` has the last counters.
+    fn record_lease(&self, held: &AppliedCut, ended: &[CutStatus]) {
+        if BootInstant::now() < held.deadline {
+            return;
+        }
+        for node in self.without_end(held) {
+            let last = ended.iter().find(|last| last.node == node);
+            let rules = last.map(|last| Reverted::of(last).rules).unwrap_or_default();
+            let reverted = Reverted { cut: held.id.to_string(), why: Reverted::LEASE.to_owned(), rules };
+            let event = Event::now(Some(node), Source::Cut, None, reverted).seen_at(held.deadline);
+            self.recorder.sink().send(event);
+        }
+    }
+
+    /// Returns the nodes on which another command has ended a cut: they are not in `ended`, and the record gets no end for them soon.
+    fn ended_by_others<'cut>(&self, held: &'cut AppliedCut, ended: &[CutStatus]) -> Vec<&'cut str> {
+        let until = Instant::now() + ARRIVAL;
+        loop {
+            let mut nodes = self.without_end(held);
+            nodes.retain(|node| ended.iter().all(|last| last.node != *node));
+            if nodes.is_empty() || Instant::now() >= until {
+                return nodes;
+            }
+            thread::sleep(Duration::from_millis(50));
+        }
+    }
+
+    /// Returns the nodes of a cut for which the record has no end.
+    fn without_end<'cut>(&self, held: &'cut AppliedCut) -> Vec<&'cut str> {
+        let (events, id) = (self.recorder.events(), held.id.to_string());
+        let ends = |event: &&Event| event.after::<Reverted>().is_some_and(|reverted| reverted.cut == id);
+        let ended: Vec<_> = events.iter().filter(ends).filter_map(|event| event.node.as_deref()).collect();
+        held.nodes.iter().map(|node| &*node.node).filter(|node| !ended.contains(node)).collect()
     }
 
     /// Returns the rules of all cuts in force, the earliest first.
-    fn in_force(&self) -> Vec<NodePlan> {
-        self.held.iter().flat_map(|held| held.nodes.iter().cloned()).collect()
+    pub(super) fn in_force(&self) -> Vec<NodePlan> {
+        let now = BootInstant::now();
+        self.held.iter().filter(|held| now < held.deadline).flat_map(|held| held.nodes.clone()).collect()
     }
 
     fn record_applied(&self, cut: &Cut, plan: &Plan, edges: &[PlannedEdge]) {
@@ -100,53 +168,17 @@ impl<'run> Cuts<'run> {
                 edges: edges.iter().filter(|edge| edge.node == node.node).cloned().collect(),
                 closed_sockets: cut.closed_sockets.get(&node.node).copied(),
                 within_us: cut.within_us(),
+                clock_error_us: cut.clock_error_us,
             };
-            self.send(&node.node, applied);
+            self.recorder.sink().send(Event::now(Some(&node.node), Source::Cut, None, applied));
         }
-    }
-
-    fn record_reverted(&self, nodes: &[CutStatus], why: &str) {
-        for status in nodes {
-            let reverted =
-                Reverted { cut: status.id.to_string(), why: why.to_owned(), rules: summaries(status) };
-            self.send(&status.node, reverted);
-        }
-    }
-
-    fn send(&self, node: &str, payload: impl OfKind) {
-        self.sink.send(Event::now(Some(node), Source::Cut, None, payload));
     }
 }
 
 impl Drop for Cuts<'_> {
     fn drop(&mut self) {
-        if !self.held.is_empty()
-            && let Err(error) = self.revert(None, "interrupted")
-        {
-            tracing::error!(%error, "a cut could not be reverted");
+        for (what, refused) in self.revert(None) {
+            tracing::error!(error = in_a_line(&refused), "{what}");
         }
     }
-}
-
-/// Returns the counters of a node's rules. If one rule of the policy is enforced in several places (XDP on one interface, TC on
-/// another), its counters are added up.
-fn summaries(status: &CutStatus) -> Vec<HitSummary> {
-    let mut rules: BTreeMap<usize, HitSummary> = BTreeMap::new();
-    for part in &status.rules {
-        let rule = rules.entry(part.rule.origin).or_insert_with(|| HitSummary {
-            cut: status.id.to_string(),
-            rule: part.rule.origin,
-            action: part.rule.action,
-            packets: 0,
-            bytes: 0,
-            first: None,
-            last: None,
-            example: None,
-        });
-        rule.packets += part.packets;
-        rule.bytes += part.bytes;
-        rule.first = [rule.first, part.first].into_iter().flatten().min();
-        rule.last = rule.last.max(part.last);
-    }
-    rules.into_values().collect()
 }

@@ -9,14 +9,14 @@ use crate::{
 use netsplit_model::{clock::BootInstant, events::Event};
 
 /// The receiver of a run's notices.
-pub trait Progress {
+pub trait RunListener {
     /// Shows a notice, or updates the display.
-    fn notice(&mut self, notice: Notice<'_>);
+    fn notice(&mut self, notice: RunNotice<'_>);
 }
 
 /// A message about a run's progress.
 #[derive(Clone, Copy, Debug)]
-pub enum Notice<'a> {
+pub enum RunNotice<'a> {
     /// A phase begins: a step in words, or the work before and after the steps.
     Phase(&'a str),
     /// A phase that ends only when the cluster reaches some state.
@@ -42,7 +42,7 @@ impl<'run> LiveEvents<'run> {
     }
 
     /// Reads the new events, and reports their transitions.
-    pub(super) fn look(&mut self, progress: &mut dyn Progress) {
+    pub(super) fn look(&mut self, progress: &mut dyn RunListener) {
         let new = self.recorder.events_since(self.events.len());
         if !new.is_empty() {
             self.events.extend(new);
@@ -58,9 +58,9 @@ impl<'run> LiveEvents<'run> {
                 continue;
             }
             if self.reported.insert((transition.what, transition.subject.clone(), *count)) {
-                progress.notice(Notice::Change(transition));
+                progress.notice(RunNotice::Change(transition));
             }
         }
-        progress.notice(Notice::Tick);
+        progress.notice(RunNotice::Tick);
     }
 }

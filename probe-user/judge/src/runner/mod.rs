@@ -20,12 +20,13 @@ use std::{
     collections::BTreeMap,
     fs, io,
     path::{Path, PathBuf},
-    time::Duration,
+    thread,
+    time::{Duration, Instant},
 };
 
-use attempt::{Attempt, Stop};
+use attempt::{Attempt, EarlyEnd, event, patience};
 pub use cluster::{Cluster, Connect, Cutting};
-pub use live::{Notice, Progress};
+pub use live::{RunListener, RunNotice};
 
 use crate::{
     recorder::{RecordError, Recorder},
@@ -33,17 +34,15 @@ use crate::{
     verdict::{INTERRUPTED, INVENTORY, RunResult, SCENARIO},
 };
 use netsplit_model::{
-    agent::{HostFacts, Request, TO_THE_END},
-    causes::Failure,
+    agent::{Agent, HostFacts, RefusalReason, Refused, Request, StopCheck, TO_THE_END},
+    causes::{Failure, in_a_line},
     cluster::{Inventory, InventoryError, Observer},
-    events::{Environment, Event, EventSink, OfKind, Source, StepMark},
+    events::{Environment, Event, EventSink, StepMark},
     policy::Roles,
 };
 
-/// The time limits for reading the rows back: at the end of a complete run, and after a run that ended early, whose verdict does
-/// not depend on them.
-const LAST_CHECK: Duration = Duration::from_secs(20);
-const HASTY_CHECK: Duration = Duration::from_secs(3);
+/// The pause between two attempts to reach a host, or to find a leader.
+const PAUSE: Duration = if cfg!(test) { Duration::ZERO } else { Duration::from_secs(2) };
 
 /// Why a run could not begin, or why its reports could not be written.
 #[derive(Debug, thiserror::Error, miette::Diagnostic)]
@@ -81,28 +80,30 @@ pub fn run(
     directory: &Path,
     write_reports: WriteReports,
     stop: &(dyn Fn() -> bool + Sync),
-    progress: &mut dyn Progress,
+    progress: &mut dyn RunListener,
 ) -> Result<RunResult, RunError> {
     let scenario = prepared.scenario();
-    let placed = place_observer(prepared, cluster);
+    let until = Instant::now() + patience(cluster.inventory);
+    let mut connector = Connector { until, stop, progress, said: String::new() };
+    let placed = place_observer(prepared, cluster, &mut connector);
     let cluster = &Cluster { inventory: placed.as_ref().unwrap_or(cluster.inventory), ..*cluster };
     let recorder = Recorder::create(directory)?;
     keep(directory, scenario, cluster.inventory)?;
     let sink = recorder.sink();
-    let agent = cluster.connect.connect(cluster.inventory, sink.clone());
+    let agent = connector.connect(cluster, &sink);
     let facts = agent.as_ref().ok().and_then(|agent| agent.call(Request::Describe, TO_THE_END).ok());
     let environment = environment(scenario, cluster.inventory, facts.unwrap_or_default());
     sink.send(event(environment));
 
-    let outcome = agent.map_err(Stop::from).and_then(|agent| {
+    let outcome = agent.map_err(EarlyEnd::from).and_then(|agent| {
         let mut attempt = Attempt::new(prepared, cluster, &recorder, &*agent, stop, progress);
-        let outcome = attempt.go();
-        let ended = attempt.end(if outcome.is_err() { HASTY_CHECK } else { LAST_CHECK });
+        let outcome = attempt.go(until);
+        let ended = attempt.end(outcome.is_ok());
         outcome.and(ended)
     });
     let error = outcome.err().map(|stop| match stop {
-        Stop::Interrupted => INTERRUPTED.to_owned(),
-        Stop::Failed(why) => why,
+        EarlyEnd::Interrupted => INTERRUPTED.to_owned(),
+        EarlyEnd::Failed(why) => why,
     });
     let index = scenario.steps.len();
     let what = StepMark::END_OF_RUN.to_owned();
@@ -120,16 +121,69 @@ pub fn run(
     lost.map_or(Ok(result), |error| Err(error.into()))
 }
 
+/// Connects to the hosts of a cluster. After an earlier run, a host may still boot, or no node may lead. So this waits until the moment by
+/// which the cluster must be healthy.
+struct Connector<'run> {
+    until: Instant,
+    stop: &'run StopCheck<'run>,
+    progress: &'run mut dyn RunListener,
+    /// What the operator was told last.
+    said: String,
+}
+
+impl Connector<'_> {
+    fn connect<'c>(
+        &mut self,
+        cluster: &Cluster<'c>,
+        events: &EventSink,
+    ) -> Result<Box<dyn Agent + 'c>, Refused> {
+        loop {
+            if (self.stop)() {
+                return Err(Refused::of(RefusalReason::Interrupted, "interrupted".to_owned()));
+            }
+            match cluster.connect.connect(cluster.inventory, events.clone()) {
+                Err(refused)
+                    if refused.reason == RefusalReason::Host
+                        && self.waits(format!("waiting until all hosts answer: {}", in_a_line(&refused))) => {
+                }
+                connected => return connected,
+            }
+        }
+    }
+
+    /// Says what the run waits for, and pauses. Returns whether there is time for another attempt.
+    fn waits(&mut self, what: String) -> bool {
+        if Instant::now() >= self.until {
+            return false;
+        }
+        if self.said != what {
+            self.progress.notice(RunNotice::Waiting(&what));
+            self.said = what;
+        }
+        thread::sleep(PAUSE);
+        true
+    }
+}
+
 /// Chooses where the outside view is taken from, if the inventory leaves it open: a node that the scenario does not touch.
-fn place_observer(prepared: &PreparedScenario, cluster: &Cluster<'_>) -> Option<Inventory> {
+fn place_observer(
+    prepared: &PreparedScenario,
+    cluster: &Cluster<'_>,
+    connector: &mut Connector<'_>,
+) -> Option<Inventory> {
     if cluster.inventory.observer.is_some() {
         return None;
     }
     // If the cluster cannot be asked, the run itself reports that.
-    let agent = cluster.connect.connect(cluster.inventory, EventSink::discard()).ok()?;
-    let roles: Roles = agent.call(Request::Roles, TO_THE_END).ok()?;
+    let agent = connector.connect(cluster, &EventSink::discard()).ok()?;
+    let roles = || agent.call::<Roles>(Request::Roles, TO_THE_END).ok();
+    let mut now = roles()?;
+    // Before a node leads, it is unknown which nodes the scenario touches.
+    while now.leader.is_none() && !(connector.stop)() && connector.waits("waiting for a leader".to_owned()) {
+        now = roles()?;
+    }
     let facts: HostFacts = agent.call(Request::Describe, TO_THE_END).ok()?;
-    let briefing = Briefing::of(prepared, cluster.inventory, &roles);
+    let briefing = Briefing::of(prepared, cluster.inventory, &now);
     let transport = briefing.onlooker(cluster.inventory, &facts.hosts)?.clone();
     Some(Inventory { observer: Some(Observer { transport }), ..cluster.inventory.clone() })
 }
@@ -173,8 +227,4 @@ fn environment(scenario: &Scenario, inventory: &Inventory, host: HostFacts) -> E
         hosts: host.hosts,
         accept: Some(scenario.accept.or(&inventory.accept)),
     }
-}
-
-fn event(payload: impl OfKind) -> Event {
-    Event::now(None, Source::Scenario, None, payload)
 }

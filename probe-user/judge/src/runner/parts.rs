@@ -5,36 +5,37 @@ use std::collections::BTreeSet;
 use crate::record::{View, in_order};
 use netsplit_model::{
     clock::BootInstant,
-    events::{Event, Kind},
+    events::{Event, EventKind},
     policy::Roles,
 };
 
 /// The moment at which something was first done to the cluster, and the roles then.
 #[derive(Clone, Debug)]
-pub(super) struct Zero {
+pub(super) struct RolesAtStart {
     at: BootInstant,
     leader: Option<String>,
     sync: BTreeSet<String>,
 }
 
-/// Returns the roles after these events, when a step begins. The first call sets `zero`.
-pub(super) fn roles_now(events: &[Event], zero: &mut Option<Zero>) -> Roles {
+/// Returns the roles after these events, when a step begins. The first call sets `at_start`.
+pub(super) fn roles_now(events: &[Event], at_start: &mut Option<RolesAtStart>) -> Roles {
     let ordered = in_order(events);
     let view = View::after(ordered.iter().copied());
     let leader = view.holder().map(str::to_owned);
     let sync = view.synchronous();
-    let zero = zero.get_or_insert_with(|| Zero {
+    let at_start = at_start.get_or_insert_with(|| RolesAtStart {
         at: BootInstant::now(),
         leader: leader.clone(),
         sync: sync.clone(),
     });
-    let keys = ordered.iter().filter(|event| event.kind() == Kind::LeaderKey && event.boot_ns >= zero.at);
+    let keys =
+        ordered.iter().filter(|event| event.kind() == EventKind::LeaderKey && event.boot_ns >= at_start.at);
     let mut holders = keys.filter_map(|event| View::after([*event]).holder().map(str::to_owned));
     Roles {
-        new_leader: holders.find(|holder| Some(holder) != zero.leader.as_ref()),
+        new_leader: holders.find(|holder| Some(holder) != at_start.leader.as_ref()),
         sync,
-        old_leader: zero.leader.clone(),
-        old_sync: zero.sync.clone(),
+        old_leader: at_start.leader.clone(),
+        old_sync: at_start.sync.clone(),
         nofailover: view.nofailover,
         leader,
     }
@@ -47,14 +48,14 @@ mod tests {
 
     #[test]
     fn the_first_question_fixes_the_old_leader() {
-        let mut zero = None;
+        let mut at_start = None;
         let mut story = Story::healthy();
-        let roles = roles_now(&story.events, &mut zero);
+        let roles = roles_now(&story.events, &mut at_start);
         assert_eq!((roles.leader.as_deref(), roles.old_leader.as_deref()), (Some("pg1"), Some("pg1")));
         assert_eq!(roles.new_leader, None);
-        zero.as_mut().expect("settled").at = crate::record::story::boot(0.0);
+        at_start.as_mut().expect("settled").at = crate::record::story::boot(0.0);
         story = story.leader(1.0, None).leader(2.0, Some("pg2")).leader(3.0, Some("pg3"));
-        let roles = roles_now(&story.events, &mut zero);
+        let roles = roles_now(&story.events, &mut at_start);
         assert_eq!((roles.leader.as_deref(), roles.old_leader.as_deref()), (Some("pg3"), Some("pg1")));
         assert_eq!(roles.new_leader.as_deref(), Some("pg2"));
     }

@@ -1,17 +1,17 @@
 //! What a scenario would do to a cluster, step by step and host by host. Pure: nothing is done.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{PreparedScenario, Scope, StepContext, StepKind};
+use super::{
+    PreparedScenario, StepContext, StepKind,
+    outage::{latest_moments, longest_outage},
+};
 use netsplit_model::{
     causes::in_a_line,
-    cluster::{Inventory, Node, Target},
+    cluster::{Inventory, Node, PatroniSetup, Target},
     events::HostSeen,
     policy::{Roles, Targets, resolve},
 };
@@ -23,6 +23,8 @@ pub struct Briefing {
     pub id: String,
     /// The question that the scenario answers, in one line.
     pub title: String,
+    /// The longest time in seconds in which clients may be unable to write, if the cluster does what the scenario expects.
+    pub outage_s: f64,
     /// The longest time in seconds from the first step of the scenario to its last step.
     pub at_most_s: f64,
     /// The steps that cut packets or act on this cluster. Steps that only wait or revert are left out.
@@ -64,16 +66,15 @@ impl Briefing {
             ..roles.clone()
         };
         let setup = cluster.setup();
-        let mut at_most = Duration::ZERO;
+        // Only a run shows whether clients go through a pooler.
+        let outages = [false, true].map(|pooled| {
+            longest_outage(scenario, cluster.timings, &PatroniSetup { pooled, ..setup.clone() })
+        });
         let mut steps = Vec::new();
         for (step, policy) in scenario.steps.iter().zip(&prepared.policies) {
             if !step.is_for(&setup) {
                 continue;
             }
-            // A cut cannot have lasted longer than all before it.
-            let scope = Scope { timings: cluster.timings, cut: Some(at_most) };
-            let bound = step.bound().and_then(|bound| bound.evaluate(&scope).ok());
-            at_most = at_most.saturating_add(bound.unwrap_or_default());
             let on = match (&step.kind, policy) {
                 (StepKind::Apply(_), Some(policy)) => {
                     let targets = Targets { cluster: Some(cluster), local: Target::Local };
@@ -109,8 +110,15 @@ impl Briefing {
                 on,
             });
         }
-        let (id, title) = (scenario.id.clone(), scenario.title.clone());
-        Self { id, title, at_most_s: at_most.as_secs_f64(), steps }
+        let all = scenario.steps.iter().filter(|step| step.is_for(&setup));
+        let at_most = latest_moments(all, cluster.timings).into_iter().max().unwrap_or_default();
+        Self {
+            id: scenario.id.clone(),
+            title: scenario.title.clone(),
+            outage_s: outages.into_iter().max().unwrap_or_default().as_secs_f64(),
+            at_most_s: at_most.as_secs_f64(),
+            steps,
+        }
     }
 
     /// Returns the nodes that steps cut, or those that they act on.
@@ -204,6 +212,7 @@ that = "leader-unchanged"
         };
         insta::assert_snapshot!(briefing.steps.iter().map(in_short).collect::<Vec<_>>().join("\n"));
         assert!((briefing.at_most_s - 80.0).abs() < 0.1, "{}", briefing.at_most_s);
+        assert!((briefing.outage_s - 20.0).abs() < 0.1, "{}", briefing.outage_s);
         assert_eq!(briefing.nodes(true), ["pg1"].into());
         assert_eq!(briefing.onlooker(&cluster, &BTreeMap::new()), Some(&cluster.nodes[2].transport));
     }

@@ -13,8 +13,11 @@
 
 use std::{fmt, time::Duration};
 
-use super::lexer::{Lexer, Symbol, Token};
-use netsplit_model::{cluster::Timings, document::nearest};
+use super::lexer::{ExpressionError, Lexer, Symbol, Token};
+use netsplit_model::{
+    cluster::Timings,
+    document::{Problem, Reported, Span, Value, nearest},
+};
 
 /// A time span as it is written in the file.
 #[derive(Clone, Debug, PartialEq)]
@@ -29,18 +32,6 @@ pub struct Scope {
     pub timings: Timings,
     /// How long the cut lasted; `None` before its revert.
     pub cut: Option<Duration>,
-}
-
-/// The error in an expression, and its position.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{what}")]
-pub struct ExpressionError {
-    pub what: String,
-    pub help: String,
-    /// Its position in the text, in bytes.
-    pub offset: usize,
-    /// Its length in bytes.
-    pub length: usize,
 }
 
 /// The error for a name that has no value yet.
@@ -82,12 +73,28 @@ impl Expression {
             Some(token) => Err(token.error("not expected here", "put `+`, `-` or `*` between two parts")),
             None if unit == Unit::Number => Err(ExpressionError {
                 what: "a number without a unit".to_owned(),
-                help: "write `s` behind it for seconds, as in 10s".to_owned(),
+                help: "add `s` for seconds, as in 10s".to_owned(),
                 offset: 0,
                 length: text.len(),
             }),
             None => Ok(Self { text: text.trim().to_owned(), tree }),
         }
+    }
+
+    /// Reads a time span that may use the cluster's timings.
+    pub(super) fn read(value: Value<'_>) -> Result<Self, Reported> {
+        let text = value.text()?;
+        Self::parse(text).map_err(|error| {
+            // The value's position includes its quotes. An error can be located within the text only if the text has no escapes.
+            let inside = value.span().len() == text.len() + 2;
+            let span = if inside {
+                Span::new((value.span().offset() + 1 + error.offset).into(), error.length)
+            } else {
+                value.span()
+            };
+            let message = format!("`{}` is not a time span", value.key());
+            value.problems().report(Problem::new(message).at(span, error.what).help(error.help))
+        })
     }
 
     /// Reads an expression from netsplit's own source. An error in it is a bug.
@@ -102,10 +109,6 @@ impl Expression {
 
     pub fn needs_cut(&self) -> bool {
         self.tree.names(Name::Cut)
-    }
-
-    pub fn as_str(&self) -> &str {
-        &self.text
     }
 }
 

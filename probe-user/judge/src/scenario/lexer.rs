@@ -1,6 +1,16 @@
 //! Splits an expression into tokens with their positions.
 
-use super::ExpressionError;
+/// The error in an expression, and its position.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{what}")]
+pub struct ExpressionError {
+    pub what: String,
+    pub help: String,
+    /// Its position in the text, in bytes.
+    pub offset: usize,
+    /// Its length in bytes.
+    pub length: usize,
+}
 
 /// A token and its position.
 #[derive(Clone, Copy, Debug)]

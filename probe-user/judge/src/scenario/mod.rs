@@ -7,6 +7,7 @@ mod expression;
 mod lexer;
 mod model;
 mod node_condition;
+mod outage;
 mod prepared;
 mod read;
 mod step;
@@ -17,10 +18,11 @@ mod when;
 pub use act::{ActionStep, ClusterAction, StepContext};
 pub use briefing::{BriefAction, BriefStep, Briefing};
 pub use expectation::{
-    Benign, Check, End, Evidence, Expectation, Finding, Judgement, Origin, Stretch, Time, Verdict, Window,
-    uninterrupted,
+    Benign, Check, Evaluation, Evidence, Expectation, ExpectationVerdict, Judgement, Stretch, StretchEnd,
+    TimeOrigin, Timing, Window, uninterrupted,
 };
-pub use expression::{Expression, ExpressionError, NotYetKnown, Scope};
+pub use expression::{Expression, NotYetKnown, Scope};
+pub use lexer::ExpressionError;
 pub use model::{Deviation, LabNeeds, Row, Scenario};
 pub use node_condition::{ExpectedState, Listed, Logged, Meets, NodeCondition, ProcessState, Rest};
 pub use prepared::{PreparedScenario, UnusablePolicy};

@@ -1,16 +1,22 @@
 //! A scenario as it is written in its file.
 
+use std::{collections::BTreeSet, ops::RangeInclusive};
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    Expectation, Step, StepKind, When,
-    read::{MEMBERS, SECONDS},
-};
+use super::{Expectation, Step, StepKind, When};
 use netsplit_model::{
     accept::Accept,
-    cluster::{Inventory, LocalConnection, Server, Store},
+    cluster::{Inventory, LocalConnection, PatroniSetup, Server, Store},
+    policy::Role,
 };
+
+/// The allowed number of etcd members.
+pub(super) const MEMBERS: RangeInclusive<i64> = 1..=9;
+
+/// The allowed range of each of Patroni's timings, in seconds.
+pub(super) const SECONDS: RangeInclusive<i64> = 1..=86_400;
 
 /// A scenario file.
 #[derive(Clone, Debug, PartialEq)]
@@ -40,12 +46,23 @@ pub struct Scenario {
 }
 
 impl Scenario {
+    /// Returns the settings that the inventory does not name and on which the scenario depends, by their keys in `[patroni]`. Without them,
+    /// netsplit would leave out steps and expectations that are for the cluster.
+    pub fn undecided(&self, inventory: &Inventory) -> BTreeSet<&'static str> {
+        let setup = inventory.setup();
+        let patroni = self.lab.patroni.as_ref().and_then(|version| format!("={version}").parse().ok());
+        let needs = When { local: self.lab.local, patroni, ..When::default() };
+        let steps = self.steps.iter().map(|step| &step.when);
+        let expectations = self.expectations.iter().map(|expectation| &expectation.when);
+        steps.chain(expectations).chain([&needs]).flat_map(|when| when.undecided(&setup)).collect()
+    }
+
     /// Returns what the scenario itself needs and this cluster does not have, each with the fix. Its policies may need more.
     pub(super) fn unmet(&self, inventory: &Inventory) -> Vec<String> {
         let mut unmet = self.lab.unmet(inventory);
         let setup = inventory.setup();
         let standbys = inventory.nodes.len().saturating_sub(1);
-        if standbys < 2 && self.text.contains("\"@other-replica\"") {
+        if standbys < 2 && self.roles(&setup).contains(&&Role::OtherReplica) {
             unmet.push(format!("it must have two standbys, but has {standbys}"));
         }
         // If PostgreSQL's port is cut, a Patroni that uses TCP hangs, and does not renew its keys.
@@ -68,6 +85,13 @@ impl Scenario {
             }
         }
         unmet
+    }
+
+    /// Returns the roles that steps and expectations for this cluster name, except those in policies.
+    fn roles(&self, setup: &PatroniSetup) -> Vec<&Role> {
+        let steps = self.steps.iter().filter(|step| step.is_for(setup)).flat_map(Step::roles);
+        let expectations = self.expectations.iter().filter(|expectation| expectation.when.holds(setup));
+        steps.chain(expectations.filter_map(|expectation| expectation.check.node())).collect()
     }
 }
 
@@ -137,7 +161,8 @@ pub struct LabNeeds {
 }
 
 impl LabNeeds {
-    /// Returns the needs that the cluster does not meet, each with the fix; empty if it meets all.
+    /// Returns the needs that the cluster does not meet, each with the fix; empty if it meets all. For settings that the inventory does not
+    /// name, see [`Scenario::undecided`].
     pub fn unmet(&self, inventory: &Inventory) -> Vec<String> {
         let mut unmet = Vec::new();
         let setup = inventory.setup();
@@ -157,28 +182,16 @@ impl LabNeeds {
         let fix = |option: String| {
             if inventory.lab.is_some() { format!(": `netsplit lab up {option}`") } else { String::new() }
         };
-        if let Some(local) = self.local.filter(|local| setup.local != Some(*local)) {
-            unmet.push(match setup.local {
-                Some(is) => format!(
-                    "Patroni must reach its PostgreSQL by {local}, but uses {is}{}",
-                    fix(format!("--local {local}"))
-                ),
-                None => format!(
-                    "Patroni must reach its PostgreSQL by {local}, but the inventory does not say how it does: add \
-                     `local` to its [patroni] table"
-                ),
-            });
+        if let Some((local, is)) = self.local.zip(setup.local).filter(|(local, is)| local != is) {
+            unmet.push(format!(
+                "Patroni must reach its PostgreSQL by {local}, but uses {is}{}",
+                fix(format!("--local {local}"))
+            ));
         }
-        if let Some(wanted) = self.patroni.as_ref().filter(|wanted| setup.version.as_ref() != Some(*wanted)) {
-            unmet.push(match &setup.version {
-                Some(is) => {
-                    format!("Patroni must be {wanted}, but is {is}{}", fix(format!("--patroni {wanted}")))
-                }
-                None => format!(
-                    "Patroni must be {wanted}, but the inventory does not say which version it is: add `version` \
-                     to its [patroni] table"
-                ),
-            });
+        let versions = self.patroni.as_ref().zip(setup.version.as_ref());
+        if let Some((wanted, is)) = versions.filter(|(wanted, is)| wanted != is) {
+            unmet
+                .push(format!("Patroni must be {wanted}, but is {is}{}", fix(format!("--patroni {wanted}"))));
         }
         match (self.watchdog, setup.watchdog == Some(true)) {
             (Some(true), false) => unmet.push(format!(

@@ -74,9 +74,4 @@ impl PreparedScenario {
         });
         impossible.collect()
     }
-
-    /// Returns the policies that it applies, in the order of its steps.
-    pub fn policies(&self) -> impl Iterator<Item = &Policy> {
-        self.policies.iter().flatten()
-    }
 }

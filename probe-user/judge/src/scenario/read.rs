@@ -1,10 +1,13 @@
 //! Reads a [`Scenario`] from a file's text, and describes such files in a JSON schema.
 
-use std::{ops::RangeInclusive, path::Path};
+use std::path::Path;
 
 use serde_json::{Value as Json, json};
 
-use super::{Deviation, Expectation, LabNeeds, Row, Scenario, Step, StepKind, When};
+use super::{
+    Deviation, Expectation, LabNeeds, Row, Scenario, Step, StepKind, When,
+    model::{MEMBERS, SECONDS},
+};
 use netsplit_model::{
     accept::Accept,
     document::{
@@ -13,12 +16,6 @@ use netsplit_model::{
     policy,
     schema::{Key, inline, some_of, some_text, table, text},
 };
-
-/// The allowed number of etcd members.
-pub(super) const MEMBERS: RangeInclusive<i64> = 1..=9;
-
-/// The allowed range of each of Patroni's timings, in seconds.
-pub(super) const SECONDS: RangeInclusive<i64> = 1..=86_400;
 
 impl Scenario {
     /// Reads a scenario's file. Its id is the file's name without `.toml`.

@@ -279,6 +279,38 @@ fn a_step_on_etcd_is_for_clusters_with_etcd() {
 }
 
 #[test]
+fn no_step_or_expectation_is_left_out_because_a_setting_is_unknown() {
+    let text = r#"
+title = "x"
+[[step]]
+wait = "1s"
+when = { local = "tcp" }
+[[expect]]
+that = "writes-continue"
+when = { failsafe = true, patroni = ">=3.1" }
+[[expect]]
+that = "timeline-unchanged"
+when = { local = "socket", pooled = true, synchronous = false }
+"#;
+    let mut scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
+    let mut cluster = Inventory::new("main", Timings::DEFAULT, Vec::new());
+    let (tcp, socket) = (Some(LocalConnection::Tcp), Some(LocalConnection::Socket));
+    for (local, failsafe, patroni, missing) in [
+        (None, None, None, &["failsafe", "local", "synchronous", "version"][..]),
+        (socket, Some(true), None, &["synchronous", "version"]),
+        (tcp, Some(true), None, &["version"]),
+        // A setting that decides nothing on this cluster may be missing.
+        (tcp, Some(false), None, &[]),
+        (tcp, Some(false), Some("4.1.5"), &["version"]),
+    ] {
+        (cluster.patroni.local, cluster.patroni.failsafe) = (local, failsafe);
+        scenario.lab.patroni = patroni.map(str::to_owned);
+        let undecided = scenario.undecided(&cluster);
+        assert!(undecided.iter().eq(missing), "{undecided:?}");
+    }
+}
+
+#[test]
 fn zookeeper_keeps_the_keys_of_a_patroni_that_hangs() {
     let text = "title = 'x'\nexpect = []\n[[step]]\nwait = '1s'\nwhen = { local = 'tcp' }";
     let scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
@@ -315,6 +347,38 @@ fn a_scenario_says_which_nodes_and_ports_it_needs() {
 }
 
 #[test]
+fn a_second_standby_is_needed_only_where_the_scenario_names_it() {
+    let nodes = [1, 2, 3].map(|last| Node::new(&format!("pg{last}"), Target::Local, [10, 0, 0, last].into()));
+    for (table, needed) in [
+        ("[[step]]\nstop = 'patroni'\nnode = '@other-replica'", true),
+        ("[[step]]\nstop = 'patroni'\nnode = '@other-replica'\nwhen = { local = 'socket' }", false),
+        ("[[step]]\nstop = 'patroni'\nnode = '@any-replica' # not \"@other-replica\"", false),
+        ("[[step]]\nswitchover = '@other-replica'", true),
+        ("[[step]]\nswitchover = true\nleader = '@other-replica'", true),
+        ("[[step]]\nfailover = '@other-replica'", true),
+        ("[[step]]\nuntil = 'listed'\nnode = '@other-replica'\nstate = 'running'\nwithin = '5s'", true),
+        ("[[step]]\nuntil = 'log'\nnode = '@other-replica'\ncontains = 'x'\nwithin = '5s'", true),
+        ("[[step]]\nrule = [{ node = '@other-replica', ports = [5432], action = 'drop' }]", true),
+        ("[[expect]]\nthat = 'leader-is'\nnode = '@other-replica'", true),
+        ("[[expect]]\nthat = 'rest'\nnode = '@other-replica'\nanswers = 200\nwithin = '5s'", true),
+        ("[[expect]]\nthat = 'log'\nnode = '@other-replica'\nlacks = 'x'", true),
+        ("[[expect]]\nthat = 'tracebacks'\nnode = '@other-replica'", true),
+        ("[[expect]]\nthat = 'leader-is'\nnode = '@other-replica'\nwhen = { local = 'socket' }", false),
+    ] {
+        let missing = if table.starts_with("[[step]]") { "expect = []" } else { "step = [{ wait = '1s' }]" };
+        let text = format!("title = 'x'\n{missing}\n{table}\n");
+        let scenario = Scenario::parse("s.toml", "s", &text).expect(table);
+        let prepared = PreparedScenario::new(scenario, Path::new(".")).expect("nothing to read");
+        let unmet = |nodes: &[Node]| {
+            let mut cluster = Inventory::new("main", Timings::DEFAULT, nodes.to_vec());
+            cluster.patroni.local = Some(LocalConnection::Tcp);
+            prepared.unmet(&cluster).len()
+        };
+        assert_eq!((unmet(&nodes[..2]), unmet(&nodes)), (usize::from(needed), 0), "{table}");
+    }
+}
+
+#[test]
 fn a_topology_needs_the_hosts_that_it_names() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../policies/standby-cluster");
     let unmet = |scenario: &str, cluster: &Inventory| {
@@ -323,6 +387,7 @@ fn a_topology_needs_the_hosts_that_it_names() {
     };
     let nodes = [1, 2, 3].map(|last| Node::new(&format!("pg{last}"), Target::Local, [10, 0, 0, last].into()));
     let mut cluster = Inventory::new("main", Timings::DEFAULT, nodes.to_vec());
+    cluster.patroni.version = Some("4.1.5".to_owned());
     let needs = [
         ("leader-isolated.toml", "the step `apply alone` cannot be done: it names `@dcs`"),
         ("source-cut-off.toml", "the step `apply link` cannot be done: it names `@source`"),

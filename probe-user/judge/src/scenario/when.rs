@@ -99,6 +99,22 @@ impl When {
             && self.failover_on_crash.is_none_or(|wanted| wanted == (setup.primary_start_timeout == Some(0)))
     }
 
+    /// Returns the unknown settings that decide whether this cluster meets the conditions, by their keys in `[patroni]`.
+    pub(super) fn undecided(&self, setup: &PatroniSetup) -> Vec<&'static str> {
+        // Only a run finds out whether its client goes through a pooler.
+        let mut known = Self { pooled: None, ..self.clone() };
+        let are_unknown = [
+            ("version", setup.version.is_none() && known.patroni.take().is_some()),
+            ("local", setup.local.is_none() && known.local.take().is_some()),
+            ("failsafe", setup.failsafe.is_none() && known.failsafe.take().is_some()),
+            ("synchronous", setup.synchronous.is_none() && known.synchronous.take().is_some()),
+        ];
+        if !known.holds(setup) {
+            return Vec::new();
+        }
+        are_unknown.into_iter().filter_map(|(key, is_unknown)| is_unknown.then_some(key)).collect()
+    }
+
     /// Returns whether some cluster can meet the conditions of both.
     pub(super) fn overlaps(&self, other: &Self) -> bool {
         fn fit<T: PartialEq>(one: Option<&T>, other: Option<&T>) -> bool {

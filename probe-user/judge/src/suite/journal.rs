@@ -17,7 +17,7 @@ pub const JOURNAL: &str = "suite.jsonl";
 /// A line of a suite's journal.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
 #[serde(tag = "note", rename_all = "kebab-case")]
-pub enum JournalEntry {
+pub enum SuiteJournalEntry {
     /// The suite began. This is always the first line.
     Begun {
         /// When the suite began.
@@ -74,7 +74,8 @@ pub enum JournalEntry {
         /// How long netsplit repaired the cluster and waited for it, in seconds.
         took_s: f64,
         /// The repairs, such as `started Patroni on pg2`. Empty if waiting was enough, or if the cluster is still not healthy.
-        mended: Vec<String>,
+        #[serde(rename = "mended")]
+        repaired: Vec<String>,
         /// Why the cluster is still not healthy.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         lost: Option<String>,
@@ -117,12 +118,12 @@ pub struct SectionOutline {
     /// The section's heading.
     pub title: Option<String>,
     /// The section's scenarios, in order.
-    pub scenarios: Vec<TurnOutline>,
+    pub scenarios: Vec<ScenarioOutline>,
 }
 
 /// A scenario of a suite, without its steps and expectations.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-pub struct TurnOutline {
+pub struct ScenarioOutline {
     /// The scenario's id.
     pub id: String,
     /// The question that the scenario answers, in one line.
@@ -136,9 +137,9 @@ pub struct TurnOutline {
 impl Outline {
     /// Returns the outline of a suite that runs this often, on this many labs in parallel.
     pub fn of(suite: &Suite, repeat: u32, labs: u32) -> Self {
-        let turn = |prepared: &PreparedScenario| {
+        let outline = |prepared: &PreparedScenario| {
             let scenario = prepared.scenario();
-            TurnOutline {
+            ScenarioOutline {
                 id: scenario.id.clone(),
                 title: scenario.title.clone(),
                 row: scenario.row.clone(),
@@ -147,7 +148,7 @@ impl Outline {
         };
         let sections = suite.sections.iter().map(|section| SectionOutline {
             title: section.title.clone(),
-            scenarios: section.scenarios.iter().map(turn).collect(),
+            scenarios: section.scenarios.iter().map(outline).collect(),
         });
         Self {
             id: suite.id.clone(),
@@ -170,20 +171,20 @@ pub(super) fn is_one(count: &u32) -> bool {
     *count == 1
 }
 
-pub fn read_journal(directory: &Path) -> Result<Vec<JournalEntry>, JournalError> {
-    journal::read(&directory.join(JOURNAL), |first| matches!(first, JournalEntry::Begun { .. }))
+pub fn read_journal(directory: &Path) -> Result<Vec<SuiteJournalEntry>, JournalError> {
+    journal::read(&directory.join(JOURNAL), |first| matches!(first, SuiteJournalEntry::Begun { .. }))
 }
 
 /// Returns the runs that were in progress when the suite was killed, as runs that ended there.
-pub(super) fn unended(entries: &[JournalEntry]) -> Vec<JournalEntry> {
+pub(super) fn unended(entries: &[SuiteJournalEntry]) -> Vec<SuiteJournalEntry> {
     let ended = |id: &str, time: u32| {
         entries.iter().any(|entry| {
-            matches!(entry, JournalEntry::Ran { scenario, repetition, .. } if scenario == id && *repetition == time)
+            matches!(entry, SuiteJournalEntry::Ran { scenario, repetition, .. } if scenario == id && *repetition == time)
         })
     };
     let begun = entries.iter().filter_map(|entry| match entry {
-        JournalEntry::Runs { scenario, repetition, directory } if !ended(scenario, *repetition) => {
-            Some(JournalEntry::Ran {
+        SuiteJournalEntry::Runs { scenario, repetition, directory } if !ended(scenario, *repetition) => {
+            Some(SuiteJournalEntry::Ran {
                 scenario: scenario.clone(),
                 repetition: *repetition,
                 directory: Some(directory.clone()),
@@ -198,10 +199,10 @@ pub(super) fn unended(entries: &[JournalEntry]) -> Vec<JournalEntry> {
 }
 
 /// Describes a suite whose journal ends early, with the labs that it could not remove.
-pub(super) fn killed_in_words(entries: &[JournalEntry]) -> String {
+pub(super) fn killed_in_words(entries: &[SuiteJournalEntry]) -> String {
     let mut standing = BTreeMap::new();
     for entry in entries {
-        if let JournalEntry::Lab { lab, stands, .. } = entry {
+        if let SuiteJournalEntry::Lab { lab, stands, .. } = entry {
             standing.insert(lab, *stands);
         }
     }
@@ -222,14 +223,14 @@ pub(super) fn killed_in_words(entries: &[JournalEntry]) -> String {
 mod tests {
     use super::*;
 
-    fn lab(name: &str, stands: bool) -> JournalEntry {
-        JournalEntry::Lab { lab: name.to_owned(), why: String::new(), stands, took_s: 1.0, error: None }
+    fn lab(name: &str, stands: bool) -> SuiteJournalEntry {
+        SuiteJournalEntry::Lab { lab: name.to_owned(), why: String::new(), stands, took_s: 1.0, error: None }
     }
 
     #[test]
     fn a_killed_suite_names_its_labs_and_its_last_run() {
         let begins =
-            JournalEntry::Runs { scenario: "a".to_owned(), repetition: 2, directory: "a-2".to_owned() };
+            SuiteJournalEntry::Runs { scenario: "a".to_owned(), repetition: 2, directory: "a-2".to_owned() };
         let entries = [lab("x", true), lab("x-302", true), lab("x-302", false), begins];
         let words = killed_in_words(&entries);
         assert!(
@@ -237,7 +238,7 @@ mod tests {
             "{words}"
         );
         let unended = unended(&entries);
-        let [JournalEntry::Ran { scenario, repetition, directory, error, .. }] = &unended[..] else {
+        let [SuiteJournalEntry::Ran { scenario, repetition, directory, error, .. }] = &unended[..] else {
             panic!("it was running");
         };
         assert_eq!((scenario.as_str(), *repetition, directory.as_deref()), ("a", 2, Some("a-2")));

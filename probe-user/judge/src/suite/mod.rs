@@ -14,7 +14,7 @@ mod tests;
 mod time;
 
 pub use file::{SUITE_FILE, SectionFile, SuiteFile, scenario_names};
-pub use journal::{JOURNAL, JournalEntry, Outline, SectionOutline, TurnOutline, read_journal};
+pub use journal::{JOURNAL, Outline, ScenarioOutline, SectionOutline, SuiteJournalEntry, read_journal};
 pub use load::{Section, Suite, SuiteError, UnknownScenario};
 pub use result::{
     Healing, LabRecord, RunRecord, SUITE_SCHEMA, ScenarioRecord, SuiteResult, SuiteVerdict, Totals, judge,

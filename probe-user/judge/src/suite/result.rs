@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    JournalEntry, SectionOutline, TurnOutline,
+    ScenarioOutline, SectionOutline, SuiteJournalEntry,
     journal::{is_one, killed_in_words, one, unended},
     time::{TimeSplit, milliseconds, waited_s},
 };
@@ -173,7 +173,8 @@ pub struct Healing {
     /// How long netsplit repaired the cluster and waited for it, in seconds.
     pub seconds: f64,
     /// The repairs, such as `started Patroni on pg2`. Empty if waiting was enough, or if the cluster is still not healthy.
-    pub mended: Vec<String>,
+    #[serde(rename = "mended")]
+    pub repaired: Vec<String>,
     /// Why the cluster is not healthy. `null` if it is healthy.
     pub lost: Option<String>,
 }
@@ -236,20 +237,22 @@ pub fn judge(
 
 impl SuiteResult {
     /// Judges a suite from its journal and its runs, by directory. `id` is the name of its own directory. Pure.
-    pub fn of(id: &str, entries: &[JournalEntry], runs: &BTreeMap<String, RunResult>) -> Self {
+    pub fn of(id: &str, entries: &[SuiteJournalEntry], runs: &BTreeMap<String, RunResult>) -> Self {
         let outline = entries.iter().find_map(|entry| match entry {
-            JournalEntry::Begun { at, suite } => Some((*at, suite.clone())),
+            SuiteJournalEntry::Begun { at, suite } => Some((*at, suite.clone())),
             _ => None,
         });
         let (begun, suite) = outline.map_or((None, None), |(at, suite)| (Some(at), Some(suite)));
         let sections = suite.as_ref().map(|suite| suite.sections.as_slice()).unwrap_or_default();
-        let turns =
-            sections.iter().flat_map(|section| section.scenarios.iter().map(move |turn| (section, turn)));
-        let scenarios: Vec<_> = turns.map(|(section, turn)| scenario(section, turn, entries, runs)).collect();
+        let outlines = sections
+            .iter()
+            .flat_map(|section| section.scenarios.iter().map(move |outline| (section, outline)));
+        let scenarios: Vec<_> =
+            outlines.map(|(section, outline)| scenario(section, outline, entries, runs)).collect();
         let (ended, interrupted, stopped) = entries
             .iter()
             .find_map(|entry| match entry {
-                JournalEntry::Ended { took_s, interrupted, stopped } => {
+                SuiteJournalEntry::Ended { took_s, interrupted, stopped } => {
                     Some((Some(*took_s), *interrupted, stopped.clone()))
                 }
                 _ => None,
@@ -295,8 +298,8 @@ impl SuiteResult {
 
 fn scenario(
     section: &SectionOutline,
-    turn: &TurnOutline,
-    entries: &[JournalEntry],
+    outline: &ScenarioOutline,
+    entries: &[SuiteJournalEntry],
     results: &BTreeMap<String, RunResult>,
 ) -> ScenarioRecord {
     let mut runs = Vec::new();
@@ -304,10 +307,11 @@ fn scenario(
     let mut decided: Option<(SuiteVerdict, Option<&RunResult>)> = None;
     let ends = unended(entries);
     for entry in entries.iter().chain(&ends) {
-        let JournalEntry::Ran { scenario, repetition, directory, took_s, health_s, error } = entry else {
+        let SuiteJournalEntry::Ran { scenario, repetition, directory, took_s, health_s, error } = entry
+        else {
             continue;
         };
-        if *scenario != turn.id {
+        if *scenario != outline.id {
             continue;
         }
         let result = directory.as_ref().and_then(|directory| results.get(directory));
@@ -335,10 +339,10 @@ fn scenario(
     let (verdict, result) = decided.unwrap_or((SuiteVerdict::NotRun, None));
     let reason = runs.iter().find(|run| run.verdict == verdict).and_then(|run| run.reason.clone());
     ScenarioRecord {
-        id: turn.id.clone(),
-        title: turn.title.clone(),
-        row: turn.row.clone(),
-        document: turn.document.clone(),
+        id: outline.id.clone(),
+        title: outline.title.clone(),
+        row: outline.row.clone(),
+        document: outline.document.clone(),
         section: section.title.clone(),
         verdict,
         reason,
@@ -350,20 +354,20 @@ fn scenario(
     }
 }
 
-fn healing(entries: &[JournalEntry], scenario: Option<&str>, time: u32) -> Option<Healing> {
+fn healing(entries: &[SuiteJournalEntry], scenario: Option<&str>, time: u32) -> Option<Healing> {
     entries.iter().find_map(|entry| match entry {
-        JournalEntry::Healed { after, repetition, took_s, mended, lost }
+        SuiteJournalEntry::Healed { after, repetition, took_s, repaired, lost }
             if after.as_deref() == scenario && *repetition == time =>
         {
-            Some(Healing { seconds: milliseconds(*took_s), mended: mended.clone(), lost: lost.clone() })
+            Some(Healing { seconds: milliseconds(*took_s), repaired: repaired.clone(), lost: lost.clone() })
         }
         _ => None,
     })
 }
 
-fn labs(entries: &[JournalEntry]) -> Vec<LabRecord> {
+fn labs(entries: &[SuiteJournalEntry]) -> Vec<LabRecord> {
     let labs = entries.iter().filter_map(|entry| match entry {
-        JournalEntry::Lab { lab, why, took_s, error, .. } => Some(LabRecord {
+        SuiteJournalEntry::Lab { lab, why, took_s, error, .. } => Some(LabRecord {
             lab: lab.clone(),
             why: why.clone(),
             seconds: milliseconds(*took_s),
@@ -392,7 +396,7 @@ fn totals(scenarios: &[ScenarioRecord]) -> Totals {
 }
 
 fn time(
-    entries: &[JournalEntry],
+    entries: &[SuiteJournalEntry],
     scenarios: &[ScenarioRecord],
     ended: Option<f64>,
     side_by_side: u32,
@@ -400,11 +404,11 @@ fn time(
     let runs = || scenarios.iter().flat_map(|one| &one.runs);
     let healing: f64 = entries
         .iter()
-        .map(|entry| if let JournalEntry::Healed { took_s, .. } = entry { *took_s } else { 0.0 })
+        .map(|entry| if let SuiteJournalEntry::Healed { took_s, .. } = entry { *took_s } else { 0.0 })
         .sum();
     let labs: f64 = entries
         .iter()
-        .map(|entry| if let JournalEntry::Lab { took_s, .. } = entry { *took_s } else { 0.0 })
+        .map(|entry| if let SuiteJournalEntry::Lab { took_s, .. } = entry { *took_s } else { 0.0 })
         .sum();
     let waiting = runs().map(|run| run.waiting_s).sum::<f64>() + healing;
     // If the suite was killed, its length is the sum of the known times.

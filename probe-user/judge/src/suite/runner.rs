@@ -4,9 +4,9 @@ use std::{collections::BTreeMap, path::Path, time::Instant};
 
 use jiff::Timestamp;
 
-use super::{JOURNAL, JournalEntry, Outline, Suite, SuiteResult};
+use super::{JOURNAL, Outline, Suite, SuiteJournalEntry, SuiteResult};
 use crate::{
-    crew::{ClusterPool, Crew, GoOn, Job, Notice, Progress},
+    crew::{ClusterPool, Crew, CrewListener, CrewNotice, GoOn, Job},
     journal::{Journal, JournalError},
     scenario::PreparedScenario,
     verdict::{RunResult, name},
@@ -30,12 +30,12 @@ pub fn run(
     directory: &Path,
     pools: &mut [&mut dyn ClusterPool],
     stop: &(dyn Fn() -> bool + Sync),
-    progress: &mut dyn Progress,
+    progress: &mut dyn CrewListener,
 ) -> Result<(SuiteResult, BTreeMap<String, RunResult>), JournalError> {
     let began = Instant::now();
     let mut journal = Journal::create(directory, JOURNAL)?;
     let labs = u32::try_from(pools.len()).unwrap_or(u32::MAX);
-    journal.append(JournalEntry::Begun {
+    journal.append(SuiteJournalEntry::Begun {
         at: Timestamp::now(),
         suite: Outline::of(suite, options.repeat, labs),
     })?;
@@ -46,29 +46,29 @@ pub fn run(
     };
     let jobs = (1..=options.repeat).flat_map(|time| suite.scenarios().map(move |one| job(time, one)));
     let crew = Crew { jobs: jobs.collect(), directory, go_on: options.go_on, stop };
-    let mut write = |notice: &Notice<'_>| entry_of(notice).map_or(Ok(()), |entry| journal.append(entry));
+    let mut write = |notice: &CrewNotice<'_>| entry_of(notice).map_or(Ok(()), |entry| journal.append(entry));
     let outcome = crew.work(pools, &mut write, progress)?;
     let took_s = began.elapsed().as_secs_f64();
-    journal.append(JournalEntry::Ended { took_s, interrupted: stop(), stopped: outcome.stopped })?;
+    journal.append(SuiteJournalEntry::Ended { took_s, interrupted: stop(), stopped: outcome.stopped })?;
     Ok((SuiteResult::of(&name(directory), journal.entries(), &outcome.runs), outcome.runs))
 }
 
 /// Returns the journal's entry for a notice, if it has one.
-fn entry_of(notice: &Notice<'_>) -> Option<JournalEntry> {
+fn entry_of(notice: &CrewNotice<'_>) -> Option<SuiteJournalEntry> {
     Some(match *notice {
-        Notice::LabEnds(work, took, error) => JournalEntry::Lab {
+        CrewNotice::LabEnds(work, took, error) => SuiteJournalEntry::Lab {
             lab: work.lab.to_owned(),
             why: work.why.to_owned(),
             stands: work.makes == error.is_none(),
             took_s: took.as_secs_f64(),
             error: error.map(str::to_owned),
         },
-        Notice::Runs(job) => JournalEntry::Runs {
+        CrewNotice::Runs(job) => SuiteJournalEntry::Runs {
             scenario: job.id.to_owned(),
             repetition: job.repetition,
             directory: job.directory.clone(),
         },
-        Notice::Ran { job, lab, took, health, error, .. } => JournalEntry::Ran {
+        CrewNotice::Ran { job, lab, took, health, error, .. } => SuiteJournalEntry::Ran {
             scenario: job.id.to_owned(),
             repetition: job.repetition,
             directory: lab.map(|_| job.directory.clone()),
@@ -76,11 +76,11 @@ fn entry_of(notice: &Notice<'_>) -> Option<JournalEntry> {
             health_s: health.as_secs_f64(),
             error: error.map(str::to_owned),
         },
-        Notice::HealingEnds { after, took, healed, .. } => JournalEntry::Healed {
+        CrewNotice::HealingEnds { after, took, healed, .. } => SuiteJournalEntry::Healed {
             after: after.map(|job| job.id.to_owned()),
             repetition: after.map_or(1, |job| job.repetition),
             took_s: took.as_secs_f64(),
-            mended: healed.map(|healed| healed.mended.clone()).unwrap_or_default(),
+            repaired: healed.map(|healed| healed.repaired.clone()).unwrap_or_default(),
             lost: healed.err().map(str::to_owned),
         },
         _ => return None,

@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::verdict::RunResult;
+use netsplit_model::events::StepMark;
 
 /// How a suite spent its time. If labs ran in parallel, their times are added together, except in `wall_s`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -51,7 +52,7 @@ impl TimeSplit {
 
 /// Returns how long a run's steps waited for the cluster, in seconds. Steps that cut, revert and restore do not count.
 pub(super) fn waited_s(run: &RunResult) -> f64 {
-    let ours = |what: &str| ["apply ", "revert", "put back"].iter().any(|word| what.starts_with(word));
+    let ours = |what: &str| ["apply ", "revert", StepMark::UNDO].iter().any(|word| what.starts_with(word));
     let waits = run.steps.iter().filter(|step| !ours(&step.what));
     waits.filter_map(|step| Some(step.to_s? - step.from_s)).sum()
 }

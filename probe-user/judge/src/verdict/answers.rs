@@ -1,7 +1,7 @@
 //! Checks whether Patroni answered each request as its step expects. Each answer is an expectation of its own.
 
 use super::StepRecord;
-use crate::scenario::{Judgement, Scenario, Verdict};
+use crate::scenario::{ExpectationVerdict, Judgement, Scenario};
 use netsplit_model::{events::Answered, visible::in_short};
 
 /// The success codes that Patroni documents; the default if a step expects no other.
@@ -16,7 +16,7 @@ pub(super) fn judged(scenario: &Scenario, steps: &[StepRecord]) -> Vec<Judgement
     let requests = steps.iter().filter_map(|step| Some((step, step.action.as_ref()?.request.as_ref()?)));
     let judge = |(step, answer): (&StepRecord, &Answered)| Judgement {
         name: format!("{}-answer", name(step.index).unwrap_or_else(|| format!("step-{}", step.index + 1))),
-        verdict: if is_expected(answer) { Verdict::Pass } else { Verdict::Fail },
+        verdict: if is_expected(answer) { ExpectationVerdict::Pass } else { ExpectationVerdict::Fail },
         expected: format!("{} to {}", expected(answer), answer.request),
         observed: observed(answer),
         at_s: step.to_s,

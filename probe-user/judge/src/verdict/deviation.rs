@@ -57,7 +57,7 @@ pub(super) fn recorded(scenario: &Scenario, setup: &PatroniSetup) -> Vec<Deviati
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::Verdict;
+    use crate::scenario::ExpectationVerdict;
 
     #[test]
     fn a_name_is_not_repeated_before_its_result() {
@@ -67,8 +67,14 @@ mod tests {
         ] {
             let (name, observed) = (name.to_owned(), observed.to_owned());
             let expected = String::new();
-            let judged =
-                Judgement { name, observed, expected, verdict: Verdict::Pass, at_s: None, in_table: true };
+            let judged = Judgement {
+                name,
+                observed,
+                expected,
+                verdict: ExpectationVerdict::Pass,
+                at_s: None,
+                in_table: true,
+            };
             assert_eq!(in_words(&judged), words);
         }
     }

@@ -5,6 +5,7 @@
 mod answers;
 mod deviation;
 pub mod figures;
+mod judge;
 mod left_behind;
 pub mod proof;
 mod rebuild;

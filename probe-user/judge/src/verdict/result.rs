@@ -1,20 +1,15 @@
 //! The result of a run, as it is written in `result.json`.
 
-use std::collections::BTreeMap;
-
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{answers, deviation, figures, left_behind, proof};
 use crate::{
-    record::{Accepted, Figures, Metrics, Transition, Zero, hits, in_order, own_probes, setup, zero},
-    scenario::{Evidence, Judgement, Row, Scenario, StepKind, Verdict},
+    record::{Accepted, Figures, Metrics, Transition},
+    scenario::{Judgement, Row},
 };
 use netsplit_model::{
-    cluster::{PatroniSetup, Timings},
-    events::{Acted, Environment, Event, HitSummary, LeftBehind, Observation, StepMark, Trouble},
-    policy::rule_in_words,
+    events::{Acted, Environment, LeftBehind},
     proof::Edge,
 };
 
@@ -72,6 +67,13 @@ pub struct RunResult {
     pub troubles: Vec<String>,
     /// The environment of the run, such as the kernel, the versions and Patroni's timings.
     pub environment: Option<Environment>,
+}
+
+impl RunResult {
+    /// Returns whether the run did anything. Otherwise, the reason is all that a reader needs.
+    pub fn has_begun(&self) -> bool {
+        self.verdict != RunVerdict::Error || !self.steps.is_empty()
+    }
 }
 
 /// A difference between this cluster and the written procedure, as the scenario describes it.
@@ -167,219 +169,5 @@ pub struct StepRecord {
 /// The error of a run that was interrupted.
 pub(crate) const INTERRUPTED: &str = "interrupted";
 
-impl RunResult {
-    /// Judges a record. `id` is the run's own name. Pure: the same record always gives the same result.
-    pub fn of(id: &str, scenario: &Scenario, events: &[Event]) -> Self {
-        let ordered = in_order(events);
-        let environment = ordered.iter().find_map(|event| event.after::<Environment>());
-        // Without an environment, the timings are unknown. Every span is then zero, and the verdict is `error` anyway.
-        let timings = environment
-            .map_or(Timings { ttl: 0, loop_wait: 0, retry_timeout: 0 }, |environment| environment.timings);
-        let evidence = Evidence::new(events, timings);
-        let record = steps_and_cuts(scenario, &ordered, zero(events));
-        let setup = setup(&ordered);
-        let meant = scenario.expectations.iter().filter(|expectation| expectation.is_for(&setup, &evidence));
-        let mut expectations: Vec<_> = meant.map(|expectation| expectation.judge(&evidence)).collect();
-        expectations.extend(answers::judged(scenario, &record.steps));
-        let recorded = environment.and_then(|environment| environment.accept.as_ref());
-        let accept = recorded.unwrap_or(&scenario.accept);
-        let figures = Figures::of(&ordered, evidence.zero, &evidence.metrics, accept);
-        let judged = verdict(scenario, &record, environment.map(|_| &setup), &expectations)
-            .unwrap_or_else(|| acceptance(&figures));
-        let left_behind = left_behind::left_behind(&ordered);
-        let (verdict, reason) = left_behind::judged(&left_behind, judged);
-        Self {
-            schema: SCHEMA,
-            scenario: scenario.id.clone(),
-            id: id.to_owned(),
-            title: scenario.title.clone(),
-            description: scenario.description.clone(),
-            document: scenario.document.clone(),
-            row: scenario.row.clone(),
-            deviations: deviation::recorded(scenario, &setup),
-            started: ordered.first().map(|event| event.wall),
-            verdict,
-            reason,
-            accepted: figures.accepted(),
-            figures,
-            because: accept.because.clone(),
-            left_behind,
-            interrupted: matches!(&record.end, End::Failed(error) if error == INTERRUPTED),
-            expectations,
-            transitions: evidence.transitions,
-            metrics: evidence.metrics,
-            cuts: record.cuts,
-            steps: record.steps,
-            troubles: ordered.iter().filter_map(|event| trouble_in_words(event)).collect(),
-            environment: environment.cloned(),
-        }
-    }
-}
-
-/// What the events say about the steps and the cuts.
-struct StepsAndCuts {
-    steps: Vec<StepRecord>,
-    cuts: Vec<RuleResult>,
-    end: End,
-}
-
-/// The state of the mark after the last step.
-enum End {
-    Missing,
-    Whole,
-    Failed(String),
-}
-
-fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Option<Zero>) -> StepsAndCuts {
-    let mut record = StepsAndCuts { steps: Vec::new(), cuts: Vec::new(), end: End::Missing };
-    let Some(zero) = zero else { return record };
-    let mut counters: BTreeMap<(String, String, usize), HitSummary> = BTreeMap::new();
-    let mut rules = Vec::new();
-    let mut planned = Vec::new();
-    let mut step = None;
-    for event in ordered {
-        for hit in hits(event) {
-            let key = (hit.cut.clone(), event.node.clone().unwrap_or_default(), hit.rule);
-            let known = counters.entry(key).or_insert_with(|| hit.clone());
-            let example = hit.example.clone().or(known.example.take());
-            if hit.packets >= known.packets {
-                *known = hit.clone();
-            }
-            known.example = example;
-        }
-        match &event.observation {
-            Observation::Step(mark) => {
-                let mark = &mark.after;
-                if mark.what == StepMark::END_OF_RUN && mark.index >= scenario.steps.len() {
-                    record.end = mark.error.clone().map_or(End::Whole, End::Failed);
-                } else if mark.phase == "begin" {
-                    step = Some(mark.index);
-                    let from_s = zero.seconds(event.boot_ns);
-                    record.steps.push(StepRecord {
-                        index: mark.index,
-                        what: mark.what.clone(),
-                        from_s,
-                        to_s: None,
-                        error: None,
-                        action: None,
-                    });
-                } else if let Some(open) = record.steps.iter_mut().rfind(|open| open.index == mark.index) {
-                    open.to_s = Some(zero.seconds(event.boot_ns));
-                    open.error.clone_from(&mark.error);
-                    open.action.clone_from(&mark.action);
-                }
-            }
-            Observation::Applied(applied) => {
-                let applied = &applied.after;
-                let name = match step.and_then(|index| scenario.steps.get(index)).map(|step| &step.kind) {
-                    Some(StepKind::Apply(apply)) => apply.name.clone(),
-                    _ => applied.cut.clone(),
-                };
-                for rule in &applied.rules {
-                    record.cuts.push(RuleResult {
-                        cut: applied.cut.clone(),
-                        name: name.clone(),
-                        node: event.node.clone().unwrap_or_default(),
-                        rule: rule_in_words(rule),
-                        backend: applied.backend.clone(),
-                        hook: applied.hooks.join(", "),
-                        packets: 0,
-                        of_probes: 0,
-                        bytes: 0,
-                        first_hit_s: None,
-                        last_hit_s: None,
-                        example: None,
-                        edges: Vec::new(),
-                    });
-                    rules.push(rule.origin);
-                }
-                planned.extend(applied.edges.iter().map(|edge| (applied.cut.as_str(), edge)));
-            }
-            _ => {}
-        }
-    }
-    let origins = rules.clone();
-    for (cut, rule) in record.cuts.iter_mut().zip(rules) {
-        let Some(hit) = counters.remove(&(cut.cut.clone(), cut.node.clone(), rule)) else { continue };
-        cut.packets = hit.packets;
-        cut.bytes = hit.bytes;
-        cut.first_hit_s = hit.first.map(|at| zero.seconds(at));
-        cut.last_hit_s = hit.last.map(|at| zero.seconds(at));
-        cut.example = hit.example;
-    }
-    proof::prove(&mut record.cuts, &origins, &planned, &own_probes(ordered));
-    record
-}
-
-fn trouble_in_words(event: &Event) -> Option<String> {
-    let Trouble(said) = event.after()?;
-    Some(event.node.as_ref().map_or_else(|| said.clone(), |node| format!("{node}: {said}")))
-}
-
 /// The beginning of a failed run's reason; the names of the expectations follow.
 pub const NOT_AS_EXPECTED: &str = "not as expected: ";
-
-/// Returns the verdict of a run that did what was expected.
-fn acceptance(figures: &Figures) -> (RunVerdict, Option<String>) {
-    let verdict = match figures.accepted() {
-        Accepted::Yes => return (RunVerdict::Pass, None),
-        Accepted::Unknown => RunVerdict::Unknown,
-        Accepted::No => RunVerdict::NotAcceptable,
-    };
-    let decided = figures::rows(figures).into_iter().filter(|row| row.figure.accepted == figures.accepted());
-    let reasons: Vec<String> = decided.map(|row| row.reason()).collect();
-    (verdict, Some(reasons.join("; ")))
-}
-
-/// Returns the verdict of a run that did not do what was expected, or for which this is unknown; else `None`.
-fn verdict(
-    scenario: &Scenario,
-    record: &StepsAndCuts,
-    setup: Option<&PatroniSetup>,
-    expectations: &[Judgement],
-) -> Option<(RunVerdict, Option<String>)> {
-    let error = |reason: &str| Some((RunVerdict::Error, Some(reason.to_owned())));
-    match &record.end {
-        End::Missing => {
-            return error("the record ends before the run did: netsplit was killed, or the file is cut off");
-        }
-        End::Failed(reason) => return error(reason),
-        End::Whole => {}
-    }
-    let Some(setup) = setup else {
-        return error("the record does not describe the cluster, so no time limit can be computed");
-    };
-    for step in scenario.steps.iter().filter(|step| step.is_for(setup)) {
-        let StepKind::Apply(apply) = &step.kind else { continue };
-        if let Some(leak) = proof::leak(&record.cuts, &apply.name) {
-            return Some((RunVerdict::Invalid, Some(leak)));
-        }
-        let packets: u64 = record
-            .cuts
-            .iter()
-            .filter(|cut| cut.name == apply.name)
-            .map(|cut| cut.packets - cut.of_probes)
-            .sum();
-        if apply.must_hit && packets == 0 {
-            let probed = record.cuts.iter().any(|cut| cut.name == apply.name && cut.of_probes > 0);
-            let none = if probed { "only netsplit's own probes" } else { "none" };
-            let reason = format!(
-                "the cut `{}` had to hit packets but hit {none}, so it caused nothing of what followed",
-                apply.name
-            );
-            return Some((RunVerdict::Invalid, Some(reason)));
-        }
-    }
-    let names = |wanted: Verdict| {
-        let named: Vec<_> =
-            expectations.iter().filter(|one| one.verdict == wanted).map(|one| one.name.as_str()).collect();
-        (!named.is_empty()).then(|| named.join(", "))
-    };
-    if let Some(names) = names(Verdict::Fail) {
-        return Some((RunVerdict::Fail, Some(format!("{NOT_AS_EXPECTED}{names}"))));
-    }
-    if let Some(names) = names(Verdict::Error) {
-        return Some((RunVerdict::Error, Some(format!("could not be judged: {names}"))));
-    }
-    None
-}

@@ -26,21 +26,22 @@ use std::{
 };
 
 use super::LabError;
+use netsplit_model::at_once;
 
 /// The Debian that `cargo xtask setup --only hosts` installs.
-const IMAGE: &str = "/var/lib/netsplit/hosts/bookworm";
+pub const IMAGE: &str = "/var/lib/netsplit/hosts/bookworm";
 
 /// The user's home folder on the laptop; commands run there.
 const HOME: &str = "/home/me";
 
 /// Hosts that run. They end when this is dropped, or with this process, even if it is killed.
 #[derive(Debug)]
-pub struct Hosts {
+pub struct BootedHosts {
     /// `unshare`, whose only child is the first process of the hosts' PID namespace. Everything ends with its stdin.
     world: Child,
 }
 
-impl Hosts {
+impl BootedHosts {
     pub const ALL: [&'static str; 3] = ["pg1", "pg2", "pg3"];
 
     /// Boots the hosts, and waits until the operator can log in to each. The laptop has the `netsplit` of the folder `programs`, and the
@@ -90,7 +91,7 @@ impl Hosts {
             let start = |source| LabError::Start { daemon: hosts.join(", "), source };
             writeln!(world, "{}", hosts.join("\n")).map_err(start)?;
         }
-        at_once(hosts, |host| self.wait_for(host))
+        at_once(hosts, |host| self.wait_for(host)).into_iter().collect()
     }
 
     /// Waits until the operator can log in to a host, for example after it was rebooted.
@@ -163,7 +164,7 @@ impl Hosts {
     }
 }
 
-impl Drop for Hosts {
+impl Drop for BootedHosts {
     fn drop(&mut self) {
         drop(self.world.stdin.take());
         let _ = self.world.wait();
@@ -198,25 +199,18 @@ fn output(command: &mut Command) -> Result<String, LabError> {
     Err(LabError::Refused { command: words.join(" "), said })
 }
 
-/// Does the same on all hosts at once.
-fn at_once(hosts: &[&str], work: impl Fn(&str) -> Result<(), LabError> + Sync) -> Result<(), LabError> {
-    thread::scope(|scope| {
-        let threads: Vec<_> = hosts.iter().map(|host| scope.spawn(|| work(host))).collect();
-        let join = |thread: thread::ScopedJoinHandle<'_, _>| {
-            thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-        };
-        threads.into_iter().try_for_each(join)
-    })
-}
-
 fn wait_until(what: &str, mut done: impl FnMut() -> bool) -> Result<(), LabError> {
     let patience = Duration::from_mins(1);
     let deadline = Instant::now() + patience;
-    while !done() {
+    loop {
+        let asked = Instant::now();
+        if done() {
+            return Ok(());
+        }
         if Instant::now() >= deadline {
             return Err(LabError::Late { what: what.to_owned(), waited_s: patience.as_secs() });
         }
-        thread::sleep(Duration::from_millis(200));
+        // Each question starts programs, which take processor time from what it waits for.
+        thread::sleep((asked.elapsed() * 3).clamp(Duration::from_millis(200), Duration::from_secs(1)));
     }
-    Ok(())
 }

@@ -4,6 +4,7 @@
 
 use std::{
     fs,
+    net::Ipv4Addr,
     os::unix::fs::{PermissionsExt, chown},
     path::Path,
     process::Command,
@@ -15,9 +16,9 @@ use rcgen::{
 };
 use serde_json::{Value, json};
 
-use super::{Hosts, address, at_once, output, wait_until};
+use super::{BootedHosts, address, output, wait_until};
 use crate::{LabError, Settings, servers::Servers, watchdog};
-use netsplit_model::cluster::Timings;
+use netsplit_model::{at_once, cluster::Timings};
 
 const FOLDER: &str = "/etc/orders";
 const DATA: &str = "/srv/pg/orders";
@@ -37,6 +38,7 @@ client_tls_ca_file = /etc/orders/ca.crt
 
 /// What distinguishes one such cluster from others.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each of them can be on or off")]
 pub struct Playbook {
     patroni: String,
     pub settings: Settings,
@@ -44,6 +46,9 @@ pub struct Playbook {
     pub watchdog: bool,
     /// Whether etcd has one member, on a host of its own. If not, it has one beside each PostgreSQL.
     pub etcd_apart: bool,
+    /// Whether it differs from most clusters where playbooks allow it: in its members' names, etcd's ports, Patroni's log level, and the
+    /// address of Patroni's REST API.
+    pub unusual: bool,
     /// Whether it replays a PostgreSQL on a host of its own, as a second data centre does.
     pub standby: bool,
 }
@@ -57,13 +62,24 @@ impl Playbook {
             settings: Settings::default(),
             watchdog: false,
             etcd_apart: false,
+            unusual: false,
             standby: false,
         })
     }
 
     fn etcd_hosts(&self) -> &'static [&'static str] {
-        if self.etcd_apart { &["ha"] } else { &Hosts::ALL }
+        if self.etcd_apart { &["ha"] } else { &BootedHosts::ALL }
     }
+
+    /// Returns the port at which etcd serves clients. Its members use the next one among themselves.
+    fn etcd_port(&self) -> u16 {
+        if self.unusual { 12379 } else { 2379 }
+    }
+}
+
+/// Returns the second address of a host, in the same network.
+fn second_address(host: &str) -> Ipv4Addr {
+    Ipv4Addr::from_bits(address(host).to_bits() + 100)
 }
 
 const WATCHDOG: &str = "/run/watchdog";
@@ -112,7 +128,7 @@ END
 
 const STREAMING: &str = "select count(*) from pg_stat_replication where state = $$streaming$$";
 
-impl Hosts {
+impl BootedHosts {
     /// Starts the cluster `orders`, and waits until pg2 leads two standbys.
     pub fn play(&self, book: &Playbook) -> Result<(), LabError> {
         let authority = Authority::new()?;
@@ -126,14 +142,16 @@ impl Hosts {
         if book.standby {
             self.on("ha", &["sh", "-c", PRIMARY_ELSEWHERE])?;
         }
-        at_once(&Self::ALL, |host| self.install(host, book, &authority))?;
+        at_once(Self::ALL, |host| self.install(host, book, &authority))
+            .into_iter()
+            .collect::<Result<(), _>>()?;
         // The hosts have no etcdctl.
         for words in [&["user", "add", "root:secret"][..], &["auth", "enable"]] {
             let mut etcdctl = Command::new("nsenter");
             etcdctl
                 .arg(format!("--target={}", self.first_process(stores[0])?))
                 .args(["--net", "--", "etcdctl"]);
-            etcdctl.arg("--endpoints=https://127.0.0.1:2379").args(words);
+            etcdctl.arg(format!("--endpoints=https://127.0.0.1:{}", book.etcd_port())).args(words);
             for (option, name) in [("cacert", "ca.crt"), ("cert", "host.crt"), ("key", "host.key")] {
                 let file = self.file(stores[0], &format!("{FOLDER}/{name}"))?;
                 etcdctl.arg(format!("--{option}={}", file.display()));
@@ -148,13 +166,16 @@ impl Hosts {
             ("pg2", "select pg_is_in_recovery()", "f\n")
         };
         wait_until("pg2 as the leader", || self.sql(host, sql) == answer)?;
-        at_once(&["pg1", "pg3"], start)?;
+        at_once(["pg1", "pg3"], start).into_iter().collect::<Result<(), _>>()?;
         wait_until("two standbys that stream", || self.streaming() == 2)
     }
 
     fn install(&self, host: &str, book: &Playbook, authority: &Authority) -> Result<(), LabError> {
         self.on(host, &["mkdir", FOLDER])?;
         self.on(host, &["install", "-d", "-o", "postgres", "-m", "700", "/srv/pg", DATA])?;
+        if book.unusual {
+            self.on(host, &["ip", "address", "add", &format!("{}/24", second_address(host)), "dev", "eth0"])?;
+        }
         let (certificate, key) = authority.sign(host)?;
         let unit = PATRONI_UNIT.replace("VERSION", &book.patroni);
         // Only the servers' users read the keys, as on real hosts.
@@ -234,7 +255,8 @@ impl Authority {
     /// Returns a host's certificate and key. Each host is both a server and a client.
     fn sign(&self, host: &str) -> Result<(String, String), LabError> {
         let key = KeyPair::generate()?;
-        let names = [host.to_owned(), address(host).to_string(), "127.0.0.1".to_owned()];
+        let addresses = [address(host), second_address(host), Ipv4Addr::LOCALHOST].map(|own| own.to_string());
+        let names = [&[host.to_owned()][..], &addresses].concat();
         let mut params = CertificateParams::new(names)?;
         // If etcd has users, it refuses a certificate with a common name.
         params.distinguished_name = DistinguishedName::new();
@@ -245,8 +267,8 @@ impl Authority {
 }
 
 fn etcd(host: &str, book: &Playbook) -> String {
-    let own = address(host);
-    let peer = |host: &str| format!("{host}=https://{}:2380", address(host));
+    let (own, for_clients, for_members) = (address(host), book.etcd_port(), book.etcd_port() + 1);
+    let peer = |host: &str| format!("{host}=https://{}:{for_members}", address(host));
     let files = |prefix: &str| {
         format!(
             "ETCD_{prefix}CERT_FILE={FOLDER}/host.crt\nETCD_{prefix}KEY_FILE={FOLDER}/etcd.key\n\
@@ -256,10 +278,10 @@ fn etcd(host: &str, book: &Playbook) -> String {
     format!(
         "\
 ETCD_NAME={host}
-ETCD_LISTEN_CLIENT_URLS=https://{own}:2379,https://127.0.0.1:2379
-ETCD_ADVERTISE_CLIENT_URLS=https://{own}:2379
-ETCD_LISTEN_PEER_URLS=https://{own}:2380
-ETCD_INITIAL_ADVERTISE_PEER_URLS=https://{own}:2380
+ETCD_LISTEN_CLIENT_URLS=https://{own}:{for_clients},https://127.0.0.1:{for_clients}
+ETCD_ADVERTISE_CLIENT_URLS=https://{own}:{for_clients}
+ETCD_LISTEN_PEER_URLS=https://{own}:{for_members}
+ETCD_INITIAL_ADVERTISE_PEER_URLS=https://{own}:{for_members}
 ETCD_INITIAL_CLUSTER={}
 {}{}",
         book.etcd_hosts().iter().map(|host| peer(host)).collect::<Vec<_>>().join(","),
@@ -279,7 +301,7 @@ pub fn patroni(host: &str) -> Value {
         "name": host,
         "log": {"dir": "/var/log/patroni"},
         "restapi": {"listen": "0.0.0.0:8008", "connect_address": format!("{own}:8008")},
-        "etcd3": {"hosts": Hosts::ALL.map(|host| format!("{}:2379", address(host)))},
+        "etcd3": {"hosts": BootedHosts::ALL.map(|host| format!("{}:2379", address(host)))},
         "bootstrap": {
             "dcs": {
                 "ttl": Timings::FAST.ttl,
@@ -291,6 +313,8 @@ pub fn patroni(host: &str) -> Value {
                         "max_connections": 50,
                         "shared_buffers": "32MB",
                         "wal_retrieve_retry_interval": "100ms",
+                        // PostgreSQL would compile pg_rewind's query, which takes longer than to run it.
+                        "jit": "off",
                     },
                 },
             },
@@ -324,12 +348,18 @@ fn hardened(host: &str, book: &Playbook) -> Value {
     let file = |name: &str| format!("{FOLDER}/{name}");
     let mut config = patroni(host);
     config["scope"] = "orders".into();
+    config["name"] = if book.unusual { host.replacen("pg", "db-", 1) } else { host.to_owned() }.into();
     config["namespace"] = "/db/".into();
     // Its log goes to the journal.
-    config["log"] = json!({});
+    config["log"] = json!({"level": if book.unusual { "WARNING" } else { "INFO" }});
+    let (listen, rest) = if book.unusual {
+        (second_address(host), second_address(host))
+    } else {
+        (Ipv4Addr::UNSPECIFIED, own)
+    };
     config["restapi"] = json!({
-        "listen": "0.0.0.0:8009",
-        "connect_address": format!("{own}:8009"),
+        "listen": format!("{listen}:8009"),
+        "connect_address": format!("{rest}:8009"),
         "certfile": file("host.crt"),
         "keyfile": file("host.key"),
         "cafile": file("ca.crt"),
@@ -338,8 +368,10 @@ fn hardened(host: &str, book: &Playbook) -> Value {
     });
     config["ctl"] =
         json!({"certfile": file("host.crt"), "keyfile": file("host.key"), "cacert": file("ca.crt")});
+    let store = |host: &&str| format!("{}:{}", address(host), book.etcd_port());
+    let stores: Vec<_> = book.etcd_hosts().iter().map(store).collect();
     config["etcd3"] = json!({
-        "hosts": book.etcd_hosts().iter().map(|host| format!("{}:2379", address(host))).collect::<Vec<_>>(),
+        "hosts": stores,
         "protocol": "https",
         "cacert": file("ca.crt"),
         "cert": file("host.crt"),
@@ -356,7 +388,7 @@ fn hardened(host: &str, book: &Playbook) -> Value {
         config["tags"] = tags;
     }
     if book.watchdog {
-        config["watchdog"] = watchdog::config(Path::new(WATCHDOG));
+        config["watchdog"] = crate::patroni::watchdog(Path::new(WATCHDOG));
     }
     let postgresql = &mut config["postgresql"];
     postgresql["listen"] = "0.0.0.0:5433".into();

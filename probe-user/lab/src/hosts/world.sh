@@ -102,6 +102,10 @@ run_host() {
         mkdir -p "$hierarchy/$group/$1"
         # `cpuset` takes no process before it was set up, and systemd does not use it.
         echo 0 > "$hierarchy/$group/$1/cgroup.procs" 2> /dev/null || true
+        # By default, a busy machine gives a cgroup as little processor time as one process outside it. Three hosts need more.
+        for share in cpu.shares=8192 cpu.weight=800; do
+            [ ! -e "$hierarchy/$group/${share%=*}" ] || echo "${share#*=}" > "$hierarchy/$group/${share%=*}"
+        done
     done
     # Nor can it be started from /tmp there.
     tmp=mode=1777

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Node, Target,
-    machine::{self, Machine},
+    node::{self, Machine},
 };
 
 /// The place from which netsplit watches the cluster over the network.
@@ -36,7 +36,7 @@ pub struct Postgres {
 #[serde(deny_unknown_fields)]
 pub struct Client {
     /// The application's connection string in libpq's format. It names one or several hosts, a virtual address, pgbouncer or
-    /// `HAProxy`. The user, the password and the database are optional.
+    /// `HAProxy`. The user, the password and the database are optional. If it is empty, netsplit writes nothing.
     pub connect: String,
     /// The place where the application runs. The default is the observer's place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -82,7 +82,7 @@ pub struct EtcdEndpoints {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<Login>,
     /// The machines on which etcd runs, except nodes. Steps can stop etcd there, and rules can cut these machines.
-    #[serde(default, with = "machine", skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, with = "node", skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<Machine>")]
     pub on: Vec<Node>,
 }
@@ -131,7 +131,7 @@ pub struct HaproxyEndpoints {
     pub servers: BTreeMap<String, String>,
     /// The machines on which `HAProxy` runs. Steps can stop `HAProxy` there, and rules can cut these machines. netsplit reads the
     /// statistics on the first one. Without any, it reads them on the observer's machine.
-    #[serde(default, with = "machine", skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, with = "node", skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<Machine>")]
     pub on: Vec<Node>,
 }

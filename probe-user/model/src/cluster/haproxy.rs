@@ -38,7 +38,7 @@ pub struct HaproxySection {
 }
 
 /// The part of the file that a line belongs to.
-enum Part {
+enum ConfigPart {
     Global,
     Defaults,
     Section,
@@ -69,27 +69,27 @@ impl HaproxyConfig {
         let mut config = Self::default();
         // What `defaults` says counts for the sections behind it.
         let mut defaults = HaproxySection::default();
-        let mut part = Part::Other;
+        let mut part = ConfigPart::Other;
         for line in text.lines() {
             let words = words(line);
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
             match *words.as_slice() {
-                ["global", ..] => part = Part::Global,
-                ["defaults", ..] => (defaults, part) = (HaproxySection::default(), Part::Defaults),
+                ["global", ..] => part = ConfigPart::Global,
+                ["defaults", ..] => (defaults, part) = (HaproxySection::default(), ConfigPart::Defaults),
                 ["frontend" | "backend" | "listen", name, ..] => {
                     config.sections.push(HaproxySection { name: name.to_owned(), ..defaults.clone() });
-                    part = Part::Section;
+                    part = ConfigPart::Section;
                 }
-                [other, ..] if OTHERS.contains(&other) => part = Part::Other,
+                [other, ..] if OTHERS.contains(&other) => part = ConfigPart::Other,
                 _ => match part {
-                    Part::Global => config.read_global(&words),
-                    Part::Defaults => defaults.read(&words),
-                    Part::Section => {
+                    ConfigPart::Global => config.read_global(&words),
+                    ConfigPart::Defaults => defaults.read(&words),
+                    ConfigPart::Section => {
                         if let Some(last) = config.sections.last_mut() {
                             last.read(&words);
                         }
                     }
-                    Part::Other => {}
+                    ConfigPart::Other => {}
                 },
             }
         }
@@ -109,13 +109,36 @@ impl HaproxyConfig {
         self.sections.iter().any(|section| section.leads_to(nodes))
     }
 
+    /// Returns the servers that get the same clients as these nodes, and are none of them: their names and addresses.
+    pub fn other_servers(&self, nodes: &[Node]) -> BTreeMap<&str, IpAddr> {
+        let others =
+            self.servers_beside(nodes).filter(|(server, host)| node_of(nodes, server, host).is_none());
+        let addresses = others.filter_map(|(server, host)| Some((server.as_str(), host.parse().ok()?)));
+        addresses.filter(|(_, address): &(_, IpAddr)| !address.is_loopback()).collect()
+    }
+
+    /// Returns whether the servers of these nodes have the nodes' own names and addresses.
+    pub fn names_nodes(&self, nodes: &[Node]) -> bool {
+        self.servers_beside(nodes).all(|(server, host)| {
+            let node = node_of(nodes, server, host);
+            node.is_none_or(|node| node.name == *server && host.parse() == Ok(node.address))
+        })
+    }
+
+    /// Returns the servers of the sections that ask Patroni for the role of these nodes.
+    fn servers_beside(&self, nodes: &[Node]) -> impl Iterator<Item = (&String, &String)> {
+        self.sections
+            .iter()
+            .filter(move |section| section.role(nodes).is_some())
+            .flat_map(|section| &section.servers)
+    }
+
     /// Returns how clients reach these nodes through an `HAProxy` with this configuration, on a machine with the address `own`. Returns
     /// `None` if no port leads to the primary only.
     pub fn endpoints(&self, nodes: &[Node], own: IpAddr) -> Option<HaproxyEndpoints> {
         let mut ways: BTreeMap<&str, (SocketAddr, &HaproxySection)> = BTreeMap::new();
         for section in &self.sections {
-            let role = section.check.as_deref().filter(|_| section.leads_to(nodes)).and_then(role_of);
-            if let Some((role, entry)) = role.zip(self.entry(section)) {
+            if let Some((role, entry)) = section.role(nodes).zip(self.entry(section)) {
                 ways.entry(role).or_insert((entry, section));
             }
         }
@@ -178,6 +201,11 @@ impl HaproxyConfig {
 impl HaproxySection {
     fn leads_to(&self, nodes: &[Node]) -> bool {
         self.servers.iter().any(|(server, host)| node_of(nodes, server, host).is_some())
+    }
+
+    /// Returns the role that these nodes must have to get clients, if the section leads to them.
+    fn role(&self, nodes: &[Node]) -> Option<&'static str> {
+        self.check.as_deref().filter(|_| self.leads_to(nodes)).and_then(role_of)
     }
 
     fn read(&mut self, words: &[&str]) {
@@ -419,7 +447,32 @@ frontend stats
         assert_eq!(found.proxies, [("primary".to_owned(), "batman".to_owned())].into());
         assert_eq!(found.servers, [("postgresql_10.0.0.1_5432".to_owned(), "db1".to_owned())].into());
         assert!(config.leads_to(&nodes()) && !HaproxyConfig::default().leads_to(&nodes()));
+        assert_eq!(config.other_servers(&nodes()), [("db3", [10, 0, 0, 3].into())].into());
+        assert!(!config.names_nodes(&nodes()), "db1 has another name there");
         let elsewhere = "listen pg\nbind *:5000\noption httpchk\nserver db2 192.0.2.2:5432";
         assert_eq!(summary(elsewhere).as_deref(), Some("10.0.0.9:5000"), "by its name, in another network");
+    }
+
+    #[test]
+    fn servers_beside_the_nodes_are_told_from_other_servers() {
+        let section = |check: &str, servers: &str| format!("listen pg\nbind *:5000\n{check}\n{servers}\n");
+        let (own, beside) = ("server db1 10.0.0.1:5432\n", "server db3 10.0.0.3:5432");
+        for (check, servers, others, named) in [
+            ("option httpchk /primary", [own, beside], &["db3"][..], true),
+            ("option httpchk /primary", ["server db1 192.0.2.1:5432\n", beside], &["db3"], false),
+            ("option httpchk /primary", [own, "server db3 db3.example:5432"], &[], true),
+            ("option httpchk /primary", [own, "server own 127.0.0.1:5432"], &[], true),
+            ("option httpchk /primary", ["server www 10.0.0.7:80\n", beside], &[], true),
+            // etcd on the nodes.
+            ("option tcp-check", [own, beside], &[], true),
+        ] {
+            let config = HaproxyConfig::parse(&section(check, &servers.concat()));
+            let found: Vec<_> = config.other_servers(&nodes()).into_keys().collect();
+            assert_eq!(
+                (found.as_slice(), config.names_nodes(&nodes())),
+                (others, named),
+                "{check} {servers:?}"
+            );
+        }
     }
 }

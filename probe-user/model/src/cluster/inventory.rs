@@ -2,8 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    fmt, fs, io,
-    net::IpAddr,
+    fs, io,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -13,8 +12,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Log, Observer, PatroniSetup, Postgres, Protected,
-    SshHost, Store, Target,
+    Certificates, Client, EtcdEndpoints, HaproxyEndpoints, LabFacts, Node, Observer, PatroniSetup, Postgres,
+    Protected, SshHost, Store, Target, Timings,
 };
 use crate::{
     accept::Accept,
@@ -158,9 +157,23 @@ impl Inventory {
         named.unwrap_or_else(|| self.observed_from())
     }
 
-    /// Returns whether netsplit's client runs at this place. There is no client for a standby cluster, which accepts no writes.
+    /// Returns why netsplit's client does not write to the cluster, or `None` if it does.
+    pub fn why_no_client(&self) -> Option<&'static str> {
+        if self.patroni.standby_cluster.is_some() {
+            return Some("clients cannot write to a standby cluster");
+        }
+        let left_out = self.client.as_ref().filter(|client| client.connect.is_empty());
+        left_out.map(|_| "`connect` in [client] is empty")
+    }
+
+    /// Makes runs do without netsplit's client.
+    pub fn leave_out_client(&mut self) {
+        self.client = Some(Client { connect: String::new(), from: None });
+    }
+
+    /// Returns whether netsplit's client runs at this place.
     pub fn is_written_from(&self, place: &Target) -> bool {
-        self.patroni.standby_cluster.is_none() && self.written_from() == place
+        self.why_no_client().is_none() && self.written_from() == place
     }
 
     /// Returns the connection string with which clients reach the leader.
@@ -219,7 +232,8 @@ impl Inventory {
             report(message, "add the PostgreSQL nodes", "node");
         }
         let (mut names, mut addresses) = (BTreeSet::new(), BTreeSet::new());
-        for Node { name, address, .. } in self.machines() {
+        for machine in self.machines() {
+            let name = &machine.name;
             let reserved = ["", "*", "local"].contains(&name.as_str()) || name.starts_with('@');
             if reserved {
                 let help = "`local`, `*` and names with `@` have another meaning in policies: use the \
@@ -232,9 +246,11 @@ impl Inventory {
             if !names.insert(name) {
                 report(format!("two nodes are named `{name}`"), ONE_MACHINE, name);
             }
-            if !addresses.insert(address) {
-                let message = format!("two nodes have the address {address}");
-                report(message, ONE_MACHINE, &address.to_string());
+            for address in machine.addresses() {
+                if !addresses.insert(address) {
+                    let message = format!("two nodes have the address {address}");
+                    report(message, ONE_MACHINE, &address.to_string());
+                }
             }
         }
         let of_haproxy =
@@ -263,186 +279,8 @@ impl Inventory {
     }
 }
 
-/// One PostgreSQL node under Patroni.
-#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Node {
-    /// The node's name, which is its member name in Patroni.
-    #[schemars(regex(pattern = "^[^@]"))]
-    pub name: String,
-    /// The place where the node runs. netsplit cuts the node's network there, and watches its processes there.
-    pub transport: Target,
-    /// The IP address at which the other nodes reach this node.
-    pub address: IpAddr,
-    /// PostgreSQL's TCP port.
-    #[serde(default = "default_postgres_port")]
-    pub postgres_port: u16,
-    /// The port of Patroni's REST API.
-    #[serde(default = "default_rest_port")]
-    pub rest_port: u16,
-    /// The folder of PostgreSQL's Unix socket. netsplit watches PostgreSQL through it during a cut, because no cut affects this
-    /// socket.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub socket_dir: Option<PathBuf>,
-    /// The Unix socket of the node's pgbouncer, such as `/run/postgresql/.s.PGSQL.6432`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub pgbouncer: Option<PathBuf>,
-    /// PostgreSQL's data directory.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub data_dir: Option<PathBuf>,
-    /// Patroni's log: the path of a file, or `journal:` and the name of Patroni's systemd unit.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub patroni_log: Option<Log>,
-    /// Patroni's configuration file, or a folder with such files. The default is the path that the running Patroni process uses.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub patroni_config: Option<PathBuf>,
-}
-
-impl Node {
-    /// Returns a node with the usual ports, of which nothing else is known.
-    pub fn new(name: &str, transport: Target, address: IpAddr) -> Self {
-        Self {
-            name: name.to_owned(),
-            transport,
-            address,
-            postgres_port: default_postgres_port(),
-            rest_port: default_rest_port(),
-            socket_dir: None,
-            pgbouncer: None,
-            data_dir: None,
-            patroni_log: None,
-            patroni_config: None,
-        }
-    }
-
-    /// Returns the systemd unit that probably runs a server: the one that Patroni's log belongs to, or else the usual one.
-    pub fn unit(&self, server: Server) -> String {
-        match &self.patroni_log {
-            Some(Log::Journal(unit)) if server == Server::Patroni => unit.clone(),
-            _ => format!("{}.service", server.to_string().to_lowercase()),
-        }
-    }
-}
-
-/// Patroni's timings, as in its dynamic configuration, in seconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Timings {
-    /// The time in seconds after which the leader key expires if the leader does not renew it.
-    #[schemars(range(min = 1))]
-    pub ttl: u64,
-    /// The time in seconds that Patroni sleeps between two rounds.
-    #[schemars(range(min = 1))]
-    pub loop_wait: u64,
-    /// The time in seconds for which Patroni retries requests to the configuration store and to PostgreSQL.
-    pub retry_timeout: u64,
-}
-
-impl Timings {
-    /// Patroni's own defaults.
-    pub const DEFAULT: Self = Self { ttl: 30, loop_wait: 10, retry_timeout: 10 };
-
-    /// The shortest timings that Patroni 4 accepts: it requires `ttl` ≥ 20 and `loop_wait` + 2 × `retry_timeout` ≤ `ttl`.
-    pub const FAST: Self = Self { ttl: 20, loop_wait: 1, retry_timeout: 3 };
-
-    pub fn ttl(&self) -> Duration {
-        Duration::from_secs(self.ttl)
-    }
-
-    pub fn loop_wait(&self) -> Duration {
-        Duration::from_secs(self.loop_wait)
-    }
-}
-
-/// The options that netsplit made the lab with.
-#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct LabFacts {
-    /// The lab's name.
-    pub name: String,
-    /// How Patroni connects to the PostgreSQL on its own node.
-    pub local: LocalConnection,
-    /// The version of Patroni in the lab.
-    pub patroni: String,
-    /// The number of etcd members.
-    pub etcd_members: u8,
-    /// Changes to Patroni's dynamic configuration, such as `synchronous_mode=true`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub set: Vec<String>,
-    /// Patroni's tags on single nodes, such as `pg3.nofailover=true`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub tags: Vec<String>,
-}
-
-/// How Patroni connects to the PostgreSQL on its own node. This decides whether the cluster loses its leader when port 5432 is cut.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
-#[serde(rename_all = "kebab-case")]
-pub enum LocalConnection {
-    /// By TCP on 127.0.0.1.
-    Tcp,
-    /// By the Unix socket.
-    Socket,
-}
-
-impl fmt::Display for LocalConnection {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Tcp => "tcp",
-            Self::Socket => "socket",
-        })
-    }
-}
-
 fn default_namespace() -> String {
     "/service/".to_owned()
-}
-
-fn default_postgres_port() -> u16 {
-    5432
-}
-
-fn default_rest_port() -> u16 {
-    8008
-}
-
-/// A server program of the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Server {
-    /// PostgreSQL. Its first process is the postmaster.
-    Postgres,
-    /// Patroni.
-    Patroni,
-    /// One member of etcd.
-    Etcd,
-    /// `HAProxy`.
-    Haproxy,
-}
-
-impl Server {
-    /// Every server.
-    pub const ALL: [Self; 4] = [Self::Postgres, Self::Patroni, Self::Etcd, Self::Haproxy];
-
-    /// Returns the machine that runs only this server, in a lab with one etcd.
-    pub fn own_machine(self) -> Option<&'static str> {
-        match self {
-            Self::Postgres | Self::Patroni => None,
-            Self::Etcd => Some("dcs"),
-            Self::Haproxy => Some("ha"),
-        }
-    }
-}
-
-impl fmt::Display for Server {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Postgres => "PostgreSQL",
-            Self::Patroni => "Patroni",
-            Self::Etcd => "etcd",
-            Self::Haproxy => "HAProxy",
-        })
-    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -450,7 +288,7 @@ pub struct Healed {
     /// How long that took; a few tens of milliseconds if nothing was wrong.
     pub took: Duration,
     /// The repairs in words, such as `started Patroni on pg2`; empty if waiting was enough.
-    pub mended: Vec<String>,
+    pub repaired: Vec<String>,
 }
 
 /// Returns how long a cluster may take to become healthy again: two of its TTLs, plus two minutes. Connections that a long cut

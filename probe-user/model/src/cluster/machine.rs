@@ -1,41 +1,6 @@
-//! The machines of etcd and `HAProxy`. Everything that enters a machine knows it as a [`Node`], with or without PostgreSQL.
+//! Finds the machines of an inventory.
 
-use std::net::IpAddr;
-
-use schemars::JsonSchema;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-use super::{Inventory, Node, Server, Target};
-
-/// A machine on which etcd or `HAProxy` runs. Scenarios and policies name it as they name nodes.
-#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Machine {
-    /// The machine's name.
-    #[schemars(regex(pattern = "^[^@]"))]
-    name: String,
-    /// The place where the machine runs. netsplit cuts the machine's network there, and stops and starts its servers there.
-    transport: Target,
-    /// The IP address at which the nodes reach the machine.
-    address: IpAddr,
-}
-
-impl From<&Node> for Machine {
-    fn from(node: &Node) -> Self {
-        Self { name: node.name.clone(), transport: node.transport.clone(), address: node.address }
-    }
-}
-
-/// Writes machines as a file has them, for `#[serde(with)]`.
-pub(super) fn serialize<S: Serializer>(machines: &[Node], serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_seq(machines.iter().map(Machine::from))
-}
-
-/// Reads what [`serialize`] writes.
-pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Node>, D::Error> {
-    let machines = Vec::<Machine>::deserialize(deserializer)?;
-    Ok(machines.into_iter().map(|one| Node::new(&one.name, one.transport, one.address)).collect())
-}
+use super::{Inventory, Node, Server, Target, node::Machine};
 
 impl Inventory {
     /// Returns the nodes, then the other machines that the inventory names. A machine with several servers comes once.

@@ -6,6 +6,7 @@ mod inventory;
 mod log;
 mod machine;
 mod misplaced;
+mod node;
 mod protected;
 mod setup;
 mod target;
@@ -13,11 +14,12 @@ mod written;
 
 pub use endpoints::{Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Login, Observer, Postgres};
 pub use haproxy::{HaproxyConfig, HaproxySection};
-pub use inventory::{
-    Healed, Inventory, InventoryError, LabFacts, LocalConnection, Node, Server, Timings, healing_patience,
-};
-pub use log::Log;
+pub use inventory::{Healed, Inventory, InventoryError, healing_patience};
+pub use log::LogLocation;
 pub use misplaced::Misplaced;
+pub use node::{Node, Server};
 pub use protected::{Protected, ProtectedError};
-pub use setup::{PatroniSetup, Store, is_on, is_synchronous, merge, replayed_hosts};
+pub use setup::{
+    LabFacts, LocalConnection, PatroniSetup, Store, Timings, is_on, is_synchronous, merge, replayed_hosts,
+};
 pub use target::{SshHost, Target, TargetError, endpoint_address};

@@ -1,12 +1,10 @@
-//! The parts of Patroni's setup that decide what a fault leads to.
+//! The settings that decide how Patroni reacts to a fault.
 
-use std::{collections::BTreeSet, fmt, net::IpAddr};
+use std::{collections::BTreeSet, fmt, net::IpAddr, time::Duration};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-
-use super::{LabFacts, LocalConnection, Timings};
 
 /// Patroni's settings, as far as they are known: the `[patroni]` table. Scenarios check them with `when`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -24,6 +22,9 @@ pub struct PatroniSetup {
     /// The configuration store in which Patroni keeps the leader key. The default is `etcd3` if the inventory has the table `[etcd]`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store: Option<Store>,
+    /// Ports of the configuration store. In rules, `store` means them and the store's usual ports.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub store_ports: BTreeSet<u16>,
     /// Whether `failsafe_mode` is on. The leader then stays leader without the configuration store, as long as it reaches every
     /// member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -47,6 +48,9 @@ pub struct PatroniSetup {
     /// The standbys to which `HAProxy` sends no clients, because of Patroni's tag `noloadbalance`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub noloadbalance: BTreeSet<String>,
+    /// The standbys that replay only the archive, because of Patroni's tag `nostream`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub nostream: BTreeSet<String>,
     /// Whether clients reach the leader through `HAProxy`. The default is `true` if the inventory has the table `[haproxy]`, and
     /// `false` otherwise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -104,9 +108,84 @@ impl fmt::Display for Store {
     }
 }
 
+/// Patroni's timings, as in its dynamic configuration, in seconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Timings {
+    /// The time in seconds after which the leader key expires if the leader does not renew it.
+    #[schemars(range(min = 1))]
+    pub ttl: u64,
+    /// The time in seconds that Patroni sleeps between two rounds.
+    #[schemars(range(min = 1))]
+    pub loop_wait: u64,
+    /// The time in seconds for which Patroni retries requests to the configuration store and to PostgreSQL.
+    pub retry_timeout: u64,
+}
+
+impl Timings {
+    /// Patroni's own defaults.
+    pub const DEFAULT: Self = Self { ttl: 30, loop_wait: 10, retry_timeout: 10 };
+
+    /// The shortest timings that Patroni 4 accepts: it requires `ttl` ≥ 20 and `loop_wait` + 2 × `retry_timeout` ≤ `ttl`.
+    pub const FAST: Self = Self { ttl: 20, loop_wait: 1, retry_timeout: 3 };
+
+    pub fn ttl(&self) -> Duration {
+        Duration::from_secs(self.ttl)
+    }
+
+    pub fn loop_wait(&self) -> Duration {
+        Duration::from_secs(self.loop_wait)
+    }
+}
+
+/// The options that netsplit made the lab with.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LabFacts {
+    /// The lab's name.
+    pub name: String,
+    /// How Patroni connects to the PostgreSQL on its own node.
+    pub local: LocalConnection,
+    /// The version of Patroni in the lab.
+    pub patroni: String,
+    /// The number of etcd members.
+    pub etcd_members: u8,
+    /// Changes to Patroni's dynamic configuration, such as `synchronous_mode=true`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub set: Vec<String>,
+    /// Patroni's tags on single nodes, such as `pg3.nofailover=true`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tags: Vec<String>,
+}
+
+/// How Patroni connects to the PostgreSQL on its own node. This decides whether the cluster loses its leader when port 5432 is cut.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
+#[serde(rename_all = "kebab-case")]
+pub enum LocalConnection {
+    /// By TCP on 127.0.0.1.
+    Tcp,
+    /// By the Unix socket.
+    Socket,
+}
+
+impl fmt::Display for LocalConnection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Tcp => "tcp",
+            Self::Socket => "socket",
+        })
+    }
+}
+
 impl PatroniSetup {
     pub fn is_unknown(&self) -> bool {
         *self == Self::default()
+    }
+
+    /// Returns Patroni's version, as Patroni says it (`GET /patroni`).
+    pub fn version_in(about: &Map<String, Value>) -> Option<&str> {
+        about.get("patroni")?["version"].as_str()
     }
 
     /// Adds what Patroni's dynamic configuration decides (`GET /config`).
@@ -124,13 +203,15 @@ impl PatroniSetup {
         }
     }
 
-    /// Adds what a member's tags decide.
+    /// Sets what a member's tags decide.
     pub fn tag(&mut self, member: &str, tags: &Value) {
-        if !can_take_over(tags) {
-            self.nofailover.insert(member.to_owned());
-        }
-        if tags["noloadbalance"] == true {
-            self.noloadbalance.insert(member.to_owned());
+        for (members, has_tag) in [
+            (&mut self.nofailover, !can_take_over(tags)),
+            (&mut self.noloadbalance, tags["noloadbalance"] == true),
+            (&mut self.nostream, tags["nostream"] == true),
+        ] {
+            members.remove(member);
+            members.extend(has_tag.then(|| member.to_owned()));
         }
     }
 
@@ -228,9 +309,13 @@ mod tests {
             assert_eq!(can_take_over(&tags), can, "{tags}");
         }
         let mut setup = PatroniSetup::default();
-        setup.tag("db1", &json!({"clonefrom": true, "noloadbalance": false}));
+        setup.tag("db1", &json!({"clonefrom": true, "noloadbalance": false, "nostream": true}));
         setup.tag("db2", &json!({"nofailover": true, "noloadbalance": true}));
-        assert!(setup.nofailover.iter().eq(["db2"]) && setup.noloadbalance.iter().eq(["db2"]));
+        for (members, expected) in
+            [(setup.nofailover, "db2"), (setup.noloadbalance, "db2"), (setup.nostream, "db1")]
+        {
+            assert!(members.iter().eq([expected]), "{members:?}");
+        }
     }
 
     #[test]

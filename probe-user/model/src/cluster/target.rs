@@ -67,6 +67,11 @@ impl Target {
         !matches!(self, Self::Ssh(_))
     }
 
+    /// Returns whether the target is a host, not a container or a network namespace on one.
+    pub fn is_host(&self) -> bool {
+        matches!(self, Self::Local | Self::Ssh(_))
+    }
+
     /// Returns the host that the target is on: `local` for this machine, otherwise the `ssh:` target.
     #[must_use]
     pub fn host(&self) -> Self {

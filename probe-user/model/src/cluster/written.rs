@@ -1,12 +1,15 @@
 //! An inventory as a file for people: each part with a comment, and what could be added.
 
-use std::{collections::BTreeMap, fmt::Write};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write,
+};
 
 use schemars::JsonSchema;
 use serde::Serialize;
 use toml::Value;
 
-use super::{EtcdEndpoints, HaproxyEndpoints, Inventory, machine::Machine};
+use super::{EtcdEndpoints, HaproxyEndpoints, Inventory, node::Machine};
 use crate::{schema, visible::visible};
 
 /// The parts that people most often add, if the inventory does not have them.
@@ -15,12 +18,11 @@ const OBSERVER: &str = "\
 # [observer]
 # transport = \"ssh:HOST\"
 ";
-const CLIENT: &str = "
-# netsplit's client writes as an application does that knows every node. Yours may go another way:
-# [client]
-# connect = \"host=ADDRESS port=6432 dbname=NAME user=NAME\"
-# from = \"ssh:HOST\"
-";
+const CLIENT: &str = "\
+netsplit's client writes as an application does that knows every node. Yours may go another way:
+[client]
+connect = \"host=ADDRESS port=6432 dbname=NAME user=NAME\"
+from = \"ssh:HOST\"";
 const HAPROXY: &str = "
 # If your applications use HAProxy, scenarios expect something else. Add its host to the targets of `netsplit discover`, or write:
 # [haproxy]
@@ -36,9 +38,17 @@ const HAPROXY: &str = "
 
 impl Inventory {
     /// Returns the text of a new inventory. `title` says where it comes from. `notes` are about nodes, by their names, and about the
-    /// tables `[etcd]` and `[haproxy]`.
+    /// tables `[timings]`, `[etcd]`, `[haproxy]` and `[client]`. Those about `[[node]]` come after the nodes.
     pub fn written(&self, title: &str, notes: &[(String, String)]) -> Result<String, toml::ser::Error> {
         let mut text = comment(title) + "\n";
+        let remarks = |what: &str| -> Vec<&str> {
+            notes.iter().filter(|(about, _)| about == what).map(|(_, note)| note.as_str()).collect()
+        };
+        // Returns the notes about a table, or else what is true of most inventories.
+        let remark_or = |what: &str, usual: &str| {
+            let remarks = remarks(what).join("\n");
+            if remarks.is_empty() { usual.to_owned() } else { remarks }
+        };
         let protect: Vec<_> = self.protect.iter().map(ToString::to_string).collect();
         let mut add = |about: &str, heading: &str, part: String| {
             let about = if about.is_empty() { String::new() } else { comment(about) };
@@ -54,15 +64,13 @@ impl Inventory {
             let about = "Operators reach the cluster this way, so no cut may touch it.";
             add(about, "", part(&Protect { protect })?);
         }
-        add("Patroni's dynamic configuration, in seconds.", "[timings]\n", described(&self.timings)?);
+        let about = remark_or("[timings]", "Patroni's dynamic configuration, in seconds.");
+        add(&about, "[timings]\n", described(&self.timings)?);
         add(
             "How Patroni is set up. Scenarios expect different things for it.",
             "[patroni]\n",
             described(&self.patroni)?,
         );
-        let remarks = |what: &str| -> Vec<&str> {
-            notes.iter().filter(|(about, _)| about == what).map(|(_, note)| note.as_str()).collect()
-        };
         if !self.etcd.is_empty() {
             let table = EtcdEndpoints { on: Vec::new(), ..self.etcd.clone() };
             add("The configuration store.", "[etcd]\n", described(&table)?);
@@ -87,14 +95,28 @@ impl Inventory {
                          says where they run.";
             add(about, "[client]\n", part(client)?);
         }
-        for (index, node) in self.nodes.iter().enumerate() {
-            // The lines of all nodes mean the same.
-            let lines = if index == 0 { described(node)? } else { part(node)? };
+        if !self.accept.is_default() {
+            add(
+                "What is acceptable, for limits that neither the scenario nor the suite sets.",
+                "[accept]\n",
+                part(&self.accept)?,
+            );
+        }
+        // A key means the same in all nodes, so only its first line has an explanation.
+        let mut explained = BTreeSet::new();
+        for node in &self.nodes {
+            let lines = described(node)?;
+            let is_new = |line: &&str| !line.starts_with('#') || explained.insert((*line).to_owned());
+            let lines = lines.lines().filter(is_new).map(|line| line.to_owned() + "\n").collect();
             add(&remarks(&node.name).join("\n"), "[[node]]\n", lines);
         }
+        for note in remarks("[[node]]") {
+            add(note, "", String::new());
+        }
+        let client = format!("\n{}", comment(&remark_or("[client]", CLIENT)));
         for (is_known, hint) in [
             (self.observer.is_some(), OBSERVER),
-            (self.client.is_some(), CLIENT),
+            (self.client.is_some(), &client),
             (self.haproxy.is_some(), HAPROXY),
         ] {
             text.push_str(if is_known { "" } else { hint });
@@ -189,10 +211,26 @@ mod tests {
             etcd: EtcdEndpoints::at(vec!["https://10.0.0.1:2379".to_owned()]),
             ..Inventory::new("main", Timings::DEFAULT, vec![node("db1", 1), node("db2", 2)])
         };
-        let notes = [("db2".to_owned(), "Not reached:\nno route to host.".to_owned())];
+        let notes = [("db2", "Not reached:\nno route to host."), ("[[node]]", "There may be another node.")]
+            .map(|(about, note)| (about.to_owned(), note.to_owned()));
         let text = cluster.written("Found by `netsplit discover ssh:db1`.", &notes).expect("TOML");
         assert_eq!(Inventory::parse(&text, "x.toml").expect("a good inventory"), cluster);
         insta::assert_snapshot!(text);
+    }
+
+    #[test]
+    fn a_key_is_explained_where_it_first_appears() {
+        let node = |name: &str, last| {
+            Node::new(name, format!("ssh:{name}").parse().expect("a target"), [10, 0, 0, last].into())
+        };
+        // db1 could not be asked.
+        let asked = |name: &str, last| Node { data_dir: Some("/data".into()), ..node(name, last) };
+        let nodes = vec![node("db1", 1), asked("db2", 2), asked("db3", 3)];
+        let text = Inventory::new("main", Timings::DEFAULT, nodes).written("Found.", &[]).expect("TOML");
+        let explained = "rest_port = 8008\n# PostgreSQL's data directory.\ndata_dir = \"/data\"\n";
+        assert!(text.contains(explained), "{text}");
+        assert_eq!(text.matches("# PostgreSQL's data directory.").count(), 1, "{text}");
+        assert_eq!(text.matches("# The port of Patroni's REST API.").count(), 1, "{text}");
     }
 
     #[test]

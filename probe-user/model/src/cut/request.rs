@@ -67,6 +67,9 @@ pub struct Cut {
     pub deadline: BootInstant,
     /// When it came into force. `None` if that was not measured.
     pub in_force: Option<InForce>,
+    /// The largest possible error of `in_force` on one of its hosts, in microseconds, because their clocks were compared over the network.
+    /// `None` if the cut is on one machine.
+    pub clock_error_us: Option<u64>,
     pub nodes: Vec<CutStatus>,
     /// How many sockets were closed on each node where a rule says so.
     pub closed_sockets: BTreeMap<String, u64>,
@@ -102,7 +105,7 @@ impl Cut {
 pub struct PlannedHooks {
     /// The interfaces on which it is enforced.
     pub interfaces: Vec<String>,
-    /// The hooks that enforce it, such as `tc ingress`.
+    /// The hooks that enforce it, in words: `xdp in generic mode` says more than a `HookKind`.
     pub hooks: Vec<String>,
 }
 

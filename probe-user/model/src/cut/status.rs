@@ -10,7 +10,7 @@ use crate::{
     clock::BootInstant,
     cluster::Target,
     policy::{Direction, PlannedRule},
-    proof::{Edge, EdgeVerdict},
+    proof::{Edge, EdgeVerdict, RuleHits, RuleId},
 };
 
 /// One cut on one node.
@@ -187,4 +187,11 @@ pub struct RuleStatus {
     pub first: Option<BootInstant>,
     /// When the rule hit the last packet, in nanoseconds since boot. `null` if it hit none, and always `null` with nft.
     pub last: Option<BootInstant>,
+}
+
+impl RuleStatus {
+    /// Returns the hits of the rule on this node, as the proof of a cut counts them.
+    pub fn hits_on(&self, node: &str) -> RuleHits {
+        RuleHits { rule: RuleId { node: node.to_owned(), rule: self.rule.origin }, packets: self.packets }
+    }
 }

@@ -26,8 +26,8 @@ mod value;
 
 pub use miette::SourceSpan as Span;
 pub use name::{list_of, nearest, not_a_file_name, not_a_name};
-pub use problem::{Position, Problem, Problems, Rejected, Reported};
+pub use problem::{Problem, Problems, Rejected, Reported, TextPosition};
 pub use reader::{LoadError, deserialize, load, read};
-pub use source::Source;
+pub use source::QuotedText;
 pub use table::Table;
 pub use value::Value;

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 
 use miette::{Diagnostic, LabeledSpan, NamedSource};
 
-use super::{Source, Span};
+use super::{QuotedText, Span};
 
 /// One thing that is wrong with a text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Diagnostic)]
@@ -50,7 +50,7 @@ impl Problem {
     }
 
     /// Shortens long places to the part that can be quoted.
-    fn shorten(&mut self, text: &Source) {
+    fn shorten(&mut self, text: &QuotedText) {
         for label in &mut self.labels {
             let quotable = text.quotable(*label.inner());
             *label = LabeledSpan::new_with_span(label.label().map(str::to_owned), quotable);
@@ -65,14 +65,14 @@ impl Problem {
 
 /// A place in a text. Lines and columns count from 1, and columns count characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
-pub struct Position {
+pub struct TextPosition {
     /// The number of the line with the mistake, from 1.
     pub line: usize,
     /// The number of the character in the line where the mistake begins, from 1.
     pub column: usize,
 }
 
-impl Position {
+impl TextPosition {
     /// Returns the position of a byte in the text, or the end of the text if the byte lies behind it.
     pub fn of(text: &str, offset: usize) -> Self {
         let before = text.get(..offset).unwrap_or(text);
@@ -108,7 +108,7 @@ impl Problems {
                 problems.sort_by_key(Problem::offset);
                 let found = problems.len();
                 problems.truncate(MOST);
-                let text = Source::new(text);
+                let text = QuotedText::new(text);
                 for problem in &mut problems {
                     problem.shorten(&text);
                 }
@@ -123,7 +123,7 @@ impl Problems {
 #[error("{} cannot be used: {}", text.name(), count(*found))]
 pub struct Rejected {
     #[source_code]
-    text: NamedSource<Source>,
+    text: NamedSource<QuotedText>,
     found: usize,
     #[related]
     problems: Vec<Problem>,
@@ -140,8 +140,8 @@ impl Rejected {
         &self.problems
     }
 
-    pub fn position(&self, problem: &Problem) -> Option<Position> {
-        problem.offset().map(|offset| Position::of(self.text.inner().text(), offset))
+    pub fn position(&self, problem: &Problem) -> Option<TextPosition> {
+        problem.offset().map(|offset| TextPosition::of(self.text.inner().text(), offset))
     }
 }
 
@@ -161,7 +161,7 @@ mod tests {
     fn positions_count_characters_from_one() {
         let text = "größe = 1\n\tx = 2\n";
         for (offset, line, column) in [(0, 1, 1), (7, 1, 6), (12, 2, 1), (13, 2, 2), (999, 3, 1)] {
-            assert_eq!(Position::of(text, offset), Position { line, column }, "{offset}");
+            assert_eq!(TextPosition::of(text, offset), TextPosition { line, column }, "{offset}");
         }
     }
 

@@ -16,9 +16,9 @@ const AROUND: usize = 40;
 ///
 /// miette would print a line of any length, and panics where it has to underline something beyond column 65,535.
 #[derive(Clone, Debug)]
-pub struct Source(Box<str>);
+pub struct QuotedText(Box<str>);
 
-impl Source {
+impl QuotedText {
     pub fn new(text: impl Into<Box<str>>) -> Self {
         Self(text.into())
     }
@@ -47,7 +47,7 @@ pub(super) fn line_of(text: &str, at: usize) -> Range<usize> {
     start..before.len() + end
 }
 
-impl SourceCode for Source {
+impl SourceCode for QuotedText {
     fn read_span<'a>(
         &'a self,
         span: &SourceSpan,

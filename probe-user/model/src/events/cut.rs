@@ -1,6 +1,6 @@
 //! What a cut did: where it came into force, what it hit, and how it ended.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::Payload;
 use crate::{
     clock::BootInstant,
+    cut::CutStatus,
     policy::{Action, PlannedRule, rule_in_words},
     proof::PlannedEdge,
 };
@@ -34,6 +35,9 @@ pub struct Applied {
     /// The measured time within which the cut came into force on all its nodes, in microseconds. Missing if it has only one node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub within_us: Option<u64>,
+    /// The largest possible error of a host's clock in `within_us`, in microseconds. Missing if the cut is on one machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_error_us: Option<u64>,
 }
 
 impl Payload for Applied {
@@ -48,16 +52,45 @@ impl Payload for Applied {
 pub struct Reverted {
     /// The cut's id.
     pub cut: String,
-    /// Why the cut ended: `revert` (netsplit reverted it), `lease` (its lease ended), `interrupted` (the run was interrupted) or
-    /// `reset` (the host was reset).
+    /// Why the cut ended: `revert` (netsplit reverted it), `lease` (its lease ended) or `reset` (the host was reset).
     pub why: String,
     /// The last counters of the cut's rules.
     pub rules: Vec<HitSummary>,
 }
 
 impl Reverted {
+    /// The reason if netsplit reverted the cut.
+    pub const REVERT: &'static str = "revert";
+
+    /// The reason if the lease ended.
+    pub const LEASE: &'static str = "lease";
+
     /// The reason if the host was reset.
     pub const RESET: &'static str = "reset";
+
+    /// Describes the end of a cut that netsplit has reverted, from its last status on a node.
+    pub fn of(last: &CutStatus) -> Self {
+        // One rule of the policy may be enforced in several places, such as by XDP on one interface and by TC on another.
+        let mut rules: BTreeMap<usize, HitSummary> = BTreeMap::new();
+        for part in &last.rules {
+            let rule = rules.entry(part.rule.origin).or_insert_with(|| HitSummary {
+                cut: last.id.to_string(),
+                rule: part.rule.origin,
+                action: part.rule.action,
+                packets: 0,
+                bytes: 0,
+                first: None,
+                last: None,
+                example: None,
+            });
+            rule.packets += part.packets;
+            rule.bytes += part.bytes;
+            rule.first = [rule.first, part.first].into_iter().flatten().min();
+            rule.last = rule.last.max(part.last);
+        }
+        let (cut, why) = (last.id.to_string(), Self::REVERT.to_owned());
+        Self { cut, why, rules: rules.into_values().collect() }
+    }
 }
 
 impl Payload for Reverted {
@@ -94,10 +127,12 @@ impl Payload for HitSummary {
     }
 }
 
-/// Says in words within which time a cut came into force on all its nodes.
-pub fn within_in_words(microseconds: u64) -> String {
-    let time = Duration::from_micros(microseconds).as_secs_f64() * 1000.0;
-    format!("in force on all nodes within {time:.2} ms")
+/// Says in words within which time a cut came into force on all its nodes, and how exactly the hosts' clocks are known. Both are in
+/// microseconds.
+pub fn within_in_words(within: u64, clock_error: Option<u64>) -> String {
+    let ms = |us| Duration::from_micros(us).as_secs_f64() * 1000.0;
+    let clocks = clock_error.map(|error| format!(", clocks known to ± {:.3} ms", ms(error)));
+    format!("in force on all nodes within {:.2} ms{}", ms(within), clocks.unwrap_or_default())
 }
 
 /// Says in words how many sockets a cut closed.
@@ -106,5 +141,19 @@ pub fn closed_in_words(sockets: u64) -> String {
         0 => "no open socket to close".to_owned(),
         1 => "1 socket closed".to_owned(),
         many => format!("{many} sockets closed"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_words_say_how_exactly_the_clocks_are_known() {
+        assert_eq!(within_in_words(30, None), "in force on all nodes within 0.03 ms");
+        assert_eq!(
+            within_in_words(30, Some(250)),
+            "in force on all nodes within 0.03 ms, clocks known to ± 0.250 ms"
+        );
     }
 }

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Payload, Shown, State, kind::NOTHING};
+use super::{LaneState, Payload, State, kind::NOTHING};
 
 /// The leader key in the DCS.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -15,10 +15,10 @@ pub struct LeaderKey {
 impl Payload for Option<LeaderKey> {
     const LANE: Option<&'static str> = Some("Leader key (DCS)");
 
-    fn shown(&self) -> Option<Shown> {
+    fn shown(&self) -> Option<LaneState> {
         Some(match self {
-            Some(key) => Shown::new(State::Lead, &key.holder),
-            None => Shown::new(State::Bad, "none"),
+            Some(key) => LaneState::new(State::Lead, &key.holder),
+            None => LaneState::new(State::Bad, "none"),
         })
     }
 
@@ -92,8 +92,8 @@ impl From<EtcdState> for String {
 impl Payload for EtcdState {
     const LANE: Option<&'static str> = Some("etcd (DCS)");
 
-    fn shown(&self) -> Option<Shown> {
+    fn shown(&self) -> Option<LaneState> {
         let state = if *self == Self::Reachable { State::Well } else { State::Bad };
-        Some(Shown::new(state, self.clone()))
+        Some(LaneState::new(state, self.clone()))
     }
 }

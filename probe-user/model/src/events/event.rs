@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Change, Kind, Observation, OfKind, Source};
+use super::{Change, EventKind, Observation, OfKind, Source};
 use crate::clock::BootInstant;
 
 /// One line of `events.jsonl`.
@@ -51,7 +51,7 @@ impl Event {
         Self { wall: Timestamp::now() - BootInstant::now().since(at), boot_ns: at, ..self }
     }
 
-    pub fn kind(&self) -> Kind {
+    pub fn kind(&self) -> EventKind {
         self.observation.kind()
     }
 
@@ -84,7 +84,7 @@ mod tests {
                 r#"{{"wall":"2026-12-17T19:00:00Z","boot_ns":7,"node":"pg1","source":"patroni","kind":"{kind}","before":{before},"after":{after}}}"#
             );
             let event: Event = serde_json::from_str(&line).expect("an event");
-            assert_eq!((event.kind(), event.kind_in_words().as_str()), (Kind::Unknown, kind));
+            assert_eq!((event.kind(), event.kind_in_words().as_str()), (EventKind::Unknown, kind));
             assert_eq!(event.observation.in_words(), words);
             assert_eq!(serde_json::to_string(&event).expect("plain data"), line);
             let event: Event = serde_json::from_str(&line.replace("patroni", "barometer")).expect("an event");

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer, ser::Error};
 use serde_json::Value;
 
-use super::{Kind, Observation, State};
+use super::State;
 use crate::clock::BootInstant;
 
 /// What a source saw before, and what it sees now.
@@ -34,7 +34,7 @@ pub trait Payload: Clone + Debug + PartialEq + Serialize {
     const LANE: Option<&'static str> = None;
 
     /// Returns what its lane shows from this event on; `None` if the lane does not change.
-    fn shown(&self) -> Option<Shown> {
+    fn shown(&self) -> Option<LaneState> {
         None
     }
 
@@ -46,7 +46,7 @@ pub trait Payload: Clone + Debug + PartialEq + Serialize {
 
 /// What a lane shows from an event on, until the next.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Shown {
+pub struct LaneState {
     pub state: State,
     /// What it is, in a few words.
     pub words: String,
@@ -54,7 +54,7 @@ pub struct Shown {
     pub since: Option<BootInstant>,
 }
 
-impl Shown {
+impl LaneState {
     /// Makes a state that begins with the event.
     pub fn new(state: State, words: impl Into<String>) -> Self {
         Self { state, words: words.into(), since: None }
@@ -79,17 +79,6 @@ impl From<String> for Trouble {
     }
 }
 
-/// A payload with its place in [`Observation`].
-pub trait OfKind: Payload {
-    const KIND: Kind;
-
-    /// Makes an observation of a change.
-    fn observation(change: Change<Self>) -> Observation;
-
-    /// Returns the change, if the observation is of this kind.
-    fn change(observation: &Observation) -> Option<&Change<Self>>;
-}
-
 /// Stands for a payload that is `null`.
 pub(super) const NOTHING: &str = "–";
 
@@ -102,7 +91,7 @@ pub(super) fn as_recorded(value: &impl Serialize) -> String {
     }
 }
 
-/// Defines [`Observation`] and [`Kind`] from a list with the name and the payload of each kind.
+/// Defines [`Observation`] and [`EventKind`] from a list with the name and the payload of each kind.
 macro_rules! kinds {
     ($($(#[$doc:meta])+ $kind:ident($payload:ty),)+) => {
         /// What a source saw or did: `kind`, `before` and `after` in a line of `events.jsonl`.
@@ -123,24 +112,24 @@ macro_rules! kinds {
         /// The kind of an [`Observation`].
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
         #[serde(rename_all = "kebab-case")]
-        pub enum Kind {
+        pub enum EventKind {
             $($(#[$doc])+ $kind,)+
             /// One that this version of netsplit does not know.
             Unknown,
         }
 
         /// Prints the kind as it is written in `events.jsonl`.
-        impl fmt::Display for Kind {
+        impl fmt::Display for EventKind {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.pad(&as_recorded(self))
             }
         }
 
         impl Observation {
-            pub fn kind(&self) -> Kind {
+            pub fn kind(&self) -> EventKind {
                 match self {
-                    $(Self::$kind(_) => Kind::$kind,)+
-                    Self::Unknown { .. } => Kind::Unknown,
+                    $(Self::$kind(_) => EventKind::$kind,)+
+                    Self::Unknown { .. } => EventKind::Unknown,
                 }
             }
 
@@ -156,7 +145,7 @@ macro_rules! kinds {
             }
 
             /// Returns the label of its lane, and what the lane shows from now on.
-            pub fn on_lane(&self) -> Option<(&'static str, Option<Shown>)> {
+            pub fn on_lane(&self) -> Option<(&'static str, Option<LaneState>)> {
                 match self {
                     $(Self::$kind(change) => Some((<$payload>::LANE?, change.after.shown())),)+
                     Self::Unknown { .. } => None,
@@ -165,7 +154,7 @@ macro_rules! kinds {
         }
 
         $(impl OfKind for $payload {
-            const KIND: Kind = Kind::$kind;
+            const KIND: EventKind = EventKind::$kind;
 
             fn observation(change: Change<Self>) -> Observation {
                 Observation::$kind(Box::new(change))

@@ -28,7 +28,7 @@ pub use environment::{ClockOffset, Environment, HostSeen, LostAgent};
 pub use etcd::{EtcdState, LeaderKey, LeaderLease, MemberKey};
 pub use event::Event;
 pub use haproxy::ServerState;
-pub use kind::{Change, OfKind, Payload, Shown, Trouble};
+pub use kind::{Change, LaneState, Payload, Trouble};
 pub use patroni::{ClusterMember, ClusterView, LogEntry, MemberList, RestState};
 pub use pgbouncer::PoolerState;
 pub use postgres::{
@@ -99,6 +99,17 @@ kinds! {
     LostAgent(LostAgent),
     /// netsplit met a problem while it watched the cluster. The problem says nothing about the state of the cluster.
     Trouble(Trouble),
+}
+
+/// A payload with its place in [`Observation`].
+pub trait OfKind: Payload {
+    const KIND: EventKind;
+
+    /// Makes an observation of a change.
+    fn observation(change: Change<Self>) -> Observation;
+
+    /// Returns the change, if the observation is of this kind.
+    fn change(observation: &Observation) -> Option<&Change<Self>>;
 }
 
 /// The source of an event.

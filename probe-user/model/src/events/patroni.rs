@@ -6,7 +6,7 @@ use jiff::civil::DateTime;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Payload, PortState, Shown, State};
+use super::{LaneState, Payload, PortState, State};
 
 /// What Patroni's REST API on a node answers.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -49,14 +49,14 @@ impl fmt::Display for RestState {
 impl Payload for RestState {
     const LANE: Option<&'static str> = Some("REST API");
 
-    fn shown(&self) -> Option<Shown> {
+    fn shown(&self) -> Option<LaneState> {
         let state = match self {
             Self::Answers { status: 200, role, .. } if role == "primary" => State::Lead,
             Self::Answers { status: 200, .. } => State::Well,
             Self::Answers { .. } => State::Odd,
             Self::Silent(_) => State::Bad,
         };
-        Some(Shown::new(state, self.to_string()))
+        Some(LaneState::new(state, self.to_string()))
     }
 
     fn in_words(&self) -> String {
@@ -101,8 +101,8 @@ pub struct MemberList(pub ClusterView);
 impl Payload for MemberList {
     const LANE: Option<&'static str> = Some("Maintenance mode");
 
-    fn shown(&self) -> Option<Shown> {
-        Some(if self.0.paused { Shown::new(State::Odd, "on") } else { Shown::nothing() })
+    fn shown(&self) -> Option<LaneState> {
+        Some(if self.0.paused { LaneState::new(State::Odd, "on") } else { LaneState::nothing() })
     }
 
     fn in_words(&self) -> String {

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Payload, Shown, State};
+use super::{LaneState, Payload, State};
 
 /// The state of the pgbouncer on a node.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -15,9 +15,9 @@ pub struct PoolerState {
 impl Payload for PoolerState {
     const LANE: Option<&'static str> = Some("pgbouncer");
 
-    fn shown(&self) -> Option<Shown> {
+    fn shown(&self) -> Option<LaneState> {
         let state = if self.waiting == Some(0) { State::Well } else { State::Bad };
-        Some(Shown::new(state, self.in_words()))
+        Some(LaneState::new(state, self.in_words()))
     }
 
     fn in_words(&self) -> String {

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Payload, Shown, State, kind::NOTHING};
+use super::{LaneState, Payload, State, kind::NOTHING};
 use crate::{clock::BootInstant, cluster::Server};
 
 /// What a client gets when it connects to a TCP port.
@@ -42,13 +42,13 @@ impl fmt::Display for PortState {
 impl Payload for PortState {
     const LANE: Option<&'static str> = Some("PostgreSQL, outside");
 
-    fn shown(&self) -> Option<Shown> {
+    fn shown(&self) -> Option<LaneState> {
         let state = match self {
             Self::Accepts => State::Well,
             Self::Answers(_) => State::Odd,
             _ => State::Bad,
         };
-        Some(Shown::new(state, self.to_string()))
+        Some(LaneState::new(state, self.to_string()))
     }
 
     fn in_words(&self) -> String {
@@ -91,13 +91,14 @@ pub enum OpenSession {
 impl Payload for OpenSession {
     const LANE: Option<&'static str> = Some("Open session");
 
-    fn shown(&self) -> Option<Shown> {
+    fn shown(&self) -> Option<LaneState> {
         Some(match self {
-            Self::Answers => Shown::new(State::Well, "answers"),
-            Self::Hangs { since } => {
-                Shown { since: Some(*since), ..Shown::new(State::Bad, "hangs: neither an answer nor an end") }
-            }
-            Self::Ended(why) => Shown::new(State::Gone, format!("no session: {why}")),
+            Self::Answers => LaneState::new(State::Well, "answers"),
+            Self::Hangs { since } => LaneState {
+                since: Some(*since),
+                ..LaneState::new(State::Bad, "hangs: neither an answer nor an end")
+            },
+            Self::Ended(why) => LaneState::new(State::Gone, format!("no session: {why}")),
         })
     }
 }
@@ -139,16 +140,16 @@ impl Inside {
 impl Payload for InsideState {
     const LANE: Option<&'static str> = Some("PostgreSQL, inside");
 
-    fn shown(&self) -> Option<Shown> {
+    fn shown(&self) -> Option<LaneState> {
         match self {
             Self::Answers(inside) => {
                 let state = if inside.writable() { State::Lead } else { State::Well };
-                Some(Shown::new(state, inside_in_words(Some(inside))))
+                Some(LaneState::new(state, inside_in_words(Some(inside))))
             }
-            Self::Silent => Some(Shown::new(State::Bad, inside_in_words(None))),
+            Self::Silent => Some(LaneState::new(State::Bad, inside_in_words(None))),
             // It is unknown whether PostgreSQL is writable, so the lane keeps its last state.
             Self::Refuses(_) => None,
-            Self::Unseen { .. } => Some(Shown::nothing()),
+            Self::Unseen { .. } => Some(LaneState::nothing()),
         }
     }
 

@@ -34,6 +34,9 @@ pub struct StepMark {
 impl StepMark {
     /// What the mark after the last step says. Its error is the error of the run.
     pub const END_OF_RUN: &str = "the run";
+
+    /// The name of the step at the end of a run in which netsplit undoes the scenario's actions.
+    pub const UNDO: &str = "undo the scenario's actions";
 }
 
 impl Payload for StepMark {

@@ -48,7 +48,8 @@ pub fn checkpoints<'p>(
 ) -> Result<Vec<Checkpoint<'p>>, NoCheckpoint> {
     let known = || plan.nodes.iter().map(|node| node.node.as_str()).collect::<Vec<_>>().join(", ");
     let at = |address: IpAddr| {
-        let node = cluster?.machines().into_iter().find(|node| node.address == address)?;
+        let has_it = |node: &&Node| node.addresses().any(|own| own == address);
+        let node = cluster?.machines().into_iter().find(has_it)?;
         plan.nodes.iter().find(|planned| planned.node == node.name)
     };
     let (sender, receiver) = (at(packet.source), at(packet.destination));
@@ -133,7 +134,13 @@ pub fn parties(plan: &Plan, cluster: Option<&Inventory>) -> Vec<Party> {
     let mut named: Vec<IpNet> = Vec::new();
     for prefix in rules().flat_map(|rule| &rule.peers).filter(|prefix| !prefix.addr().is_loopback()) {
         let is_party = parties.iter().any(|party| IpNet::from(party.address) == *prefix);
-        if !is_party && !named.contains(prefix) && named.len() < MOST_PREFIXES {
+        // A rule that names a node has both of its addresses.
+        let is_second = nodes.iter().any(|node| {
+            let mut with_it = rules().filter(|rule| rule.peers.contains(prefix));
+            node.rest_address.map(IpNet::from) == Some(*prefix)
+                && with_it.all(|rule| names(rule, node.address))
+        });
+        if !is_party && !is_second && !named.contains(prefix) && named.len() < MOST_PREFIXES {
             named.push(*prefix);
         }
     }

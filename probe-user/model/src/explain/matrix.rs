@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt, net::IpAddr};
 
 use probe_ebpf::{
-    abi::{Hook, Way},
+    abi::Way,
     decode::{
         Family, Packet, protocol,
         tcp_flag::{ACK, SYN},
@@ -31,13 +31,13 @@ pub struct Cell {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Effect {
     /// The first rule that matches, if any.
-    pub hit: Option<Hit>,
+    pub hit: Option<MatchedRule>,
     /// The next rule, for packets that the first does not match, if it matches only some.
-    pub otherwise: Option<Hit>,
+    pub otherwise: Option<MatchedRule>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Hit {
+pub struct MatchedRule {
     pub action: Action,
     /// Whether the rule matches the answer; the request itself arrives.
     pub answer: bool,
@@ -50,7 +50,7 @@ pub type Matrix = Vec<Vec<Cell>>;
 
 /// Which party reaches which, for classes of traffic with the same result.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reach {
+pub struct Reachability {
     pub classes: Vec<Class>,
     /// With the cuts that are in force now.
     pub before: Matrix,
@@ -64,18 +64,18 @@ pub fn reach(
     plan: &Plan,
     parties: &[Party],
     in_force: &BTreeMap<Target, Vec<PlannedRule>>,
-) -> Result<Vec<Reach>, CompileError> {
+) -> Result<Vec<Reachability>, CompileError> {
     let mut then = in_force.clone();
     for node in &plan.nodes {
         then.entry(node.target.clone()).or_default().extend(node.rules.iter().cloned());
     }
     let (before, after) = (Judge::new(in_force)?, Judge::new(&then)?);
-    let mut reached: Vec<Reach> = Vec::new();
+    let mut reached: Vec<Reachability> = Vec::new();
     for class in classes(plan.nodes.iter().flat_map(|node| &node.rules)) {
         let (before, after) = (matrix_of(&before, parties, class), matrix_of(&after, parties, class));
         match reached.iter_mut().find(|reach| reach.before == before && reach.after == after) {
             Some(alike) => alike.classes.push(class),
-            None => reached.push(Reach { classes: vec![class], before, after }),
+            None => reached.push(Reachability { classes: vec![class], before, after }),
         }
     }
     Ok(reached)
@@ -111,12 +111,8 @@ pub struct Compiled<'r> {
 impl<'r> Compiled<'r> {
     pub fn new(rules: &'r [PlannedRule]) -> Result<Self, CompileError> {
         let ranked = (0..).zip(rules).map(|(counter, rule)| RankedRule {
-            rule,
-            since: BootInstant::default(),
-            deadline: BootInstant { ns: u64::MAX },
-            counter,
-            ingress: Hook::Tc,
             bound_to: Vec::new(),
+            ..RankedRule::in_force(counter, rule)
         });
         Ok(Self { rules, tables: compile(&ranked.collect::<Vec<_>>())? })
     }
@@ -162,7 +158,7 @@ impl<'r> Judge<'r> {
         class: Class,
         flags: [u8; 2],
         narrowed_hit: bool,
-    ) -> Option<Hit> {
+    ) -> Option<MatchedRule> {
         let (own_port, port) = (self.callers_port, class.port(&self.rules));
         let call = packet(class, from.address, own_port, port, flags[0]);
         let answer = packet(class, from.address, port, own_port, flags[1]);
@@ -172,7 +168,7 @@ impl<'r> Judge<'r> {
             let rule = self.places.get(at.target.as_ref()?)?.rule(packet, &context)?;
             let only = rule.narrowing.to_string();
             let only = only.strip_prefix(", ").map(str::to_owned);
-            Some(Hit { action: rule.action, answer, only })
+            Some(MatchedRule { action: rule.action, answer, only })
         };
         hop(from, &call, Way::Egress, to.address, false)
             .or_else(|| hop(to, &call, Way::Ingress, from.address, false))
@@ -200,7 +196,7 @@ fn packet(class: Class, address: IpAddr, source_port: u16, destination_port: u16
     }
 }
 
-impl fmt::Display for Hit {
+impl fmt::Display for MatchedRule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.answer, self.action) {
             (false, action) => action.fmt(f),

@@ -1,6 +1,6 @@
 //! Shows the effect of a plan before it is applied: which node reaches which, and which rule would decide a packet. Pure.
 //!
-//! Which node reaches which ([`Reach`]) is computed from the compiled tables. Which rule decides a packet ([`Decision`]) is the
+//! Which node reaches which ([`Reachability`]) is computed from the compiled tables. Which rule decides a packet ([`Decision`]) is the
 //! answer of the programs themselves, which an agent loads and runs on it.
 
 mod checkpoint;
@@ -12,5 +12,5 @@ mod tests;
 
 pub use checkpoint::{Checkpoint, NoCheckpoint, Party, checkpoints, over_loopback, parties};
 pub use decision::{Decision, Outcome};
-pub use matrix::{Cell, Class, Compiled, Effect, Hit, Matrix, Reach, classes, reach};
+pub use matrix::{Cell, Class, Compiled, Effect, MatchedRule, Matrix, Reachability, classes, reach};
 pub use show::{ReachTable, reach_tables};

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{Matrix, Party, Reach};
+use super::{Matrix, Party, Reachability};
 
 /// Which host reaches which, for kinds of traffic with the same result.
 #[derive(Debug, JsonSchema, Serialize)]
 pub struct ReachTable {
     /// The kinds of traffic in words, such as `tcp 5432`.
     classes: Vec<String>,
-    /// The result with the cuts that are in force now, such as `ok` or `drop`: by the calling host, then by the called host.
+    /// The result with the cuts in force on this machine, such as `ok` or `drop`: by the calling host, then by the called host.
     before: Rows,
     /// The result with the cuts in force and this policy, such as `ok` or `drop`: by the calling host, then by the called host.
     after: Rows,
@@ -22,7 +22,7 @@ pub struct ReachTable {
 type Rows = BTreeMap<String, BTreeMap<String, String>>;
 
 /// Returns the matrix before and after for JSON.
-pub fn reach_tables(reached: &[Reach], parties: &[Party]) -> Vec<ReachTable> {
+pub fn reach_tables(reached: &[Reachability], parties: &[Party]) -> Vec<ReachTable> {
     let rows = |matrix: &Matrix| -> Rows {
         let rows = parties.iter().zip(matrix).map(|(from, row)| {
             let met = parties.iter().zip(row).filter(|(to, _)| from.target.is_some() || to.target.is_some());
@@ -30,7 +30,7 @@ pub fn reach_tables(reached: &[Reach], parties: &[Party]) -> Vec<ReachTable> {
         });
         rows.collect()
     };
-    let one = |reach: &Reach| ReachTable {
+    let one = |reach: &Reachability| ReachTable {
         classes: reach.classes.iter().map(ToString::to_string).collect(),
         before: rows(&reach.before),
         after: rows(&reach.after),

@@ -8,7 +8,7 @@ use probe_ebpf::{
     frames::{Fragment, Frame, Network, Transport},
 };
 
-use super::{Carries, Packet, print::echo_request};
+use super::{Packet, PacketPayload, print::echo_request};
 
 /// Two arbitrary MAC addresses; no rule looks at them.
 const STATIONS: ([u8; 6], [u8; 6]) = ([2, 0, 0, 0, 0, 1], [2, 0, 0, 0, 0, 2]);
@@ -40,16 +40,18 @@ impl Packet {
             network,
             fragment: self.fragment,
             transport: match self.carries {
-                Carries::Tcp { source, destination, flags } => Transport::Tcp {
+                PacketPayload::Tcp { source, destination, flags } => Transport::Tcp {
                     source,
                     destination,
                     flags,
                     sequence: 0x1122_3344,
                     acknowledgment: 0x5566_7788,
                 },
-                Carries::Udp { source, destination } => Transport::Udp { source, destination },
-                Carries::Icmp(kind) => Transport::Icmp(kind.unwrap_or_else(|| echo_request(self.source))),
-                Carries::Other(number) => Transport::Other(number),
+                PacketPayload::Udp { source, destination } => Transport::Udp { source, destination },
+                PacketPayload::Icmp(kind) => {
+                    Transport::Icmp(kind.unwrap_or_else(|| echo_request(self.source)))
+                }
+                PacketPayload::Other(number) => Transport::Other(number),
             },
             data: self.length,
             padding: 0,
@@ -74,12 +76,12 @@ impl Packet {
         let tags = (probe_ebpf::decode::ETHERNET..packet.network).step_by(4);
         Ok(Some(Self {
             carries: match packet.protocol {
-                protocol::TCP => Carries::Tcp { source, destination, flags: packet.tcp_flags },
-                protocol::UDP => Carries::Udp { source, destination },
+                protocol::TCP => PacketPayload::Tcp { source, destination, flags: packet.tcp_flags },
+                protocol::UDP => PacketPayload::Udp { source, destination },
                 protocol::ICMP | protocol::ICMPV6 => {
-                    Carries::Icmp((!packet.later_fragment).then_some(packet.icmp_type))
+                    PacketPayload::Icmp((!packet.later_fragment).then_some(packet.icmp_type))
                 }
-                other => Carries::Other(other),
+                other => PacketPayload::Other(other),
             },
             source: address(packet.source(frame))?,
             destination: address(packet.destination(frame))?,

@@ -15,5 +15,5 @@ mod print;
 #[cfg(test)]
 mod tests;
 
-pub use model::{Carries, Packet};
+pub use model::{Packet, PacketPayload};
 pub use parse::parse;

@@ -16,7 +16,7 @@ use crate::document::Rejected;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct Packet {
-    pub carries: Carries,
+    pub carries: PacketPayload,
     pub source: IpAddr,
     /// The receiver's address, of the same family as the source unless the kernel reports otherwise.
     pub destination: IpAddr,
@@ -48,7 +48,7 @@ impl TryFrom<String> for Packet {
 
 /// What a packet carries, as far as it is known. A later fragment shows no ports, flags or types: they are 0 and `None` there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Carries {
+pub enum PacketPayload {
     /// TCP (RFC 9293).
     Tcp {
         source: u16,
@@ -69,10 +69,10 @@ impl From<&Hit> for Packet {
         let (source, destination) = (hit.source_port, hit.destination_port);
         Self {
             carries: match hit.protocol {
-                protocol::TCP => Carries::Tcp { source, destination, flags: hit.tcp_flags },
-                protocol::UDP => Carries::Udp { source, destination },
-                protocol::ICMP | protocol::ICMPV6 => Carries::Icmp(None),
-                other => Carries::Other(other),
+                protocol::TCP => PacketPayload::Tcp { source, destination, flags: hit.tcp_flags },
+                protocol::UDP => PacketPayload::Udp { source, destination },
+                protocol::ICMP | protocol::ICMPV6 => PacketPayload::Icmp(None),
+                other => PacketPayload::Other(other),
             },
             source: Ipv6Addr::from(hit.source).to_canonical(),
             destination: Ipv6Addr::from(hit.destination).to_canonical(),

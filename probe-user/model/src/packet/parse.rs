@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use probe_ebpf::{abi::Way, frames::Fragment};
 
 use super::{
-    Carries, Packet,
+    Packet, PacketPayload,
     print::{FLAGS, icmp_types},
 };
 use crate::document::{Problem, Problems, Rejected, Reported, Span, list_of, nearest};
@@ -34,7 +34,7 @@ struct Words<'t, 'p> {
 }
 
 /// An end of a packet: its address, and its port if it has one.
-type End = (IpAddr, Option<u16>, Span);
+type PacketEnd = (IpAddr, Option<u16>, Span);
 
 impl<'t, 'p> Words<'t, 'p> {
     fn new(text: &'t str, problems: &'p Problems) -> Self {
@@ -76,10 +76,10 @@ impl<'t, 'p> Words<'t, 'p> {
     fn packet(mut self) -> Result<Packet, Reported> {
         let (word, span) = self.expect("the protocol")?;
         let mut carries = match word {
-            "tcp" => Carries::Tcp { source: 0, destination: 0, flags: 0 },
-            "udp" => Carries::Udp { source: 0, destination: 0 },
-            "icmp" | "icmp6" | "icmpv6" => Carries::Icmp(None),
-            "protocol" => Carries::Other(self.number("the protocol's number", 0..=255)?),
+            "tcp" => PacketPayload::Tcp { source: 0, destination: 0, flags: 0 },
+            "udp" => PacketPayload::Udp { source: 0, destination: 0 },
+            "icmp" | "icmp6" | "icmpv6" => PacketPayload::Icmp(None),
+            "protocol" => PacketPayload::Other(self.number("the protocol's number", 0..=255)?),
             _ => {
                 let help = match nearest(word, PROTOCOLS) {
                     Some(meant) => format!("did you mean `{meant}`?"),
@@ -144,7 +144,7 @@ impl<'t, 'p> Words<'t, 'p> {
         })
     }
 
-    fn end_of(&mut self, what: &str) -> Result<End, Reported> {
+    fn end_of(&mut self, what: &str) -> Result<PacketEnd, Reported> {
         let (word, span) = self.expect(what)?;
         if let Ok(socket) = word.parse::<SocketAddr>() {
             return Ok((socket.ip(), Some(socket.port()), span));
@@ -204,13 +204,13 @@ impl<'t, 'p> Words<'t, 'p> {
     fn detail(&mut self, packet: &mut Packet, word: &str, span: Span) -> Result<(), Reported> {
         let types = icmp_types(packet.source);
         match &mut packet.carries {
-            Carries::Tcp { flags, .. } => {
+            PacketPayload::Tcp { flags, .. } => {
                 if let Some((_, bit)) = FLAGS.iter().find(|(flag, _)| *flag == word) {
                     *flags |= bit;
                     return Ok(());
                 }
             }
-            Carries::Icmp(kind) => {
+            PacketPayload::Icmp(kind) => {
                 if word == "type" {
                     *kind = Some(self.number("ICMP's type", 0..=255)?);
                     return Ok(());
@@ -220,12 +220,12 @@ impl<'t, 'p> Words<'t, 'p> {
                     return Ok(());
                 }
             }
-            Carries::Udp { .. } | Carries::Other(_) => {}
+            PacketPayload::Udp { .. } | PacketPayload::Other(_) => {}
         }
         let details: Vec<&str> = match packet.carries {
-            Carries::Tcp { .. } => FLAGS.iter().map(|(flag, _)| *flag).collect(),
-            Carries::Icmp(_) => types.iter().map(|(name, _)| *name).chain(["type"]).collect(),
-            Carries::Udp { .. } | Carries::Other(_) => Vec::new(),
+            PacketPayload::Tcp { .. } => FLAGS.iter().map(|(flag, _)| *flag).collect(),
+            PacketPayload::Icmp(_) => types.iter().map(|(name, _)| *name).chain(["type"]).collect(),
+            PacketPayload::Udp { .. } | PacketPayload::Other(_) => Vec::new(),
         };
         let known = || details.iter().copied().chain(OPTIONS);
         let help = match nearest(word, known()) {
@@ -238,12 +238,12 @@ impl<'t, 'p> Words<'t, 'p> {
     /// Requires ports if the packet shows them, and refuses them if it does not.
     fn with_ports(
         &self,
-        carries: Carries,
+        carries: PacketPayload,
         fragment: Fragment,
-        source: End,
-        destination: End,
-    ) -> Result<Carries, Reported> {
-        let has_ports = matches!(carries, Carries::Tcp { .. } | Carries::Udp { .. });
+        source: PacketEnd,
+        destination: PacketEnd,
+    ) -> Result<PacketPayload, Reported> {
+        let has_ports = matches!(carries, PacketPayload::Tcp { .. } | PacketPayload::Udp { .. });
         let shown = has_ports && fragment != Fragment::Later;
         for (address, port, span) in [source, destination] {
             match port {
@@ -264,20 +264,23 @@ impl<'t, 'p> Words<'t, 'p> {
         }
         let (from, to) = (source.1.unwrap_or(0), destination.1.unwrap_or(0));
         match carries {
-            Carries::Tcp { flags, .. } if fragment == Fragment::Later && flags != 0 => Err(self.refuse(
-                (0, 0).into(),
-                "a later fragment shows no flags",
-                "they are in the first one",
-                "leave them out",
-            )),
-            Carries::Icmp(Some(_)) if fragment == Fragment::Later => Err(self.refuse(
+            PacketPayload::Tcp { flags, .. } if fragment == Fragment::Later && flags != 0 => Err(self
+                .refuse(
+                    (0, 0).into(),
+                    "a later fragment shows no flags",
+                    "they are in the first one",
+                    "leave them out",
+                )),
+            PacketPayload::Icmp(Some(_)) if fragment == Fragment::Later => Err(self.refuse(
                 (0, 0).into(),
                 "a later fragment shows no type",
                 "it is in the first one",
                 "leave it out",
             )),
-            Carries::Tcp { flags, .. } => Ok(Carries::Tcp { source: from, destination: to, flags }),
-            Carries::Udp { .. } => Ok(Carries::Udp { source: from, destination: to }),
+            PacketPayload::Tcp { flags, .. } => {
+                Ok(PacketPayload::Tcp { source: from, destination: to, flags })
+            }
+            PacketPayload::Udp { .. } => Ok(PacketPayload::Udp { source: from, destination: to }),
             other => Ok(other),
         }
     }

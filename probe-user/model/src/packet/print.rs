@@ -11,7 +11,7 @@ use probe_ebpf::{
     frames::Fragment,
 };
 
-use super::{Carries, Packet};
+use super::{Packet, PacketPayload};
 
 impl fmt::Display for Packet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -20,21 +20,23 @@ impl fmt::Display for Packet {
             Fragment::Whole | Fragment::First => SocketAddr::new(address, port).to_string(),
         };
         match self.carries {
-            Carries::Tcp { source, destination, .. } => {
+            PacketPayload::Tcp { source, destination, .. } => {
                 write!(f, "tcp {} > {}", end(self.source, source), end(self.destination, destination))?;
             }
-            Carries::Udp { source, destination } => {
+            PacketPayload::Udp { source, destination } => {
                 write!(f, "udp {} > {}", end(self.source, source), end(self.destination, destination))?;
             }
-            Carries::Icmp(_) => write!(f, "icmp {} > {}", self.source, self.destination)?,
-            Carries::Other(number) => write!(f, "protocol {number} {} > {}", self.source, self.destination)?,
+            PacketPayload::Icmp(_) => write!(f, "icmp {} > {}", self.source, self.destination)?,
+            PacketPayload::Other(number) => {
+                write!(f, "protocol {number} {} > {}", self.source, self.destination)?;
+            }
         }
         match self.carries {
-            Carries::Tcp { flags, .. } if flags != 0 => {
+            PacketPayload::Tcp { flags, .. } if flags != 0 => {
                 let set = FLAGS.iter().filter(|(_, bit)| flags & bit != 0).map(|(word, _)| *word);
                 write!(f, " {}", set.collect::<Vec<_>>().join(","))?;
             }
-            Carries::Icmp(Some(number)) => {
+            PacketPayload::Icmp(Some(number)) => {
                 match icmp_types(self.source).iter().find(|(_, known)| *known == number) {
                     Some((word, _)) => write!(f, " {word}")?,
                     None => write!(f, " type {number}")?,

@@ -3,7 +3,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use probe_ebpf::{abi::Way, frames::Fragment};
 use proptest::prelude::*;
 
-use super::{Carries, Packet, parse};
+use super::{Packet, PacketPayload, parse};
 use crate::causes::drawn;
 
 #[test]
@@ -59,28 +59,28 @@ fn address() -> impl Strategy<Value = (IpAddr, IpAddr)> {
     ]
 }
 
-fn carries() -> impl Strategy<Value = Carries> {
+fn carries() -> impl Strategy<Value = PacketPayload> {
     prop_oneof![
-        any::<(u16, u16, u8)>().prop_map(|(source, destination, flags)| Carries::Tcp {
+        any::<(u16, u16, u8)>().prop_map(|(source, destination, flags)| PacketPayload::Tcp {
             source,
             destination,
             flags
         }),
-        any::<(u16, u16)>().prop_map(|(source, destination)| Carries::Udp { source, destination }),
-        any::<Option<u8>>().prop_map(Carries::Icmp),
+        any::<(u16, u16)>().prop_map(|(source, destination)| PacketPayload::Udp { source, destination }),
+        any::<Option<u8>>().prop_map(PacketPayload::Icmp),
         any::<u8>()
             .prop_filter("has words of its own", |n| ![1, 6, 17, 58].contains(n))
-            .prop_map(Carries::Other),
+            .prop_map(PacketPayload::Other),
     ]
 }
 
 /// Returns what a later fragment shows of it.
-fn hidden(carries: Carries) -> Carries {
+fn hidden(carries: PacketPayload) -> PacketPayload {
     match carries {
-        Carries::Tcp { .. } => Carries::Tcp { source: 0, destination: 0, flags: 0 },
-        Carries::Udp { .. } => Carries::Udp { source: 0, destination: 0 },
-        Carries::Icmp(_) => Carries::Icmp(None),
-        other @ Carries::Other(_) => other,
+        PacketPayload::Tcp { .. } => PacketPayload::Tcp { source: 0, destination: 0, flags: 0 },
+        PacketPayload::Udp { .. } => PacketPayload::Udp { source: 0, destination: 0 },
+        PacketPayload::Icmp(_) => PacketPayload::Icmp(None),
+        other @ PacketPayload::Other(_) => other,
     }
 }
 
@@ -111,11 +111,11 @@ proptest! {
         let mapped = |address: IpAddr| matches!(address, IpAddr::V6(v6) if v6.to_ipv4_mapped().is_some());
         prop_assume!(!mapped(packet.source) && !mapped(packet.destination));
         // These protocol numbers would be read as extension headers.
-        prop_assume!(!matches!(packet.carries, Carries::Other(0 | 43 | 44 | 51 | 60 | 135 | 139 | 140)));
+        prop_assume!(!matches!(packet.carries, PacketPayload::Other(0 | 43 | 44 | 51 | 60 | 135 | 139 | 140)));
         let met = Packet::of_frame(&packet.frame().bytes()).expect("whole").expect("IP");
         let said = match packet.carries {
-            Carries::Icmp(None) if packet.fragment != Fragment::Later => {
-                Carries::Icmp(Some(if packet.source.is_ipv4() { 8 } else { 128 }))
+            PacketPayload::Icmp(None) if packet.fragment != Fragment::Later => {
+                PacketPayload::Icmp(Some(if packet.source.is_ipv4() { 8 } else { 128 }))
             }
             other => other,
         };

@@ -1,6 +1,7 @@
 //! Policies: the file, its meaning, and the plan that it becomes.
 
 mod delay;
+mod file;
 mod model;
 pub mod narrow;
 mod parse;
@@ -14,13 +15,15 @@ mod topology;
 mod words;
 
 pub use delay::Delay;
-pub use model::{Action, Direction, Flows, Peer, Policy, Port, PortRange, Protocol, Rule};
+pub use file::Policy;
+pub use model::{Action, Direction, Flows, Peer, Port, PortRange, Protocol};
 pub use narrow::Narrowing;
-pub use parse::{RuleOptions, parse, part, reject_part};
-pub use parse::{read_parts, schema};
+#[cfg(feature = "clap")]
+pub use parse::RuleOptions;
+pub use parse::{parse, part, read_parts, reject_part, schema};
 pub use plan::{NodePlan, Plan};
 pub use resolve::{ResolveError, Targets, resolve};
 pub use role::{Namer, Role, Roles};
 pub use show::{PrintedPlan, rule_in_words};
-pub use terms::{PlannedRule, Terms};
+pub use terms::{PlannedRule, Rule, Terms};
 pub use topology::{Member, Shape, ShapeKind, Topology, Unheard};

@@ -1,4 +1,4 @@
-//! A policy as its author wrote it: with names and roles, not resolved yet.
+//! The terms of rules as their author wrote them: with names and roles, not resolved yet.
 
 use std::fmt;
 
@@ -6,36 +6,8 @@ use ipnet::IpNet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Role, Terms, Topology};
+use super::Role;
 use crate::cluster::{Node, Store};
-
-/// A policy file: a description, and at least one rule or topology.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Policy {
-    pub description: String,
-    /// Where two rules match a packet, the earlier one decides.
-    pub rules: Vec<Rule>,
-    /// Their rules come after all others.
-    pub topologies: Vec<Topology>,
-}
-
-impl Policy {
-    /// Returns the name of a part of the policy in messages. Parts are counted from 0, the rules first, then the topologies.
-    pub fn part(&self, origin: usize) -> String {
-        match origin.checked_sub(self.rules.len()) {
-            Some(topology) => format!("topology {}", topology + 1),
-            None => format!("rule {}", origin + 1),
-        }
-    }
-}
-
-/// One line of a policy.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rule {
-    pub node: Role,
-    /// The rule's terms. No peers means everyone, `"*"` in the file.
-    pub terms: Terms<Peer, Port>,
-}
 
 /// A peer that the node is cut from: an entry of the `peers` key.
 ///

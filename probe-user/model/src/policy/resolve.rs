@@ -11,7 +11,10 @@ pub use error::ResolveError;
 pub(super) use error::Why;
 pub use targets::Targets;
 
+use std::collections::BTreeSet;
+
 use super::{NodePlan, Plan, PlannedRule, Policy, Roles, Rule};
+use crate::cluster::{Inventory, Target};
 use targets::RuleTarget;
 
 /// Resolves a policy.
@@ -58,4 +61,40 @@ fn placed<'a>(
         }
     }
     if placed.is_empty() { Err(Why::OnlyItself { node: rule.node.clone() }) } else { Ok(placed) }
+}
+
+impl Policy {
+    /// Returns why the policy can never be resolved on this cluster, whichever node leads, and the fix. So a run can be refused before it
+    /// begins.
+    pub fn impossible_on(&self, cluster: &Inventory) -> Option<String> {
+        let targets = Targets { cluster: Some(cluster), local: Target::Local };
+        let mut first = None;
+        for roles in possible_roles(cluster) {
+            let Err(error) = resolve(self, &targets, &roles) else { return None };
+            first.get_or_insert(error);
+        }
+        first.map(|error| format!("{}; {}", error.why(), error.fix()))
+    }
+}
+
+/// Returns the roles that the nodes can have in a run: any node can lead, now and when the run began. One of the others is a synchronous
+/// standby, or all of them are.
+fn possible_roles(cluster: &Inventory) -> Vec<Roles> {
+    let nodes: BTreeSet<String> = cluster.names().into_iter().map(str::to_owned).collect();
+    let mut possible = Vec::new();
+    for leader in &nodes {
+        let others: BTreeSet<_> = nodes.iter().filter(|node| *node != leader).cloned().collect();
+        let one = others.iter().map(|node| BTreeSet::from([node.clone()]));
+        for sync in one.chain([others.clone()]) {
+            possible.extend(nodes.iter().map(|old_leader| Roles {
+                leader: Some(leader.clone()),
+                old_leader: Some(old_leader.clone()),
+                new_leader: None,
+                sync: sync.clone(),
+                old_sync: sync.clone(),
+                nofailover: cluster.patroni.nofailover.clone(),
+            }));
+        }
+    }
+    possible
 }

@@ -8,8 +8,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Action, Delay, Direction, Flows, Narrowing, Peer, Port, PortRange, Protocol, Role, Rule,
-    parse::{Part, Term},
+    Action, Delay, Direction, Flows, Narrowing, Peer, Port, PortRange, Protocol, Role,
+    parse::{ReadValue, Term},
 };
 use crate::{
     document::{Reported, Table},
@@ -33,12 +33,12 @@ macro_rules! terms {
         /// A rule whose terms know where they were written. If one term cannot be read, the others are still checked.
         #[derive(Debug)]
         pub(super) struct Draft {
-            pub(super) node: Part<Role>,
-            $(pub(super) $name: Part<<$type as Term>::Read>,)+
+            pub(super) node: ReadValue<Role>,
+            $(pub(super) $name: ReadValue<<$type as Term>::Read>,)+
         }
 
         impl Draft {
-            pub(super) fn read(node: Part<Role>, table: &Table<'_>) -> Self {
+            pub(super) fn read(node: ReadValue<Role>, table: &Table<'_>) -> Self {
                 Self { node, $($name: <$type as Term>::read(table, stringify!($name))),+ }
             }
 
@@ -146,6 +146,14 @@ terms! {
     interfaces: Vec<String>,
     "The interfaces on which the rule applies. The default is every interface that is up, but `lo` only if `loopback` is \
      `true`.";
+}
+
+/// One line of a policy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rule {
+    pub node: Role,
+    /// The rule's terms. No peers means everyone, `"*"` in the file.
+    pub terms: Terms<Peer, Port>,
 }
 
 /// One rule with everything resolved.

@@ -5,7 +5,7 @@ use std::{fmt, net::SocketAddr};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::ProbeMet;
+use super::{ProbeMet, RuleId};
 use crate::{cluster::Target, policy::Action};
 
 /// An edge before netsplit probes it. An edge is a node and a peer between which a rule cuts the traffic.
@@ -51,15 +51,6 @@ pub struct PlannedProbe {
     pub tries: u32,
     /// The largest number of hits of that rule that one try can cause. Some of them can come after its end.
     pub own_hits: u64,
-}
-
-/// A rule of a cut, and the node that it is enforced on.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, JsonSchema, Serialize, Deserialize)]
-pub struct RuleId {
-    /// The node that the rule is enforced on.
-    pub node: String,
-    /// The rule's place in the policy, from 0.
-    pub rule: usize,
 }
 
 /// What a probe sends.

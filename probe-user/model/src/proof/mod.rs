@@ -17,7 +17,7 @@ mod plan;
 mod power;
 mod probe;
 
-pub use edge::{Edge, EdgeVerdict, PlannedEdge, PlannedProbe, ProbeKind, RuleHits, RuleId};
+pub use edge::{Edge, EdgeVerdict, PlannedEdge, PlannedProbe, ProbeKind, RuleHits};
 pub use judge::edges;
 pub use plan::planned_edges;
-pub use probe::{EdgeProbe, ProbeMet};
+pub use probe::{EdgeProbe, ProbeMet, RuleId};

@@ -7,13 +7,12 @@ use std::{
 };
 
 use probe_ebpf::{
-    abi::{Carries, Hook, LOOPBACK_IFINDEX, Way},
+    abi::{Carries, Way},
     decode::tcp_flag::{ACK, FIN, SYN},
 };
 
 use super::{ProbeKind, ProbeMet, RuleId};
 use crate::{
-    clock::BootInstant,
     cluster::Target,
     policy::{NodePlan, Plan, PlannedRule},
     tables::{PacketContext, PacketQuery, RankedRule, Tables, compile},
@@ -33,14 +32,14 @@ const ANY_CLIENT_PORT: u16 = 40_000;
 
 /// One end of a probe.
 #[derive(Clone, Debug)]
-pub(super) struct End {
+pub(super) struct ProbeEnd {
     pub(super) target: Target,
     pub(super) address: IpAddr,
 }
 
 /// The path of a probe.
 pub(super) struct Path<'a> {
-    pub(super) client: &'a End,
+    pub(super) client: &'a ProbeEnd,
     pub(super) server: &'a Target,
     pub(super) to: SocketAddr,
     /// The port that the client must use, if the rule needs a certain one.
@@ -186,19 +185,8 @@ fn tables(rules: &[(bool, PlannedRule)], flags: u8) -> Option<Tables> {
     let ranked: Vec<_> = (0..)
         .zip(rules)
         .filter(|(_, (_, rule))| may_hit(rule))
-        .map(|(counter, (_, rule))| RankedRule {
-            rule,
-            since: BootInstant::default(),
-            deadline: BootInstant { ns: u64::MAX },
-            counter,
-            ingress: Hook::Tc,
-            // One index stands for every interface but `lo`. The probe shows which interface its packets really take.
-            bound_to: rule
-                .interfaces
-                .iter()
-                .map(|name| if name == "lo" { LOOPBACK_IFINDEX } else { LOOPBACK_IFINDEX + 1 })
-                .collect(),
-        })
+        // All interfaces but `lo` are alike here. The probe shows which one its packets really take.
+        .map(|(counter, (_, rule))| RankedRule::in_force(counter, rule))
         .collect();
     compile(&ranked).ok()
 }

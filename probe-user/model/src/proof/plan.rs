@@ -6,7 +6,7 @@ use ipnet::IpNet;
 
 use super::{
     PlannedEdge, PlannedProbe, ProbeMet,
-    path::{Decider, End, ExpectedResult, Path, Rules},
+    path::{Decider, ExpectedResult, Path, ProbeEnd, Rules},
 };
 use crate::{
     cluster::{Inventory, Node},
@@ -81,8 +81,11 @@ impl RuleOnNode<'_> {
         let addresses = [Some(IpAddr::from(Ipv4Addr::LOCALHOST)), own];
         let here = addresses.into_iter().flatten().find(|address| self.names(*address));
         let Some(address) = here else { return Vec::new() };
-        let end = End { target: self.node.target.clone(), address };
-        self.probes(&end, &end, self.own).into_iter().map(|probe| self.edge("lo", probe)).collect()
+        let end = ProbeEnd { target: self.node.target.clone(), address };
+        self.probes(|_| [end.clone(), end.clone()], self.own)
+            .into_iter()
+            .map(|probe| self.edge("lo", probe))
+            .collect()
     }
 
     fn names(&self, address: IpAddr) -> bool {
@@ -104,12 +107,12 @@ impl RuleOnNode<'_> {
             return vec![unknown("everyone")];
         }
         let nodes = cluster.map_or(&[][..], |cluster| &cluster.nodes);
-        let others = nodes.iter().filter(|other| other.name != self.node.node && self.names(other.address));
+        let is_named = |node: &&Node| node.addresses().any(|address| self.names(address));
+        let others = nodes.iter().filter(|other| other.name != self.node.node).filter(is_named);
         let mut edges: Vec<_> = others.flat_map(|other| self.peer(other)).collect();
         let known = |prefix: &&IpNet| {
-            let own =
-                prefix.addr().is_loopback() || self.own.is_some_and(|own| prefix.contains(&own.address));
-            own || nodes.iter().any(|node| prefix.contains(&node.address))
+            let mut addresses = nodes.iter().flat_map(Node::addresses);
+            prefix.addr().is_loopback() || addresses.any(|address| prefix.contains(&address))
         };
         let rest: Vec<_> = self.rule.peers.iter().filter(|prefix| !known(prefix)).collect();
         if rest.len() > MOST_PREFIXES {
@@ -130,21 +133,23 @@ impl RuleOnNode<'_> {
             let why = format!("{} and {} have addresses of different families", own.name, other.name);
             return vec![self.edge(&other.name, Err(why))];
         }
-        let here = End { target: self.node.target.clone(), address: own.address };
-        let there = End { target: other.transport.clone(), address: other.address };
-        let probes = if self.node_is_client() {
-            self.probes(&here, &there, Some(other))
-        } else {
-            self.probes(&there, &here, Some(own))
+        let (client, server) = if self.node_is_client() { (own, other) } else { (other, own) };
+        let ends = |port| {
+            // Patroni's REST API may have a network of its own.
+            let is_rest = port == server.rest_port && server.rest_address.is_some();
+            [client, server].map(|node| ProbeEnd {
+                target: node.transport.clone(),
+                address: node.rest_address.filter(|_| is_rest).unwrap_or(node.address),
+            })
         };
+        let probes = self.probes(ends, Some(server));
         probes.into_iter().map(|probe| self.edge(&other.name, probe)).collect()
     }
 
-    /// Returns a probe for each range of the service's ports.
+    /// Returns a probe for each range of the service's ports. `ends` returns the client and the server for a port.
     fn probes(
         &self,
-        client: &End,
-        server: &End,
+        ends: impl Fn(u16) -> [ProbeEnd; 2],
         service: Option<&Node>,
     ) -> Vec<Result<PlannedProbe, String>> {
         let rule = self.rule;
@@ -164,13 +169,12 @@ impl RuleOnNode<'_> {
             ranges if ranges.iter().any(|range| range.contains(EPHEMERAL)) => None,
             [range, ..] => Some(range.first),
         };
-        let to = |port| Path {
-            client,
-            to: SocketAddr::new(server.address, port),
-            from_port,
-            server: &server.target,
+        let probe = |port| {
+            let [client, server] = ends(port);
+            let to = SocketAddr::new(server.address, port);
+            self.probe(&Path { client: &client, to, from_port, server: &server.target })
         };
-        ports.into_iter().map(|port| self.probe(&to(port))).collect()
+        ports.into_iter().map(probe).collect()
     }
 
     fn probe(&self, path: &Path<'_>) -> Result<PlannedProbe, String> {

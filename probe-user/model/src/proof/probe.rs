@@ -5,8 +5,16 @@ use std::net::SocketAddr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::RuleId;
 use crate::clock::BootInstant;
+
+/// A rule of a cut, and the node that it is enforced on.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, JsonSchema, Serialize, Deserialize)]
+pub struct RuleId {
+    /// The node that the rule is enforced on.
+    pub node: String,
+    /// The rule's place in the policy, from 0.
+    pub rule: usize,
+}
 
 /// The result of a probe that netsplit sent to test an edge of a cut.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

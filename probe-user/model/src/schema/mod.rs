@@ -5,7 +5,7 @@ mod table;
 mod value;
 
 pub use derived::{inline, read, tidy, written};
-pub use table::{Key, Variant, also, has, says, table, variants};
+pub use table::{Key, TableKind, also, has, says, table, table_of_kinds};
 pub use value::{
     between, expression, flag, integer, interface, named, node, one_of, one_or_more, only_true, party, port,
     some_of, some_text, span, text,

@@ -12,7 +12,7 @@ pub struct Key {
 
 /// A kind of a table that has several kinds: how to recognise it, and its keys.
 #[derive(Clone, Debug)]
-pub struct Variant {
+pub struct TableKind {
     /// The condition that recognises this kind: a key, or a key's value.
     pub when: Value,
     /// Its keys, besides those that all kinds have.
@@ -46,29 +46,29 @@ pub fn table(description: &str, keys: &[Key]) -> Value {
 ///
 /// `properties` lists every key, because editors look there. Each kind then forbids the keys that it does not have, so that an
 /// error is about the key and not about the whole table.
-pub fn variants(description: &str, common: &[Key], variants: &[Variant]) -> Value {
+pub fn table_of_kinds(description: &str, common: &[Key], kinds: &[TableKind]) -> Value {
     let mut all = common.to_vec();
-    for key in variants.iter().flat_map(|variant| &variant.keys) {
+    for key in kinds.iter().flat_map(|kind| &kind.keys) {
         match all.iter_mut().find(|known| known.name == key.name) {
             Some(known) => widen(&mut known.value, &key.value),
             None => all.push(Key { required: false, ..key.clone() }),
         }
     }
     let mut schema = table(description, &all);
-    let kinds = variants.iter().map(|variant| {
+    let conditions = kinds.iter().map(|kind| {
         let differs = |key: &&Key| all.iter().any(|known| known.name == key.name && known.value != key.value);
-        let narrowed: Vec<Key> = variant.keys.iter().filter(differs).cloned().collect();
-        let names: Vec<_> = common.iter().chain(&variant.keys).map(|key| key.name).collect();
+        let narrowed: Vec<Key> = kind.keys.iter().filter(differs).cloned().collect();
+        let names: Vec<_> = common.iter().chain(&kind.keys).map(|key| key.name).collect();
         let mut then = json!({"propertyNames": {"enum": names}});
         if !narrowed.is_empty() {
             then["properties"] = properties(&narrowed);
         }
-        if variant.keys.iter().any(|key| key.required) {
-            then["required"] = required(&variant.keys);
+        if kind.keys.iter().any(|key| key.required) {
+            then["required"] = required(&kind.keys);
         }
-        json!({"if": variant.when, "then": then})
+        json!({"if": kind.when, "then": then})
     });
-    schema["allOf"] = kinds.collect();
+    schema["allOf"] = conditions.collect();
     schema
 }
 

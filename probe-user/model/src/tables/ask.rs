@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use probe_ebpf::{
     abi::{Carries, Hook, LOOPBACK_IFINDEX, RuleMask, Way},
     decode::{Family, Packet, protocol},
-    verdict::{Seat, Surroundings, Verdict, first_look, first_that_hits, judge},
+    verdict::{HookPoint, RuleMatch, Surroundings, first_look, first_that_hits, judge},
 };
 
 use super::Tables;
@@ -101,11 +101,15 @@ impl Tables {
     pub fn decide_packet(&self, packet: &Packet, context: &PacketContext, now: BootInstant) -> Option<usize> {
         let candidates = first_look(&self.ruleset, packet, context.way);
         let lookups = Lookups { tables: self, context };
-        let seat = Seat { way: context.way, hook: Hook::Tc, loopback: context.loopback };
-        match judge(&self.ruleset, &candidates, packet, seat, now.ns, &lookups) {
-            Verdict::None => None,
-            Verdict::Rule(rank) => Some(rank),
-            Verdict::Narrowed => first_that_hits(&self.ruleset, &candidates, packet, seat, now.ns, &lookups),
+        // The ruleset distinguishes only `lo` from all other interfaces.
+        let ifindex = if context.loopback { LOOPBACK_IFINDEX } else { 0 };
+        let point = HookPoint { way: context.way, hook: Hook::Tc, ifindex };
+        match judge(&self.ruleset, &candidates, packet, point, now.ns, &lookups) {
+            RuleMatch::None => None,
+            RuleMatch::Rule(rank) => Some(rank),
+            RuleMatch::Narrowed => {
+                first_that_hits(&self.ruleset, &candidates, packet, point, now.ns, &lookups)
+            }
         }
     }
 

@@ -7,8 +7,8 @@ use std::{
 
 use ipnet::{IpNet, Ipv6Net};
 use probe_ebpf::abi::{
-    self, Carries, Entry, Hook, MAX_CLASSES, MAX_DEADLINES, MAX_NARROWED, MAX_PEERS, MAX_RULES, NEVER_NS,
-    RuleMask, Ruleset, Sieve, Way, situation,
+    self, Carries, Entry, Hook, LOOPBACK_IFINDEX, MAX_CLASSES, MAX_DEADLINES, MAX_NARROWED, MAX_PEERS,
+    MAX_RULES, NEVER_NS, RuleMask, Ruleset, Sieve, Way, situation,
 };
 
 use crate::{
@@ -28,6 +28,21 @@ pub struct RankedRule<'a> {
     pub ingress: Hook,
     /// The interfaces that it is bound to; empty if it names none.
     pub bound_to: Vec<u32>,
+}
+
+impl<'a> RankedRule<'a> {
+    /// Returns a rule that is always in force. One index represents every interface that it names, except `lo`.
+    pub fn in_force(counter: u32, rule: &'a PlannedRule) -> Self {
+        let index = |name: &String| if name == "lo" { LOOPBACK_IFINDEX } else { LOOPBACK_IFINDEX + 1 };
+        Self {
+            rule,
+            since: BootInstant::default(),
+            deadline: BootInstant { ns: u64::MAX },
+            counter,
+            ingress: Hook::Tc,
+            bound_to: rule.interfaces.iter().map(index).collect(),
+        }
+    }
 }
 
 /// The contents of one bank of the datapath.
@@ -117,7 +132,7 @@ pub fn compile(rules: &[RankedRule<'_>]) -> Result<Tables, CompileError> {
         for &carries in payloads(*protocol, *flows) {
             ruleset.situations[situation(*way, carries)].insert(rank);
         }
-        let names_lo = ranked.bound_to.contains(&abi::LOOPBACK_IFINDEX);
+        let names_lo = ranked.bound_to.contains(&LOOPBACK_IFINDEX);
         if *loopback || names_lo {
             ruleset.loopback.insert(rank);
         }

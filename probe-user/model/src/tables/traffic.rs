@@ -46,12 +46,12 @@ pub struct Example {
 impl Tables {
     /// Returns a packet of the traffic that a rule decides, and that rule's rank; `None` if all packets pass.
     pub fn first_of(&self, traffic: &Traffic) -> Option<(usize, Example)> {
-        let cells = self.cells(traffic.peers);
+        let classes = self.address_classes(traffic.peers);
         let loopback = [false, true];
         loopback.into_iter().filter(|&lo| !lo || is_own(traffic.peers)).find_map(|loopback| {
             [Way::Ingress, Way::Egress].into_iter().find_map(|way| {
-                self.with_ports(traffic, &cells, way, loopback)
-                    .or_else(|| self.without_ports(traffic, &cells, way, loopback))
+                self.with_ports(traffic, &classes, way, loopback)
+                    .or_else(|| self.without_ports(traffic, &classes, way, loopback))
             })
         })
     }
@@ -59,7 +59,7 @@ impl Tables {
     fn with_ports(
         &self,
         traffic: &Traffic,
-        cells: &[Cell],
+        classes: &[AddressClass],
         way: Way,
         loopback: bool,
     ) -> Option<(usize, Example)> {
@@ -72,13 +72,13 @@ impl Tables {
             let ports = self.own(own.clone()).and(&self.peer(peer.clone()));
             for carries in [Carries::TcpNew, Carries::TcpEstablished, Carries::Udp] {
                 let mut left = ports.and(&rules.situations[situation(way, carries)]);
-                left = self.at(left, cells, loopback);
+                left = self.at(left, classes, loopback);
                 let Some(rank) = left.pop() else { continue };
                 let has =
                     |masks: &[RuleMask; MAX_CLASSES], class: u16| masks[usize::from(class)].contains(rank);
                 let own = likely(own, |port| has(&rules.own_ports, rules.own_class[usize::from(port)]))?;
                 let peer = likely(peer, |port| has(&rules.peer_ports, rules.peer_class[usize::from(port)]))?;
-                return self.proof(cells, rank, way, carries, Some((own, peer)), loopback);
+                return self.proof(classes, rank, way, carries, Some((own, peer)), loopback);
             }
         }
         None
@@ -88,7 +88,7 @@ impl Tables {
     fn without_ports(
         &self,
         traffic: &Traffic,
-        cells: &[Cell],
+        classes: &[AddressClass],
         way: Way,
         loopback: bool,
     ) -> Option<(usize, Example)> {
@@ -97,15 +97,15 @@ impl Tables {
                 return None;
             }
             let rules = self.ruleset.portless.and(&self.ruleset.situations[situation(way, carries)]);
-            let rank = self.at(rules, cells, loopback).pop()?;
-            self.proof(cells, rank, way, carries, None, loopback)
+            let rank = self.at(rules, classes, loopback).pop()?;
+            self.proof(classes, rank, way, carries, None, loopback)
         })
     }
 
     /// Returns those of the rules that match some of the peers, on `lo` or elsewhere.
-    fn at(&self, rules: RuleMask, cells: &[Cell], loopback: bool) -> RuleMask {
+    fn at(&self, rules: RuleMask, classes: &[AddressClass], loopback: bool) -> RuleMask {
         let place = if loopback { &self.ruleset.loopback } else { &self.ruleset.wire };
-        let peers = cells.iter().fold(self.ruleset.any_peer, |all, cell| all.or(&cell.rules));
+        let peers = classes.iter().fold(self.ruleset.any_peer, |all, class| all.or(&class.rules));
         let interfaces = self.interfaces_of(loopback).or(&self.ruleset.any_interface);
         rules.and(place).and(&peers).and(&interfaces)
     }
@@ -113,15 +113,15 @@ impl Tables {
     /// Builds the packet for which this rule was found, and asks the tables about it as the eBPF programs would.
     fn proof(
         &self,
-        cells: &[Cell],
+        classes: &[AddressClass],
         rank: usize,
         way: Way,
         carries: Carries,
         ports: Option<(u16, u16)>,
         loopback: bool,
     ) -> Option<(usize, Example)> {
-        let here = |cell: &&Cell| self.ruleset.any_peer.contains(rank) || cell.rules.contains(rank);
-        let peer = cells.iter().find(here)?.like;
+        let here = |class: &&AddressClass| self.ruleset.any_peer.contains(rank) || class.rules.contains(rank);
+        let peer = classes.iter().find(here)?.like;
         let example = Example { way, carries, peer, ports, loopback };
         self.answer(&example.query()).map(|rank| (rank, example))
     }
@@ -134,8 +134,8 @@ impl Tables {
         union(&self.ruleset.peer_class, &self.ruleset.peer_ports, ports)
     }
 
-    /// Divides addresses at the boundaries of the rules' prefixes. All addresses of a cell match the same rules.
-    fn cells(&self, peers: IpNet) -> Vec<Cell> {
+    /// Divides addresses at the boundaries of the rules' prefixes. All addresses of a class match the same rules.
+    fn address_classes(&self, peers: IpNet) -> Vec<AddressClass> {
         let whole = mapped(&peers);
         let is_v6 = matches!(peers, IpNet::V6(_));
         let mut starts: Vec<(u128, RuleMask)> = Vec::new();
@@ -170,20 +170,22 @@ impl Tables {
         // Nothing begins after the last address of all.
         close_before(last, &mut open, &mut start);
         let behind = starts.iter().skip(1).map(|(at, _)| *at).chain([last]).collect::<Vec<_>>();
-        let cells = starts.into_iter().zip(behind).map(|((first, rules), next)| {
-            // No packet has the unspecified address, so the next one is taken if the cell has more.
+        let classes = starts.into_iter().zip(behind).map(|((first, rules), next)| {
+            // No packet has the unspecified address, so the next one is taken if the class has more.
             let is_no_host = Ipv6Addr::from(first).to_canonical().is_unspecified() && next > first + 1;
             let address = Ipv6Addr::from(if is_no_host { first + 1 } else { first });
             let like = address.to_ipv4_mapped().filter(|_| !is_v6).map_or(IpAddr::V6(address), IpAddr::V4);
-            Cell { like, rules }
+            AddressClass { like, rules }
         });
         // The tables have mapped IPv4 addresses only for IPv4 packets; no IPv6 packet has one.
-        cells.filter(|cell| !matches!(cell.like, IpAddr::V6(v6) if v6.to_ipv4_mapped().is_some())).collect()
+        classes
+            .filter(|class| !matches!(class.like, IpAddr::V6(v6) if v6.to_ipv4_mapped().is_some()))
+            .collect()
     }
 }
 
 /// Addresses that match the same rules.
-struct Cell {
+struct AddressClass {
     /// One of them.
     like: IpAddr,
     /// The peer-bound rules that they match.

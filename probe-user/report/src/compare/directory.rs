@@ -9,7 +9,7 @@ use crate::{
     lanes::lanes,
 };
 use netsplit_judge::{
-    compare::{Comparison, JournalEntry, Run, read_journal},
+    compare::{Comparison, ComparisonJournalEntry, Run, read_journal},
     recorder::{EVENTS_FILE, read_events},
     verdict::name,
 };
@@ -63,7 +63,7 @@ fn pictures(directory: &Path, comparison: &Comparison) -> Pictures {
 pub fn rebuild(directory: &Path) -> Result<(Comparison, Paths), SeriesError> {
     let entries = read_journal(directory)?;
     let names = entries.iter().filter_map(|entry| match entry {
-        JournalEntry::Ran { directory: run, .. } => Some(run.as_str()),
+        ComparisonJournalEntry::Ran { directory: run, .. } => Some(run.as_str()),
         _ => None,
     });
     let mut pictures = Pictures::new();

@@ -2,7 +2,7 @@
 
 use super::table::{Section, number};
 use netsplit_judge::{
-    compare::{Cell, Spread, Strength, Unit},
+    compare::{Combination, Spread, Strength, Unit},
     record::WRITE_PAUSE,
 };
 
@@ -57,7 +57,7 @@ pub(super) fn short(section: &Section<'_>) -> String {
 }
 
 fn answer<'s>(question: &Question, section: &Section<'s>) -> Option<String> {
-    let spread = |cell: &&'s Cell| Some((cell.level(), cell.spreads.get(question.measure)?));
+    let spread = |cell: &&'s Combination| Some((cell.level(), cell.spreads.get(question.measure)?));
     let spreads: Vec<_> = section.cells.iter().filter_map(spread).collect();
     let row = section.rows.iter().find(|row| row.measure.name == question.measure);
     match row {

@@ -4,13 +4,15 @@
 use std::collections::BTreeMap;
 
 use crate::figures;
-use netsplit_judge::compare::{Cell, Comparison, Difference, Given, Named, Reading, Spread, Strength, Unit};
+use netsplit_judge::compare::{
+    Combination, Comparison, Difference, Given, Named, Reading, Spread, Strength, Unit,
+};
 use netsplit_model::{clock::in_seconds, policy::Action};
 
 pub(super) struct Section<'c> {
     /// The levels of the other factors.
     pub(super) given: Vec<Given>,
-    pub(super) cells: Vec<&'c Cell>,
+    pub(super) cells: Vec<&'c Combination>,
     /// One row for each measure that is not quiet.
     pub(super) rows: Vec<Row<'c>>,
     /// The comparison of each pair of cells, for each measure that has a row.
@@ -37,7 +39,7 @@ pub(super) fn heading(given: &[Given]) -> String {
 
 pub(super) fn sections(comparison: &Comparison) -> Vec<Section<'_>> {
     let Some(first) = comparison.factors.first() else { return Vec::new() };
-    let mut by_others: Vec<(&[String], Vec<&Cell>)> = Vec::new();
+    let mut by_others: Vec<(&[String], Vec<&Combination>)> = Vec::new();
     for cell in &comparison.cells {
         let others = cell.levels.get(1..).unwrap_or_default();
         match by_others.iter_mut().find(|(known, _)| *known == others) {
@@ -57,7 +59,7 @@ fn table<'c>(
     comparison: &'c Comparison,
     factor: &str,
     given: Vec<Given>,
-    cells: Vec<&'c Cell>,
+    cells: Vec<&'c Combination>,
 ) -> Section<'c> {
     let (mut rows, mut all, mut quiet) = (Vec::new(), Vec::new(), Vec::new());
     for measure in &comparison.measures {
@@ -69,7 +71,7 @@ fn table<'c>(
         let differences: Vec<_> = differences
             .filter(|one| one.measure == measure.name && one.factor == factor && one.given == given)
             .collect();
-        let words = |cell: &&Cell| {
+        let words = |cell: &&Combination| {
             cell.spreads.get(&measure.name).map_or_else(|| "–".to_owned(), |one| spread(one, measure.unit))
         };
         rows.push(Row {
@@ -84,7 +86,7 @@ fn table<'c>(
 }
 
 /// Returns whether a measure is zero or unknown in all runs of a cell.
-fn is_quiet(cell: &Cell, measure: &str) -> bool {
+fn is_quiet(cell: &Combination, measure: &str) -> bool {
     let quiet = |reading: &Reading| match reading {
         Reading::Number(number) => number.abs() < 1e-9,
         Reading::Never(_) => false,
@@ -165,7 +167,7 @@ fn what_it_does(action: &str) -> Option<String> {
     Some(format!("{word}: {}", action.effect()))
 }
 
-pub(super) fn worst(comparison: &Comparison) -> Vec<figures::Shown> {
+pub(super) fn worst(comparison: &Comparison) -> Vec<figures::ReportFigure> {
     let runs = comparison.cells.iter().flat_map(|cell| &cell.runs).filter(|run| run.counts);
     let known = runs.filter_map(|run| {
         Some((run.directory.as_str(), Some(run.directory.as_str()), run.figures.as_ref()?))

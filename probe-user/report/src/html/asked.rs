@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::{RunData, anchor, class};
+use super::{RunData, anchor, signature};
 use crate::{
     figures, left_behind,
     page::{figure, paragraphs, prose},
@@ -20,10 +20,10 @@ pub(super) fn header(run: &RunData<'_>) -> Markup {
     let (word, tone) = verdict_word(result.verdict);
     let warning = warning(result);
     html! {
-        h1 { (result.scenario) ": " span class=(class(tone)) { (word) } }
+        h1 { (result.scenario) ": " span class=(tone.class()) { (word) } }
         p.asked { (prose(&result.title)) }
         (figures::in_html(figures::of_run(&result.figures, NUMBERS.map(|number| format!("#{}", anchor(number))))))
-        div class={ "verdict " (class(tone)) } {
+        div class={ "verdict " (tone.class()) } {
             p { strong { (word) } span.told { (verdict_sentence(result)) } }
             @for line in left_behind::lines(result) { p { strong { (prose(&line)) } } }
             p.told { (story(run)) }
@@ -37,6 +37,7 @@ pub(super) fn header(run: &RunData<'_>) -> Markup {
         @if let Some(document) = &result.document { p { "The procedure says: " em { (prose(document)) } } }
         @for sentence in deviations(result) { p.change { (prose(&sentence)) } }
         @if let Some(started) = result.started { p.quiet { "Run " code { (result.id) } ", begun " (format!("{started:.0}")) "." } }
+        (signature(result.environment.as_slice()))
     }
 }
 

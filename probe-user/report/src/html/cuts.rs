@@ -12,7 +12,7 @@ use netsplit_judge::{
     verdict::{RuleResult, proof},
 };
 use netsplit_model::{
-    events::{Event, Kind},
+    events::{Event, EventKind},
     proof::EdgeVerdict,
 };
 
@@ -78,7 +78,7 @@ fn counted(run: &RunData<'_>, cut: &RuleResult) -> (Option<usize>, Option<usize>
 }
 
 fn probes(run: &RunData<'_>) -> Vec<usize> {
-    let probes = run.ordered.iter().filter(|event| event.kind() == Kind::Probe);
+    let probes = run.ordered.iter().filter(|event| event.kind() == EventKind::Probe);
     probes.filter_map(|event| event.line).collect()
 }
 

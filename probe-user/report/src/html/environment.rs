@@ -51,3 +51,35 @@ pub(crate) fn facts(environment: &Environment) -> Markup {
     };
     table("What it ran on", &["", ""], &rows)
 }
+
+/// Returns what was tested and by which versions, with lines for a signature. Only paper shows it.
+pub(crate) fn signature(environments: &[Environment]) -> Markup {
+    let versions = |on: &Environment| {
+        let each = on.versions.iter().map(|(program, version)| format!("{program} {version}"));
+        each.collect::<Vec<_>>().join(", ")
+    };
+    html! {
+        div.signature {
+            @for on in environments { p { "Tested: the cluster " code { (on.cluster) } " (" (versions(on)) ")." } }
+            p.lines { @for line in ["Date", "Name", "Signature"] { span { (line) } } }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::events::ClockOffset;
+
+    #[test]
+    fn a_host_is_described_by_its_kernel_its_clock_and_the_way_to_it() {
+        for (ahead_us, error_us, through, words) in [
+            (1500, 62, None, "Linux 6.1.0, clock +1.500 ms (± 0.062 ms)"),
+            (-20, 7, Some("ssh:db1"), "Linux 6.1.0, clock -0.020 ms (± 0.007 ms), reached through ssh:db1"),
+        ] {
+            let (kernel, through) = ("6.1.0".to_owned(), through.map(str::to_owned));
+            let seen = HostSeen { kernel, clock: ClockOffset { ahead_us, error_us }, through };
+            assert_eq!(host_in_words(&seen), words);
+        }
+    }
+}

@@ -1,18 +1,18 @@
 //! The events that the page links to, in the order of the record. The events between them are only counted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
 
-use super::RunData;
-use crate::{page::table, timeline::signed};
+use super::{RunData, cuts, happened, numbers};
+use crate::{page::table, timeline::signed, trace};
 use netsplit_model::{events::Event, visible::in_short};
 
 /// The longest payload that a cell shows; `events.jsonl` has all of it.
 const LONGEST: usize = 200;
 
 pub(super) fn section(run: &RunData<'_>) -> Markup {
-    let wanted = run.lines();
+    let wanted = linked(run);
     let shown = |event: &Event| event.line.is_some_and(|line| wanted.contains(&line));
     let mut folded: BTreeMap<String, usize> = BTreeMap::new();
     let mut rows = Vec::new();
@@ -37,6 +37,20 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
             &html! { @for one in &rows { (one) } }
         ))
     }
+}
+
+/// Returns the lines of all events that the page links to.
+fn linked(run: &RunData<'_>) -> BTreeSet<usize> {
+    let spans = run.lanes.rows.iter().flat_map(|lane| lane.spans.iter().filter_map(|span| span.line));
+    let marks = run.lanes.rows.iter().flat_map(|lane| lane.marks.iter().filter_map(|mark| mark.line));
+    let transitions = run.result.transitions.iter();
+    let causes = transitions.filter_map(|one| trace::of_transition(run.ordered, one)?.line);
+    let judged = run.result.expectations.iter().filter_map(|one| run.line_at(one.at_s));
+    let mut lines: BTreeSet<usize> = spans.chain(marks).chain(causes).chain(judged).collect();
+    lines.extend(numbers::lines(run));
+    lines.extend(cuts::lines(run));
+    lines.extend(happened::lines(run));
+    lines
 }
 
 fn left_out(folded: &mut BTreeMap<String, usize>) -> Option<Markup> {

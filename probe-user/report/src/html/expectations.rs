@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::{RunData, line_link, picture::pin};
 use crate::{page::table, timeline::signed};
-use netsplit_judge::scenario::Verdict;
+use netsplit_judge::scenario::ExpectationVerdict;
 
 pub(super) fn section(run: &RunData<'_>) -> Markup {
     let all = &run.result.expectations;
@@ -14,9 +14,9 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
     let rows = html! {
         @for (index, one) in all.iter().enumerate() {
             @let (symbol, class, word) = match one.verdict {
-                Verdict::Pass => ("✓", "good", "met"),
-                Verdict::Fail => ("✗", "bad", "not met"),
-                Verdict::Error => ("?", "change", "not judged"),
+                ExpectationVerdict::Pass => ("✓", "good", "met"),
+                ExpectationVerdict::Fail => ("✗", "bad", "not met"),
+                ExpectationVerdict::Error => ("?", "change", "not judged"),
             };
             tr {
                 th scope="row" { (one.name) }

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::{RunData, class, line_link};
+use super::{RunData, line_link};
 use crate::{
     Tone, line,
     page::table,
@@ -20,7 +20,7 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
     let rows = html! {
         @for one in &lines {
             @let event = behind.iter().find(|(known, _)| known == one).and_then(|(_, event)| event.line);
-            tr class=(class(one.tone)) {
+            tr class=(one.tone.class()) {
                 td.n { (signed(one.at_s)) " s" }
                 td { span aria-hidden="true" { (one.tone.symbol()) } }
                 td { (one.subject) }

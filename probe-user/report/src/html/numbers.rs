@@ -9,7 +9,7 @@ use crate::{
     trace,
 };
 use netsplit_judge::record::TransitionKind;
-use netsplit_model::events::{ClientWrite, Event, Kind, WriteOutcome};
+use netsplit_model::events::{ClientWrite, Event, EventKind, WriteOutcome};
 
 pub(super) fn section(run: &RunData<'_>) -> Markup {
     let rows = html! {
@@ -56,7 +56,7 @@ fn kind(event: &Event) -> String {
 fn behind<'a>(run: &RunData<'a>, name: &str) -> Vec<&'a Event> {
     let metrics = &run.result.metrics;
     let moment = |at_s: Option<f64>| at_s.and_then(|at_s| run.at(at_s)).into_iter();
-    let all = |kind: Kind| run.ordered.iter().copied().filter(move |event| event.kind() == kind);
+    let all = |kind: EventKind| run.ordered.iter().copied().filter(move |event| event.kind() == kind);
     let writes = |outcome: WriteOutcome| {
         let ended =
             |event: &&Event| event.after::<ClientWrite>().is_some_and(|write| write.outcome == outcome);
@@ -76,24 +76,26 @@ fn behind<'a>(run: &RunData<'a>, name: &str) -> Vec<&'a Event> {
         "node out of service" => moment(metrics.member_lost_s).collect(),
         "node back in service" => moment(metrics.member_back_s).collect(),
         "node back after revert" if metrics.member_back_after_revert_s.is_some() => {
-            let last = run.ordered.iter().rev().copied().find(|event| event.kind() == Kind::Reverted);
+            let last = run.ordered.iter().rev().copied().find(|event| event.kind() == EventKind::Reverted);
             last.into_iter().chain(moment(metrics.member_back_s)).collect()
         }
         "a standby's stream broke" => moment(metrics.streaming_lost_s).collect(),
         "an open session hung" if metrics.clients.session_hung_s.is_some() => {
-            all(Kind::OpenSession).collect()
+            all(EventKind::OpenSession).collect()
         }
-        "open sessions ended" if metrics.clients.sessions_ended.is_some() => all(Kind::OpenSession).collect(),
-        "new connections met" => all(Kind::Port).collect(),
-        "REST API requests met" => all(Kind::Rest).collect(),
+        "open sessions ended" if metrics.clients.sessions_ended.is_some() => {
+            all(EventKind::OpenSession).collect()
+        }
+        "new connections met" => all(EventKind::Port).collect(),
+        "REST API requests met" => all(EventKind::Rest).collect(),
         "two writable primaries" => {
             causes_of(&[TransitionKind::TwoPrimariesBegin, TransitionKind::TwoPrimariesEnd])
         }
         "writes acknowledged" => writes(WriteOutcome::Acknowledged),
         "write attempts failed" => writes(WriteOutcome::Failed),
-        "writes of unknown fate" => writes(WriteOutcome::Unknown),
-        "acknowledged writes lost" if metrics.writes_lost.is_some() => all(Kind::RowsFound).collect(),
-        "writes duplicated" if metrics.writes_duplicated.is_some() => all(Kind::RowsFound).collect(),
+        "writes with an unknown result" => writes(WriteOutcome::Unknown),
+        "acknowledged writes lost" if metrics.writes_lost.is_some() => all(EventKind::RowsFound).collect(),
+        "writes duplicated" if metrics.writes_duplicated.is_some() => all(EventKind::RowsFound).collect(),
         "WAL timeline" => causes_of(&[TransitionKind::TimelineGrew]),
         _ => Vec::new(),
     }

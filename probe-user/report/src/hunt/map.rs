@@ -1,6 +1,6 @@
 //! The map of the cuts that were tried: a row for each kind of packets, a column for what becomes of them.
 
-use netsplit_judge::hunt::{Cell, CutAction, DIRECTIONS, HuntResult, Ports};
+use netsplit_judge::hunt::{CutAction, CutSummary, DIRECTIONS, HuntResult, Ports};
 use netsplit_model::policy::Direction;
 
 pub(super) const HEADINGS: [&str; 7] =
@@ -26,7 +26,7 @@ pub(super) fn rows(result: &HuntResult) -> Vec<[String; 7]> {
     rows
 }
 
-fn field(cells: &[&Cell], action: CutAction) -> String {
+fn field(cells: &[&CutSummary], action: CutAction) -> String {
     let cells = || cells.iter().filter(|cell| cell.cut.action == action);
     let (hurt, ran) = cells().fold((0, 0), |(hurt, ran), cell| (hurt + cell.hurt, ran + cell.ran));
     match cells().filter_map(|cell| cell.worst).min() {

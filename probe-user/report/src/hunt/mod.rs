@@ -11,9 +11,8 @@ use owo_colors::Style;
 use crate::{
     Paint,
     directory::link,
-    figures::{Shown, in_markdown, in_terminal, worst as worst_of},
-    markdown::plain,
-    table::ruled,
+    figures::{ReportFigure, in_markdown, in_terminal, worst as worst_of},
+    table::{plain, ruled},
 };
 use netsplit_judge::{
     hunt::{Find, HuntResult},
@@ -109,7 +108,7 @@ fn summary(result: &HuntResult) -> Vec<String> {
 /// A healthy cluster on an idle machine lets no client wait as long as this.
 const BUSY_S: f64 = 1.0;
 
-fn worst(result: &HuntResult) -> Vec<Shown> {
+fn worst(result: &HuntResult) -> Vec<ReportFigure> {
     let each = result.finds.iter();
     worst_of(&each.map(|find| (find.id.as_str(), Some(find.directory.as_str()), &find.figures)))
 }

@@ -3,7 +3,7 @@
 
 use super::{Band, BandKind, CLUSTER, Lane, Record, track::Tracks};
 use netsplit_judge::record::{View, two_primaries};
-use netsplit_model::events::{Kind, Shown, State};
+use netsplit_model::events::{EventKind, LaneState, State};
 
 pub(super) const WRITABLE: &str = "Accepts writes";
 pub(super) const SERVED: &str = "HAProxy's primary";
@@ -18,10 +18,10 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
             tracks.take(event);
         }
         match event.kind() {
-            Kind::Inside => tracks.see(event, Kind::Inside, WRITABLE, writable_by(&view)),
-            Kind::Server => {
+            EventKind::Inside => tracks.see(event, EventKind::Inside, WRITABLE, writable_by(&view)),
+            EventKind::Server => {
                 if let Some(nodes) = view.served_as_primary() {
-                    tracks.see(event, Kind::Server, SERVED, served_by(&nodes));
+                    tracks.see(event, EventKind::Server, SERVED, served_by(&nodes));
                 }
             }
             _ => {}
@@ -30,25 +30,25 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
     tracks.lanes().collect()
 }
 
-fn writable_by(view: &View) -> Shown {
+fn writable_by(view: &View) -> LaneState {
     match view.writable().as_slice() {
         // A node that is not seen may be writable.
-        [] if !view.unseen.is_empty() => Shown::nothing(),
-        [] if view.standby_cluster => Shown::new(State::Well, "none: a standby cluster"),
+        [] if !view.unseen.is_empty() => LaneState::nothing(),
+        [] if view.standby_cluster => LaneState::new(State::Well, "none: a standby cluster"),
         [one] if view.standby_cluster => {
-            Shown::new(State::Odd, format!("{one}, although this is a standby cluster"))
+            LaneState::new(State::Odd, format!("{one}, although this is a standby cluster"))
         }
-        [] => Shown::new(State::Bad, "none"),
-        [one] => Shown::new(State::Lead, one),
-        several => Shown::new(State::Alarm, format!("TWO WRITABLE PRIMARIES: {}", several.join(" and "))),
+        [] => LaneState::new(State::Bad, "none"),
+        [one] => LaneState::new(State::Lead, one),
+        several => LaneState::new(State::Alarm, format!("TWO WRITABLE PRIMARIES: {}", several.join(" and "))),
     }
 }
 
-fn served_by(nodes: &[&str]) -> Shown {
+fn served_by(nodes: &[&str]) -> LaneState {
     match nodes {
-        [] => Shown::new(State::Bad, "none"),
-        [one] => Shown::new(State::Lead, *one),
-        several => Shown::new(State::Odd, several.join(" and ")),
+        [] => LaneState::new(State::Bad, "none"),
+        [one] => LaneState::new(State::Lead, *one),
+        several => LaneState::new(State::Odd, several.join(" and ")),
     }
 }
 

@@ -10,24 +10,20 @@ mod cut;
 mod marks;
 mod model;
 mod node;
+mod record;
 mod scenario;
 #[cfg(test)]
 mod tests;
 mod track;
 mod writes;
 
-pub(crate) use model::{Band, BandKind, Bin, Lane, Lanes, Mark, Plot, Point, Span};
+pub(crate) use model::{
+    Band, BandKind, Bin, CLIENTS, CLUSTER, CUT_OF, DONE, Lane, Lanes, Mark, Plot, Point, Span,
+};
+use record::Record;
 
-use netsplit_judge::record::{View, Zero, in_order, transitions, zero};
-use netsplit_model::events::{Environment, Event, OfKind};
-
-/// The group of the lanes for the scenario's steps and the cuts.
-pub(crate) const DONE: &str = "What was done";
-/// The beginning of a cut lane's name; the node follows.
-pub(crate) const CUT_OF: &str = "Cut of ";
-/// The group of the lanes of the cluster as a whole.
-pub(crate) const CLUSTER: &str = "Cluster";
-pub(crate) const CLIENTS: &str = "Clients";
+use netsplit_judge::record::{View, in_order, transitions, zero};
+use netsplit_model::events::{Environment, Event};
 
 /// Returns the lanes of a run; none if there are no events.
 pub(crate) fn lanes(events: &[Event]) -> Lanes {
@@ -50,31 +46,6 @@ pub(crate) fn lanes(events: &[Event]) -> Lanes {
     bands.extend(cluster::bands(&record));
     marks::place(&mut rows, &record, &transitions(events));
     Lanes { rows, bands, from_s, to_s }
-}
-
-/// A run's events, sorted by the boot clock, and the zero of its seconds.
-struct Record<'e> {
-    zero: Zero,
-    events: &'e [&'e Event],
-}
-
-impl<'e> Record<'e> {
-    /// Returns the events with payloads of this type.
-    fn of<T: OfKind + 'e>(&self) -> impl Iterator<Item = (&'e Event, &'e T)> {
-        self.events.iter().filter_map(|event| Some((*event, event.after()?)))
-    }
-
-    fn at(&self, event: &Event) -> f64 {
-        self.zero.seconds(event.boot_ns)
-    }
-
-    fn begin_s(&self) -> f64 {
-        self.events.first().map_or(0.0, |event| self.at(event))
-    }
-
-    fn end_s(&self) -> f64 {
-        self.events.last().map_or(0.0, |event| self.at(event))
-    }
 }
 
 /// Returns the nodes in the order of the inventory, then other nodes that were seen.

@@ -3,6 +3,14 @@
 use crate::Tone;
 use netsplit_model::events::State;
 
+/// The group of the lanes for the scenario's steps and the cuts.
+pub(crate) const DONE: &str = "What was done";
+/// The beginning of a cut lane's name; the node follows.
+pub(crate) const CUT_OF: &str = "Cut of ";
+/// The group of the lanes of the cluster as a whole.
+pub(crate) const CLUSTER: &str = "Cluster";
+pub(crate) const CLIENTS: &str = "Clients";
+
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Lanes {
     /// The lanes; those of one group are next to each other.

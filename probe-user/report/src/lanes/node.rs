@@ -2,7 +2,7 @@
 
 use super::{Lane, Record, track::Tracks};
 use netsplit_judge::record::View;
-use netsplit_model::events::{Kind, Shown, State};
+use netsplit_model::events::{EventKind, LaneState, State};
 
 pub(super) const ROLE: &str = "Role in the DCS";
 pub(super) const HAPROXY: &str = "HAProxy sends";
@@ -18,12 +18,12 @@ pub(super) fn lanes(record: &Record<'_>, node: &str) -> Vec<Lane> {
             tracks.take(event);
         }
         match event.kind() {
-            Kind::Server if here => {
-                tracks.see(event, Kind::Server, HAPROXY, sent_by_haproxy(&view, node));
+            EventKind::Server if here => {
+                tracks.see(event, EventKind::Server, HAPROXY, sent_by_haproxy(&view, node));
             }
-            kind if kind == Kind::LeaderKey || kind == Kind::MemberKey && here => {
+            kind if kind == EventKind::LeaderKey || kind == EventKind::MemberKey && here => {
                 if let Some(role) = role_of(&view, node) {
-                    tracks.see(event, Kind::MemberKey, ROLE, role);
+                    tracks.see(event, EventKind::MemberKey, ROLE, role);
                 }
             }
             _ => {}
@@ -33,30 +33,30 @@ pub(super) fn lanes(record: &Record<'_>, node: &str) -> Vec<Lane> {
 }
 
 /// Returns the node's role in the DCS; `None` until its own key or the leader's was seen.
-fn role_of(view: &View, node: &str) -> Option<Shown> {
+fn role_of(view: &View, node: &str) -> Option<LaneState> {
     let leads = view.holder() == Some(node);
     Some(match (view.members.get(node), leads) {
-        (Some(None), true) => Shown::new(State::Lead, "leader, no member key"),
-        (Some(None), false) => Shown::new(State::Gone, "no member key"),
-        (_, true) => Shown::new(State::Lead, "leader"),
+        (Some(None), true) => LaneState::new(State::Lead, "leader, no member key"),
+        (Some(None), false) => LaneState::new(State::Gone, "no member key"),
+        (_, true) => LaneState::new(State::Lead, "leader"),
         (Some(Some(key)), false) if key.role == "primary" => {
-            Shown::new(State::Odd, "primary, without the leader key")
+            LaneState::new(State::Odd, "primary, without the leader key")
         }
-        (Some(Some(key)), false) if key.state == "running" => Shown::new(State::Well, &key.role),
-        (Some(Some(key)), false) => Shown::new(State::Odd, format!("{}, {}", key.role, key.state)),
+        (Some(Some(key)), false) if key.state == "running" => LaneState::new(State::Well, &key.role),
+        (Some(Some(key)), false) => LaneState::new(State::Odd, format!("{}, {}", key.role, key.state)),
         (None, false) => return None,
     })
 }
 
 /// Returns the traffic that `HAProxy` sends to the node, by the proxies in which the node is UP.
-fn sent_by_haproxy(view: &View, node: &str) -> Shown {
+fn sent_by_haproxy(view: &View, node: &str) -> LaneState {
     let up = view.servers.iter().filter(|((name, _), server)| name == node && server.is_up());
     let up: Vec<&str> = up.map(|((_, proxy), _)| proxy.as_str()).collect();
     match up.as_slice() {
-        [] => Shown::new(State::Bad, "none: DOWN"),
+        [] => LaneState::new(State::Bad, "none: DOWN"),
         some => {
             let state = if some.contains(&"primary") { State::Lead } else { State::Well };
-            Shown::new(state, format!("{} UP", some.join(", ")))
+            LaneState::new(state, format!("{} UP", some.join(", ")))
         }
     }
 }

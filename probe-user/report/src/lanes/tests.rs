@@ -153,7 +153,7 @@ fn writes_are_reported_by_their_outages() {
         spans(&story, CLIENTS, "Writes"),
         [
             "0.0-3.0 well 6 writes acknowledged",
-            "3.0-7.5 bad no write for 4.5 s, 1 failed, 1 of unknown fate",
+            "3.0-7.5 bad no write for 4.5 s, 1 failed, 1 with an unknown result",
             "7.5-9.3 well 3 writes acknowledged",
             "9.3-11.5 bad no write for 2.2 s, and none until the end, 1 failed",
         ]

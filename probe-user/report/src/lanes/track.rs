@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use super::{Lane, Record, Span};
-use netsplit_model::events::{Event, Kind, Shown};
+use netsplit_model::events::{Event, EventKind, LaneState};
 
 /// The lanes of a group, in the order of their kinds of event.
 pub(super) struct Tracks<'r> {
     record: &'r Record<'r>,
     group: &'r str,
-    lanes: BTreeMap<Kind, Lane>,
+    lanes: BTreeMap<EventKind, Lane>,
 }
 
 impl<'r> Tracks<'r> {
@@ -25,8 +25,8 @@ impl<'r> Tracks<'r> {
     }
 
     /// Sets the state of this lane from this event on. If the state is the same as before, its span continues.
-    pub(super) fn see(&mut self, event: &Event, about: Kind, name: &str, shown: Shown) {
-        let Shown { state, words, since } = shown;
+    pub(super) fn see(&mut self, event: &Event, about: EventKind, name: &str, shown: LaneState) {
+        let LaneState { state, words, since } = shown;
         let fresh = || Lane { group: self.group.to_owned(), name: name.to_owned(), ..Lane::default() };
         let spans = &mut self.lanes.entry(about).or_insert_with(fresh).spans;
         // The time cannot be before the last known state.

@@ -60,7 +60,7 @@ fn served(
 /// Describes the writes that were not acknowledged.
 fn others(count: Bin) -> String {
     let mut words = String::new();
-    for (number, word) in [(count.failed, "failed"), (count.unknown, "of unknown fate")] {
+    for (number, word) in [(count.failed, "failed"), (count.unknown, "with an unknown result")] {
         if number > 0 {
             words.extend([", ", &number.to_string(), " ", word]);
         }

@@ -279,7 +279,7 @@ fn key(panels: &[Panel]) -> Markup {
                 li { svg width="26" height="14" aria-hidden="true" { g class={ "span " (state.class()) } { rect width="26" height="14" {} } } (state.meaning()) }
             }
             @if writes {
-                @for (class, meaning) in [("acknowledged", "writes acknowledged"), ("failed", "writes failed"), ("unknown", "writes of unknown fate")] {
+                @for (class, meaning) in [("acknowledged", "writes acknowledged"), ("failed", "writes failed"), ("unknown", "writes with an unknown result")] {
                     li { svg width="26" height="14" aria-hidden="true" { path class={ "bar " (class) } d="M0 14V0H26V14Z" {} } (meaning) }
                 }
             }

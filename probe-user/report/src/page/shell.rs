@@ -123,9 +123,9 @@ pub(crate) fn prose(text: &str) -> Markup {
     html! {
         @for part in parts(text) {
             @match part {
-                Part::Text(text) => (text),
-                Part::Code(code) => code { (code) },
-                Part::Link { text, to } => a href=(to) { (text) },
+                ProsePart::Text(text) => (text),
+                ProsePart::Code(code) => code { (code) },
+                ProsePart::Link { text, to } => a href=(to) { (text) },
             }
         }
     }
@@ -137,13 +137,13 @@ pub(crate) fn paragraphs(text: &str) -> Markup {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum Part<'t> {
+enum ProsePart<'t> {
     Text(&'t str),
     Code(&'t str),
     Link { text: &'t str, to: &'t str },
 }
 
-fn parts(mut rest: &str) -> Vec<Part<'_>> {
+fn parts(mut rest: &str) -> Vec<ProsePart<'_>> {
     let mut parts = Vec::new();
     let mut from = 0;
     while let Some(at) = rest[from..].find(['`', '[', '<']).map(|found| from + found) {
@@ -152,35 +152,35 @@ fn parts(mut rest: &str) -> Vec<Part<'_>> {
             continue;
         };
         if at > 0 {
-            parts.push(Part::Text(&rest[..at]));
+            parts.push(ProsePart::Text(&rest[..at]));
         }
         parts.push(part);
         rest = &rest[at + length..];
         from = 0;
     }
     if !rest.is_empty() {
-        parts.push(Part::Text(rest));
+        parts.push(ProsePart::Text(rest));
     }
     parts
 }
 
 /// Returns the code or link that the text begins with, and its length.
-fn part_at(text: &str) -> Option<(Part<'_>, usize)> {
+fn part_at(text: &str) -> Option<(ProsePart<'_>, usize)> {
     // Accept only links to web pages, because a link can also be a script.
     let is_page = |to: &str| {
         (to.starts_with("https://") || to.starts_with("http://")) && !to.contains(char::is_whitespace)
     };
     if let Some(rest) = text.strip_prefix('`') {
         let (code, _) = rest.split_once('`').filter(|(code, _)| !code.is_empty())?;
-        return Some((Part::Code(code), code.len() + 2));
+        return Some((ProsePart::Code(code), code.len() + 2));
     }
     if let Some(rest) = text.strip_prefix('<') {
         let (to, _) = rest.split_once('>').filter(|(to, _)| is_page(to))?;
-        return Some((Part::Link { text: to, to }, to.len() + 2));
+        return Some((ProsePart::Link { text: to, to }, to.len() + 2));
     }
     let (label, rest) = text.strip_prefix('[')?.split_once("](")?;
     let (to, _) = rest.split_once(')').filter(|(to, _)| is_page(to) && !label.contains(['[', ']']))?;
-    Some((Part::Link { text: label, to }, label.len() + to.len() + 4))
+    Some((ProsePart::Link { text: label, to }, label.len() + to.len() + 4))
 }
 
 #[cfg(test)]

@@ -15,14 +15,14 @@ const KEPT: usize = 1000;
 const REPEAT_S: u64 = 10;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Change {
+pub struct ChangeRow {
     pub at: BootInstant,
     pub tone: Tone,
     pub subject: String,
     pub text: String,
 }
 
-impl From<&Transition> for Change {
+impl From<&Transition> for ChangeRow {
     fn from(transition: &Transition) -> Self {
         let line = line(transition);
         Self { at: transition.at, tone: line.tone, subject: line.subject, text: line.text }
@@ -31,13 +31,13 @@ impl From<&Transition> for Change {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Changes {
-    kept: VecDeque<Change>,
+    kept: VecDeque<ChangeRow>,
     change_count: u64,
 }
 
 impl Changes {
     /// Returns the changes that are still kept, the newest at the end.
-    pub(super) fn kept(&self) -> &VecDeque<Change> {
+    pub(super) fn kept(&self) -> &VecDeque<ChangeRow> {
         &self.kept
     }
 
@@ -46,7 +46,7 @@ impl Changes {
         self.change_count
     }
 
-    pub(super) fn push(&mut self, change: Change) {
+    pub(super) fn push(&mut self, change: ChangeRow) {
         self.change_count += 1;
         // Some changes are certain only after later ones.
         let later = self.kept.iter().rev().take_while(|kept| kept.at > change.at).count();
@@ -60,7 +60,7 @@ impl Changes {
     pub(super) fn trouble(&mut self, event: &Event, words: &str) {
         let subject = event.node.clone().unwrap_or_else(|| observer(event.source).to_owned());
         let change =
-            Change { at: event.boot_ns, tone: Tone::Step, subject, text: format!("observer: {words}") };
+            ChangeRow { at: event.boot_ns, tone: Tone::Step, subject, text: format!("observer: {words}") };
         let recent = self.kept.iter().rev().take_while(|one| change.at.since(one.at).as_secs() < REPEAT_S);
         let is_known = recent.into_iter().any(|one| one.subject == change.subject && one.tone == Tone::Step);
         if !is_known {
@@ -87,7 +87,7 @@ mod tests {
         let mut changes = Changes::default();
         for ns in 0..3000 {
             let (subject, text) = ("pg1".to_owned(), String::new());
-            changes.push(Change { at: BootInstant { ns }, tone: Tone::Bad, subject, text });
+            changes.push(ChangeRow { at: BootInstant { ns }, tone: Tone::Bad, subject, text });
         }
         assert_eq!(changes.kept().len(), KEPT);
         assert_eq!(changes.kept().back().map(|last| last.at.ns), Some(2999));

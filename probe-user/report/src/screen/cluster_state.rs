@@ -5,10 +5,9 @@ use std::{
     time::Duration,
 };
 
-use jiff::{SignedDuration, Zoned};
-
 use super::{
-    changes::{Change, Changes},
+    Now,
+    changes::{ChangeRow, Changes},
     cuts::{CutRow, Cuts},
     wal::{Positions, lag},
     writes::Writes,
@@ -18,29 +17,8 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{Inventory, Target},
     cut::CutStatus,
-    events::{EtcdState, Event, Kind, LeaderLease, Observation, PortState, Source},
+    events::{EtcdState, Event, EventKind, LeaderLease, Observation, PortState, Source},
 };
-
-#[derive(Clone, Debug)]
-pub struct Now {
-    /// The time for calculations.
-    pub boot: BootInstant,
-    /// The time to show, in the operator's time zone.
-    pub wall: Zoned,
-}
-
-impl Now {
-    /// Converts an earlier or later moment to the time to show.
-    pub fn wall_of(&self, at: BootInstant) -> Zoned {
-        let span = |time: Duration| SignedDuration::try_from(time).unwrap_or(SignedDuration::MAX);
-        let shift = if at > self.boot {
-            self.wall.checked_add(span(at.since(self.boot)))
-        } else {
-            self.wall.checked_sub(span(self.boot.since(at)))
-        };
-        shift.unwrap_or_else(|_| self.wall.clone())
-    }
-}
 
 /// The cluster that is watched.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +39,7 @@ pub struct ClusterState {
     pub(super) start: BootInstant,
     follower: Follower,
     /// Since when something does not answer, or is down.
-    ill: BTreeMap<(Kind, String), BootInstant>,
+    ill: BTreeMap<(EventKind, String), BootInstant>,
     positions: BTreeMap<String, Positions>,
     lease: Option<LeaderLease>,
     pub(super) writes: Writes,
@@ -89,13 +67,14 @@ impl ClusterState {
             gone: None,
             blind: None,
         };
-        seen.cuts.concern(inventory);
+        seen.begin_again(inventory);
         seen
     }
 
     /// Continues with the inventory of a cluster that has replaced the old one.
     pub fn begin_again(&mut self, inventory: &Inventory) {
         self.watched = watched(inventory, self.watched.writes);
+        self.follower.set_up(&inventory.patroni);
         self.cuts.concern(inventory);
         self.gone = None;
     }
@@ -121,7 +100,7 @@ impl ClusterState {
             Observation::LeaderKey(key) => key.after.is_none(),
             Observation::Server(_) => {
                 // `HAProxy` answers again, so its trouble is over.
-                self.ill.remove(&(Kind::Trouble, String::new()));
+                self.ill.remove(&(EventKind::Trouble, String::new()));
                 !self.view().up_somewhere(&node)
             }
             other => return self.take_other(event, other, node),
@@ -142,7 +121,7 @@ impl ClusterState {
             Observation::Write(_) => self.writes.take(event),
             Observation::Trouble(trouble) => {
                 if event.source == Source::Haproxy {
-                    self.ill.entry((Kind::Trouble, String::new())).or_insert(event.boot_ns);
+                    self.ill.entry((EventKind::Trouble, String::new())).or_insert(event.boot_ns);
                 }
                 self.changes.trouble(event, &trouble.after.0);
             }
@@ -173,7 +152,7 @@ impl ClusterState {
     }
 
     /// Returns the latest changes, the newest at the end.
-    pub fn changes(&self) -> &VecDeque<Change> {
+    pub fn changes(&self) -> &VecDeque<ChangeRow> {
         self.changes.kept()
     }
 
@@ -212,7 +191,7 @@ impl ClusterState {
     }
 
     /// Returns how long something has not answered or has been down. For etcd, the leader key and `HAProxy`, `node` is empty.
-    pub(super) fn ill_for(&self, kind: Kind, node: &str, now: BootInstant) -> Option<Duration> {
+    pub(super) fn ill_for(&self, kind: EventKind, node: &str, now: BootInstant) -> Option<Duration> {
         self.ill.get(&(kind, node.to_owned())).map(|since| now.since(*since))
     }
 

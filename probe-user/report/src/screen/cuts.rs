@@ -44,14 +44,14 @@ pub(super) struct Cuts {
     /// The cluster's nodes and its other machines, in the order of the inventory.
     places: Vec<(Target, String)>,
     /// The hosts of the nodes: `local`, or the `ssh:` targets.
-    hosts: BTreeMap<Target, Host>,
+    hosts: BTreeMap<Target, HostCuts>,
     /// The part of each cut in force on each node, by the node's index and the cut's id.
     parts: BTreeMap<(usize, String), CutStatus>,
 }
 
 /// What is known of the cuts on one host.
 #[derive(Clone, Debug, Default)]
-struct Host {
+struct HostCuts {
     /// When its kernel's state was last read.
     answered: Option<BootInstant>,
     /// Why it cannot be read.
@@ -65,7 +65,7 @@ impl Cuts {
     pub(super) fn concern(&mut self, inventory: &Inventory) {
         self.places =
             inventory.machines().iter().map(|node| (node.transport.clone(), node.name.clone())).collect();
-        self.hosts = self.places.iter().map(|(place, _)| (place.host(), Host::default())).collect();
+        self.hosts = self.places.iter().map(|(place, _)| (place.host(), HostCuts::default())).collect();
         self.parts.clear();
     }
 
@@ -94,8 +94,7 @@ impl Cuts {
         let mut parts = BTreeMap::new();
         for part in cuts.into_iter().filter(|cut| !cut.expired && cut.deadline > at) {
             // Each controller has its own name for the host.
-            let is_host = matches!(part.target, Target::Local | Target::Ssh(_));
-            let target = if is_host { from } else { &part.target };
+            let target = if part.target.is_host() { from } else { &part.target };
             match self.places.iter().position(|(place, _)| place == target && place.host() == *from) {
                 Some(place) => drop(parts.insert((place, part.id.to_string()), part)),
                 None => drop(host.elsewhere.insert(part.id.to_string())),
@@ -107,7 +106,7 @@ impl Cuts {
         let mut events = Vec::new();
         for (key, part) in before.iter().filter(|(key, _)| ends_are_seen && !parts.contains_key(*key)) {
             let ended = part.deadline <= at;
-            let why = if ended { "lease" } else { "revert" }.to_owned();
+            let why = if ended { Reverted::LEASE } else { Reverted::REVERT }.to_owned();
             let rules = part.rules.iter().map(|rule| summary(part, rule)).collect();
             let reverted = Reverted { cut: part.id.to_string(), why, rules };
             let moment = if ended { part.deadline } else { at };
@@ -213,6 +212,7 @@ fn applied(part: &CutStatus) -> Applied {
         edges: Vec::new(),
         closed_sockets: None,
         within_us: None,
+        clock_error_us: None,
     }
 }
 

@@ -7,7 +7,7 @@ use ratatui::style::{Color, Modifier, Style};
 use crate::Tone;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Look {
+pub struct ScreenLook {
     /// Whether to use colours. Without them, words and signs say the same, and bold and reverse text marks what matters.
     pub colours: bool,
     pub signs: Signs,
@@ -19,7 +19,7 @@ pub enum Signs {
     Ascii,
 }
 
-impl Look {
+impl ScreenLook {
     /// Chooses the look for this environment. `var` reads an environment variable.
     ///
     /// There are no colours with `NO_COLOR` (<https://no-color.org>) and on terminals that have none (`vt100`, names that end in
@@ -133,13 +133,13 @@ mod tests {
                 let found = vars.iter().find(|(key, _)| *key == name);
                 found.map(|(_, value)| (*value).to_owned())
             };
-            assert_eq!(Look::of(var), Look { colours, signs }, "{vars:?}");
+            assert_eq!(ScreenLook::of(var), ScreenLook { colours, signs }, "{vars:?}");
         }
     }
 
     #[test]
     fn words_of_others_cannot_steer_the_terminal() {
-        let look = |signs| Look { colours: true, signs };
+        let look = |signs| ScreenLook { colours: true, signs };
         assert_eq!(look(Signs::Unicode).words("a\u{1b}[2Jb – ü"), "a [2Jb – ü");
         assert_eq!(look(Signs::Ascii).words("a\u{1b}[2Jb – ü"), "a [2Jb - ?");
     }

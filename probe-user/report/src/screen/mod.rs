@@ -3,7 +3,7 @@
 //!
 //! - [`ClusterState`] processes events and the data of `netsplit status`. It knows the current state, since when it holds, and what
 //!   changed. Its memory is limited, however long the watch lasts.
-//! - [`draw`] draws it on a terminal of any size. [`Look`] has the signs and colours; [`ScrollState`] has the scroll positions.
+//! - [`draw`] draws it on a terminal of any size. [`ScreenLook`] has the signs and colours; [`ScrollState`] has the scroll positions.
 //! - Colour is never the only sign of anything.
 
 mod changes;
@@ -11,6 +11,7 @@ mod cluster_state;
 mod cuts;
 mod draw;
 mod look;
+mod now;
 mod scroll;
 #[cfg(test)]
 mod tests;
@@ -18,9 +19,10 @@ mod wal;
 mod words;
 mod writes;
 
-pub use changes::Change;
-pub use cluster_state::{ClusterState, Now, Watched};
+pub use changes::ChangeRow;
+pub use cluster_state::{ClusterState, Watched};
 pub use cuts::{CutRow, RuleRow};
 pub use draw::draw;
-pub use look::{Look, Signs};
-pub use scroll::{Pane, ScrollState, Step};
+pub use look::{ScreenLook, Signs};
+pub use now::Now;
+pub use scroll::{Pane, ScrollBy, ScrollState};

@@ -9,7 +9,7 @@ pub enum Pane {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum ScrollBy {
     Up,
     Down,
     PageUp,
@@ -60,17 +60,17 @@ impl ScrollState {
         self.pane = Pane::Changes;
     }
 
-    pub fn go(&mut self, step: Step) {
+    pub fn go(&mut self, by: ScrollBy) {
         let backwards = self.pane == Pane::Changes;
         let scroll = &mut self.panes[self.pane as usize];
         let (most, page) = (scroll.lines.saturating_sub(scroll.room), scroll.room.max(1));
-        let (back, on) = match step {
-            Step::Up => (1, 0),
-            Step::Down => (0, 1),
-            Step::PageUp => (page, 0),
-            Step::PageDown => (0, page),
-            Step::First => (most, 0),
-            Step::Last => (0, most),
+        let (back, on) = match by {
+            ScrollBy::Up => (1, 0),
+            ScrollBy::Down => (0, 1),
+            ScrollBy::PageUp => (page, 0),
+            ScrollBy::PageDown => (0, page),
+            ScrollBy::First => (most, 0),
+            ScrollBy::Last => (0, most),
         };
         let (back, on) = if backwards { (on, back) } else { (back, on) };
         scroll.offset = (scroll.offset.saturating_sub(back) + on).min(most);
@@ -109,21 +109,21 @@ mod tests {
         let mut scroll = ScrollState::default();
         assert_eq!(scroll.first(Pane::Changes, 5, 10), 0);
         assert_eq!(scroll.first(Pane::Changes, 25, 10), 15);
-        scroll.go(Step::Up);
+        scroll.go(ScrollBy::Up);
         assert_eq!(scroll.first(Pane::Changes, 25, 10), 14);
         scroll.grew(3);
         assert_eq!(scroll.first(Pane::Changes, 28, 10), 14, "the same lines");
-        for (step, first) in [
-            (Step::PageUp, 4),
-            (Step::PageUp, 0),
-            (Step::Up, 0),
-            (Step::Down, 1),
-            (Step::Last, 18),
-            (Step::Down, 18),
-            (Step::First, 0),
+        for (by, first) in [
+            (ScrollBy::PageUp, 4),
+            (ScrollBy::PageUp, 0),
+            (ScrollBy::Up, 0),
+            (ScrollBy::Down, 1),
+            (ScrollBy::Last, 18),
+            (ScrollBy::Down, 18),
+            (ScrollBy::First, 0),
         ] {
-            scroll.go(step);
-            assert_eq!(scroll.first(Pane::Changes, 28, 10), first, "{step:?}");
+            scroll.go(by);
+            assert_eq!(scroll.first(Pane::Changes, 28, 10), first, "{by:?}");
         }
     }
 
@@ -135,9 +135,9 @@ mod tests {
         scroll.first(Pane::Changes, 2, 5);
         scroll.next();
         assert_eq!(scroll.pane(), Pane::Nodes);
-        scroll.go(Step::PageDown);
+        scroll.go(ScrollBy::PageDown);
         assert_eq!(scroll.first(Pane::Nodes, 12, 5), 5);
-        scroll.go(Step::Last);
+        scroll.go(ScrollBy::Last);
         assert_eq!(scroll.first(Pane::Nodes, 12, 5), 7);
         // The terminal grew, so no line is hidden, and the pane is back at its default position.
         assert_eq!(scroll.first(Pane::Nodes, 12, 20), 0);

@@ -8,7 +8,7 @@ use ratatui::{
     style::Color,
 };
 
-use super::{ClusterState, Look, Now, Pane, ScrollState, Signs, Step, draw};
+use super::{ClusterState, Now, Pane, ScreenLook, ScrollBy, ScrollState, Signs, draw};
 use netsplit_judge::record::{
     TransitionKind,
     story::{Story, boot},
@@ -16,13 +16,13 @@ use netsplit_judge::record::{
 use netsplit_model::{
     cluster::{Inventory, Target},
     cut::{Backend, CutStatus, RuleStatus},
-    events::{EtcdState, Kind, LeaderLease, Source, Trouble, WalPosition},
+    events::{EtcdState, EventKind, LeaderLease, Source, Trouble, WalPosition},
     policy::PlannedRule,
 };
 
-const PLAIN: Look = Look { colours: false, signs: Signs::Unicode };
-const COLOURS: Look = Look { colours: true, signs: Signs::Unicode };
-const ASCII: Look = Look { colours: false, signs: Signs::Ascii };
+const PLAIN: ScreenLook = ScreenLook { colours: false, signs: Signs::Unicode };
+const COLOURS: ScreenLook = ScreenLook { colours: true, signs: Signs::Unicode };
+const ASCII: ScreenLook = ScreenLook { colours: false, signs: Signs::Ascii };
 
 fn inventory(names: &[&str]) -> Inventory {
     let cluster = r#"
@@ -74,7 +74,7 @@ fn go_on(seen: &mut ClusterState, story: &Story, from: f64, at: f64) {
     events.retain(|event| (boot(from)..=boot(at)).contains(&event.boot_ns));
     for event in &events {
         // The state of cuts comes from the kernel, as below.
-        if !matches!(event.kind(), Kind::Applied | Kind::Hit | Kind::Reverted) {
+        if !matches!(event.kind(), EventKind::Applied | EventKind::Hit | EventKind::Reverted) {
             seen.take(event);
         }
         seen.changed(event.boot_ns);
@@ -139,7 +139,7 @@ fn failover() -> Story {
 
 fn buffer(
     seen: &ClusterState,
-    look: Look,
+    look: ScreenLook,
     scroll: &mut ScrollState,
     (width, height): (u16, u16),
     at: f64,
@@ -150,7 +150,7 @@ fn buffer(
 }
 
 /// Returns the screen as text, without spaces at the ends of lines.
-fn screen(seen: &ClusterState, look: Look, size: (u16, u16), at: f64) -> String {
+fn screen(seen: &ClusterState, look: ScreenLook, size: (u16, u16), at: f64) -> String {
     text(&buffer(seen, look, &mut ScrollState::default(), size, at))
 }
 
@@ -267,7 +267,7 @@ fn many_nodes_with_long_names_are_scrolled() {
     assert!(first.contains("node-01") && !first.contains("node-05"), "{first}");
     scroll.next();
     assert_eq!(scroll.pane(), Pane::Nodes);
-    scroll.go(Step::Last);
+    scroll.go(ScrollBy::Last);
     insta::assert_snapshot!(text(&buffer(&seen, PLAIN, &mut scroll, (80, 16), 0.0)));
 }
 
@@ -379,6 +379,21 @@ fn a_silent_host_hides_its_own_cuts_only() {
     let text = screen(&split, PLAIN, (80, 24), 31.0);
     let (state, _) = text.split_once(" Nodes ").expect("a list of nodes");
     assert!(state.contains("TWO WRITABLE PRIMARIES") && state.contains("NOT SEEN"), "{text}");
+}
+
+#[test]
+fn a_standby_that_replays_only_the_archive_is_not_unwell() {
+    let mut cluster = inventory(&["pg1", "pg2", "pg3"]);
+    let mut story = Story::healthy().streaming(0.0, "pg1", &["pg2"]);
+    // Only records have this event.
+    story.events.retain(|event| event.kind() != EventKind::Environment);
+    for (tagged, is_unwell) in [(None, true), (Some("pg3".to_owned()), false)] {
+        cluster.patroni.nostream = tagged.into_iter().collect();
+        let mut seen = ClusterState::new(&cluster, false, boot(-10.0));
+        take(&mut seen, &story);
+        let text = screen(&seen, PLAIN, (80, 24), 1.0);
+        assert_eq!(text.contains("pg3: it does not stream"), is_unwell, "{text}");
+    }
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::{
     directory::{Formats, json, rebuild_runs},
 };
 use netsplit_judge::{
-    suite::{JournalEntry, SuiteResult, read_journal},
+    suite::{SuiteJournalEntry, SuiteResult, read_journal},
     verdict::{RunResult, name},
 };
 
@@ -32,9 +32,8 @@ pub fn write(
 pub fn rebuild(directory: &Path) -> Result<(SuiteResult, BTreeMap<String, RunResult>), SeriesError> {
     let entries = read_journal(directory)?;
     let names = entries.iter().filter_map(|entry| match entry {
-        JournalEntry::Ran { directory: Some(run), .. } | JournalEntry::Runs { directory: run, .. } => {
-            Some(run.as_str())
-        }
+        SuiteJournalEntry::Ran { directory: Some(run), .. }
+        | SuiteJournalEntry::Runs { directory: run, .. } => Some(run.as_str()),
         _ => None,
     });
     let runs = rebuild_runs(directory, names, |_, _| {})?;

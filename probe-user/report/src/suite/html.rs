@@ -9,12 +9,12 @@ use super::{
 use crate::{
     directory::link as address,
     figures::in_html,
-    html::{class as class_of, facts},
+    html::{facts, signature},
     page::{Section, page, paragraphs, prose, table},
 };
 use netsplit_judge::{
     record::Metrics,
-    scenario::Verdict,
+    scenario::ExpectationVerdict,
     suite::{ScenarioRecord, SuiteResult, SuiteVerdict},
 };
 
@@ -53,6 +53,7 @@ fn header(result: &SuiteResult) -> Markup {
         }
         @if let Some(description) = &result.description { (paragraphs(description)) }
         @if let Some(begun) = result.begun { p.quiet { "Suite " code { (result.id) } ", begun " (format!("{begun:.0}")) "." } }
+        (signature(&result.environments))
     }
 }
 
@@ -91,7 +92,7 @@ fn not_passed(result: &SuiteResult) -> Markup {
                 @if result.repeat > 1 { " (run " (run.repetition) ")" }
                 ": " (run.reason.as_deref().unwrap_or_default())
             }
-            ul { @for judged in run.expectations.iter().filter(|judged| judged.verdict != Verdict::Pass) {
+            ul { @for judged in run.expectations.iter().filter(|judged| judged.verdict != ExpectationVerdict::Pass) {
                 li { "expected " (judged.expected) "; observed: " span.bad { (judged.observed) } }
             } }
         } }
@@ -157,7 +158,7 @@ fn link(directory: Option<&str>, text: &str) -> Markup {
 }
 
 fn class(verdict: SuiteVerdict) -> &'static str {
-    class_of(tone(verdict))
+    tone(verdict).class()
 }
 
 const WIDTH: f64 = 240.0;

@@ -3,13 +3,9 @@
 use std::fmt::Write;
 
 use super::table::{HEADER, cells, healings, notes, reasons, sections, summary, worst};
-use crate::{
-    directory::link,
-    figures,
-    markdown::{in_markdown, plain},
-};
+use crate::{directory::link, figures, markdown::in_markdown, table::plain};
 use netsplit_judge::{
-    scenario::Verdict,
+    scenario::ExpectationVerdict,
     suite::{ScenarioRecord, SuiteResult, SuiteVerdict},
 };
 
@@ -81,7 +77,8 @@ fn failures(result: &SuiteResult, say: &mut impl FnMut(&str)) {
             let times = if result.repeat > 1 { format!(" (run {})", run.repetition) } else { String::new() };
             let reason = run.reason.as_deref().unwrap_or_default();
             say(&format!("- **{} {}**{times}: {}", run.verdict, plain(&one.id), plain(reason)));
-            for judged in run.expectations.iter().filter(|judged| judged.verdict != Verdict::Pass) {
+            for judged in run.expectations.iter().filter(|judged| judged.verdict != ExpectationVerdict::Pass)
+            {
                 say(&format!(
                     "  - expected {}; observed: {}",
                     plain(&judged.expected),

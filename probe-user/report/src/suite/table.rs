@@ -2,7 +2,7 @@
 
 use crate::figures;
 use netsplit_judge::{
-    scenario::Verdict,
+    scenario::ExpectationVerdict,
     suite::{Healing, ScenarioRecord, SuiteResult, SuiteVerdict},
     verdict::figures::{compare, rows},
 };
@@ -11,7 +11,7 @@ pub(super) const HEADER: [&str; 9] =
     ["ID", "Test scenario", "Commands", "Observations", "Measured", "RTO", "RPO", "Split brain", "Verdict"];
 
 /// Returns the worst figures of all runs.
-pub(super) fn worst(result: &SuiteResult) -> Vec<figures::Shown> {
+pub(super) fn worst(result: &SuiteResult) -> Vec<figures::ReportFigure> {
     let runs = result.scenarios.iter().flat_map(|one| one.runs.iter().map(move |run| (one, run)));
     let known = runs
         .filter_map(|(one, run)| Some((one.id.as_str(), run.directory.as_deref(), run.figures.as_ref()?)));
@@ -74,7 +74,7 @@ fn needs_reason(one: &ScenarioRecord) -> bool {
         SuiteVerdict::Pass | SuiteVerdict::Unknown | SuiteVerdict::NotAcceptable | SuiteVerdict::Fail => {
             false
         }
-        SuiteVerdict::Error => judged.all(|judged| judged.verdict != Verdict::Error),
+        SuiteVerdict::Error => judged.all(|judged| judged.verdict != ExpectationVerdict::Error),
         SuiteVerdict::Invalid | SuiteVerdict::NotRun | SuiteVerdict::Interrupted => true,
     }
 }
@@ -110,11 +110,11 @@ pub(super) fn healings(result: &SuiteResult) -> Vec<String> {
     let mut lines = Vec::new();
     let mut tell = |before: &str, healing: &Healing| match &healing.lost {
         Some(lost) => lines.push(format!("{before}: THE CLUSTER DID NOT COME BACK: {lost}")),
-        None if healing.mended.is_empty() => {}
+        None if healing.repaired.is_empty() => {}
         None => lines.push(format!(
             "{before}: healthy after {:.1} s: {}",
             healing.seconds,
-            healing.mended.join(", ")
+            healing.repaired.join(", ")
         )),
     };
     if let Some(healing) = &result.healing {

@@ -8,7 +8,7 @@ use owo_colors::Style;
 use super::table::{HEADER, cells, healings, notes, reasons, sections, summary, worst};
 use crate::{Paint, Tone, figures::in_terminal};
 use netsplit_judge::{
-    scenario::Verdict,
+    scenario::ExpectationVerdict,
     suite::{ScenarioRecord, SuiteResult, SuiteVerdict},
 };
 
@@ -109,9 +109,9 @@ fn details(one: &ScenarioRecord, repeat: u32, paint: Paint, say: &mut impl FnMut
         let times = if repeat > 1 { format!(" (run {})", run.repetition) } else { String::new() };
         let verdict = paint.tone(&run.verdict.to_string(), tone(run.verdict));
         say(format!("{verdict} {}{times}: {}", one.id, run.reason.as_deref().unwrap_or_default()));
-        for judged in run.expectations.iter().filter(|judged| judged.verdict != Verdict::Pass) {
+        for judged in run.expectations.iter().filter(|judged| judged.verdict != ExpectationVerdict::Pass) {
             let (symbol, tone) = match judged.verdict {
-                Verdict::Error => ("?", Tone::Change),
+                ExpectationVerdict::Error => ("?", Tone::Change),
                 _ => ("✗", Tone::Bad),
             };
             let observed = paint.tone(&judged.observed, tone);

@@ -5,12 +5,13 @@ use std::{collections::BTreeMap, fs};
 use jiff::Timestamp;
 
 use super::{exposition, html, junit, markdown, terminal, write};
-use crate::{Paint, json, prometheus::tests::assert_exposition, rules::assert_accepted};
+use crate::{Paint, json, junit_rules::assert_accepted, prometheus::tests::assert_exposition};
 use netsplit_judge::{
     record::story::Story,
     scenario::{Row, Scenario},
     suite::{
-        JournalEntry, Outline, SectionOutline, SuiteResult, SuiteVerdict, TimeSplit, TurnOutline, judge,
+        Outline, ScenarioOutline, SectionOutline, SuiteJournalEntry, SuiteResult, SuiteVerdict, TimeSplit,
+        judge,
     },
     verdict::{DeviationRecord, RunResult},
 };
@@ -43,9 +44,9 @@ fn run(id: &str, expectations: &str, story: &Story) -> RunResult {
     RunResult::of(id, &scenario, &story.events)
 }
 
-fn turn(id: &str, row: &str, test: &str, claim: &str) -> TurnOutline {
+fn outline(id: &str, row: &str, test: &str, claim: &str) -> ScenarioOutline {
     let commands = "iptables -A INPUT -p tcp --dport 5432 -j DROP | cat".to_owned();
-    TurnOutline {
+    ScenarioOutline {
         id: id.to_owned(),
         title: format!("{test}, asked of a cluster"),
         row: (!row.is_empty()).then(|| Row { id: row.to_owned(), test: test.to_owned(), commands }),
@@ -53,8 +54,8 @@ fn turn(id: &str, row: &str, test: &str, claim: &str) -> TurnOutline {
     }
 }
 
-fn ran(scenario: &str, repetition: u32, directory: Option<&str>, error: Option<&str>) -> JournalEntry {
-    JournalEntry::Ran {
+fn ran(scenario: &str, repetition: u32, directory: Option<&str>, error: Option<&str>) -> SuiteJournalEntry {
+    SuiteJournalEntry::Ran {
         scenario: scenario.to_owned(),
         repetition,
         directory: directory.map(str::to_owned),
@@ -64,24 +65,27 @@ fn ran(scenario: &str, repetition: u32, directory: Option<&str>, error: Option<&
     }
 }
 
-fn healed(
+/// Returns the entry for the time after a run, in which netsplit repairs the cluster and waits until it is healthy. `unhealthy` says
+/// why the cluster did not recover.
+fn recovery(
     after: Option<&str>,
     repetition: u32,
     took_s: f64,
-    mended: &[&str],
-    lost: Option<&str>,
-) -> JournalEntry {
-    JournalEntry::Healed {
+    repairs: &[&str],
+    unhealthy: Option<&str>,
+) -> SuiteJournalEntry {
+    SuiteJournalEntry::Healed {
         after: after.map(str::to_owned),
         repetition,
         took_s,
-        mended: mended.iter().map(|word| (*word).to_owned()).collect(),
-        lost: lost.map(str::to_owned),
+        repaired: repairs.iter().map(|word| (*word).to_owned()).collect(),
+        lost: unhealthy.map(str::to_owned),
     }
 }
 
-fn lab(lab: &str, took_s: f64, error: Option<&str>) -> JournalEntry {
-    JournalEntry::Lab {
+/// Returns the entry for a lab that netsplit made, or could not make because of `error`.
+fn lab(lab: &str, took_s: f64, error: Option<&str>) -> SuiteJournalEntry {
+    SuiteJournalEntry::Lab {
         lab: lab.to_owned(),
         why: "it was needed".to_owned(),
         stands: error.is_none(),
@@ -92,12 +96,13 @@ fn lab(lab: &str, took_s: f64, error: Option<&str>) -> JournalEntry {
 
 /// Returns a suite with four scenarios: one that passes and contradicts the document, one that fails, one whose lab cannot be
 /// made, and one that is not run.
-fn interrupted() -> (Vec<JournalEntry>, BTreeMap<String, RunResult>) {
+fn interrupted() -> (Vec<SuiteJournalEntry>, BTreeMap<String, RunResult>) {
     let primary = vec![
-        turn("primary-1", "1", "Isolate PG port (5432) - DROP", "No failover at all."),
-        turn("primary-2", "2", "The same, and no write is lost", "Nothing is lost."),
+        outline("primary-1", "1", "Isolate PG port (5432) - DROP", "No failover at all."),
+        outline("primary-2", "2", "The same, and no write is lost", "Nothing is lost."),
     ];
-    let others = vec![turn("log-1", "", "An old Patroni", ""), turn("late-1", "9", "Reboot", "It starts.")];
+    let others =
+        vec![outline("log-1", "", "An old Patroni", ""), outline("late-1", "9", "Reboot", "It starts.")];
     let section = |title: &str, scenarios| SectionOutline { title: Some(title.to_owned()), scenarios };
     let suite = Outline {
         id: "ha".to_owned(),
@@ -109,17 +114,20 @@ fn interrupted() -> (Vec<JournalEntry>, BTreeMap<String, RunResult>) {
         sections: vec![section("Primary", primary), section("The rest", others)],
     };
     let entries = vec![
-        JournalEntry::Begun { at: Timestamp::from_second(1_790_000_000).expect("a year after 2000"), suite },
+        SuiteJournalEntry::Begun {
+            at: Timestamp::from_second(1_790_000_000).expect("a year after 2000"),
+            suite,
+        },
         lab("ha", 6.0, None),
-        healed(None, 1, 0.1, &["Patroni on pg3 started"], None),
+        recovery(None, 1, 0.1, &["Patroni on pg3 started"], None),
         ran("primary-1", 1, Some("primary-1"), None),
-        healed(Some("primary-1"), 1, 4.0, &[], None),
+        recovery(Some("primary-1"), 1, 4.0, &[], None),
         ran("primary-2", 1, Some("primary-2"), None),
-        healed(Some("primary-2"), 1, 60.0, &[], Some("not healthy after 60 s: pg1 not listed")),
+        recovery(Some("primary-2"), 1, 60.0, &[], Some("not healthy after 60 s: pg1 not listed")),
         lab("ha", 7.0, None),
         lab("ha-302", 0.5, Some("Patroni 3.0.2 is not installed")),
         ran("log-1", 1, None, Some("the lab `ha-302` cannot be made: Patroni 3.0.2 is not installed")),
-        JournalEntry::Ended { took_s: 240.0, interrupted: true, stopped: None },
+        SuiteJournalEntry::Ended { took_s: 240.0, interrupted: true, stopped: None },
     ];
     let mut first = run("primary-1", "", &Story::failover());
     first.deviations = vec![DeviationRecord {
@@ -213,9 +221,14 @@ fn the_page_is_self_contained_and_escapes_text() {
     assert!(page.contains("&lt;script&gt;") && page.matches("<script>").count() == 1);
     let addresses = page.replace("http://www.w3.org/2000/svg", "");
     assert!(!addresses.contains("http://") && !addresses.contains("https://"));
-    for part in
-        ["primary-1/report.html", "document claims", "not healthy after 60 s", "Patroni 3.0.2", "NOT RUN"]
-    {
+    for part in [
+        "primary-1/report.html",
+        "document claims",
+        "not healthy after 60 s",
+        "Patroni 3.0.2",
+        "NOT RUN",
+        "Signature",
+    ] {
         assert!(page.contains(part), "{part}: {page}");
     }
 }
@@ -223,19 +236,19 @@ fn the_page_is_self_contained_and_escapes_text() {
 #[test]
 fn repetitions_are_counted_and_the_worst_decides() {
     let (mut entries, mut runs) = interrupted();
-    let JournalEntry::Begun { suite, .. } = &mut entries[0] else { panic!("no beginning") };
+    let SuiteJournalEntry::Begun { suite, .. } = &mut entries[0] else { panic!("no beginning") };
     suite.repeat = 3;
     suite.sections[0].scenarios.truncate(1);
     suite.sections.truncate(1);
     entries.truncate(5);
-    let lost = run("primary-1", "[[expect]]\nthat = \"no-acknowledged-write-lost\"\n", &Story::failover());
-    runs.insert("primary-1-2".to_owned(), lost);
+    let failed = run("primary-1", "[[expect]]\nthat = \"no-acknowledged-write-lost\"\n", &Story::failover());
+    runs.insert("primary-1-2".to_owned(), failed);
     runs.insert("primary-1-3".to_owned(), runs["primary-1"].clone());
     for (repetition, directory) in [(2, "primary-1-2"), (3, "primary-1-3")] {
         entries.push(ran("primary-1", repetition, Some(directory), None));
-        entries.push(healed(Some("primary-1"), repetition, 1.0, &[], None));
+        entries.push(recovery(Some("primary-1"), repetition, 1.0, &[], None));
     }
-    entries.push(JournalEntry::Ended { took_s: 300.0, interrupted: false, stopped: None });
+    entries.push(SuiteJournalEntry::Ended { took_s: 300.0, interrupted: false, stopped: None });
     let result = SuiteResult::of("x", &entries, &runs);
     let one = &result.scenarios[0];
     assert_eq!(
@@ -270,7 +283,7 @@ fn a_run_fails_if_the_cluster_does_not_come_back() {
     let failed = run("x", "[[expect]]\nthat = \"no-acknowledged-write-lost\"\n", &Story::failover());
     let stopped = run("x", "", &Story::failover().over(400.0, 4, Some("interrupted")));
     let missed = run("x", "", &Story::default());
-    for (result, error, lost, verdict, reason) in [
+    for (result, error, unhealthy, verdict, reason) in [
         (Some(&passed), None, None, SuiteVerdict::Pass, ""),
         (
             Some(&passed),
@@ -291,7 +304,7 @@ fn a_run_fails_if_the_cluster_does_not_come_back() {
         (None, Some("no room"), None, SuiteVerdict::Error, "no room"),
         (None, None, None, SuiteVerdict::Error, "there is no record of it"),
     ] {
-        let (is, why) = judge(result, error, lost);
+        let (is, why) = judge(result, error, unhealthy);
         assert_eq!(is, verdict, "{why:?}");
         assert!(why.unwrap_or_default().starts_with(reason), "{reason}");
     }

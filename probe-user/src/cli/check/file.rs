@@ -21,7 +21,7 @@ use netsplit_model::{
 /// The kind of a file. netsplit recognizes it by the tables in the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Kind {
+pub(super) enum FileKind {
     /// A policy: the file has `[[rule]]` or `[[topology]]`.
     Policy,
     /// A scenario: the file has `[[step]]`.
@@ -36,10 +36,10 @@ pub(super) enum Kind {
 impl fmt::Display for Good {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (kind, part) = match self.kind {
-            Kind::Policy => ("policy", "rule"),
-            Kind::Scenario => ("scenario", "step"),
-            Kind::Inventory => ("inventory", "node"),
-            Kind::Suite => ("suite", "section"),
+            FileKind::Policy => ("policy", "rule"),
+            FileKind::Scenario => ("scenario", "step"),
+            FileKind::Inventory => ("inventory", "node"),
+            FileKind::Suite => ("suite", "section"),
         };
         let plural = if self.size == 1 { "" } else { "s" };
         write!(f, "{kind}")?;
@@ -57,7 +57,7 @@ impl fmt::Display for Good {
     }
 }
 
-impl Kind {
+impl FileKind {
     const TABLES: &[(&str, Self)] = &[
         ("rule", Self::Policy),
         ("topology", Self::Policy),
@@ -71,7 +71,7 @@ impl Kind {
 #[derive(Debug, JsonSchema, Serialize)]
 pub(super) struct Good {
     /// The kind of the file.
-    pub(super) kind: Kind,
+    pub(super) kind: FileKind,
     /// The number of rules, steps, nodes or sections in the file.
     pub(super) size: usize,
     /// The number of topologies in the policy. Missing if there are none.
@@ -85,32 +85,32 @@ pub(super) struct Good {
 /// there is no folder to load them from.
 pub(super) fn check(name: &str, file: Option<&Path>, text: &str) -> Result<Good, SuiteError> {
     let kind = document::read(name, text, |file| {
-        let known = Kind::TABLES.iter().find(|(table, _)| file.has(table));
+        let known = FileKind::TABLES.iter().find(|(table, _)| file.has(table));
         known.map(|(_, kind)| *kind).ok_or_else(|| file.problems().report(unknown(&file)))
     });
     let kind = kind.map_err(LoadError::from)?;
-    if let (Kind::Scenario | Kind::Suite, Some(file)) = (kind, file) {
+    if let (FileKind::Scenario | FileKind::Suite, Some(file)) = (kind, file) {
         Suite::load(&[file.to_owned()])?;
     }
     Ok(good(kind, name, text).map_err(LoadError::from)?)
 }
 
-fn good(kind: Kind, name: &str, text: &str) -> Result<Good, Rejected> {
+fn good(kind: FileKind, name: &str, text: &str) -> Result<Good, Rejected> {
     Ok(match kind {
-        Kind::Policy => {
+        FileKind::Policy => {
             let policy = policy::parse(name, text)?;
             let (size, topologies) = (policy.rules.len(), policy.topologies.len());
             Good { kind, size, topologies, description: policy.description }
         }
-        Kind::Scenario => {
+        FileKind::Scenario => {
             let scenario = Scenario::parse(name, "stdin", text)?;
             Good { kind, size: scenario.steps.len(), topologies: 0, description: scenario.title }
         }
-        Kind::Inventory => {
+        FileKind::Inventory => {
             let inventory = Inventory::parse(text, name)?;
             Good { kind, size: inventory.nodes.len(), topologies: 0, description: inventory.scope }
         }
-        Kind::Suite => {
+        FileKind::Suite => {
             let suite = SuiteFile::parse(name, text, None)?;
             Good { kind, size: suite.sections.len(), topologies: 0, description: suite.title }
         }
@@ -123,7 +123,7 @@ fn is_zero(count: &usize) -> bool {
 }
 
 fn unknown(file: &Table<'_>) -> Problem {
-    let tables = || Kind::TABLES.iter().map(|(table, _)| *table);
+    let tables = || FileKind::TABLES.iter().map(|(table, _)| *table);
     let misspelt = file.keys().find_map(|key| Some((key, nearest(key, tables())?)));
     let help = match misspelt {
         Some((key, meant)) => format!("did you mean [[{meant}]] where it says `{key}`?"),

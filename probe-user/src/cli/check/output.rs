@@ -1,4 +1,4 @@
-//! Prints the verdicts as text or as JSON.
+//! Prints the results as text or as JSON.
 
 use miette::Diagnostic;
 use schemars::JsonSchema;
@@ -12,7 +12,7 @@ use crate::cli::{
 use netsplit_judge::{scenario::UnusablePolicy, suite::SuiteError};
 use netsplit_model::{
     causes::in_a_line,
-    document::{LoadError, Position},
+    document::{LoadError, TextPosition},
 };
 
 const SCHEMA: &str = "netsplit/check/1";
@@ -29,13 +29,13 @@ pub(super) enum Format {
 /// The output: good files at once and errors at the end, where the operator sees them. With JSON, everything comes at the end.
 pub(super) struct Output {
     format: Format,
-    result: Verdicts,
+    result: FileResults,
     mistakes: Vec<SuiteError>,
 }
 
 /// The results for all files that netsplit checked.
 #[derive(JsonSchema, Serialize)]
-pub(crate) struct Verdicts {
+pub(crate) struct FileResults {
     /// The version of this format.
     schema: &'static str,
     /// The number of files without mistakes.
@@ -43,12 +43,12 @@ pub(crate) struct Verdicts {
     /// The number of files with mistakes.
     bad: usize,
     /// The result for each file.
-    files: Vec<Verdict>,
+    files: Vec<FileResult>,
 }
 
 /// The result for one file.
 #[derive(JsonSchema, Serialize)]
-struct Verdict {
+struct FileResult {
     /// The path of the file, as it was given or found. `stdin` for the standard input.
     file: String,
     /// Whether the file has no mistakes.
@@ -65,7 +65,7 @@ struct Mistake {
     /// The mistake, in one sentence.
     message: String,
     #[serde(flatten)]
-    position: Option<Position>,
+    position: Option<TextPosition>,
     /// A short remark about the text at the place of the mistake.
     label: Option<String>,
     /// How to correct the mistake.
@@ -74,28 +74,28 @@ struct Mistake {
 
 impl Output {
     pub(super) fn new(format: Format) -> Self {
-        let result = Verdicts { schema: SCHEMA, good: 0, bad: 0, files: Vec::new() };
+        let result = FileResults { schema: SCHEMA, good: 0, bad: 0, files: Vec::new() };
         Self { format, result, mistakes: Vec::new() }
     }
 
-    /// Adds the verdict on one file.
-    pub(super) fn tell(&mut self, file: String, verdict: Result<Good, SuiteError>) -> miette::Result<()> {
-        let verdict = match verdict {
+    /// Adds the result for one file.
+    pub(super) fn tell(&mut self, file: String, checked: Result<Good, SuiteError>) -> miette::Result<()> {
+        let result = match checked {
             Ok(good) => {
                 self.result.good += 1;
                 if self.format == Format::Text {
                     print(&format!("ok  {file}  {good}\n"))?;
                 }
-                Verdict { file, ok: true, good: Some(good), problems: Vec::new() }
+                FileResult { file, ok: true, good: Some(good), problems: Vec::new() }
             }
             Err(error) => {
                 self.result.bad += 1;
                 let problems = mistakes_of(&file, &error);
                 self.mistakes.push(error);
-                Verdict { file, ok: false, good: None, problems }
+                FileResult { file, ok: false, good: None, problems }
             }
         };
-        self.result.files.push(verdict);
+        self.result.files.push(result);
         Ok(())
     }
 

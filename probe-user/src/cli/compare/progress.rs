@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::cli::run::ProgressOutput;
 use netsplit_judge::{
     compare::ComparisonSettings,
-    crew::{LabWork, Notice, Progress, about},
+    crew::{CrewListener, CrewNotice, LabWork, about},
     verdict::RunVerdict,
 };
 use netsplit_report::compare::each;
@@ -26,29 +26,27 @@ impl ComparisonProgress {
         progress.output.say(&format!("  recorded in {}", directory.display()));
         progress
     }
-
-    pub(super) fn end(self) {
-        self.output.end();
-    }
 }
 
-impl Progress for ComparisonProgress {
-    fn notice(&mut self, notice: Notice<'_>) {
+impl CrewListener for ComparisonProgress {
+    fn notice(&mut self, notice: CrewNotice<'_>) {
         match notice {
-            Notice::LabBegins(LabWork { lab, makes: true, .. }) => {
+            CrewNotice::LabBegins(LabWork { lab, makes: true, .. }) => {
                 self.output.say(&format!("making the lab {lab}"));
             }
-            Notice::LabEnds(LabWork { lab, makes: true, .. }, took, None) => {
+            CrewNotice::LabEnds(LabWork { lab, makes: true, .. }, took, None) => {
                 self.output.say(&format!("the lab {lab} is up, after {:.0} s", took.as_secs_f64()));
             }
-            Notice::LabEnds(LabWork { lab, makes: true, .. }, _, Some(why)) => {
+            CrewNotice::LabEnds(LabWork { lab, makes: true, .. }, _, Some(why)) => {
                 self.output.say(&format!("the lab {lab} cannot be made: {why}"));
             }
-            Notice::LabEnds(LabWork { lab, makes: false, .. }, _, Some(error)) => self.output.say(&format!(
-                "the lab {lab} cannot be removed: {error}; `netsplit lab down --name {lab}` tries again"
-            )),
-            Notice::Begins { job, .. } => self.output.message(&job.directory),
-            Notice::Over { number, of, job, run, took, left, .. } => {
+            CrewNotice::LabEnds(LabWork { lab, makes: false, .. }, _, Some(error)) => {
+                self.output.say(&format!(
+                    "the lab {lab} cannot be removed: {error}; `netsplit lab down --name {lab}` tries again"
+                ));
+            }
+            CrewNotice::Begins { job, .. } => self.output.message(&job.directory),
+            CrewNotice::Over { number, of, job, run, took, left, .. } => {
                 let word = match run.ok().map(|run| run.verdict) {
                     Some(RunVerdict::Pass) => "as expected",
                     Some(RunVerdict::Unknown) => "as expected; acceptable is UNKNOWN",

@@ -1,12 +1,14 @@
 //! Draws which host reaches which, before and after a policy is applied.
 
-use comfy_table::{Table, presets};
+use std::iter::once;
 
-use netsplit_model::explain::{Cell, Matrix, Party, Reach};
-use netsplit_report::table::{bare, fit};
+use comfy_table::Row;
+
+use netsplit_model::explain::{Cell, Matrix, Party, Reachability};
+use netsplit_report::table::columns;
 
 /// Returns the matrix before and after as text, at most `width` columns wide, without a newline at its end.
-pub(super) fn picture(reached: &[Reach], parties: &[Party], width: u16) -> String {
+pub(super) fn picture(reached: &[Reachability], parties: &[Party], width: u16) -> String {
     let mut parts = Vec::new();
     for reach in reached {
         let classes: Vec<_> = reach.classes.iter().map(ToString::to_string).collect();
@@ -26,16 +28,13 @@ pub(super) fn picture(reached: &[Reach], parties: &[Party], width: u16) -> Strin
 }
 
 fn matrix(matrix: &Matrix, parties: &[Party], width: u16) -> String {
-    let mut table = Table::new();
-    table.load_preset(presets::NOTHING);
     let called = parties.iter().map(|party| party.name.clone());
-    table.set_header(std::iter::once("FROM \\ TO".to_owned()).chain(called));
-    for (from, row) in parties.iter().zip(matrix) {
+    let heading = Row::from(once("FROM \\ TO".to_owned()).chain(called));
+    let rows = parties.iter().zip(matrix).map(|(from, row)| {
         let cells = parties.iter().zip(row).map(|(to, cell)| in_words(from, to, cell));
-        table.add_row(std::iter::once(from.name.clone()).chain(cells));
-    }
-    fit(&mut table, width);
-    bare(&table)
+        Row::from(once(from.name.clone()).chain(cells))
+    });
+    columns(once(heading).chain(rows), width)
 }
 
 /// Leaves out pairs of outside hosts, because no rule can affect them.

@@ -15,7 +15,7 @@ use super::{ExitCode, report, say};
 use crate::cli::interrupt::Interrupt;
 use netsplit_lab::{
     Options, Settings,
-    hosts::{Hosts, Playbook},
+    hosts::{BootedHosts, Playbook},
 };
 
 /// How long a command may go on after netsplit was asked to end.
@@ -58,7 +58,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let own = env::current_exe().into_diagnostic()?;
     let programs = own.parent().unwrap_or(Path::new("/"));
     say("booting pg1, pg2 and pg3 …");
-    let hosts = Hosts::up(programs, &policies(programs)).map_err(report)?;
+    let hosts = BootedHosts::up(programs, &policies(programs)).map_err(report)?;
     say("starting the cluster `orders` on them …");
     hosts.play(&book).map_err(report)?;
 

@@ -7,9 +7,9 @@ use std::{
 
 use miette::IntoDiagnostic;
 
-use super::{ExitCode, Name, print, report, say};
+use super::{ExitCode, print, report, say};
 use crate::cli::{interrupt::Interrupt, run::ProgressOutput};
-use netsplit_lab::{EtcdMembers, Lab, LabError, Options, Progress, Settings};
+use netsplit_lab::{EtcdMembers, Lab, LabError, LabName, LabProgress, Options, Settings};
 use netsplit_model::cluster::{LocalConnection, Timings};
 
 /// Start three PostgreSQL nodes under Patroni, etcd and `HAProxy`, each in its own network namespace.
@@ -45,6 +45,14 @@ pub(super) struct Args {
     patroni: String,
 }
 
+/// A lab to make, or to take down.
+#[derive(Debug, clap::Args)]
+pub(super) struct Name {
+    /// The lab's name. Labs with different names do not touch each other.
+    #[arg(long, default_value_t, value_name = "NAME")]
+    pub(super) name: LabName,
+}
+
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 pub(in crate::cli) enum Preset {
     /// Patroni's own: ttl 30 s, loop wait 10 s, retry timeout 10 s.
@@ -75,12 +83,12 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         ..Options::default()
     };
     let output = ProgressOutput::begin("{spinner} {msg} {elapsed:.dim}", None);
-    let mut steps = Steps { started: Instant::now(), output, last: None };
+    let mut stages = Stages { started: Instant::now(), output, last: None };
     let made = Lab::up(&options, &mut |progress| {
-        steps.show(progress);
+        stages.show(progress);
         if interrupt.came() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
-    steps.end(made.is_ok());
+    stages.end(made.is_ok());
     let lab = match made {
         Ok(lab) => lab,
         Err(error @ LabError::Interrupted) => {
@@ -101,33 +109,33 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     Ok(ExitCode::Success)
 }
 
-/// The lab's progress on stderr: a spinner on a terminal, or one line for each step in a log.
-struct Steps {
+/// The lab's progress on stderr: a spinner on a terminal, or one line for each stage in a log.
+struct Stages {
     started: Instant,
     output: ProgressOutput,
-    last: Option<Progress>,
+    last: Option<LabProgress>,
 }
 
-impl Steps {
-    fn show(&mut self, progress: Progress) {
-        if self.last.map(|last| last.step) != Some(progress.step) {
+impl Stages {
+    fn show(&mut self, progress: LabProgress) {
+        if self.last.map(|last| last.stage) != Some(progress.stage) {
             self.done(progress.elapsed);
-            self.output.message(&format!("waiting for {}", progress.step));
+            self.output.message(&format!("waiting for {}", progress.stage));
             self.last = Some(progress);
         }
     }
 
-    /// Prints the step that has just ended, with the time since the start.
+    /// Prints the stage that has just ended, with the time since the start.
     fn done(&self, elapsed: Duration) {
-        if let Some(Progress { step, .. }) = self.last {
-            self.output.say(&format!("{:5.1} s  {step}", elapsed.as_secs_f64()));
+        if let Some(LabProgress { stage, .. }) = self.last {
+            self.output.say(&format!("{:5.1} s  {stage}", elapsed.as_secs_f64()));
         }
     }
 
+    /// Prints the last stage if the lab is up, and removes the spinner.
     fn end(self, well: bool) {
         if well {
             self.done(self.started.elapsed());
         }
-        self.output.end();
     }
 }

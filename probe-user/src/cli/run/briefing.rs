@@ -2,30 +2,36 @@
 
 use std::{
     collections::BTreeSet,
-    io::{self, BufRead, IsTerminal},
+    io::{self, IsTerminal},
+    thread,
+    time::{Duration, Instant},
 };
 
-use comfy_table::{Table, presets};
+use comfy_table::Row;
 use jiff::SignedDuration;
 use miette::miette;
+use rustix::{
+    event::{PollFd, PollFlags, Timespec, poll},
+    io::Errno,
+};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::Format;
+use super::reserve::no_run;
 use crate::cli::{
-    ExitCode, HostCannot,
-    agent::{reachable, refused, roles_of},
-    doctor::{joined, unreachable},
-    output::{print, print_json, say, width},
+    ExitCode,
+    agent::{refused, roles_of},
+    doctor::joined,
+    exit::Interrupted,
+    output::{Format, print, print_json, say, width},
 };
 use netsplit_judge::scenario::{Briefing, PreparedScenario};
 use netsplit_model::{
-    agent::{Ability, Finding, Request, TO_THE_END},
-    causes::in_a_line,
+    agent::{Ability, Agent, CheckResult, Request, StopCheck, TO_THE_END},
     cluster::Inventory,
-    cut::CutStatus,
+    policy::Roles,
 };
-use netsplit_report::table::{bare, fit};
+use netsplit_report::table::columns;
 
 const WRITES: &str = "ten rows a second, as a client, to a table of its own in the schema `netsplit` of the database, and removes it";
 
@@ -38,7 +44,7 @@ pub(in crate::cli) struct DryRun {
     cluster: String,
     /// The node that is leader now. `null` if there is no leader.
     leader: Option<String>,
-    /// Whether netsplit's client writes during each run. It does not on a standby cluster.
+    /// Whether netsplit's client writes during each run. It does not on a standby cluster, or if `connect` in `[client]` is empty.
     writes: bool,
     /// What each scenario would do.
     scenarios: Vec<Briefing>,
@@ -48,12 +54,12 @@ impl DryRun {
     fn of<'p>(
         scenarios: impl Iterator<Item = &'p PreparedScenario>,
         cluster: &Inventory,
-    ) -> miette::Result<Self> {
-        let roles = roles_of(cluster).map_err(refused)?;
+        roles: Roles,
+    ) -> Self {
         let scenarios = scenarios.map(|prepared| Briefing::of(prepared, cluster, &roles)).collect();
-        let writes = cluster.patroni.standby_cluster.is_none();
+        let writes = cluster.why_no_client().is_none();
         let (schema, cluster) = ("netsplit/dry-run/1", cluster.scope.clone());
-        Ok(Self { schema, cluster, leader: roles.leader, writes, scenarios })
+        Self { schema, cluster, leader: roles.leader, writes, scenarios }
     }
 }
 
@@ -63,7 +69,7 @@ pub(super) fn dry_run<'p>(
     cluster: &Inventory,
     format: Format,
 ) -> miette::Result<ExitCode> {
-    let dry_run = DryRun::of(scenarios, cluster)?;
+    let dry_run = DryRun::of(scenarios, cluster, roles_of(cluster).map_err(refused)?);
     match format {
         Format::Json => print_json(&dry_run)?,
         Format::Table => print(&in_words(&dry_run, width()))?,
@@ -80,22 +86,18 @@ fn in_words(dry_run: &DryRun, width: u16) -> String {
     )];
     for briefing in &dry_run.scenarios {
         lines.push(format!("\n{}: {} (at most {})", briefing.id, briefing.title, span(briefing.at_most_s)));
-        let mut table = Table::new();
-        table.load_preset(presets::NOTHING);
+        let mut rows = Vec::new();
         for step in &briefing.steps {
             if step.on.is_empty() {
-                table.add_row(["–", "–", &format!("{}: on a node that has this role only then", step.step)]);
+                let later = format!("{}: on a node that has this role only then", step.step);
+                rows.push(Row::from(["–", "–", &later]));
             }
             for action in &step.on {
-                table.add_row([
-                    action.node.as_deref().unwrap_or("–"),
-                    &action.target.to_string(),
-                    &action.what,
-                ]);
+                let node = action.node.as_deref().unwrap_or("–");
+                rows.push(Row::from([node, &action.target.to_string(), &action.what]));
             }
         }
-        fit(&mut table, width.saturating_sub(2));
-        lines.extend(bare(&table).lines().map(|line| format!("  {line}")));
+        lines.extend(columns(rows, width.saturating_sub(2)).lines().map(|line| format!("  {line}")));
     }
     let run = if dry_run.writes {
         format!("Each run also writes {WRITES}. At its end, it")
@@ -106,26 +108,98 @@ fn in_words(dry_run: &DryRun, width: u16) -> String {
     lines.join("\n") + "\n"
 }
 
-fn span(seconds: f64) -> String {
+pub(super) fn span(seconds: f64) -> String {
     SignedDuration::try_from_secs_f64(seconds.round()).map(|span| format!("{span:#}")).unwrap_or_default()
 }
 
-/// Tries what a run needs of a cluster that netsplit did not make, says what the scenarios will do to it, and asks the operator.
-pub(in crate::cli) fn agreed<'p>(
+/// Tries what a run needs of a cluster that netsplit did not make, and says what the runs will do without. Fails if no run can begin.
+///
+/// If netsplit's client cannot log in, fails if the runs need it (`needs_client`). Otherwise, removes it from the inventory.
+pub(super) fn inspect(
+    cluster: &mut Inventory,
+    agent: &dyn Agent,
+    needs_client: bool,
+    stop: &StopCheck<'_>,
+) -> miette::Result<()> {
+    let (findings, missing) = recovered(cluster, agent, stop)?;
+    let no_client = |one: &&CheckResult| one.what == CheckResult::CLIENT && one.verdict == Ability::Lacking;
+    // If `connect` is empty, the operator wants no client.
+    let client = findings.iter().find(no_client).filter(|_| cluster.why_no_client().is_none());
+    if let Some(missing) = missing.as_ref().or(client.filter(|_| needs_client)) {
+        return Err(no_run(cluster, &missing.to_string(), missing.fix.clone()));
+    }
+    if client.is_some() {
+        cluster.leave_out_client();
+    }
+    for line in lacks(&findings) {
+        say(&line);
+    }
+    Ok(())
+}
+
+/// Tries what a run needs, and tries again for Patroni's `ttl` while the cluster may still recover, such as from the last run. Returns all
+/// findings, and the one that prevents a run. Fails with [`Interrupted`] if the operator ends the wait.
+fn recovered(
+    cluster: &Inventory,
+    agent: &dyn Agent,
+    stop: &StopCheck<'_>,
+) -> miette::Result<(Vec<CheckResult>, Option<CheckResult>)> {
+    let (began, patience, mut is_told) = (Instant::now(), cluster.timings.ttl(), false);
+    while !stop() {
+        let findings: Vec<CheckResult> = agent.call(Request::Inspect, TO_THE_END).map_err(refused)?;
+        let missing = joined(findings.iter().filter(|finding| finding.verdict == Ability::Missing));
+        let order = |one: &CheckResult| match &*one.what {
+            // It lasts until an operator ends it.
+            CheckResult::MAINTENANCE => 0,
+            // A server that is down can be the cause of everything else.
+            CheckResult::PROCESSES => 1,
+            // These are often only effects.
+            CheckResult::REST => 3,
+            CheckResult::CLIENT => 4,
+            _ => 2,
+        };
+        let missing = missing.into_iter().min_by_key(order);
+        // The client reaches a new leader only when PostgreSQL is promoted and a load balancer has noticed it.
+        let may_recover = |one: &&CheckResult| match &*one.what {
+            CheckResult::PROCESSES | CheckResult::LEADER_KEY | CheckResult::REST => true,
+            CheckResult::CLIENT => is_told,
+            _ => false,
+        };
+        let goes_on = began.elapsed() < patience;
+        let Some(lacks) = missing.as_ref().filter(may_recover).filter(|_| goes_on) else {
+            return Ok((findings, missing));
+        };
+        if !is_told {
+            let (seconds, lacks) = (patience.as_secs(), with_fix(lacks));
+            say(&format!("waiting up to {seconds} s for the cluster to recover: {lacks}"));
+            is_told = true;
+        }
+        thread::sleep(Duration::from_millis(500));
+    }
+    Err(Interrupted.into())
+}
+
+/// Says what the scenarios will do to a cluster that netsplit did not make. Without `yes`, asks the operator. `agent` is connected to the
+/// cluster.
+pub(super) fn agreed<'p>(
     scenarios: impl Iterator<Item = &'p PreparedScenario>,
     cluster: &Inventory,
+    agent: &dyn Agent,
     yes: bool,
+    stop: &StopCheck<'_>,
 ) -> miette::Result<bool> {
-    say("trying what a run needs of the cluster");
-    for line in lacks(&inspected(cluster)?) {
+    // Without an `[observer]`, `roles_of` also asks other nodes.
+    let roles = match agent.call(Request::Roles, TO_THE_END).or_else(|_| roles_of(cluster)) {
+        // Without roles, the summary names every node that may have one.
+        Err(_) if yes => Roles::default(),
+        roles => roles.map_err(refused)?,
+    };
+    let dry_run = DryRun::of(scenarios, cluster, roles);
+    for line in summary(&dry_run, cluster) {
         say(&line);
     }
     if yes {
         return Ok(true);
-    }
-    let dry_run = DryRun::of(scenarios, cluster)?;
-    for line in summary(&dry_run, &cluster.names()) {
-        say(&line);
     }
     if !io::stdin().is_terminal() {
         return Err(miette!(
@@ -134,79 +208,93 @@ pub(in crate::cli) fn agreed<'p>(
         ));
     }
     say("Type `yes` to begin:");
-    let mut answer = String::new();
-    io::stdin()
-        .lock()
-        .read_line(&mut answer)
-        .map_err(|error| miette!("the answer cannot be read: {error}"))?;
+    let answer = answer(stop).map_err(|error| miette!("the answer cannot be read: {error}"))?;
     Ok(answer.trim() == "yes")
 }
 
-/// Tries what a run needs. Returns an error if no run can begin.
-fn inspected(cluster: &Inventory) -> miette::Result<Vec<Finding>> {
-    let cannot = |why: &str, help: Option<String>| {
-        let error = format!("no run can begin on `{}`: {why}", cluster.scope).into();
-        miette::Report::from(HostCannot { error, help })
-    };
-    let (agent, away) = reachable(cluster);
-    let away: Vec<Finding> = away.iter().map(|(host, why)| unreachable(host, why)).collect();
-    if let Some(Finding { mend, .. }) = away.first() {
-        let hosts: Vec<_> = away.iter().map(|host| host.seen.as_str()).collect();
-        return Err(cannot(&hosts.join("; "), mend.clone()));
+/// Reads a line from the terminal. Returns an empty one if the command is interrupted.
+fn answer(stop: &StopCheck<'_>) -> io::Result<String> {
+    const TICK: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
+    let (stdin, mut line) = (io::stdin(), String::new());
+    // A signal does not end `read_line`, so it is called only when a line is there.
+    while !stop() {
+        match poll(&mut [PollFd::new(&stdin, PollFlags::IN)], Some(&TICK)) {
+            Ok(0) | Err(Errno::INTR) => {}
+            polled => {
+                polled?;
+                stdin.read_line(&mut line)?;
+                break;
+            }
+        }
     }
-    // Reading the cuts in force needs the same privileges as cutting. Only hosts with a node are asked.
-    let cuts: Result<Vec<CutStatus>, _> = agent.call(Request::Status, TO_THE_END);
-    cuts.map_err(|why| cannot(&in_a_line(&why), None))?;
-    let findings: Vec<Finding> = agent.call(Request::Inspect, TO_THE_END).map_err(refused)?;
-    if let Some(missing) = findings.iter().find(|finding| finding.verdict == Ability::Missing) {
-        return Err(cannot(&format!("{}: {}", missing.what, missing.seen), missing.mend.clone()));
-    }
-    Ok(findings)
+    Ok(line)
 }
 
 /// Says what a run will not see or do.
-fn lacks(findings: &[Finding]) -> Vec<String> {
-    let lacking = joined(findings.iter().filter(|finding| finding.verdict == Ability::Lacking));
+fn lacks(findings: &[CheckResult]) -> Vec<String> {
+    // A run takes unnamed settings from Patroni.
+    let is_lacking = |finding: &&CheckResult| {
+        finding.verdict == Ability::Lacking && finding.what != CheckResult::UNNAMED_SETTINGS
+    };
+    let lacking = joined(findings.iter().filter(is_lacking));
     let mut lines = Vec::new();
     if !lacking.is_empty() {
-        lines.push("The runs will do without this; `netsplit doctor --cluster FILE` shows all:".to_owned());
+        let heading =
+            "Runs will do without the following; `netsplit doctor --cluster FILE` also shows what works:";
+        lines.push(heading.to_owned());
     }
-    lines.extend(lacking.iter().map(|Finding { place, what, seen, mend, .. }| {
-        let place = if place.is_empty() { String::new() } else { format!("{place}: ") };
-        let mend = mend.as_ref().map(|mend| format!(" ({mend})")).unwrap_or_default();
-        format!("  {place}{what}: {seen}{mend}")
-    }));
+    lines.extend(lacking.iter().map(|one| format!("  {}", with_fix(one))));
     lines
 }
 
-fn summary(dry_run: &DryRun, nodes: &[&str]) -> Vec<String> {
+fn with_fix(one: &CheckResult) -> String {
+    let fix = one.fix.as_ref().map(|fix| format!(" ({fix})")).unwrap_or_default();
+    format!("{one}{fix}")
+}
+
+fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
     let named = |cuts: bool| {
         let mut names: BTreeSet<_> = dry_run.scenarios.iter().flat_map(|one| one.nodes(cuts)).collect();
         let later = dry_run.scenarios.iter().flat_map(|one| &one.steps);
         let later = later.filter(|step| step.cuts == cuts).any(|step| step.on.is_empty());
         // Any node may have a role that is given only later. Other machines have none, so these stay as the steps name them.
         if later {
-            names.extend(nodes);
+            names.extend(cluster.names());
         }
         (!names.is_empty()).then(|| names.into_iter().collect::<Vec<_>>().join(", "))
     };
-    let longest = dry_run.scenarios.iter().map(|one| one.at_most_s).fold(0.0, f64::max);
+    let longest =
+        |seconds: fn(&Briefing) -> f64| span(dry_run.scenarios.iter().map(seconds).fold(0.0, f64::max));
     let mut lines =
         vec![format!("On the cluster `{}`, which netsplit did not make, it will do this:", dry_run.cluster)];
     lines.extend(named(true).map(|nodes| format!("  cut packets on {nodes}")));
     lines
         .extend(named(false).map(|nodes| format!("  stop, start, kill or reboot servers or hosts: {nodes}")));
     lines.extend(dry_run.writes.then(|| format!("  write {}", WRITES.replace("removes", "remove"))));
-    let cannot = if dry_run.writes { "write" } else { "read" };
-    lines.push(format!("Clients may be unable to {cannot} for up to {} in a run.", span(longest)));
+    let cannot = if cluster.patroni.standby_cluster.is_some() { "read" } else { "write" };
+    lines.push(format!(
+        "Clients may be unable to {cannot} for up to about {}, if the cluster behaves as the scenarios expect.",
+        longest(|one| one.outage_s)
+    ));
+    lines.push(format!(
+        "Whatever the cluster does, each run reverts every cut and starts what it stopped within about {} of its first step.",
+        longest(|one| one.at_most_s)
+    ));
     lines
 }
 
 #[cfg(test)]
 mod tests {
+    use std::{mem, sync::Mutex};
+
     use super::*;
     use crate::cli::schema::tests::assert_fits;
     use netsplit_judge::scenario::{BriefAction, BriefStep};
+    use netsplit_model::{
+        agent::{Answer, Refused},
+        cluster::{Node, Target, Timings},
+        lock,
+    };
 
     fn sample() -> DryRun {
         let action = |node: &str, what: &str| BriefAction {
@@ -218,6 +306,7 @@ mod tests {
         let briefing = Briefing {
             id: "primary-drop".to_owned(),
             title: "The primary's port is dropped".to_owned(),
+            outage_s: 50.0,
             at_most_s: 95.0,
             steps: vec![
                 step("apply cut", true, vec![action("pg1", "in tcp 5432 from everyone: drop")]),
@@ -228,11 +317,50 @@ mod tests {
         DryRun { schema, cluster, leader: Some("pg1".to_owned()), writes: true, scenarios: vec![briefing] }
     }
 
+    fn cluster(names: &[&str]) -> Inventory {
+        let node = |(last, name): (u8, &&str)| Node::new(name, Target::Local, [10, 0, 0, last].into());
+        Inventory::new("orders", Timings::DEFAULT, (1..).zip(names).map(node).collect())
+    }
+
+    /// The first answer has these findings, and all later ones have none.
+    struct Recovers(Mutex<Vec<CheckResult>>);
+
+    impl Agent for Recovers {
+        fn ask(&self, _: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
+            Ok(Answer::Findings(mem::take(&mut *lock(&self.0))))
+        }
+    }
+
+    #[test]
+    fn a_run_begins_when_the_cluster_has_recovered_or_names_the_cause() {
+        const LEADER: &str = CheckResult::LEADER_KEY;
+        const SERVERS: &str = CheckResult::PROCESSES;
+        for (ttl, missing, cause) in [
+            (30, &[LEADER, SERVERS][..], None),
+            (0, &[LEADER, SERVERS], Some(SERVERS)),
+            (0, &[CheckResult::CLIENT, LEADER], Some(LEADER)),
+            // Only if the cluster has recovered does a load balancer need more time.
+            (30, &[CheckResult::CLIENT], Some(CheckResult::CLIENT)),
+            (30, &[SERVERS, CheckResult::MAINTENANCE], Some(CheckResult::MAINTENANCE)),
+        ] {
+            let mut cluster = cluster(&["pg1", "pg2"]);
+            cluster.timings.ttl = ttl;
+            let missing =
+                missing.iter().map(|what| CheckResult::fails(what, Ability::Missing, "no".to_owned(), "x"));
+            let agent = Recovers(Mutex::new(missing.collect()));
+            let inspected = inspect(&mut cluster, &agent, false, TO_THE_END);
+            let refusal = cause.map(|cause| format!("no run can begin on `orders`: {cause}: no"));
+            assert_eq!(inspected.err().map(|error| error.to_string()), refusal);
+            let interrupted = inspect(&mut cluster, &agent, false, &|| true).unwrap_err();
+            assert_eq!(ExitCode::of(&interrupted), ExitCode::Interrupted);
+        }
+    }
+
     #[test]
     fn the_briefing_names_what_a_run_lacks() {
         let findings = [
-            Finding::works("processes", "Patroni and PostgreSQL run".to_owned()).of("pg1"),
-            Finding::fails(
+            CheckResult::works("processes", "Patroni and PostgreSQL run".to_owned()).of("pg1"),
+            CheckResult::fails(
                 "Patroni's log",
                 Ability::Lacking,
                 "the inventory names none".to_owned(),
@@ -241,6 +369,9 @@ mod tests {
             .of("pg2"),
         ];
         assert_eq!(lacks(&findings[..1]), [""; 0]);
+        let unnamed =
+            CheckResult::fails(CheckResult::UNNAMED_SETTINGS, Ability::Lacking, String::new(), "name them");
+        assert_eq!(lacks(&[unnamed]), [""; 0]);
         assert_eq!(
             lacks(&findings)[1..],
             ["  pg2: Patroni's log: the inventory names none (correct `patroni_log`)"]
@@ -250,10 +381,19 @@ mod tests {
     #[test]
     fn the_briefing_lists_the_steps_of_each_host() {
         insta::assert_snapshot!(in_words(&sample(), 120));
-        insta::assert_snapshot!(summary(&sample(), &["pg1", "pg2", "pg3"]).join("\n"));
-        let standby = DryRun { writes: false, ..sample() };
+        insta::assert_snapshot!(summary(&sample(), &cluster(&["pg1", "pg2", "pg3"])).join("\n"));
+        // netsplit's client does not write, but other clients do.
+        let silent = DryRun { writes: false, ..sample() };
+        let said = summary(&silent, &cluster(&[])).concat();
         assert!(
-            !in_words(&standby, 120).contains("writes") && !summary(&standby, &[]).concat().contains("write")
+            said.matches("write").count() == 1 && said.contains("Clients may be unable to write"),
+            "{said}"
+        );
+        let mut standby = cluster(&[]);
+        standby.patroni.standby_cluster = Some(Vec::new());
+        assert!(
+            !in_words(&silent, 120).contains("writes")
+                && !summary(&silent, &standby).concat().contains("write")
         );
         assert_fits("dry-run", &sample());
         // A machine without PostgreSQL has no role, and is named beside the nodes that may have one.
@@ -265,6 +405,6 @@ mod tests {
         };
         let step = BriefStep { step: "stop etcd on etcd1".to_owned(), cuts: false, on: vec![action] };
         machine.scenarios[0].steps.push(step);
-        assert!(summary(&machine, &["pg1", "pg2"]).concat().contains("hosts: etcd1, pg1, pg2"));
+        assert!(summary(&machine, &cluster(&["pg1", "pg2"])).concat().contains("hosts: etcd1, pg1, pg2"));
     }
 }

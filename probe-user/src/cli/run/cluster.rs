@@ -1,17 +1,24 @@
 //! Selects the cluster of a run: an existing one, or a lab for this run only.
 
+use miette::miette;
+
 use super::briefing::agreed;
 use crate::cli::{
     agent::check_whereabouts,
-    cluster::ClusterArgs,
-    lab::{Preset, report},
+    cluster::{ClusterArgs, report},
+    lab::Preset,
     labs::Labs,
+    protect::ProtectArgs,
 };
-use netsplit_judge::{crew::ClusterPool, scenario::PreparedScenario};
-use netsplit_lab::{Lab, Occupied, Options};
-use netsplit_model::cluster::{Inventory, LocalConnection};
+use netsplit_judge::scenario::PreparedScenario;
+use netsplit_lab::{Lab, LabName, Occupied, Options};
+use netsplit_model::{
+    agent::Agent,
+    cluster::{Inventory, LocalConnection},
+    cut::BackendChoice,
+};
 
-/// The cluster.
+/// The cluster, and the addresses on it that no cut may touch.
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct RunClusterArgs {
     #[command(flatten)]
@@ -31,6 +38,8 @@ pub(in crate::cli) struct RunClusterArgs {
     /// Begin without a question on a cluster that netsplit did not make.
     #[arg(long)]
     yes: bool,
+    #[command(flatten)]
+    protect: ProtectArgs,
 }
 
 impl RunClusterArgs {
@@ -40,24 +49,28 @@ impl RunClusterArgs {
         &self,
         purpose: &str,
         numbered: Option<u32>,
+        backend: BackendChoice,
         stop: &'s (dyn Fn() -> bool + Sync),
     ) -> miette::Result<(Vec<Labs<'s>>, Option<Occupied>)> {
+        let cutting = self.protect.cutting(backend)?;
         let Some(options) = self.options(purpose)? else {
             let (inventory, occupied) = self.standing()?;
-            return Ok((vec![Labs::on(inventory, stop)], occupied));
+            return Ok((vec![Labs::on(inventory, cutting, stop)], occupied));
         };
-        let Some(count) = numbered else { return Ok((vec![Labs::of(options, stop)], None)) };
-        Ok(((1..=count).map(|number| Labs::of(options.numbered(number), stop)).collect(), None))
+        let of = |options| Labs::of(options, cutting.clone(), stop);
+        let Some(count) = numbered else { return Ok((vec![of(options)], None)) };
+        Ok(((1..=count).map(|number| of(options.numbered(number))).collect(), None))
     }
 
-    /// Returns whether the operator agrees to what the scenarios will do.
+    /// Returns whether the operator agrees to what the scenarios will do. `reserved` is the agent of a cluster that netsplit did not make.
     pub(in crate::cli) fn agrees<'p>(
         &self,
         scenarios: impl Iterator<Item = &'p PreparedScenario>,
         labs: &[Labs<'_>],
+        reserved: Option<&dyn Agent>,
     ) -> miette::Result<bool> {
-        let standing = labs.first().filter(|labs| !labs.is_lab()).and_then(Labs::main);
-        standing.map_or(Ok(true), |cluster| agreed(scenarios, cluster, self.yes))
+        let asked = labs.first().and_then(|labs| Some((labs.given.as_ref()?, reserved?, labs.stop)));
+        asked.map_or(Ok(true), |(cluster, agent, stop)| agreed(scenarios, cluster, agent, self.yes, stop))
     }
 
     /// Returns the existing cluster.
@@ -70,9 +83,8 @@ impl RunClusterArgs {
     /// Returns the existing cluster, and reserves it for this process if it is a lab.
     fn standing(&self) -> miette::Result<(Inventory, Option<Occupied>)> {
         let inventory = self.inventory()?;
-        let name = inventory.lab.as_ref().and_then(|facts| facts.name.parse().ok());
         // If the lab of this inventory no longer exists, the code that connects to the cluster reports the problem.
-        let lab = name.and_then(|name| Lab::open(&name).ok());
+        let lab = LabName::of(&inventory).and_then(|name| Lab::open(&name).ok());
         let occupied = lab.map(|lab| lab.occupy()).transpose().map_err(report)?;
         Ok((inventory, occupied))
     }
@@ -84,7 +96,9 @@ impl RunClusterArgs {
         Ok(Some(Options {
             name: match &self.standing.lab.name {
                 Some(name) => name.clone(),
-                None => format!("{purpose}-{}", std::process::id()).parse().map_err(report)?,
+                None => format!("{purpose}-{}", std::process::id())
+                    .parse()
+                    .map_err(|error: String| miette!(error))?,
             },
             timings: preset.into(),
             local: self.local.unwrap_or(defaults.local),

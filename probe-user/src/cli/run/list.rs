@@ -1,14 +1,11 @@
 //! `--list`: prints what would run.
 
-use comfy_table::{Table, presets};
-
-use super::Format;
 use crate::cli::{
     ExitCode,
-    output::{print, print_json, width},
+    output::{Format, print, print_json, width},
 };
 use netsplit_judge::suite::{Outline, Suite};
-use netsplit_report::table::{bare, fit};
+use netsplit_report::table::columns;
 
 pub(super) fn list(suite: &Suite, format: Format) -> miette::Result<ExitCode> {
     let outline = Outline::of(suite, 1, 1);
@@ -24,15 +21,12 @@ fn in_words(outline: &Outline, width: u16) -> String {
     for section in &outline.sections {
         lines.push(String::new());
         lines.extend(section.title.clone());
-        let mut table = Table::new();
-        table.load_preset(presets::NOTHING);
-        for one in &section.scenarios {
+        let rows = section.scenarios.iter().map(|one| {
             let row =
                 one.row.as_ref().map_or_else(|| "–".to_owned(), |row| format!("{} {}", row.id, row.test));
-            table.add_row([one.id.clone(), row, one.title.clone()]);
-        }
-        fit(&mut table, width.saturating_sub(1));
-        lines.extend(bare(&table).lines().map(|line| format!("  {line}")));
+            [one.id.clone(), row, one.title.clone()]
+        });
+        lines.extend(columns(rows, width.saturating_sub(1)).lines().map(|line| format!("  {line}")));
     }
     lines.join("\n") + "\n"
 }
@@ -42,12 +36,12 @@ mod tests {
     use super::*;
     use netsplit_judge::{
         scenario::Row,
-        suite::{SectionOutline, TurnOutline},
+        suite::{ScenarioOutline, SectionOutline},
     };
 
     #[test]
     fn ids_rows_and_titles() {
-        let turn = |id: &str, row: Option<(&str, &str)>| TurnOutline {
+        let scenario = |id: &str, row: Option<(&str, &str)>| ScenarioOutline {
             id: id.to_owned(),
             title: format!("What {id} asks"),
             row: row.map(|(id, test)| Row {
@@ -69,9 +63,9 @@ mod tests {
             sections: vec![
                 section(
                     Some("Standby"),
-                    vec![turn("standby-1B", Some(("1B", "Switchover"))), turn("x", None)],
+                    vec![scenario("standby-1B", Some(("1B", "Switchover"))), scenario("x", None)],
                 ),
-                section(None, vec![turn("y", Some(("10", "Reboot")))]),
+                section(None, vec![scenario("y", Some(("10", "Reboot")))]),
             ],
         };
         insta::assert_snapshot!(in_words(&outline, 120));

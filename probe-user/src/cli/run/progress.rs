@@ -10,7 +10,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::cli::output::{colors, painted, say};
 use netsplit_judge::{
-    runner::{Notice, Progress},
+    runner::{RunListener, RunNotice},
     scenario::Scenario,
 };
 use netsplit_model::visible::visible;
@@ -61,10 +61,12 @@ impl ProgressOutput {
     pub(in crate::cli) fn bar(&self) -> Option<&ProgressBar> {
         self.bar.as_ref()
     }
+}
 
+impl Drop for ProgressOutput {
     /// Removes the bar and keeps the printed lines.
-    pub(in crate::cli) fn end(self) {
-        if let Some(bar) = self.bar {
+    fn drop(&mut self) {
+        if let Some(bar) = &self.bar {
             bar.finish_and_clear();
         }
     }
@@ -88,26 +90,22 @@ impl RunProgress {
         progress
     }
 
-    pub(super) fn end(self) {
-        self.output.end();
-    }
-
     fn stamp(&self) -> String {
         format!("[{:6.1} s]", self.begun.elapsed().as_secs_f64())
     }
 }
 
-impl Progress for RunProgress {
-    fn notice(&mut self, notice: Notice<'_>) {
+impl RunListener for RunProgress {
+    fn notice(&mut self, notice: RunNotice<'_>) {
         match notice {
-            Notice::Phase(phase) | Notice::Waiting(phase) => {
+            RunNotice::Phase(phase) | RunNotice::Waiting(phase) => {
                 if self.output.bar().is_some() {
                     self.output.message(phase);
                 } else {
                     self.output.say(&format!("{} {phase}", self.stamp()));
                 }
             }
-            Notice::Change(transition) => {
+            RunNotice::Change(transition) => {
                 let line = line(transition);
                 let stamp = self.stamp();
                 self.output.say_painted(|paint| {
@@ -115,10 +113,10 @@ impl Progress for RunProgress {
                     format!("{stamp} {symbol} {}  {}", line.subject, paint.tone(&line.text, line.tone))
                 });
             }
-            Notice::Unknown(what) => {
+            RunNotice::Unknown(what) => {
                 self.output.say_painted(|paint| paint.tone(&format!("not measured: {what}"), Tone::Change));
             }
-            Notice::Tick => {}
+            RunNotice::Tick => {}
         }
     }
 }

@@ -6,22 +6,13 @@ use miette::IntoDiagnostic;
 
 use crate::cli::{
     ExitCode,
-    output::{print, print_painted, say, width},
+    output::{Format, print, print_painted, say, width},
 };
 use netsplit_judge::{
-    suite::SuiteResult,
+    suite::{SuiteResult, SuiteVerdict},
     verdict::{RunResult, RunVerdict},
 };
 use netsplit_report::{Paint, Paths, closing, json, suite, terminal};
-
-/// What is printed at the end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(in crate::cli) enum Format {
-    /// The timeline, the expectations and the numbers.
-    Table,
-    /// `result.json`.
-    Json,
-}
 
 /// Prints a result on stdout, and the paths of its reports on stderr.
 pub(in crate::cli) fn show(result: &RunResult, paths: &Paths, format: Format) -> miette::Result<()> {
@@ -69,5 +60,15 @@ pub(in crate::cli) fn exit_code(result: &RunResult) -> ExitCode {
         RunVerdict::Fail | RunVerdict::NotAcceptable => ExitCode::ExpectationFailed,
         RunVerdict::Invalid => ExitCode::RunInvalid,
         RunVerdict::Error | RunVerdict::Unknown => ExitCode::HostCannot,
+    }
+}
+
+pub(in crate::cli) fn suite_exit_code(result: &SuiteResult) -> ExitCode {
+    match result.verdict {
+        SuiteVerdict::Pass => ExitCode::Success,
+        SuiteVerdict::Fail | SuiteVerdict::NotAcceptable => ExitCode::ExpectationFailed,
+        SuiteVerdict::Invalid => ExitCode::RunInvalid,
+        SuiteVerdict::Unknown | SuiteVerdict::Error | SuiteVerdict::NotRun => ExitCode::HostCannot,
+        SuiteVerdict::Interrupted => ExitCode::Interrupted,
     }
 }

@@ -8,7 +8,7 @@ use std::{
 
 use super::progress::ProgressOutput;
 use netsplit_judge::{
-    crew::{Forecast, Notice, Progress, about},
+    crew::{CrewListener, CrewNotice, Forecast, about},
     runner,
     suite::{Suite, SuiteVerdict, judge},
     verdict::figures::in_a_line,
@@ -41,10 +41,6 @@ impl SuiteProgress {
         progress.output.say(&suite.title);
         progress.output.say(&format!("  recorded in {}", directory.display()));
         progress
-    }
-
-    pub(super) fn end(self) {
-        self.output.end();
     }
 
     fn phase(&mut self, phase: &str) {
@@ -81,10 +77,10 @@ impl SuiteProgress {
         self.output.say_painted(|paint| paint.tone(text, Tone::Bad));
     }
 
-    fn run(&mut self, notice: runner::Notice<'_>) {
+    fn run(&mut self, notice: runner::RunNotice<'_>) {
         match notice {
-            runner::Notice::Phase(phase) | runner::Notice::Waiting(phase) => self.phase(phase),
-            runner::Notice::Change(transition) if self.verbose => {
+            runner::RunNotice::Phase(phase) | runner::RunNotice::Waiting(phase) => self.phase(phase),
+            runner::RunNotice::Change(transition) if self.verbose => {
                 let line = line(transition);
                 let at = self.present.first().map(|present| present.since.elapsed()).unwrap_or_default();
                 self.output.say_painted(|paint| {
@@ -93,30 +89,30 @@ impl SuiteProgress {
                     format!("  [{:6.1} s] {symbol} {}  {text}", at.as_secs_f64(), line.subject)
                 });
             }
-            runner::Notice::Change(_) => {}
-            runner::Notice::Unknown(what) => {
+            runner::RunNotice::Change(_) => {}
+            runner::RunNotice::Unknown(what) => {
                 // The same message comes from every scenario on a cluster.
                 if self.unknown.insert(what.to_owned()) {
                     self.output.say(&format!("not measured: {what}"));
                 }
             }
-            runner::Notice::Tick => self.refresh(),
+            runner::RunNotice::Tick => self.refresh(),
         }
     }
 }
 
-impl Progress for SuiteProgress {
-    fn notice(&mut self, notice: Notice<'_>) {
+impl CrewListener for SuiteProgress {
+    fn notice(&mut self, notice: CrewNotice<'_>) {
         match notice {
-            Notice::LabBegins(work) => self.phase(&format!("lab {}: {}", work.lab, work.why)),
-            Notice::LabEnds(work, took, error) => {
+            CrewNotice::LabBegins(work) => self.phase(&format!("lab {}: {}", work.lab, work.why)),
+            CrewNotice::LabEnds(work, took, error) => {
                 let lab = format!("lab {} ({}), {:.1} s", work.lab, work.why, took.as_secs_f64());
                 match error {
                     Some(error) => self.bad(&format!("{lab}: {error}")),
                     None => self.output.say(&lab),
                 }
             }
-            Notice::Begins { number, of, job, forecast } => {
+            CrewNotice::Begins { number, of, job, forecast } => {
                 if let Some(bar) = self.output.bar() {
                     bar.set_length(of as u64);
                     bar.set_position(number as u64 - 1);
@@ -132,15 +128,17 @@ impl Progress for SuiteProgress {
                 self.present.push(RunningScenario { id, phase: String::new(), since, forecast });
                 self.phase(title);
             }
-            Notice::Run(notice) => self.run(notice),
-            Notice::HealingBegins => self.phase("bringing the cluster back to health"),
-            Notice::HealingEnds { after: None, healed: Ok(healed), .. } if !healed.mended.is_empty() => {
-                self.output.say(&format!("before the first: {}", mended(healed)));
+            CrewNotice::Run(notice) => self.run(notice),
+            CrewNotice::HealingBegins => self.phase("bringing the cluster back to health"),
+            CrewNotice::HealingEnds { after: None, healed: Ok(healed), .. }
+                if !healed.repaired.is_empty() =>
+            {
+                self.output.say(&format!("before the first: {}", healed_in_words(healed)));
             }
-            Notice::HealingEnds { after: None, healed: Err(lost), .. } => {
+            CrewNotice::HealingEnds { after: None, healed: Err(lost), .. } => {
                 self.bad(&format!("the cluster is not healthy: {lost}"));
             }
-            Notice::Over { job, run, took, healed, left, .. } => {
+            CrewNotice::Over { job, run, took, healed, left, .. } => {
                 let (verdict, reason) = judge(run.ok(), run.err(), healed.and_then(Result::err));
                 let figures = run.ok().map(|run| in_a_line(&run.figures));
                 let reason = reason.into_iter().chain(figures).collect::<Vec<_>>().join("\n     ");
@@ -150,7 +148,7 @@ impl Progress for SuiteProgress {
                 self.present.retain(|present| present.id != job.id);
                 self.refresh();
             }
-            Notice::Runs(_) | Notice::Ran { .. } | Notice::HealingEnds { .. } => {}
+            CrewNotice::Runs(_) | CrewNotice::Ran { .. } | CrewNotice::HealingEnds { .. } => {}
         }
     }
 }
@@ -170,16 +168,16 @@ fn over(
         _ => Tone::Change,
     };
     let word = paint.tone(&verdict.to_string(), tone);
-    let healed = healed.filter(|healed| !healed.mended.is_empty() || healed.took >= Duration::from_secs(1));
-    let healed = healed.map(|healed| format!(", {}", mended(healed))).unwrap_or_default();
+    let healed = healed.filter(|healed| !healed.repaired.is_empty() || healed.took >= Duration::from_secs(1));
+    let healed = healed.map(|healed| format!(", {}", healed_in_words(healed))).unwrap_or_default();
     let left = if left.is_zero() { String::new() } else { format!(" (still {})", about(left)) };
     let reason = reason.map(|reason| format!("\n     {reason}")).unwrap_or_default();
     format!("{word} {id} {:.1} s{healed}{left}{reason}", took.as_secs_f64())
 }
 
-fn mended(healed: &Healed) -> String {
+fn healed_in_words(healed: &Healed) -> String {
     let after = format!("healthy again after {:.1} s", healed.took.as_secs_f64());
-    if healed.mended.is_empty() { after } else { format!("{after}: {}", healed.mended.join(", ")) }
+    if healed.repaired.is_empty() { after } else { format!("{after}: {}", healed.repaired.join(", ")) }
 }
 
 #[cfg(test)]
@@ -188,9 +186,9 @@ mod tests {
 
     #[test]
     fn a_line_at_the_end_of_each_scenario() {
-        let line_of = |verdict, reason, mended: &[&str], healing, left| {
-            let mended = mended.iter().map(|word| (*word).to_owned()).collect();
-            let healed = Healed { took: Duration::from_millis(healing), mended };
+        let line_of = |verdict, reason, repaired: &[&str], healing, left| {
+            let repaired = repaired.iter().map(|word| (*word).to_owned()).collect();
+            let healed = Healed { took: Duration::from_millis(healing), repaired };
             let took = Duration::from_millis(41_230);
             over(
                 "standby-isolation-2",

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use crate::cli::{apply, check, doctor, explain, run, status, watch};
 use netsplit_judge::{
     compare, hunt, scenario,
-    suite::{JournalEntry, Outline, SuiteFile, SuiteResult},
+    suite::{Outline, SuiteFile, SuiteJournalEntry, SuiteResult},
     verdict::RunResult,
 };
 use netsplit_lab::LabStatus;
@@ -48,17 +48,17 @@ pub(super) fn documents() -> Vec<Document> {
         document("inventory", "A netsplit inventory", read::<Inventory>),
         document("event", "A line of a run's events.jsonl", written::<Event>),
         document("result", "A run's result.json", written::<RunResult>),
-        document("suite-journal", "A line of a suite's suite.jsonl", written::<JournalEntry>),
+        document("suite-journal", "A line of a suite's suite.jsonl", written::<SuiteJournalEntry>),
         document("suite-result", "A suite's result.json", written::<SuiteResult>),
         document(
             "comparison-journal",
             "A line of a comparison's comparison.jsonl",
-            written::<compare::JournalEntry>,
+            written::<compare::ComparisonJournalEntry>,
         ),
         document("comparison-result", "A comparison's result.json", written::<compare::Comparison>),
-        document("hunt-journal", "A line of a hunt's hunt.jsonl", written::<hunt::JournalEntry>),
+        document("hunt-journal", "A line of a hunt's hunt.jsonl", written::<hunt::HuntJournalEntry>),
         document("hunt-result", "A hunt's result.json", written::<hunt::HuntResult>),
-        document("check", "What netsplit check prints", written::<check::Verdicts>),
+        document("check", "What netsplit check prints", written::<check::FileResults>),
         document("plan", "What netsplit apply --dry-run prints", written::<PrintedPlan<'_>>),
         document("apply", "What netsplit apply prints", written::<apply::Applied<'_>>),
         document("explain", "What netsplit explain prints", written::<explain::Explained<'_>>),

@@ -1,16 +1,16 @@
 //! The input of `watch`: the observers, the cuts on each host, and whether the cluster is still the same.
 
 use std::{
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::mpsc::{self, Receiver, SyncSender},
     thread,
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use jiff::Zoned;
 use miette::IntoDiagnostic;
 
-use super::hosts::{self, HostReport};
+use super::hosts::{self, HostReport, PERIOD};
 use crate::cli::{
     HostCannot,
     agent::{agent_here, check_whereabouts, namespace_of, this_machine},
@@ -21,13 +21,10 @@ use netsplit_model::{
     agent::{Agent, NamespaceId, RefusalReason, Refused, Request, TO_THE_END, Watching},
     causes::in_a_line,
     clock::BootInstant,
-    cluster::{Inventory, Target},
+    cluster::{Inventory, InventoryError, Node, Observer, Target},
     events::{Event, EventSink, Source, Trouble},
 };
 use netsplit_report::screen::{ClusterState, Now};
-
-/// The interval for reading the cuts and checking the namespace.
-pub(super) const PERIOD: Duration = Duration::from_secs(1);
 
 /// The cluster's state, which [`Feed::take_in`] updates.
 pub(super) struct Feed {
@@ -49,14 +46,17 @@ pub(super) struct Feed {
 impl Feed {
     /// Reads the inventory and starts the observers.
     pub(super) fn begin(file: PathBuf, writes: bool) -> miette::Result<Self> {
-        let inventory = Inventory::load(&file)?;
+        let inventory = load(&file)?;
         check_whereabouts(inventory.machines())?;
-        miette::ensure!(
-            !writes || inventory.patroni.standby_cluster.is_none(),
-            help = "leave out `--writes`; after a promotion, run `netsplit discover` again",
-            "clients cannot write to the standby cluster `{}`",
-            inventory.scope
-        );
+        if let Some(why) = inventory.why_no_client().filter(|_| writes) {
+            let is_standby = inventory.patroni.standby_cluster.is_some();
+            let promoted = if is_standby { "; after a promotion, run `netsplit discover` again" } else { "" };
+            miette::bail!(
+                help = format!("leave out `--writes`{promoted}"),
+                "netsplit's client does not write to `{}`: {why}",
+                inventory.scope
+            );
+        }
         let (sender, events) = mpsc::channel();
         let sink = EventSink::new(sender);
         let watch = watch(&inventory, &sink, writes).map_err(cannot)?;
@@ -106,7 +106,8 @@ impl Feed {
     }
 
     /// Restarts the observers if their network namespace has changed. An observer stays in the namespace that it has entered. So
-    /// the observers must leave it when a lab goes, and start again when a lab with the same name comes.
+    /// the observers must leave it when a lab goes, and start again when a lab with the same name comes. If the observers' container
+    /// stops, they start again beside another node.
     fn follow_the_namespace(&mut self, now: &Now) {
         let there = namespace_of(self.inventory.observed_from());
         if self.watch.is_some() && there == self.namespace {
@@ -114,21 +115,31 @@ impl Feed {
         }
         self.watch = None;
         self.seen.place_is_gone(now.boot);
-        if there.is_none() {
-            return;
-        }
         // The inventory is written before a lab is complete; the observers report the rest.
-        let begun = Inventory::load(&self.file).ok().and_then(|inventory| {
+        let begun = load(&self.file).ok().and_then(|inventory| {
+            let namespace = namespace_of(inventory.observed_from())?;
             let watch = watch(&inventory, &self.sink, self.writes).ok()?;
-            Some((inventory, watch))
+            Some((inventory, namespace, watch))
         });
-        if let Some((inventory, watch)) = begun {
-            self.namespace = namespace_of(inventory.observed_from());
+        if let Some((inventory, namespace, watch)) = begun {
+            self.namespace = Some(namespace);
             self.seen.begin_again(&inventory);
             self.inventory = inventory;
             self.watch = Some(watch);
         }
     }
+}
+
+/// Reads the inventory. If it leaves open where the outside view is taken from, chooses a node on this machine that has a network: a
+/// stopped container has none.
+fn load(file: &Path) -> Result<Inventory, InventoryError> {
+    let mut inventory = Inventory::load(file)?;
+    let is_open = inventory.observer.is_none() && inventory.observed_from().is_here();
+    let has_network = |node: &&Node| node.transport.is_here() && namespace_of(&node.transport).is_some();
+    if is_open && let Some(node) = inventory.nodes.iter().rfind(has_network) {
+        inventory.observer = Some(Observer { transport: node.transport.clone() });
+    }
+    Ok(inventory)
 }
 
 pub(super) fn now() -> Now {
@@ -157,6 +168,33 @@ fn read_cuts_here(reports: SyncSender<HostReport>) -> std::io::Result<()> {
 fn cannot(error: Refused) -> miette::Report {
     let help = "see that the cluster is up (`netsplit lab status`), and that netsplit runs as root where the inventory \
                 names a network namespace";
-    let help = Some(help.to_owned()).filter(|_| error.reason == RefusalReason::Place);
+    let help = Some(help.to_owned()).filter(|_| error.reason == RefusalReason::Namespace);
     HostCannot::new(error, help).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::cluster::Timings;
+
+    #[test]
+    fn the_outside_view_is_not_taken_from_a_stopped_container() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("inventory.toml");
+        let target = |name: &str| name.parse::<Target>().unwrap();
+        let gone = "netns:there-is-none-of-this-name";
+        for (named, places, expected) in [
+            (None, ["local", gone], "local"),
+            (None, [gone, "local"], "local"),
+            (Some(gone), ["local", "local"], gone),
+            (None, ["local", "ssh:db2"], "ssh:db2"),
+        ] {
+            let nodes = [("pg1", places[0], 1), ("pg2", places[1], 2)]
+                .map(|(name, place, last)| Node::new(name, target(place), [10, 0, 0, last].into()));
+            let observer = named.map(|place| Observer { transport: target(place) });
+            let inventory = Inventory { observer, ..Inventory::new("main", Timings::DEFAULT, nodes.into()) };
+            inventory.save(&file).unwrap();
+            assert_eq!(load(&file).unwrap().observed_from(), &target(expected), "{named:?} {places:?}");
+        }
+    }
 }

@@ -5,20 +5,24 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Barrier, Mutex, MutexGuard, PoisonError, mpsc::SyncSender},
+    sync::{Arc, Barrier, Mutex, MutexGuard, mpsc::SyncSender},
     thread,
     time::Duration,
 };
 
-use super::feed::PERIOD;
-use crate::cli::agent::{at_once, hosts_of};
+use crate::cli::agent::hosts_of;
 use netsplit_fleet::Remote;
 use netsplit_model::{
     agent::{Agent, RefusalReason, Refused, Request, TO_THE_END, Watching},
+    at_once,
     cluster::{Inventory, Observer, SshHost, Target},
     cut::CutStatus,
     events::EventSink,
+    lock,
 };
+
+/// The interval for reading the cuts and checking the namespace.
+pub(super) const PERIOD: Duration = Duration::from_secs(1);
 
 /// How long a host may take to accept a connection. After that, the live view continues without it.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -175,7 +179,7 @@ impl Watcher {
     }
 
     fn observer(&self) -> MutexGuard<'_, Target> {
-        self.shared.observer.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.shared.observer)
     }
 
     fn observes(&self) -> bool {

@@ -2,6 +2,7 @@
 
 use std::{collections::VecDeque, io, time::Duration};
 
+use clap::ValueEnum;
 use jiff::Timestamp;
 use miette::{IntoDiagnostic, WrapErr};
 use rustix::{
@@ -11,16 +12,13 @@ use rustix::{
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{
-    Format,
-    feed::{Feed, now},
-};
+use super::feed::{Feed, now};
 use crate::cli::{ExitCode, interrupt::Interrupt, output::say};
 use netsplit_judge::record::Transition;
 use netsplit_model::visible::visible;
 use netsplit_report::{
     line,
-    screen::{ClusterState, CutRow, Look, Now},
+    screen::{ClusterState, CutRow, Now, ScreenLook},
 };
 
 /// The longest delay in handling a signal or new events.
@@ -31,6 +29,16 @@ const FIRST_LOOK: Duration = Duration::from_secs(5);
 
 /// The largest number of lines that wait for a slow reader.
 const WAITING: usize = 10_000;
+
+/// How changes are printed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(super) enum Format {
+    /// For people: a screen on a terminal, lines elsewhere.
+    #[default]
+    Table,
+    /// For programs: one JSON object on each line, also on a terminal.
+    Json,
+}
 
 /// A change in the cluster: one line of `watch --format json`.
 #[derive(JsonSchema, Serialize)]
@@ -48,7 +56,7 @@ pub(in crate::cli) struct ChangeLine<'a> {
 /// Prints changes until the reader goes away or a signal comes.
 pub(super) fn print(
     mut feed: Feed,
-    look: Look,
+    look: ScreenLook,
     format: Format,
     interrupt: &Interrupt,
 ) -> miette::Result<ExitCode> {
@@ -93,7 +101,7 @@ fn beginning(seen: &ClusterState) -> String {
     format!("watching {}: {}", seen.watched().nodes.join(", "), all.join("; "))
 }
 
-fn text(transition: &Transition, look: Look, now: &Now) -> String {
+fn text(transition: &Transition, look: ScreenLook, now: &Now) -> String {
     let line = line(transition);
     let time = now.wall_of(transition.at).timestamp().strftime("%Y-%m-%dT%H:%M:%S%.3fZ");
     let sign = look.tone_sign(line.tone);

@@ -14,7 +14,7 @@ use super::{
     terminal::{Suspend, SuspendSignal, Terminal, takes_more},
 };
 use crate::cli::{ExitCode, interrupt::Interrupt};
-use netsplit_report::screen::{Look, ScrollState, Step, draw};
+use netsplit_report::screen::{ScreenLook, ScrollBy, ScrollState, draw};
 
 /// The longest delay in handling a signal or new events.
 const TICK: Duration = Duration::from_millis(100);
@@ -28,7 +28,7 @@ const PATIENCE: Duration = Duration::from_secs(1);
 /// Shows the screen until a key or a signal ends it.
 pub(super) fn show(
     feed: Feed,
-    look: Look,
+    look: ScreenLook,
     interrupt: &Interrupt,
     suspend: &Suspend,
 ) -> miette::Result<ExitCode> {
@@ -39,7 +39,12 @@ pub(super) fn show(
     }
 }
 
-fn follow(mut feed: Feed, look: Look, interrupt: &Interrupt, suspend: &Suspend) -> miette::Result<ExitCode> {
+fn follow(
+    mut feed: Feed,
+    look: ScreenLook,
+    interrupt: &Interrupt,
+    suspend: &Suspend,
+) -> miette::Result<ExitCode> {
     let mut terminal = Terminal::enter(look)
         .into_diagnostic()
         .wrap_err("the terminal cannot be used for a screen; `netsplit watch | cat` prints lines instead")?;
@@ -53,7 +58,7 @@ fn follow(mut feed: Feed, look: Look, interrupt: &Interrupt, suspend: &Suspend) 
                 Some(KeyCommand::Quit) => return Ok(ExitCode::Success),
                 Some(KeyCommand::Interrupt) => return Ok(ExitCode::Interrupted),
                 Some(KeyCommand::Suspend) => terminal.lend(Suspend::stop).into_diagnostic()?,
-                Some(KeyCommand::Go(step)) => scroll.go(step),
+                Some(KeyCommand::Go(by)) => scroll.go(by),
                 Some(KeyCommand::Next) => scroll.next(),
                 Some(KeyCommand::Redraw) => terminal.wipe().into_diagnostic()?,
                 // The size changed.
@@ -105,7 +110,7 @@ fn commands(keys: &Receiver<Event>) -> Vec<Option<KeyCommand>> {
     first.into_iter().chain(keys.try_iter()).filter_map(command).collect()
 }
 
-/// Reads keys in their own thread, because a read cannot be cancelled, and a disconnected terminal may block it for ever.
+/// Reads keys in their own thread, because a read cannot be cancelled, and a disconnected terminal may block it forever.
 fn read_keys() -> std::io::Result<Receiver<Event>> {
     let (sender, keys) = mpsc::channel();
     thread::Builder::new().name("netsplit-keys".to_owned()).spawn(move || {
@@ -125,7 +130,7 @@ enum KeyCommand {
     Interrupt,
     /// Suspend the program, as SIGTSTP does: a raw terminal does not send it for Ctrl-Z.
     Suspend,
-    Go(Step),
+    Go(ScrollBy),
     /// Select the next pane.
     Next,
     /// Draw the whole screen again, because another program has written to it.
@@ -147,12 +152,12 @@ fn command(key: KeyEvent) -> Option<KeyCommand> {
     Some(match key.code {
         KeyCode::Char('q') | KeyCode::Esc => KeyCommand::Quit,
         KeyCode::Tab => KeyCommand::Next,
-        KeyCode::Up | KeyCode::Char('k') => KeyCommand::Go(Step::Up),
-        KeyCode::Down | KeyCode::Char('j') => KeyCommand::Go(Step::Down),
-        KeyCode::PageUp => KeyCommand::Go(Step::PageUp),
-        KeyCode::PageDown | KeyCode::Char(' ') => KeyCommand::Go(Step::PageDown),
-        KeyCode::Home | KeyCode::Char('g') => KeyCommand::Go(Step::First),
-        KeyCode::End | KeyCode::Char('G') => KeyCommand::Go(Step::Last),
+        KeyCode::Up | KeyCode::Char('k') => KeyCommand::Go(ScrollBy::Up),
+        KeyCode::Down | KeyCode::Char('j') => KeyCommand::Go(ScrollBy::Down),
+        KeyCode::PageUp => KeyCommand::Go(ScrollBy::PageUp),
+        KeyCode::PageDown | KeyCode::Char(' ') => KeyCommand::Go(ScrollBy::PageDown),
+        KeyCode::Home | KeyCode::Char('g') => KeyCommand::Go(ScrollBy::First),
+        KeyCode::End | KeyCode::Char('G') => KeyCommand::Go(ScrollBy::Last),
         _ => return None,
     })
 }
@@ -171,8 +176,8 @@ mod tests {
             (KeyCode::Char('c'), plain, None),
             (KeyCode::Char('z'), KeyModifiers::CONTROL, Some(KeyCommand::Suspend)),
             (KeyCode::Char('q'), KeyModifiers::CONTROL, None),
-            (KeyCode::Up, plain, Some(KeyCommand::Go(Step::Up))),
-            (KeyCode::Char('G'), KeyModifiers::SHIFT, Some(KeyCommand::Go(Step::Last))),
+            (KeyCode::Up, plain, Some(KeyCommand::Go(ScrollBy::Up))),
+            (KeyCode::Char('G'), KeyModifiers::SHIFT, Some(KeyCommand::Go(ScrollBy::Last))),
             (KeyCode::Tab, plain, Some(KeyCommand::Next)),
         ] {
             assert_eq!(command(KeyEvent::new(code, modifiers)), expected, "{code:?}");

@@ -33,7 +33,7 @@ use rustix::{
     stdio::dup2_stderr,
 };
 
-use netsplit_report::screen::Look;
+use netsplit_report::screen::ScreenLook;
 
 /// The largest amount of stderr output that is kept while the screen is shown, in bytes.
 const KEPT: u64 = 64 * 1024;
@@ -48,7 +48,7 @@ pub(super) struct Terminal {
 }
 
 impl Terminal {
-    pub(super) fn enter(look: Look) -> io::Result<Self> {
+    pub(super) fn enter(look: ScreenLook) -> io::Result<Self> {
         force_color_output(look.colours);
         let stderr_buffer = io::stderr().is_terminal().then(StderrBuffer::begin).transpose()?;
         let raw_mode = RawMode::begin()?;
@@ -225,7 +225,8 @@ mod tests {
     }
 
     fn panic_behind_a_screen() -> ! {
-        let mut screen = Terminal::enter(Look { colours: true, signs: Signs::Unicode }).expect("a terminal");
+        let mut screen =
+            Terminal::enter(ScreenLook { colours: true, signs: Signs::Unicode }).expect("a terminal");
         screen.draw(|frame| frame.render_widget("all is well", frame.area())).expect("a terminal");
         let other = thread::spawn(|| panic!("a bug of another thread"));
         assert!(other.join().is_err());

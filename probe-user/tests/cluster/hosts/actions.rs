@@ -11,7 +11,7 @@ use netsplit_judge::verdict::{RunResult, RunVerdict};
 use netsplit_model::cluster::Inventory;
 
 use crate::{
-    harness::{output_of, poll_until},
+    harness::{json, output_of, poll_until},
     real_hosts::Hosts,
 };
 
@@ -114,6 +114,12 @@ fn servers_of_systemd_are_stopped_and_started_and_hosts_reboot() {
     fs::write(hosts.on_laptop("actions.toml"), ACTIONS).unwrap();
     let (run, result): (_, RunResult) = hosts.run(&["actions.toml"], "actions");
     assert_eq!((run.code, result.verdict), (Some(0), RunVerdict::Pass), "{run:?} {result:#?}");
+    // pg1 was rebooted and pg2 lost its power, so nothing ran there while they were not watched.
+    let unseen = &result.figures.split_brain.rests_on;
+    assert!(
+        ["pg1", "pg2"].iter().all(|node| !unseen.contains(&format!("{node} was not watched"))),
+        "{unseen}"
+    );
     let outcome = |step: usize| result.steps[step].action.as_ref().unwrap().outcome.clone().unwrap();
     // systemd has started it after the crash.
     assert!(outcome(2).contains("runs already"), "{}", outcome(2));
@@ -145,29 +151,31 @@ fn servers_of_systemd_are_stopped_and_started_and_hosts_reboot() {
     assert!(back.contains("Patroni on pg1") && result.left_behind.is_empty(), "{run:?} {back}");
     assert!(back.contains("maintenance mode is off again"), "{run:?} {back}");
     assert_eq!(hosts.on("pg1", &["systemctl", "is-active", "patroni"]), "active\n");
+    let note = "ls /run/netsplit/local-Patroni 2> /dev/null || true";
+    assert_eq!(hosts.on("pg1", &["sh", "-c", note]), "", "the killed agent's note is removed");
 
     another_agent_takes_the_place_of_a_stopped_one(&hosts);
-    what_a_killed_run_has_stopped_is_found(&hosts);
+    what_a_killed_run_has_left_behind_is_found(&hosts);
 }
 
-/// The agent that has stopped Patroni gets SIGSTOP.
+/// The agent that has cut pg1 and stopped Patroni gets SIGSTOP.
 fn another_agent_takes_the_place_of_a_stopped_one(hosts: &Hosts) {
-    let stopped = KILLED.replace("pg1 pg2 pg3", "pg1").replace("-KILL", "-STOP");
+    let cut = "[[step]]\nrule = [{ node = 'pg1', ports = [8008], action = 'drop' }]\n[[step]]";
+    let stopped = KILLED.replace("pg1 pg2 pg3", "pg1").replace("-KILL", "-STOP").replacen("[[step]]", cut, 1);
     fs::write(hosts.on_laptop("paused.toml"), stopped).unwrap();
     let (run, result): (_, RunResult) = hosts.run(&["paused.toml"], "paused");
     let back = result.steps.last().unwrap().action.as_ref().unwrap().outcome.clone().unwrap();
     assert!(back.contains("Patroni on pg1") && result.left_behind.is_empty(), "{run:?} {back}");
     assert_eq!(hosts.on("pg1", &["systemctl", "is-active", "patroni"]), "active\n");
-    // sudo stops with the agent. When it goes on, the agent may end at once.
-    hosts.on("pg1", &["sh", "-c", "pkill -CONT sudo; pkill -CONT netsplit-agent || true"]);
-    poll_until("the agent ends", Duration::from_secs(30), || {
+    let status = output_of(&mut hosts.netsplit(&["status", "--on", "ssh:pg1", "--format", "json"]));
+    assert_eq!(json(&status.data())["cuts"], json("[]"), "{run:?}");
+    poll_until("the stopped agents are killed", Duration::from_secs(30), || {
         hosts.on("pg1", &["sh", "-c", "pgrep netsplit-agent || true"]).is_empty()
     });
 }
 
-/// The controller is killed after its agents, so nothing starts Patroni again before the next operator does.
-fn what_a_killed_run_has_stopped_is_found(hosts: &Hosts) {
-    fs::write(hosts.on_laptop("killed.toml"), KILLED).unwrap();
+/// The controller is killed after its agents. So until the next operator comes, Patroni is stopped and maintenance mode is on.
+fn what_a_killed_run_has_left_behind_is_found(hosts: &Hosts) {
     let run = ["run", "killed.toml", "--yes", "--cluster", hosts.inventory(), "--out", "both"];
     let mut run = hosts.netsplit(&run).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
     let mut said = BufReader::new(run.stderr.take().unwrap()).lines();
@@ -175,14 +183,23 @@ fn what_a_killed_run_has_stopped_is_found(hosts: &Hosts) {
     run.kill().unwrap();
     run.wait().unwrap();
     let netsplit = |words: &str| output_of(&mut hosts.netsplit(&words.split(' ').collect::<Vec<_>>()));
-    let status = netsplit("status --on ssh:pg1");
-    let fix = "pg1: Patroni is stopped: netsplit stopped it, and could not start it again; fix it with \
+    let patronictl = "/var/lib/netsplit/patroni/4.1.5/bin/patronictl";
+    let is_paused =
+        || hosts.on("pg2", &[patronictl, "-c", "/etc/patroni.yml", "show-config"]).contains("pause: true");
+    let status = netsplit("status --on ssh:pg1,ssh:pg2,ssh:pg3");
+    let stopped = "pg1: Patroni is stopped: netsplit stopped it, and could not start it again; fix it with \
         `netsplit revert --all --on ssh:pg1`";
-    assert!(status.code == Some(0) && status.err.contains(fix), "{status:?}");
-    let revert = netsplit("revert --all --on ssh:pg1");
+    let paused = "`main` is in maintenance mode: netsplit switched it on, and could not switch it off again; fix it \
+        with `netsplit revert --all --on ssh:pg";
+    assert!(status.code == Some(0) && status.err.contains(stopped), "{status:?}");
+    assert!(status.err.contains(paused) && is_paused(), "{status:?}");
+    let revert = netsplit("revert --all --on ssh:pg1,ssh:pg2,ssh:pg3");
     assert!(revert.code == Some(0) && revert.err.contains("Patroni on pg1"), "{revert:?}");
+    assert!(revert.err.contains("maintenance mode is off again") && !is_paused(), "{revert:?}");
     assert_eq!(hosts.on("pg1", &["systemctl", "is-active", "patroni"]), "active\n");
-    assert_eq!(hosts.on("pg1", &["sh", "-c", "ls -d /run/netsplit 2> /dev/null || true"]), "");
+    for host in Hosts::ALL {
+        assert_eq!(hosts.on(host, &["sh", "-c", "ls -d /run/netsplit 2> /dev/null || true"]), "", "{host}");
+    }
 }
 
 fn haproxy_is_found_by_its_configuration(hosts: &Hosts, inventory: &str) {

@@ -1,22 +1,26 @@
 //! The shipped policies and scenarios, on a cluster whose services systemd runs.
 
 use std::{
-    fs,
+    fs::{self, Permissions},
     io::{BufRead, BufReader, ErrorKind, Lines},
     net::TcpStream,
+    os::unix::fs::PermissionsExt,
     process::{Child, ChildStderr, Stdio},
+    thread,
     time::Duration,
 };
 
 use netsplit_judge::{
     compare::Comparison,
     hunt::HuntResult,
+    recorder::{EVENTS_FILE, read_events},
     suite::{SuiteResult, SuiteVerdict},
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_model::cluster::Store;
+use netsplit_model::{clock::BootInstant, cluster::Store, events::ClientWrite};
 use serde_json::Value;
 
+use super::virtual_address;
 use crate::{
     harness::{CommandOutput, at_once, output_of, poll_until},
     real_hosts::{Hosts, address},
@@ -50,6 +54,9 @@ node = "pg1"
 [[expect]]
 that = "leader-unchanged"
 "#;
+
+/// Notes each call in the user's home.
+const SSH: &str = "#!/bin/sh\necho \"$@\" >> ~/calls\nexec /usr/bin/ssh \"$@\"\n";
 
 /// A healthy cluster, and the laptop.
 struct Cluster {
@@ -116,10 +123,10 @@ impl Cluster {
         (watch, said, changes)
     }
 
-    /// Starts [`SHORT`], and returns when its cut is in force.
-    fn begin(&self, out: &str) -> (Child, Lines<BufReader<ChildStderr>>) {
+    /// Starts a run, and returns when its cut is in force.
+    fn begin(&self, scenario: &str, out: &str) -> (Child, Lines<BufReader<ChildStderr>>) {
         let mut run =
-            self.hosts.netsplit(&["run", "short.toml", "--yes", "--out", out, "--cluster", self.inventory]);
+            self.hosts.netsplit(&["run", scenario, "--yes", "--out", out, "--cluster", self.inventory]);
         let mut run = run.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
         let mut said = BufReader::new(run.stderr.take().unwrap()).lines();
         assert!(said.any(|line| line.unwrap().contains("cut in force")));
@@ -136,22 +143,35 @@ impl Cluster {
 #[test]
 fn the_shipped_files_work_on_a_real_cluster() {
     let cluster = Cluster::up(Store::Etcd3);
-    let policies = fs::read_dir(cluster.hosts.on_laptop("policies/cuts")).unwrap();
-    let policies = policies.map(|policy| policy.unwrap().file_name().into_string().unwrap());
-    let (local, policies): (Vec<_>, Vec<_>) = policies.partition(|policy| policy.starts_with("local"));
+    let shipped = |folder: &'static str| {
+        let files = fs::read_dir(cluster.hosts.on_laptop(&format!("policies/{folder}"))).unwrap();
+        files.map(move |file| format!("{folder}/{}", file.unwrap().file_name().display()))
+    };
+    let policies: Vec<_> = ["cuts", "gray", "topologies"].into_iter().flat_map(shipped).collect();
     // By default, sshd refuses some of more than ten logins at the same time.
     for some in policies.chunks(4) {
         at_once(some, |policy| {
-            let plan = cluster.netsplit(&["apply", &format!("policies/cuts/{policy}"), "--dry-run"]).data();
-            assert_eq!(plan.contains("pg2"), policy.starts_with("primary"), "{policy}: {plan}");
+            let file = format!("policies/{policy}");
+            let planned = cluster.netsplit(&["apply", &file, "--dry-run", "--on", "ssh:dba@pg3"]);
+            if ["topologies/edge.toml", "topologies/ring.toml"].contains(&policy.as_str()) {
+                // They need etcd on a host of its own.
+                let is_explained = planned.complaint().contains("if etcd runs on");
+                assert!(planned.code == Some(2) && is_explained, "{policy}: {planned:?}");
+                return;
+            }
+            let plan = planned.data();
+            if let Some(cut) = policy.strip_prefix("cuts/") {
+                assert_eq!(plan.contains("pg2"), cut.starts_with("primary"), "{policy}: {plan}");
+            }
         });
     }
-    clients_meet_each_cut(&cluster, [local, policies].concat());
+    let cuts = policies.iter().filter_map(|policy| policy.strip_prefix("cuts/"));
+    clients_meet_each_cut(&cluster, cuts.map(str::to_owned).collect());
     let reset = ["apply", "policies/cuts/replica-5432-reset.toml", "--prove", "--format", "json"];
     let cut: Value = serde_json::from_str(&cluster.netsplit(&reset).data()).unwrap();
     let (id, node) = (cut["id"].as_str().unwrap(), cut["nodes"][0]["node"].as_str().unwrap());
     output_of(&mut cluster.hosts.netsplit(&["revert", id, "--on", &format!("ssh:{node}")])).data();
-    cluster.fails_over("policies/scenarios/primary-5432-drop.toml", "cut");
+    a_run_goes_on_after_a_failure_of_the_laptop_s_network(&cluster);
 }
 
 /// Each cut lasts for a moment. Between two cuts of PostgreSQL's port, Patroni can renew the leader key.
@@ -174,12 +194,39 @@ fn clients_meet_each_cut(cluster: &Cluster, mut policies: Vec<String>) {
     assert!(policies.is_empty(), "not applied: {policies:?}");
 }
 
+/// The laptop reaches no host for some seconds, while the scenario waits. What the hosts saw meanwhile comes late, and nothing is lost.
+fn a_run_goes_on_after_a_failure_of_the_laptop_s_network(cluster: &Cluster) {
+    let (mut run, mut said) = cluster.begin("policies/scenarios/primary-5432-drop.toml", "cut");
+    assert!(said.any(|line| line.unwrap().contains("writes are back")));
+    cluster.hosts.cut_off("laptop", true);
+    let begin = BootInstant::now();
+    // An event counts as late after 5 s. The run would fail if a host did not answer for 20 s. TCP doubles the pause between two attempts,
+    // so a host may be silent for 15 s.
+    thread::sleep(Duration::from_secs(7));
+    let end = BootInstant::now();
+    cluster.hosts.cut_off("laptop", false);
+    let said: Vec<_> = said.map_while(Result::ok).collect();
+    assert_eq!(run.wait().unwrap().code(), Some(0), "{said:#?}");
+
+    // The client writes from the host `ha`.
+    let result: RunResult = cluster.hosts.result("cut");
+    let is_told = |words: &str| result.troubles.iter().any(|trouble| trouble.contains(words));
+    assert!(is_told("events from dba@ha came up to") && !is_told("lost"), "{:?}", result.troubles);
+    let events = read_events(&cluster.hosts.on_laptop("cut").join(EVENTS_FILE)).unwrap();
+    let writes = events.iter().filter_map(|event| Some((event.after::<ClientWrite>()?.id, event.boot_ns)));
+    let (rows, times): (Vec<_>, Vec<_>) = writes.unzip();
+    assert!(rows.iter().copied().eq((1..).take(rows.len())), "each write is recorded once: {rows:?}");
+    assert!(times.iter().any(|time| (begin..end).contains(time)), "{begin:?} to {end:?}: {times:?}");
+}
+
 /// The store is a `ZooKeeper`, which netsplit cannot watch.
 #[test]
 fn runs_are_watched_compared_and_killed() {
     let cluster = Cluster::up(Store::Zookeeper);
     a_suite_is_watched(&cluster);
+    an_operator_is_asked_after_one_connection_to_each_host(&cluster);
     a_comparison_runs(&cluster);
+    no_run_begins_while_a_cut_is_in_force(&cluster);
     a_cut_ends_when_its_controller_or_its_agent_is_killed(&cluster);
     patroni_says_who_leads(&cluster);
     a_hunt_needs_the_owner_s_word(&cluster);
@@ -209,6 +256,21 @@ fn a_suite_is_watched(cluster: &Cluster) {
     assert_eq!(watch.wait().unwrap().code(), Some(0));
 }
 
+fn an_operator_is_asked_after_one_connection_to_each_host(cluster: &Cluster) {
+    let ssh = cluster.hosts.on_laptop("bin/ssh");
+    fs::create_dir(ssh.parent().unwrap()).unwrap();
+    fs::write(&ssh, SSH).unwrap();
+    fs::set_permissions(ssh, Permissions::from_mode(0o755)).unwrap();
+    let mut run = cluster.hosts.netsplit(&["run", "short.toml", "--cluster", cluster.inventory]);
+    let asked = output_of(run.env("PATH", "/home/me/bin:/usr/bin:/bin:/opt/netsplit/bin"));
+    assert!(asked.code == Some(2) && asked.complaint().contains("agree only on a terminal"), "{asked:?}");
+    let calls = fs::read_to_string(cluster.hosts.on_laptop("calls")).unwrap();
+    // The cluster is watched from `ha`.
+    for host in ["pg1", "pg2", "pg3", "ha"] {
+        assert_eq!(calls.matches(&format!("-- {host} exec")).count(), 1, "{host}: {calls}");
+    }
+}
+
 fn a_comparison_runs(cluster: &Cluster) {
     let compare = [
         "compare",
@@ -225,7 +287,27 @@ fn a_comparison_runs(cluster: &Cluster) {
     assert_eq!(comparison.counted(), (2, 2));
 }
 
-/// What only the store could tell is said to come from Patroni, with coarser times.
+/// The cut of another operator would change what the run measures.
+fn no_run_begins_while_a_cut_is_in_force(cluster: &Cluster) {
+    let rule = "description = 'Another operator'\n[[rule]]\nnode = 'pg1'\nports = [5433]\naction = 'drop'\n";
+    fs::write(cluster.hosts.on_laptop("other.toml"), rule).unwrap();
+    let id = cluster.netsplit(&["apply", "other.toml", "--for", "5m"]).data();
+    let id = id.trim();
+    let refused = cluster.netsplit(&["run", "short.toml", "--yes", "--out", "refused"]);
+    let said = refused.complaint();
+    assert!(
+        refused.code == Some(3) && said.contains(&format!("{id} (Another operator) on pg1")),
+        "{refused:?}"
+    );
+    // The command that it names works as it stands.
+    let revert = said.split('`').find(|words| words.starts_with("netsplit revert")).unwrap();
+    let words: Vec<_> = revert.split(' ').skip(1).collect();
+    let reverted = output_of(&mut cluster.hosts.netsplit(&words));
+    assert!(reverted.code == Some(0) && reverted.err.contains(id), "{reverted:?}");
+    assert!(!cluster.hosts.on_laptop("refused").exists(), "no run began");
+}
+
+/// What only the store could tell is said to come from Patroni, with coarser times. The client writes to a virtual address.
 fn patroni_says_who_leads(cluster: &Cluster) {
     poll_until("two standbys", Duration::from_mins(2), || cluster.hosts.standbys() == 2);
     let store = "ZooKeeper, watched by Patroni's REST API to about a second";
@@ -233,14 +315,22 @@ fn patroni_says_who_leads(cluster: &Cluster) {
     fs::remove_file(cluster.hosts.on_laptop("inventory.toml")).unwrap();
     let found = output_of(&mut cluster.hosts.netsplit(&["discover", "ssh:pg1"]));
     assert!(found.code == Some(0) && found.err.contains(store), "{found:?}");
+    let inventory = cluster.hosts.on_laptop("inventory.toml");
+    let described = fs::read_to_string(&inventory).unwrap();
+    let client = virtual_address::for_clients_on_another_host(&cluster.hosts);
+    fs::write(&inventory, format!("{described}{client}")).unwrap();
     let doctor = cluster.netsplit(&["doctor", "--format", "json"]);
     assert!(doctor.code == Some(0) && doctor.out.contains("cannot watch ZooKeeper itself"), "{doctor:?}");
+    assert!(doctor.out.contains("reaches the primary from ssh:ha"), "{doctor:?}");
 
-    // systemd stops and starts Patroni on the leader.
+    // systemd stops and starts Patroni on the leader. The address moves to the next one.
     let result = cluster.fails_over("policies/patroni-ha/primary-process-4.toml", "stopped");
     for figure in result.figures.each() {
-        assert!(figure.value.is_some(), "{figure:?}");
+        assert!(figure.value.is_some() && !figure.at_least, "{figure:?}");
     }
+    assert_eq!(virtual_address::holders(&cluster.hosts), [cluster.hosts.leader("pg3").unwrap()]);
+    assert!(!result.troubles.iter().any(|said| said.contains("no login")), "{:?}", result.troubles);
+    fs::write(inventory, described).unwrap();
     let [report, events] = ["report.md", "events.jsonl"]
         .map(|file| fs::read_to_string(cluster.hosts.on_laptop("stopped").join(file)).unwrap());
     assert!(report.contains(store) && !report.contains("etcd") && !events.contains("etcd"), "{report}");
@@ -256,17 +346,25 @@ fn a_hunt_needs_the_owner_s_word(cluster: &Cluster) {
 }
 
 fn a_cut_ends_when_its_controller_or_its_agent_is_killed(cluster: &Cluster) {
-    let (mut run, _said) = cluster.begin("killed");
+    // While this run goes on, no other one begins. The next one begins after this one was killed.
+    fs::write(cluster.hosts.on_laptop("long.toml"), SHORT.replace("5s", "60s")).unwrap();
+    let (mut run, _said) = cluster.begin("long.toml", "killed");
+    let refused = cluster.netsplit(&["run", "short.toml", "--yes", "--out", "second"]);
+    // Which host is asked first depends on the hosts, not on the inventory.
+    let said = |node| {
+        format!("no run can begin on `main`: me@laptop has been using {node} for another run since 20")
+    };
+    let is_said = Hosts::ALL.iter().any(|node| refused.complaint().contains(&said(node)));
+    assert!(refused.code == Some(3) && is_said, "{refused:?}");
     run.kill().unwrap();
     run.wait().unwrap();
     poll_until("the agent reverts and ends", Duration::from_secs(10), || cluster.traces("pg2").is_empty());
 
-    // Without the agent, the cut lasts until its lease ends, or until the operator ends it.
-    let (mut run, said) = cluster.begin("without-agent");
+    // Another agent takes the place of a killed one, and ends its cut.
+    let (mut run, said) = cluster.begin("short.toml", "without-agent");
     cluster.hosts.on("pg2", &["pkill", "-KILL", "netsplit-agent"]);
     said.for_each(drop);
     assert_eq!(run.wait().unwrap().code(), Some(3));
-    output_of(&mut cluster.hosts.netsplit(&["revert", "--all", "--on", "ssh:pg2"])).data();
     assert_eq!(cluster.traces("pg2"), "");
 
     // The network fails for the controller, and comes back after the run. A live view shows the cuts on the other hosts meanwhile.
@@ -279,7 +377,7 @@ fn a_cut_ends_when_its_controller_or_its_agent_is_killed(cluster: &Cluster) {
         assert!(changes.any(|change| change == (node.to_owned(), "cut-in-force".to_owned())), "{node}");
         output_of(&mut cluster.hosts.netsplit(&["revert", id.trim(), "--on", &format!("ssh:{node}")])).data();
     };
-    let (mut run, said) = cluster.begin("unreachable");
+    let (mut run, said) = cluster.begin("short.toml", "unreachable");
     cluster.hosts.cut_off("pg2", true);
     said.for_each(drop);
     assert_eq!(run.wait().unwrap().code(), Some(3));

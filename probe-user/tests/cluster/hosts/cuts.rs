@@ -6,7 +6,8 @@ use std::{
     io::ErrorKind,
     net::{SocketAddr, TcpListener, TcpStream, UdpSocket},
     sync::Mutex,
-    time::Duration,
+    thread,
+    time::{Duration, Instant},
 };
 
 use netsplit_model::wire::{Hello, PROTOCOL};
@@ -29,16 +30,17 @@ test $# = 0 || exec /usr/local/lib/netsplit/real "$@"
 sed -u '/"arm"/e pkill -STOP -x real' | /usr/local/lib/netsplit/real
 "#;
 
-/// Returns an agent with the version of this netsplit and an older protocol.
+/// Returns an agent with the version of this netsplit and another protocol.
 fn agent_of_another_build() -> String {
     let version = env!("CARGO_PKG_VERSION");
     let hello = Hello {
-        protocol: PROTOCOL - 1,
+        protocol: !PROTOCOL,
         version: version.to_owned(),
         host: "pg3".to_owned(),
         uid: 0,
         kernel: String::new(),
         boot: String::new(),
+        process: (0, 0),
         way_in: Vec::new(),
         missing: Vec::new(),
     };
@@ -61,8 +63,12 @@ impl Served {
 
     /// Returns what a client on another host meets.
     fn meets(&self, host: &str) -> Result<(), ErrorKind> {
+        self.meets_within(host, Duration::from_millis(500))
+    }
+
+    fn meets_within(&self, host: &str, patience: Duration) -> Result<(), ErrorKind> {
         let client = if host == "pg1" { "pg2" } else { "pg1" };
-        let (to, patience) = ((address(host), PORT).into(), Duration::from_millis(500));
+        let to = (address(host), PORT).into();
         let met = self.hosts.within(client, || TcpStream::connect_timeout(&to, patience));
         met.map(drop).map_err(|error| error.kind())
     }
@@ -122,9 +128,17 @@ fn an_ordinary_user_cuts_hosts_over_ssh_and_leaves_only_the_agent() {
         },
     );
 
+    packets_are_delayed_copied_and_changed_after_the_ssh_session(&served);
+
     // The hosts share a kernel, and each ends only its own cuts.
     let lasting = served.cut("pg2", "drop", "60s");
     served.cut("pg1", "drop", "60s");
+    // Hosts of other tests may have cuts on this kernel. Only the first host that sees them reports them, unless they begin between the two
+    // answers.
+    poll_until("status knows whose cuts the hosts see", Duration::from_secs(20), || {
+        let status = served.netsplit("status --on ssh:pg1,ssh:pg2");
+        status.out.contains(&lasting) && !status.err.contains("ssh:pg2: other hosts")
+    });
     served.netsplit("revert --all --on ssh:pg1").data();
     assert_eq!((served.meets("pg1"), served.meets("pg2")), (Ok(()), Err(ErrorKind::TimedOut)));
     served.netsplit(&format!("revert {lasting} --on ssh:pg2")).data();
@@ -137,18 +151,36 @@ fn an_ordinary_user_cuts_hosts_over_ssh_and_leaves_only_the_agent() {
     // The kernel keeps what the cut was made of until the next command there.
     served.netsplit("revert --all --on ssh:pg3").data();
 
-    // systemd removes the operator's folder in /run/user some time after he has logged out.
-    let own =
-        |file: &&String| file.contains("/.cache/netsplit") || file.starts_with("/run/user/1000/netsplit");
     for (host, before) in before {
         let left: Vec<_> = served.files(host).difference(&before).cloned().collect();
-        let agents = left.iter().filter(|file| file.contains("netsplit-agent-")).count();
-        // On the other hosts, `revert --all` came last. It also removes the agent.
+        // On the other hosts, `revert --all` came last. It also removes the agent, and its folder.
+        let is_agents = |file: &String| host == "pg2" && file.starts_with("/run/user/1000/netsplit");
         assert!(
-            left.iter().all(|file| own(&file)) && agents <= usize::from(host == "pg2"),
+            left.iter().all(is_agents) && left.len() <= 2,
             "more than the agent is left on {host}: {left:?}"
         );
     }
+}
+
+/// A process holds the delayed packets. It has to run on, even if systemd ends all processes of a login session with it.
+fn packets_are_delayed_copied_and_changed_after_the_ssh_session(served: &Served) {
+    let end_all = "mkdir -p /etc/systemd/logind.conf.d && cd /etc/systemd/logind.conf.d && \
+        printf '[Login]\\nKillUserProcesses=yes\\n' > end-all.conf && systemctl restart systemd-logind";
+    served.hosts.on("pg1", &["sh", "-c", end_all]);
+    let delay = r#"delay --with delay="200ms""#;
+    at_once(&[("pg1", delay), ("pg2", "duplicate"), ("pg3", "corrupt")], |(host, action)| {
+        let id = served.cut(host, action, "60s");
+        assert_eq!(served.cuts(host), 1, "{action} on {host}");
+        if *action == delay {
+            // The kernel waits a second for a process that has ended. Then it passes the packets at once.
+            thread::sleep(Duration::from_millis(1200));
+            let begun = Instant::now();
+            assert_eq!(served.meets_within(host, Duration::from_secs(5)), Ok(()));
+            assert!(begun.elapsed() >= Duration::from_millis(200), "{:?}", begun.elapsed());
+        }
+        served.netsplit(&format!("revert {id} --on ssh:{host}")).data();
+        assert_eq!((served.meets(host), served.cuts(host)), (Ok(()), 0), "after the revert on {host}");
+    });
 }
 
 #[test]
@@ -165,12 +197,26 @@ fn hosts_that_refuse_say_what_to_do() {
     let cut = |target: &str| format!("apply --ports {PORT} --action drop --on ssh:{target}");
 
     // A user without sudo.
+    let files = || fs::read_dir(served.hosts.file("pg1", "/home/guest")).unwrap().count();
+    let before = files();
     refused(&cut("guest@pg1"), &["sudo", "NOPASSWD"]);
     let doctor = served.netsplit("doctor --on ssh:guest@pg1");
     assert!(
         doctor.code == Some(3) && doctor.out.contains("NOPASSWD") && !doctor.out.contains("setcap"),
         "{doctor:?}"
     );
+    assert!(files() > before, "the agent runs without sudo, too");
+    refused("revert --all --on ssh:guest@pg1", &["NOPASSWD"]);
+    assert_eq!(files(), before, "`revert --all` removes the agent, even if it cannot end cuts");
+
+    // The copied agent cannot start: it is only the beginning of a program.
+    let agent = fs::read(env!("CARGO_BIN_EXE_netsplit-agent")).unwrap();
+    fs::write(served.hosts.on_laptop("agent"), &agent[..20]).unwrap();
+    let mut status = served.hosts.netsplit(&["status", "--on", "ssh:pg1"]);
+    let status = output_of(status.env("NETSPLIT_AGENT", "/home/me/agent"));
+    let said = status.complaint();
+    let why = said.split("the agent cannot be started: ").nth(1);
+    assert!(status.code == Some(3) && why.is_some_and(|why| why.contains("/new.")), "{status:?}");
 
     // Another host answers under the name of pg2.
     let known_hosts = served.hosts.on_laptop(".ssh/known_hosts");
@@ -181,8 +227,8 @@ fn hosts_that_refuse_say_what_to_do() {
     fs::write(&known_hosts, keys).unwrap();
 
     // No folder has space for the agent. The operator's folder in /run/user exists only while he is logged in, or lingers.
-    let full = "loginctl enable-linger dba; until [ -d /run/user/$(id -u dba) ]; do sleep 0.1; done; mkdir /home/dba/.cache; \
-        for folder in /home/dba/.cache /run/user/$(id -u dba) /var/tmp /tmp /dev/shm; do \
+    let full = "loginctl enable-linger dba; until [ -d /run/user/$(id -u dba) ]; do sleep 0.1; done; \
+        cd /home/dba; mkdir .cache .netsplit; for folder in .cache .netsplit /run/user/$(id -u dba) /var/tmp /tmp /dev/shm; do \
         mount -t tmpfs -o size=4k,mode=1777 full $folder; done";
     served.hosts.on("pg3", &["sh", "-c", full]);
     refused(&cut("pg3"), &["full"]);
@@ -204,6 +250,7 @@ fn hosts_that_refuse_say_what_to_do() {
     served.netsplit("revert --all --on ssh:pg3").data();
     assert!(installed.exists(), "only copies are removed");
 
+    a_host_that_cannot_prepare_a_cut_keeps_it_from_all(&served);
     // One agent stops before the cut starts, so the cut starts on no host.
     served.hosts.on("pg3", &["mv", AGENT, "/usr/local/lib/netsplit/real"]);
     install("pg3", STOPS);
@@ -220,11 +267,34 @@ fn hosts_that_refuse_say_what_to_do() {
     assert_eq!(Hosts::ALL.map(|host| served.meets(host)), [Ok(()); 3], "no cut is in force");
 }
 
+/// The hosts prepare a cut one after the other. Each of them lacks the interface once, so the last one does, too.
+fn a_host_that_cannot_prepare_a_cut_keeps_it_from_all(served: &Served) {
+    let policy = format!(
+        "description = 'x'\n[[rule]]\nnode = '*'\nports = [{PORT}]\ninterfaces = ['eth0', 'backup']\naction = 'drop'\n"
+    );
+    fs::write(served.hosts.on_laptop("backup.toml"), policy).unwrap();
+    let apply = format!("apply backup.toml --cluster {} --for 5m", served.hosts.inventory());
+    let add = "ip link add backup type veth peer name other && ip link set backup up";
+    let add = |host: &str| drop(served.hosts.on(host, &["sh", "-c", add]));
+    let delete = |host: &str| drop(served.hosts.on(host, &["ip", "link", "delete", "backup"]));
+    at_once(&Hosts::ALL, |host| add(host));
+    for host in Hosts::ALL {
+        delete(host);
+        let refused = served.netsplit(&apply);
+        let why = format!("names interface `backup`, and ssh:dba@{host} has");
+        assert!(refused.code == Some(2) && refused.complaint().contains(&why), "{host}: {refused:?}");
+        assert_eq!(Hosts::ALL.map(|host| served.meets(host)), [Ok(()); 3], "no cut is in force");
+        add(host);
+    }
+    at_once(&Hosts::ALL, |host| delete(host));
+}
+
 #[test]
 fn several_controllers_and_lost_connections_leave_only_leases() {
     let served = Served::up();
     served.hosts.share_bpffs("pg1", "pg2");
     a_cut_starts_on_all_hosts_at_one_moment(&served);
+    nft_cuts_all_hosts(&served);
     several_controllers_cut_the_same_hosts(&served);
     cuts_end_the_connections_of_their_controllers(&served);
 }
@@ -245,6 +315,7 @@ fn a_cut_starts_on_all_hosts_at_one_moment(served: &Served) {
     let seen = [(); 5].map(|()| {
         let (cut, apart) = datagrams.stopped_by(|| served.netsplit(&apply));
         let reported = cut.err.split("in force on all nodes within ").nth(1).unwrap();
+        assert!(reported.contains(" ms, clocks known to ± "), "{cut:?}");
         let reported =
             Duration::from_secs_f64(reported.split(" ms").next().unwrap().parse::<f64>().unwrap() / 1000.0);
         served.netsplit(&format!("revert {} --on ssh:pg1,ssh:pg2,ssh:pg3", cut.data().trim())).data();
@@ -259,6 +330,19 @@ fn a_cut_starts_on_all_hosts_at_one_moment(served: &Served) {
     assert!(sorted(seen.map(|(apart, _)| apart.at_most))[0] < Duration::from_micros(300), "{seen:?}");
     assert!(sorted(seen.map(|(apart, _)| apart.at_least))[2] < Duration::from_micros(100), "{seen:?}");
     assert!(sorted(seen.map(|(_, reported)| reported))[0] < Duration::from_millis(1), "{seen:?}");
+}
+
+/// With nft, the kernel cannot start a cut by itself. The agents wait for the moment, and commit then.
+fn nft_cuts_all_hosts(served: &Served) {
+    let policy = format!("description = 'x'\n[[rule]]\nnode = '*'\nports = [{PORT}]\naction = 'drop'\n");
+    fs::write(served.hosts.on_laptop("nft.toml"), policy).unwrap();
+    let apply = format!("apply nft.toml --cluster {} --backend nft --for 5m", served.hosts.inventory());
+    let cut = served.netsplit(&apply);
+    assert_eq!(cut.err.matches("nft ingress").count(), 3, "{cut:?}");
+    let (all, dropped) = ("pg1,ssh:pg2,ssh:pg3", [Err(ErrorKind::TimedOut); 3]);
+    assert_eq!((served.cuts(all), Hosts::ALL.map(|host| served.meets(host))), (3, dropped));
+    served.netsplit(&format!("revert {} --on ssh:{all}", cut.data().trim())).data();
+    assert_eq!((served.cuts(all), Hosts::ALL.map(|host| served.meets(host))), (0, [Ok(()); 3]));
 }
 
 /// Four operators cut all hosts at the same moment. Three end their cuts, then the fourth does.

@@ -1,15 +1,16 @@
 //! A cluster that netsplit did not make, with the defaults of the usual playbooks: found from one node, and tested from a laptop.
 
-use std::{fs, time::Duration};
+use std::{collections::BTreeSet, fs, time::Duration};
 
 use netsplit_judge::{
+    record::{Accepted, Transition, TransitionKind},
     recorder::{EVENTS_FILE, read_events},
     suite::{SuiteResult, SuiteVerdict},
     verdict::{RunResult, RunVerdict},
 };
 use netsplit_model::{
-    cluster::{Inventory, LocalConnection, Server},
-    events::{ClockOffset, PeerPort, PortState},
+    cluster::{Inventory, LocalConnection, Node, Server, Target},
+    events::{ClockOffset, LogEntry, PeerPort, PoolerState, PortState},
 };
 use serde_json::Value;
 
@@ -62,17 +63,18 @@ that = "writes-back"
 within = "ttl + 45s"
 "#;
 
-const POOLED: &str = r#"
-[client]
-connect = "host=10.99.1.11,10.99.1.12,10.99.1.13 port=6432 dbname=shop user=postgres target_session_attrs=read-write"
-
-"#;
-
+/// After `KILL`, pgbouncer lets the clients of a database wait until `RESUME`.
 const MAINTENANCE: &str = r#"
-title = "An operator switches maintenance mode on and off by Patroni's REST API"
+title = "An operator switches maintenance mode on and off by Patroni's REST API, and lets clients wait in pgbouncer"
 
 [[step]]
 maintenance = true
+[[step]]
+run = ["sh", "-c", "for host in pg1 pg2 pg3; do ssh $host \"sudo -u postgres psql -Xp 6432 -c 'KILL shop' pgbouncer pgbouncer\"; done; true"]
+[[step]]
+wait = "5s"
+[[step]]
+run = ["sh", "-c", "for host in pg1 pg2 pg3; do ssh $host \"sudo -u postgres psql -Xp 6432 -c 'RESUME shop' pgbouncer pgbouncer\"; done; true"]
 [[step]]
 maintenance = false
 
@@ -84,7 +86,9 @@ that = "leader-unchanged"
 fn a_hardened_cluster_is_found_from_one_node_and_tested() {
     let hosts = Hosts::up();
     hosts.play(&Playbook::new("4.1.5").unwrap());
-    hosts.on("pg2", &["su", "postgres", "-c", "createdb -p 5433 shop"]);
+    // pgbouncer there knows only databases that a client has used.
+    let database = "createdb -p 5433 shop && psql -Xp 6432 -c 'select 1' shop";
+    hosts.on("pg2", &["su", "postgres", "-c", database]);
     follow_the_guide(&hosts);
     let text = fs::read_to_string(hosts.on_laptop("inventory.toml")).unwrap();
     assert!(!text.contains("secret") && !text.contains("netsplit\""), "no password leaves the hosts: {text}");
@@ -99,6 +103,7 @@ fn a_hardened_cluster_is_found_from_one_node_and_tested() {
             node.socket_dir.is_some() && node.patroni_log.is_some() && node.pgbouncer.is_some()
         })
     );
+    a_node_finds_the_same_cluster(&hosts, &inventory);
 
     fs::write(hosts.on_laptop("isolated.toml"), ISOLATED).unwrap();
     let run = |out: &str| {
@@ -114,11 +119,19 @@ fn a_hardened_cluster_is_found_from_one_node_and_tested() {
         result
     };
     run("by-etcd");
+    let events = read_events(&hosts.on_laptop("by-etcd").join(EVENTS_FILE)).unwrap();
+    let is_info = |entry: &LogEntry| entry.level == "INFO" && !entry.text.is_empty();
+    let logged = events.iter().filter(|event| event.after().is_some_and(is_info));
+    let logged: BTreeSet<_> = logged.map(|event| &event.node).collect();
+    assert!(logged.len() > 1, "the journals of all nodes are followed: {logged:?}");
 
     // Applications go through pgbouncer to a database of their own. As with a store that netsplit cannot read, Patroni says who leads.
     let (before, after) = text.split_once("[etcd]\n").unwrap();
     let rest = after.split_once("[[node]]").unwrap().1;
-    fs::write(hosts.on_laptop("inventory.toml"), format!("{before}{POOLED}[[node]]{rest}")).unwrap();
+    let client = path_through_pgbouncer(&text);
+    // An older inventory does not name each setting on which scenarios depend.
+    let older = before.replace("\nsynchronous = false\n", "\n");
+    fs::write(hosts.on_laptop("inventory.toml"), format!("{older}{client}[[node]]{rest}")).unwrap();
     // The cut leaves pgbouncer's port open, so the isolated primary acknowledges writes that are lost.
     let (result, seen) = client::seen_during(&hosts, || run("by-patroni"));
     let events = read_events(&hosts.on_laptop("by-patroni").join(EVENTS_FILE)).unwrap();
@@ -131,6 +144,7 @@ fn a_hardened_cluster_is_found_from_one_node_and_tested() {
         hosts.run(&["policies/patroni-ha/primary-isolation-1.toml"], "by-pgbouncer");
     assert_eq!((ran.code, result.verdict), (Some(0), RunVerdict::Pass), "{ran:?}");
     assert!(result.expectations.iter().any(|one| one.name == "writes-continue"), "{result:#?}");
+    assert!(ran.err.contains("from Patroni on pg1: `synchronous = false`"), "{ran:?}");
     let left = "psql -XAtqp 5433 -c 'select count(*) from pg_namespace where nspname = $$netsplit$$' shop";
     // pg1 may be a standby that has just connected to its primary again.
     poll_until("netsplit removes its tables", Duration::from_mins(1), || {
@@ -141,13 +155,28 @@ fn a_hardened_cluster_is_found_from_one_node_and_tested() {
     fs::write(hosts.on_laptop("maintenance.toml"), MAINTENANCE).unwrap();
     let (ran, result): (_, RunResult) = hosts.run(&["maintenance.toml"], "maintenance");
     assert_eq!((ran.code, result.verdict), (Some(0), RunVerdict::Pass), "{ran:?}");
+    let events = read_events(&hosts.on_laptop("maintenance").join(EVENTS_FILE)).unwrap();
+    let has_waiting_clients = |pooler: &PoolerState| pooler.waiting > Some(0);
+    assert!(events.iter().any(|event| event.after().is_some_and(has_waiting_clients)), "clients wait");
 
-    // Without a client, a run could not say how long clients could not write.
-    let no_client = "[client]\nconnect = \"host=10.99.1.11 port=1 user=postgres\"\n";
-    fs::write(hosts.on_laptop("no-client.toml"), format!("{before}{no_client}[[node]]{rest}")).unwrap();
+    a_run_does_without_a_client_that_cannot_log_in(&hosts, &text);
+    // An operator who wrote `[client]` expects a run to say how long clients could not write.
     let netsplit = |words: &[&str]| output_of(&mut hosts.netsplit(words));
-    let run = netsplit(&["run", "isolated.toml", "--cluster", "no-client.toml", "--yes", "--out", "none"]);
-    assert!(run.code == Some(3) && run.err.contains("no run can begin on `orders`: client"), "{run:?}");
+    for (connect, why) in [
+        ("host=10.99.1.11 port=1 user=postgres", "client"),
+        (
+            "host=10.99.1.11,10.99.1.12,10.99.1.13 port=5433 dbname=shop user=replicator password=netsplit \
+             target_session_attrs=read-write",
+            "client: its user may not create the schema `netsplit`",
+        ),
+    ] {
+        let client = format!("[client]\nconnect = \"{connect}\"\n");
+        fs::write(hosts.on_laptop("no-client.toml"), format!("{before}{client}[[node]]{rest}")).unwrap();
+        let run =
+            netsplit(&["run", "isolated.toml", "--cluster", "no-client.toml", "--yes", "--out", "none"]);
+        let refusal = format!("no run can begin on `orders`: {why}");
+        assert!(run.code == Some(3) && run.err.contains(&refusal), "{run:?}");
+    }
     // Without `--yes`, an operator has to agree on a terminal.
     let run = netsplit(&["run", "isolated.toml", "--cluster", "inventory.toml", "--out", "none"]);
     assert!(run.code == Some(2) && run.err.contains("Clients may be unable to write for up to"), "{run:?}");
@@ -167,6 +196,87 @@ fn a_hardened_cluster_is_found_from_one_node_and_tested() {
     let report: Value = serde_json::from_str(&doctor.out).unwrap();
     let about = |place: &str| report["findings"].as_array().unwrap().iter().any(|one| one["place"] == place);
     assert!(doctor.code == Some(3) && about("pg1") && about("pg3"), "the others are examined: {report}");
+    a_node_is_in_the_inventory_after_patroni_has_removed_it(&hosts, &inventory);
+}
+
+/// Returns the table `[client]` as an operator gets it by removing the `#` before its two lines. `found` is the inventory that `netsplit
+/// discover` wrote.
+fn path_through_pgbouncer(found: &str) -> String {
+    let (_, lines) = found.split_once("\n# [client]\n# ").unwrap();
+    let connect = lines.lines().next().unwrap();
+    let expected = "host=10.99.1.11,10.99.1.12,10.99.1.13 port=6432,6432,6432 dbname=shop ";
+    assert!(connect.contains(expected), "{found}");
+    format!("[client]\n{connect}\n\n")
+}
+
+/// On many clusters, Patroni's login works only by the Unix socket. Here, the network asks for a password, and the socket does not.
+/// `found` is the inventory that `netsplit discover` wrote.
+fn a_run_does_without_a_client_that_cannot_log_in(hosts: &Hosts, found: &str) {
+    let login = "[postgres]\nuser = \"postgres\"\npassword = \"wrong\"\ndatabase = \"postgres\"\n\n[[node]]";
+    fs::write(hosts.on_laptop("by-socket.toml"), found.replacen("[[node]]", login, 1)).unwrap();
+    let netsplit =
+        |words: &[&str]| output_of(&mut hosts.netsplit(&[words, &["--cluster", "by-socket.toml"]].concat()));
+    let doctor = netsplit(&["doctor"]);
+    assert_eq!(doctor.code, Some(0), "a run can begin: {doctor:?}");
+    let run = netsplit(&["run", "maintenance.toml", "--yes", "--out", "by-socket"]);
+    let (before, after) = run.err.split_once("which netsplit did not make, it will do this:").unwrap();
+    assert!(before.contains("  client: ") && before.contains("RTO and RPO are unknown"), "{run:?}");
+    assert!(!after.contains("write ten rows"), "{run:?}");
+    let result: RunResult = hosts.result("by-socket");
+    assert_eq!((run.code, result.verdict), (Some(3), RunVerdict::Unknown), "{run:?}");
+    assert_eq!(result.figures.each().map(|figure| figure.value), [None, None, Some(0.0)], "{result:#?}");
+    // Without a client, a hunt would find no lost writes.
+    let hunt = netsplit(&["hunt", "--may-destroy", "orders", "--for", "1s", "--out", "no-hunt"]);
+    let refusal = "no run can begin on `orders`: client: ";
+    assert!(hunt.code == Some(3) && hunt.err.contains(refusal), "{hunt:?}");
+}
+
+/// Runs netsplit on pg1 itself. `from_laptop` is what the laptop has found from there.
+fn a_node_finds_the_same_cluster(hosts: &Hosts, from_laptop: &Inventory) {
+    const PROGRAM: &str = "/usr/local/bin/netsplit";
+    let program = hosts.file("pg1", PROGRAM);
+    fs::copy(env!("CARGO_BIN_EXE_netsplit"), &program).unwrap();
+    let text = hosts.on("pg1", &[PROGRAM, "discover", "local", "--out", "-"]);
+    // The host's disk is in memory.
+    fs::remove_file(program).unwrap();
+    let found = Inventory::parse(&text, "local.toml").unwrap();
+    let own = found.node("pg1").unwrap().clone();
+    assert_eq!(own.transport, Target::Local);
+    let expected = from_laptop.node("pg1").unwrap();
+    assert_eq!(Node { transport: expected.transport.clone(), ..own }, *expected);
+    // pg1 cannot log in to the other hosts, but Patroni lists them.
+    let places = |cluster: &Inventory| -> Vec<_> {
+        cluster.nodes.iter().map(|node| (node.name.clone(), node.address, node.rest_port)).collect()
+    };
+    assert_eq!(places(&found), places(from_laptop));
+    let Inventory { scope, namespace, timings, patroni, etcd, .. } = from_laptop;
+    assert_eq!((&found.scope, &found.namespace, &found.timings), (scope, namespace, timings));
+    assert_eq!((&found.patroni, &found.etcd), (patroni, etcd));
+}
+
+/// pg3 is down for longer than the ttl. `before` is the inventory from when it was up.
+fn a_node_is_in_the_inventory_after_patroni_has_removed_it(hosts: &Hosts, before: &Inventory) {
+    // The first endpoint of etcd is on pg3, too.
+    let swap = "s/10.99.1.11:2379/FIRST/; s/10.99.1.13:2379/10.99.1.11:2379/; s/FIRST/10.99.1.13:2379/";
+    hosts.on("pg1", &["sed", "-i", swap, "/etc/orders/patroni.yml"]);
+    let netsplit = |words: &[&str]| output_of(&mut hosts.netsplit(words));
+    poll_until("Patroni no longer lists pg3", Duration::from_mins(2), || {
+        let found = netsplit(&["discover", "ssh:pg1", "--force"]);
+        assert_eq!(found.code, Some(0), "{found:?}");
+        found.err.contains("Patroni did not list pg3, but PostgreSQL has its replication slot")
+    });
+    let text = fs::read_to_string(hosts.on_laptop("inventory.toml")).unwrap();
+    assert!(text.contains("such a node has been down for longer than Patroni's `ttl`"), "{text}");
+    let found = Inventory::parse(&text, "inventory.toml").unwrap();
+    assert_eq!(found.names(), Hosts::ALL);
+    // These lines are still right when pg3 is back.
+    let place = |cluster: &Inventory| {
+        let node = cluster.node("pg3").unwrap();
+        (node.transport.clone(), node.address, node.postgres_port, node.rest_port)
+    };
+    assert_eq!(place(&found), place(before));
+    let run = netsplit(&["run", "maintenance.toml", "--cluster", "inventory.toml", "--yes", "--out", "none"]);
+    assert!(run.code == Some(3) && run.err.contains("pg3: ssh cannot connect"), "{run:?}");
 }
 
 #[test]
@@ -177,15 +287,9 @@ fn the_whole_procedure_passes_on_a_hardened_cluster() {
     book.watchdog = true;
     hosts.play(&book);
     assert_eq!(output_of(&mut hosts.netsplit(&["discover", "ssh:pg1"])).code, Some(0));
-    a_watchdog_resets_a_host_with_a_cut(&hosts);
-    // On a busy machine, Patroni may be silent for longer than a watchdog allows.
-    let off = r#"sed -i 's/"mode":"required"/"mode":"off"/' /etc/orders/patroni.yml && systemctl kill --kill-whom=main --signal=HUP orders"#;
-    for host in Hosts::ALL {
-        hosts.on(host, &["sh", "-c", off]);
-    }
-    assert_eq!(output_of(&mut hosts.netsplit(&["discover", "ssh:pg1", "--force"])).code, Some(0));
     let text = fs::read_to_string(hosts.on_laptop("inventory.toml")).unwrap();
-    assert!(text.contains("watchdog = false"), "{text}");
+    assert!(text.contains("watchdog = true"), "{text}");
+    a_watchdog_resets_a_host_with_a_cut(&hosts);
     let (run, result): (_, SuiteResult) = hosts.run(&["policies/patroni-ha"], "procedure");
     let failed: Vec<_> = result.scenarios.iter().filter(|row| row.verdict != SuiteVerdict::Pass).collect();
     let why: Vec<_> = failed.iter().map(|row| (&row.id, row.verdict, &row.reason, &row.measured)).collect();
@@ -196,16 +300,29 @@ fn the_whole_procedure_passes_on_a_hardened_cluster() {
     }
 }
 
-/// The agent ends with its host, and so does the cut there. Neither is an error, and all figures are known.
+/// The agent ends with its host, and so does the cut there. Neither is an error, and all figures are known. The scenario reverts the cut
+/// while the host still boots.
 fn a_watchdog_resets_a_host_with_a_cut(hosts: &Hosts) {
+    let late = "mkdir /etc/systemd/system/ssh.service.d && \
+        printf '[Service]\\nExecStartPre=/bin/sleep 30\\n' > /etc/systemd/system/ssh.service.d/late.conf";
+    hosts.on("pg2", &["sh", "-c", late]);
     let shipped = fs::read_to_string(hosts.on_laptop("policies/scenarios/watchdog.toml")).unwrap();
-    let cut = "[[step]]\napply = \"policies/cuts/primary-8008-drop.toml\"\n\n[[step]]\npause";
-    let text = shipped.replace("[[step]]\npause", cut);
-    fs::write(hosts.on_laptop("watchdog.toml"), text + "\n[[step]]\nrevert = true\n").unwrap();
+    let cut = "[[step]]\napply = \"policies/cuts/primary-8008-drop.toml\"\n\n\
+        [[step]]\nas = \"standby\"\nmust_hit = false\n\
+        rule = [{ node = \"@any-replica\", ports = [5433], action = \"drop\" }]\n\n[[step]]\npause";
+    let healthy = "[[step]]\nuntil = \"healthy\"";
+    let revert = format!("[[step]]\nrevert = true\n\n{healthy}");
+    let text = shipped.replace("[[step]]\npause", cut).replace(healthy, &revert);
+    fs::write(hosts.on_laptop("watchdog.toml"), text).unwrap();
     let (run, result): (_, RunResult) = hosts.run(&["watchdog.toml"], "watchdog");
     assert_eq!((run.code, result.verdict), (Some(0), RunVerdict::Pass), "{run:?}");
     assert_eq!(result.figures.split_brain.value, Some(0.0), "{run:?}");
     assert!(run.out.contains("was reset; it is watched again"), "{run:?}");
+    let on_standby = |it: &&Transition| it.what == TransitionKind::CutReverted && it.subject != "pg2";
+    let reverted = result.transitions.iter().find(on_standby).unwrap().at_s;
+    let waited = result.steps.iter().find(|step| step.what == "revert").unwrap().to_s.unwrap() - reverted;
+    assert!(waited > 2.0, "the cut of the standby waited for pg2: {waited} s");
+    hosts.on("pg2", &["rm", "-r", "/etc/systemd/system/ssh.service.d"]);
 }
 
 /// What an observer needs on a host without Patroni.
@@ -225,20 +342,27 @@ database = "postgres"
 
 "#;
 
-/// Patroni 3.0.2 in synchronous mode. First a node is down, then a host has a foreign certificate.
+/// Patroni 3.0.2 in synchronous mode. First a node is down, then hosts have a foreign certificate. Patroni's members do not have the names
+/// of their hosts, and etcd does not have its usual ports. Patroni logs only warnings, and its REST API has an address of its own.
 #[test]
 fn problems_of_a_cluster_are_named() {
     let hosts = Hosts::up();
     let mut book = Playbook::new("3.0.2").unwrap();
     book.settings.dynamic.push("synchronous_mode=true".parse().unwrap());
-    book.etcd_apart = true;
+    (book.etcd_apart, book.unusual) = (true, true);
     hosts.play(&book);
+    let members = ["db-1", "db-2", "db-3"];
+    // Only the nodes know that the address belongs to pg3, which the laptop reaches through pg1.
+    let known = hosts.on_laptop("/etc/hosts");
+    let others = fs::read_to_string(&known).unwrap().replace("10.99.1.13 pg3\n", "");
+    fs::write(known, others).unwrap();
     let netsplit = |words: &[&str]| output_of(&mut hosts.netsplit(words));
 
     // Only a synchronous standby can take over.
     assert_eq!(netsplit(&["discover", "ssh:pg1"]).code, Some(0));
     let found = fs::read_to_string(hosts.on_laptop("inventory.toml")).unwrap();
     assert!(found.contains("[[etcd.on]]\nname = \"ha\"\ntransport = \"ssh:ha\"\n"), "{found}");
+    assert!(found.contains("rest_address = \"10.99.1.111\"\n"), "{found}");
     let examine = |text: &str| {
         fs::write(hosts.on_laptop("elsewhere.toml"), text).unwrap();
         netsplit(&["doctor", "--cluster", "elsewhere.toml"])
@@ -250,32 +374,62 @@ fn problems_of_a_cluster_are_named() {
     let doctor = examine(&elsewhere.replace("[etcd]\n", login));
     assert!(doctor.code == Some(0) && doctor.out.contains("from ssh:ha"), "{doctor:?}");
 
-    let switchovers = ["2B", "2C"].map(|row| format!("policies/patroni-ha/standby-isolation-{row}.toml"));
-    let (run, result): (_, SuiteResult) =
-        hosts.run(&switchovers.each_ref().map(String::as_str), "switchovers");
-    assert_eq!((run.code, result.verdict), (Some(0), SuiteVerdict::Pass), "{run:?}");
+    // The first switchover also expects an entry that Patroni would log in each round at the level INFO.
+    let shipped = fs::read_to_string(hosts.on_laptop("policies/patroni-ha/standby-isolation-2B.toml"));
+    let expected = "\n[[expect]]\nthat = \"log\"\ncontains = \"no action\"\n";
+    fs::write(hosts.on_laptop("refused.toml"), shipped.unwrap() + expected).unwrap();
+    let switchovers = ["refused.toml", "policies/patroni-ha/standby-isolation-2C.toml"];
+    let (run, result): (_, SuiteResult) = hosts.run(&switchovers, "switchovers");
+    let [refused, done] = &result.scenarios[..] else { panic!("{run:?}") };
+    assert_eq!((run.code, done.verdict), (Some(3), SuiteVerdict::Pass), "{run:?}");
+    // Everything else was as expected and acceptable.
+    assert_eq!(refused.reason.as_deref(), Some("could not be judged: log"), "{run:?}");
+    assert_eq!(refused.runs[0].figures.as_ref().unwrap().accepted(), Accepted::Yes, "{run:?}");
+    let unknown = "log: unknown: Patroni's log has only entries from WARNING on".to_owned();
+    assert!(refused.measured.contains(&unknown), "{:?}", refused.measured);
     let events = hosts.on_laptop("switchovers/standby-isolation-2C/events.jsonl");
     let events = fs::read_to_string(events).unwrap();
     // Patroni logs a traceback for each request that a busy machine makes too slow, but not for each look of netsplit.
     let tracebacks = events.matches("Traceback").count();
     assert!(tracebacks < 20, "{tracebacks} tracebacks");
 
+    // Patroni's settings change after netsplit has read them, and change back.
+    let patronictl = "/var/lib/netsplit/patroni/3.0.2/bin/patronictl";
+    let edit = [patronictl, "-c", "/etc/orders/patroni.yml", "edit-config", "--force", "--set"];
+    for (ttl, code, said) in
+        [("ttl=25", 3, "write into the inventory: `ttl = 25` in [timings]"), ("ttl=20", 0, "")]
+    {
+        hosts.on("pg1", &[&edit[..], &[ttl]].concat());
+        // Each member notices it in its next round.
+        poll_until(&format!("the inventory is compared with {ttl}"), Duration::from_mins(1), || {
+            let doctor = netsplit(&["doctor", "--cluster", "inventory.toml"]);
+            doctor.code == Some(code) && doctor.out.contains(said)
+        });
+    }
+
+    // Only Patroni is stopped on a node.
+    hosts.on("pg3", &["systemctl", "stop", "orders"]);
+    let doctor = netsplit(&["doctor", "--cluster", "inventory.toml"]);
+    let stopped = "no run can begin: db-3: processes: Patroni does not run on db-3";
+    assert!(doctor.code == Some(3) && doctor.out.contains(stopped), "{doctor:?}");
+    let short = ["run", "policies/scenarios/primary-8008-drop.toml", "--cluster", "inventory.toml", "--yes"];
+    let run = netsplit(&short);
+    let refusal = "no run can begin on `orders`: db-3: processes: Patroni does not run";
+    assert!(run.code == Some(3) && run.complaint().contains(refusal), "{run:?}");
+    hosts.on("pg3", &["systemctl", "start", "orders"]);
+    poll_until("pg3 streams again", Duration::from_mins(1), || hosts.streaming() == 2);
+
     // One node is down. The others name it.
     hosts.kill("pg3");
     let found = netsplit(&["discover", "ssh:pg1", "--force"]);
-    assert!(found.code == Some(0) && found.err.contains("not found out: the inside of pg3"), "{found:?}");
+    let unknown = "not found out: what only db-3 itself can say";
+    assert!(found.code == Some(0) && found.err.contains(unknown), "{found:?}");
     let text = fs::read_to_string(hosts.on_laptop("inventory.toml")).unwrap();
     let inventory = Inventory::parse(&text, "inventory.toml").unwrap();
-    assert_eq!(inventory.names(), Hosts::ALL);
+    assert_eq!(inventory.names(), members);
     let patroni = &inventory.patroni;
     assert_eq!((patroni.version.as_deref(), patroni.synchronous), (Some("3.0.2"), Some(true)));
-    let run = netsplit(&[
-        "run",
-        "policies/scenarios/primary-8008-drop.toml",
-        "--cluster",
-        "inventory.toml",
-        "--yes",
-    ]);
+    let run = netsplit(&short);
     assert!(
         run.code == Some(3) && run.err.contains("pg3: ssh cannot connect") && !run.out.contains("Numbers"),
         "{run:?}"
@@ -285,33 +439,67 @@ fn problems_of_a_cluster_are_named() {
     hosts.boot(&["pg3"]);
     poll_until("pg3 streams", Duration::from_mins(1), || hosts.streaming() == 2);
     hosts.give_foreign_certificate("pg3").unwrap();
-    assert_eq!(netsplit(&["discover", "ssh:pg1", "--force"]).code, Some(0));
+    let found_from = |target: &str| {
+        let found = netsplit(&["discover", target, "--force"]);
+        let text = fs::read_to_string(hosts.on_laptop("inventory.toml")).unwrap();
+        assert!(
+            found.code == Some(0) && found.err.contains("found pgbouncer on db-1, db-2, db-3"),
+            "{found:?}"
+        );
+        assert!(!text.contains("assumed"), "{found:?} {text}");
+        Inventory::parse(&text, "inventory.toml").unwrap()
+    };
+    // Patroni and etcd refuse the agent on pg3, but PostgreSQL there knows its primary.
+    let [expected, found] = ["ssh:pg1", "ssh:pg3"].map(found_from);
+    assert_eq!(found.names(), members);
+    assert_eq!(
+        (found.timings, &found.patroni, &found.etcd),
+        (expected.timings, &expected.patroni, &expected.etcd)
+    );
+    // A run may watch the cluster from any node, so each of them is tried.
+    hosts.give_foreign_certificate("pg1").unwrap();
     let doctor = netsplit(&["doctor", "--cluster", "inventory.toml"]);
-    assert!(doctor.code == Some(3) && doctor.out.contains("certificate"), "{doctor:?}");
+    let refused = "no run can begin: db-1, db-3: Patroni's REST API: ";
+    assert!(doctor.code == Some(3) && doctor.out.contains(refused), "{doctor:?}");
+    assert!(doctor.out.contains("certificate"), "{doctor:?}");
 }
 
-/// Runs every command of the guide in its order, and looks for the output that it shows.
+/// Runs every command that the README and the guide show for real hosts, and looks for the output that they show below it.
 fn follow_the_guide(hosts: &Hosts) {
-    // The hosts of the guide are named db1 to db3.
-    let guide = include_str!("../../../manual/own-cluster.md").replace("db", "pg");
-    let blocks = guide.split("```console hosts\n").skip(1).filter_map(|rest| rest.split("```").next());
-    let mut commands = 0;
-    for block in blocks {
-        let mut lines = block.lines();
-        let command = lines.next().unwrap().strip_prefix("$ netsplit ").unwrap();
-        let words: Vec<_> = command.split_whitespace().collect();
-        let ran = output_of(&mut hosts.netsplit(&words));
-        assert_eq!(ran.code, Some(0), "{command}: {}{}", ran.out, ran.err);
-        assert!(words[0] != "doctor" || !ran.out.contains("lacking"), "{}", ran.out);
-        for line in lines {
-            assert!(
-                ran.err.contains(line) || ran.out.contains(line),
-                "{command}: {line}\n{}{}",
-                ran.out,
-                ran.err
-            );
+    let readme = (include_str!("../../../../README.md"), 3);
+    let guide = (include_str!("../../../manual/own-cluster.md"), 4);
+    for (page, commands) in [readme, guide] {
+        // Each page begins without an inventory.
+        let _ = fs::remove_file(hosts.on_laptop("inventory.toml"));
+        // The hosts of both pages are named db1 to db3.
+        let page = page.replace("db", "pg");
+        let blocks = page.split("```console hosts\n").skip(1).filter_map(|rest| rest.split("```").next());
+        let shown: Vec<_> = blocks.flat_map(|block| block.split("$ ").skip(1)).collect();
+        assert_eq!(shown.len(), commands, "{shown:?}");
+        for command in shown {
+            follow(hosts, command);
         }
-        commands += 1;
     }
-    assert_eq!(commands, 4);
+}
+
+/// Runs one command of a page, and looks for the output that the page shows below it.
+fn follow(hosts: &Hosts, shown: &str) {
+    let mut lines = shown.lines();
+    let command = lines.next().unwrap().strip_prefix("netsplit ").unwrap();
+    let mut words: Vec<_> = command.split(" #").next().unwrap().split_whitespace().collect();
+    // Without `--yes`, a run asks an operator, and this test has no terminal.
+    if words[0] == "run" && !words.contains(&"--yes") && !words.contains(&"--dry-run") {
+        words.push("--dry-run");
+    }
+    let ran = output_of(&mut hosts.netsplit(&words));
+    assert_eq!(ran.code, Some(0), "{command}: {}{}", ran.out, ran.err);
+    assert!(words[0] != "doctor" || !ran.out.contains("lacking"), "{}", ran.out);
+    for line in lines {
+        assert!(
+            ran.err.contains(line) || ran.out.contains(line),
+            "{command}: {line}\n{}{}",
+            ran.out,
+            ran.err
+        );
+    }
 }

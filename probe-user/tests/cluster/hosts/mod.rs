@@ -6,6 +6,7 @@ mod cluster;
 mod cuts;
 mod datagrams;
 mod discovered;
+mod virtual_address;
 
 use std::{process::Stdio, time::Duration};
 
@@ -50,6 +51,8 @@ fn a_command_runs_on_a_laptop_beside_a_standby_cluster() {
     ] {
         assert!(ran.out.contains(said), "{said}\n{ran:?}");
     }
+    let unknown = "whether acknowledged writes are lost (RPO): clients cannot write to a standby cluster";
+    assert!(ran.err.contains(unknown), "the run says it before it begins: {ran:?}");
     let refused = "`primary-isolation-1` is for another cluster: clients must be able to write to it";
     assert!(ran.complaint().contains(refused), "{ran:?}");
 }

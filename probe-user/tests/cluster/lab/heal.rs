@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_lab::{EtcdMembers, Host, Lab, LabError, Options};
+use netsplit_lab::{EtcdMembers, Lab, LabError, LabMachine, Options};
 use netsplit_model::cluster::LocalConnection;
 use rustix::process::Signal;
 
@@ -14,14 +14,14 @@ use crate::lab::name::{Name, poll_until};
 
 const PATIENCE: Duration = Duration::from_secs(90);
 
-fn mended(lab: &Lab) -> Vec<String> {
+fn heal(lab: &Lab) -> Vec<String> {
     let healed = lab.heal(PATIENCE, &|| false).unwrap_or_else(|error| panic!("{error}"));
     let status = lab.status().unwrap();
     assert!(status.healthy && !status.paused, "{status:?}");
-    healed.mended
+    healed.repaired
 }
 
-fn ip(lab: &Lab, host: Host, words: &[&str]) {
+fn ip(lab: &Lab, host: LabMachine, words: &[&str]) {
     let target = lab.layout().target(host).namespace_path();
     let namespace = target.file_name().unwrap().to_str().unwrap();
     let mut ip = Command::new("ip");
@@ -34,21 +34,22 @@ fn a_lab_is_repaired_after_scenarios_and_says_what_was_wrong() {
     let lab = name.up(&name.fast());
 
     // A healthy lab is not changed, and that takes no time.
-    let pids = Host::ALL.map(|host| lab.pids(host));
+    let pids = LabMachine::ALL.map(|host| lab.pids(host));
     let healed = lab.heal(PATIENCE, &|| false).unwrap();
-    assert_eq!(healed.mended, [""; 0]);
+    assert_eq!(healed.repaired, [""; 0]);
     assert!(healed.took < Duration::from_secs(3), "{healed:?}");
-    assert_eq!(Host::ALL.map(|host| lab.pids(host)), pids);
+    assert_eq!(LabMachine::ALL.map(|host| lab.pids(host)), pids);
 
     // A paused Patroni, a paused PostgreSQL and a dead HAProxy at the same time.
-    let leader = Host::named(&lab.status().unwrap().leader.unwrap()).unwrap();
-    let [one, other] = *Host::POSTGRES.into_iter().filter(|host| *host != leader).collect::<Vec<_>>() else {
+    let leader = LabMachine::named(&lab.status().unwrap().leader.unwrap()).unwrap();
+    let [one, other] = *LabMachine::POSTGRES.into_iter().filter(|host| *host != leader).collect::<Vec<_>>()
+    else {
         panic!("three nodes")
     };
     lab.signal(one, lab.pids(one).patroni.unwrap(), Signal::STOP).unwrap();
     lab.signal(other, lab.pids(other).postmaster.unwrap(), Signal::STOP).unwrap();
-    lab.kill_host(Host::Ha).unwrap();
-    let resumed = mended(&lab);
+    lab.kill_host(LabMachine::Ha).unwrap();
+    let resumed = heal(&lab);
     let mut expected = vec![format!("resumed Patroni on {one}"), format!("resumed PostgreSQL on {other}")];
     expected.sort();
     expected.push("started HAProxy".to_owned());
@@ -60,25 +61,24 @@ fn a_lab_is_repaired_after_scenarios_and_says_what_was_wrong() {
     let mut expected = vec![format!("brought eth0 of {one} up"), format!("brought lo of {other} up")];
     expected.sort();
     expected.push(format!("started Patroni on {one}"));
-    assert_eq!(mended(&lab), expected);
+    assert_eq!(heal(&lab), expected);
 
     // In maintenance mode, Patroni does not restart a PostgreSQL that stopped. Here, etcd is down for a moment, too.
     assert!(name.exec("mon", &["patronictl", "pause", "--wait"]).status.success());
     lab.signal(one, lab.pids(one).postmaster.unwrap(), Signal::INT).unwrap();
-    lab.kill_host(Host::Dcs).unwrap();
-    assert_eq!(mended(&lab), ["started etcd on dcs", "ended maintenance mode"]);
-    assert_eq!(mended(&lab), [""; 0]);
+    lab.kill_host(LabMachine::Dcs).unwrap();
+    assert_eq!(heal(&lab), ["started etcd on dcs", "ended maintenance mode"]);
+    assert_eq!(heal(&lab), [""; 0]);
     assert!(lab.pids(one).postmaster.is_some());
+
+    a_replica_that_lacks_what_was_written_is_waited_for(&name, &lab);
 }
 
 /// PostgreSQL reports that a standby streams even if its packets vanish. Only the data that has arrived there shows that it
 /// lags.
-#[test]
-fn a_replica_that_lacks_what_was_written_is_waited_for() {
-    let name = Name::new("lag");
-    let lab = name.up(&name.fast());
+fn a_replica_that_lacks_what_was_written_is_waited_for(name: &Name, lab: &Lab) {
     let leader = lab.status().unwrap().leader.unwrap();
-    let replica = Host::POSTGRES.into_iter().find(|host| host.name() != leader).unwrap();
+    let replica = LabMachine::POSTGRES.into_iter().find(|host| host.name() != leader).unwrap();
     let target = lab.layout().target(replica).to_string();
     let cut = Command::new(env!("CARGO_BIN_EXE_netsplit"))
         .args(["apply", "--on", &target, "--direction", "in", "--peer-ports", "5432", "--action", "drop"])
@@ -89,7 +89,7 @@ fn a_replica_that_lacks_what_was_written_is_waited_for() {
     let began = Instant::now();
     name.sql(&leader, "CREATE TABLE lag AS SELECT generate_series(1, 1000)");
 
-    assert_eq!(mended(&lab), [""; 0]);
+    assert_eq!(heal(lab), [""; 0]);
     assert!(
         began.elapsed() > Duration::from_secs(4),
         "the replica cannot have it yet: {:?}",
@@ -117,12 +117,12 @@ fn a_lab_that_does_not_come_back_is_rebuilt_with_its_settings() {
     // This replica has lost its address, and netsplit cannot repair that.
     let status = lab.status().unwrap();
     let replica =
-        Host::POSTGRES.into_iter().find(|host| Some(host.name()) != status.leader.as_deref()).unwrap();
+        LabMachine::POSTGRES.into_iter().find(|host| Some(host.name()) != status.leader.as_deref()).unwrap();
     ip(&lab, replica, &["address", "flush", "dev", "eth0"]);
     let error = lab.heal(Duration::from_secs(3), &|| false).unwrap_err();
-    let LabError::Unhealthy { waited_s: 3, amiss, .. } = &error else { panic!("{error}") };
+    let LabError::Unhealthy { waited_s: 3, problems, .. } = &error else { panic!("{error}") };
     let login = format!("PostgreSQL on {replica} accepts no login over the network");
-    assert!(amiss.contains(&login), "{error}");
+    assert!(problems.contains(&login), "{error}");
     assert!(error.help().unwrap().contains("lab down --name"), "{:?}", error.help());
 
     let asked_to_stop = Instant::now();
@@ -131,7 +131,7 @@ fn a_lab_that_does_not_come_back_is_rebuilt_with_its_settings() {
 
     let before = lab.pids(replica).patroni;
     let lab = lab.rebuild(&mut |_| ControlFlow::Continue(())).unwrap();
-    assert_eq!(mended(&lab), [""; 0]);
+    assert_eq!(heal(&lab), [""; 0]);
     assert_ne!(lab.pids(replica).patroni, before);
     let options = lab.options();
     assert_eq!((options.local, options.etcd), (LocalConnection::Socket, EtcdMembers::Three));

@@ -9,7 +9,7 @@ use std::{
 
 use netsplit_agent::cut;
 use netsplit_judge::verdict::{RunResult, RunVerdict};
-use netsplit_lab::{EtcdMembers, Host, Lab, Options, Pids, Settings};
+use netsplit_lab::{EtcdMembers, Lab, LabMachine, Options, Pids, Settings};
 use netsplit_model::cluster::LocalConnection;
 
 use crate::lab::name::{Name, patroni_comes_from, poll_until};
@@ -39,7 +39,7 @@ fn two_labs_live_side_by_side_one_over_the_socket_with_three_etcds() {
         let list = String::from_utf8_lossy(&list);
         list.contains("Sync Standby") && list.contains("nofailover: true")
     });
-    for host in Host::POSTGRES {
+    for host in LabMachine::POSTGRES {
         assert!(second.pids(host).etcd.is_some(), "{host}");
     }
     assert_eq!(two.exec("mon", &["etcdctl", "endpoint", "health"]).status.code(), Some(0));
@@ -76,7 +76,7 @@ fn made_of(lab: &Lab) -> ([Pids; 6], Vec<u64>, String) {
     let mut ip = Command::new("ip");
     ip.arg("-n").arg(switch.file_name().unwrap()).args(["-o", "link", "show", "up"]);
     let links = String::from_utf8(ip.output().unwrap().stdout).unwrap();
-    (Host::ALL.map(|host| lab.pids(host)), namespaces.collect(), links)
+    (LabMachine::ALL.map(|host| lab.pids(host)), namespaces.collect(), links)
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::{fs, os::unix::fs::symlink, path::Path};
 
-use netsplit_lab::{Host, Lab, LabError, Layout, Options};
+use netsplit_lab::{Lab, LabError, LabMachine, Layout, Options};
 
 use crate::lab::name::{Name, poll_until};
 
@@ -27,7 +27,7 @@ fn an_old_patroni_comes_up_healthy_and_switches_over() {
     );
 
     let leader = status.leader.unwrap();
-    let next = Host::POSTGRES.map(Host::name).into_iter().find(|node| *node != leader).unwrap();
+    let next = LabMachine::POSTGRES.map(LabMachine::name).into_iter().find(|node| *node != leader).unwrap();
     let switch = ["patronictl", "switchover", "--leader", &leader, "--candidate", next, "--force"];
     let switched = name.exec("mon", &switch);
     assert!(String::from_utf8_lossy(&switched.stdout).contains("Successfully switched over"), "{switched:?}");
@@ -40,7 +40,7 @@ fn an_old_patroni_comes_up_healthy_and_switches_over() {
     assert!(name.exec("mon", &["patronictl", "pause", "--wait"]).status.success());
     assert!(lab.status().unwrap().paused);
     let healed = lab.heal(std::time::Duration::from_mins(1), &|| false).unwrap();
-    assert_eq!(healed.mended, ["ended maintenance mode"]);
+    assert_eq!(healed.repaired, ["ended maintenance mode"]);
     assert_eq!(lab.options().patroni, OLD);
 }
 

@@ -14,10 +14,11 @@ use netsplit_judge::{
     record::{TransitionKind, View, traceback, transitions},
     recorder::Recorder,
 };
-use netsplit_lab::{Host, Options};
+use netsplit_lab::{LabMachine, Options};
 use netsplit_model::{
+    agent::Watching,
     clock::BootInstant,
-    events::{ClusterMember, ClusterView, Event, Kind, LogEntry, Standbys, Streaming},
+    events::{ClusterMember, ClusterView, Event, EventKind, LogEntry, Standbys, Streaming},
 };
 use rustix::process::Signal;
 
@@ -50,7 +51,7 @@ impl ListedCluster {
     /// Returns the list that `patronictl` prints now. This reads the table for people, because only that one shows maintenance
     /// mode.
     fn patronictl_list(&self) -> ClusterView {
-        let printed = self.lab.run(Host::Mon, &["patronictl", "list"]);
+        let printed = self.lab.run(LabMachine::Mon, &["patronictl", "list"]);
         let rows = printed.lines().filter(|line| line.starts_with('|'));
         let mut rows = rows.map(|row| row.split('|').map(str::trim).collect::<Vec<_>>());
         let columns = rows.next().unwrap();
@@ -77,7 +78,7 @@ impl ListedCluster {
             }
             assert!(Instant::now() < deadline, "{when}: not seen in time: {after:#?}");
             // Each `patronictl` starts a Python, and the cluster and other tests need the processors, too.
-            thread::sleep(Duration::from_secs(1));
+            thread::sleep(Duration::from_secs(3));
         }
     }
 
@@ -88,11 +89,13 @@ impl ListedCluster {
             stream.write_all(b"OPTIONS /primary HTTP/1.0\r\n\r\n").unwrap();
             rustix::net::sockopt::set_socket_linger(&stream, Some(Duration::ZERO)).unwrap();
         };
-        within(&self.lab.lab().layout().target(Host::Mon), asking).unwrap();
+        within(&self.lab.lab().layout().target(LabMachine::Mon), asking).unwrap();
     }
 
     fn leader(&self) -> String {
-        holder(&self.seen.wait("a leader", BootInstant::default(), |event| event.kind() == Kind::LeaderKey))
+        holder(
+            &self.seen.wait("a leader", BootInstant::default(), |event| event.kind() == EventKind::LeaderKey),
+        )
     }
 
     /// Waits until exactly these standbys stream from a node.
@@ -108,7 +111,9 @@ impl ListedCluster {
         let deadline = Instant::now() + Duration::from_mins(1);
         loop {
             let mut events = self.seen.recorder.events();
-            events.retain(|event| event.kind() == Kind::Replication && event.node.as_deref() == Some(node));
+            events.retain(|event| {
+                event.kind() == EventKind::Replication && event.node.as_deref() == Some(node)
+            });
             if events.last().is_some_and(&wanted) {
                 return;
             }
@@ -156,7 +161,7 @@ fn read_and_recorded(name: &str, patroni: &str, well: &str, abandoned: Option<Tr
             .map(|node| fs::read_to_string(node.patroni_log.as_ref().unwrap().to_string()).unwrap())
     };
     let logged_before: Vec<usize> = logs().map(|log| log.len()).collect();
-    let watch = Watch::start_reading_only(&inventory, recorder.sink()).unwrap();
+    let watch = Watch::start(&inventory, recorder.sink(), Watching::Live { writes: false }).unwrap();
     watch.ready(Duration::from_secs(20)).unwrap();
     let listed = ListedCluster { lab, seen: RecordedEvents { recorder } };
     let leader = listed.leader();
@@ -171,18 +176,19 @@ fn read_and_recorded(name: &str, patroni: &str, well: &str, abandoned: Option<Tr
     listed.agrees("a replica's Patroni is stopped", |list| state(list, stopped) == "stopped");
     listed.stream_from(&leader, &[other]);
     listed.agrees("its key is gone", |list| state(list, stopped) == "absent");
-    listed.lab.lab().start_patroni(Host::named(stopped).unwrap()).unwrap();
+    listed.lab.lab().start_patroni(LabMachine::named(stopped).unwrap()).unwrap();
     listed.agrees("it is back", |list| whole(list, &leader));
     listed.stream_from(&leader, &[stopped, other]);
 
-    listed.lab.run(Host::Mon, &["patronictl", "pause", "--wait"]);
+    listed.lab.run(LabMachine::Mon, &["patronictl", "pause", "--wait"]);
     listed.agrees("maintenance mode", |list| list.paused && list.members.len() == 3);
-    listed.lab.run(Host::Mon, &["patronictl", "resume", "--wait"]);
+    listed.lab.run(LabMachine::Mon, &["patronictl", "resume", "--wait"]);
     listed.agrees("no maintenance mode", |list| whole(list, &leader));
 
-    listed
-        .lab
-        .run(Host::Mon, &["patronictl", "switchover", "--force", "--leader", &leader, "--candidate", other]);
+    listed.lab.run(
+        LabMachine::Mon,
+        &["patronictl", "switchover", "--force", "--leader", &leader, "--candidate", other],
+    );
     listed.agrees("after a switchover", |list| whole(list, other));
     listed.stream_from(other, &[stopped, &leader]);
 
@@ -206,10 +212,10 @@ fn read_and_recorded(name: &str, patroni: &str, well: &str, abandoned: Option<Tr
             event.after().and_then(traceback).is_some_and(|traceback| traceback.benign)
         });
     } else {
-        listed.seen.wait("the next round", abandoned_at, |event| event.kind() == Kind::Log);
+        listed.seen.wait("the next round", abandoned_at, |event| event.kind() == EventKind::Log);
     }
 
-    watch.stop();
+    watch.stop(Duration::from_secs(20));
     // The logs are read at once, because Patroni continues to write to them.
     let logged: Vec<_> = logs().collect();
     let events = listed.seen.recorder.finish().unwrap();

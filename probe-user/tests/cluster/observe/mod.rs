@@ -10,11 +10,12 @@ use std::{
 
 use netsplit_agent::observe::Watch;
 use netsplit_judge::recorder::{EVENTS_FILE, Recorder, read_events};
-use netsplit_lab::Host;
+use netsplit_lab::LabMachine;
 use netsplit_model::{
+    agent::Watching,
     clock::BootInstant,
     events::{
-        ClientWrite, ClusterView, EtcdState, Event, Inside, InsideState, Kind, LeaderKey, MemberKey,
+        ClientWrite, ClusterView, EtcdState, Event, EventKind, Inside, InsideState, LeaderKey, MemberKey,
         PortState, RestState, RowsFound, ServerState, Trouble, WriteOutcome,
     },
 };
@@ -22,7 +23,7 @@ use own_lab::{OwnLab, RecordedEvents};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-fn of(event: &Event, node: &str, kind: Kind) -> bool {
+fn of(event: &Event, node: &str, kind: EventKind) -> bool {
     event.node.as_deref() == Some(node) && event.kind() == kind
 }
 
@@ -50,11 +51,11 @@ fn a_cluster_is_seen_from_every_side() {
     let seen = RecordedEvents { recorder: Recorder::create(dir.path()).unwrap() };
 
     let started = BootInstant::now();
-    let watch = Watch::start(&inventory, seen.recorder.sink()).unwrap();
+    let watch = Watch::start(&inventory, seen.recorder.sink(), Watching::Run).unwrap();
     watch.ready(Duration::from_secs(20)).unwrap();
     let leader = is_healthy(&seen, started, inventory.nodes.iter().map(|node| node.name.as_str()));
     let replica = inventory.nodes.iter().map(|node| &node.name).find(|name| **name != leader).unwrap();
-    assert!(watch.client_table().is_some());
+    seen.wait("a row in the client's table", started, is_acknowledged);
 
     a_client_that_reaches_only_a_replica_counts_nothing(&lab, replica);
     a_replica_dies_and_comes_back(&seen, &lab, replica);
@@ -62,7 +63,7 @@ fn a_cluster_is_seen_from_every_side() {
     etcd_goes_and_comes_back(&seen, &lab);
 
     let stopping = Instant::now();
-    watch.stop();
+    watch.stop(Duration::from_secs(20));
     assert!(stopping.elapsed() < Duration::from_secs(5), "{:?}", stopping.elapsed());
 
     let events = seen.recorder.finish().unwrap();
@@ -77,7 +78,7 @@ fn is_healthy<'a>(
     started: BootInstant,
     nodes: impl Iterator<Item = &'a str>,
 ) -> String {
-    let leader = holder(&seen.wait("a leader", started, |event| event.kind() == Kind::LeaderKey));
+    let leader = holder(&seen.wait("a leader", started, |event| event.kind() == EventKind::LeaderKey));
     for node in nodes {
         let is_leader = node == leader;
         let role = if is_leader { "primary" } else { "replica" };
@@ -88,22 +89,23 @@ fn is_healthy<'a>(
                 state: "running".to_owned(),
                 timeline: Some(1),
             };
-            of(event, node, Kind::Rest) && event.after() == Some(&answer)
+            of(event, node, EventKind::Rest) && event.after() == Some(&answer)
         });
         seen.wait("the port", started, |event| {
-            of(event, node, Kind::Port) && event.after() == Some(&PortState::Accepts)
+            of(event, node, EventKind::Port) && event.after() == Some(&PortState::Accepts)
         });
         seen.wait("the inside", started, |event| {
             let inside = Inside { in_recovery: !is_leader, read_only: !is_leader, timeline: 1 };
-            of(event, node, Kind::Inside) && event.after() == Some(&InsideState::Answers(inside))
+            of(event, node, EventKind::Inside) && event.after() == Some(&InsideState::Answers(inside))
         });
         seen.wait("the member's key", started, |event| {
             let key = event.after::<Option<MemberKey>>().and_then(Option::as_ref);
-            of(event, node, Kind::MemberKey) && key.is_some_and(|key| key.role == role)
+            of(event, node, EventKind::MemberKey) && key.is_some_and(|key| key.role == role)
         });
         for (proxy, status) in [("primary", is_leader), ("replica", !is_leader)] {
             seen.wait("HAProxy's servers", started, |event| {
-                of(event, node, Kind::Server) && server_is(event, proxy, if status { "UP" } else { "DOWN" })
+                of(event, node, EventKind::Server)
+                    && server_is(event, proxy, if status { "UP" } else { "DOWN" })
             });
         }
         seen.wait("the list of members", started, |event| {
@@ -111,7 +113,7 @@ fn is_healthy<'a>(
         });
     }
     seen.wait("etcd", started, |event| event.after() == Some(&EtcdState::Reachable));
-    seen.wait("a row by the leader", started, |event| of(event, &leader, Kind::Write));
+    seen.wait("a row by the leader", started, |event| of(event, &leader, EventKind::Write));
     leader
 }
 
@@ -123,13 +125,13 @@ fn a_client_that_reaches_only_a_replica_counts_nothing(lab: &OwnLab, replica: &s
     inventory.haproxy.as_mut().unwrap().primary = wrong;
     let dir = tempfile::tempdir().unwrap();
     let recorder = Recorder::create(dir.path()).unwrap();
-    let watch = Watch::start(&inventory, recorder.sink()).unwrap();
+    let watch = Watch::start(&inventory, recorder.sink(), Watching::Run).unwrap();
     let missing = watch.ready(Duration::from_secs(2)).unwrap_err().to_string();
     assert!(missing.contains("client write") && !missing.contains("patroni"), "{missing}");
-    watch.stop_within(Duration::from_secs(2));
+    watch.stop(Duration::from_secs(2));
 
     let events = recorder.finish().unwrap();
-    assert!(events.iter().all(|event| event.kind() != Kind::RowsFound), "never a count");
+    assert!(events.iter().all(|event| event.kind() != EventKind::RowsFound), "never a count");
     let Trouble(last) = events.iter().rev().find_map(|event| event.after()).unwrap();
     assert!(last.contains("cannot be made") && last.contains("read-only"), "{last}");
 }
@@ -137,26 +139,28 @@ fn a_client_that_reaches_only_a_replica_counts_nothing(lab: &OwnLab, replica: &s
 fn a_replica_dies_and_comes_back(seen: &RecordedEvents, lab: &OwnLab, node: &str) {
     let killed = lab.kill_postmaster(node);
     let silent = seen.wait("silence inside", killed, |event| {
-        of(event, node, Kind::Inside) && event.after() == Some(&InsideState::Silent)
+        of(event, node, EventKind::Inside) && event.after() == Some(&InsideState::Silent)
     });
     assert!(silent.boot_ns.since(killed) < Duration::from_secs(2), "{}", seen.since(killed));
     seen.wait("the port closed", killed, |event| {
-        of(event, node, Kind::Port) && event.after() != Some(&PortState::Accepts)
+        of(event, node, EventKind::Port) && event.after() != Some(&PortState::Accepts)
     });
-    seen.wait("the REST API not well", killed, |event| of(event, node, Kind::Rest) && !rest_runs(event));
+    seen.wait("the REST API not well", killed, |event| of(event, node, EventKind::Rest) && !rest_runs(event));
     let down = seen.wait("HAProxy: down", killed, |event| {
-        of(event, node, Kind::Server) && server_is(event, "replica", "DOWN")
+        of(event, node, EventKind::Server) && server_is(event, "replica", "DOWN")
     });
     seen.wait("the port open again", killed, |event| {
-        of(event, node, Kind::Port) && event.after() == Some(&PortState::Accepts)
+        of(event, node, EventKind::Port) && event.after() == Some(&PortState::Accepts)
     });
     seen.wait("the inside again", killed, |event| {
-        of(event, node, Kind::Inside)
+        of(event, node, EventKind::Inside)
             && matches!(event.after(), Some(InsideState::Answers(inside)) if inside.in_recovery)
     });
-    seen.wait("the REST API well again", killed, |event| of(event, node, Kind::Rest) && rest_runs(event));
+    seen.wait("the REST API well again", killed, |event| {
+        of(event, node, EventKind::Rest) && rest_runs(event)
+    });
     seen.wait("HAProxy: up again", down.boot_ns, |event| {
-        of(event, node, Kind::Server) && server_is(event, "replica", "UP")
+        of(event, node, EventKind::Server) && server_is(event, "replica", "UP")
     });
 }
 
@@ -166,7 +170,7 @@ fn the_primary_dies_and_comes_back(seen: &RecordedEvents, lab: &OwnLab, node: &s
         event.after::<ClientWrite>().is_some_and(|write| write.outcome != WriteOutcome::Acknowledged)
     });
     seen.wait("silence inside", killed, |event| {
-        of(event, node, Kind::Inside) && event.after() == Some(&InsideState::Silent)
+        of(event, node, EventKind::Inside) && event.after() == Some(&InsideState::Silent)
     });
     seen.wait(
         "writable again",
@@ -177,7 +181,7 @@ fn the_primary_dies_and_comes_back(seen: &RecordedEvents, lab: &OwnLab, node: &s
 }
 
 fn etcd_goes_and_comes_back(seen: &RecordedEvents, lab: &OwnLab) {
-    let host = Host::named("dcs").unwrap();
+    let host = LabMachine::named("dcs").unwrap();
     let pid = lab.lab().pids(host).etcd.unwrap();
     let killed = BootInstant::now();
     assert!(lab.lab().signal(host, pid, Signal::KILL).unwrap());
@@ -190,7 +194,7 @@ fn etcd_goes_and_comes_back(seen: &RecordedEvents, lab: &OwnLab) {
     let node = lab.lab().inventory().nodes[0].name.clone();
     lab.kill_postmaster(&node);
     seen.wait("a key that changes after the watch was lost", back.boot_ns, |event| {
-        of(event, &node, Kind::MemberKey)
+        of(event, &node, EventKind::MemberKey)
     });
     seen.wait("writes after all", back.boot_ns, is_acknowledged);
 }
@@ -217,21 +221,21 @@ fn a_watch_says_what_it_cannot_see() {
     let mut inventory: netsplit_model::cluster::Inventory = toml::from_str(inventory).unwrap();
     let dir = tempfile::tempdir().unwrap();
     let recorder = Recorder::create(dir.path()).unwrap();
-    let error = Watch::start(&inventory, recorder.sink()).unwrap_err();
+    let error = Watch::start(&inventory, recorder.sink(), Watching::Run).unwrap_err();
     assert_eq!(error.to_string(), "the cluster cannot be watched from the place that its inventory names");
 
     inventory.observer =
         Some(netsplit_model::cluster::Observer { transport: netsplit_model::cluster::Target::Local });
-    let watch = Watch::start(&inventory, recorder.sink()).unwrap();
+    let watch = Watch::start(&inventory, recorder.sink(), Watching::Run).unwrap();
     let error = watch.ready(Duration::from_secs(1)).unwrap_err().to_string();
     for missing in ["etcd leader-key", "etcd member-key of pg1", "patroni cluster"] {
         assert!(error.contains(missing), "{error}");
     }
     let stopping = Instant::now();
-    watch.stop();
+    watch.stop(Duration::from_secs(20));
     assert!(stopping.elapsed() < Duration::from_secs(1), "{:?}", stopping.elapsed());
     let events = recorder.finish().unwrap();
-    for kind in [Kind::Rest, Kind::Port] {
+    for kind in [EventKind::Rest, EventKind::Port] {
         let event = events.iter().find(|event| event.kind() == kind).unwrap();
         assert!(json!(event)["after"].to_string().contains("refused"), "{event:?}");
     }

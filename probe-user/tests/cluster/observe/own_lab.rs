@@ -9,10 +9,10 @@ use std::{
 
 use netsplit_agent::host::within;
 use netsplit_judge::recorder::Recorder;
-use netsplit_lab::{Host, Lab, LabName, Options};
+use netsplit_lab::{Lab, LabMachine, LabName, Options};
 use netsplit_model::{
     clock::BootInstant,
-    events::{Event, Kind},
+    events::{Event, EventKind},
 };
 use rustix::process::Signal;
 
@@ -42,7 +42,7 @@ impl OwnLab {
     }
 
     /// Runs a person's command on a machine, and returns what it printed.
-    pub(crate) fn run(&self, host: Host, words: &[&str]) -> String {
+    pub(crate) fn run(&self, host: LabMachine, words: &[&str]) -> String {
         let arguments: Vec<_> = words[1..].iter().map(Into::into).collect();
         let mut command = self.lab().command(host, words[0].as_ref(), &arguments).unwrap();
         let output = within(&self.lab().layout().target(host), || command.output()).unwrap().unwrap();
@@ -52,14 +52,14 @@ impl OwnLab {
 
     /// Sends a signal to Patroni on a node.
     pub(crate) fn signal_patroni(&self, node: &str, signal: Signal) {
-        let host = Host::named(node).unwrap();
+        let host = LabMachine::named(node).unwrap();
         let pid = self.lab().pids(host).patroni.unwrap();
         assert!(self.lab().signal(host, pid, signal).unwrap());
     }
 
     /// Waits until PostgreSQL runs, and kills its first process, as the kernel's out-of-memory killer does. Returns the moment.
     pub(crate) fn kill_postmaster(&self, node: &str) -> BootInstant {
-        let host = Host::named(node).unwrap();
+        let host = LabMachine::named(node).unwrap();
         let deadline = Instant::now() + Duration::from_secs(30);
         let pid = loop {
             if let Some(pid) = self.lab().pids(host).postmaster {
@@ -113,8 +113,9 @@ impl RecordedEvents {
             format!("{seconds:7.3} {node} {:?} {} -> {}\n", event.kind(), before, after)
         };
         let events = self.recorder.events();
-        let events =
-            events.iter().filter(|event| !matches!(event.kind(), Kind::Write | Kind::Lsn | Kind::Log));
+        let events = events
+            .iter()
+            .filter(|event| !matches!(event.kind(), EventKind::Write | EventKind::Lsn | EventKind::Log));
         events.filter(|event| event.boot_ns > since).map(line).collect()
     }
 }

@@ -10,7 +10,7 @@ use std::{
 
 use netsplit_agent::cut;
 use netsplit_judge::verdict::RunResult;
-use netsplit_lab::{Host, Lab, LabName, Layout, Options};
+use netsplit_lab::{Lab, LabMachine, LabName, Layout, Options};
 use netsplit_model::{
     cluster::{Inventory, LocalConnection},
     cut::CutStatus,
@@ -65,7 +65,7 @@ impl Cluster {
     }
 
     /// Returns the command `netsplit lab exec NODE -- psql`. It can be killed and waited for like psql itself.
-    pub(crate) fn psql(&self, host: Host, query: &str) -> Command {
+    pub(crate) fn psql(&self, host: LabMachine, query: &str) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_netsplit"));
         command.args(["lab", "exec", "--name", self.0.as_str(), host.name(), "--"]);
         command.args(["psql", "-XAtqc", query]).stdin(Stdio::null()).stderr(Stdio::null());

@@ -17,8 +17,8 @@ use netsplit_judge::{
     recorder::{EVENTS_FILE, read_events},
     verdict::RunVerdict,
 };
-use netsplit_lab::Host;
-use netsplit_model::{clock::BootInstant, cluster::LocalConnection, events::Kind};
+use netsplit_lab::LabMachine;
+use netsplit_model::{clock::BootInstant, cluster::LocalConnection, events::EventKind};
 use poller::seen_during;
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -71,7 +71,7 @@ fn by_socket_there_is_no_failover_and_an_interrupt_reverts() {
     // A planned change needs no cut. It comes before the first cut, because it would hang while replication recovers from one.
     let (scenario, out) = (folder.path().join("switchover.toml"), folder.path().join("switchover"));
     let leader = cluster.leader();
-    let candidate = Host::POSTGRES.into_iter().find(|host| host.name() != leader).unwrap();
+    let candidate = LabMachine::POSTGRES.into_iter().find(|host| host.name() != leader).unwrap();
     fs::write(&scenario, switchover(&candidate.to_string(), &leader)).unwrap();
     let code = cluster.run(&scenario, &out).wait().unwrap().code();
     let judged = result(&out);
@@ -142,7 +142,7 @@ fn a_cut_outlives_its_killed_run_until_its_lease_ends() {
     let record = out.join(EVENTS_FILE);
     poll_until("a cut that hits", Duration::from_mins(1), || {
         let events = read_events(&record).unwrap_or_default();
-        events.iter().any(|event| event.kind() == Kind::Hit)
+        events.iter().any(|event| event.kind() == EventKind::Hit)
     });
     run.kill().unwrap();
     run.wait().unwrap();
@@ -152,11 +152,15 @@ fn a_cut_outlives_its_killed_run_until_its_lease_ends() {
     let table = String::from_utf8(status.stdout).unwrap();
     let [cut] = cluster.cuts().try_into().unwrap();
     assert!(!cut.expired && table.contains(&cut.id.to_string()), "{table}");
-    let node = Host::named(&cut.node).unwrap();
+    // No other run begins meanwhile, because the cut would change what it measures.
+    let refused = folder.path().join("refused");
+    assert_eq!(cluster.run(&scenario, &refused).wait().unwrap().code(), Some(3));
+    assert!(!refused.exists(), "no run began");
+    let node = LabMachine::named(&cut.node).unwrap();
     let postgres = SocketAddr::new(node.address().into(), 5432);
     let answers = || {
         let connect = || TcpStream::connect_timeout(&postgres, Duration::from_millis(300)).is_ok();
-        within(&cluster.layout().target(Host::Mon), connect).unwrap()
+        within(&cluster.layout().target(LabMachine::Mon), connect).unwrap()
     };
     assert!(!answers());
 

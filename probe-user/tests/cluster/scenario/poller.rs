@@ -13,13 +13,16 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use netsplit_agent::host::within;
-use netsplit_lab::Host;
+use netsplit_lab::LabMachine;
 use netsplit_model::clock::BootInstant;
 
 use crate::scenario::cluster::Cluster;
 
-/// How often each part of the cluster is asked.
+/// How often the client writes, and how often etcd is asked.
 const BEAT: Duration = Duration::from_millis(200);
+
+/// How often the kernel's counters are read, and every server is asked. Each question to a server starts two programs.
+const LOOKS: Duration = Duration::from_millis(400);
 
 /// How long an answer may take.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -39,20 +42,20 @@ pub(crate) struct PolledStates {
 
 /// Polls the cluster while `work` runs.
 pub(crate) fn seen_during<T>(cluster: &Cluster, work: impl FnOnce() -> T) -> (T, PolledStates) {
-    psql(cluster, Host::Mon, "CREATE TABLE polled (at timestamptz DEFAULT now())")
+    psql(cluster, LabMachine::Mon, "CREATE TABLE polled (at timestamptz DEFAULT now())")
         .expect("a healthy cluster");
     let over = AtomicBool::new(false);
     thread::scope(|scope| {
-        let first_hit = scope.spawn(|| every(BEAT, &over, || first_hit(cluster)));
+        let first_hit = scope.spawn(|| every(LOOKS, &over, || first_hit(cluster)));
         let holders = scope.spawn(|| {
             let leader = LeaderKey::of(cluster);
             every(BEAT, &over, || leader.holder().ok())
         });
         let writes = scope.spawn(|| {
             let write = "INSERT INTO polled DEFAULT VALUES";
-            every(BEAT, &over, || psql(cluster, Host::Mon, write).map(drop))
+            every(BEAT, &over, || psql(cluster, LabMachine::Mon, write).map(drop))
         });
-        let writable = scope.spawn(|| every(BEAT, &over, || Some(writable(cluster))));
+        let writable = scope.spawn(|| every(LOOKS, &over, || Some(writable(cluster))));
         let done = then_over(&over, work);
         let seen = PolledStates {
             first_hit: first_hit.join().unwrap().into_iter().map(|(_, hit)| hit).min(),
@@ -122,10 +125,13 @@ fn first_hit(cluster: &Cluster) -> Option<BootInstant> {
 
 fn writable(cluster: &Cluster) -> usize {
     let query = "SELECT NOT pg_is_in_recovery()";
-    Host::POSTGRES.iter().filter(|host| psql(cluster, **host, query).is_some_and(|said| said == "t")).count()
+    LabMachine::POSTGRES
+        .iter()
+        .filter(|host| psql(cluster, **host, query).is_some_and(|said| said == "t"))
+        .count()
 }
 
-fn psql(cluster: &Cluster, host: Host, query: &str) -> Option<String> {
+fn psql(cluster: &Cluster, host: LabMachine, query: &str) -> Option<String> {
     answer(cluster.psql(host, query))
 }
 
@@ -156,11 +162,11 @@ impl<'a> LeaderKey<'a> {
         let key = format!("/{}/{}/leader", inventory.namespace.trim_matches('/'), inventory.scope);
         let body = serde_json::to_string(&BTreeMap::from([("key", STANDARD.encode(key))])).unwrap();
         let head = format!("POST /v3/kv/range HTTP/1.0\r\nContent-Length: {}\r\n\r\n", body.len());
-        Self { cluster, etcd: SocketAddr::new(Host::Dcs.address().into(), 2379), request: head + &body }
+        Self { cluster, etcd: SocketAddr::new(LabMachine::Dcs.address().into(), 2379), request: head + &body }
     }
 
     fn holder(&self) -> io::Result<Option<String>> {
-        let mut stream = within(&self.cluster.layout().target(Host::Mon), || {
+        let mut stream = within(&self.cluster.layout().target(LabMachine::Mon), || {
             TcpStream::connect_timeout(&self.etcd, PATIENCE)
         })
         .unwrap()?;

@@ -123,10 +123,7 @@ impl Hosts {
 
     /// Returns how many standbys stream from the leader.
     pub fn standbys(&self) -> usize {
-        let cluster: Value =
-            serde_json::from_str(&self.rest("pg1", "/cluster").unwrap_or_default()).unwrap_or_default();
-        let members = cluster["members"].as_array().cloned().unwrap_or_default();
-        members.iter().filter(|member| member["state"] == "streaming").count()
+        self.within("pg1", standbys)
     }
 
     /// Returns who leads, as Patroni on a host knows it.
@@ -138,16 +135,26 @@ impl Hosts {
 
     /// Asks Patroni's REST API on a host, from that host. Returns `None` for any status but 200.
     fn rest(&self, host: &str, path: &str) -> Option<String> {
-        self.within(host, || {
-            let mut connection = TcpStream::connect((Ipv4Addr::LOCALHOST, 8008)).ok()?;
-            connection.set_read_timeout(Some(Duration::from_secs(2))).ok()?;
-            write!(connection, "GET {path} HTTP/1.0\r\n\r\n").ok()?;
-            let mut answer = String::new();
-            connection.read_to_string(&mut answer).ok()?;
-            let (head, body) = answer.split_once("\r\n\r\n")?;
-            head.split_whitespace().nth(1).is_some_and(|status| status == "200").then(|| body.to_owned())
-        })
+        self.within(host, || rest(path))
     }
+}
+
+/// Asks the REST API of the Patroni in the calling thread's network namespace. Returns `None` for any status but 200.
+fn rest(path: &str) -> Option<String> {
+    let mut connection = TcpStream::connect((Ipv4Addr::LOCALHOST, 8008)).ok()?;
+    connection.set_read_timeout(Some(Duration::from_secs(2))).ok()?;
+    write!(connection, "GET {path} HTTP/1.0\r\n\r\n").ok()?;
+    let mut answer = String::new();
+    connection.read_to_string(&mut answer).ok()?;
+    let (head, body) = answer.split_once("\r\n\r\n")?;
+    head.split_whitespace().nth(1).is_some_and(|status| status == "200").then(|| body.to_owned())
+}
+
+/// Returns how many standbys stream, as the Patroni in the calling thread's network namespace knows it.
+pub fn standbys() -> usize {
+    let cluster: Value = serde_json::from_str(&rest("/cluster").unwrap_or_default()).unwrap_or_default();
+    let members = cluster["members"].as_array().cloned().unwrap_or_default();
+    members.iter().filter(|member| member["state"] == "streaming").count()
 }
 
 fn inventory() -> Inventory {
@@ -188,7 +195,8 @@ fn operator(host: &str) -> Target {
     format!("ssh:dba@{host}").parse().unwrap()
 }
 
-fn etcd(host: &str) -> String {
+/// Returns the settings of a host's etcd as environment variables.
+pub fn etcd(host: &str) -> String {
     let (own, peer) = (address(host), |host: &str| format!("{host}=http://{}:2380", address(host)));
     format!(
         "\

@@ -4,6 +4,7 @@
 
 mod cluster;
 
+pub use cluster::{etcd, standbys};
 pub use netsplit_lab::hosts::{Playbook, address};
 
 use std::{
@@ -24,10 +25,10 @@ use rustix::{
 use crate::harness::{poll_until, run};
 
 #[derive(Debug)]
-pub struct Hosts(hosts::Hosts);
+pub struct Hosts(hosts::BootedHosts);
 
 impl Deref for Hosts {
-    type Target = hosts::Hosts;
+    type Target = hosts::BootedHosts;
 
     fn deref(&self) -> &Self::Target {
         &self.0
@@ -35,7 +36,7 @@ impl Deref for Hosts {
 }
 
 impl Hosts {
-    pub const ALL: [&str; 3] = hosts::Hosts::ALL;
+    pub const ALL: [&str; 3] = hosts::BootedHosts::ALL;
 
     /// Boots hosts of which the laptop reaches pg3 only through pg1.
     pub fn up() -> Self {
@@ -54,7 +55,7 @@ impl Hosts {
     pub fn without_jump_host() -> Self {
         let programs = Path::new(env!("CARGO_BIN_EXE_netsplit")).parent().unwrap();
         let policies = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../policies"));
-        Self(hosts::Hosts::up(programs, policies).unwrap())
+        Self(hosts::BootedHosts::up(programs, policies).unwrap())
     }
 
     /// Starts the cluster `orders`, and waits until pg2 leads two standbys.

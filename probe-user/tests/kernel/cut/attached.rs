@@ -5,6 +5,7 @@ use std::{
     mem::size_of,
     net::{SocketAddr, UdpSocket},
     os::fd::{AsRawFd, FromRawFd, OwnedFd},
+    path::Path,
     sync::atomic::{AtomicBool, Ordering},
     thread,
     time::Duration,
@@ -19,11 +20,8 @@ use netsplit_model::{
 };
 
 use crate::{
-    cut::{
-        foreign::pins_of,
-        traffic::{Met, Server, new_connection},
-    },
-    harness::{Pair, at_once, cut, netsplit, request, rule, run},
+    cut::traffic::{Met, Server, new_connection},
+    harness::{Pair, at_once, cut, netsplit, pin_folder, request, rule, run},
 };
 
 const NODE: SocketAddr = SocketAddr::new(Pair::V4, 5432);
@@ -45,7 +43,7 @@ fn detach(link: u32) {
 
 /// Detaches every program of the node's datapath, but leaves the pins.
 fn detach_all(pair: &Pair) {
-    let folder = pins_of(pair);
+    let folder = Path::new("/sys/fs/bpf/netsplit").join(within(&pair.node_target(), pin_folder).unwrap());
     let pinned = ["netsplit_xdp", "netsplit_in", "netsplit_out"].map(|name| folder.join(name));
     let ours: Vec<_> = pinned.iter().filter_map(|pin| Some(ProgramInfo::from_pin(pin).ok()?.id())).collect();
     let links = loaded_links().filter_map(Result::ok).filter(|link| ours.contains(&link.program_id()));
@@ -71,7 +69,11 @@ fn verdicts(id: &str) -> Vec<EdgeVerdict> {
 #[test]
 fn a_detached_program_is_reported_and_attached_again_by_the_next_apply() {
     // The next cut uses another hook than these.
-    let ways = [["--backend", "xdp", "--direction", "in"], ["--backend", "tc", "--direction", "out"]];
+    let ways = [
+        &["--backend", "xdp", "--direction", "in"][..],
+        &["--backend", "tc", "--direction", "out"],
+        &["--backend", "tc", "--direction", "out", "--tc", "clsact"],
+    ];
     at_once(&ways, |way| {
         let pair = Pair::new();
         let _server = Server::start(&pair.node_target(), 5432);
@@ -79,7 +81,11 @@ fn a_detached_program_is_reported_and_attached_again_by_the_next_apply() {
         assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Silence);
         assert_eq!(verdicts(&first), [EdgeVerdict::Confirmed]);
 
-        detach_all(&pair);
+        if way.contains(&"clsact") {
+            run("tc", &["-n", &pair.node, "qdisc", "del", "dev", "eth0", "clsact"]);
+        } else {
+            detach_all(&pair);
+        }
         assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Answer, "{way:?}");
         assert_eq!(verdicts(&first), [EdgeVerdict::Leaked], "{way:?}");
         let table = netsplit(&["status"]).data();
@@ -109,7 +115,7 @@ fn make_again(pair: &Pair, index: &str) {
             "netns", &pair.peer,
         ],
     );
-    pair.plug_in();
+    pair.set_up_cable();
 }
 
 #[test]

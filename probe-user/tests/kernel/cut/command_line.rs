@@ -2,11 +2,16 @@
 
 use std::{fs, net::SocketAddr, os::unix::fs::PermissionsExt, process::Command, time::Duration};
 
+use netsplit_agent::cut::apply;
+use netsplit_model::cut::BackendChoice;
 use serde_json::Value;
 
 use crate::{
     cut::traffic::{Met, Server, new_connection},
-    harness::{Pair, json, netsplit, netsplit_command, output_of, pin_folders, poll_until, run},
+    harness::{
+        Pair, at_once, json, netsplit, netsplit_command, output_of, pin_folders, poll_until, request, rule,
+        run,
+    },
 };
 
 const NODE: SocketAddr = SocketAddr::new(Pair::V4, 5432);
@@ -66,7 +71,7 @@ fn a_dry_run_prints_the_plan_and_touches_nothing() {
     let apply = ["apply", "--ports", "5432", "--action", "reject", "--on", &target, "--dry-run"];
     let output = netsplit(&apply);
     assert!(output.err.contains("tc ingress on eth0"), "{output:?}");
-    assert!(output.err.contains("nothing was touched"), "{output:?}");
+    assert!(output.err.contains("nothing was cut"), "{output:?}");
     let plan = output.data();
     assert!(plan.contains("5432") && plan.contains("reject"), "{plan}");
     assert_eq!(pair.traces(), Vec::<String>::new());
@@ -98,7 +103,6 @@ fn wrong_requests_are_reported_with_exit_code_2() {
         (&["revert"], "revert <ID"),
         (&["revert", "c0ffee", "--on", &target], "no cut c0ffee is in force on netns:"),
         (&["revert", "--all", "--every-host", "--on", &target], "--every-host"),
-        (&["doctor", "--on", "container:x"], "whole hosts"),
         (
             &[
                 "apply",
@@ -143,6 +147,35 @@ fn a_target_limits_status_and_revert_to_its_own_cuts() {
     let nowhere = netsplit(&["revert", "--all", "--on", "netns:nst-nowhere"]);
     let said = nowhere.complaint();
     assert!(nowhere.code == Some(3) && said.contains("netns:nst-nowhere cannot be opened"), "{nowhere:?}");
+}
+
+#[test]
+fn a_cut_of_two_namespaces_ends_only_in_the_named_one() {
+    let ways = [BackendChoice::Tc, BackendChoice::Nft].map(|backend| [(backend, "--all"), (backend, "ID")]);
+    at_once(ways.as_flattened(), |&(backend, which)| {
+        let pair = Pair::new();
+        let (node, peer) = (pair.node_target(), pair.peer_target());
+        let _servers = [&node, &peer].map(|target| Server::start(target, 5432));
+        let meets_node = || new_connection(&peer, NODE);
+        let meets_peer = || new_connection(&node, (Pair::PEER_V4, 5432).into());
+        let mut both = request(node.clone(), vec![rule()]);
+        both.plan.nodes.extend(request(peer.clone(), vec![rule()]).plan.nodes);
+        both.choice = backend;
+        let id = apply(&both).unwrap().id.to_string();
+        assert_eq!([meets_node(), meets_peer()], [Met::Silence; 2], "{backend:?}");
+
+        // By nft, the peer got the cut last. If a cut is missing there, the node's part may look incomplete, and `status` would remove it.
+        let which = if which == "ID" { &id } else { which };
+        let reverted = netsplit(&["revert", which, "--on", &peer.to_string()]);
+        assert!(reverted.code == Some(0) && reverted.err.contains("reverted"), "{reverted:?}");
+        let status = netsplit(&["status", "--on", &node.to_string()]).data();
+        assert!(status.contains(&id), "{backend:?} {which}: {status}");
+        assert_eq!([meets_node(), meets_peer()], [Met::Silence, Met::Answer], "{backend:?} {which}");
+
+        netsplit(&["revert", &id]).data();
+        assert_eq!(meets_node(), Met::Answer, "{backend:?} {which}");
+        assert_eq!(pair.traces(), Vec::<String>::new(), "{backend:?} {which}");
+    });
 }
 
 #[test]

@@ -1,11 +1,6 @@
 //! Tests that netsplit does not remove or disturb programs, qdiscs and rules of other programs.
 
-use std::{
-    fs,
-    net::SocketAddr,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{net::SocketAddr, time::Duration};
 
 use aya::{
     Ebpf,
@@ -15,7 +10,7 @@ use aya::{
     },
 };
 use netsplit_agent::{
-    backend::{datapath::object, interfaces},
+    backend::{datapath::OBJECT, interfaces},
     host::within,
 };
 use netsplit_model::{
@@ -26,7 +21,7 @@ use netsplit_model::{
 
 use crate::{
     cut::traffic::{Met, Server, new_connection},
-    harness::{Pair, at_once, cut, netsplit, pin_folder, poll_until, request, rule, run, tcx, tcx_programs},
+    harness::{Pair, at_once, cut, netsplit, poll_until, request, rule, run, tcx, tcx_programs},
 };
 
 const NODE: SocketAddr = SocketAddr::new(Pair::V4, 5432);
@@ -41,7 +36,7 @@ pub(crate) struct ForeignXdp {
 impl ForeignXdp {
     pub(crate) fn on(target: &Target, interface: &str) -> Self {
         within(target, || {
-            let mut loaded = Ebpf::load(object()).unwrap();
+            let mut loaded = Ebpf::load(OBJECT).unwrap();
             let program: &mut Xdp = loaded.program_mut("netsplit_xdp").unwrap().try_into().unwrap();
             program.load().unwrap();
             program.attach(interface, XdpMode::Skb).unwrap();
@@ -90,7 +85,7 @@ fn a_foreign_xdp_program_stays_and_tc_lives_beside_it() {
 
 /// Loads a classifier that is not netsplit's.
 fn load_classifier() -> Ebpf {
-    let mut loaded = Ebpf::load(object()).unwrap();
+    let mut loaded = Ebpf::load(OBJECT).unwrap();
     classifier(&mut loaded).load().unwrap();
     loaded
 }
@@ -218,42 +213,4 @@ fn a_deleted_interface_does_not_block_a_revert() {
         guard.revert().unwrap();
         assert_eq!(pair.traces(), Vec::<String>::new());
     }
-}
-
-#[test]
-fn the_next_cut_attaches_detached_programs_again() {
-    let flavours = [
-        (BackendChoice::Xdp, TcFlavour::Auto),
-        (BackendChoice::Tc, tcx()),
-        (BackendChoice::Tc, TcFlavour::Clsact),
-    ];
-    at_once(&flavours, |&(choice, flavour)| {
-        let pair = Pair::new();
-        let _server = Server::start(&pair.node_target(), 5432);
-        let asked = CutRequest { choice, ..resetting(&pair, flavour) };
-        let _first = cut(&asked);
-        assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Refused);
-        if flavour == TcFlavour::Clsact {
-            run("tc", &["-n", &pair.node, "qdisc", "del", "dev", "eth0", "clsact"]);
-        } else {
-            let folder = pins_of(&pair);
-            for pin in fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()) {
-                if pin.file_name().unwrap().to_string_lossy().starts_with("link-") {
-                    fs::remove_file(pin).unwrap();
-                }
-            }
-        }
-        // The kernel removes a link a moment after its last reference is gone.
-        poll_until("the program is detached", Duration::from_secs(5), || {
-            new_connection(&pair.peer_target(), NODE) == Met::Answer
-        });
-        let second = cut(&asked);
-        assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Refused, "{choice:?} {flavour:?}");
-        second.revert().unwrap();
-    });
-}
-
-pub(crate) fn pins_of(pair: &Pair) -> PathBuf {
-    let folder = within(&pair.node_target(), pin_folder).unwrap();
-    Path::new("/sys/fs/bpf/netsplit").join(folder)
 }

@@ -6,6 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use netsplit_agent::observe::probe::{ProbeHosts, ThisMachine};
+
 use crate::{
     cut::traffic::{Met, Server, flows_again, new_connection},
     harness::{Pair, at_once, netsplit, poll_until},
@@ -56,6 +58,8 @@ fn a_cut_that_its_lease_has_ended_is_reverted_like_any_other() {
         let apply = ["apply", "--ports", "5432", "--action", "drop", "--on", &target, "--for", "500ms"];
         let id = netsplit(&[&apply[..], &["--backend", backend]].concat()).data().trim().to_owned();
         flows_again(&pair.peer_target(), NODE, Duration::from_secs(5));
+        let counted = ThisMachine.count(&id.parse().unwrap(), Vec::new());
+        assert!(counted.hits.is_empty(), "a probe that passes now is no leak: {counted:?}");
         let output = netsplit(&["revert", &id]);
         assert!(output.err.contains("after its lease had ended it"), "{output:?}");
         output.data();

@@ -7,7 +7,7 @@ mod close;
 mod command_line;
 mod composition;
 mod delay;
-mod foreign;
+pub(crate) mod foreign;
 mod gray;
 mod killed;
 mod lease;

@@ -230,7 +230,7 @@ fn auto_uses_nft_if_ebpf_cannot_be_loaded_and_says_why() {
     assert_eq!(tc.code, Some(3), "{tc:?}");
 
     let doctor = without_ebpf(&["doctor", "--format", "json"]);
-    assert_eq!(doctor.code, Some(3), "{doctor:?}");
+    assert_eq!(doctor.code, Some(0), "cuts can be made by nft: {doctor:?}");
     assert!(doctor.out.contains("seccomp") && !doctor.out.contains("CONFIG_BPF_SYSCALL"), "{doctor:?}");
 }
 

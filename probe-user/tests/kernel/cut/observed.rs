@@ -10,8 +10,9 @@ use std::{
 use netsplit_agent::{host::within, observe::Watch};
 use netsplit_judge::recorder::Recorder;
 use netsplit_model::{
+    agent::Watching,
     cluster::Inventory,
-    events::{Event, Kind, PortState},
+    events::{Event, EventKind, PortState},
 };
 
 use crate::{
@@ -38,10 +39,10 @@ fn a_port_that_answers_again_is_seen_before_the_kernel_repeats_a_syn() {
     let outside = cluster(&pair, false).replace("\"local\"", &format!("\"{}\"", pair.peer_target()));
     let inventory = Inventory::parse(&outside, "x.toml").unwrap();
     let recorder = Recorder::create(&folder.path().join("run")).unwrap();
-    let _watch = Watch::start_reading_only(&inventory, recorder.sink()).unwrap();
+    let _watch = Watch::start(&inventory, recorder.sink(), Watching::Live { writes: false }).unwrap();
     let port_is = |state: PortState| {
         let events = recorder.events();
-        let mut ports = events.iter().rev().filter(|event| event.kind() == Kind::Port);
+        let mut ports = events.iter().rev().filter(|event| event.kind() == EventKind::Port);
         let last = ports.find(|event| event.node.as_deref() == Some("pg1"));
         last.and_then(Event::after) == Some(&state)
     };

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use netsplit_agent::{
     cut::{Guard, parts_of},
-    observe::probe::{Hosts, ThisMachine, probe_edges},
+    observe::probe::{ProbeHosts, ThisMachine, probe_edges},
 };
 use netsplit_model::{
     cluster::Inventory,

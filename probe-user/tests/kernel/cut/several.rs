@@ -11,9 +11,13 @@ use netsplit_model::{
     cut::{BackendChoice, CutId, TcFlavour},
     policy::NodePlan,
 };
+use rustix::mount::{UnmountFlags, unmount};
 
 use crate::{
-    cut::traffic::{Met, Server, new_connection},
+    cut::{
+        killed::with_own_bpffs,
+        traffic::{Met, Server, new_connection},
+    },
     harness::{Pair, at_once, netsplit, rule, run},
 };
 
@@ -40,11 +44,11 @@ pub(crate) fn apply_joined(
 ) -> Stamp {
     let targets: Vec<_> = pairs.iter().map(Pair::node_target).collect();
     let options = BackendOptions { choice, flavour: TcFlavour::Auto };
-    let turn = enforcer(choice).turn(&targets.iter().collect::<Vec<_>>()).unwrap();
+    let lock = enforcer(choice).lock(&targets.iter().collect::<Vec<_>>()).unwrap();
     let prepare = |pair: &Pair| {
         let target = pair.node_target();
         let node = NodePlan { node: pair.node.clone(), target: target.clone(), rules: vec![rule()] };
-        within(&target, || turn.prepare(&node, options)).unwrap().unwrap()
+        within(&target, || lock.prepare(&node, options)).unwrap().unwrap()
     };
     let mut ready: Vec<_> = pairs.iter().map(prepare).collect();
     let since = BootInstant::now() + ahead;
@@ -59,7 +63,7 @@ pub(crate) fn apply_joined(
     for node in &mut ready {
         node.stage(&stamp).unwrap();
     }
-    turn.separate().unwrap();
+    lock.separate().unwrap();
     for node in &mut ready {
         node.join().unwrap();
     }
@@ -104,6 +108,27 @@ fn a_cut_of_several_nodes_is_in_force_on_all_or_on_none_whenever_its_apply_is_ki
             netsplit(&["revert", next.trim()]).data();
             assert_eq!(pair.traces(), Vec::<String>::new(), "{commits}");
         }
+    });
+}
+
+#[test]
+fn a_controller_whose_bpffs_is_unmounted_leaves_the_datapaths_of_the_next_one_alone() {
+    with_own_bpffs(|| {
+        let pairs = [Pair::new(), Pair::new()];
+        let _servers = pairs.each_ref().map(|pair| Server::start(&pair.node_target(), 5432));
+        apply_joined(BackendChoice::Tc, Duration::ZERO, Duration::from_mins(5), &pairs, |_, ready| {
+            // The second bpffs hides the first one, until it is unmounted.
+            with_own_bpffs(|| {
+                let lock = enforcer(BackendChoice::Tc).lock(&[&pairs[0].node_target()]).unwrap();
+                unmount("/sys/fs/bpf", UnmountFlags::DETACH).unwrap();
+                assert!(lock.namespaces().unwrap().is_empty());
+                lock.separate().unwrap();
+            });
+            // One commit puts the cut in force on both nodes, because they are still joined.
+            ready[0].commit().unwrap();
+        });
+        let met = pairs.each_ref().map(|pair| new_connection(&pair.peer_target(), (Pair::V4, 5432).into()));
+        assert_eq!(met, [Met::Silence; 2]);
     });
 }
 

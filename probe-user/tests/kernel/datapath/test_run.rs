@@ -1,6 +1,6 @@
 //! Asks the programs of this thread's namespace. A program that cannot be asked ends the test.
 
-use netsplit_agent::backend::datapath::{Answer, Datapath, Loaded as Program};
+use netsplit_agent::backend::datapath::{Datapath, Loaded as Program, TestRunOutput};
 
 #[derive(Debug)]
 pub(crate) struct Loaded(Program);
@@ -17,7 +17,7 @@ impl Loaded {
     }
 
     /// Asks about a frame on an interface. Without an interface, the frame is on `lo`.
-    pub(crate) fn ask(&self, frame: &[u8], ifindex: Option<u32>) -> Answer {
+    pub(crate) fn ask(&self, frame: &[u8], ifindex: Option<u32>) -> TestRunOutput {
         self.0.ask(frame, ifindex).unwrap()
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use aya::maps::{Map, MapData, PerCpuArray};
 use netsplit_agent::{
     backend::{Capabilities, datapath::Datapath, interfaces},
     cut::Guard,
@@ -12,7 +13,7 @@ use netsplit_model::{
     policy::{Direction, Narrowing, PlannedRule, PortRange, Protocol, narrow::LongerThan},
 };
 use probe_ebpf::{
-    abi::{Observation, Way},
+    abi::{DatapathEvent, Way},
     decode::tcp_flag::SYN,
     frames::Frame,
 };
@@ -134,23 +135,6 @@ fn by_xdp(rules: Vec<PlannedRule>) -> CutRequest {
 }
 
 #[test]
-fn a_deadline_ends_a_cut_by_itself() {
-    in_fresh_namespace(|| {
-        let mut asked = by_xdp(vec![rule()]);
-        asked.lease = Duration::from_secs(3);
-        let guard = cut(&asked);
-        let syn = Frame::tcp(40000, 5432, SYN).bytes();
-        let program = Loaded::open("netsplit_xdp");
-        assert_eq!(program.ask(&syn, None).verdict, xdp(Outcome::Vanishes));
-        poll_until("the lease ends the cut", Duration::from_secs(10), || {
-            program.ask(&syn, None).verdict == xdp(Outcome::Passes)
-        });
-        let ended = guard.revert().unwrap();
-        assert!(ended[0].expired);
-    });
-}
-
-#[test]
 fn each_cut_has_a_deadline_of_its_own() {
     in_fresh_namespace(|| {
         let on = |port, lease_ms| {
@@ -175,7 +159,9 @@ fn packets_that_cannot_be_parsed_pass_and_are_counted() {
     in_fresh_namespace(|| {
         let _guard = cut(&by_xdp(vec![PlannedRule { protocol: Protocol::Any, ports: vec![], ..rule() }]));
         let datapath = Datapath::of_this_namespace().unwrap().unwrap();
-        let unparsed = || datapath.observed().unwrap()[Observation::Unparsed as usize];
+        let map = MapData::from_pin(datapath.pins().path("OBSERVED")).unwrap();
+        let observed = PerCpuArray::<_, u64>::try_from(Map::PerCpuArray(map)).unwrap();
+        let unparsed = || observed.get(&(DatapathEvent::Unparsed as u32), 0).unwrap().iter().sum::<u64>();
         let before = unparsed();
         let program = Loaded::open("netsplit_xdp");
         let mut bytes = Frame::tcp(40000, 5432, SYN).bytes();

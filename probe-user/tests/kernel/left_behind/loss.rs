@@ -9,12 +9,10 @@ use std::{
     time::Duration,
 };
 
+use fastrand::Rng;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 
-use crate::{
-    harness::output_of,
-    left_behind::{dice::Dice, sandbox::BPFFS},
-};
+use crate::{harness::output_of, left_behind::sandbox::BPFFS};
 
 /// Unmounts the bpffs like an administrator who tries again until no process uses it.
 pub(crate) fn unmount_when_free(child: &mut Child) {
@@ -25,15 +23,15 @@ pub(crate) fn unmount_when_free(child: &mut Child) {
     }
 }
 
-pub(crate) fn delete_pins(dice: &mut Dice) {
+pub(crate) fn delete_pins(rng: &mut Rng) {
     let root = Path::new(BPFFS).join("netsplit");
-    if dice.one_in(3) {
+    if rng.u8(..3) == 0 {
         let _ = fs::remove_dir_all(&root);
         return;
     }
     for folder in fs::read_dir(&root).into_iter().flatten().filter_map(Result::ok) {
         for pin in fs::read_dir(folder.path()).into_iter().flatten().filter_map(Result::ok) {
-            if dice.one_in(2) {
+            if rng.bool() {
                 let _ = fs::remove_file(pin.path());
             }
         }
@@ -41,19 +39,19 @@ pub(crate) fn delete_pins(dice: &mut Dice) {
 }
 
 /// Deletes what an administrator can delete with nft: whole tables, the rules in them, or the elements of a set.
-pub(crate) fn delete_tables(namespace: &str, dice: &mut Dice) {
+pub(crate) fn delete_tables(namespace: &str, rng: &mut Rng) {
     let nft = |arguments: &[&str]| {
         output_of(Command::new("ip").args(["netns", "exec", namespace, "nft"]).args(arguments)).out
     };
     let sets = nft(&["list", "sets"]);
     let sets = sets.lines().filter_map(|line| line.trim().strip_prefix("set ")?.strip_suffix(" {"));
     for set in sets.filter(|set| set.contains('_')) {
-        if dice.one_in(3) {
+        if rng.u8(..3) == 0 {
             nft(&["flush", "set", "inet", "netsplit", set]);
         }
     }
     for (verb, family) in [("flush", "inet"), ("flush", "netdev"), ("delete", "inet"), ("delete", "netdev")] {
-        if dice.one_in(4) {
+        if rng.u8(..4) == 0 {
             nft(&[verb, "table", family, "netsplit"]);
         }
     }

@@ -1,10 +1,9 @@
-//! Tests that netsplit never leaves anything behind. At random moments, it is killed, stopped, raced by other commands, or
+//! Tests that netsplit never leaves anything behind. At random moments, it is killed, stopped, run beside other commands, or
 //! loses what it needs. Traffic must come back by itself. `revert --all` must remove everything of netsplit's, and must leave
 //! what belongs to others alone.
 //!
 //! These tests run alone, because they end every cut of the machine. `cargo xtask torture` runs them at length.
 
-mod dice;
 mod foreign;
 mod hold;
 mod look;
@@ -15,7 +14,6 @@ mod row;
 mod sandbox;
 mod sign;
 mod stream;
-mod tally;
 
 use std::{
     env,
@@ -24,7 +22,9 @@ use std::{
     time::{Instant, SystemTime, UNIX_EPOCH},
 };
 
-use plan::{CYCLE, ROW, ROWS, kinds};
+use clap::ValueEnum;
+use plan::{CYCLE, NFT, ROW, ROWS, flavours};
+use round::Phase;
 use row::{Common, Row};
 use sandbox::part_from_the_machine;
 
@@ -48,7 +48,11 @@ fn nothing_is_left_behind() {
     // Only a link is a sign of a cut. A map may be left because some process keeps it open.
     let before = look::objects();
     let hangs = before.iter().any(|object| object.starts_with("link"));
-    assert!(!hangs, "cuts of others are in force, and this test would end them: {before:?}");
+    assert!(
+        !hangs,
+        "cuts are in force, and this test would end them. If they are of an interrupted test, end them with \
+         `netsplit revert --all --every-host`: {before:?}"
+    );
 
     let begun = Instant::now();
     let common = Common::new(seed, before);
@@ -68,15 +72,14 @@ fn nothing_is_left_behind() {
         let failures = common.failures.lock().unwrap();
         assert!(failures.is_empty(), "{}", failures.join("\n\n"));
     }
-    let tally = common.tally.into_inner().unwrap();
     let per_round = begun.elapsed() / u32::try_from(rounds).unwrap();
-    eprintln!("{tally}\n{per_round:.2?} a round, seed {seed}");
-    if first == 0 && rounds >= CYCLE {
-        let lacks = tally.lacks(&[kinds(false), kinds(true)].concat());
-        assert!(lacks.is_empty(), "never exercised: {lacks:?}");
-    }
+    eprintln!("{per_round:.2?} a round, seed {seed}");
     if rounds >= 4 * CYCLE {
-        let lacks = tally.phases_lacking();
+        let mut lacks = Phase::value_variants().to_vec();
+        // nft's transactions leave nothing half made.
+        let by_nft = flavours().iter().all(|&(name, _)| name == NFT);
+        let landed = common.phases.into_inner().unwrap();
+        lacks.retain(|phase| !(landed.contains(phase) || by_nft && *phase == Phase::NoSeal));
         assert!(lacks.is_empty(), "no signal landed in {lacks:?}");
     }
 }

@@ -3,8 +3,7 @@
 use std::{fmt, time::Duration};
 
 use clap::ValueEnum;
-
-use crate::left_behind::dice::Dice;
+use fastrand::Rng;
 
 /// A flavour of a backend: its name in these tests, and its arguments on the command line.
 pub(crate) type Flavour = (&'static str, &'static [&'static str]);
@@ -22,7 +21,7 @@ pub(crate) const FLAVOURS: [Flavour; 5] = [
 pub(crate) const NFT: &str = "nft";
 
 /// Returns the flavours that the environment allows: all, or those of one name or one backend.
-fn flavours() -> Vec<Flavour> {
+pub(crate) fn flavours() -> Vec<Flavour> {
     let Ok(only) = std::env::var("NETSPLIT_TORTURE_BACKEND") else { return FLAVOURS.to_vec() };
     let is_meant = |(name, way): &Flavour| *name == only || way.contains(&only.as_str());
     let left: Vec<_> = FLAVOURS.into_iter().filter(is_meant).collect();
@@ -104,7 +103,7 @@ pub(crate) struct Round {
     pub(crate) direction: &'static str,
     pub(crate) moment: Moment,
     pub(crate) lease: Duration,
-    pub(crate) dice: Dice,
+    pub(crate) rng: Rng,
 }
 
 impl fmt::Display for Round {
@@ -149,34 +148,39 @@ pub(crate) fn kinds(ending_everything: bool) -> Vec<(Operation, Incident)> {
     kinds
 }
 
+/// Returns the random choices of a round. They follow from the seed and the round's number.
+pub(crate) fn random(seed: u64, round: usize) -> Rng {
+    Rng::with_seed(seed.wrapping_add(round as u64))
+}
+
 /// Returns the round with this number. The seed decides the order of the kinds, and no kind is left out.
 pub(crate) fn round(seed: u64, number: usize) -> Round {
     let (ends_everything, place) = place(number);
     let mut kinds = kinds(ends_everything);
     let lap = place / kinds.len();
-    Dice::of_round(seed, usize::MAX - lap).shuffle(&mut kinds);
+    random(seed, usize::MAX - lap).shuffle(&mut kinds);
     let (operation, incident) = kinds[place % kinds.len()];
-    let mut dice = Dice::of_round(seed, number);
-    let flavour = *dice.of(&flavours());
-    let moment = if operation == Operation::Hold || dice.one_in(2) {
-        Moment::Part(dice.part() * 1.05)
+    let mut rng = random(seed, number);
+    let flavour = rng.choice(flavours()).unwrap();
+    let moment = if operation == Operation::Hold || rng.bool() {
+        Moment::Part(rng.f64() * 1.05)
     } else {
         let signs: &[Sign] = match operation {
             _ if flavour.0 == NFT => &[Sign::Transaction],
             Operation::Revert | Operation::RevertAll => &[Sign::SealGone, Sign::FolderGone],
             _ => &[Sign::Folder, Sign::Program, Sign::Seal, Sign::Link],
         };
-        Moment::After(*dice.of(signs), dice.up_to(Duration::from_millis(8)))
+        Moment::After(*rng.choice(signs).unwrap(), Duration::from_millis(8).mul_f64(rng.f64()))
     };
     Round {
         number,
         operation,
         incident,
         flavour,
-        direction: if dice.one_in(3) { "both" } else { "in" },
+        direction: if rng.u8(..3) == 0 { "both" } else { "in" },
         moment,
-        lease: Duration::from_millis(900) + dice.up_to(Duration::from_millis(600)),
-        dice,
+        lease: Duration::from_millis(900 + rng.u64(..600)),
+        rng,
     }
 }
 

@@ -10,6 +10,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use clap::ValueEnum;
+use fastrand::Rng;
 use netsplit_agent::{backend::datapath::Datapath, host::within};
 use netsplit_model::cluster::Target;
 use rustix::{
@@ -26,7 +28,6 @@ use crate::{
         sandbox::{BPFFS, Resident, Sandbox, exists, new_bpffs},
         sign::{runs_a_transaction, shows},
         stream::PORT,
-        tally::Phase,
     },
 };
 
@@ -35,6 +36,21 @@ const MARGIN: Duration = Duration::from_secs(15);
 
 /// No netsplit command takes longer than this, however busy the machine is.
 const AN_END: Duration = Duration::from_secs(90);
+
+/// How far the operation had come when it got a signal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub(crate) enum Phase {
+    /// There was no folder or no table, so nothing of the operation was visible.
+    NoFolder,
+    /// There was a folder without its seal: it was half made or half removed.
+    NoSeal,
+    /// The datapath or table was complete, and packets met the same rules as before.
+    OldRules,
+    /// The datapath or table was complete, and packets met new rules.
+    NewRules,
+    /// The operation had already ended.
+    Over,
+}
 
 /// A sort of operations that take about the same time: the operation, the flavour, and whether there was no datapath before.
 type Sort = (Operation, &'static str, bool);
@@ -96,13 +112,13 @@ impl<'a> RowState<'a> {
         assert!(output.code == Some(0) || first.is_disturbed(), "{output:?}");
     }
 
-    pub(crate) fn play(&mut self, round: &Round) -> (Phase, Duration) {
+    pub(crate) fn play(&mut self, round: &Round) -> Option<Phase> {
         let (way, direction) = (round.flavour.1, ["--direction", round.direction]);
         // XDP sees only arriving packets, so netsplit refuses it for other directions.
         let way = if round.flavour.0 == "xdp" { way.to_vec() } else { [way, &direction].concat() };
         let id = matches!(round.operation, Operation::Replace | Operation::Revert | Operation::RevertAll)
             .then(|| self.prepare(round, &way));
-        let mut dice = round.dice.clone();
+        let mut rng = round.rng.clone();
         if matches!(round.incident, Incident::NamespaceGone | Incident::NamespaceUnnamed) {
             // The sockets of the stream would keep the namespace.
             self.sandbox.stream = None;
@@ -126,20 +142,18 @@ impl<'a> RowState<'a> {
         let mut child = command.spawn().unwrap();
         self.wait_for(&mut child, round, begun, sort);
         self.unmounted |= matches!(round.incident, Incident::Unmount | Incident::UnmountLazily);
-        let phase = self.cause_incident(round, &mut child, rules.as_ref(), &mut dice);
+        let phase = self.cause_incident(round, &mut child, rules.as_ref(), &mut rng);
         if !round.incident.is_signal() {
             self.usual.took(sort, begun.elapsed());
         }
         drop(full);
-        if round.incident == Incident::StopThroughTheEnd && phase != Phase::Over {
+        if round.incident == Incident::StopThroughTheEnd && phase != Some(Phase::Over) {
             self.stopped.push(child);
         } else {
             let _ = child.kill();
             let _ = child.wait();
         }
-        let ended = Instant::now();
-        self.see_traffic(round, ended);
-        let waited = ended.elapsed();
+        self.see_traffic(round, Instant::now());
         if round.incident.is_signal() {
             let status = output_of(netsplit_command().arg("status"));
             assert_eq!(status.code, Some(0), "{round}: {status:?}");
@@ -152,7 +166,7 @@ impl<'a> RowState<'a> {
             let _ = output_of(&mut revert(&id));
         }
         self.tidy(round);
-        (phase, waited)
+        phase
     }
 
     /// Applies the cut that the operation needs, and returns its id.
@@ -197,17 +211,17 @@ impl<'a> RowState<'a> {
         thread::sleep(delay);
     }
 
-    /// Lets the incident occur. Returns how far the operation had come.
+    /// Lets the incident occur. Returns how far the operation had come, if the incident is a signal.
     fn cause_incident(
         &mut self,
         round: &Round,
         child: &mut Child,
         rules: Option<&Vec<String>>,
-        dice: &mut crate::left_behind::dice::Dice,
-    ) -> Phase {
+        rng: &mut Rng,
+    ) -> Option<Phase> {
         let over = child.try_wait().unwrap().is_some();
         let pid = Pid::from_child(child);
-        let mut phase = Phase::NotSeen;
+        let mut phase = None;
         if round.incident.is_signal() {
             let signal = if round.incident == Incident::Kill { Signal::KILL } else { Signal::STOP };
             if !over {
@@ -215,10 +229,12 @@ impl<'a> RowState<'a> {
                 // A process stops a moment later if it is in a system call.
                 thread::sleep(Duration::from_millis(2));
             }
-            phase = if over { Phase::Over } else { self.phase(round, rules) };
+            phase = Some(if over { Phase::Over } else { self.phase(round, rules) });
         }
         let partner = match round.incident {
-            Incident::RaceApply => Some(self.apply(&PORT.to_string(), round.lease, dice.of(&FLAVOURS).1)),
+            Incident::RaceApply => {
+                Some(self.apply(&PORT.to_string(), round.lease, rng.choice(FLAVOURS).unwrap().1))
+            }
             Incident::RaceRevert => Some(revert(
                 self.rules(round).and_then(|ids| ids.last().cloned()).as_deref().unwrap_or("abcdef"),
             )),
@@ -239,8 +255,8 @@ impl<'a> RowState<'a> {
                 let _ = unmount(BPFFS, UnmountFlags::DETACH);
             }
             Incident::MountOver => mount("tmpfs", BPFFS, "tmpfs", MountFlags::empty(), None).unwrap(),
-            Incident::DeletedByHand if round.flavour.0 == NFT => delete_tables(&self.sandbox.pair.node, dice),
-            Incident::DeletedByHand => delete_pins(dice),
+            Incident::DeletedByHand if round.flavour.0 == NFT => delete_tables(&self.sandbox.pair.node, rng),
+            Incident::DeletedByHand => delete_pins(rng),
             Incident::NamespaceGone | Incident::NamespaceUnnamed => self.sandbox.delete_namespace(),
             Incident::InterfaceGone => self.sandbox.delete_interface(),
             _ => {}
@@ -331,7 +347,7 @@ impl<'a> RowState<'a> {
 
     fn move_on(&mut self, round: &Round) {
         self.sandbox.stream = None;
-        let ruin = std::mem::replace(&mut self.sandbox, Sandbox::new(&mut round.dice.clone()));
+        let ruin = std::mem::replace(&mut self.sandbox, Sandbox::new(&mut round.rng.clone()));
         self.ruins.push(ruin);
     }
 }

@@ -17,15 +17,13 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::{
     harness::poll_until,
     left_behind::{
-        dice::Dice,
         look,
-        plan::{Round, round},
-        round::{RowState, Usual, ends, revert},
+        plan::{Round, random, round},
+        round::{Phase, RowState, Usual, ends, revert},
         sandbox::{
             BPFFS, FOREIGN_PIN, Resident, Sandbox, exists, layers, new_bpffs, own_mounts, traces_of_process,
             uncover,
         },
-        tally::Tally,
     },
 };
 
@@ -33,7 +31,8 @@ use crate::{
 pub(crate) struct Common {
     seed: u64,
     before: BTreeSet<String>,
-    pub(crate) tally: Mutex<Tally>,
+    /// The phases in which signals landed.
+    pub(crate) phases: Mutex<BTreeSet<Phase>>,
     pub(crate) failures: Mutex<Vec<String>>,
     usual: Usual,
     once_more: AtomicBool,
@@ -42,8 +41,8 @@ pub(crate) struct Common {
 impl Common {
     /// `before` contains what was in the kernel before the first round. That does not belong to this test.
     pub(crate) fn new(seed: u64, before: BTreeSet<String>) -> Self {
-        let (tally, failures, usual, once_more) = Default::default();
-        Self { seed, before, tally, failures, usual, once_more }
+        let (phases, failures, usual, once_more) = Default::default();
+        Self { seed, before, phases, failures, usual, once_more }
     }
 }
 
@@ -62,20 +61,18 @@ impl Row {
         new_bpffs();
         // netsplit cannot find the mounts of a thread, but it can find those of a process.
         let resident = Resident::here();
-        let mut dice = Dice::of_round(common.seed, usize::MAX / 2 + numbers[0]);
+        let mut rng = random(common.seed, usize::MAX / 2 + numbers[0]);
         let mut state = None;
         attempt(common, numbers, || {
-            let sandbox = self.sandbox.take().unwrap_or_else(|| Sandbox::new(&mut dice));
+            let sandbox = self.sandbox.take().unwrap_or_else(|| Sandbox::new(&mut rng));
             sandbox.pin_foreign();
             let state = state.insert(RowState::new(sandbox, &common.usual));
-            if !dice.one_in(4) {
+            if rng.u8(..4) != 0 {
                 state.put_base(&round(common.seed, numbers[0]));
             }
             for &number in numbers {
-                let round = round(common.seed, number);
-                let (phase, waited) = state.play(&round);
-                let kind = (round.operation, round.incident);
-                common.tally.lock().unwrap().count(kind, round.flavour.0, phase, waited);
+                let phase = state.play(&round(common.seed, number));
+                common.phases.lock().unwrap().extend(phase);
             }
         });
         barrier.wait();

@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use fastrand::Rng;
 use netsplit_agent::host::within;
 use netsplit_model::cluster::Target;
 use rustix::{
@@ -16,7 +17,7 @@ use rustix::{
 
 use crate::{
     harness::{Pair, poll_until, run},
-    left_behind::{dice::Dice, foreign, stream::Stream},
+    left_behind::{foreign, stream::Stream},
 };
 
 pub(crate) const BPFFS: &str = "/sys/fs/bpf";
@@ -98,7 +99,7 @@ pub(crate) struct Sandbox {
 }
 
 impl Sandbox {
-    pub(crate) fn new(dice: &mut Dice) -> Self {
+    pub(crate) fn new(rng: &mut Rng) -> Self {
         let pair = Pair::new();
         let node = &pair.node;
         run("ip", &["-n", node, "link", "add", "eth1", "type", "veth", "peer", "name", "eth2"]);
@@ -108,7 +109,7 @@ impl Sandbox {
         let foreign_program = foreign::load();
         attach_foreign(&foreign_program, node);
         // If an interface already has a qdisc, netsplit uses it, and does not remove it.
-        let with_qdisc: &[&str] = if dice.one_in(2) { &["eth0", "eth1"] } else { &["eth1"] };
+        let with_qdisc: &[&str] = if rng.bool() { &["eth0", "eth1"] } else { &["eth1"] };
         for interface in with_qdisc {
             run("tc", &["-n", node, "qdisc", "add", "dev", interface, "clsact"]);
             for hook in ["ingress", "egress"] {

@@ -8,10 +8,16 @@ use reqwest::Method;
 use serde_json::json;
 
 use super::{
-    super::{ActError, ActionContext, Undo, Undone, context::observer},
+    super::{
+        ActError, ActionContext, Undo, Undone,
+        notes::{Note, NotedChange},
+    },
     rest,
 };
-use crate::access::Access;
+use crate::{
+    access::Access,
+    host::{observer, revert_command},
+};
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Node},
@@ -28,7 +34,8 @@ const PATIENCE: Duration = Duration::from_secs(10);
 pub(super) fn ends_with_the_run(nodes: &[&Node], context: &ActionContext<'_>) -> Result<(), ActError> {
     if rest::run_until_stopped(context, is_on(&Access::of(context.cluster), nodes, PATIENCE))? != Some(true) {
         let cluster = context.cluster.clone();
-        context.until_end(Undo::new(move || switch_off(&cluster)));
+        let note = Note::of(&NotedChange::of_maintenance(&cluster), &cluster);
+        context.until_end(Undo::noted(note, move || end_maintenance(&cluster, true)));
     }
     Ok(())
 }
@@ -78,7 +85,8 @@ async fn unaware(access: &Access, nodes: &[&Node], on: bool, patience: Duration)
     }
 }
 
-fn switch_off(cluster: &Inventory) -> Undone {
+/// Switches maintenance mode off that a run has switched on. Without `undo`, only says that it is on.
+pub(in super::super) fn end_maintenance(cluster: &Inventory, undo: bool) -> Undone {
     let nodes: Vec<&Node> = cluster.nodes.iter().collect();
     let access = &Access::of(cluster);
     let left = |what: String| LeftBehind::in_maintenance(what, &cluster.scope);
@@ -86,6 +94,17 @@ fn switch_off(cluster: &Inventory) -> Undone {
         let Some(was_on) = is_on(access, &nodes, PATIENCE).await else {
             return Err(left("maintenance mode may still be on: no Patroni answers".to_owned()));
         };
+        if !undo {
+            let what = format!(
+                "`{}` is in maintenance mode: netsplit switched it on, and could not switch it off again",
+                cluster.scope
+            );
+            return if was_on {
+                Err(LeftBehind { command: revert_command(), ..left(what) })
+            } else {
+                Ok(None)
+            };
+        }
         // The request is sent even if no node has noticed yet that maintenance mode is on.
         let answer =
             rest::ask_each(access, &nodes, &Method::PATCH, "/config", &json!({"pause": null}), PATIENCE)
@@ -99,4 +118,79 @@ fn switch_off(cluster: &Inventory) -> Undone {
     };
     rest::run(observer(cluster), work)
         .map_err(|error| left(format!("maintenance mode may still be on: {}", in_a_line(&error))))?
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    };
+
+    use super::{super::fakes::patroni, *};
+    use crate::{act::UntilEnd, host::fakes::INVENTORY};
+    use netsplit_model::cluster::Target;
+
+    /// Starts the only Patroni of a cluster. Returns the cluster, and whether it is in maintenance mode.
+    fn cluster(is_on: bool) -> (Inventory, Arc<AtomicBool>) {
+        let paused = Arc::new(AtomicBool::new(is_on));
+        let kept = Arc::clone(&paused);
+        let at = patroni(move |request| {
+            if request.starts_with("PATCH /config ") {
+                kept.store(request.ends_with(r#"{"pause":true}"#), Ordering::Relaxed);
+            }
+            ("200 OK", json!({"pause": kept.load(Ordering::Relaxed)}).to_string())
+        });
+        let node = Node { rest_port: at.port(), ..Node::new("pg1", Target::Local, at.ip()) };
+        let made_up = Inventory::parse(INVENTORY, "x.toml").expect("an inventory");
+        (Inventory { nodes: vec![node], ..made_up }, paused)
+    }
+
+    #[test]
+    fn maintenance_mode_is_named_or_switched_off() {
+        for (was_on, undo, words, stays) in [
+            (true, false, Err("`main` is in maintenance mode: netsplit switched it on"), true),
+            (true, true, Ok(Some("maintenance mode is off again")), false),
+            (false, false, Ok(None), false),
+            (false, true, Ok(None), false),
+        ] {
+            let (cluster, paused) = cluster(was_on);
+            match (end_maintenance(&cluster, undo), words) {
+                (Err(left), Err(words)) => {
+                    assert!(left.what.starts_with(words), "{left}");
+                    assert!(left.command.starts_with("netsplit revert --all"), "{left}");
+                }
+                (done, words) => assert_eq!(done.expect("it is off").as_deref(), words.expect("it is left")),
+            }
+            assert_eq!(paused.load(Ordering::Relaxed), stays);
+        }
+        // No server listens on port 1.
+        let (mut silent, _) = cluster(true);
+        silent.nodes[0].rest_port = 1;
+        for undo in [false, true] {
+            let left = end_maintenance(&silent, undo).expect_err("it is unknown");
+            assert!(left.what.contains("may still be on") && left.is_maintenance(), "{left}");
+        }
+    }
+
+    #[test]
+    fn a_run_leaves_the_maintenance_mode_of_an_operator_on() {
+        for was_on in [false, true] {
+            let (cluster, paused) = cluster(was_on);
+            let until_end = UntilEnd::default();
+            let context = ActionContext {
+                cluster: &cluster,
+                services: None,
+                node: None,
+                timeout: PATIENCE,
+                stop: &|| false,
+                until_end: &until_end,
+            };
+            ends_with_the_run(&[&cluster.nodes[0]], &context).expect("Patroni answers");
+            paused.store(true, Ordering::Relaxed);
+            let (done, failed) = until_end.undo();
+            assert_eq!((done.is_empty(), failed), (was_on, Vec::new()), "{done:?}");
+            assert_eq!(paused.load(Ordering::Relaxed), was_on);
+        }
+    }
 }

@@ -1,5 +1,7 @@
 //! Requests to Patroni: by its REST API ([`rest`]) or by its command ([`patronictl`]).
 
+#[cfg(test)]
+pub(super) mod fakes;
 mod maintenance;
 mod output;
 mod patronictl;
@@ -9,6 +11,7 @@ use reqwest::Method;
 
 use super::{ActError, ActionContext};
 use crate::access::Access;
+pub(super) use maintenance::end_maintenance;
 use netsplit_model::{
     agent::{ActionOutcome, PatroniChange, PatroniRequest, Via},
     cluster::Node,

@@ -5,10 +5,10 @@ use std::{future::Future, time::Duration};
 use reqwest::{Client, Error, Method};
 use serde_json::Value;
 
-use super::super::{ActError, ActionContext, context::observer};
+use super::super::{ActError, ActionContext};
 use crate::{
     access::Access,
-    host::{ProgramError, within},
+    host::{ProgramError, observer, within},
 };
 use netsplit_model::{
     causes::in_a_line,
@@ -105,43 +105,11 @@ async fn stopped(stop: &(dyn Fn() -> bool + Sync)) {
 
 #[cfg(test)]
 mod tests {
-    use std::{
-        io::{BufRead, BufReader, Read, Write},
-        net::{SocketAddr, TcpListener},
-        thread,
-    };
+    use std::{net::SocketAddr, sync::mpsc};
 
     use serde_json::json;
 
-    use super::*;
-
-    /// Starts a fake Patroni that answers one request. The thread returns the first line and the body of that request.
-    fn patroni(answer: &str) -> (SocketAddr, thread::JoinHandle<String>) {
-        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-        let at = listener.local_addr().expect("its address");
-        let answer = format!("HTTP/1.0 {answer}\r\n\r\nit says why\n");
-        let patroni = thread::spawn(move || {
-            let mut stream = listener.accept().expect("a client").0;
-            let mut reader = BufReader::new(stream.try_clone().expect("a socket"));
-            let (mut length, mut head) = (0, Vec::new());
-            loop {
-                let mut line = String::new();
-                if reader.read_line(&mut line).expect("a head") <= 2 {
-                    break;
-                }
-                if let Some(value) = line.to_lowercase().strip_prefix("content-length:") {
-                    length = value.trim().parse().expect("a number");
-                }
-                head.push(line);
-            }
-            let mut body = vec![0; length];
-            reader.read_exact(&mut body).expect("a body");
-            stream.write_all(answer.as_bytes()).expect("a client that listens");
-            let first = head[0].rsplit_once(' ').expect("a version").0;
-            format!("{first} {}", String::from_utf8(body).expect("JSON"))
-        });
-        (at, patroni)
-    }
+    use super::{super::fakes::patroni, *};
 
     fn node(name: &str, at: SocketAddr) -> Node {
         Node { rest_port: at.port(), ..Node::new(name, Target::Local, at.ip()) }
@@ -156,14 +124,18 @@ mod tests {
             (Method::POST, "/restart", json!({}), "202 Accepted", 202),
             (Method::PATCH, "/config", json!({"pause": null}), "200 OK", 200),
         ] {
-            let (at, patroni) = patroni(answer);
+            let (asked, requests) = mpsc::channel();
+            let at = patroni(move |request| {
+                asked.send(request.to_owned()).expect("the test waits for it");
+                (answer, "it says why\n".to_owned())
+            });
             let there = node("pg2", at);
             let nodes = [&nowhere, &there];
             let answered =
                 ask_each(&Access::default(), &nodes, &method, path, &body, Duration::from_secs(20)).await;
             assert_eq!((answered.status, answered.body.as_str()), (Some(status), "it says why"));
             assert_eq!(answered.request, format!("{method} http://{at}{path} {body}"));
-            assert_eq!(patroni.join().expect("a request"), format!("{method} {path} {body}"));
+            assert_eq!(requests.recv().expect("a request"), format!("{method} {path} {body}"));
         }
         let answered =
             ask_each(&Access::default(), &[&nowhere], &Method::POST, "/restart", &json!({}), CONNECT).await;

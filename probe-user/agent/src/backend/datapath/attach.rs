@@ -8,7 +8,7 @@
 //! (`bpftool link detach`), and a deleted interface loses its programs. So netsplit asks the kernel which programs run
 //! on an interface.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, fs, io, sync::Arc};
 
 use aya::programs::{
     LinkOrder, ProgramError, ProgramInfo, SchedClassifier, TcAttachType, Xdp, XdpMode as AyaXdpMode,
@@ -16,33 +16,13 @@ use aya::programs::{
     tc::TcAttachOptions,
 };
 use aya_obj::programs::XdpAttachType;
-use serde::{Deserialize, Serialize};
 
-use super::{DatapathError, Installation, Pins, banks, clsact, hold, object, sweep};
+use super::{
+    AttachMode, Attached, DatapathError, Installation, Pins, banks, clsact, folder::Folder, hold, link,
+    object,
+};
 use crate::backend::{Attachment, Interface, XdpMode, XdpState, interfaces};
 use netsplit_model::{causes::in_a_line, cut::TcFlavour};
-
-/// A program that is attached to an interface.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Attached {
-    pub interface: String,
-    pub ifindex: u32,
-    pub hook: Attachment,
-    pub mode: AttachMode,
-}
-
-/// How a program is attached to an interface.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum AttachMode {
-    /// XDP in the driver.
-    Native,
-    /// XDP in the stack.
-    Generic,
-    Tcx,
-    /// A filter of a clsact qdisc.
-    Clsact,
-}
 
 #[derive(Clone, Copy, Debug)]
 pub struct Wanted<'a> {
@@ -58,7 +38,7 @@ pub(super) fn attach(
     wanted: &Wanted<'_>,
 ) -> Result<(), DatapathError> {
     let Wanted { interface, attachment, flavour } = *wanted;
-    let hook = seat(attachment);
+    let hook = hook_of(attachment);
     let mode = if let Some(mode) = runs(pins, installed, interface, hook)? {
         mode
     } else {
@@ -81,7 +61,7 @@ pub(super) fn attach(
 }
 
 /// Returns the hook that an attachment occupies. Both modes of XDP share one.
-const fn seat(attachment: Attachment) -> Attachment {
+const fn hook_of(attachment: Attachment) -> Attachment {
     match attachment {
         Attachment::XdpGeneric => Attachment::Xdp,
         other => other,
@@ -134,7 +114,7 @@ pub(super) fn repair(
     checked: &BTreeSet<(u32, Attachment)>,
 ) -> Result<(), DatapathError> {
     let is_checked =
-        |ifindex, hook| checked.iter().any(|&(at, wanted)| (at, seat(wanted)) == (ifindex, hook));
+        |ifindex, hook| checked.iter().any(|&(at, wanted)| (at, hook_of(wanted)) == (ifindex, hook));
     for known in installed.attached.clone() {
         if is_checked(known.ifindex, known.hook) {
             continue;
@@ -201,7 +181,7 @@ pub(super) fn detach_xdp(pins: &Pins, interface: &Interface) -> Result<(), Datap
     let unread = |source| DatapathError::Link { path: path.clone(), source };
     let link = FdLink::from(PinnedLink::from_pin(&path).map_err(unread)?);
     let id = link.info().map_err(unread)?.id();
-    sweep::detach(id).map_err(|source| DatapathError::Detach {
+    link::detach(id).map_err(|source| DatapathError::Detach {
         id,
         program: object::XDP.to_owned(),
         source,
@@ -323,4 +303,21 @@ pub(super) fn remove_all(pins: &Pins) -> Result<(), DatapathError> {
     }
     pins.remove_folder()?;
     Ok(hold::end(pins, &held)?)
+}
+
+/// Removes a folder with its datapaths, and returns whether it is gone.
+pub(super) fn clear_folder(folder: &Arc<Folder>) -> bool {
+    for pins in Pins::all_in(folder).unwrap_or_default() {
+        // Some objects are recorded only there, such as a qdisc whose creator was killed before it added the first
+        // filter.
+        if let Err(error) = remove_all(&pins) {
+            tracing::debug!(error = in_a_line(&error), "it is unknown what this datapath attached");
+        }
+        if let Err(error) = fs::remove_dir_all(pins.path(""))
+            && error.kind() != io::ErrorKind::NotFound
+        {
+            tracing::debug!(%error, ?pins, "the files of a datapath could not be removed");
+        }
+    }
+    folder.remove().is_ok()
 }

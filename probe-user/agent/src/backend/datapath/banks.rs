@@ -8,12 +8,12 @@ use aya::{
 };
 use probe_ebpf::abi::{
     ABI_VERSION, Control, Counter, InterfaceKey, JOINED, JOURNAL_PAGE_BYTES, JournalPage, MAX_JOURNAL_PAGES,
-    NO_START, OBSERVATIONS, PEER_KEY_BANK_BITS, PeerKey, RuleMask, RuleState, Ruleset, has_started,
+    NO_START, PEER_KEY_BANK_BITS, PeerKey, RuleMask, RuleState, Ruleset, has_started,
 };
 use rustix::thread::{CpuSet, MembarrierCommand, membarrier, sched_getaffinity, sched_setaffinity};
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::{DatapathError, Installation, Journal, Pins};
+use super::{CutList, DatapathError, Installation, Pins};
 use crate::backend::{CounterSum, HostId, RealTimePriority};
 use netsplit_model::{clock::BootInstant, tables::Tables};
 
@@ -125,7 +125,7 @@ pub(super) fn leave(pins: &Pins) -> Result<bool, DatapathError> {
     Ok(joined)
 }
 
-pub(super) fn stage(pins: &Pins, tables: &Tables, journal: &Journal) -> Result<(), DatapathError> {
+pub(super) fn stage(pins: &Pins, tables: &Tables, journal: &CutList) -> Result<(), DatapathError> {
     leave(pins)?;
     let bank = 1 - visible(pins)?;
     // A program that began before the last commit may still read this bank.
@@ -188,7 +188,7 @@ pub(super) fn read_installation(pins: &Pins) -> Result<Installation, DatapathErr
     read_pages(pins, INSTALLATION)
 }
 
-pub(super) fn read_journal(pins: &Pins) -> Result<Journal, DatapathError> {
+pub(super) fn read_journal(pins: &Pins) -> Result<CutList, DatapathError> {
     read_pages(pins, visible(pins)?)
 }
 
@@ -268,12 +268,6 @@ pub(super) fn clear_counters(pins: &Pins, counters: &[u32]) -> Result<(), Datapa
 
 /// The map with the state of narrowed rules.
 const STATES: &str = "STATES";
-
-pub(super) fn observed(pins: &Pins) -> Result<Vec<u64>, DatapathError> {
-    const MAP: &str = "OBSERVED";
-    let map = per_cpu::<u64>(pins, MAP)?;
-    (0..OBSERVATIONS).map(|what| Ok(map.get(&what, 0).map_err(read(MAP))?.iter().sum())).collect()
-}
 
 /// Much longer than any program runs.
 const WITHOUT_BARRIER: Duration = Duration::from_millis(20);

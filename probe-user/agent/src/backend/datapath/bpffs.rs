@@ -19,14 +19,17 @@ use rustix::{
 
 use super::{
     DatapathError,
+    error::pin_error,
     folder::{self, Folder},
+    place::{PLACE, root},
 };
 use crate::{
-    backend::lock::{lock_within, roots_file},
+    backend::{
+        HostId,
+        lock::{lock_within, roots_file},
+    },
     host::{namespace_id, pids, within_file, within_mounts},
 };
-
-pub(super) const PLACE: &str = "/sys/fs/bpf";
 
 /// `BPF_FS_MAGIC` of `linux/magic.h`.
 const BPF_FS_MAGIC: u64 = 0xcafe_4a11;
@@ -44,6 +47,15 @@ pub(super) fn find() -> io::Result<Option<File>> {
             Ok(Some(here))
         }
         _ => within_mounts(&oldest, || open(Path::new(PLACE)))?,
+    }
+}
+
+impl Folder {
+    /// Returns this host's folder on the machine's bpffs, if it exists.
+    pub(super) fn find() -> Result<Option<Self>, DatapathError> {
+        let failed = |source| pin_error(&root(), "opened", source);
+        let Some(bpffs) = find().map_err(failed)? else { return Ok(None) };
+        Self::on(bpffs, HostId::own()).map_err(failed)
     }
 }
 

@@ -19,22 +19,12 @@ use rtnetlink::{
         tc::{TcAttribute, TcHandle as Parent, TcMessage, TcOption},
     },
 };
-use serde::{Deserialize, Serialize};
 
-use super::{DatapathError, Installation, Pins, banks, object};
+use super::{Clsact, DatapathError, Installation, Pins, banks, object};
 use crate::{
     backend::{Interface, InterfaceError, interfaces},
     host::{netlink::ask, within_file},
 };
-
-/// An interface whose clsact qdisc netsplit uses.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Clsact {
-    pub interface: String,
-    pub ifindex: u32,
-    /// Whether netsplit created the qdisc.
-    pub made_qdisc: bool,
-}
 
 /// The handle of our filters on a qdisc that netsplit created. On other qdiscs the kernel chooses one.
 const ON_OUR_QDISC: u32 = 0x6e73_706c;

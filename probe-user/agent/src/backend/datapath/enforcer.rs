@@ -1,21 +1,22 @@
 //! The backend that enforces cuts with eBPF programs.
 
+use std::collections::BTreeSet;
+
 use aya::{programs::ProgramType, sys::is_program_supported};
-use probe_ebpf::abi::Hook;
 
 use super::{
-    Datapath, DatapathError, Journal, Lock, Pins, RuleRecord,
+    CutList, Datapath, DatapathError, Lock, Pins, RuleRecord,
     hold::Holder,
     meter::HitMeter,
+    prepare::{compile_journal, prepare_rules},
     remove_root_if_empty,
-    seat::seat_rules,
     start::Armed,
-    status::{last_status, seen_from_here, site_status, status_now},
+    status::{last_status, recorded_status, seen_from_here, status_now},
     sweep,
 };
 use crate::backend::{
-    BackendOptions, Capabilities, Cleared, CutError, Enforcer, Held, Interface, Meter, PreparedNode, Reach,
-    Site, Stamp, Turn, choose, interfaces,
+    BackendOptions, Capabilities, Cleared, CutError, CutNamespace, Enforcer, Held, HostId, Interface, Meter,
+    NamespaceLock, PreparedNode, RevertScope, Stamp, choose, interfaces,
 };
 use netsplit_model::{
     causes::in_a_line,
@@ -24,7 +25,6 @@ use netsplit_model::{
     cut::{Backend, BackendChoice, CutId, CutStatus, InForce, UnsupportedRule},
     events::EdgeProbe,
     policy::{NodePlan, PlannedRule},
-    tables::{RankedRule, Tables, compile},
 };
 
 /// The XDP and TC backend.
@@ -69,10 +69,10 @@ impl Enforcer for Ebpf {
         !Pins::any_exist()
     }
 
-    fn turn(&self, _targets: &[&Target]) -> Result<Box<dyn Turn>, CutError> {
+    fn lock(&self, _targets: &[&Target]) -> Result<Box<dyn NamespaceLock>, CutError> {
         let lock = Lock::exclusive()?;
         Datapath::clear_remains(&lock)?;
-        Ok(Box::new(EbpfTurn { lock }))
+        Ok(Box::new(EbpfLock { lock }))
     }
 
     fn status(&self) -> Result<Vec<CutStatus>, CutError> {
@@ -92,7 +92,11 @@ impl Enforcer for Ebpf {
         Ok(cuts)
     }
 
-    fn clear(&self, reach: Reach) -> Result<Cleared, CutError> {
+    fn unlisted_hosts(&self) -> Result<BTreeSet<HostId>, CutError> {
+        Ok(sweep::other_hosts()?)
+    }
+
+    fn clear(&self, scope: RevertScope) -> Result<Cleared, CutError> {
         // Continues even without the lock: otherwise a stopped controller that holds the lock would keep every cut in
         // force.
         let lock = Lock::soon().inspect_err(|error| {
@@ -115,7 +119,7 @@ impl Enforcer for Ebpf {
                 failed = failed.or(Some(error));
             }
         }
-        let swept = sweep(reach);
+        let swept = sweep(scope);
         drop(lock);
         match (swept, failed) {
             // The sweep retries everything except qdiscs.
@@ -144,19 +148,19 @@ impl Enforcer for Ebpf {
 }
 
 /// The lock on all datapaths of this host: while it is held, no other netsplit process changes them.
-struct EbpfTurn {
+struct EbpfLock {
     lock: Lock,
 }
 
-impl Turn for EbpfTurn {
-    fn prepare<'turn>(
-        &'turn self,
+impl NamespaceLock for EbpfLock {
+    fn prepare<'lock>(
+        &'lock self,
         node: &NodePlan,
         options: BackendOptions,
-    ) -> Result<Box<dyn PreparedNode + 'turn>, CutError> {
+    ) -> Result<Box<dyn PreparedNode + 'lock>, CutError> {
         let (datapath, mut journal) =
             Datapath::open_or_load(&self.lock).map_err(CutError::at(&node.target))?;
-        match seat_rules(&self.lock, &datapath, &mut journal, node, options) {
+        match prepare_rules(&self.lock, &datapath, &mut journal, node, options) {
             Ok((rules, holder)) => {
                 let node = node.clone();
                 let counters = rules.iter().map(|rule| rule.counter).collect();
@@ -182,24 +186,27 @@ impl Turn for EbpfTurn {
         Ok(Datapath::separate_all(&self.lock)?)
     }
 
-    fn sites(&self) -> Result<Vec<Box<dyn Site + '_>>, CutError> {
-        let all = Datapath::all()?.into_iter();
-        Ok(all.map(|datapath| Box::new(EbpfSite { lock: &self.lock, datapath }) as Box<dyn Site>).collect())
+    fn namespaces(&self) -> Result<Vec<Box<dyn CutNamespace + '_>>, CutError> {
+        let namespace = |pins| {
+            let datapath = Datapath { pins, fresh: false };
+            Box::new(EbpfNamespace { lock: &self.lock, datapath }) as Box<dyn CutNamespace>
+        };
+        Ok(self.lock.all_pins()?.into_iter().map(namespace).collect())
     }
 }
 
-impl Drop for EbpfTurn {
+impl Drop for EbpfLock {
     fn drop(&mut self) {
         remove_root_if_empty(&self.lock);
     }
 }
 
 /// A node whose programs are attached, and whose rules are ready to be staged.
-struct PreparedDatapath<'turn> {
-    lock: &'turn Lock,
+struct PreparedDatapath<'lock> {
+    lock: &'lock Lock,
     node: NodePlan,
     datapath: Datapath,
-    journal: Journal,
+    journal: CutList,
     rules: Vec<RuleRecord>,
     counters: Vec<u32>,
     holder: Option<Holder>,
@@ -254,7 +261,7 @@ impl PreparedNode for PreparedDatapath<'_> {
     }
 
     fn status(&self) -> Result<Vec<CutStatus>, CutError> {
-        site_status(&self.datapath).map_err(CutError::at(&self.node.target))
+        recorded_status(&self.datapath).map_err(CutError::at(&self.node.target))
     }
 
     fn abandon(self: Box<Self>) {
@@ -272,18 +279,18 @@ impl PreparedNode for PreparedDatapath<'_> {
 }
 
 /// A datapath, with the lock that allows changes.
-struct EbpfSite<'turn> {
-    lock: &'turn Lock,
+struct EbpfNamespace<'lock> {
+    lock: &'lock Lock,
     datapath: Datapath,
 }
 
-impl Site for EbpfSite<'_> {
+impl CutNamespace for EbpfNamespace<'_> {
     fn target(&self) -> Option<Target> {
         self.datapath.installation().ok()?.target
     }
 
     fn status(&self) -> Result<Vec<CutStatus>, CutError> {
-        Ok(site_status(&self.datapath)?)
+        Ok(seen_from_here(&self.datapath, recorded_status(&self.datapath)?).collect())
     }
 
     fn holds(&self, id: &CutId) -> Result<Held, CutError> {
@@ -329,7 +336,7 @@ impl Site for EbpfSite<'_> {
             rules.filter(|rule| rule.rule.delay.is_some()).map(|rule| rule.counter).collect();
         let target = self.datapath.installation()?.target.unwrap_or(Target::Local);
         let at = CutError::at(&target);
-        let status = site_status(&self.datapath).map_err(&at)?;
+        let status = recorded_status(&self.datapath).map_err(&at)?;
         journal.cuts.retain(|cut| cut.id != *id);
         journal.forget_expired(BootInstant::now());
         // An incomplete datapath was being removed, because no cut was to be left in it.
@@ -347,27 +354,8 @@ impl Site for EbpfSite<'_> {
         Ok(status.into_iter().find(|cut| cut.id == *id))
     }
 
-    fn remove(self: Box<Self>) -> Result<(), CutError> {
+    fn clear(self: Box<Self>) -> Result<(), CutError> {
         let target = self.target().unwrap_or(Target::Local);
         self.datapath.remove().map_err(CutError::at(&target))
     }
-}
-
-/// Compiles the tables for all cuts of a namespace. The rules of earlier cuts come first.
-pub(super) fn compile_journal(target: &Target, journal: &Journal) -> Result<Tables, CutError> {
-    let ranked: Vec<_> = journal
-        .cuts
-        .iter()
-        .flat_map(|cut| {
-            cut.rules.iter().map(|record| RankedRule {
-                rule: &record.rule,
-                since: cut.since,
-                deadline: cut.deadline,
-                counter: record.counter,
-                ingress: if record.xdp { Hook::Xdp } else { Hook::Tc },
-                bound_to: record.bound_to.clone(),
-            })
-        })
-        .collect();
-    compile(&ranked).map_err(|source| CutError::Compile { target: target.clone(), source })
 }

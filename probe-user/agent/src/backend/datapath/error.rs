@@ -14,7 +14,7 @@ use aya::{
 
 use super::{
     HoldError,
-    folder::{in_words, root},
+    place::{in_words, root},
 };
 use crate::backend::{Busy, InterfaceError};
 

@@ -21,11 +21,12 @@ use rustix::{
     io::Errno,
 };
 
-use super::{DatapathError, bpffs, error::pin_error};
+use super::{
+    DatapathError,
+    error::pin_error,
+    place::{OPEN_FILES, host_with, name_of, root},
+};
 use crate::backend::HostId;
-
-/// The name of the machine's own folder. The folders of other hosts have this name with a number behind it.
-const NAME: &str = "netsplit";
 
 #[derive(Debug)]
 pub(super) struct Folder {
@@ -43,13 +44,6 @@ enum Named {
 }
 
 impl Folder {
-    /// Returns this host's folder on the machine's bpffs, if it exists.
-    pub(super) fn find() -> Result<Option<Self>, DatapathError> {
-        let failed = |source| pin_error(&root(), "opened", source);
-        let Some(bpffs) = bpffs::find().map_err(failed)? else { return Ok(None) };
-        Self::on(bpffs, HostId::own()).map_err(failed)
-    }
-
     /// Returns the folders of all hosts on this bpffs. Leaves out those that cannot be opened.
     pub(super) fn all_on(bpffs: &File) -> Vec<Self> {
         let names = names_in(&Path::new(OPEN_FILES).join(bpffs.as_raw_fd().to_string())).unwrap_or_default();
@@ -64,7 +58,7 @@ impl Folder {
         all
     }
 
-    fn on(bpffs: File, host: HostId) -> io::Result<Option<Self>> {
+    pub(super) fn on(bpffs: File, host: HostId) -> io::Result<Option<Self>> {
         match look(&bpffs, host)? {
             Named::Ours(own) => Ok(Some(Self { bpffs, host, own })),
             Named::Nothing => Ok(None),
@@ -146,22 +140,6 @@ pub(super) fn is_on(bpffs: &File) -> bool {
     matches!(look(bpffs, HostId::own()), Ok(Named::Ours(_)))
 }
 
-fn name_of(host: HostId) -> String {
-    if [HostId::MACHINE, HostId::UNKNOWN].contains(&host) {
-        NAME.to_owned()
-    } else {
-        format!("{NAME}-{}", host.0)
-    }
-}
-
-/// Returns the host whose folder has this name.
-fn host_with(name: &str) -> Option<HostId> {
-    match name.strip_prefix(NAME)? {
-        "" => Some(HostId::MACHINE),
-        number => number.strip_prefix('-')?.parse().ok().map(HostId),
-    }
-}
-
 fn look(bpffs: &File, host: HostId) -> io::Result<Named> {
     let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let own: OwnedFd = match openat(bpffs, name_of(host), flags, Mode::empty()) {
@@ -196,43 +174,4 @@ pub(super) fn names_in(folder: &Path) -> io::Result<Vec<String>> {
 fn id(file: &File) -> io::Result<(u64, u64)> {
     let about = file.metadata()?;
     Ok((about.dev(), about.ino()))
-}
-
-/// Returns the path of this host's folder as operators know it.
-pub(super) fn root() -> PathBuf {
-    Path::new(bpffs::PLACE).join(name_of(HostId::own()))
-}
-
-const OPEN_FILES: &str = "/proc/self/fd";
-
-/// Returns a path below an open folder as operators know it.
-pub(super) fn in_words(path: &Path) -> PathBuf {
-    match path.strip_prefix(OPEN_FILES) {
-        Ok(below) => root().join(below.iter().skip(1).collect::<PathBuf>()),
-        Err(_) => path.to_owned(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn messages_name_the_folder_on_bpffs() {
-        let root = root();
-        assert!(root.starts_with("/sys/fs/bpf"), "{root:?}");
-        assert_eq!(in_words(Path::new("/proc/self/fd/7/ns-1/HITS")), root.join("ns-1/HITS"));
-        assert_eq!(in_words(&root), root);
-    }
-
-    #[test]
-    fn a_folder_is_named_after_its_host() {
-        assert_eq!(name_of(HostId::MACHINE), "netsplit");
-        for host in [HostId::MACHINE, HostId(4_026_532_201)] {
-            assert_eq!(host_with(&name_of(host)), Some(host));
-        }
-        for foreign in ["cilium", "netsplit2", "netsplit-", "netsplit-x"] {
-            assert_eq!(host_with(foreign), None, "{foreign}");
-        }
-    }
 }

@@ -4,14 +4,14 @@ use jiff::Timestamp;
 use probe_ebpf::abi::MAX_COUNTERS;
 use serde::{Deserialize, Serialize};
 
-use super::{Attached, Clsact};
+use crate::backend::Attachment;
 use netsplit_model::{
     clock::BootInstant,
     cluster::Target,
     cut::{CutId, RuleStatus},
     events::EdgeProbe,
     policy::PlannedRule,
-    proof::{Edge, PlannedEdge, RuleHits, RuleId, edges},
+    proof::{Edge, PlannedEdge, edges},
 };
 
 /// The programs and qdiscs that are attached in a namespace. This list is written right after each change. So if
@@ -24,9 +24,40 @@ pub struct Installation {
     pub clsact: Vec<Clsact>,
 }
 
+/// A program that is attached to an interface.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Attached {
+    pub interface: String,
+    pub ifindex: u32,
+    pub hook: Attachment,
+    pub mode: AttachMode,
+}
+
+/// How a program is attached to an interface.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum AttachMode {
+    /// XDP in the driver.
+    Native,
+    /// XDP in the stack.
+    Generic,
+    Tcx,
+    /// A filter of a clsact qdisc.
+    Clsact,
+}
+
+/// An interface whose clsact qdisc netsplit uses.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Clsact {
+    pub interface: String,
+    pub ifindex: u32,
+    /// Whether netsplit created the qdisc.
+    pub made_qdisc: bool,
+}
+
 /// The cuts of a namespace. Changes at the same instant as the rules.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Journal {
+pub struct CutList {
     /// In the order in which they were applied. Their rules are checked in the same order.
     pub cuts: Vec<CutRecord>,
 }
@@ -64,13 +95,7 @@ impl CutRecord {
 
     /// Returns the edges of this node, with what their probes and these counters show.
     pub fn known_edges(&self, rules: &[RuleStatus]) -> Vec<Edge> {
-        let counters: Vec<_> = rules
-            .iter()
-            .map(|rule| RuleHits {
-                rule: RuleId { node: self.node.clone(), rule: rule.rule.origin },
-                packets: rule.packets,
-            })
-            .collect();
+        let counters: Vec<_> = rules.iter().map(|rule| rule.hits_on(&self.node)).collect();
         edges(&self.edges, &self.probes, &counters)
     }
 }
@@ -85,7 +110,7 @@ pub struct RuleRecord {
     pub bound_to: Vec<u32>,
 }
 
-impl Journal {
+impl CutList {
     /// Removes the cuts whose deadline has passed: the kernel no longer enforces them.
     pub fn forget_expired(&mut self, now: BootInstant) {
         self.cuts.retain(|cut| cut.deadline > now);

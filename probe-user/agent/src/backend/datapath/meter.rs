@@ -1,11 +1,10 @@
-//! Reads the counters of a cut, and the packets that the programs report.
+//! Reads the counters of a cut, with examples of the packets that it hit.
 
-use std::{collections::HashMap, fmt, mem::size_of, ptr};
+use std::{collections::HashMap, fmt};
 
-use aya::maps::{Map, MapData, RingBuf};
-use probe_ebpf::abi::Hit;
-
-use super::{CutRecord, Datapath, DatapathError, DatapathLog, Journal, Lock, Pins, remove_root_if_empty};
+use super::{
+    CutList, CutRecord, Datapath, DatapathError, DatapathLog, HitReader, Lock, remove_root_if_empty,
+};
 use crate::backend::{CounterValues, CutError, Meter};
 use netsplit_model::{causes::in_a_line, cut::CutId, policy::PlannedRule};
 
@@ -26,7 +25,7 @@ impl HitMeter {
         for datapath in Datapath::all()?.into_iter().filter(Datapath::is_whole) {
             let journal = datapath.journal().unwrap_or_else(|error| {
                 tracing::warn!(error = in_a_line(&error), "a datapath cannot be read, and was left alone");
-                Journal::default()
+                CutList::default()
             });
             let Some(record) = journal.cuts.into_iter().find(|record| record.id == *cut) else { continue };
             datapath.set_recording(&lock, true)?;
@@ -80,36 +79,5 @@ impl Meter for HitMeter {
 impl fmt::Debug for HitMeter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("HitMeter").field("cut", &self.record.id).finish_non_exhaustive()
-    }
-}
-
-/// A reader of hits. Use only one at a time: it removes each hit that it reads.
-pub struct HitReader {
-    ring: RingBuf<MapData>,
-}
-
-impl HitReader {
-    pub(super) fn open(pins: &Pins) -> Result<Self, DatapathError> {
-        const MAP: &str = "HITS";
-        let failed = |source| DatapathError::Map { map: MAP, verb: "opened", source };
-        let data = MapData::from_pin(pins.path(MAP)).map_err(failed)?;
-        Ok(Self { ring: RingBuf::try_from(Map::RingBuf(data)).map_err(failed)? })
-    }
-
-    /// Passes every waiting hit to `take`, oldest first.
-    pub fn drain(&mut self, mut take: impl FnMut(&Hit)) {
-        while let Some(item) = self.ring.next() {
-            if item.len() >= size_of::<Hit>() {
-                // SAFETY: the kernel wrote a `Hit`, made of integers alone, and its size was checked.
-                let hit = unsafe { ptr::read_unaligned(item.as_ptr().cast::<Hit>()) };
-                take(&hit);
-            }
-        }
-    }
-}
-
-impl fmt::Debug for HitReader {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("HitReader").finish_non_exhaustive()
     }
 }

@@ -14,12 +14,15 @@ mod clsact;
 mod enforcer;
 mod error;
 mod folder;
+mod hits;
 mod hold;
 mod journal;
+mod link;
 mod meter;
 mod object;
 mod pins;
-mod seat;
+mod place;
+mod prepare;
 mod start;
 mod status;
 mod sweep;
@@ -34,18 +37,17 @@ use super::{Attachment, CounterSum, Interface};
 use crate::host::{within, within_file};
 use netsplit_model::{causes::in_a_line, clock::BootInstant, cluster::Target, tables::Tables};
 
-pub use attach::{AttachMode, Attached, Wanted};
+pub use attach::Wanted;
 pub use bpffs::part_from_the_machines;
-pub use clsact::Clsact;
 pub use enforcer::Ebpf;
 pub use error::DatapathError;
+pub use hits::HitReader;
 pub use hold::{Device, HoldError, is_device, serve};
-pub use journal::{CutRecord, Installation, Journal, RuleRecord};
-pub use meter::HitReader;
-pub use object::{DatapathLog, Task, object, program_names};
+pub use journal::{AttachMode, Attached, Clsact, CutList, CutRecord, Installation, RuleRecord};
+pub use object::{DatapathLog, OBJECT, Task, program_names};
 pub use pins::{Lock, Pins};
 pub use sweep::sweep;
-pub use test_run::{Answer, Loaded};
+pub use test_run::{Loaded, TestRunOutput};
 
 #[derive(Clone, Debug)]
 pub struct Datapath {
@@ -56,7 +58,7 @@ pub struct Datapath {
 impl Datapath {
     /// Returns the datapath of the calling thread's network namespace, with the cuts in force. Loads a new one if none
     /// there holds a cut.
-    pub fn open_or_load(lock: &Lock) -> Result<(Self, Journal), DatapathError> {
+    pub fn open_or_load(lock: &Lock) -> Result<(Self, CutList), DatapathError> {
         lock.check()?;
         let pins = Pins::to_be_changed(lock)?;
         if pins.is_complete() {
@@ -71,8 +73,8 @@ impl Datapath {
         // ended. Its programs may also block the hooks that the next cut needs.
         attach::remove_all(&pins)?;
         // `revert --all` may remove the folder even while it is being created.
-        object::create(&pins).map_err(|error| lock.check().err().unwrap_or(error))?;
-        Ok((Self { pins, fresh: true }, Journal::default()))
+        object::create(lock, &pins).map_err(|error| lock.check().err().unwrap_or(error))?;
+        Ok((Self { pins, fresh: true }, CutList::default()))
     }
 
     /// Returns the datapath of the calling thread's network namespace, if there is one.
@@ -112,7 +114,7 @@ impl Datapath {
             }
         }
         for folder in lock.ended_hosts() {
-            sweep::clear_folder(&folder);
+            attach::clear_folder(&folder);
         }
         Ok(())
     }
@@ -132,7 +134,7 @@ impl Datapath {
     }
 
     /// Returns the cuts in force.
-    pub fn journal(&self) -> Result<Journal, DatapathError> {
+    pub fn journal(&self) -> Result<CutList, DatapathError> {
         banks::read_journal(&self.pins)
     }
 
@@ -188,12 +190,12 @@ impl Datapath {
         object::ready(&self.pins, tasks)
     }
 
-    /// Starts a process that holds the packets of these lanes, for the calling thread's network namespace.
-    fn hold(&self, lanes: Vec<hold::LaneOrder>) -> Result<hold::Holder, DatapathError> {
+    /// Starts a process that holds the packets of these orders, for the calling thread's network namespace.
+    fn hold(&self, orders: Vec<hold::DelayOrder>) -> Result<hold::Holder, DatapathError> {
         object::ensure(&self.pins, &[hold::RETURN])?;
-        let counters: Vec<_> = lanes.iter().map(|lane| lane.counter).collect();
+        let counters: Vec<_> = orders.iter().map(|order| order.counter).collect();
         hold::clear(&self.pins, &counters)?;
-        Ok(hold::Holder::start(lanes)?)
+        Ok(hold::Holder::start(orders)?)
     }
 
     /// Stops sending packets of the rules with these counters to the holder. The holder sends on at once what it holds.
@@ -211,18 +213,18 @@ impl Datapath {
     }
 
     /// Writes tables and journal into the bank that packets do not use.
-    pub fn stage(&self, lock: &Lock, tables: &Tables, journal: &Journal) -> Result<(), DatapathError> {
+    pub fn stage(&self, lock: &Lock, tables: &Tables, journal: &CutList) -> Result<(), DatapathError> {
         lock.check()?;
         banks::stage(&self.pins, tables, journal)
     }
 
-    /// Makes all datapaths of this host independent of each other, so that some of them can [join](Self::join).
+    /// Makes all datapaths that the lock covers independent of each other, so that some of them can [join](Self::join).
     ///
     /// If a controller is killed while it commits several datapaths, the datapaths remain joined. Then either all of them use their old
     /// banks, or all use their new ones.
     fn separate_all(lock: &Lock) -> Result<(), DatapathError> {
         lock.check()?;
-        let all: Vec<_> = Pins::all()?.into_iter().filter(Pins::is_complete).collect();
+        let all: Vec<_> = lock.all_pins()?.into_iter().filter(Pins::is_complete).collect();
         let left = |pins: &Pins| {
             banks::leave(pins).unwrap_or_else(|error| {
                 tracing::debug!(%error, "another netsplit's datapath cannot be read");
@@ -258,11 +260,6 @@ impl Datapath {
     /// Sets counters that no rule uses yet to zero.
     pub fn clear_counters(&self, counters: &[u32]) -> Result<(), DatapathError> {
         banks::clear_counters(&self.pins, counters)
-    }
-
-    /// Returns the counters that belong to no rule, indexed by [`probe_ebpf::abi::Observation`].
-    pub fn observed(&self) -> Result<Vec<u64>, DatapathError> {
-        banks::observed(&self.pins)
     }
 
     pub fn set_recording(&self, _lock: &Lock, recording: bool) -> Result<(), DatapathError> {

@@ -17,13 +17,13 @@ use aya::{
 use aya_log::EbpfLogger;
 use probe_ebpf::abi::{ABI_VERSION, Action, Control, Hook, NARROWED};
 
-use super::{DatapathError, Pins, banks};
+use super::{DatapathError, Lock, Pins, banks};
 use crate::backend::HostId;
 use netsplit_model::lock;
 
 /// The programs, built by `cargo xtask build-ebpf`. The object is committed so that an ordinary build needs no eBPF
 /// toolchain.
-static OBJECT: &[u8] = aya::include_bytes_aligned!("../../../../../probe-ebpf/netsplit.bpf.o");
+pub static OBJECT: &[u8] = aya::include_bytes_aligned!("../../../../../probe-ebpf/netsplit.bpf.o");
 
 pub(super) const XDP: &str = "netsplit_xdp";
 pub(super) const TC_INGRESS: &str = "netsplit_in";
@@ -60,10 +60,6 @@ const TC_ACTIONS: &str = "TC_ACTIONS";
 
 /// aya-log's ring buffer. It exists only if the programs log.
 const LOGS: &str = "AYA_LOGS";
-
-pub fn object() -> &'static [u8] {
-    OBJECT
-}
 
 /// Returns the names, in the object, of the programs that are attached to interfaces.
 pub fn program_names() -> [&'static str; 3] {
@@ -119,9 +115,9 @@ fn log_level() -> &'static u8 {
 }
 
 /// Creates and pins the maps. The seal comes last.
-pub(super) fn create(pins: &Pins) -> Result<(), DatapathError> {
+pub(super) fn create(lock: &Lock, pins: &Pins) -> Result<(), DatapathError> {
     pins.create()?;
-    share_start(pins);
+    share_start(lock, pins);
     open(pins)?;
     banks::set_control(pins, Control { version: ABI_VERSION, host: HostId::own().0, ..Control::default() })?;
     pins.seal()
@@ -129,9 +125,9 @@ pub(super) fn create(pins: &Pins) -> Result<(), DatapathError> {
 
 /// Pins the map with which several datapaths switch banks together. It comes from any existing datapath, so that all
 /// datapaths of a host share it. If there is none, the loader creates the map.
-fn share_start(pins: &Pins) {
+fn share_start(lock: &Lock, pins: &Pins) {
     let own = pins.path(banks::STARTS_AT);
-    let others = Pins::all().unwrap_or_default().into_iter().filter(Pins::is_complete);
+    let others = lock.all_pins().unwrap_or_default().into_iter().filter(Pins::is_complete);
     for other in others.filter(|other| banks::check_version(other).is_ok()) {
         let Ok(map) = MapData::from_pin(other.path(banks::STARTS_AT)) else { continue };
         match map.pin(&own) {

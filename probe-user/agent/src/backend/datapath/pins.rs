@@ -14,11 +14,12 @@ use rustix::net::{AddressFamily, SocketType, socket};
 use super::{
     DatapathError, bpffs,
     error::pin_error,
-    folder::{self, Folder, names_in},
+    folder::{Folder, names_in},
+    place,
 };
 use crate::{
     backend::{
-        Reach,
+        RevertScope,
         lock::{Busy, PATIENCE, SHORT_PATIENCE, lock_within},
     },
     host::{namespace_files, target_of, within_file},
@@ -53,7 +54,7 @@ impl Lock {
 
     fn within(patience: Duration) -> Result<Self, DatapathError> {
         let begun = Instant::now();
-        let failed = |source| pin_error(&folder::root(), "locked", source);
+        let failed = |source| pin_error(&place::root(), "locked", source);
         loop {
             let left = patience.saturating_sub(begun.elapsed());
             let folder = Folder::make_on(bpffs::find_or_mount(left).map_err(DatapathError::Bpffs)?)?;
@@ -69,6 +70,8 @@ impl Lock {
         }
     }
 
+    /// Returns the datapaths in the locked folder. An operator may have unmounted its bpffs meanwhile, so that
+    /// [`Pins::all`] finds others.
     pub(super) fn all_pins(&self) -> Result<Vec<Pins>, DatapathError> {
         Pins::all_in(&self.folder)
     }
@@ -76,7 +79,7 @@ impl Lock {
     /// Returns the folders of hosts that no longer run, and locks them: a new host may get the number of an old one, and use
     /// its folder.
     pub(super) fn ended_hosts(&self) -> Vec<Arc<Folder>> {
-        let has_ended = |folder: &Folder| Reach::OwnHost.includes(folder.host());
+        let has_ended = |folder: &Folder| RevertScope::OwnHost.includes(folder.host());
         // Asked again under the lock, because the new host may have applied a cut before it.
         let is_free = |folder: &Folder| has_ended(folder) && folder.lock_if_free() && has_ended(folder);
         self.folder.others().into_iter().filter(is_free).map(Arc::new).collect()
@@ -84,7 +87,7 @@ impl Lock {
 
     /// Returns an error if `revert --all` did not wait for this process, which may have been stopped.
     pub(super) fn check(&self) -> Result<(), DatapathError> {
-        let is_named = self.folder.is_named().map_err(|source| pin_error(&folder::root(), "read", source))?;
+        let is_named = self.folder.is_named().map_err(|source| pin_error(&place::root(), "read", source))?;
         if is_named { Ok(()) } else { Err(DatapathError::Overtaken) }
     }
 }
@@ -153,7 +156,7 @@ impl Pins {
         let names = match root.names() {
             // The folder has just been removed.
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-            other => other.map_err(|source| pin_error(&folder::root(), "read", source))?,
+            other => other.map_err(|source| pin_error(&place::root(), "read", source))?,
         };
         let ours = names.into_iter().filter(|name| name.starts_with(PREFIX));
         Ok(ours.map(|name| Self { root: Arc::clone(root), name }).collect())

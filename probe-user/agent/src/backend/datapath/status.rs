@@ -11,7 +11,7 @@ use netsplit_model::{
 };
 
 /// Returns the cuts of one datapath, with its programs as the last apply recorded them.
-pub(super) fn site_status(datapath: &Datapath) -> Result<Vec<CutStatus>, DatapathError> {
+pub(super) fn recorded_status(datapath: &Datapath) -> Result<Vec<CutStatus>, DatapathError> {
     let installed = datapath.installation()?;
     let hooks: Vec<_> = installed.attached.iter().map(|attached| hook_status(attached, true)).collect();
     cuts_of(datapath, installed.target, &hooks)
@@ -27,7 +27,7 @@ pub(super) fn status_now(datapath: &Datapath) -> Result<Vec<CutStatus>, Datapath
 
 /// Returns the cuts of a datapath that `revert --all` is about to remove. Returns `None` if they cannot be read.
 pub(super) fn last_status(datapath: &Datapath) -> Option<Vec<CutStatus>> {
-    match site_status(datapath) {
+    match recorded_status(datapath) {
         Ok(cuts) => Some(seen_from_here(datapath, cuts).collect()),
         Err(error) if datapath.is_whole() => {
             let error = in_a_line(&error);

@@ -11,7 +11,7 @@ use aya::programs::ProgramFd;
 use super::{Datapath, DatapathError, object};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub struct TestRunOutput {
     /// `enum xdp_action` of `linux/bpf.h`, or a TC action of `linux/pkt_cls.h`.
     pub verdict: u32,
     /// The frame as the program left it.
@@ -62,7 +62,7 @@ impl Datapath {
 impl Loaded {
     /// Runs the program on a frame, as if an interface of the calling thread's namespace had received it. Without an
     /// index, that is `lo`.
-    pub fn ask(&self, frame: &[u8], ifindex: Option<u32>) -> Result<Answer, DatapathError> {
+    pub fn ask(&self, frame: &[u8], ifindex: Option<u32>) -> Result<TestRunOutput, DatapathError> {
         let failed = |source| DatapathError::TestRun { program: self.name, source };
         let length = u32::try_from(frame.len()).map_err(|error| failed(io::Error::other(error)))?;
         let context = ifindex.map(|ifindex| context(self.name, length, ifindex)).unwrap_or_default();
@@ -88,18 +88,23 @@ impl Loaded {
             return Err(failed(io::Error::last_os_error()));
         }
         out.truncate(attributes.data_size_out as usize);
-        Ok(Answer { verdict: attributes.retval, frame: out })
+        Ok(TestRunOutput { verdict: attributes.retval, frame: out })
     }
 }
 
-/// Builds the program's context, which names the interface.
+/// Builds the program's context, which names the interface: a `struct xdp_md` or a `struct __sk_buff`.
 fn context(program: &str, length: u32, ifindex: u32) -> Vec<u8> {
-    // `struct xdp_md`: the data's end is the second word, `ingress_ifindex` the fourth of six.
-    // `struct __sk_buff`: `ifindex` is the eleventh word of 48.
-    let words: &mut [u32] =
-        if program == object::XDP { &mut [0, length, 0, ifindex, 0, 0] } else { &mut [0; 48] };
-    if program != object::XDP {
-        words[10] = ifindex;
+    let is_xdp = program == object::XDP;
+    let mut context = vec![0; if is_xdp { 24 } else { 192 }];
+    let mut put =
+        |offset: usize, value: u32| context[offset..offset + 4].copy_from_slice(&value.to_ne_bytes());
+    if is_xdp {
+        // `data_end` and `ingress_ifindex`.
+        put(4, length);
+        put(12, ifindex);
+    } else {
+        // `ifindex`.
+        put(40, ifindex);
     }
-    words.iter().flat_map(|word| word.to_ne_bytes()).collect()
+    context
 }

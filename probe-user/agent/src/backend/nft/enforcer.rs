@@ -1,26 +1,21 @@
 //! The backend that enforces cuts with nft.
 
-use std::{
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{path::PathBuf, time::Duration};
 
 use super::{
     NftError,
     clause::Hook,
     lock::Lock,
-    record::{NftCutRecord, Seat},
+    record::{NftCutRecord, NftHookPoint},
     script::{self, Known},
     status::{CounterMeter, cuts_of},
-    table::{self, families},
+    table::{self, families, inside},
 };
 use crate::{
     backend::{
-        BackendOptions, Capabilities, Cleared, CutError, Enforcer, Held, HostId, Interface, Meter,
-        PreparedNode, Reach, Site, Stamp, Turn,
-        datapath::RuleRecord,
-        interface::{holds_on, named},
-        interfaces,
+        BackendOptions, Capabilities, Cleared, CutError, CutNamespace, Enforcer, Held, HostId, Interface,
+        Meter, NamespaceLock, PreparedNode, RevertScope, Stamp, datapath::RuleRecord, holds_on,
+        interface::named, interfaces,
     },
     host::{namespace_file, namespace_files, namespace_id, namespace_of, target_of, within, within_file},
 };
@@ -58,20 +53,6 @@ fn tables() -> Vec<PathBuf> {
     namespace_files().into_iter().filter(holds_one).collect()
 }
 
-/// Runs code in the network namespace of a file. Returns `None` if the namespace no longer exists.
-pub(super) fn inside<T: Send>(
-    file: &Path,
-    work: impl FnOnce() -> Result<T, NftError> + Send,
-) -> Result<Option<T>, NftError> {
-    match within_file(file, work) {
-        Ok(done) => done.map(Some),
-        Err(error) => {
-            tracing::debug!(?file, %error, "the namespace was removed at this moment");
-            Ok(None)
-        }
-    }
-}
-
 /// Waits a moment for the lock on the calling thread's namespace. Continues without it: otherwise a stopped controller that
 /// holds the lock would keep its cuts in force.
 fn lock_if_possible() -> Option<Lock> {
@@ -82,14 +63,15 @@ fn lock_if_possible() -> Option<Lock> {
     .ok()
 }
 
-/// Ends the cuts within reach in the calling thread's namespace. Removes the tables, too, unless other hosts have cuts
+/// Ends the cuts in scope in the calling thread's namespace. Removes the tables, too, unless other hosts have cuts
 /// there.
-fn clear_here(reach: Reach) -> Result<Cleared, NftError> {
-    let is_others = |record: &NftCutRecord| !reach.includes(record.host);
+fn clear_here(scope: RevertScope) -> Result<Cleared, NftError> {
+    let is_others = |record: &NftCutRecord| !scope.includes(record.host);
     let seen = table::read().unwrap_or_default();
     if !seen.records.is_empty() && seen.records.iter().all(is_others) {
         // Needs no lock, so this host does not wait for the others.
-        return Ok(Cleared { left_alone: 1, ..Cleared::default() });
+        let left_alone = seen.records.iter().map(|record| record.host).collect();
+        return Ok(Cleared { left_alone, ..Cleared::default() });
     }
     let _lock = lock_if_possible();
     let warn = |error: &NftError| {
@@ -117,9 +99,9 @@ fn clear_here(reach: Reach) -> Result<Cleared, NftError> {
         table::run(&script::clear(&families()?))?;
     } else {
         // This process may not have the lock, so it does not change what all cuts share.
-        table::run(&ours.into_iter().map(|record| script::empty(&known, record)).collect::<String>())?;
+        table::run(&ours.into_iter().map(|record| script::clear_cut(&known, record)).collect::<String>())?;
     }
-    Ok(Cleared { ended, unlisted, left_alone: usize::from(!others.is_empty()) })
+    Ok(Cleared { ended, unlisted, left_alone: others.iter().map(|record| record.host).collect() })
 }
 
 /// Returns whether a cut is incomplete: the node that gets it last does not have it. Its apply is still running, or was
@@ -140,7 +122,7 @@ fn undo_half_made(seen: Known) -> Result<Known, NftError> {
     while let Some(half) = known.records.iter().find(|record| is_half_made(record)) {
         tracing::warn!(cut = %half.cut.id, "removing an incomplete cut: the command that applied it was \
             killed");
-        table::run(&script::take(&known, &half.cut.id, BootInstant::now()))?;
+        table::run(&script::remove(&known, &half.cut.id, BootInstant::now()))?;
         known = table::read()?.whole()?;
     }
     Ok(known)
@@ -169,10 +151,10 @@ impl Enforcer for Nft {
         tables().is_empty()
     }
 
-    fn turn(&self, targets: &[&Target]) -> Result<Box<dyn Turn>, CutError> {
+    fn lock(&self, targets: &[&Target]) -> Result<Box<dyn NamespaceLock>, CutError> {
         let files = targets.iter().map(|target| namespace_file(target)).collect::<Result<Vec<_>, _>>()?;
         let lock = Lock::exclusive(files).map_err(at(targets.first().copied().unwrap_or(&Target::Local)))?;
-        Ok(Box::new(NftTurn { _lock: lock }))
+        Ok(Box::new(NftLock { _lock: lock }))
     }
 
     fn status(&self) -> Result<Vec<CutStatus>, CutError> {
@@ -191,16 +173,16 @@ impl Enforcer for Nft {
         Ok(cuts)
     }
 
-    fn clear(&self, reach: Reach) -> Result<Cleared, CutError> {
+    fn clear(&self, scope: RevertScope) -> Result<Cleared, CutError> {
         let mut all = Cleared::default();
         let mut failed = None;
         for file in tables() {
-            match inside(&file, || clear_here(reach)) {
+            match inside(&file, || clear_here(scope)) {
                 Ok(cleared) => {
                     let Cleared { ended, unlisted, left_alone } = cleared.unwrap_or_default();
                     all.unlisted |= unlisted;
                     all.ended.extend(ended.into_iter().map(|cut| cut.seen_from(|| target_of(&file))));
-                    all.left_alone += left_alone;
+                    all.left_alone.extend(left_alone);
                 }
                 // If one namespace cannot be cleared, the others are still cleared.
                 Err(error) => failed = failed.or(Some(error)),
@@ -222,16 +204,16 @@ impl Enforcer for Nft {
 }
 
 /// The lock on some namespaces: while it is held, no other netsplit process changes them.
-struct NftTurn {
+struct NftLock {
     _lock: Lock,
 }
 
-impl Turn for NftTurn {
-    fn prepare<'turn>(
-        &'turn self,
+impl NamespaceLock for NftLock {
+    fn prepare<'lock>(
+        &'lock self,
         node: &NodePlan,
         _options: BackendOptions,
-    ) -> Result<Box<dyn PreparedNode + 'turn>, CutError> {
+    ) -> Result<Box<dyn PreparedNode + 'lock>, CutError> {
         let at = at(&node.target);
         let mut known = table::read().and_then(Known::whole).map_err(&at)?;
         // This process holds the lock, so no apply is running here, and an incomplete cut counts as expired. The commit
@@ -240,25 +222,32 @@ impl Turn for NftTurn {
             record.cut.deadline = BootInstant::default();
         }
         let present = interfaces(None).map_err(|error| at(error.into()))?;
-        let mut seats = Vec::new();
+        let mut hook_points = Vec::new();
         let mut rules = Vec::with_capacity(node.rules.len());
         for (counter, rule) in (0..).zip(&node.rules) {
             Capabilities::of(Backend::Nft).check(rule)?;
             for interface in holds_on(&node.target, rule, &present)? {
-                let seat = |&hook| Seat { ifindex: interface.index, interface: interface.name.clone(), hook };
-                seats.extend(Hook::of(rule).iter().map(seat));
+                let point = |&hook| NftHookPoint {
+                    ifindex: interface.index,
+                    interface: interface.name.clone(),
+                    hook,
+                };
+                hook_points.extend(Hook::of(rule).iter().map(point));
             }
             let bound_to = named(rule, &present).map(|interface| interface.index).collect();
             rules.push(RuleRecord { rule: rule.clone(), xdp: false, counter, bound_to });
         }
-        seats.sort_unstable();
-        seats.dedup();
+        hook_points.sort_unstable();
+        hook_points.dedup();
         let place = known.records.iter().map(|record| record.place + 1).max().unwrap_or(0);
-        Ok(Box::new(PreparedTable { node: node.clone(), known, place, seats, rules, record: None }))
+        Ok(Box::new(PreparedTable { node: node.clone(), known, place, hook_points, rules, record: None }))
     }
 
-    fn sites(&self) -> Result<Vec<Box<dyn Site + '_>>, CutError> {
-        Ok(tables().into_iter().map(|file| Box::new(NftSite { file }) as Box<dyn Site>).collect())
+    fn namespaces(&self) -> Result<Vec<Box<dyn CutNamespace + '_>>, CutError> {
+        Ok(tables()
+            .into_iter()
+            .map(|file| Box::new(NftNamespace { file }) as Box<dyn CutNamespace>)
+            .collect())
     }
 }
 
@@ -267,7 +256,7 @@ struct PreparedTable {
     node: NodePlan,
     known: Known,
     place: u64,
-    seats: Vec<Seat>,
+    hook_points: Vec<NftHookPoint>,
     rules: Vec<RuleRecord>,
     record: Option<NftCutRecord>,
 }
@@ -295,10 +284,10 @@ impl PreparedNode for PreparedTable {
             target: self.node.target.clone(),
             last: stamp.last.as_ref().and_then(namespace_of),
             host: HostId::own(),
-            seats: self.seats.clone(),
+            hook_points: self.hook_points.clone(),
             cut: stamp.record(&self.node.node, std::mem::take(&mut self.rules)),
         };
-        let trial = script::put(&self.known, &record, BootInstant::now()).map_err(&at)?;
+        let trial = script::apply(&self.known, &record, BootInstant::now()).map_err(&at)?;
         within(&self.node.target, || table::check(&trial))?.map_err(&at)?;
         self.record = Some(record);
         Ok(())
@@ -309,14 +298,14 @@ impl PreparedNode for PreparedTable {
         let Some(record) = &self.record else { return Ok(()) };
         // The script is written again, because less time is left of the lease.
         let written = BootInstant::now();
-        let script = script::put(&self.known, record, written).map_err(&at)?;
+        let script = script::apply(&self.known, record, written).map_err(&at)?;
         let run = |script: &str| within(&self.node.target, || table::run(script));
         run(&script)?.map_err(|error| self.unless_overtaken(error)).map_err(&at)?;
         // The lease starts when the kernel accepts it. If this process was stopped before that, the lease would end too
         // late.
         let taken = BootInstant::now();
         if taken.since(written) > AT_ONCE {
-            run(&script::renew(record, taken))?.map_err(&at)?;
+            run(&script::renew_lease(record, taken))?.map_err(&at)?;
         }
         Ok(())
     }
@@ -330,11 +319,11 @@ impl PreparedNode for PreparedTable {
 }
 
 /// A namespace with a table of netsplit's. Each change takes the lock and reads the table again.
-struct NftSite {
+struct NftNamespace {
     file: PathBuf,
 }
 
-impl NftSite {
+impl NftNamespace {
     fn locked<T: Send>(
         &self,
         work: impl FnOnce() -> Result<T, NftError> + Send,
@@ -345,9 +334,28 @@ impl NftSite {
         };
         inside(&self.file, locked).map_err(at(&Target::Local))
     }
+
+    /// Changes the record of a cut if the cut is here, and returns whether it is. `change` returns whether it changed anything.
+    fn change_record(
+        &self,
+        id: &CutId,
+        change: impl FnOnce(&mut NftCutRecord) -> bool + Send,
+    ) -> Result<bool, CutError> {
+        let found = self.locked(|| {
+            let mut known = table::read()?;
+            let Some(record) = known.records.iter_mut().find(|record| record.cut.id == *id) else {
+                return Ok(false);
+            };
+            if change(record) {
+                table::run(&script::write_journal(record)?)?;
+            }
+            Ok(true)
+        })?;
+        Ok(found.unwrap_or(false))
+    }
 }
 
-impl Site for NftSite {
+impl CutNamespace for NftNamespace {
     fn target(&self) -> Option<Target> {
         let known = inside(&self.file, table::read).ok().flatten()?;
         known.records.first().map(|record| record.target.clone())
@@ -355,7 +363,8 @@ impl Site for NftSite {
 
     fn status(&self) -> Result<Vec<CutStatus>, CutError> {
         let cuts = inside(&self.file, || cuts_of(&table::read()?)).map_err(at(&Target::Local))?;
-        Ok(cuts.unwrap_or_default())
+        let cuts = cuts.unwrap_or_default().into_iter();
+        Ok(cuts.map(|cut| cut.seen_from(|| target_of(&self.file))).collect())
     }
 
     fn holds(&self, id: &CutId) -> Result<Held, CutError> {
@@ -368,17 +377,11 @@ impl Site for NftSite {
     }
 
     fn note(&mut self, id: &CutId, probes: &[EdgeProbe]) -> Result<bool, CutError> {
-        let noted = self.locked(|| {
-            let mut known = table::read()?;
-            let Some(record) = known.records.iter_mut().find(|record| record.cut.id == *id) else {
-                return Ok(false);
-            };
-            if record.cut.note(probes) {
-                table::run(&script::file(record)?)?;
-            }
-            Ok(true)
-        })?;
-        Ok(noted.unwrap_or(false))
+        self.change_record(id, |record| record.cut.note(probes))
+    }
+
+    fn keep_without_last(&mut self, id: &CutId) -> Result<(), CutError> {
+        self.change_record(id, |record| record.last.take().is_some()).map(drop)
     }
 
     fn revert(&mut self, id: &CutId) -> Result<Option<CutStatus>, CutError> {
@@ -388,13 +391,13 @@ impl Site for NftSite {
                 return Ok(None);
             };
             let known = known.whole()?;
-            table::run(&script::take(&known, id, BootInstant::now()))?;
+            table::run(&script::remove(&known, id, BootInstant::now()))?;
             Ok(Some(status))
         })?;
         Ok(taken.flatten())
     }
 
-    fn remove(self: Box<Self>) -> Result<(), CutError> {
+    fn clear(self: Box<Self>) -> Result<(), CutError> {
         let clear = || {
             let _lock = lock_if_possible();
             table::run(&script::clear(&families()?))

@@ -14,6 +14,7 @@
 
 mod clause;
 mod enforcer;
+mod error;
 mod lock;
 mod record;
 mod script;
@@ -22,4 +23,4 @@ mod status;
 mod table;
 
 pub use enforcer::Nft;
-pub use table::NftError;
+pub use error::NftError;

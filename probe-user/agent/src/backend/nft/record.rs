@@ -21,7 +21,8 @@ pub(super) struct NftCutRecord {
     #[serde(default, skip_serializing_if = "HostId::is_unknown")]
     pub(super) host: HostId,
     /// The interfaces and hooks at which it applies.
-    pub(super) seats: Vec<Seat>,
+    #[serde(rename = "seats")]
+    pub(super) hook_points: Vec<NftHookPoint>,
     /// The cut itself. A rule's counter is its index in the cut.
     pub(super) cut: CutRecord,
     /// The namespace that gets the cut last, if the cut has several nodes. While the cut is missing there, it is
@@ -31,7 +32,7 @@ pub(super) struct NftCutRecord {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Seat {
+pub(super) struct NftHookPoint {
     pub(super) ifindex: u32,
     pub(super) interface: String,
     pub(super) hook: Hook,
@@ -71,16 +72,16 @@ pub(super) fn sample(id: &str, place: u64, rules: Vec<netsplit_model::policy::Pl
     let record = |(counter, rule)| RuleRecord { rule, xdp: false, counter, bound_to: Vec::new() };
     let rules: Vec<_> = (0..).zip(rules).map(record).collect();
     let hooks = rules.iter().flat_map(|record| Hook::of(&record.rule).iter().copied());
-    let seats = hooks
-        .map(|hook| Seat { ifindex: 7, interface: "eth0".to_owned(), hook })
+    let hook_points = hooks
+        .map(|hook| NftHookPoint { ifindex: 7, interface: "eth0".to_owned(), hook })
         .collect::<std::collections::BTreeSet<_>>();
-    let seats = seats.into_iter().collect();
+    let hook_points = hook_points.into_iter().collect();
     NftCutRecord {
         place,
         target: Target::Netns("pg1".to_owned()),
         last: None,
         host: HostId::UNKNOWN,
-        seats,
+        hook_points,
         cut: CutRecord {
             id: id.parse().unwrap(),
             node: "pg1".to_owned(),

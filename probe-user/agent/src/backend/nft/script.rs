@@ -15,7 +15,7 @@ use std::{collections::BTreeSet, fmt::Write};
 use super::{
     NftError,
     clause::{HOOKS, Hook, clauses, of_later_fragments},
-    record::{NftCutRecord, Seat},
+    record::{NftCutRecord, NftHookPoint},
     shared::{LATER, answer_sets, answers, chain, parse},
 };
 use crate::backend::datapath::RuleRecord;
@@ -64,18 +64,18 @@ pub(super) fn counter(id: &CutId, place: u32) -> String {
 }
 
 /// Puts a cut in force, and removes those that have expired.
-pub(super) fn put(known: &Known, record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
+pub(super) fn apply(known: &Known, record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
     let (over, live): (Vec<_>, Vec<_>) = known.records.iter().partition(|known| known.is_over(now));
     let all: Vec<_> = live.into_iter().chain([record]).collect();
-    let mut text = shared(&all) + &cut(record, now)? + &judges(known, &all) + &seats(known, record);
+    let mut text = shared(&all) + &cut(record, now)? + &judges(known, &all) + &base_chains(known, record);
     for over in over {
-        text += &gone(over);
+        text += &delete_objects(over);
     }
     Ok(text)
 }
 
 /// Replaces a cut's journal, and changes nothing else.
-pub(super) fn file(record: &NftCutRecord) -> Result<String, NftError> {
+pub(super) fn write_journal(record: &NftCutRecord) -> Result<String, NftError> {
     let journal = journal(&record.cut.id);
     let elements = elements(record)?;
     Ok(format!("flush set inet {TABLE} {journal}\nadd element inet {TABLE} {journal} {{ {elements} }}\n"))
@@ -89,7 +89,7 @@ fn elements(record: &NftCutRecord) -> Result<String, NftError> {
 }
 
 /// Removes a cut. Removes the tables, too, if it was the last one.
-pub(super) fn take(known: &Known, id: &CutId, now: BootInstant) -> String {
+pub(super) fn remove(known: &Known, id: &CutId, now: BootInstant) -> String {
     let left: Vec<_> =
         known.records.iter().filter(|record| record.cut.id != *id && !record.is_over(now)).collect();
     if left.is_empty() {
@@ -97,11 +97,11 @@ pub(super) fn take(known: &Known, id: &CutId, now: BootInstant) -> String {
         return clear(&families.into_iter().collect::<Vec<_>>());
     }
     let going = known.records.iter().filter(|record| !left.contains(record));
-    judges(known, &left) + &going.map(gone).collect::<String>()
+    judges(known, &left) + &going.map(delete_objects).collect::<String>()
 }
 
 /// Ends a cut, and changes nothing that it shares with others. The cut's empty chains remain until the tables are removed.
-pub(super) fn empty(known: &Known, record: &NftCutRecord) -> String {
+pub(super) fn clear_cut(known: &Known, record: &NftCutRecord) -> String {
     let prefix = format!("cut_{}_", record.cut.id);
     let own = known.chains.iter().filter(|(_, name)| name.starts_with(&prefix));
     let emptied = |(family, name): &(String, String)| format!("flush chain {family} {TABLE} {name}\n");
@@ -149,7 +149,7 @@ fn shared(all: &[&NftCutRecord]) -> String {
 }
 
 /// Sets the lease again, so that it ends at the cut's deadline.
-pub(super) fn renew(record: &NftCutRecord, now: BootInstant) -> String {
+pub(super) fn renew_lease(record: &NftCutRecord, now: BootInstant) -> String {
     let lease = lease(&record.cut.id);
     let elements = lease_elements(record, now);
     let of = |family| {
@@ -234,7 +234,7 @@ fn judges(known: &Known, all: &[&NftCutRecord]) -> String {
 }
 
 /// Writes the base chains, each with its one rule, even if they were changed by hand.
-fn seats(known: &Known, record: &NftCutRecord) -> String {
+fn base_chains(known: &Known, record: &NftCutRecord) -> String {
     let mut text = String::new();
     let mut add = |hook: Hook, name: String, device: &str| {
         let (family, place) = (
@@ -260,8 +260,8 @@ fn seats(known: &Known, record: &NftCutRecord) -> String {
         let _ = writeln!(text, "add rule {family} {TABLE} {name} goto parse_{}", hook.name());
     };
     add(Hook::Sending, SENDING.to_owned(), "");
-    for seat in record.seats.iter().filter(|seat| seat.hook != Hook::Sending) {
-        add(seat.hook, base_chain(seat), &format!(" device \"{}\"", seat.interface));
+    for point in record.hook_points.iter().filter(|point| point.hook != Hook::Sending) {
+        add(point.hook, base_chain(point), &format!(" device \"{}\"", point.interface));
     }
     text
 }
@@ -270,16 +270,16 @@ fn seats(known: &Known, record: &NftCutRecord) -> String {
 const SENDING: &str = "sending";
 
 /// Returns the name of the base chain at a hook of an interface.
-pub(super) fn base_chain(seat: &Seat) -> String {
-    match seat.hook {
-        Hook::Arriving => format!("arriving_{}", seat.ifindex),
-        Hook::Leaving => format!("leaving_{}", seat.ifindex),
+pub(super) fn base_chain(point: &NftHookPoint) -> String {
+    match point.hook {
+        Hook::Arriving => format!("arriving_{}", point.ifindex),
+        Hook::Leaving => format!("leaving_{}", point.ifindex),
         Hook::Sending => SENDING.to_owned(),
     }
 }
 
 /// Deletes a cut's own objects. Nothing refers to them any more.
-fn gone(record: &NftCutRecord) -> String {
+fn delete_objects(record: &NftCutRecord) -> String {
     let id = &record.cut.id;
     let mut text = String::new();
     let mut families = BTreeSet::from(["inet"]);

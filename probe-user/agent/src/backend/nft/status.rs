@@ -4,10 +4,9 @@ use std::{collections::HashMap, path::PathBuf};
 
 use super::{
     NftError,
-    enforcer::inside,
-    record::{NftCutRecord, Seat},
+    record::{NftCutRecord, NftHookPoint},
     script::{Known, base_chain, counter},
-    table,
+    table::{self, inside},
 };
 use crate::backend::{CounterSum, CounterValues, CutError, Meter, interfaces};
 use netsplit_model::{
@@ -26,9 +25,9 @@ pub(super) fn cuts_of(known: &Known) -> Result<Vec<CutStatus>, NftError> {
     let present = interfaces(None)?;
     let hooks = |record: &NftCutRecord| {
         // A deleted interface has lost its hooks.
-        let here = |seat: &Seat| present.iter().find(|interface| interface.name == seat.interface);
-        let hook = |seat| Some(hook_status(seat, is_in_force(record, seat, here(seat)?.index, known)));
-        record.seats.iter().filter_map(hook).collect()
+        let here = |point: &NftHookPoint| present.iter().find(|interface| interface.name == point.interface);
+        let hook = |point| Some(hook_status(point, is_in_force(record, point, here(point)?.index, known)));
+        record.hook_points.iter().filter_map(hook).collect()
     };
     Ok(known.records.iter().map(|record| cut_status(record, hooks(record), &counters, now)).collect())
 }
@@ -68,18 +67,18 @@ fn cut_status(
 }
 
 /// Returns whether a cut still applies at a hook. Its interface may have been created again with another index.
-fn is_in_force(record: &NftCutRecord, seat: &Seat, ifindex: u32, known: &Known) -> bool {
+fn is_in_force(record: &NftCutRecord, point: &NftHookPoint, ifindex: u32, known: &Known) -> bool {
     // Older kernels delete a chain with its interface, and do not restore it.
-    let hangs = known.chains.contains(&(seat.hook.family().to_owned(), base_chain(seat)));
+    let hangs = known.chains.contains(&(point.hook.family().to_owned(), base_chain(point)));
     // Rules with interfaces refer to them by index.
-    hangs && (ifindex == seat.ifindex || record.cut.rules.iter().all(|rule| rule.bound_to.is_empty()))
+    hangs && (ifindex == point.ifindex || record.cut.rules.iter().all(|rule| rule.bound_to.is_empty()))
 }
 
-fn hook_status(seat: &Seat, in_force: bool) -> HookStatus {
+fn hook_status(point: &NftHookPoint, in_force: bool) -> HookStatus {
     HookStatus {
-        interface: seat.interface.clone(),
-        hook: seat.hook.kind(),
-        mode: seat.hook.family().to_owned(),
+        interface: point.interface.clone(),
+        hook: point.hook.kind(),
+        mode: point.hook.family().to_owned(),
         detached: !in_force,
     }
 }

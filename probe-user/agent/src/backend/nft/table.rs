@@ -5,6 +5,7 @@ use std::{
     fs::File,
     io::{self, Seek, Write},
     os::unix::process::CommandExt,
+    path::Path,
     process::Command,
 };
 
@@ -30,14 +31,29 @@ use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use super::{
+    NftError,
     record::NftCutRecord,
     script::{JOURNAL, Known, TABLE},
 };
 use crate::{
-    backend::{Busy, CounterSum, InterfaceError},
-    host::netlink::ask_of,
+    backend::CounterSum,
+    host::{netlink::ask_of, within_file},
 };
 use netsplit_model::causes::in_a_line;
+
+/// Runs code in the network namespace of a file. Returns `None` if the namespace no longer exists.
+pub(super) fn inside<T: Send>(
+    file: &Path,
+    work: impl FnOnce() -> Result<T, NftError> + Send,
+) -> Result<Option<T>, NftError> {
+    match within_file(file, work) {
+        Ok(done) => done.map(Some),
+        Err(error) => {
+            tracing::debug!(?file, %error, "the namespace was removed at this moment");
+            Ok(None)
+        }
+    }
+}
 
 /// Runs a transaction, as a whole or not at all.
 pub(super) fn run(script: &str) -> Result<(), NftError> {
@@ -191,40 +207,6 @@ pub(super) fn counters() -> Result<HashMap<String, CounterSum>, NftError> {
         sum.bytes += bytes;
     }
     Ok(sums)
-}
-
-#[derive(Debug, thiserror::Error)]
-pub enum NftError {
-    #[error("`nft` is not installed; install the package nftables, or use `--backend tc`")]
-    NotThere(#[source] io::Error),
-    #[error("`nft` cannot be run")]
-    Run(#[source] io::Error),
-    #[error("nft could not {doing}: {said}")]
-    Refused { doing: &'static str, said: String },
-    #[error("the kernel did not list the tables of nftables")]
-    Tables(#[source] io::Error),
-    #[error("nft's list cannot be read")]
-    List(#[source] serde_json::Error),
-    #[error("the network namespace cannot be locked")]
-    Lock(#[source] io::Error),
-    #[error(transparent)]
-    Busy(#[from] Busy),
-    #[error(
-        "another command, such as `netsplit revert --all`, changed the namespace's rules meanwhile; try \
-        again"
-    )]
-    Overtaken(#[source] Box<NftError>),
-    #[error(transparent)]
-    Interface(#[from] InterfaceError),
-    #[error("the journal of a cut has an unknown format")]
-    Journal(#[source] serde_json::Error),
-    #[error("the journal of a cut lacks a piece")]
-    JournalPieces,
-    #[error(
-        "another version of netsplit has cuts in this namespace, and a change would end them; end them with \
-         that version, or with `netsplit revert --all`"
-    )]
-    Strangers,
 }
 
 /// `NFNL_SUBSYS_NFTABLES` and `NFT_MSG_GETTABLE` (`linux/netfilter/nfnetlink.h`, `nf_tables.h`).

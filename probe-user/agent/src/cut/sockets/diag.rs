@@ -16,7 +16,28 @@ use netlink_packet_sock_diag::{
 };
 use netlink_sys::{Socket, SocketAddr as NetlinkAddress, protocols::NETLINK_SOCK_DIAG};
 
-use super::{SocketError, route::RouteQuery};
+use super::route::RouteQuery;
+use crate::backend::InterfaceError;
+
+/// Why sockets could not be closed.
+#[derive(Debug, thiserror::Error)]
+pub enum SocketError {
+    /// The kernel was built without support for it.
+    #[error(
+        "this kernel cannot close the sockets of other processes: it needs CONFIG_INET_DIAG, \
+         CONFIG_INET_TCP_DIAG and CONFIG_INET_DIAG_DESTROY"
+    )]
+    Lacking,
+    /// The kernel returned an error.
+    #[error("the kernel's socket diagnostics failed (sock_diag(7))")]
+    Diag(#[from] io::Error),
+    /// The kernel's answer cannot be decoded.
+    #[error("the answer of the kernel's socket diagnostics cannot be read")]
+    Nonsense(#[from] netlink_packet_core::DecodeError),
+    /// The routes could not be read.
+    #[error("the routes of the open sockets could not be read")]
+    Route(#[from] InterfaceError),
+}
 
 /// A TCP socket of a connection.
 #[derive(Clone, Debug)]
@@ -30,7 +51,7 @@ impl TcpSocket {
     /// Returns the socket of a response, if there is something to close.
     ///
     /// A socket that its application has already closed is left to the kernel: no process holds it, and before Linux
-    /// 6.12 such a socket stayed for ever if it was destroyed in `FIN_WAIT1`.
+    /// 6.12 such a socket stayed forever if it was destroyed in `FIN_WAIT1`.
     fn of(response: &InetResponse) -> Option<Self> {
         let InetResponse { header, .. } = response;
         // A connection that is not accepted yet has no inode, but an application will get it.

@@ -16,37 +16,18 @@ mod route;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, io};
+use std::collections::BTreeMap;
 
 use super::CutError;
-use crate::{backend::InterfaceError, host::within};
+use crate::host::within;
 use connection::{Closers, Connection};
+pub use diag::SocketError;
 use diag::{Diag, TcpSocket};
 use netsplit_model::policy::{NodePlan, PlannedRule};
 
 /// The maximum number of passes over all sockets. A connection that was still being opened during one pass appears in
 /// the next.
 const LOOKS: usize = 4;
-
-/// Why sockets could not be closed.
-#[derive(Debug, thiserror::Error)]
-pub enum SocketError {
-    /// The kernel was built without support for it.
-    #[error(
-        "this kernel cannot close the sockets of other processes: it needs CONFIG_INET_DIAG, \
-         CONFIG_INET_TCP_DIAG and CONFIG_INET_DIAG_DESTROY"
-    )]
-    Lacking,
-    /// The kernel returned an error.
-    #[error("the kernel's socket diagnostics failed (sock_diag(7))")]
-    Diag(#[from] io::Error),
-    /// The kernel's answer cannot be decoded.
-    #[error("the answer of the kernel's socket diagnostics cannot be read")]
-    Nonsense(#[from] netlink_packet_core::DecodeError),
-    /// The routes could not be read.
-    #[error("the routes of the open sockets could not be read")]
-    Route(#[from] InterfaceError),
-}
 
 /// Returns the first rule that closes sockets.
 fn closer(node: &NodePlan) -> Option<&PlannedRule> {

@@ -5,12 +5,15 @@
 
 use std::{
     fmt,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use reqwest::Client;
+use reqwest::{Client, RequestBuilder, Response, StatusCode};
 use serde::{
     Deserialize, Deserializer,
     de::{DeserializeOwned, Error as _},
@@ -18,14 +21,20 @@ use serde::{
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use crate::{access::Access, observe::CONNECT_TIMEOUT};
+use crate::access::Access;
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Login},
     lock,
 };
 
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Longer in tests, because other tests use the processor at the same time.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 1 });
+
+/// etcd hashes the password for each login, which takes a busy machine longer than any other answer.
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The most bytes of an unfinished frame that are kept. Patroni's values have some hundred bytes.
 const LONGEST_FRAME: usize = 4 * 1024 * 1024;
@@ -35,23 +44,24 @@ const LONGEST_FRAME: usize = 4 * 1024 * 1024;
 pub(crate) struct Gateway {
     http: Client,
     endpoint: String,
-    session: Option<Arc<AuthSession>>,
-}
-
-/// A login, and the token that etcd returned for it. The token expires after some minutes without a request.
-#[derive(Debug)]
-struct AuthSession {
-    login: Login,
-    token: Mutex<Option<String>>,
+    /// Whether its paths begin with `/v3beta`, as in etcd 3.3, and not with `/v3`.
+    is_beta: Arc<AtomicBool>,
+    login: Option<Login>,
+    /// Shared with the other endpoints. It expires after some minutes without a request.
+    token: Arc<Mutex<Option<String>>>,
+    /// Locked during a login at this endpoint, so that requests side by side wait for one token.
+    logging_in: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// Returns every endpoint that the inventory names.
 pub(crate) fn gateways(inventory: &Inventory, access: &Access) -> Result<Vec<Gateway>, reqwest::Error> {
     // A kept connection would hang where a new one is refused.
     let http = access.etcd_client().pool_max_idle_per_host(0).connect_timeout(CONNECT_TIMEOUT).build()?;
-    let session =
-        access.etcd_login.clone().map(|login| Arc::new(AuthSession { login, token: Mutex::default() }));
-    let gateway = |endpoint| Gateway { session: session.clone(), ..Gateway::new(&http, endpoint) };
+    let gateway = |endpoint| Gateway {
+        login: access.etcd_login.clone(),
+        token: access.etcd_token.clone(),
+        ..Gateway::new(&http, endpoint)
+    };
     Ok(inventory.etcd.endpoints.iter().map(|endpoint| gateway(endpoint)).collect())
 }
 
@@ -79,92 +89,122 @@ impl Gateway {
 
     /// Returns all members.
     pub(crate) async fn members(&self) -> Result<Vec<EtcdMember>, Unanswered> {
-        let MemberList { members } = self.ask("/v3/cluster/member/list", &json!({})).await?;
+        let MemberList { members } = self.ask("/cluster/member/list", &json!({})).await?;
         Ok(members)
     }
 
     /// Returns the remaining time of a lease. The request does not renew it.
     pub(super) async fn lease(&self, id: i64) -> Result<LeaseAnswer, Unanswered> {
-        self.ask("/v3/lease/timetolive", &json!({ "ID": id.to_string() })).await
+        // All versions have this path. etcd 3.3 has no shorter one.
+        self.ask("/kv/lease/timetolive", &json!({ "ID": id.to_string() })).await
     }
 
     pub(crate) fn new(http: &Client, endpoint: &str) -> Self {
-        Self { http: http.clone(), endpoint: endpoint.trim_end_matches('/').to_owned(), session: None }
+        Self {
+            http: http.clone(),
+            endpoint: endpoint.trim_end_matches('/').to_owned(),
+            is_beta: Arc::default(),
+            login: None,
+            token: Arc::default(),
+            logging_in: Arc::default(),
+        }
     }
 
     /// Returns the keys from `first` up to `end`, without `end`, as the quorum has them.
     pub(super) async fn range(&self, first: &str, end: &str) -> Result<Range, Unanswered> {
         let request = json!({ "key": STANDARD.encode(first), "range_end": STANDARD.encode(end) });
-        self.ask("/v3/kv/range", &request).await
+        self.ask("/kv/range", &request).await
     }
 
+    /// Sends a request. If this etcd does not have the path, tries that of the other versions. If etcd refuses the request because of a
+    /// missing or old token, logs in and sends it again.
     async fn ask<T: DeserializeOwned>(&self, path: &str, request: &Value) -> Result<T, Unanswered> {
-        let answer = async {
-            let response = self.post(path, request).await?;
-            response.bytes().await.map_err(|error| self.unanswered(&in_a_line(&error)))
-        };
-        let body =
-            timeout(ANSWER_TIMEOUT, answer).await.map_err(|_| self.unanswered("no answer in time"))??;
-        serde_json::from_slice(&body).map_err(|error| self.unanswered(&error.to_string()))
+        let send = |token| self.post(path, request, token).timeout(ANSWER_TIMEOUT).send();
+        let (token, is_beta) = (self.token(), self.is_beta.load(Relaxed));
+        let mut answer = send(token.clone()).await;
+        if answer.as_ref().is_ok_and(|answer| answer.status() == StatusCode::NOT_FOUND) {
+            self.is_beta.store(!is_beta, Relaxed);
+            answer = send(token.clone()).await;
+        }
+        if let (Some(login), Ok(refusal)) = (&self.login, &answer)
+            && is_about_login(refusal.status())
+        {
+            let login = timeout(LOGIN_TIMEOUT, self.log_in(login, token));
+            login.await.map_err(|_| self.unanswered("no answer to the login in time"))??;
+            answer = send(self.token()).await;
+        }
+        self.read(answer).await
     }
 
-    /// Watches the keys from `first` up to `end` for every change since `revision`, including that one.
+    /// Watches the keys from `first` up to `end` for every change since `revision`, including that one. Does not log in, so
+    /// read the range first: that renews an old token, and finds the paths of this etcd.
     pub(super) async fn watch(&self, first: &str, end: &str, revision: i64) -> Result<Changes, Unanswered> {
         let request = json!({ "create_request": {
             "key": STANDARD.encode(first),
             "range_end": STANDARD.encode(end),
             "start_revision": revision.to_string(),
         } });
-        let response = timeout(ANSWER_TIMEOUT, self.post("/v3/watch", &request))
+        let request = self.post("/watch", &request, self.token());
+        let response = timeout(ANSWER_TIMEOUT, async { self.accepted(request.send().await).await })
             .await
             .map_err(|_| self.unanswered("no watch in time"))??;
         Ok(Changes { gateway: self.clone(), response, frames: Frames::default() })
     }
 
-    async fn post(&self, path: &str, body: &Value) -> Result<reqwest::Response, Unanswered> {
-        let mut request = self.http.post(format!("{}{path}", self.endpoint)).json(body);
-        if let Some(session) = &self.session {
-            request = request.header("authorization", self.token(session).await?);
+    fn post(&self, path: &str, body: &Value, token: Option<String>) -> RequestBuilder {
+        let version = if self.is_beta.load(Relaxed) { "v3beta" } else { "v3" };
+        let request = self.http.post(format!("{}/{version}{path}", self.endpoint)).json(body);
+        match token {
+            Some(token) => request.header("authorization", token),
+            None => request,
         }
-        let answer = request.send().await.map_err(|error| self.failed(error))?;
-        if answer.status().is_success() {
+    }
+
+    /// Returns an answer, or etcd's own error message if it refuses the request.
+    async fn accepted(&self, answer: reqwest::Result<Response>) -> Result<Response, Unanswered> {
+        let answer = answer.map_err(|error| self.failed(error))?;
+        let status = answer.status();
+        if status.is_success() {
             return Ok(answer);
         }
-        // The next request logs in again.
-        if let Some(session) = &self.session {
-            session.token().take();
-        }
-        Err(self.refused(answer).await)
-    }
-
-    /// Returns etcd's own error message for a request that it refuses.
-    async fn refused(&self, answer: reqwest::Response) -> Unanswered {
-        let status = answer.status();
         let body: Value = answer.json().await.unwrap_or_default();
-        self.unanswered(body["error"].as_str().unwrap_or(&status.to_string()))
+        // Since version 3.6, etcd has only `message`.
+        let why = body["error"].as_str().or(body["message"].as_str());
+        Err(self.unanswered(why.unwrap_or(&status.to_string())))
     }
 
-    async fn token(&self, session: &AuthSession) -> Result<String, Unanswered> {
+    async fn read<T: DeserializeOwned>(&self, answer: reqwest::Result<Response>) -> Result<T, Unanswered> {
+        self.accepted(answer).await?.json().await.map_err(|error| self.failed(error))
+    }
+
+    fn token(&self) -> Option<String> {
+        lock(&self.token).clone()
+    }
+
+    /// Replaces the token that etcd refused, unless another request has already done so.
+    async fn log_in(
+        &self,
+        Login { user, password }: &Login,
+        refused: Option<String>,
+    ) -> Result<(), Unanswered> {
         #[derive(Deserialize)]
         struct Authenticated {
             token: String,
         }
-        if let Some(token) = session.token().clone() {
-            return Ok(token);
+        let _one_at_a_time = self.logging_in.lock().await;
+        if self.token() == refused {
+            let request = json!({ "name": user, "password": password });
+            let answer = self.post("/auth/authenticate", &request, None).send().await;
+            let Authenticated { token } = self.read(answer).await?;
+            *lock(&self.token) = Some(token);
         }
-        let Login { user, password } = &session.login;
-        let request = self.http.post(format!("{}/v3/auth/authenticate", self.endpoint));
-        let answer = request.json(&json!({ "name": user, "password": password })).send().await;
-        let answer = answer.map_err(|error| self.failed(error))?;
-        if !answer.status().is_success() {
-            return Err(self.refused(answer).await);
-        }
-        let Authenticated { token } = answer.json().await.map_err(|error| self.failed(error))?;
-        *session.token() = Some(token.clone());
-        Ok(token)
+        Ok(())
     }
 
     fn failed(&self, error: reqwest::Error) -> Unanswered {
+        if error.is_timeout() {
+            return self.unanswered("no answer in time");
+        }
         self.unanswered(&in_a_line(&error.without_url()))
     }
 
@@ -173,16 +213,16 @@ impl Gateway {
     }
 }
 
-impl AuthSession {
-    fn token(&self) -> MutexGuard<'_, Option<String>> {
-        lock(&self.token)
-    }
+/// Returns whether etcd answers so if the token is missing, unknown, or older than the last change of a user. Some versions answer 500 to
+/// an old token.
+fn is_about_login(status: StatusCode) -> bool {
+    matches!(status, StatusCode::BAD_REQUEST | StatusCode::UNAUTHORIZED | StatusCode::INTERNAL_SERVER_ERROR)
 }
 
 /// A running watch.
 pub(super) struct Changes {
     gateway: Gateway,
-    response: reqwest::Response,
+    response: Response,
     frames: Frames,
 }
 
@@ -192,7 +232,7 @@ impl Changes {
         loop {
             let chunk = self.response.chunk().await;
             let chunk = chunk
-                .map_err(|error| self.gateway.unanswered(&in_a_line(&error.without_url())))?
+                .map_err(|error| self.gateway.failed(error))?
                 .ok_or_else(|| self.gateway.unanswered("the watch ended"))?;
             let frames =
                 self.frames.split(&chunk).map_err(|error| self.gateway.unanswered(&error.to_string()))?;
@@ -342,9 +382,20 @@ fn text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> 
 
 #[cfg(test)]
 mod tests {
+    use std::{
+        sync::atomic::{AtomicU64, Ordering::SeqCst},
+        thread,
+    };
+
     use proptest::prelude::*;
+    use tokio::time::sleep;
 
     use super::*;
+    use crate::observe::{Roster, fakes};
+    use netsplit_model::{
+        cluster::{EtcdEndpoints, Timings},
+        policy::Roles,
+    };
 
     const STREAM: &str = concat!(
         r#"{"result":{"header":{"cluster_id":"14841639068965178418","member_id":"10276657743932975437","#,
@@ -421,5 +472,125 @@ mod tests {
         );
         assert!(serde_json::from_str::<Range>(r#"{"header":{"revision":"1"}}"#).unwrap().kvs.is_empty());
         assert!(serde_json::from_str::<Range>(r#"{"error":"etcdserver: request timed out"}"#).is_err());
+    }
+
+    const NO_KEYS: &str = r#"{"header":{"revision":"4"}}"#;
+
+    /// Starts an etcd that accepts only the token of its last login, and answers with the status `refusal` to all other requests.
+    /// All its paths begin with `prefix`. Returns its endpoint.
+    fn etcd_with_users(
+        prefix: &'static str,
+        logins: &Arc<AtomicU64>,
+        login_takes: Duration,
+        refusal: u16,
+    ) -> String {
+        let logins = logins.clone();
+        fakes::gateway(move |path, token| {
+            let Some(path) = path.strip_prefix(prefix) else {
+                return (404, "404 page not found".to_owned());
+            };
+            if path == "auth/authenticate" {
+                let login = logins.fetch_add(1, SeqCst) + 1;
+                thread::sleep(login_takes);
+                (200, format!(r#"{{"token":"token-{login}"}}"#))
+            } else if token == format!("token-{}", logins.load(SeqCst)) {
+                (200, NO_KEYS.to_owned())
+            } else {
+                (refusal, r#"{"error":"etcdserver: invalid auth token"}"#.to_owned())
+            }
+        })
+    }
+
+    fn with_login(endpoints: &[&str]) -> (Inventory, Access) {
+        let login = Login { user: "root".to_owned(), password: "secret".to_owned() };
+        let endpoints = endpoints.iter().map(|&endpoint| endpoint.to_owned()).collect();
+        let inventory = Inventory {
+            etcd: EtcdEndpoints { login: Some(login), ..EtcdEndpoints::at(endpoints) },
+            ..Inventory::new("lab", Timings::DEFAULT, Vec::new())
+        };
+        let access = Access::of(&inventory);
+        (inventory, access)
+    }
+
+    fn gateway_with_login(endpoint: &str) -> Gateway {
+        let (inventory, access) = with_login(&[endpoint]);
+        gateways(&inventory, &access).unwrap().remove(0)
+    }
+
+    #[tokio::test]
+    async fn one_slow_login_is_enough_for_all_requests() {
+        let logins = Arc::default();
+        let slow = ANSWER_TIMEOUT + Duration::from_millis(200);
+        let (inventory, access) = with_login(&[&etcd_with_users("/v3/", &logins, slow, 400)]);
+        let gateway = || gateways(&inventory, &access).unwrap().remove(0);
+        let (observer, client) = (gateway(), gateway());
+        assert_eq!(tokio::join!(observer.value("a"), observer.value("b")), (Ok(None), Ok(None)));
+        assert_eq!(client.value("c").await, Ok(None));
+        assert_eq!(logins.load(SeqCst), 1);
+    }
+
+    #[tokio::test]
+    async fn only_a_refusal_about_the_login_renews_the_token() {
+        for (prefix, refusal, renews) in [
+            ("/v3/", 400, true),
+            ("/v3/", 401, true),
+            ("/v3/", 500, true),
+            ("/v3/", 408, false),
+            ("/v3/", 503, false),
+            // etcd 3.3.
+            ("/v3beta/", 400, true),
+        ] {
+            let logins = Arc::default();
+            let etcd = gateway_with_login(&etcd_with_users(prefix, &logins, Duration::ZERO, refusal));
+            for _ in 0..2 {
+                assert_eq!(etcd.value("a").await.is_ok(), renews, "{prefix} {refusal}");
+                assert_eq!(etcd.watch("a", "b", 5).await.is_ok(), renews, "{prefix} {refusal}");
+                // Another program logs in, so this etcd refuses the token from now on.
+                logins.fetch_add(1, SeqCst);
+            }
+            assert_eq!(logins.load(SeqCst), if renews { 4 } else { 2 }, "{prefix} {refusal}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_login_that_hangs_does_not_delay_other_endpoints() {
+        let hanging = Arc::default();
+        let hangs = etcd_with_users("/v3/", &hanging, Duration::from_secs(20), 401);
+        // It counts its logins from another number, so each endpoint refuses the tokens of the other.
+        let healthy = etcd_with_users("/v3/", &Arc::new(AtomicU64::new(6)), Duration::ZERO, 401);
+        let (inventory, access) = with_login(&[&hangs, &healthy]);
+        let gateways = gateways(&inventory, &access).unwrap();
+        let roster = Roster::new(&inventory, &access).unwrap();
+        let during_login = async {
+            while hanging.load(SeqCst) == 0 {
+                sleep(Duration::from_millis(5)).await;
+            }
+            (gateways[1].value("a").await, roster.roles().await)
+        };
+        tokio::select! {
+            answer = gateways[0].value("a") => panic!("{answer:?}"),
+            answers = during_login => assert_eq!(answers, (Ok(None), Ok(Roles::default()))),
+        }
+    }
+
+    #[tokio::test]
+    async fn etcd_without_authentication_is_read_without_a_token() {
+        let etcd = fakes::gateway(|path, token| match (path, token) {
+            ("/v3/kv/range", "") => (200, NO_KEYS.to_owned()),
+            _ => (400, r#"{"error":"etcdserver: authentication is not enabled"}"#.to_owned()),
+        });
+        assert_eq!(gateway_with_login(&etcd).value("a").await, Ok(None));
+    }
+
+    #[tokio::test]
+    async fn a_refused_login_is_explained_in_the_words_of_etcd() {
+        for field in ["error", "message"] {
+            let etcd = fakes::gateway(move |path, _| match path {
+                "/v3/auth/authenticate" => (400, format!(r#"{{"{field}":"wrong password","code":3}}"#)),
+                _ => (400, format!(r#"{{"{field}":"no user","code":3}}"#)),
+            });
+            let answer = gateway_with_login(&etcd).value("a").await;
+            assert_eq!(answer, Err(Unanswered(format!("{etcd}: wrong password"))));
+        }
     }
 }

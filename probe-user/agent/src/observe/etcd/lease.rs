@@ -35,7 +35,7 @@ impl Lease {
         Self { gateways, key: KeySpace::new(inventory).leader(), left: reporter.optional(None, Source::Etcd) }
     }
 
-    /// Reads the lease for ever. The endpoint that answered last is asked first.
+    /// Reads the lease forever. The endpoint that answered last is asked first.
     pub(in crate::observe) async fn run(mut self) {
         let mut gateways = self.gateways;
         poll(PERIOD, async || {

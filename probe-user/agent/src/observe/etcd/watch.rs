@@ -64,7 +64,7 @@ impl Keys {
         let mut silent = Vec::new();
         for gateway in gateways.iter().cycle() {
             match self.follow(gateway).await {
-                Ok(Ended(why)) => {
+                Ok(WatchEnd(why)) => {
                     tracing::debug!(why, "the watch of etcd ended, and starts again");
                     silent.clear();
                 }
@@ -81,7 +81,7 @@ impl Keys {
 
     /// Reports the state and the changes from one endpoint until it stops answering. Returns an error if it never
     /// answered.
-    async fn follow(&mut self, gateway: &Gateway) -> Result<Ended, Unanswered> {
+    async fn follow(&mut self, gateway: &Gateway) -> Result<WatchEnd, Unanswered> {
         let (first, end) = self.space.bounds();
         let range = gateway.range(&first, &end).await?;
         self.reachable.saw(EtcdState::Reachable);
@@ -98,26 +98,26 @@ impl Keys {
         })
     }
 
-    async fn listen(&mut self, gateway: &Gateway) -> Ended {
+    async fn listen(&mut self, gateway: &Gateway) -> WatchEnd {
         let (first, end) = self.space.bounds();
         let mut changes = match gateway.watch(&first, &end, self.reported.unwrap_or_default() + 1).await {
             Ok(changes) => changes,
-            Err(Unanswered(why)) => return Ended(why),
+            Err(Unanswered(why)) => return WatchEnd(why),
         };
         loop {
             let frames = match changes.next().await {
                 Ok(frames) => frames,
-                Err(Unanswered(why)) => return Ended(why),
+                Err(Unanswered(why)) => return WatchEnd(why),
             };
             for frame in frames {
                 match frame {
                     Frame::Result(answer) => {
                         self.tell(&answer);
                         if answer.canceled {
-                            return Ended(format!("cancelled: {}", answer.cancel_reason));
+                            return WatchEnd(format!("cancelled: {}", answer.cancel_reason));
                         }
                     }
-                    Frame::Error(error) => return Ended(error.message),
+                    Frame::Error(error) => return WatchEnd(error.message),
                 }
             }
         }
@@ -196,15 +196,15 @@ impl Keys {
 }
 
 /// The reason why a running watch ended.
-struct Ended(String);
+struct WatchEnd(String);
 
 /// Returns when the endpoint no longer belongs to a quorum.
-async fn quorum_lost(gateway: &Gateway, space: &KeySpace) -> Ended {
+async fn quorum_lost(gateway: &Gateway, space: &KeySpace) -> WatchEnd {
     let leader = space.leader();
     loop {
         sleep(PROOF_PERIOD).await;
         if let Err(Unanswered(why)) = gateway.value(&leader).await {
-            return Ended(why);
+            return WatchEnd(why);
         }
     }
 }

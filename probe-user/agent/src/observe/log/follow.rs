@@ -30,26 +30,26 @@ const PERIOD: Duration = Duration::from_millis(250);
 const MOST: u64 = 1024 * 1024;
 
 /// One node's log.
-pub(in crate::observe) struct Log {
+pub(in crate::observe) struct NodeLog {
     node: String,
-    source: Source,
+    source: LogSource,
     entries: Entries,
     trouble: Subject<Trouble>,
     reporter: Reporter,
 }
 
 /// Reads every log repeatedly. A read from the page cache takes microseconds, so one task is enough.
-pub(in crate::observe) async fn follow(logs: &mut [Log]) {
-    poll(PERIOD, async || logs.iter_mut().for_each(Log::look)).await;
+pub(in crate::observe) async fn follow(logs: &mut [NodeLog]) {
+    poll(PERIOD, async || logs.iter_mut().for_each(NodeLog::look)).await;
 }
 
-impl Log {
+impl NodeLog {
     /// Follows the log from its current end. Returns `None` if the inventory names no log. An empty entry shows that netsplit can read the
     /// log, because a healthy Patroni may log nothing for hours.
     pub(in crate::observe) fn new(reporter: &Reporter, node: &Node) -> Option<Self> {
         let mut trouble = reporter.trouble(Some(&node.name), events::Source::Log);
         let (source, readable) = match node.patroni_log.clone()? {
-            cluster::Log::File(path) => {
+            cluster::LogLocation::File(path) => {
                 let target = node.transport.clone();
                 let there = path_on(&target, &path).unwrap_or_default();
                 if !there.exists() {
@@ -57,11 +57,11 @@ impl Log {
                 }
                 let file = Followed::from_the_end(&there);
                 let readable = file.open.is_some();
-                (Source::File { target, path, file }, readable)
+                (LogSource::File { target, path, file }, readable)
             }
-            cluster::Log::Journal(unit) => {
+            cluster::LogLocation::Journal(unit) => {
                 let readable = journal_has(&unit).unwrap_or_default();
-                (Source::Journal(Journal { unit, reader: None }), readable)
+                (LogSource::Journal(JournalReader { unit, reader: None }), readable)
             }
         };
         if readable {
@@ -116,17 +116,17 @@ pub(crate) fn journal_has(unit: &str) -> io::Result<bool> {
 }
 
 /// Where a log is read.
-enum Source {
+enum LogSource {
     File {
         target: Target,
         /// The file's path on the node.
         path: PathBuf,
         file: Followed,
     },
-    Journal(Journal),
+    Journal(JournalReader),
 }
 
-impl Source {
+impl LogSource {
     fn read(&mut self) -> io::Result<Vec<u8>> {
         match self {
             Self::File { target, path, file } => {
@@ -141,7 +141,7 @@ impl Source {
     }
 }
 
-impl fmt::Display for Source {
+impl fmt::Display for LogSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File { path, .. } => path.display().fmt(f),
@@ -151,12 +151,12 @@ impl fmt::Display for Source {
 }
 
 /// The messages of a unit, from now on. `journalctl` reads them: the journal's files have no stable format for others.
-struct Journal {
+struct JournalReader {
     unit: String,
     reader: Option<Child>,
 }
 
-impl Journal {
+impl JournalReader {
     fn read(&mut self) -> io::Result<Vec<u8>> {
         if self.reader.is_none() {
             let mut command = Command::new("journalctl");
@@ -192,7 +192,7 @@ impl Journal {
     }
 }
 
-impl Drop for Journal {
+impl Drop for JournalReader {
     fn drop(&mut self) {
         self.stop();
     }
@@ -284,10 +284,10 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("patroni.log");
         let mut node = Node::new("pg1", Target::Local, [10, 0, 0, 1].into());
-        node.patroni_log = Some(cluster::Log::File(path.clone()));
+        node.patroni_log = Some(cluster::LogLocation::File(path.clone()));
         let new_entries = || {
             let (sender, events) = mpsc::channel();
-            assert!(Log::new(&Reporter::new(EventSink::new(sender)), &node).is_some());
+            assert!(NodeLog::new(&Reporter::new(EventSink::new(sender)), &node).is_some());
             events.try_iter().filter_map(|event| event.after::<LogEntry>().cloned()).collect::<Vec<_>>()
         };
         assert!(new_entries().is_empty(), "it is not there");

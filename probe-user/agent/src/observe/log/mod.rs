@@ -9,4 +9,4 @@ mod entries;
 mod follow;
 
 pub(crate) use follow::journal_has;
-pub(super) use follow::{Log, follow};
+pub(super) use follow::{NodeLog, follow};

@@ -15,5 +15,5 @@ mod round;
 mod socket;
 
 pub use prover::Prover;
-pub use round::{Hosts, ThisMachine, probe_edges};
+pub use round::{ProbeHosts, ThisMachine, probe_edges};
 pub use socket::PATIENCE;

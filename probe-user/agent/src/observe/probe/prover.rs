@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::round::{Hosts, probe_edges};
+use super::round::{ProbeHosts, probe_edges};
 use netsplit_model::{
     cut::CutId,
     events::{EdgeProbe, Event, EventSink, Source},
@@ -27,7 +27,7 @@ const GLANCE: Duration = Duration::from_millis(50);
 const PERIOD: Duration = Duration::from_secs(30);
 
 /// A thread that probes the edges of a cut until this is dropped: once as soon as its rules were hit, and then every
-/// half minute. Dropping it waits for the end of a running round, so that the round still meets the cut.
+/// half minute while the cut is in force. Dropping it waits for the end of a running round, so that the round still meets the cut.
 #[derive(Debug)]
 pub struct Prover {
     stop: Option<Sender<()>>,
@@ -36,23 +36,34 @@ pub struct Prover {
 
 impl Prover {
     /// Starts the thread.
-    pub fn start(hosts: Arc<dyn Hosts>, cut: CutId, edges: Vec<PlannedEdge>, sink: EventSink) -> Self {
+    pub fn start(hosts: Arc<dyn ProbeHosts>, cut: CutId, edges: Vec<PlannedEdge>, sink: EventSink) -> Self {
         let (stop, stopped) = mpsc::channel::<()>();
         let thread = thread::spawn(move || {
             wait_for_others(&*hosts, &cut, &edges, &stopped);
             let mut reported: Vec<EdgeProbe> = Vec::new();
             loop {
-                // At least once, even if the cut ends immediately: otherwise nothing would prove it.
-                let round = probe_edges(&*hosts, &cut, &edges);
-                let news: Vec<_> =
-                    round.into_iter().filter(|probe| tell(&sink, &mut reported, probe)).collect();
-                hosts.note(&cut, news);
+                // After its lease, a cut has no rule that can be hit.
+                if !hosts.count(&cut, Vec::new()).hits.is_empty() {
+                    let round = probe_edges(&*hosts, &cut, &edges);
+                    let news: Vec<_> =
+                        round.into_iter().filter(|probe| tell(&sink, &mut reported, probe)).collect();
+                    hosts.note(&cut, news);
+                }
                 if stopped.recv_timeout(PERIOD) != Err(RecvTimeoutError::Timeout) {
                     break;
                 }
             }
         });
         Self { stop: Some(stop), thread: Some(thread) }
+    }
+
+    /// Asks the thread to end after the running round, and waits for that, but no longer than `patience`.
+    pub fn stop(&mut self, patience: Duration) {
+        drop(self.stop.take());
+        let end = Instant::now() + patience;
+        while self.thread.as_ref().is_some_and(|thread| !thread.is_finished()) && Instant::now() < end {
+            thread::sleep(GLANCE);
+        }
     }
 }
 
@@ -67,7 +78,7 @@ impl Drop for Prover {
     }
 }
 
-fn wait_for_others(hosts: &dyn Hosts, cut: &CutId, edges: &[PlannedEdge], stopped: &Receiver<()>) {
+fn wait_for_others(hosts: &dyn ProbeHosts, cut: &CutId, edges: &[PlannedEdge], stopped: &Receiver<()>) {
     let deadline = Instant::now() + COURTESY;
     let hit = |edge: &PlannedEdge, hits: &[RuleHits]| {
         let by = edge.probe.as_ref().map(|planned| &planned.by);

@@ -1,6 +1,6 @@
 //! One round: a probe on each edge, and the rules' counters before and after.
 
-use std::{collections::HashMap, thread};
+use std::collections::HashMap;
 
 use probe_ebpf::abi::LOOPBACK_IFINDEX;
 
@@ -28,7 +28,7 @@ const AT_ONCE: usize = 32;
 const MOST: usize = 256;
 
 /// The hosts of a cut: probes start on the peers, and the counters are on the nodes.
-pub trait Hosts: Send + Sync {
+pub trait ProbeHosts: Send + Sync {
     /// Reads the cut's counters, and looks whether these servers have a link.
     fn count(&self, cut: &CutId, servers: Vec<Target>) -> Counted;
 
@@ -43,34 +43,22 @@ pub trait Hosts: Send + Sync {
 #[derive(Clone, Copy, Debug)]
 pub struct ThisMachine;
 
-impl Hosts for ThisMachine {
+impl ProbeHosts for ThisMachine {
     fn count(&self, cut: &CutId, servers: Vec<Target>) -> Counted {
         let parts = parts_of(cut).unwrap_or_else(|error| {
             tracing::warn!(error = in_a_line(&error), "the counters of {cut} cannot be read");
             Vec::new()
         });
-        let hits = parts.into_iter().flat_map(|part| {
-            let node = part.node;
-            part.rules.into_iter().map(move |rule| RuleHits {
-                rule: RuleId { node: node.clone(), rule: rule.rule.origin },
-                packets: rule.packets,
-            })
-        });
+        // After its lease, a cut proves nothing, and the kernel keeps its counters until the next command.
+        let in_force = parts.iter().filter(|part| !part.expired);
+        let hits = in_force.flat_map(|part| part.rules.iter().map(|rule| rule.hits_on(&part.node)));
         Counted { hits: hits.collect(), without_link: servers.into_iter().filter(lacks_link).collect() }
     }
 
     fn probe(&self, probes: Vec<PlannedProbe>) -> Vec<ProbeMet> {
-        thread::scope(|scope| {
-            let probes: Vec<_> = probes
-                .iter()
-                .map(|planned| scope.spawn(|| within(&planned.from, || probe(planned))))
-                .collect();
-            let ended = probes.into_iter().map(|probe| match probe.join() {
-                Ok(Ok(met)) => met,
-                Ok(Err(error)) => ProbeMet::Failed(error.to_string()),
-                Err(panic) => std::panic::resume_unwind(panic),
-            });
-            ended.collect()
+        netsplit_model::at_once(&probes, |planned| {
+            within(&planned.from, || probe(planned))
+                .unwrap_or_else(|error| ProbeMet::Failed(error.to_string()))
         })
     }
 
@@ -91,13 +79,13 @@ fn lacks_link(server: &Target) -> bool {
 }
 
 /// Probes each edge that can be probed, and returns the results.
-pub fn probe_edges(hosts: &dyn Hosts, cut: &CutId, edges: &[PlannedEdge]) -> Vec<EdgeProbe> {
+pub fn probe_edges(hosts: &dyn ProbeHosts, cut: &CutId, edges: &[PlannedEdge]) -> Vec<EdgeProbe> {
     let probed: Vec<_> =
         edges.iter().filter_map(|edge| Some((edge, edge.probe.as_ref().ok()?))).take(MOST).collect();
     probed.chunks(AT_ONCE).flat_map(|some| at_once(hosts, cut, some)).collect()
 }
 
-fn at_once(hosts: &dyn Hosts, cut: &CutId, edges: &[(&PlannedEdge, &PlannedProbe)]) -> Vec<EdgeProbe> {
+fn at_once(hosts: &dyn ProbeHosts, cut: &CutId, edges: &[(&PlannedEdge, &PlannedProbe)]) -> Vec<EdgeProbe> {
     let others = edges
         .iter()
         .filter_map(|(_, planned)| planned.server.as_ref().filter(|server| **server != planned.from));

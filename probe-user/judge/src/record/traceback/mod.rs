@@ -46,19 +46,19 @@ fn exception(part: &str) -> Option<&str> {
 }
 
 /// A place in the program, such as `File "/usr/lib/python3.11/socketserver.py", line 691, in finish_request`.
-struct Frame<'text> {
+struct StackFrame<'text> {
     file: &'text str,
     function: &'text str,
 }
 
-fn frames(part: &str) -> impl Iterator<Item = Frame<'_>> {
+fn frames(part: &str) -> impl Iterator<Item = StackFrame<'_>> {
     part.lines().filter_map(|line| {
         let (file, place) = line.trim_start().strip_prefix("File \"")?.split_once("\", line ")?;
-        Some(Frame { file, function: place.split_once(", in ")?.1.trim_end() })
+        Some(StackFrame { file, function: place.split_once(", in ")?.1.trim_end() })
     })
 }
 
-impl Frame<'_> {
+impl StackFrame<'_> {
     fn takes_a_request_up(&self) -> bool {
         self.is_in("socketserver.py") && ["process_request_thread", "finish_request"].contains(&self.function)
     }

@@ -3,13 +3,14 @@
 mod world;
 
 use std::{
-    cell::Cell,
     collections::BTreeMap,
     fs,
     net::Ipv4Addr,
     path::Path,
-    rc::Rc,
-    sync::atomic::{AtomicUsize, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::Duration,
 };
 
@@ -27,6 +28,7 @@ use netsplit_model::{
     causes::Failure,
     cluster::{Client, Inventory, Login, Target},
     events::{ClusterView, Event, ProbeMet},
+    lock,
     proof::EdgeVerdict,
 };
 
@@ -62,7 +64,7 @@ fn go_on(inventory: &Inventory, world: &MadeUp, text: &str, directory: &Path) ->
     let stop = || asked.fetch_add(1, Ordering::Relaxed) >= patience;
     let cluster = Cluster { inventory, connect: world, cutting: &Cutting::default() };
     let result = run(&prepared, &cluster, directory, write_result, &stop, &mut Silent).expect("a report");
-    assert!(world.in_force.borrow().is_empty(), "a cut is still in force");
+    assert!(lock(&world.in_force).is_empty(), "a cut is still in force");
     assert_eq!(rebuild(directory).expect("a whole record").0, result, "a rebuilt result differs");
     let reported = fs::read_to_string(directory.join(REPORT)).expect("a report");
     assert_eq!(serde_json::from_str::<RunResult>(&reported).expect("reads back"), result);
@@ -165,6 +167,27 @@ fn a_run_cuts_reverts_and_judges() {
     assert_eq!(result.steps.len(), 3);
     let kept = fs::read_to_string(directory.join("inventory.toml")).expect("an inventory");
     assert!(!kept.contains("secret"), "{kept}");
+}
+
+#[test]
+fn without_a_client_a_run_says_that_its_writes_are_unknown() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut inventory = Inventory::parse(INVENTORY, "inventory.toml").expect("a good inventory");
+    inventory.leave_out_client();
+    let result = go_on(&inventory, &MadeUp::default(), CUT_AND_REVERT, &folder.path().join("figures"));
+    assert_eq!(result.verdict, RunVerdict::Unknown, "{:?}", result.reason);
+    assert_eq!(result.figures.each().map(|figure| figure.value), [None, None, Some(0.0)]);
+
+    // The cut does not stay in force for as long as the step may wait.
+    let waits = "[[step]]\nuntil = 'writes-back'\nwithin = '5s'\n[[step]]\nrevert = true";
+    let text = CUT_AND_REVERT.replace("[[step]]\nrevert = true", waits);
+    let text = format!("{text}[[expect]]\nthat = 'writes-continue'\n");
+    let result = go_on(&inventory, &MadeUp::default(), &text, &folder.path().join("expectation"));
+    assert_eq!(result.reason.as_deref(), Some("could not be judged: writes-continue"));
+    let step = &result.steps[2];
+    assert_eq!(step.error.as_deref(), Some("unknown, because no client writes"));
+    let took = step.to_s.expect("it ended") - step.from_s;
+    assert!(took < 4.0, "the step took {took} s");
 }
 
 #[test]
@@ -306,23 +329,85 @@ fn no_run_begins_on_a_cluster_that_is_not_healthy() {
     assert_eq!(result.verdict, RunVerdict::Error);
     let why = "not healthy within 1 s, so the run did not start: pg2: not seen yet";
     assert!(result.reason.as_deref().is_some_and(|said| said.contains(why)), "{:?}", result.reason);
-    assert!(world.leases.borrow().is_empty(), "nothing was cut");
+    assert!(lock(&world.leases).is_empty(), "nothing was cut");
+
+    let world = MadeUp { boots: 2.into(), ..MadeUp::default() };
+    let result = go(&world, CUT_AND_REVERT, &folder.path().join("booted"));
+    assert_eq!(
+        result.verdict,
+        RunVerdict::Pass,
+        "a run waits for a host that still boots: {:?}",
+        result.reason
+    );
+
+    let world = MadeUp { boots: 2.into(), patience: 1, ..MadeUp::default() };
+    let result = go(&world, CUT_AND_REVERT, &folder.path().join("interrupted"));
+    assert!(result.interrupted, "{:?}", result.reason);
+    assert_eq!(world.boots.into_inner(), 1, "an interrupted run connects to no more hosts");
 }
 
 #[test]
 fn a_revert_that_fails_is_tried_again_and_reported() {
     let folder = tempfile::tempdir().expect("a folder");
-    let world = MadeUp { stubborn: Cell::new(1), ..MadeUp::default() };
+    let world = MadeUp { stubborn: 1.into(), ..MadeUp::default() };
     let result = go(&world, CUT_AND_REVERT, &folder.path().join("step"));
     assert_eq!(result.verdict, RunVerdict::Error);
     assert!(result.reason.is_some_and(|reason| reason.starts_with("revert: c0ffee cannot be reverted")));
 
     // If no step reverts the cut, the end of the run does.
     let text = CUT_AND_REVERT.replace("[[step]]\nrevert = true\n", "");
-    let world = MadeUp { stubborn: Cell::new(1), ..MadeUp::default() };
+    let world = MadeUp { stubborn: 1.into(), ..MadeUp::default() };
     let result = go(&world, &text, &folder.path().join("end"));
     assert_eq!(result.verdict, RunVerdict::Error);
     assert!(result.reason.is_some_and(|reason| reason.contains("its lease ends it")));
+}
+
+#[test]
+fn a_cut_that_a_node_no_longer_has_was_ended_by_its_lease_or_by_another_command() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let text = CUT_AND_REVERT.replace("revert = true", "wait = '150ms'\n[[step]]\nrevert = true");
+    for (name, lease, nodes, ends) in [
+        ("lease", "for = '100ms'", "@leader", &["lease"][..]),
+        ("other", "", "@leader", &[]),
+        ("other on one of two nodes", "", "*", &["revert"]),
+    ] {
+        let world = MadeUp { forgets: 1, ..MadeUp::default() };
+        let text = text.replacen("[[step]]", &format!("[[step]]\n{lease}"), 1).replace("@leader", nodes);
+        let result = go(&world, &text, &folder.path().join(name));
+        let reverted = result.transitions.iter().filter(|it| it.what == TransitionKind::CutReverted);
+        assert_eq!(reverted.filter_map(|it| it.to.as_deref()).collect::<Vec<_>>(), ends, "{name}");
+        let other = result.reason.is_some_and(|reason| reason.contains("another command has ended the cut"));
+        assert_eq!(other, lease.is_empty(), "{name}");
+    }
+}
+
+#[test]
+fn a_run_that_goes_on_waits_for_a_host_that_its_watchdog_has_reset() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let revert = "[[step]]\nrevert = true\n";
+    let at_the_end = CUT_AND_REVERT.replace(revert, "");
+    let failing = CUT_AND_REVERT.replace(revert, "[[step]]\nrun = ['false']\n");
+    let without_cut = "title = 'x'\nexpect = []\n[[step]]\nwait = '10ms'\n";
+    for (name, text, verdict, refused) in [
+        ("step", CUT_AND_REVERT, RunVerdict::Pass, 5),
+        ("end", &at_the_end, RunVerdict::Pass, 5),
+        ("no cut", without_cut, RunVerdict::Pass, 5),
+        // Its end asks once to revert and once to undo, and the drop asks once more to revert.
+        ("failed", &failing, RunVerdict::Error, 3),
+    ] {
+        let world = MadeUp { resets: 5.into(), ..MadeUp::default() };
+        let result = go(&world, text, &folder.path().join(name));
+        assert_eq!((result.verdict, 5 - world.resets.into_inner()), (verdict, refused), "{name}");
+    }
+
+    // Each refusal takes 10 ms.
+    let world = MadeUp { resets: usize::MAX.into(), patience: 20, ..MadeUp::default() };
+    let result = go(&world, CUT_AND_REVERT, &folder.path().join("interrupted"));
+    let step = &result.steps[2];
+    assert_eq!((result.interrupted, step.error.as_deref()), (true, Some("interrupted")));
+    let healthy = result.transitions.iter().find(|it| it.what == TransitionKind::CutReverted);
+    let waited = step.to_s.expect("it ended") - healthy.expect("the other hosts are reverted").at_s;
+    assert!(waited > 0.05, "the other hosts were reverted only {waited} s before the end of the step");
 }
 
 #[test]
@@ -330,11 +415,11 @@ fn a_panic_reverts_the_cuts() {
     let folder = tempfile::tempdir().expect("a folder");
     let directory = folder.path().join("run");
     let world = MadeUp { panics: true, ..MadeUp::default() };
-    let in_force = Rc::clone(&world.in_force);
+    let in_force = Arc::clone(&world.in_force);
     let panic =
         std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| go(&world, CUT_AND_REVERT, &directory)));
     assert!(panic.is_err());
-    assert!(in_force.borrow().is_empty(), "a cut is still in force");
+    assert!(lock(&in_force).is_empty(), "a cut is still in force");
     let (result, _) = rebuild(&directory).expect("a record");
     assert_eq!(result.verdict, RunVerdict::Error);
     assert!(result.reason.is_some_and(|reason| reason.contains("ends before the run did")));
@@ -351,5 +436,5 @@ fn the_lease_covers_the_rest_of_the_cut() {
     );
     let world = MadeUp::default();
     go(&world, &text, &folder.path().join("run"));
-    assert_eq!(*world.leases.borrow(), [Duration::from_millis(20_000 + 10 + 30_000)]);
+    assert_eq!(*lock(&world.leases), [Duration::from_millis(20_000 + 10 + 30_000)]);
 }

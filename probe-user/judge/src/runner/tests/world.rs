@@ -1,23 +1,28 @@
 //! A simulated cluster without a kernel, in which everything happens at once. Only actions use the real agent.
 
 use std::{
-    cell::{Cell, RefCell},
     collections::BTreeMap,
-    rc::Rc,
+    mem,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicUsize, Ordering},
+    },
+    thread,
     time::Duration,
 };
 
-use super::super::{Connect, Notice, Progress};
+use super::super::{Connect, RunListener, RunNotice};
 use netsplit_agent::Local;
 use netsplit_model::{
-    agent::{Agent, Answer, HostFacts, RefusalReason, Refused, Request, Stop},
+    agent::{Agent, Answer, HostFacts, PutBack, RefusalReason, Refused, Request, StopCheck},
     clock::BootInstant,
     cluster::{Inventory, Target},
     cut::{self, Backend, Cut, CutId, CutStatus, RuleStatus},
     events::{
         ClientWrite, ClusterView, EdgeProbe, Event, EventSink, HitSummary, Inside, InsideState, LeaderKey,
-        MemberList, OfKind, ProbeMet, RowsFound, Source, WriteOutcome,
+        MemberList, OfKind, ProbeMet, Reverted, RowsFound, Source, WriteOutcome,
     },
+    lock,
     policy::{Action, NodePlan, PlannedRule},
     proof::PlannedEdge,
 };
@@ -26,18 +31,24 @@ use netsplit_model::{
 pub(super) struct MadeUp {
     pub(super) hits: bool,
     pub(super) refuses: bool,
-    pub(super) in_force: Rc<RefCell<Vec<NodePlan>>>,
+    pub(super) in_force: Arc<Mutex<Vec<NodePlan>>>,
     /// The requested leases.
-    pub(super) leases: RefCell<Vec<Duration>>,
+    pub(super) leases: Mutex<Vec<Duration>>,
     /// How many calls of `stop` return false before one returns true.
     pub(super) patience: usize,
     pub(super) panics: bool,
     /// What probes meet, if it differs from the cut's action.
     pub(super) meets: Option<ProbeMet>,
     /// How many reverts fail before one succeeds.
-    pub(super) stubborn: Cell<usize>,
+    pub(super) stubborn: AtomicUsize,
+    /// How many requests to revert or to undo meet a host, beside the healthy ones, that still boots after a reset.
+    pub(super) resets: AtomicUsize,
+    /// How many nodes no longer have the cut when the run reverts it.
+    pub(super) forgets: usize,
     /// What `patronictl list` prints.
     pub(super) list: ClusterView,
+    /// How many connections fail before one succeeds, because a host still boots.
+    pub(super) boots: AtomicUsize,
     /// The node that no observer sees.
     pub(super) unseen: Option<&'static str>,
 }
@@ -47,13 +58,16 @@ impl Default for MadeUp {
         Self {
             hits: true,
             refuses: false,
-            in_force: Rc::default(),
-            leases: RefCell::default(),
+            in_force: Arc::default(),
+            leases: Mutex::default(),
             patience: usize::MAX,
             panics: false,
             meets: None,
-            stubborn: Cell::new(0),
+            stubborn: 0.into(),
+            resets: 0.into(),
+            forgets: 0,
             list: ClusterView { members: BTreeMap::new(), paused: false },
+            boots: 0.into(),
             unseen: None,
         }
     }
@@ -61,23 +75,33 @@ impl Default for MadeUp {
 
 impl Connect for MadeUp {
     fn connect(&self, cluster: &Inventory, events: EventSink) -> Result<Box<dyn Agent + '_>, Refused> {
+        if counts_down(&self.boots) {
+            return Err(Refused::of(RefusalReason::Host, "pg2: ssh cannot connect".to_owned()));
+        }
         let real = Local::of(cluster.clone(), None, events.clone());
         let nodes = cluster.names().into_iter().map(str::to_owned).collect();
-        Ok(Box::new(MadeUpAgent { world: self, nodes, real, events }))
+        let has_client = cluster.why_no_client().is_none();
+        Ok(Box::new(MadeUpAgent { world: self, nodes, has_client, real, events }))
     }
+}
+
+/// Counts down by one. Returns `false` at zero.
+fn counts_down(left: &AtomicUsize) -> bool {
+    left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok()
 }
 
 /// The agent of a [`MadeUp`].
 struct MadeUpAgent<'w> {
     world: &'w MadeUp,
     nodes: Vec<String>,
+    has_client: bool,
     real: Local,
     events: EventSink,
 }
 
 impl Agent for MadeUpAgent<'_> {
     /// Serialises every message, as a real connection does.
-    fn ask(&self, request: Request, stop: &Stop<'_>) -> Result<Answer, Refused> {
+    fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         let answer = self.answer(crossed(&request), stop);
         crossed(&answer)
     }
@@ -90,8 +114,9 @@ fn crossed<T: serde::Serialize + serde::de::DeserializeOwned>(message: &T) -> T 
 }
 
 impl MadeUpAgent<'_> {
-    fn answer(&self, request: Request, stop: &Stop<'_>) -> Result<Answer, Refused> {
+    fn answer(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         let refused = |said: &str| Err(Refused::of(RefusalReason::Host, said.to_owned()));
+        let reset = || Refused::of(RefusalReason::Reset, "pg3 does not answer".to_owned());
         match request {
             Request::Describe => return Ok(Answer::Host(HostFacts::default())),
             Request::Watch(_) => self.watch(),
@@ -103,16 +128,32 @@ impl MadeUpAgent<'_> {
                 self.count_hits(&cut);
                 self.probe(&cut, &edges);
             }
-            Request::Revert(_) if self.world.stubborn.get() > 0 => {
-                self.world.stubborn.set(self.world.stubborn.get() - 1);
-                return refused("the kernel is busy");
-            }
+            Request::Revert(_) if counts_down(&self.world.stubborn) => return refused("the kernel is busy"),
             Request::Revert(id) => {
                 let packets = u64::from(self.world.hits);
-                let parts = self.world.in_force.take();
+                let mut parts = mem::take(&mut *lock(&self.world.in_force));
+                parts.drain(..self.world.forgets.min(parts.len()));
                 let bare = parts.into_iter().map(|node| NodePlan { rules: Vec::new(), ..node });
-                return Ok(Answer::Parts(bare.map(|node| status(&id, &node, packets)).collect()));
+                let ended: Vec<_> = bare.map(|node| status(&id, &node, packets)).collect();
+                for last in &ended {
+                    self.tell(Some(&last.node), Reverted::of(last));
+                }
+                if counts_down(&self.world.resets) {
+                    thread::sleep(Duration::from_millis(10));
+                    return Err(reset());
+                }
+                if ended.is_empty() {
+                    return Err(Refused::of(RefusalReason::NoSuchCut, format!("no cut {id} is in force")));
+                }
+                return Ok(Answer::Parts(ended));
             }
+            Request::PutBack if counts_down(&self.world.resets) => {
+                return Ok(Answer::PutBack(PutBack { unknown: Some(reset()), ..PutBack::default() }));
+            }
+            Request::EndWatch { .. } if self.world.resets.load(Ordering::Relaxed) > 0 => {
+                return refused("pg3: the connection to the agent has ended");
+            }
+            Request::EndWatch { .. } if !self.has_client => {}
             // The observers only report that the client's row is there.
             Request::EndWatch { .. } => {
                 let rows = RowsFound {
@@ -146,22 +187,26 @@ impl MadeUpAgent<'_> {
             let inside = Inside { in_recovery: !writable, read_only: !writable, timeline: 1 };
             self.tell(Some(node), InsideState::Answers(inside));
         }
-        let outcome = WriteOutcome::Acknowledged;
-        self.tell(Some("pg1"), ClientWrite { id: 1, outcome, took_ms: 1, pooled: false, error: None });
+        if self.has_client {
+            let outcome = WriteOutcome::Acknowledged;
+            self.tell(Some("pg1"), ClientWrite { id: 1, outcome, took_ms: 1, pooled: false, error: None });
+        }
     }
 
     fn prepare(&self, asked: cut::CutRequest) -> CutId {
-        self.world.leases.borrow_mut().push(asked.lease);
-        self.world.in_force.replace(asked.plan.nodes);
+        lock(&self.world.leases).push(asked.lease);
+        *lock(&self.world.in_force) = asked.plan.nodes;
         "c0ffee".parse().expect("a good id")
     }
 
     fn commit(&self, id: CutId) -> Cut {
-        let nodes = self.world.in_force.borrow();
+        let nodes = lock(&self.world.in_force);
+        let lease = lock(&self.world.leases).last().copied().unwrap_or_default();
         let closing = nodes.iter().filter(|node| node.rules.iter().any(|rule| rule.close_sockets));
         Cut {
-            deadline: BootInstant::now(),
+            deadline: BootInstant::now() + lease,
             in_force: None,
+            clock_error_us: None,
             nodes: nodes.iter().map(|node| status(&id, node, 0)).collect(),
             closed_sockets: closing.map(|node| (node.node.clone(), 3)).collect(),
             id,
@@ -233,6 +278,6 @@ fn status(id: &CutId, node: &NodePlan, packets: u64) -> CutStatus {
 
 pub(super) struct Silent;
 
-impl Progress for Silent {
-    fn notice(&mut self, _: Notice<'_>) {}
+impl RunListener for Silent {
+    fn notice(&mut self, _: RunNotice<'_>) {}
 }

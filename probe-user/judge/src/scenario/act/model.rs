@@ -1,36 +1,38 @@
 //! An action within a step.
 
-use std::{fmt, sync::Arc};
+use std::sync::Arc;
 
 use serde_json::json;
 
 use super::{
-    StepContext,
-    kind::{KINDS, Kind, NodeField, count_in, kind_of},
-    process,
+    ClusterAction, StepContext, patroni, process, reboot, run,
+    spec::{ActionSpec, NodeField},
 };
-use crate::scenario::{Expression, step::expression};
+use crate::scenario::Expression;
 use netsplit_model::{
     agent::Operation,
     cluster::Server,
     document::{Reported, Table},
     policy::{Namer, Role},
-    schema::{Key, Variant, has, says},
+    schema::{Key, TableKind, has, says},
 };
 
-/// An action on the cluster.
-pub trait ClusterAction: fmt::Debug + Send + Sync {
-    /// Describes the action completely; `place` is empty, or a text such as ` on @leader`.
-    fn in_words(&self, place: &str) -> String;
-
-    /// Returns the operation for the agent, or why there is none.
-    fn operation(&self, context: &StepContext<'_>) -> Result<Operation, String>;
-
-    /// Returns the server that the action is about, if there is one.
-    fn server(&self) -> Option<Server> {
-        None
-    }
-}
+/// Every action.
+const ACTIONS: [ActionSpec; 13] = [
+    run::RUN,
+    process::KILL,
+    process::PAUSE,
+    process::RESUME,
+    process::STOP,
+    process::START,
+    patroni::SWITCHOVER,
+    patroni::FAILOVER,
+    patroni::RESTART,
+    patroni::REINITIALISE,
+    patroni::MAINTENANCE,
+    reboot::CLEAN,
+    reboot::POWER,
+];
 
 /// A step that does something to the cluster.
 #[derive(Clone, Debug)]
@@ -41,40 +43,46 @@ pub struct ActionStep {
 }
 
 impl ActionStep {
+    /// Counts the actions that a table asks for.
     pub(in crate::scenario) fn count_in(table: &Table<'_>) -> usize {
-        count_in(table)
+        ACTIONS.iter().filter(|spec| table.has(spec.key)).count()
+    }
+
+    /// Lists an example of every action for help texts.
+    pub(in crate::scenario) fn examples() -> String {
+        ACTIONS.map(|spec| spec.example).join(", ")
     }
 
     /// Lists the fields that select an action.
     pub(in crate::scenario) fn keys() -> impl Iterator<Item = &'static str> {
-        KINDS.iter().map(|kind| kind.key)
+        ACTIONS.iter().map(|spec| spec.key)
     }
 
     /// Lists the fields that [`Self::read`] reads, for each action.
-    pub(in crate::scenario) fn variants() -> Vec<Variant> {
-        KINDS.iter().flat_map(variants).collect()
+    pub(in crate::scenario) fn kinds() -> Vec<TableKind> {
+        ACTIONS.iter().flat_map(kinds).collect()
     }
 
     pub(in crate::scenario) fn read(table: &Table<'_>) -> Result<Self, Reported> {
-        let kind = kind_of(table).unwrap_or(&KINDS[0]);
+        let spec = ACTIONS.iter().find(|spec| table.has(spec.key)).unwrap_or(&ACTIONS[0]);
         let required = || {
             let help = "say where: \"@leader\", \"@old-leader\", \"@any-replica\" or a node's name";
             Some(table.required("node", help).and_then(|value| Role::read(&value, Namer::Action)))
         };
         let optional = || table.optional("node").map(|value| Role::read(&value, Namer::Action));
-        let node = match kind.node {
+        let node = match spec.node {
             NodeField::Required => required(),
             NodeField::Optional => optional(),
-            NodeField::OfServer => match process::own_machine(table, kind.key) {
+            NodeField::OfServer => match process::own_machine(table, spec.key) {
                 Some(machine) => optional().or(Some(Ok(machine))),
                 None => required(),
             },
             NodeField::Absent => None,
         };
         let node = node.transpose();
-        let timeout = table.optional("timeout").map(expression).transpose();
-        let action = (kind.read)(table);
-        let timeout = timeout?.unwrap_or_else(|| Expression::built_in(kind.timeout));
+        let timeout = table.optional("timeout").map(Expression::read).transpose();
+        let action = (spec.read)(table);
+        let timeout = timeout?.unwrap_or_else(|| Expression::built_in(spec.timeout));
         Ok(Self { node: node?, timeout, action: Arc::from(action?) })
     }
 
@@ -94,9 +102,19 @@ impl ActionStep {
         self.node.as_ref()
     }
 
+    /// Returns all roles that the step names.
+    pub(in crate::scenario) fn roles(&self) -> Vec<&Role> {
+        self.node.iter().chain(self.action.roles()).collect()
+    }
+
     /// Returns the server that the action is about, if there is one.
     pub(in crate::scenario) fn server(&self) -> Option<Server> {
         self.action.server()
+    }
+
+    /// Returns whether the step only lets a server run again.
+    pub(in crate::scenario) fn restores(&self) -> bool {
+        self.action.restores()
     }
 
     /// Returns the operation for the agent, or why there is none.
@@ -105,26 +123,26 @@ impl ActionStep {
     }
 }
 
-fn variants(kind: &Kind) -> Vec<Variant> {
+fn kinds(spec: &ActionSpec) -> Vec<TableKind> {
     let about = "The node of the action: a name, or a role such as `@leader`.";
     let required = Key::required("node", Role::schema(about, Namer::Action));
     let optional = Key::optional("node", Role::schema(about, Namer::Action));
-    let variant = |when, node: Option<&Key>| {
+    let kind = |when, node: Option<&Key>| {
         let timeout = netsplit_model::schema::expression(&format!(
             "The longest time that the action may take. The default is {}.",
-            kind.timeout
+            spec.timeout
         ));
         let rest = node.cloned().into_iter().chain([Key::optional("timeout", timeout)]);
-        Variant { when, keys: (kind.keys)().into_iter().chain(rest).collect() }
+        TableKind { when, keys: (spec.keys)().into_iter().chain(rest).collect() }
     };
-    match kind.node {
-        NodeField::Required => vec![variant(has(kind.key), Some(&required))],
-        NodeField::Optional => vec![variant(has(kind.key), Some(&optional))],
-        NodeField::Absent => vec![variant(has(kind.key), None)],
+    match spec.node {
+        NodeField::Required => vec![kind(has(spec.key), Some(&required))],
+        NodeField::Optional => vec![kind(has(spec.key), Some(&optional))],
+        NodeField::Absent => vec![kind(has(spec.key), None)],
         NodeField::OfServer => {
-            let own = says(kind.key, &process::with_own_machine());
-            let shared = json!({"allOf": [has(kind.key), {"not": own}]});
-            vec![variant(own, Some(&optional)), variant(shared, Some(&required))]
+            let own = says(spec.key, &process::with_own_machine());
+            let shared = json!({"allOf": [has(spec.key), {"not": own}]});
+            vec![kind(own, Some(&optional)), kind(shared, Some(&required))]
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{
     ClusterAction, StepContext,
-    kind::{Kind, NodeField},
+    spec::{ActionSpec, NodeField},
 };
 use netsplit_model::{
     agent::{Operation, Signal},
@@ -28,34 +28,34 @@ const SIGNALS: [(&str, Signal); 6] = [
     ("KILL", Signal::Kill),
 ];
 
-const fn kind(key: &'static str, example: &'static str, timeout: &'static str) -> Kind {
-    Kind { key, example, node: NodeField::OfServer, timeout, read: read_kill, keys: kill_keys }
+const fn spec(key: &'static str, example: &'static str, timeout: &'static str) -> ActionSpec {
+    ActionSpec { key, example, node: NodeField::OfServer, timeout, read: read_kill, keys: kill_keys }
 }
 
-pub(super) const KILL: Kind = kind("kill", "kill = \"postgres\"", "10s");
+pub(super) const KILL: ActionSpec = spec("kill", "kill = \"postgres\"", "10s");
 
-pub(super) const PAUSE: Kind = Kind {
+pub(super) const PAUSE: ActionSpec = ActionSpec {
     read: |table| simple(table, "pause", Operation::Pause),
     keys: || vec![key("pause", "The server that netsplit pauses, with its child processes (SIGSTOP).")],
-    ..kind("pause", "pause = \"postgres\"", "10s")
+    ..spec("pause", "pause = \"postgres\"", "10s")
 };
 
-pub(super) const RESUME: Kind = Kind {
+pub(super) const RESUME: ActionSpec = ActionSpec {
     read: |table| simple(table, "resume", Operation::Resume),
     keys: || vec![key("resume", "The paused server that netsplit resumes (SIGCONT).")],
-    ..kind("resume", "resume = \"postgres\"", "10s")
+    ..spec("resume", "resume = \"postgres\"", "10s")
 };
 
-pub(super) const STOP: Kind = Kind {
+pub(super) const STOP: ActionSpec = ActionSpec {
     read: |table| simple(table, "stop", Operation::Stop),
     keys: || vec![key("stop", "The server that netsplit shuts down cleanly.")],
-    ..kind("stop", "stop = \"patroni\"", "60s")
+    ..spec("stop", "stop = \"patroni\"", "60s")
 };
 
-pub(super) const START: Kind = Kind {
+pub(super) const START: ActionSpec = ActionSpec {
     read: read_start,
     keys: || vec![Key::required("start", one_of("The server that netsplit starts.", &SERVERS[1..]))],
-    ..kind("start", "start = \"patroni\"", "30s")
+    ..spec("start", "start = \"patroni\"", "30s")
 };
 
 /// A step that names one server.
@@ -140,6 +140,10 @@ impl ClusterAction for ToServer {
 
     fn server(&self) -> Option<Server> {
         Some(self.server)
+    }
+
+    fn restores(&self) -> bool {
+        matches!(self.operation, Operation::Start(_) | Operation::Resume(_))
     }
 }
 

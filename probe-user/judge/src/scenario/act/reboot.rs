@@ -2,28 +2,40 @@
 
 use super::{
     ClusterAction, StepContext,
-    kind::{Kind, NodeField},
+    spec::{ActionSpec, NodeField},
 };
-use crate::scenario::{Expression, Scope, step::expression};
+use crate::scenario::{Expression, Scope};
 use netsplit_model::{
     agent::Operation,
     document::{Reported, Table},
-    schema::{Key, only_true},
+    schema::{Key, one_of, only_true},
 };
 
 const REBOOT: &str = "reboot";
 const POWER_FAILURE: &str = "power_failure";
 
-pub(super) const CLEAN: Kind = Kind {
+/// The only word for `power`: the reboot is a power failure.
+const OFF: [(&str, ()); 1] = [("off", ())];
+
+pub(super) const CLEAN: ActionSpec = ActionSpec {
     key: REBOOT,
     example: "reboot = true",
     node: NodeField::Required,
     timeout: "60s",
-    read: |table| read(table, REBOOT, true),
-    keys: || keys(REBOOT, "The node stops its services, shuts down, and starts again."),
+    read: |table| {
+        let power = table.optional("power").map(|value| value.keyword(&OFF));
+        let reboot = read(table, REBOOT, power.is_none());
+        power.transpose().and(reboot)
+    },
+    keys: || {
+        let power = one_of("The node loses its power instead, as with `power_failure`.", &OFF);
+        let mut keys = keys(REBOOT, "The node stops its services, shuts down, and starts again.");
+        keys.push(Key::optional("power", power));
+        keys
+    },
 };
 
-pub(super) const POWER: Kind = Kind {
+pub(super) const POWER: ActionSpec = ActionSpec {
     key: POWER_FAILURE,
     example: "power_failure = true",
     node: NodeField::Required,
@@ -45,7 +57,7 @@ struct Reboot {
 
 fn read(table: &Table<'_>, key: &'static str, clean: bool) -> Result<Box<dyn ClusterAction>, Reported> {
     let wanted = table.required(key, &format!("write {key} = true"))?;
-    let after = table.optional("after").map(expression).transpose();
+    let after = table.optional("after").map(Expression::read).transpose();
     if !wanted.boolean()? {
         let help = "write true, or leave the step out";
         return Err(wanted.refuse(format!("`{key} = false` does nothing"), "false", help));

@@ -2,7 +2,7 @@
 
 use super::{
     ClusterAction, StepContext,
-    kind::{Kind, NodeField},
+    spec::{ActionSpec, NodeField},
 };
 use netsplit_model::{
     agent::Operation,
@@ -10,7 +10,7 @@ use netsplit_model::{
     schema::{Key, some_of, text},
 };
 
-pub(super) const KIND: Kind = Kind {
+pub(super) const RUN: ActionSpec = ActionSpec {
     key: "run",
     example: "run = [\"COMMAND\", …]",
     node: NodeField::Optional,
@@ -21,7 +21,7 @@ pub(super) const KIND: Kind = Kind {
 
 /// A program and its arguments.
 #[derive(Debug)]
-struct Run(Vec<String>);
+struct RunProgram(Vec<String>);
 
 fn read(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
     let help = "name a program and its arguments, as in run = [\"patronictl\", \"list\"]";
@@ -31,7 +31,7 @@ fn read(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
     if command.is_empty() {
         return Err(run.refuse("there is nothing to run", "an empty list", help));
     }
-    Ok(Box::new(Run(command)))
+    Ok(Box::new(RunProgram(command)))
 }
 
 fn keys() -> Vec<Key> {
@@ -42,7 +42,7 @@ fn keys() -> Vec<Key> {
     vec![Key::required("run", words)]
 }
 
-impl ClusterAction for Run {
+impl ClusterAction for RunProgram {
     fn in_words(&self, place: &str) -> String {
         format!("run {}{place}", self.0.join(" "))
     }

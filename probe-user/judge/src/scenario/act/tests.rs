@@ -21,6 +21,7 @@ fn actions_in_the_words_of_the_timeline() {
         "switchover = '@any-replica'\nleader = 'pg1'\nstatus = 412",
         "reboot = true\nnode = '@leader'",
         "power_failure = true\nnode = 'pg3'\nafter = '1500ms'",
+        "reboot = true\npower = 'off'\nnode = 'pg3'",
         "run = ['true', 'x']",
         "run = ['true']\nnode = '@leader'",
         "kill = 'haproxy'\nsignal = 'KILL'",

@@ -1,4 +1,4 @@
-//! The record in the form that expectations need, and their findings.
+//! The record in the form that expectations need, and their evaluations.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::{
 use netsplit_model::{
     clock::BootInstant,
     cluster::Timings,
-    events::{Environment, Event, Kind},
+    events::{Environment, Event, EventKind},
     policy::Roles,
 };
 
@@ -46,9 +46,9 @@ impl<'run> Evidence<'run> {
         let zero = zero(events);
         let transitions = transitions(events);
         let moment = |kind| ordered.iter().find(|event| event.kind() == kind).map(|event| event.boot_ns);
-        let first_cut = moment(Kind::Applied);
+        let first_cut = moment(EventKind::Applied);
         let revert =
-            ordered.iter().rev().find(|event| event.kind() == Kind::Reverted).map(|event| event.boot_ns);
+            ordered.iter().rev().find(|event| event.kind() == EventKind::Reverted).map(|event| event.boot_ns);
         // The first cut or action, whichever came first, fixes the roles.
         let settled = first_cut.into_iter().chain(first_action(events)).min();
         let from = settled.or(zero.map(|zero| zero.at)).unwrap_or_default();
@@ -56,7 +56,7 @@ impl<'run> Evidence<'run> {
         let leader = start.holder().map(str::to_owned);
         let new_leader = ordered
             .iter()
-            .filter(|event| event.boot_ns >= from && event.kind() == Kind::LeaderKey)
+            .filter(|event| event.boot_ns >= from && event.kind() == EventKind::LeaderKey)
             .filter_map(|event| View::after([*event]).holder().map(str::to_owned))
             .find(|holder| Some(holder) != leader.as_ref());
         let last = View::after(ordered.iter().copied());
@@ -140,7 +140,7 @@ pub(super) enum FirstTime {
 /// Whether an expectation was met.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Verdict {
+pub enum ExpectationVerdict {
     /// The expectation was met.
     Pass,
     /// The expectation was not met.
@@ -151,21 +151,25 @@ pub enum Verdict {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Finding {
-    pub verdict: Verdict,
+pub struct Evaluation {
+    pub verdict: ExpectationVerdict,
     pub expected: String,
     pub observed: String,
     /// The moment that decided, in seconds on the run's clock.
     pub at_s: Option<f64>,
 }
 
-impl Finding {
-    pub(super) fn new(verdict: Verdict, expected: impl Into<String>, observed: impl Into<String>) -> Self {
+impl Evaluation {
+    pub(super) fn new(
+        verdict: ExpectationVerdict,
+        expected: impl Into<String>,
+        observed: impl Into<String>,
+    ) -> Self {
         Self { verdict, expected: expected.into(), observed: observed.into(), at_s: None }
     }
 
     pub(super) fn met(met: bool, expected: impl Into<String>, observed: impl Into<String>) -> Self {
-        Self::new(if met { Verdict::Pass } else { Verdict::Fail }, expected, observed)
+        Self::new(if met { ExpectationVerdict::Pass } else { ExpectationVerdict::Fail }, expected, observed)
     }
 
     pub(super) fn at(mut self, at_s: Option<f64>) -> Self {
@@ -185,7 +189,7 @@ pub struct Judgement {
     /// The expectation's name.
     pub name: String,
     /// Whether the expectation was met.
-    pub verdict: Verdict,
+    pub verdict: ExpectationVerdict,
     /// What the expectation requires, in words.
     pub expected: String,
     /// What netsplit observed, in words.

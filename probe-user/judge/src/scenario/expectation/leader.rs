@@ -1,13 +1,13 @@
 //! Expectations about the leader key.
 
-use super::{Evidence, Finding, Verdict, Window};
+use super::{Evaluation, Evidence, ExpectationVerdict, Window};
 use crate::{
     record::{TransitionKind, View},
     scenario::Expression,
 };
 use netsplit_model::{clock::in_seconds, policy::Role};
 
-pub(super) fn lost(evidence: &Evidence<'_>, window: &Window) -> Finding {
+pub(super) fn lost(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let Some(leader) = &evidence.roles.leader else { return no_leader("leader lost") };
     let what = format!("{leader} loses the leader key");
     window.judge_first(&what, evidence, |from| {
@@ -19,7 +19,7 @@ pub(super) fn lost(evidence: &Evidence<'_>, window: &Window) -> Finding {
     })
 }
 
-pub(super) fn elected(evidence: &Evidence<'_>, window: &Window) -> Finding {
+pub(super) fn elected(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let Some(leader) = &evidence.roles.leader else { return no_leader("new leader") };
     let what = format!("another leader than {leader}");
     let found = |from| {
@@ -29,24 +29,26 @@ pub(super) fn elected(evidence: &Evidence<'_>, window: &Window) -> Finding {
                 && transition.to.as_ref() != Some(leader)
         })
     };
-    let mut finding = window.judge_first(&what, evidence, |from| found(from).map(|elected| elected.at));
-    if let (Some(at_s), Some(holder)) = (finding.at_s, &evidence.roles.new_leader) {
+    let mut evaluation = window.judge_first(&what, evidence, |from| found(from).map(|elected| elected.at));
+    if let (Some(at_s), Some(holder)) = (evaluation.at_s, &evidence.roles.new_leader) {
         let same = evidence
             .transitions
             .iter()
             .any(|t| t.at_s.total_cmp(&at_s).is_eq() && t.to.as_ref() == Some(holder));
         if same {
-            finding.observed = format!("{holder} {}", finding.observed);
+            evaluation.observed = format!("{holder} {}", evaluation.observed);
         }
     }
-    finding
+    evaluation
 }
 
 /// Checks that the same node held the leader key from the first cut on: for this long after the zero, or to the end.
-pub(super) fn unchanged(evidence: &Evidence<'_>, length: Option<&Expression>) -> Finding {
+pub(super) fn unchanged(evidence: &Evidence<'_>, length: Option<&Expression>) -> Evaluation {
     let Some(leader) = &evidence.roles.leader else { return no_leader("leader unchanged") };
     let (expected, to) = match (length.map(|length| evidence.span(length)).transpose(), evidence.zero) {
-        (Err(error), _) => return Finding::new(Verdict::Error, "leader unchanged", error.to_string()),
+        (Err(error), _) => {
+            return Evaluation::new(ExpectationVerdict::Error, "leader unchanged", error.to_string());
+        }
         (Ok(Some(length)), Some(zero)) => {
             let expected = format!("{leader} holds the leader key for {:.1} s", length.as_secs_f64());
             (expected, zero.at + length)
@@ -62,27 +64,35 @@ pub(super) fn unchanged(evidence: &Evidence<'_>, length: Option<&Expression>) ->
     match change {
         None if to > evidence.end => {
             let missing = to.since(evidence.end).as_secs_f64();
-            Finding::new(Verdict::Error, expected, format!("the run ended {missing:.1} s too early to tell"))
+            Evaluation::new(
+                ExpectationVerdict::Error,
+                expected,
+                format!("the run ended {missing:.1} s too early to tell"),
+            )
         }
-        None => Finding::met(true, expected, "it did"),
+        None => Evaluation::met(true, expected, "it did"),
         Some(change) => {
             let now = change.to.as_ref().map_or("no node held it".to_owned(), |to| format!("{to} held it"));
-            Finding::met(false, expected, format!("{now} after {}", in_seconds(change.at_s)))
+            Evaluation::met(false, expected, format!("{now} after {}", in_seconds(change.at_s)))
                 .at(Some(change.at_s))
         }
     }
 }
 
 /// Checks that the node holds the leader key at the end of the run.
-pub(super) fn is(evidence: &Evidence<'_>, node: &Role) -> Finding {
+pub(super) fn is(evidence: &Evidence<'_>, node: &Role) -> Evaluation {
     let nodes = evidence.nodes_of(node);
     if nodes.is_empty() {
         let observed = format!("no node was {node} in this run");
-        return Finding::new(Verdict::Error, format!("{node} holds the leader key at the end"), observed);
+        return Evaluation::new(
+            ExpectationVerdict::Error,
+            format!("{node} holds the leader key at the end"),
+            observed,
+        );
     }
     let expected = format!("{} holds the leader key at the end", nodes.join(" or "));
     let Some(holder) = View::after(evidence.events.iter().copied()).leader else {
-        return Finding::new(Verdict::Error, expected, "the leader key was never seen");
+        return Evaluation::new(ExpectationVerdict::Error, expected, "the leader key was never seen");
     };
     let since = evidence.transitions.iter().rev().find(|transition| {
         matches!(
@@ -94,9 +104,13 @@ pub(super) fn is(evidence: &Evidence<'_>, node: &Role) -> Finding {
         Some(holder) => (nodes.contains(&holder), format!("{holder} did")),
         None => (false, "no node did".to_owned()),
     };
-    Finding::met(met, expected, observed).at(since.map(|since| since.at_s))
+    Evaluation::met(met, expected, observed).at(since.map(|since| since.at_s))
 }
 
-fn no_leader(expected: &str) -> Finding {
-    Finding::new(Verdict::Error, expected, "no node was seen to hold the leader key when the cut was applied")
+fn no_leader(expected: &str) -> Evaluation {
+    Evaluation::new(
+        ExpectationVerdict::Error,
+        expected,
+        "no node was seen to hold the leader key when the cut was applied",
+    )
 }

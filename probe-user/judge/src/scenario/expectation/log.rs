@@ -1,6 +1,6 @@
 //! Expectations about Patroni's log.
 
-use super::{Evidence, Finding, Verdict, Window};
+use super::{Evaluation, Evidence, ExpectationVerdict, Window};
 use crate::{
     record::{Traceback, traceback},
     scenario::{
@@ -37,18 +37,20 @@ pub(super) const BENIGN: [(&str, Benign); 3] =
 pub(super) const OTHER: [(&str, bool); 2] = [("none", false), ("allowed", true)];
 
 /// Checks that one of the nodes logged such an entry, in the window or at any time after the zero.
-pub(super) fn contains(evidence: &Evidence<'_>, logged: &Logged, window: Option<&Window>) -> Finding {
-    let finding = search(evidence, logged, window);
+pub(super) fn contains(evidence: &Evidence<'_>, logged: &Logged, window: Option<&Window>) -> Evaluation {
+    let evaluation = search(evidence, logged, window);
     match hidden(evidence, logged) {
-        Some(why) if finding.verdict == Verdict::Fail => Finding::new(Verdict::Error, finding.expected, why),
-        _ => finding,
+        Some(why) if evaluation.verdict == ExpectationVerdict::Fail => {
+            Evaluation::new(ExpectationVerdict::Error, evaluation.expected, why)
+        }
+        _ => evaluation,
     }
 }
 
-fn search(evidence: &Evidence<'_>, logged: &Logged, window: Option<&Window>) -> Finding {
+fn search(evidence: &Evidence<'_>, logged: &Logged, window: Option<&Window>) -> Evaluation {
     let (nodes, from) = match watched(evidence, &logged.node) {
         Ok(watched) => watched,
-        Err(why) => return Finding::new(Verdict::Error, logged.to_string(), why),
+        Err(why) => return Evaluation::new(ExpectationVerdict::Error, logged.to_string(), why),
     };
     let what = format!("the log of {} has {}", nodes.join(" or "), logged.entry());
     if let Some(window) = window {
@@ -59,10 +61,10 @@ fn search(evidence: &Evidence<'_>, logged: &Logged, window: Option<&Window>) -> 
         Some(event) => {
             let node = event.node.as_deref().unwrap_or_default();
             let at_s = evidence.seconds(event.boot_ns);
-            Finding::met(true, what, format!("{node} after {}", in_seconds(at_s.unwrap_or_default())))
+            Evaluation::met(true, what, format!("{node} after {}", in_seconds(at_s.unwrap_or_default())))
                 .at(at_s)
         }
-        None => Finding::met(false, what, "it has none"),
+        None => Evaluation::met(false, what, "it has none"),
     }
 }
 
@@ -82,23 +84,23 @@ fn lowest_above(evidence: &Evidence<'_>, level: &str) -> Option<String> {
 }
 
 /// Checks that none of the nodes logged such an entry after the zero.
-pub(super) fn lacks(evidence: &Evidence<'_>, logged: &Logged) -> Finding {
+pub(super) fn lacks(evidence: &Evidence<'_>, logged: &Logged) -> Evaluation {
     let (nodes, from) = match watched(evidence, &logged.node) {
         Ok(watched) => watched,
-        Err(why) => return Finding::new(Verdict::Error, logged.to_string(), why),
+        Err(why) => return Evaluation::new(ExpectationVerdict::Error, logged.to_string(), why),
     };
     let expected = format!("the log of {} never has {}", nodes.join(" or "), logged.entry());
     let found = entries(evidence, &logged.node, from).find(|(_, entry)| logged.is(entry));
     match found {
         None => match hidden(evidence, logged) {
-            Some(why) => Finding::new(Verdict::Error, expected, why),
-            None => Finding::met(true, expected, "it has none"),
+            Some(why) => Evaluation::new(ExpectationVerdict::Error, expected, why),
+            None => Evaluation::met(true, expected, "it has none"),
         },
         Some((event, entry)) => {
             let at_s = evidence.seconds(event.boot_ns);
             let node = event.node.as_deref().unwrap_or_default();
             let words = in_short(&entry.text);
-            Finding::met(
+            Evaluation::met(
                 false,
                 expected,
                 format!("{node} after {}: {words}", in_seconds(at_s.unwrap_or_default())),
@@ -115,15 +117,15 @@ pub(super) fn tracebacks(
     benign: Benign,
     others: bool,
     window: Option<&Window>,
-) -> Finding {
+) -> Evaluation {
     let (nodes, zero) = match watched(evidence, node) {
         Ok(watched) => watched,
-        Err(why) => return Finding::new(Verdict::Error, "tracebacks", why),
+        Err(why) => return Evaluation::new(ExpectationVerdict::Error, "tracebacks", why),
     };
     // The shortest tracebacks are warnings.
     if let Some(lowest) = lowest_above(evidence, "WARNING") {
         let why = format!("unknown: Patroni's log has only entries from {lowest} on");
-        return Finding::new(Verdict::Error, "tracebacks", why);
+        return Evaluation::new(ExpectationVerdict::Error, "tracebacks", why);
     }
     let logs = nodes.join(" or ");
     let mut expected = Vec::new();
@@ -142,23 +144,23 @@ pub(super) fn tracebacks(
         })
         .collect();
     let of = |wanted: bool| found.iter().filter(move |(_, _, traceback)| traceback.benign == wanted);
-    let finding = |met, (at, node, traceback): &(BootInstant, String, Traceback), expected| {
+    let evaluation = |met, (at, node, traceback): &(BootInstant, String, Traceback), expected| {
         let at_s = evidence.seconds(*at);
         let words = in_short(&traceback.exception);
         let observed = format!("{node} after {}: {words}", in_seconds(at_s.unwrap_or_default()));
-        Finding::met(met, expected, observed).at(at_s)
+        Evaluation::met(met, expected, observed).at(at_s)
     };
     if let Some(other) = of(false).next().filter(|_| !others) {
-        return finding(false, other, expected);
+        return evaluation(false, other, expected);
     }
     let first = of(true).next();
     match (benign, first, window) {
         (Benign::Expected, _, Some(window)) => window
             .judge_first(&expected, evidence, |from| of(true).map(|(at, ..)| *at).find(|at| *at >= from)),
-        (Benign::Expected, Some(first), None) => finding(true, first, expected),
-        (Benign::None, Some(first), _) => finding(false, first, expected),
-        (Benign::Expected, None, None) => Finding::met(false, expected, "there was none"),
-        (Benign::None, None, _) => Finding::met(true, expected, "there was none"),
+        (Benign::Expected, Some(first), None) => evaluation(true, first, expected),
+        (Benign::None, Some(first), _) => evaluation(false, first, expected),
+        (Benign::Expected, None, None) => Evaluation::met(false, expected, "there was none"),
+        (Benign::None, None, _) => Evaluation::met(true, expected, "there was none"),
         (Benign::Allowed, _, _) => {
             let count = of(true).count();
             let observed = match count {
@@ -166,7 +168,7 @@ pub(super) fn tracebacks(
                 1 => "one benign traceback".to_owned(),
                 many => format!("{many} benign tracebacks"),
             };
-            Finding::met(true, expected, observed)
+            Evaluation::met(true, expected, observed)
         }
     }
 }

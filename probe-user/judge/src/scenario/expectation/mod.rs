@@ -1,7 +1,7 @@
 //! Expectations: conditions that the record must meet. Each kind has one arm here, and each family one file.
 //!
 //! A [`NodeCondition`] is a condition on a node at one moment; a new one needs no change here. Any other new expectation needs an arm of
-//! [`Check`] with its fields, a line in `read`, and a pure function from [`Evidence`] to a finding in its family's file.
+//! [`Check`] with its fields, an entry in `table`, and a pure function from [`Evidence`] to an evaluation in its family's file.
 
 mod evidence;
 mod leader;
@@ -10,21 +10,20 @@ mod member;
 mod nodes;
 mod origin;
 mod postgres;
-mod read;
-mod schema;
 mod seen;
+mod table;
 #[cfg(test)]
 mod tests;
-mod time;
+mod timing;
 mod window;
 mod writes;
 
 use evidence::FirstTime;
-pub use evidence::{Evidence, Finding, Judgement, Verdict, uninterrupted};
+pub use evidence::{Evaluation, Evidence, ExpectationVerdict, Judgement, uninterrupted};
 pub use log::Benign;
 pub(super) use nodes::{node, node_or_every};
-pub use origin::Origin;
-pub use time::{End, Stretch, Time};
+pub use origin::TimeOrigin;
+pub use timing::{Stretch, StretchEnd, Timing};
 pub use window::Window;
 
 use super::{ExpectedState, Expression, Logged, NodeCondition, When};
@@ -56,7 +55,7 @@ pub enum Check {
     /// `leader-is`: the node holds the leader key at the end.
     LeaderIs(Role),
     /// `server`, `rest`, `port`, …: a condition on a node at one moment.
-    Seen(NodeCondition, Time),
+    Seen(NodeCondition, Timing),
     /// `member-back`: every node that was cut takes part again, after the last revert.
     MemberBack(Window),
     /// `writes-stop`: no write is acknowledged any more. At least one of the two fields is set.
@@ -106,6 +105,18 @@ pub enum Check {
     },
 }
 
+impl Check {
+    /// Returns the role of the nodes that the condition is about, if it names one.
+    pub(super) fn node(&self) -> Option<&Role> {
+        match self {
+            Self::LeaderIs(node) | Self::Tracebacks { node, .. } => Some(node),
+            Self::Seen(condition, _) => Some(&condition.node),
+            Self::LogContains(logged, _) | Self::LogLacks(logged) => Some(&logged.node),
+            _ => None,
+        }
+    }
+}
+
 impl Expectation {
     /// Returns whether it is judged in this run. Nothing is expected of a load balancer that is not there, or that sends no clients to the
     /// node because of a tag.
@@ -121,12 +132,12 @@ impl Expectation {
     }
 
     pub fn judge(&self, evidence: &Evidence<'_>) -> Judgement {
-        let finding = match &self.check {
+        let evaluation = match &self.check {
             Check::LeaderLost(window) => leader::lost(evidence, window),
             Check::NewLeader(window) => leader::elected(evidence, window),
             Check::LeaderUnchanged { length } => leader::unchanged(evidence, length.as_ref()),
             Check::LeaderIs(node) => leader::is(evidence, node),
-            Check::Seen(condition, time) => seen::seen(evidence, condition, time),
+            Check::Seen(condition, timing) => seen::seen(evidence, condition, timing),
             Check::MemberBack(window) => member::back(evidence, window),
             Check::WritesStop { window, at_most } => {
                 writes::stop(evidence, window.as_ref(), at_most.as_ref())
@@ -144,6 +155,6 @@ impl Expectation {
                 log::tracebacks(evidence, node, *benign, *others, window.as_ref())
             }
         };
-        Judgement { in_table: self.in_table, ..finding.named(&self.name) }
+        Judgement { in_table: self.in_table, ..evaluation.named(&self.name) }
     }
 }

@@ -12,7 +12,7 @@ use netsplit_model::{
 
 /// The moment that a window counts from.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Origin {
+pub enum TimeOrigin {
     /// The run's zero: the first packet hit, or the first action.
     #[default]
     Hit,
@@ -29,10 +29,7 @@ pub enum Origin {
 /// The steps of a scenario that have a name; `None` if some steps could not be read.
 pub(in crate::scenario) type Named<'a> = Option<&'a [&'a Step]>;
 
-impl Origin {
-    /// The words that a step cannot have as its name.
-    pub(in crate::scenario) const RESERVED: [&'static str; 3] = ["hit", "revert", "end"];
-
+impl TimeOrigin {
     pub(super) fn read(value: &Value<'_>, steps: Named<'_>) -> Result<Self, Reported> {
         let text = value.text()?;
         match text {
@@ -74,7 +71,7 @@ impl Origin {
 }
 
 /// Prints a space and the origin, such as ` the revert`. Prints nothing for the run's zero.
-impl fmt::Display for Origin {
+impl fmt::Display for TimeOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Hit => Ok(()),

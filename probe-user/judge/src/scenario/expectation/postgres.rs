@@ -1,6 +1,6 @@
 //! Expectations about PostgreSQL's own state, seen from inside.
 
-use super::{Evidence, Finding, Verdict};
+use super::{Evaluation, Evidence, ExpectationVerdict};
 use crate::{
     record::{TransitionKind, unseen},
     scenario::Expression,
@@ -11,12 +11,14 @@ pub(super) fn two_writable(
     evidence: &Evidence<'_>,
     at_least: Option<&Expression>,
     at_most: Option<&Expression>,
-) -> Finding {
+) -> Evaluation {
     let what = "two nodes are writable";
     let span = |expression: Option<&Expression>| expression.map(|span| evidence.span(span)).transpose();
     let (at_least, at_most) = match (span(at_least), span(at_most)) {
         (Ok(at_least), Ok(at_most)) => (at_least, at_most),
-        (Err(error), _) | (_, Err(error)) => return Finding::new(Verdict::Error, what, error.to_string()),
+        (Err(error), _) | (_, Err(error)) => {
+            return Evaluation::new(ExpectationVerdict::Error, what, error.to_string());
+        }
     };
     let expected = match (at_least, at_most) {
         (Some(least), Some(most)) => {
@@ -40,19 +42,23 @@ pub(super) fn two_writable(
     let settled = if met { at_most.is_none() } else { at_most.is_some() && at_least.is_none() };
     if !unseen.is_empty() && !settled {
         let seen = if windows.is_empty() { String::new() } else { format!("; seen was {observed}") };
-        return Finding::new(Verdict::Error, expected, format!("unknown: {}{seen}", unseen.join("; ")));
+        return Evaluation::new(
+            ExpectationVerdict::Error,
+            expected,
+            format!("unknown: {}{seen}", unseen.join("; ")),
+        );
     }
-    Finding::met(met, expected, observed).at(windows.first().map(|window| window.from_s))
+    Evaluation::met(met, expected, observed).at(windows.first().map(|window| window.from_s))
 }
 
 /// Checks whether a primary began a new timeline.
-pub(super) fn timeline(evidence: &Evidence<'_>, grows: bool) -> Finding {
+pub(super) fn timeline(evidence: &Evidence<'_>, grows: bool) -> Evaluation {
     let expected = if grows { "the WAL timeline grows" } else { "the WAL timeline stays the same" };
     let (Some(before), Some(after)) = (evidence.metrics.timeline_before, evidence.metrics.timeline_after)
     else {
-        return Finding::new(Verdict::Error, expected, "no primary's timeline was seen");
+        return Evaluation::new(ExpectationVerdict::Error, expected, "no primary's timeline was seen");
     };
     let grew = evidence.transitions.iter().find(|transition| transition.what == TransitionKind::TimelineGrew);
-    Finding::met((after > before) == grows, expected, format!("from {before} to {after}"))
+    Evaluation::met((after > before) == grows, expected, format!("from {before} to {after}"))
         .at(grew.map(|grew| grew.at_s))
 }

@@ -1,27 +1,32 @@
 //! Expectations about node conditions: that one comes true, or that it stays true.
 
-use super::{Evidence, Finding, FirstTime, Stretch, Time, Verdict, Window, time::Extent};
+use super::{Evaluation, Evidence, ExpectationVerdict, FirstTime, Stretch, Timing, Window, timing::Extent};
 use crate::{record::View, scenario::NodeCondition};
 use netsplit_model::clock::{BootInstant, in_seconds};
 
-pub(super) fn seen(evidence: &Evidence<'_>, condition: &NodeCondition, time: &Time) -> Finding {
+pub(super) fn seen(evidence: &Evidence<'_>, condition: &NodeCondition, timing: &Timing) -> Evaluation {
     let nodes = evidence.nodes_of(&condition.node);
     if nodes.is_empty() {
         let observed = format!("no node was {} in this run", condition.node);
-        return Finding::new(Verdict::Error, condition.to_string(), observed);
+        return Evaluation::new(ExpectationVerdict::Error, condition.to_string(), observed);
     }
-    match time {
-        Time::Within(window) => within(evidence, condition, &nodes, window),
-        Time::Throughout(stretch) => throughout(evidence, condition, &nodes, stretch),
+    match timing {
+        Timing::Within(window) => within(evidence, condition, &nodes, window),
+        Timing::Throughout(stretch) => throughout(evidence, condition, &nodes, stretch),
     }
 }
 
 /// Checks that the condition was true of all selected nodes at one moment in the window.
-fn within(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String], window: &Window) -> Finding {
+fn within(
+    evidence: &Evidence<'_>,
+    condition: &NodeCondition,
+    nodes: &[String],
+    window: &Window,
+) -> Evaluation {
     let what = condition.in_words(&nodes.join(" and "));
     let bounds = match window.bounds(&what, evidence) {
         Ok(bounds) => bounds,
-        Err(finding) => return finding,
+        Err(evaluation) => return evaluation,
     };
     let moment = match evidence.first_time(bounds.from, |view| condition.all(&evidence.start, view, nodes)) {
         FirstTime::At(moment) => Some(moment),
@@ -34,12 +39,12 @@ fn within(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String], 
             return not_seen(condition, nodes, what, "was not seen to the end");
         }
     }
-    let mut finding = window.judge(&what, evidence, bounds, moment);
+    let mut evaluation = window.judge(&what, evidence, bounds, moment);
     if moment.is_none() {
         let last = condition.shown_of(&View::after(evidence.events.iter().copied()), nodes);
-        finding.observed = format!("{} ({last} at the end)", finding.observed);
+        evaluation.observed = format!("{} ({last} at the end)", evaluation.observed);
     }
-    finding
+    evaluation
 }
 
 /// Checks that the condition was true of all selected nodes all the time.
@@ -48,11 +53,11 @@ fn throughout(
     condition: &NodeCondition,
     nodes: &[String],
     stretch: &Stretch,
-) -> Finding {
+) -> Evaluation {
     let what = condition.in_words(&nodes.join(" and "));
     let extent = match stretch.extent(evidence) {
         Ok(extent) => extent,
-        Err(why) => return Finding::new(Verdict::Error, format!("{what} throughout"), why),
+        Err(why) => return Evaluation::new(ExpectationVerdict::Error, format!("{what} throughout"), why),
     };
     let expected = format!("{what} {}", stretch.in_words(extent));
     match stay(evidence, condition, nodes, extent) {
@@ -60,13 +65,17 @@ fn throughout(
         Stay::SeenInPart => not_seen(condition, nodes, expected, "was not seen all the time"),
         Stay::Whole if !extent.missing.is_zero() => {
             let missing = extent.missing.as_secs_f64();
-            Finding::new(Verdict::Error, expected, format!("the run ended {missing:.1} s too early to tell"))
+            Evaluation::new(
+                ExpectationVerdict::Error,
+                expected,
+                format!("the run ended {missing:.1} s too early to tell"),
+            )
         }
-        Stay::Whole => Finding::met(true, expected, "it was so").at(evidence.seconds(extent.to)),
+        Stay::Whole => Evaluation::met(true, expected, "it was so").at(evidence.seconds(extent.to)),
         Stay::Broken { at, shown } => {
             let at_s = evidence.seconds(at);
             let observed = format!("{shown} after {}", in_seconds(at_s.unwrap_or_default()));
-            Finding::met(false, expected, observed).at(at_s)
+            Evaluation::met(false, expected, observed).at(at_s)
         }
     }
 }
@@ -118,8 +127,8 @@ fn stay(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String], ex
     }
 }
 
-/// Returns the finding that the record does not show the condition. `why` says what was not seen of the nodes.
-fn not_seen(condition: &NodeCondition, nodes: &[String], expected: String, why: &str) -> Finding {
+/// Returns the evaluation for a record that does not show the condition. `why` says what was not seen of the nodes.
+fn not_seen(condition: &NodeCondition, nodes: &[String], expected: String, why: &str) -> Evaluation {
     let observed = format!("{} of {} {why}", condition.watched(), nodes.join(" and "));
-    Finding::new(Verdict::Error, expected, observed)
+    Evaluation::new(ExpectationVerdict::Error, expected, observed)
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::{Evidence, Finding, Origin, Verdict, origin::Named};
-use crate::scenario::{Expression, step::expression};
+use super::{Evaluation, Evidence, ExpectationVerdict, TimeOrigin, origin::Named};
+use crate::scenario::Expression;
 use netsplit_model::{
     clock::BootInstant,
     document::{Reported, Table},
@@ -13,7 +13,7 @@ use netsplit_model::{
 #[derive(Clone, Debug, PartialEq)]
 pub struct Window {
     /// The moment that it counts from.
-    pub after: Origin,
+    pub after: TimeOrigin,
     /// The earliest time; `None` for no delay.
     pub not_before: Option<Expression>,
     /// The latest time.
@@ -42,15 +42,18 @@ impl Window {
 
     /// Reads a window. `help` says what to write if the window is missing.
     pub(super) fn read_or(table: &Table<'_>, steps: Named<'_>, help: &str) -> Result<Self, Reported> {
-        let within = table.required("within", help).and_then(expression);
-        let not_before = table.optional("not_before").map(expression).transpose();
-        let after = table.optional("after").map_or(Ok(Origin::Hit), |value| Origin::read(&value, steps));
+        let within = table.required("within", help).and_then(Expression::read);
+        let not_before = table.optional("not_before").map(Expression::read).transpose();
+        let after =
+            table.optional("after").map_or(Ok(TimeOrigin::Hit), |value| TimeOrigin::read(&value, steps));
         Ok(Self { after: after?, not_before: not_before?, within: within? })
     }
 
-    /// Returns the window in this run, or the finding that it does not exist.
-    pub(super) fn bounds(&self, what: &str, evidence: &Evidence<'_>) -> Result<Bounds, Finding> {
-        let lost = |why: &str| Finding::new(Verdict::Error, format!("{what} within {}", self.within), why);
+    /// Returns the window in this run, or the evaluation if it does not exist.
+    pub(super) fn bounds(&self, what: &str, evidence: &Evidence<'_>) -> Result<Bounds, Evaluation> {
+        let lost = |why: &str| {
+            Evaluation::new(ExpectationVerdict::Error, format!("{what} within {}", self.within), why)
+        };
         let from = self.after.moment(evidence).map_err(|why| lost(&why))?;
         let span = |expression| evidence.span(expression).map_err(|error| lost(&error.to_string()));
         let not_before = self.not_before.as_ref().map_or(Ok(Duration::ZERO), span)?;
@@ -64,9 +67,9 @@ impl Window {
         evidence: &Evidence<'_>,
         bounds: Bounds,
         moment: Option<BootInstant>,
-    ) -> Finding {
+    ) -> Evaluation {
         let origin = |word: &str| match &self.after {
-            Origin::Hit => String::new(),
+            TimeOrigin::Hit => String::new(),
             after => format!(" {word}{after}"),
         };
         let within = bounds.within.as_secs_f64();
@@ -78,15 +81,19 @@ impl Window {
         };
         let Some(moment) = moment else {
             let watched = evidence.end.since(bounds.from).as_secs_f64();
-            return Finding::met(false, expected, format!("never, in the {watched:.1} s that were watched"));
+            return Evaluation::met(
+                false,
+                expected,
+                format!("never, in the {watched:.1} s that were watched"),
+            );
         };
         let took = moment.since(bounds.from);
         let met = took <= bounds.within && took >= bounds.not_before;
         let observed = match &self.after {
-            Origin::Hit => format!("after {:.1} s", took.as_secs_f64()),
+            TimeOrigin::Hit => format!("after {:.1} s", took.as_secs_f64()),
             _ => format!("{:.1} s{}", took.as_secs_f64(), origin("after")),
         };
-        Finding::met(met, expected, observed).at(evidence.seconds(moment))
+        Evaluation::met(met, expected, observed).at(evidence.seconds(moment))
     }
 
     /// Judges the moment that `moment` returns for the window's beginning: that of the first transition after it.
@@ -95,10 +102,10 @@ impl Window {
         what: &str,
         evidence: &Evidence<'_>,
         moment: impl FnOnce(BootInstant) -> Option<BootInstant>,
-    ) -> Finding {
+    ) -> Evaluation {
         match self.bounds(what, evidence) {
             Ok(bounds) => self.judge(what, evidence, bounds, moment(bounds.from)),
-            Err(finding) => finding,
+            Err(evaluation) => evaluation,
         }
     }
 }

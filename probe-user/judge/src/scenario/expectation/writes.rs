@@ -1,84 +1,93 @@
 //! Expectations about the client's writes.
 
-use super::{Evidence, Finding, Verdict, Window, uninterrupted};
+use super::{Evaluation, Evidence, ExpectationVerdict, Window, uninterrupted};
 use crate::{
     record::{TransitionKind, WRITE_PAUSE},
     scenario::Expression,
 };
-use netsplit_model::{clock::BootInstant, events::Kind};
+use netsplit_model::{clock::BootInstant, events::EventKind};
 
 /// Checks that writes stopped within the window, and for at most this long. Each of the two conditions is optional.
 pub(super) fn stop(
     evidence: &Evidence<'_>,
     window: Option<&Window>,
     at_most: Option<&Expression>,
-) -> Finding {
+) -> Evaluation {
     let stopped = window.map(|window| timed(evidence, window, "writes stop", TransitionKind::WritesStopped));
     let lasted = at_most.map(|at_most| at_most_for(evidence, at_most));
     match (stopped, lasted) {
-        (Some(stopped), Some(lasted)) if stopped.verdict == Verdict::Pass => Finding {
+        (Some(stopped), Some(lasted)) if stopped.verdict == ExpectationVerdict::Pass => Evaluation {
             expected: format!("{}, and {}", stopped.expected, lasted.expected),
             observed: format!("{}, {}", stopped.observed, lasted.observed),
             ..lasted
         },
         (Some(stopped), _) => stopped,
         (None, Some(lasted)) => lasted,
-        (None, None) => Finding::new(Verdict::Error, "writes stop", "the expectation has no bound"),
+        (None, None) => {
+            Evaluation::new(ExpectationVerdict::Error, "writes stop", "the expectation has no bound")
+        }
     }
 }
 
 /// Checks that the longest outage is no longer than this.
-fn at_most_for(evidence: &Evidence<'_>, at_most: &Expression) -> Finding {
+fn at_most_for(evidence: &Evidence<'_>, at_most: &Expression) -> Evaluation {
     let what = "writes stop for at most";
     let at_most = match evidence.span(at_most) {
         Ok(span) => span.as_secs_f64(),
-        Err(error) => return Finding::new(Verdict::Error, format!("{what} {at_most}"), error.to_string()),
+        Err(error) => {
+            return Evaluation::new(
+                ExpectationVerdict::Error,
+                format!("{what} {at_most}"),
+                error.to_string(),
+            );
+        }
     };
     let expected = format!("{what} {at_most:.1} s");
     if evidence.metrics.writes_acknowledged.is_none() {
         return no_writes(&expected);
     }
     match evidence.metrics.write_outage_longest_s {
-        None => Finding::met(true, expected, "they never stopped"),
+        None => Evaluation::met(true, expected, "they never stopped"),
         Some(longest) => {
             let open = evidence.metrics.writes_back_s.is_none();
             let observed = if open { "longest outage, not over at the end:" } else { "longest outage:" };
-            Finding::met(longest <= at_most, expected, format!("{observed} {longest:.1} s"))
+            Evaluation::met(longest <= at_most, expected, format!("{observed} {longest:.1} s"))
                 .at(evidence.metrics.writes_back_s.or(evidence.metrics.writes_stopped_s))
         }
     }
 }
 
 /// Checks that writes came back after they had stopped, or were never away.
-pub(super) fn back(evidence: &Evidence<'_>, window: &Window) -> Finding {
+pub(super) fn back(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let found = timed(evidence, window, "writes are back", TransitionKind::WritesBack);
-    if found.verdict == Verdict::Fail
+    if found.verdict == ExpectationVerdict::Fail
         && window.not_before.is_none()
         && uninterrupted(&evidence.events, &evidence.metrics)
     {
         let observed = format!("they never stopped for {} s", WRITE_PAUSE.as_secs());
-        return Finding { verdict: Verdict::Pass, observed, ..found };
+        return Evaluation { verdict: ExpectationVerdict::Pass, observed, ..found };
     }
     found
 }
 
 /// Checks that writes never stopped.
-pub(super) fn go_on(evidence: &Evidence<'_>) -> Finding {
+pub(super) fn go_on(evidence: &Evidence<'_>) -> Evaluation {
     let expected = "writes go on throughout";
     if evidence.metrics.writes_acknowledged.is_none() {
         return no_writes(expected);
     }
     match evidence.metrics.writes_stopped_s {
-        None => Finding::met(true, expected, "they did"),
+        None => Evaluation::met(true, expected, "they did"),
         Some(at_s) => {
             let longest = evidence.metrics.write_outage_longest_s.unwrap_or_default();
-            Finding::met(false, expected, format!("none was acknowledged for {longest:.1} s")).at(Some(at_s))
+            Evaluation::met(false, expected, format!("none was acknowledged for {longest:.1} s"))
+                .at(Some(at_s))
         }
     }
 }
 
 /// Checks how many acknowledged writes were lost.
-pub(super) fn lost(evidence: &Evidence<'_>, at_least: u64, at_most: Option<u64>) -> Finding {
+pub(super) fn lost(evidence: &Evidence<'_>, at_least: u64, at_most: Option<u64>) -> Evaluation {
     let expected = match (at_least, at_most) {
         (_, Some(0)) => "no acknowledged write is lost".to_owned(),
         (0, Some(most)) => format!("at most {most} acknowledged writes are lost"),
@@ -86,11 +95,13 @@ pub(super) fn lost(evidence: &Evidence<'_>, at_least: u64, at_most: Option<u64>)
         (least, Some(most)) => format!("{least} to {most} acknowledged writes are lost"),
     };
     match evidence.metrics.writes_lost {
-        None => Finding::new(Verdict::Error, expected, "the rows were not read back after the run"),
+        None => {
+            Evaluation::new(ExpectationVerdict::Error, expected, "the rows were not read back after the run")
+        }
         Some(lost) => {
             let written = evidence.metrics.writes_acknowledged.unwrap_or_default();
-            let read_back = evidence.events.iter().rev().find(|event| event.kind() == Kind::RowsFound);
-            Finding::met(
+            let read_back = evidence.events.iter().rev().find(|event| event.kind() == EventKind::RowsFound);
+            Evaluation::met(
                 (at_least..=at_most.unwrap_or(u64::MAX)).contains(&lost),
                 expected,
                 format!("{lost} of {written} lost"),
@@ -100,7 +111,7 @@ pub(super) fn lost(evidence: &Evidence<'_>, at_least: u64, at_most: Option<u64>)
     }
 }
 
-fn timed(evidence: &Evidence<'_>, window: &Window, expected: &str, what: TransitionKind) -> Finding {
+fn timed(evidence: &Evidence<'_>, window: &Window, expected: &str, what: TransitionKind) -> Evaluation {
     if evidence.metrics.writes_acknowledged.is_none() {
         return no_writes(expected);
     }
@@ -135,6 +146,6 @@ fn later(evidence: &Evidence<'_>, from: BootInstant, what: TransitionKind) -> Op
     evidence.transitions.iter().find(|t| t.what == what && t.at >= from).map(|found| found.at)
 }
 
-fn no_writes(expected: &str) -> Finding {
-    Finding::new(Verdict::Error, expected, "no client wrote")
+fn no_writes(expected: &str) -> Evaluation {
+    Evaluation::new(ExpectationVerdict::Error, expected, "no client wrote")
 }

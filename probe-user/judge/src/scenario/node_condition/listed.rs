@@ -1,8 +1,11 @@
 //! A node's row in `patronictl list`.
 
+use serde_json::json;
+
 use netsplit_model::{
     document::{Problem, Reported, Table, Value},
     events::ClusterMember,
+    schema::{self, Key},
 };
 
 /// The expected row of a node in `patronictl list`. One of the first three fields is set.
@@ -19,7 +22,7 @@ pub struct Listed {
 }
 
 /// All states of a member that any version of Patroni writes (`PostgresqlState`, `replication_state`).
-pub(super) const STATES: [&str; 18] = [
+const STATES: [&str; 18] = [
     "streaming",
     "in archive recovery",
     "running",
@@ -41,7 +44,7 @@ pub(super) const STATES: [&str; 18] = [
 ];
 
 /// The names of the roles in `patronictl list` and `GET /cluster`.
-pub(super) const ROLES: [&str; 5] = ["leader", "replica", "sync_standby", "quorum_standby", "standby_leader"];
+const ROLES: [&str; 5] = ["leader", "replica", "sync_standby", "quorum_standby", "standby_leader"];
 
 impl Listed {
     pub(super) fn read(table: &Table<'_>) -> Result<Self, Reported> {
@@ -77,6 +80,17 @@ impl Listed {
         }
         let states = words.into_iter().filter(|word| !["absent", "present"].contains(word)).collect();
         Ok(Self { absent, present, states, role })
+    }
+
+    /// Returns the keys that [`Self::read`] reads.
+    pub(super) fn keys() -> Vec<Key> {
+        let state = "The node's state in `patronictl list`. `absent` means no row, `present` any state.";
+        let words: Vec<_> = ["absent", "present"].into_iter().chain(STATES).collect();
+        let role = "The node's role in `patronictl list`.";
+        vec![
+            Key::optional("state", schema::one_or_more(state, &json!({"enum": words}))),
+            Key::optional("role", schema::one_of(role, &ROLES.map(|role| (role, ())))),
+        ]
     }
 
     /// Returns whether a row is as expected; `None` is a node without a row.

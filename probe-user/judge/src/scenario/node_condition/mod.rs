@@ -1,6 +1,6 @@
 //! Node conditions: conditions on a node at one moment, the same for expectations and for `until`.
 //!
-//! A new condition needs an arm of [`ExpectedState`], its word and its keys in `model`, and its check of a
+//! A new condition needs an arm of [`ExpectedState`] and an entry in `CONDITIONS` in `model`, and its check of a
 //! [`View`](crate::record::View) in `look`. Log entries are not a state, so they have their own file.
 
 mod listed;
@@ -10,5 +10,5 @@ mod model;
 
 pub use listed::Listed;
 pub use log::Logged;
+pub(super) use model::{ConditionSpec, words};
 pub use model::{ExpectedState, Meets, NodeCondition, ProcessState, Rest};
-pub(super) use model::{Word, words};

@@ -157,7 +157,7 @@ impl NodeCondition {
                 format!("{nodes} is {} from inside", if *writable { "writable" } else { "not writable" })
             }
             ExpectedState::Process { server, state } => match state {
-                ProcessState::Same => format!("{server} on {nodes} is the process that it was"),
+                ProcessState::Same => format!("{server} on {nodes} is still the same process"),
                 ProcessState::Another => format!("{server} on {nodes} is another process"),
                 ProcessState::Gone => format!("{server} on {nodes} does not run"),
             },
@@ -170,7 +170,7 @@ impl NodeCondition {
         setup.haproxy != Some(false) && (setup.proxies.is_empty() || setup.proxies.contains(proxy))
     }
 
-    /// Returns what must be watched to see this, for the finding that it was never seen.
+    /// Returns what must be watched to see this, for the message that it was never seen.
     pub(in crate::scenario) fn watched(&self) -> &'static str {
         match self.state {
             ExpectedState::Server { .. } => "HAProxy",
@@ -191,32 +191,10 @@ impl fmt::Display for NodeCondition {
     }
 }
 
-/// The kind of a condition, as named in scenario files.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::scenario) enum Word {
-    Server,
-    Rest,
-    Port,
-    MemberKey,
-    Listed,
-    Replication,
-    Inside,
-    Process,
-}
-
-const WORDS: [(&str, Word); 8] = [
-    ("server", Word::Server),
-    ("rest", Word::Rest),
-    ("port", Word::Port),
-    ("member-key", Word::MemberKey),
-    ("listed", Word::Listed),
-    ("replication", Word::Replication),
-    ("inside", Word::Inside),
-    ("process", Word::Process),
-];
-
 /// `HAProxy`'s states of a server, and whether each is UP.
 const SERVERS: [(&str, bool); 2] = [("UP", true), ("DOWN", false)];
+
+const MEMBER_KEY: [(&str, bool); 2] = [("present", true), ("absent", false)];
 
 /// The servers whose first process can be watched.
 const PROCESSES: [(&str, Server); 2] = [("postgres", Server::Postgres), ("patroni", Server::Patroni)];
@@ -225,74 +203,113 @@ const PROCESSES: [(&str, Server); 2] = [("postgres", Server::Postgres), ("patron
 const STATES: [(&str, ProcessState); 3] =
     [("same", ProcessState::Same), ("another", ProcessState::Another), ("gone", ProcessState::Gone)];
 
-/// Lists a file's words: `others`, and the word of every condition, converted by `condition`.
-pub(in crate::scenario) fn words<T: Clone>(
-    others: &[(&'static str, T)],
-    condition: impl Fn(Word) -> T,
-) -> Vec<(&'static str, T)> {
-    let conditions = WORDS.iter().map(|(text, word)| (*text, condition(*word)));
-    others.iter().cloned().chain(conditions).collect()
+/// A condition as it is written in scenario files.
+pub(in crate::scenario) struct ConditionSpec {
+    /// The word that selects it.
+    pub(in crate::scenario) word: &'static str,
+    /// Reads the fields that only this condition has.
+    read: fn(&Table<'_>) -> Result<ExpectedState, Reported>,
+    /// The keys that [`Self::read`] reads.
+    keys: fn() -> Vec<Key>,
 }
 
-impl NodeCondition {
-    pub(in crate::scenario) fn read(word: Word, table: &Table<'_>) -> Result<Self, Reported> {
-        let node = node(table);
-        let state = state(word, table);
-        Ok(Self { node: node?, state: state? })
-    }
-
-    /// Returns the word of each condition, and the keys that [`Self::read`] reads.
-    pub(in crate::scenario) fn words() -> impl Iterator<Item = (&'static str, Vec<Key>)> {
-        WORDS.into_iter().map(|(text, word)| (text, keys(word)))
-    }
-}
-
-fn state(word: Word, table: &Table<'_>) -> Result<ExpectedState, Reported> {
-    Ok(match word {
-        Word::Server => {
+static CONDITIONS: [ConditionSpec; 8] = [
+    ConditionSpec {
+        word: "server",
+        read: |table| {
             let proxy = table
                 .required("proxy", "say in which proxy: proxy = \"primary\" or \"replica\"")
                 .and_then(|value| value.text());
             let up = table
                 .required("status", "say status = \"UP\" or \"DOWN\"")
                 .and_then(|value| value.keyword(&SERVERS));
-            ExpectedState::Server { proxy: proxy?.to_owned(), up: up? }
-        }
-        Word::Rest => {
+            Ok(ExpectedState::Server { proxy: proxy?.to_owned(), up: up? })
+        },
+        keys: || {
+            let proxy = "The HAProxy proxy that has the node as a server: `primary` or `replica`.";
+            let status = "HAProxy's state of the node. HAProxy sends clients only to a node that is `UP`.";
+            vec![Key::required("proxy", text(proxy)), Key::required("status", one_of(status, &SERVERS))]
+        },
+    },
+    ConditionSpec {
+        word: "rest",
+        read: |table| {
             let help = "say answers = 200, another status, \"any\" or \"silent\"";
-            ExpectedState::Rest(table.required("answers", help).and_then(|value| rest(&value))?)
-        }
-        Word::Port => {
+            Ok(ExpectedState::Rest(rest(&table.required("answers", help)?)?))
+        },
+        keys: || {
+            let answers = json!({
+                "anyOf": [{"type": "integer", "minimum": 100, "maximum": 599}, {"enum": ["any", "silent"]}],
+                "description": "The HTTP status of the node's REST API, `any`, or `silent` for no answer.",
+            });
+            vec![Key::required("answers", answers)]
+        },
+    },
+    ConditionSpec {
+        word: "port",
+        read: |table| {
             let help =
                 "say meets = \"accepts\", \"refused\", \"reset\", \"times-out\", \"unreachable\", or a list";
             let meets = table.required("meets", help)?;
-            ExpectedState::Port(listed::one_or_more(&meets, |value| value.keyword(&Meets::WORDS))?)
-        }
-        Word::MemberKey => {
-            let present = table
-                .required("state", "say state = \"present\" or \"absent\"")
-                .and_then(|value| value.keyword(&[("present", true), ("absent", false)]));
-            ExpectedState::MemberKey { present: present? }
-        }
-        Word::Listed => ExpectedState::Listed(Listed::read(table)?),
-        Word::Replication => {
-            let streaming = table.required("streaming", "say streaming = true or false");
-            ExpectedState::Replication { streaming: streaming?.boolean()? }
-        }
-        Word::Inside => {
-            let writable = table.required("writable", "say writable = true or false");
-            ExpectedState::Inside { writable: writable?.boolean()? }
-        }
-        Word::Process => {
+            Ok(ExpectedState::Port(listed::one_or_more(&meets, |value| value.keyword(&Meets::WORDS))?))
+        },
+        keys: || {
+            let about = "The result of a connection to the node's PostgreSQL port, or a list of results.";
+            let words = json!({"enum": Meets::WORDS.map(|(word, _)| word)});
+            vec![Key::required("meets", one_or_more(about, &words))]
+        },
+    },
+    ConditionSpec {
+        word: "member-key",
+        read: |table| {
+            let present = table.required("state", "say state = \"present\" or \"absent\"")?;
+            Ok(ExpectedState::MemberKey { present: present.keyword(&MEMBER_KEY)? })
+        },
+        keys: || {
+            let about = "Whether the node's member key exists in the DCS.";
+            vec![Key::required("state", one_of(about, &MEMBER_KEY))]
+        },
+    },
+    ConditionSpec {
+        word: "listed",
+        read: |table| Ok(ExpectedState::Listed(Listed::read(table)?)),
+        keys: Listed::keys,
+    },
+    ConditionSpec {
+        word: "replication",
+        read: |table| {
+            let streaming = table.required("streaming", "say streaming = true or false")?;
+            Ok(ExpectedState::Replication { streaming: streaming.boolean()? })
+        },
+        keys: || vec![Key::required("streaming", flag("Whether the node streams from the leader."))],
+    },
+    ConditionSpec {
+        word: "inside",
+        read: |table| {
+            let writable = table.required("writable", "say writable = true or false")?;
+            Ok(ExpectedState::Inside { writable: writable.boolean()? })
+        },
+        keys: || {
+            vec![Key::required("writable", flag("Whether the node's own PostgreSQL would accept a write."))]
+        },
+    },
+    ConditionSpec {
+        word: "process",
+        read: |table| {
             let server = table
                 .required("server", "name which: server = \"postgres\" or \"patroni\"")
                 .and_then(|value| value.keyword(&PROCESSES));
             let state =
                 table.optional("state").map_or(Ok(ProcessState::Same), |value| value.keyword(&STATES));
-            ExpectedState::Process { server: server?, state: state? }
-        }
-    })
-}
+            Ok(ExpectedState::Process { server: server?, state: state? })
+        },
+        keys: || {
+            let server = one_of("The server whose first process is meant.", &PROCESSES);
+            let state = "What happened to the process since the first cut or action. The default is `same`.";
+            vec![Key::required("server", server), Key::optional("state", one_of(state, &STATES))]
+        },
+    },
+];
 
 fn rest(value: &Value<'_>) -> Result<Rest, Reported> {
     match value.as_text() {
@@ -301,81 +318,25 @@ fn rest(value: &Value<'_>) -> Result<Rest, Reported> {
     }
 }
 
-fn keys(word: Word) -> Vec<Key> {
-    let mut keys = vec![Key::required(
-        "node",
-        Role::schema(
-            "The nodes to check, by name or by their role when the first cut or action began.",
-            Namer::Expectation,
-        ),
-    )];
-    keys.extend(match word {
-        Word::Server => vec![
-            Key::required(
-                "proxy",
-                text("The HAProxy proxy that has the node as a server: `primary` or `replica`."),
-            ),
-            Key::required(
-                "status",
-                one_of(
-                    "HAProxy's state of the node. HAProxy sends clients only to a node that is `UP`.",
-                    &SERVERS,
-                ),
-            ),
-        ],
-        Word::Rest => {
-            let answers = json!({
-                "anyOf": [{"type": "integer", "minimum": 100, "maximum": 599}, {"enum": ["any", "silent"]}],
-                "description": "The HTTP status of the node's REST API, `any`, or `silent` for no answer.",
-            });
-            vec![Key::required("answers", answers)]
-        }
-        Word::Port => {
-            let words = json!({"enum": Meets::WORDS.map(|(word, _)| word)});
-            vec![Key::required(
-                "meets",
-                one_or_more(
-                    "The result of a connection to the node's PostgreSQL port, or a list of results.",
-                    &words,
-                ),
-            )]
-        }
-        Word::MemberKey => {
-            let words = [("present", ()), ("absent", ())];
-            vec![Key::required("state", one_of("Whether the node's member key exists in the DCS.", &words))]
-        }
-        Word::Listed => {
-            let words: Vec<_> = ["absent", "present"].into_iter().chain(listed::STATES).collect();
-            vec![
-                Key::optional(
-                    "state",
-                    one_or_more(
-                        "The node's state in `patronictl list`. `absent` means no row, `present` any state.",
-                        &json!({"enum": words}),
-                    ),
-                ),
-                Key::optional(
-                    "role",
-                    one_of("The node's role in `patronictl list`.", &listed::ROLES.map(|role| (role, ()))),
-                ),
-            ]
-        }
-        Word::Replication => {
-            vec![Key::required("streaming", flag("Whether the node streams from the leader."))]
-        }
-        Word::Inside => {
-            vec![Key::required("writable", flag("Whether the node's own PostgreSQL would accept a write."))]
-        }
-        Word::Process => vec![
-            Key::required("server", one_of("The server whose first process is meant.", &PROCESSES)),
-            Key::optional(
-                "state",
-                one_of(
-                    "What happened to the process since the first cut or action. The default is `same`.",
-                    &STATES,
-                ),
-            ),
-        ],
-    });
-    keys
+/// Lists a file's words: `others`, and the word of every condition, converted by `condition`.
+pub(in crate::scenario) fn words<T: Clone>(
+    others: &[(&'static str, T)],
+    condition: impl Fn(&'static ConditionSpec) -> T,
+) -> Vec<(&'static str, T)> {
+    others.iter().cloned().chain(CONDITIONS.iter().map(|spec| (spec.word, condition(spec)))).collect()
+}
+
+impl NodeCondition {
+    pub(in crate::scenario) fn read(spec: &ConditionSpec, table: &Table<'_>) -> Result<Self, Reported> {
+        let node = node(table);
+        let state = (spec.read)(table);
+        Ok(Self { node: node?, state: state? })
+    }
+
+    /// Returns the word of each condition, and the keys that [`Self::read`] reads.
+    pub(in crate::scenario) fn words() -> impl Iterator<Item = (&'static str, Vec<Key>)> {
+        let about = "The nodes to check, by name or by their role when the first cut or action began.";
+        let node = Key::required("node", Role::schema(about, Namer::Expectation));
+        CONDITIONS.iter().map(move |spec| (spec.word, [vec![node.clone()], (spec.keys)()].concat()))
+    }
 }

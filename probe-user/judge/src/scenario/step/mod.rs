@@ -10,14 +10,16 @@ mod until;
 use std::path::PathBuf;
 
 use super::{ActionStep, Expression, NodeCondition, When};
-use crate::scenario::{act, expectation::Origin};
 use netsplit_model::{
     cluster::PatroniSetup,
-    document::{Problem, Reported, Span, Table, Value, not_a_name},
-    policy::{Policy, read_parts},
+    document::{Problem, Reported, Table, Value, not_a_name},
+    policy::{Policy, Role, read_parts},
 };
 
 pub use until::{Condition, UntilStep};
+
+/// The words that a step cannot have as its name, because expectations use them for other moments.
+const RESERVED: [&str; 3] = ["hit", "revert", "end"];
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Step {
@@ -71,6 +73,24 @@ impl Step {
             StepKind::Apply(_) | StepKind::Revert(_) => None,
         }
     }
+
+    /// Returns whether the step can keep clients from writing.
+    pub(super) fn disturbs(&self) -> bool {
+        match &self.kind {
+            StepKind::Apply(_) => true,
+            StepKind::Act(act) => !act.restores(),
+            StepKind::Wait(_) | StepKind::Until(_) | StepKind::Revert(_) => false,
+        }
+    }
+
+    /// Returns the roles that the step names, except those in its policy.
+    pub(super) fn roles(&self) -> Vec<&Role> {
+        match &self.kind {
+            StepKind::Act(act) => act.roles(),
+            StepKind::Until(until) => until.condition.node().into_iter().collect(),
+            StepKind::Apply(_) | StepKind::Wait(_) | StepKind::Revert(_) => Vec::new(),
+        }
+    }
 }
 
 /// A cut to apply.
@@ -105,7 +125,7 @@ impl ApplyStep {
         let file = table.optional("apply");
         let inline = table.optional("rule").or_else(|| table.optional("topology"));
         let name = table.optional("as").map(|value| value.text()).transpose();
-        let lease = table.optional("for").map(expression).transpose();
+        let lease = table.optional("for").map(Expression::read).transpose();
         let must_hit = table.optional("must_hit").map_or(Ok(true), |value| value.boolean());
         let (source, default) = match (file, inline) {
             (Some(file), Some(rules)) => {
@@ -136,7 +156,7 @@ impl ApplyStep {
 
 /// Lists the kinds of step for help texts, each with an example.
 fn kinds() -> String {
-    let acts = act::examples();
+    let acts = ActionStep::examples();
     format!(
         "a step has one of: apply = \"FILE\" (or [[step.rule]]), wait = \"10s\", until = \"new-leader\", revert = true, \
          {acts}"
@@ -158,7 +178,7 @@ impl Step {
         }
         let kind = match present {
             [true, ..] => ApplyStep::read(&table).map(StepKind::Apply),
-            [_, true, ..] => table.required("wait", "").and_then(expression).map(StepKind::Wait),
+            [_, true, ..] => table.required("wait", "").and_then(Expression::read).map(StepKind::Wait),
             [_, _, true, _] => UntilStep::read(&table).map(StepKind::Until),
             [_, _, _, true] => table.required("revert", "").and_then(|value| revert(&value)),
             _ => ActionStep::read(&table).map(StepKind::Act),
@@ -178,7 +198,7 @@ impl Step {
 /// Reads the step's name, which expectations can count from.
 fn name(value: &Value<'_>) -> Result<String, Reported> {
     let name = value.name(not_a_name)?;
-    if Origin::RESERVED.contains(&name) {
+    if RESERVED.contains(&name) {
         return Err(value.refuse(
             format!("a step cannot be called `{name}`"),
             "this word has another meaning in expectations",
@@ -200,20 +220,4 @@ fn revert(value: &Value<'_>) -> Result<StepKind, Reported> {
         "false",
         "write true, or leave the step out",
     ))
-}
-
-/// Reads a time span that may use the cluster's timings.
-pub(super) fn expression(value: Value<'_>) -> Result<Expression, Reported> {
-    let text = value.text()?;
-    Expression::parse(text).map_err(|error| {
-        // The value's position includes its quotes. An error can be located within the text only if the text has no escapes.
-        let inside = value.span().len() == text.len() + 2;
-        let span = if inside {
-            Span::new((value.span().offset() + 1 + error.offset).into(), error.length)
-        } else {
-            value.span()
-        };
-        let message = format!("`{}` is not a time span", value.key());
-        value.problems().report(Problem::new(message).at(span, error.what).help(error.help))
-    })
 }

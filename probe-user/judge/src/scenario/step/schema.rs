@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use super::{Step, until};
-use crate::scenario::{ActionStep, Logged, NodeCondition, Origin, When};
+use super::{RESERVED, Step, until};
+use crate::scenario::{ActionStep, Logged, NodeCondition, When};
 use netsplit_model::{
     policy,
-    schema::{Key, Variant, also, expression, flag, has, says, some_text, text, variants},
+    schema::{Key, TableKind, also, expression, flag, has, says, some_text, table_of_kinds, text},
 };
 
 impl Step {
@@ -14,14 +14,17 @@ impl Step {
     pub(in crate::scenario) fn schema() -> Value {
         let mut name =
             some_text("The name of the step, for `revert` and for expectations that count from it.");
-        name["not"] = json!({"enum": Origin::RESERVED});
+        name["not"] = json!({"enum": RESERVED});
         let common = [Key::optional("as", name), When::key()];
         let mut kinds = vec![wait(), revert()];
         kinds.extend(apply());
         kinds.extend(until());
-        kinds.extend(ActionStep::variants());
-        let mut schema =
-            variants("One step: a cut, a revert, a wait, or an action on the cluster.", &common, &kinds);
+        kinds.extend(ActionStep::kinds());
+        let mut schema = table_of_kinds(
+            "One step: a cut, a revert, a wait, or an action on the cluster.",
+            &common,
+            &kinds,
+        );
         let cut = json!({"anyOf": [has("apply"), has("rule"), has("topology")]});
         let mut keys = vec![cut, has("wait"), has("until"), has("revert")];
         keys.extend(ActionStep::keys().map(has));
@@ -32,18 +35,18 @@ impl Step {
     }
 }
 
-fn wait() -> Variant {
+fn wait() -> TableKind {
     let keys = vec![Key::required("wait", expression("How long netsplit waits."))];
-    Variant { when: has("wait"), keys }
+    TableKind { when: has("wait"), keys }
 }
 
-fn revert() -> Variant {
+fn revert() -> TableKind {
     let about = "The cuts that netsplit reverts: `true` for all cuts, or the name of one cut.";
     let which = json!({"anyOf": [{"const": true}, {"type": "string"}], "description": about});
-    Variant { when: has("revert"), keys: vec![Key::required("revert", which)] }
+    TableKind { when: has("revert"), keys: vec![Key::required("revert", which)] }
 }
 
-fn apply() -> [Variant; 2] {
+fn apply() -> [TableKind; 2] {
     let keys = |source: Vec<Key>| {
         let mut keys = source;
         keys.extend([
@@ -64,17 +67,17 @@ fn apply() -> [Variant; 2] {
         Key::optional("topology", policy::schema::topologies()),
     ];
     [
-        Variant { when: has("apply"), keys: keys(vec![Key::required("apply", file)]) },
-        Variant { when: json!({"anyOf": [has("rule"), has("topology")]}), keys: keys(inline) },
+        TableKind { when: has("apply"), keys: keys(vec![Key::required("apply", file)]) },
+        TableKind { when: json!({"anyOf": [has("rule"), has("topology")]}), keys: keys(inline) },
     ]
 }
 
-fn until() -> Vec<Variant> {
+fn until() -> Vec<TableKind> {
     let words: Vec<_> = until::WORDS.iter().map(|(word, _)| *word).collect();
-    let plain = Variant { when: says("until", &words), keys: until_keys(Vec::new()) };
-    let log = Variant { when: says("until", &["log"]), keys: until_keys(Logged::keys("contains")) };
+    let plain = TableKind { when: says("until", &words), keys: until_keys(Vec::new()) };
+    let log = TableKind { when: says("until", &["log"]), keys: until_keys(Logged::keys("contains")) };
     let conditions = NodeCondition::words()
-        .map(|(word, keys)| Variant { when: says("until", &[word]), keys: until_keys(keys) });
+        .map(|(word, keys)| TableKind { when: says("until", &[word]), keys: until_keys(keys) });
     [plain, log].into_iter().chain(conditions).collect()
 }
 

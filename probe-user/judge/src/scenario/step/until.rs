@@ -2,12 +2,11 @@
 
 use std::{fmt, time::Duration};
 
-use super::expression;
 use crate::{
     record::{Metrics, View, in_order, member_back, metrics},
     scenario::{
         Evidence, Expression, Logged, NodeCondition,
-        node_condition::{self, words},
+        node_condition::{ConditionSpec, words},
         uninterrupted,
     },
 };
@@ -15,6 +14,7 @@ use netsplit_model::{
     cluster::Timings,
     document::{Reported, Table},
     events::{ClientWrite, Event, StepMark, WriteOutcome},
+    policy::Role,
 };
 
 /// How long writes must continue before the step no longer waits for an outage.
@@ -66,14 +66,28 @@ pub(super) const WORDS: [(&str, Condition); 7] = [
 #[derive(Clone, Copy)]
 enum Word {
     Plain(usize),
-    Node(node_condition::Word),
+    Node(&'static ConditionSpec),
     Log,
 }
 
 impl Condition {
+    /// Returns whether only netsplit's client can see the condition.
+    pub(crate) fn needs_client(&self) -> bool {
+        matches!(self, Self::WritesStopped | Self::WritesBack | Self::Writing)
+    }
+
     /// Returns the condition on a node, if it is one.
     pub(super) fn node_condition(&self) -> Option<&NodeCondition> {
         if let Self::Node(condition) = self { Some(condition) } else { None }
+    }
+
+    /// Returns the role of the nodes that the condition is about, if it names one.
+    pub(super) fn node(&self) -> Option<&Role> {
+        match self {
+            Self::Node(condition) => Some(&condition.node),
+            Self::Logged(logged) => Some(&logged.node),
+            _ => None,
+        }
     }
 
     fn read(table: &Table<'_>) -> Result<Self, Reported> {
@@ -82,7 +96,7 @@ impl Condition {
         let plain: Vec<_> = plain.chain([("log", Word::Log)]).collect();
         match table.required("until", help)?.keyword(&words(&plain, Word::Node))? {
             Word::Plain(index) => Ok(WORDS[index].1.clone()),
-            Word::Node(word) => NodeCondition::read(word, table).map(Self::Node),
+            Word::Node(spec) => NodeCondition::read(spec, table).map(Self::Node),
             Word::Log => Logged::read(table, "contains").map(Self::Logged),
         }
     }
@@ -146,7 +160,7 @@ impl UntilStep {
         let condition = Condition::read(table);
         let within = table
             .required("within", "say how long to wait at most, as in within = \"2 * ttl\"")
-            .and_then(expression);
+            .and_then(Expression::read);
         let required = table.optional("required").map_or(Ok(false), |value| value.boolean());
         Ok(Self { condition: condition?, within: within?, required: required? })
     }

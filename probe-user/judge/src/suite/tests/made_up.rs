@@ -28,6 +28,8 @@ pub(super) enum Goes {
     Badly,
     /// The operator presses Ctrl-C.
     Interrupted,
+    /// The cluster does not become healthy, so no step begins.
+    NotAtAll,
 }
 
 /// A simulated pool: records its calls in order, and returns prepared answers.
@@ -126,16 +128,22 @@ impl ClusterPool for MadeUp<'_> {
         cluster: &LabNeeds,
         job: &Job<'_>,
         directory: &Path,
-        progress: &mut dyn runner::Progress,
+        progress: &mut dyn runner::RunListener,
     ) -> Result<RunResult, RunError> {
         let scenario = job.prepared.scenario();
         let name = directory.file_name().expect("a name").to_string_lossy().into_owned();
         self.asked.push(format!("run {name} on {}", place(cluster)));
-        progress.notice(runner::Notice::Waiting("waiting for a healthy cluster"));
-        progress.notice(runner::Notice::Phase("wait 1s"));
+        progress.notice(runner::RunNotice::Waiting("waiting for a healthy cluster"));
+        progress.notice(runner::RunNotice::Phase("wait 1s"));
         let story = Story::healthy().writing(-8.0, 1.6).rows(1.8, &[]);
-        let story = story.step(0.5, 0, "wait 1s", "begin").step(1.5, 0, "wait 1s", "end");
-        let (story, mut scenario) = match self.goes.get(scenario.id.as_str()).unwrap_or(&Goes::Well) {
+        let goes = self.goes.get(scenario.id.as_str()).copied().unwrap_or(Goes::Well);
+        let story = if matches!(goes, Goes::NotAtAll) {
+            story
+        } else {
+            story.step(0.5, 0, "wait 1s", "begin").step(1.5, 0, "wait 1s", "end")
+        };
+        let (story, mut scenario) = match goes {
+            Goes::NotAtAll => (story.over(2.0, 1, Some("not healthy")), scenario.clone()),
             Goes::Well => (story.over(2.0, 1, None), scenario.clone()),
             Goes::Badly => {
                 (story.over(2.0, 1, None), Scenario { expectations: two_primaries(), ..scenario.clone() })
@@ -160,7 +168,7 @@ fn place(cluster: &LabNeeds) -> &'static str {
 
 /// Returns the result for a cluster that needed no repair.
 pub(super) fn well() -> Healed {
-    Healed { took: Duration::ZERO, mended: Vec::new() }
+    Healed { took: Duration::ZERO, repaired: Vec::new() }
 }
 
 /// Returns an expectation that a healthy cluster does not meet.

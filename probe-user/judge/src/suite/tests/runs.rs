@@ -13,7 +13,7 @@ use super::{
     made_up::{Goes, MadeUp, well},
 };
 use crate::{
-    crew::{ClusterPool, GoOn, Notice, Progress},
+    crew::{ClusterPool, CrewListener, CrewNotice, GoOn},
     suite::{Suite, SuiteOptions, SuiteResult, SuiteVerdict, judge, read_journal, run},
 };
 use netsplit_model::cluster::Healed;
@@ -25,9 +25,9 @@ struct Ear {
     over: Vec<(String, SuiteVerdict)>,
 }
 
-impl Progress for Ear {
-    fn notice(&mut self, notice: Notice<'_>) {
-        if let Notice::Over { job, run, healed, .. } = notice {
+impl CrewListener for Ear {
+    fn notice(&mut self, notice: CrewNotice<'_>) {
+        if let CrewNotice::Over { job, run, healed, .. } = notice {
             let lost = healed.and_then(Result::err);
             self.over.push((job.id.to_owned(), judge(run.ok(), run.err(), lost).0));
         }
@@ -123,8 +123,9 @@ fn a_suite_continues_after_a_failure_by_default() {
 fn a_cluster_that_does_not_come_back_is_a_finding_and_made_again() {
     let pressed = AtomicBool::new(false);
     let mut pool = MadeUp::new(&pressed);
-    let mended = Healed { took: Duration::from_secs(3), mended: vec!["Patroni on pg1 started".to_owned()] };
-    pool.heals = [Ok(well()), Ok(mended), Err("pg1 is not listed")].into();
+    let repaired =
+        Healed { took: Duration::from_secs(3), repaired: vec!["Patroni on pg1 started".to_owned()] };
+    pool.heals = [Ok(well()), Ok(repaired), Err("pg1 is not listed")].into();
     let result = go(false, ONCE, &mut pool, &pressed);
     assert_eq!(result.verdict, SuiteVerdict::Fail);
     assert_eq!(
@@ -132,7 +133,7 @@ fn a_cluster_that_does_not_come_back_is_a_finding_and_made_again() {
         [SuiteVerdict::Pass, SuiteVerdict::Fail, SuiteVerdict::Pass, SuiteVerdict::Pass]
     );
     let healing = |id| result.scenario(id).and_then(|one| one.runs[0].healing.clone()).expect("a healing");
-    assert_eq!(healing("a").mended, ["Patroni on pg1 started"]);
+    assert_eq!(healing("a").repaired, ["Patroni on pg1 started"]);
     assert_eq!(healing("b").lost.as_deref(), Some("pg1 is not listed"));
     let reason = result.scenarios[1].reason.as_deref();
     assert_eq!(reason, Some("the cluster did not come back: pg1 is not listed"));
@@ -162,6 +163,23 @@ fn without_a_cluster_the_other_scenarios_do_not_run_by_default() {
     let result = go(false, ONCE, &mut pool, &pressed);
     assert_eq!((result.verdict, result.totals.not_run), (SuiteVerdict::Error, 4));
     assert!(result.reason.is_some_and(|why| why.contains("there is no room")));
+
+    // netsplit cannot repair a cluster that is not a lab. If only the scenario does not fit the cluster, the next one may.
+    let [pass, error, not_run] = [SuiteVerdict::Pass, SuiteVerdict::Error, SuiteVerdict::NotRun];
+    for (socket, not_at_all, go_on, expected) in [
+        (false, "b", GoOn::WhileThereIsACluster, [pass, error, not_run, not_run]),
+        (false, "b", GoOn::Always, [pass, error, pass, pass]),
+        (true, "c", GoOn::WhileThereIsACluster, [pass, pass, error, pass]),
+    ] {
+        let mut pool = MadeUp::foreign(&pressed);
+        pool.goes.insert(not_at_all, Goes::NotAtAll);
+        let result = go(socket, SuiteOptions { go_on, ..ONCE }, &mut pool, &pressed);
+        assert_eq!((verdicts(&result), result.verdict), (expected.into(), error));
+        let is_named = result
+            .reason
+            .is_some_and(|why| why.contains("`--keep-going`") && why.ends_with("another run: not healthy"));
+        assert_eq!(is_named, expected[3] == not_run);
+    }
 }
 
 #[test]

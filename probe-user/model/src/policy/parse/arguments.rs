@@ -4,32 +4,59 @@ use std::fmt;
 
 use super::{
     port, rule,
-    term::{Part, Parts},
-    word::{self, At, Wrong},
+    term::{ReadList, ReadValue},
+    word::{self, At},
+    wrong::Wrong,
 };
 use crate::{
     document::{self, Problem, Problems, Rejected, Span},
     policy::{Action, Delay, Direction, Flows, Narrowing, Policy, Protocol, Role, terms::Draft},
 };
 
-/// The options for one rule, as the operator wrote them. A missing option means the same as a missing key in a file.
-#[derive(Clone, Copy, Debug)]
-pub struct RuleOptions<'a> {
-    pub action: Option<Action>,
-    pub ports: &'a [String],
-    pub peer_ports: &'a [String],
-    pub peers: &'a [String],
-    pub direction: Option<Direction>,
-    pub protocol: Option<Protocol>,
-    pub flows: Option<Flows>,
-    /// Other keys of a rule, each with its value as in a file.
-    pub with: &'a [String],
-    pub close_sockets: bool,
-    pub loopback: bool,
-    pub interfaces: &'a [String],
+const HEADING: &str = "One rule instead of a policy";
+
+/// The options for one rule. A missing option means the same as a missing key in a file. The argument group is called `rule`, for
+/// others to conflict with.
+#[derive(Debug, clap::Args)]
+#[group(id = "rule", multiple = true)]
+pub struct RuleOptions {
+    /// What happens to packets
+    #[arg(long, value_enum, help_heading = HEADING)]
+    action: Option<Action>,
+    /// The node's own ports, such as 5432,6000-6010; all if not given
+    #[arg(long, value_name = "PORT,…", value_delimiter = ',', help_heading = HEADING)]
+    ports: Vec<String>,
+    /// The peers' ports; all if not given
+    #[arg(long, value_name = "PORT,…", value_delimiter = ',', help_heading = HEADING)]
+    peer_ports: Vec<String>,
+    /// Addresses and prefixes, IPv4 or IPv6, and with --cluster nodes and roles; everyone if not given
+    #[arg(long, value_name = "PEER,…", value_delimiter = ',', help_heading = HEADING)]
+    peers: Vec<String>,
+    /// Which way the packets go, seen from the node; in if not given
+    #[arg(long, value_enum, help_heading = HEADING)]
+    direction: Option<Direction>,
+    /// Which protocol; tcp if not given
+    #[arg(long, value_enum, help_heading = HEADING)]
+    protocol: Option<Protocol>,
+    /// Which packets of a flow; all if not given
+    #[arg(long, value_enum, help_heading = HEADING)]
+    flows: Option<Flows>,
+    /// Another key of a rule, written as in a file, such as `delay="100ms"`, or for only some of these packets
+    /// `probability=0.3`, `longer_than=1400` or `flap={period="2s",duty=0.5}`
+    #[arg(long, value_name = "KEY=VALUE", help_heading = HEADING)]
+    with: Vec<String>,
+    /// Also close the node's open TCP sockets that the rule matches
+    #[arg(long, help_heading = HEADING)]
+    close_sockets: bool,
+    /// Also packets that the node sends to itself
+    #[arg(long, help_heading = HEADING)]
+    loopback: bool,
+    /// On these interfaces only
+    #[arg(long, value_name = "NAME,…", value_delimiter = ',', help_heading = HEADING)]
+    interfaces: Vec<String>,
 }
 
-impl RuleOptions<'_> {
+impl RuleOptions {
     /// Returns a policy with this one rule, on the node `local`. Problems point at the options.
     pub fn policy(&self) -> Result<Policy, Rejected> {
         let (narrowing, delay) = document::read("--with", &self.with.join("\n"), |table| {
@@ -56,15 +83,15 @@ impl RuleOptions<'_> {
             node: Ok(At { value: Role::Local, span: nowhere() }),
             direction: Ok(line.choice("--direction", self.direction, Direction::In)),
             protocol: Ok(line.choice("--protocol", self.protocol, Protocol::Tcp)),
-            ports: line.list("--ports", self.ports, port::port),
-            peer_ports: line.list("--peer-ports", self.peer_ports, port::port),
-            peers: line.list("--peers", self.peers, word::peer),
+            ports: line.list("--ports", &self.ports, port::port),
+            peer_ports: line.list("--peer-ports", &self.peer_ports, port::port),
+            peers: line.list("--peers", &self.peers, word::peer),
             flows: Ok(line.choice("--flows", self.flows, Flows::All)),
-            narrowing: Ok(line.with(self.with, narrowing)),
+            narrowing: Ok(line.with(&self.with, narrowing)),
             delay: Ok(At { value: delay, span: nowhere() }),
             close_sockets: Ok(line.flag("--close-sockets", self.close_sockets)),
             loopback: Ok(line.flag("--loopback", self.loopback)),
-            interfaces: line.list("--interfaces", self.interfaces, word::interface),
+            interfaces: line.list("--interfaces", &self.interfaces, word::interface),
             action: action.ok_or_else(|| {
                 problems.report(
                     Problem::new("a rule needs an action")
@@ -118,13 +145,13 @@ impl Line<'_> {
         At { value: given, span: if given { self.word(option, " ") } else { nowhere() } }
     }
 
-    fn list<T>(&mut self, option: &str, given: &[String], read: fn(&str) -> Result<T, Wrong>) -> Parts<T> {
+    fn list<T>(&mut self, option: &str, given: &[String], read: fn(&str) -> Result<T, Wrong>) -> ReadList<T> {
         if given.is_empty() {
             return Ok(At { value: Vec::new(), span: nowhere() });
         }
         self.word(option, " ");
         let start = self.text.len() + 1;
-        let entries: Vec<Part<T>> = (0..)
+        let entries: Vec<ReadValue<T>> = (0..)
             .zip(given)
             .map(|(index, entry)| {
                 let span = self.word(entry, if index == 0 { " " } else { "," });

@@ -3,8 +3,7 @@
 //! Both become [`Draft`](super::terms::Draft)s, whose terms know where they were written, and go through the same checks.
 
 mod address;
-#[cfg(test)]
-mod any_text;
+#[cfg(feature = "clap")]
 mod arguments;
 mod file;
 mod port;
@@ -16,7 +15,9 @@ mod term;
 mod tests;
 mod topology;
 mod word;
+mod wrong;
 
+#[cfg(feature = "clap")]
 pub use arguments::RuleOptions;
 pub use file::{parse, part, read_parts, reject_part};
-pub(super) use term::{Keyword, Part, Term};
+pub(super) use term::{Keyword, ReadValue, Term};

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 
-use super::{term::Parts, word::At};
+use super::{term::ReadList, word::At};
 use crate::{
     document::{Problem, Problems, Span},
     policy::{Action, Flows, Peer, Protocol, Role, terms::Draft},
@@ -250,7 +250,7 @@ fn everyone(draft: &Draft, problems: &Problems) {
     }
 }
 
-fn repeated<T>(list: &Parts<T>, problems: &Problems, overlap: fn(&T, &T) -> bool, message: &str) {
+fn repeated<T>(list: &ReadList<T>, problems: &Problems, overlap: fn(&T, &T) -> bool, message: &str) {
     let Ok(list) = list else { return };
     for (index, later) in list.value.iter().enumerate() {
         let earlier = list.value[..index].iter().find(|earlier| overlap(&earlier.value, &later.value));

@@ -8,7 +8,9 @@ use serde_json::{Value, json};
 use super::topology::ENDS;
 use crate::{
     policy::{Member, Namer, Role, ShapeKind, Terms},
-    schema::{Key, Variant, also, node, one_of, one_or_more, party, says, some_of, table, text, variants},
+    schema::{
+        Key, TableKind, also, node, one_of, one_or_more, party, says, some_of, table, table_of_kinds, text,
+    },
 };
 
 pub fn policy() -> Value {
@@ -70,8 +72,8 @@ fn topology() -> Value {
     common.extend(Terms::keys().into_iter().filter(|key| !ENDS.contains(&key.name())));
     let kinds = ShapeKind::WORDS
         .iter()
-        .map(|(word, kind)| Variant { when: says("kind", &[word]), keys: keys(*kind) });
-    let mut schema = variants(
+        .map(|(word, kind)| TableKind { when: says("kind", &[word]), keys: keys(*kind) });
+    let mut schema = table_of_kinds(
         "A cut of a certain shape. `ports` are the ports of the member that no longer receives packets.",
         &common,
         &kinds.collect::<Vec<_>>(),

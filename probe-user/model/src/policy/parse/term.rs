@@ -2,7 +2,8 @@
 
 use super::{
     port,
-    word::{self, At, Wrong},
+    word::{self, At},
+    wrong::Wrong,
 };
 use crate::{
     document::{Reported, Table, Value},
@@ -10,11 +11,11 @@ use crate::{
     schema::{self, Key, flag, one_of, some_of},
 };
 
-/// A part of a rule, or the proof that its problem was reported.
-pub(in crate::policy) type Part<T> = Result<At<T>, Reported>;
+/// A value with its place, or the proof that its problem was reported.
+pub(in crate::policy) type ReadValue<T> = Result<At<T>, Reported>;
 
 /// The entries of a list with their places, and the place of the whole list.
-pub(super) type Parts<T> = Part<Vec<At<T>>>;
+pub(super) type ReadList<T> = ReadValue<Vec<At<T>>>;
 
 /// A term of a rule: the value of a key in its table.
 pub(in crate::policy) trait Term: Sized {
@@ -22,7 +23,7 @@ pub(in crate::policy) trait Term: Sized {
     type Read;
 
     /// Reads the key, or returns its default with the table's place.
-    fn read(table: &Table<'_>, key: &'static str) -> Part<Self::Read>;
+    fn read(table: &Table<'_>, key: &'static str) -> ReadValue<Self::Read>;
 
     /// Removes the places.
     fn plain(read: Self::Read) -> Self;
@@ -43,7 +44,7 @@ pub(in crate::policy) trait Keyword: Copy + 'static {
 impl<T: Keyword> Term for T {
     type Read = Self;
 
-    fn read(table: &Table<'_>, key: &'static str) -> Part<Self> {
+    fn read(table: &Table<'_>, key: &'static str) -> ReadValue<Self> {
         let value = match (table.optional(key), Self::UNSAID) {
             (None, Ok(value)) => return Ok(At { value, span: table.span() }),
             (Some(value), _) => value,
@@ -65,7 +66,7 @@ impl<T: Keyword> Term for T {
 impl Term for bool {
     type Read = Self;
 
-    fn read(table: &Table<'_>, key: &'static str) -> Part<Self> {
+    fn read(table: &Table<'_>, key: &'static str) -> ReadValue<Self> {
         optional(table, key, Value::boolean)
     }
 
@@ -81,7 +82,7 @@ impl Term for bool {
 impl Term for Option<Delay> {
     type Read = Self;
 
-    fn read(table: &Table<'_>, key: &'static str) -> Part<Self> {
+    fn read(table: &Table<'_>, key: &'static str) -> ReadValue<Self> {
         optional(table, key, |value| Delay::read(value).map(Some))
     }
 
@@ -98,7 +99,7 @@ impl Term for Option<Delay> {
 impl Term for Narrowing {
     type Read = Self;
 
-    fn read(table: &Table<'_>, _: &'static str) -> Part<Self> {
+    fn read(table: &Table<'_>, _: &'static str) -> ReadValue<Self> {
         Self::read(table).map(|value| At { value, span: table.span() })
     }
 
@@ -126,7 +127,7 @@ pub(in crate::policy) trait Entry: Sized {
 impl<T: Entry> Term for Vec<T> {
     type Read = Vec<At<T::Read>>;
 
-    fn read(table: &Table<'_>, key: &'static str) -> Parts<T::Read> {
+    fn read(table: &Table<'_>, key: &'static str) -> ReadList<T::Read> {
         optional(table, key, |value| {
             let entries = value.list()?;
             if entries.is_empty() {
@@ -196,7 +197,7 @@ fn optional<'d, T: Default>(
     table: &Table<'d>,
     key: &'static str,
     read: impl FnOnce(&Value<'d>) -> Result<T, Reported>,
-) -> Part<T> {
+) -> ReadValue<T> {
     table.optional(key).map_or(Ok(At { value: T::default(), span: table.span() }), |value| {
         Ok(At { value: read(&value)?, span: value.span() })
     })

@@ -2,8 +2,9 @@
 
 use super::{
     rule,
-    term::{Part, Parts, located},
-    word::{self, At, Wrong},
+    term::{ReadList, ReadValue, located},
+    word::{self, At},
+    wrong::Wrong,
 };
 use crate::{
     document::{Problem, Problems, Reported, Table, Value, list_of},
@@ -120,7 +121,7 @@ fn shape(table: &Table<'_>, kind: ShapeKind) -> Result<Shape, Reported> {
 }
 
 /// Reads the `node` of a shape that has one.
-fn node(table: &Table<'_>, does: &str) -> Part<Role> {
+fn node(table: &Table<'_>, does: &str) -> ReadValue<Role> {
     let value = table.required("node", &format!("say who {does}, as in node = \"@leader\""))?;
     let read = match value.text()? {
         "*" => {
@@ -139,7 +140,7 @@ fn side(table: &Table<'_>, key: &'static str, does: &str) -> Result<Vec<At<Membe
 }
 
 /// Reads an optional field that names members.
-fn members(table: &Table<'_>, key: &'static str) -> Parts<Member> {
+fn members(table: &Table<'_>, key: &'static str) -> ReadList<Member> {
     match table.optional(key) {
         Some(value) => Ok(At { value: read_members(&value)?, span: value.span() }),
         None => Ok(At { value: Vec::new(), span: table.span() }),
@@ -186,7 +187,7 @@ fn read_members(value: &Value<'_>) -> Result<Vec<At<Member>>, Reported> {
     entries.into_iter().collect()
 }
 
-fn member(value: &Value<'_>) -> Part<Member> {
+fn member(value: &Value<'_>) -> ReadValue<Member> {
     let text = value.text()?;
     let outside = Member::OUTSIDE.iter().find(|(word, _)| *word == text);
     let read = match (outside, text) {

@@ -1,8 +1,8 @@
 //! Single words: nodes, peers and interfaces.
 
-use super::address;
+use super::{address, wrong::Wrong};
 use crate::{
-    document::{Problem, Problems, Reported, Span, list_of, nearest},
+    document::{Span, list_of, nearest},
     policy::{Namer, Peer, Role},
     visible::is_hidden,
 };
@@ -12,24 +12,6 @@ use crate::{
 pub(in crate::policy) struct At<T> {
     pub(in crate::policy) value: T,
     pub(in crate::policy) span: Span,
-}
-
-/// What is wrong with a word, before its place is known.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct Wrong {
-    pub(super) message: String,
-    pub(super) label: String,
-    pub(super) help: String,
-}
-
-impl Wrong {
-    pub(super) fn new(message: impl Into<String>, label: impl Into<String>, help: impl Into<String>) -> Self {
-        Self { message: message.into(), label: label.into(), help: help.into() }
-    }
-
-    pub(super) fn report(self, span: Span, problems: &Problems) -> Reported {
-        problems.report(Problem::new(self.message).at(span, self.label).help(self.help))
-    }
 }
 
 /// Reads the `node` of a rule.

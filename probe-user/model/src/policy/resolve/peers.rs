@@ -1,9 +1,6 @@
 //! The prefixes of a rule's peers, seen from one node.
 
-use std::{
-    collections::HashSet,
-    net::{IpAddr, Ipv6Addr},
-};
+use std::{collections::HashSet, net::Ipv6Addr};
 
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 
@@ -12,6 +9,7 @@ use super::{
     error::Why,
     targets::{RuleTarget, Targets},
 };
+use crate::cluster::Node;
 
 /// Returns the rule's peers as prefixes, in its order and without repetition: empty for everyone, `None` if the only peer is the
 /// node itself.
@@ -31,9 +29,9 @@ pub(super) fn of(
             Peer::Node(named) => {
                 for node in targets.peers(named, own, roles, rule.loopback)? {
                     if own.is(node) {
-                        prefixes.extend(own_prefixes(node.address));
+                        prefixes.extend(own_prefixes(node));
                     } else {
-                        prefixes.push(node.address.into());
+                        prefixes.extend(node.addresses().map(IpNet::from));
                     }
                 }
             }
@@ -47,7 +45,7 @@ pub(super) fn of(
     if rule.loopback
         && let Some(node) = own.node
     {
-        let own = own_prefixes(node.address);
+        let own: Vec<_> = own_prefixes(node).collect();
         if !prefixes.iter().any(|prefix| own.iter().any(|own| prefix.contains(own) || own.contains(prefix))) {
             return Err(Why::NothingOnLoopback { node: node.name.clone(), address: node.address });
         }
@@ -56,10 +54,10 @@ pub(super) fn of(
 }
 
 /// Returns the addresses that a node has for itself on `lo`: its own, and those of RFC 1122 3.2.1.3 and RFC 4291 2.5.3.
-fn own_prefixes(address: IpAddr) -> [IpNet; 3] {
-    [
-        address.into(),
+fn own_prefixes(node: &Node) -> impl Iterator<Item = IpNet> {
+    let loopback: [IpNet; 2] = [
         Ipv4Net::new_assert([127, 0, 0, 0].into(), 8).into(),
         Ipv6Net::new_assert(Ipv6Addr::LOCALHOST, 128).into(),
-    ]
+    ];
+    node.addresses().map(IpNet::from).chain(loopback)
 }

@@ -32,7 +32,7 @@ fn numbers(ports: &[Port], nodes: &[&Node], targets: &Targets<'_>) -> Vec<PortRa
         }
     }
     if ports.contains(&Port::Store) {
-        for range in targets.cluster.iter().flat_map(|cluster| of_etcd(cluster)) {
+        for range in targets.cluster.iter().flat_map(|cluster| of_store(cluster)) {
             if !all.iter().any(|known| known.contains(range)) {
                 all.push(range);
             }
@@ -41,8 +41,9 @@ fn numbers(ports: &[Port], nodes: &[&Node], targets: &Targets<'_>) -> Vec<PortRa
     all
 }
 
-/// Returns the ports of etcd's endpoints. They may not be the usual ones.
-fn of_etcd(cluster: &Inventory) -> impl Iterator<Item = PortRange> {
+/// Returns the ports that the inventory has for the configuration store. They may not be the usual ones.
+fn of_store(cluster: &Inventory) -> impl Iterator<Item = PortRange> {
     let port = |url: &String| url.trim_end_matches('/').rsplit_once(':')?.1.parse().ok();
-    cluster.etcd.endpoints.iter().filter_map(port).map(|port: u16| PortRange { first: port, last: port })
+    let ports = cluster.etcd.endpoints.iter().filter_map(port);
+    ports.chain(cluster.patroni.store_ports.iter().copied()).map(|port| PortRange { first: port, last: port })
 }

@@ -1,11 +1,10 @@
 //! Which nodes a role means.
 
-use std::{collections::BTreeSet, fmt::Display};
+use std::fmt::Display;
 
 use super::{
     super::{Peer, Policy, Role, Roles},
     error::Why,
-    resolve,
 };
 use crate::cluster::{Inventory, Node, Target};
 
@@ -129,23 +128,6 @@ impl Policy {
         self.roles().any(|role| !matches!(role, Role::Local | Role::Any | Role::All | Role::Name(_)))
     }
 
-    /// Returns why the policy can never be resolved on this cluster, whichever node leads, and the fix. So a run can be refused before it
-    /// begins.
-    pub fn impossible_on(&self, cluster: &Inventory) -> Option<String> {
-        let targets = Targets { cluster: Some(cluster), local: Target::Local };
-        let mut first = None;
-        for roles in possible_roles(cluster) {
-            let Err(error) = resolve(self, &targets, &roles) else { return None };
-            first.get_or_insert(error);
-        }
-        first.map(|error| format!("{}; {}", error.why(), error.fix()))
-    }
-
-    /// Returns whether one of its rules is for the target that the command names.
-    pub fn names_local(&self) -> bool {
-        self.rules.iter().any(|rule| rule.node == Role::Local)
-    }
-
     fn roles(&self) -> impl Iterator<Item = &Role> {
         let shapes = self.topologies.iter().flat_map(|topology| topology.shape.roles());
         let rules = self.rules.iter().flat_map(|rule| {
@@ -157,26 +139,4 @@ impl Policy {
         });
         rules.chain(shapes)
     }
-}
-
-/// Returns the roles that the nodes can have in a run: any node can lead, now and when the run began. One of the others is a synchronous
-/// standby, or all of them are.
-fn possible_roles(cluster: &Inventory) -> Vec<Roles> {
-    let nodes: BTreeSet<String> = cluster.names().into_iter().map(str::to_owned).collect();
-    let mut possible = Vec::new();
-    for leader in &nodes {
-        let others: BTreeSet<_> = nodes.iter().filter(|node| *node != leader).cloned().collect();
-        let one = others.iter().map(|node| BTreeSet::from([node.clone()]));
-        for sync in one.chain([others.clone()]) {
-            possible.extend(nodes.iter().map(|old_leader| Roles {
-                leader: Some(leader.clone()),
-                old_leader: Some(old_leader.clone()),
-                new_leader: None,
-                sync: sync.clone(),
-                old_sync: sync.clone(),
-                nofailover: cluster.patroni.nofailover.clone(),
-            }));
-        }
-    }
-    possible
 }

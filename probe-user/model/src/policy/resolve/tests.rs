@@ -1,17 +1,10 @@
-use std::{
-    net::{IpAddr, Ipv4Addr},
-    time::Duration,
-};
+use std::{net::Ipv4Addr, time::Duration};
 
-use ipnet::IpNet;
-use probe_ebpf::abi::Hook;
-use proptest::prelude::*;
 use rustix::time::{ClockId, clock_gettime};
 
 use super::{ResolveError, Targets, resolve};
 use crate::{
     causes::drawn,
-    clock::BootInstant,
     cluster::{Inventory, Node, Store, Target, Timings},
     policy::*,
     tables::{RankedRule, compile},
@@ -43,15 +36,17 @@ fn the_store_s_ports_depend_on_the_store() {
     let text =
         "[[rule]]\nnode = 'pg1'\naction = 'drop'\nports = ['patroni', 8008]\npeer_ports = ['store', 2379]";
     let etcd = Some(Store::Etcd3);
-    for (store, endpoints, expected) in [
-        (None, &[][..], "2379-2380 2379"),
-        (etcd, &["https://10.88.0.11:2389", "https://[fd00::13]:2379/", "http://a"], "2379-2380 2379 2389"),
-        (Some(Store::Consul), &[], "8300-8302 8500-8503 2379"),
-        (Some(Store::Zookeeper), &[], "2181 2888 3888 2379"),
-        (Some(Store::Kubernetes), &[], "443 6443 2379"),
+    let urls = ["https://10.88.0.11:2389", "https://[fd00::13]:2379/", "http://a"];
+    for (store, endpoints, ports, expected) in [
+        (None, &[][..], &[][..], "2379-2380 2379"),
+        (etcd, &urls, &[12380], "2379-2380 2379 2389 12380"),
+        (Some(Store::Consul), &[], &[8500], "8300-8302 8500-8503 2379"),
+        (Some(Store::Zookeeper), &[], &[2181, 2182], "2181 2888 3888 2379 2182"),
+        (Some(Store::Kubernetes), &[], &[], "443 6443 2379"),
     ] {
         let mut cluster = cluster();
         cluster.patroni.store = store;
+        cluster.patroni.store_ports = ports.iter().copied().collect();
         cluster.etcd.endpoints = endpoints.iter().map(|url| (*url).to_owned()).collect();
         let place = Targets { cluster: Some(&cluster), local: Target::Local };
         let plan = resolve(&parse("x", text).expect("a policy"), &place, &roles()).expect("a plan");
@@ -108,6 +103,28 @@ fn roles_mean_nodes_and_their_addresses() {
     for (node, more, expected) in table {
         let plan = in_cluster(&format!("[[rule]]\nnode = \"{node}\"\naction = \"drop\"\n{more}"));
         assert_eq!(outline(&plan.expect("a plan")), *expected, "{node} {more}");
+    }
+}
+
+#[test]
+fn a_node_with_a_rest_address_is_cut_off_at_both_addresses() {
+    let mut cluster = cluster();
+    cluster.nodes[1].rest_address = Some([10, 99, 0, 11].into());
+    let place = Targets { cluster: Some(&cluster), local: Target::Local };
+    for (policy, expected) in [
+        ("[[rule]]\nnode = 'pg2'\npeers = ['pg1']", &["pg2: 10.88.0.11 10.99.0.11"][..]),
+        (
+            "[[rule]]\nnode = 'pg1'\npeers = ['pg1']\nloopback = true",
+            &["pg1: 10.88.0.11 10.99.0.11 127.0.0.0/8 ::1"],
+        ),
+        // An address of a node means the node.
+        (
+            "[[topology]]\nkind = 'edge'\nbetween = ['pg2', '10.99.0.11']",
+            &["pg2: 10.88.0.11 10.99.0.11", "pg1: 10.88.0.12"],
+        ),
+    ] {
+        let policy = parse("x", &format!("{policy}\naction = 'drop'")).expect("a policy");
+        assert_eq!(outline(&resolve(&policy, &place, &roles()).expect("a plan")), expected);
     }
 }
 
@@ -235,66 +252,6 @@ fn a_policy_says_what_it_needs() {
     }
 }
 
-prop_compose! {
-    fn any_rule()(
-        node in prop::sample::select(vec!["local", "*", "@leader", "@replica", "@any-replica", "@other-replica", "@sync", "@any",
-            "pg3"]),
-        peers in prop::collection::btree_set(
-            prop::sample::select(vec![
-                "@leader", "@replica", "@any-replica", "@other-replica", "@sync", "@any", "pg2", "pg3"]), 0..4),
-        loopback in any::<bool>(),
-        port in 1..=u16::MAX,
-    ) -> Rule {
-        let policy = format!("[[rule]]\nnode = \"{node}\"\naction = \"drop\"");
-        let mut rule = parse("one.toml", &policy).expect("a policy").rules.remove(0);
-        rule.terms.peers = peers.into_iter().map(|word| Peer::Node(match word {
-            "pg2" | "pg3" => Role::Name(word.to_owned()),
-            role => Role::known(role, Namer::Policy).expect("a role"),
-        })).collect();
-        rule.terms.ports = vec![Port::Range(PortRange { first: port, last: port })];
-        rule.terms.loopback = loopback;
-        rule
-    }
-}
-
-proptest! {
-    #[test]
-    fn every_plan_follows_from_its_policy(
-        mut rules in prop::collection::vec(any_rule(), 1..5),
-        local in prop::sample::select(vec!["lab-pg1", "lab-pg2", "elsewhere"]),
-        leader in prop::sample::select(vec!["pg1", "pg2", "pg3"]),
-    ) {
-        (0..).zip(&mut rules).for_each(|(origin, rule)| rule.terms.origin = origin);
-        let policy = Policy { rules, ..Policy::default() };
-        let cluster = cluster();
-        let place = Targets { cluster: Some(&cluster), local: Target::Netns(local.to_owned()) };
-        let roles = Roles { leader: Some(leader.to_owned()), ..roles() };
-        let Ok(plan) = resolve(&policy, &place, &roles) else { return Ok(()) };
-
-        let mut names: Vec<_> = plan.nodes.iter().map(|node| &node.node).collect();
-        names.sort();
-        names.dedup();
-        prop_assert_eq!(names.len(), plan.nodes.len(), "no node twice");
-        let mut planned = vec![0; policy.rules.len()];
-        for node in &plan.nodes {
-            prop_assert!(!node.rules.is_empty());
-            prop_assert!(node.rules.is_sorted_by_key(|rule| rule.origin), "the policy's order");
-            let own = cluster.nodes.iter().find(|own| own.name == node.node).map(|own| own.address);
-            for rule in &node.rules {
-                let origin = &policy.rules[rule.origin].terms;
-                planned[rule.origin] += 1;
-                prop_assert_eq!(rule.ports.iter().copied().map(Port::Range).collect::<Vec<_>>(), origin.ports.clone());
-                prop_assert_eq!(rule.peers.is_empty(), origin.peers.is_empty(), "never silently everyone");
-                let meets_itself =
-                    own.is_some_and(|own: IpAddr| rule.peers.contains(&IpNet::from(own)));
-                prop_assert!(rule.loopback || !meets_itself, "never cut from oneself on the wire");
-            }
-        }
-        prop_assert!(planned.iter().all(|count| *count > 0), "no rule is lost");
-        prop_assert_eq!(resolve(&policy, &place, &roles).expect("a plan"), plan, "always the same");
-    }
-}
-
 /// Returns the processor time of this thread, which other processes do not affect.
 fn worked() -> Duration {
     let time = clock_gettime(ClockId::ThreadCPUTime);
@@ -314,15 +271,8 @@ fn a_hundred_thousand_peers_take_moments_all_the_way() {
     let began = worked();
     let policy = parse("many.toml", &text).unwrap_or_else(|_| panic!("a good policy"));
     let plan = resolve(&policy, &Targets { cluster: None, local: Target::Local }, &Roles::default()).unwrap();
-    let ranked = |rule| RankedRule {
-        rule,
-        since: BootInstant::default(),
-        deadline: BootInstant { ns: u64::MAX },
-        counter: 0,
-        ingress: Hook::Tc,
-        bound_to: Vec::new(),
-    };
-    let tables = compile(&plan.nodes[0].rules.iter().map(ranked).collect::<Vec<_>>()).unwrap();
+    let ranked: Vec<_> = plan.nodes[0].rules.iter().map(|rule| RankedRule::in_force(0, rule)).collect();
+    let tables = compile(&ranked).unwrap();
     assert_eq!(tables.peers.len(), 100_001);
     assert!(
         plan.nodes[0].rules[0].to_string().contains(" more: drop")

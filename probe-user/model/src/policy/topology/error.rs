@@ -51,8 +51,8 @@ impl TopologyError {
                  [[haproxy.on]]"
             }
             Self::CutsNoNode { kind: ShapeKind::Ring } => {
-                "in a ring of three, each node is a neighbour of all others: name four, for instance the nodes and \
-                 \"@dcs\""
+                "in a ring of three, each node is a neighbour of all others: name a fourth member, such as \"@dcs\" if etcd runs on \
+                 a host of its own"
             }
             Self::CutsNoNode { .. } => "name a node to be cut from",
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{
     super::{Direction, Role, Roles, Rule, Targets, Terms, resolve::Why},
     Member, Shape, ShapeKind, Topology, TopologyError, Unheard,
-    host::{Host, MemberResolver},
+    host::{MemberResolver, ResolvedMember},
 };
 
 impl Topology {
@@ -16,11 +16,11 @@ impl Topology {
     pub(in crate::policy) fn rules(&self, targets: &Targets<'_>, roles: &Roles) -> Result<Vec<Rule>, Why> {
         let unheard = self.unheard(&MemberResolver { targets, roles })?;
         let mut arriving: Vec<Rule> = Vec::new();
-        let mut leaving: BTreeMap<String, Vec<Host>> = BTreeMap::new();
+        let mut leaving: BTreeMap<String, Vec<ResolvedMember>> = BTreeMap::new();
         for (hearer, silent) in unheard.iter() {
-            let Host::Node(node, _) = hearer else {
+            let ResolvedMember::Node(node, _) = hearer else {
                 for other in silent {
-                    let Host::Node(node, _) = other else {
+                    let ResolvedMember::Node(node, _) = other else {
                         let (one, other) = (hearer.to_string(), other.to_string());
                         return Err(TopologyError::BothOutside { one, other }.into());
                     };
@@ -29,7 +29,7 @@ impl Topology {
                 continue;
             };
             let itself = self.terms.loopback.then(|| hearer.peer());
-            let peers = silent.iter().map(Host::peer).chain(itself).collect();
+            let peers = silent.iter().map(ResolvedMember::peer).chain(itself).collect();
             let terms = Terms { direction: Direction::In, peers, ..self.terms.clone() };
             arriving.push(Rule { node: Role::Name(node.clone()), terms });
         }
@@ -37,7 +37,7 @@ impl Topology {
             node: Role::Name(node),
             terms: Terms {
                 direction: Direction::Out,
-                peers: deaf.iter().map(Host::peer).collect(),
+                peers: deaf.iter().map(ResolvedMember::peer).collect(),
                 // Seen from the sending node, the receiver's own ports are the peer's.
                 ports: self.terms.peer_ports.clone(),
                 peer_ports: self.terms.ports.clone(),
@@ -49,7 +49,7 @@ impl Topology {
     }
 
     /// Returns which members cannot hear which others; never empty.
-    fn unheard(&self, resolver: &MemberResolver<'_>) -> Result<Unheard<Host>, Why> {
+    fn unheard(&self, resolver: &MemberResolver<'_>) -> Result<Unheard<ResolvedMember>, Why> {
         let kind = self.shape.kind();
         let unheard = match &self.shape {
             Shape::Split { groups } => {
@@ -105,7 +105,7 @@ impl Topology {
 }
 
 /// A side with its name in messages, and its members.
-type Side = (String, Vec<Host>);
+type Side = (String, Vec<ResolvedMember>);
 
 fn groups_of(resolver: &MemberResolver<'_>, groups: &[Vec<Member>]) -> Result<Vec<Side>, Why> {
     let named = (1..).zip(groups);
@@ -113,7 +113,7 @@ fn groups_of(resolver: &MemberResolver<'_>, groups: &[Vec<Member>]) -> Result<Ve
 }
 
 /// Returns the one node or host that a member means.
-fn one(resolver: &MemberResolver<'_>, member: &Member) -> Result<Host, Why> {
+fn one(resolver: &MemberResolver<'_>, member: &Member) -> Result<ResolvedMember, Why> {
     let mut found = resolver.members(std::slice::from_ref(member))?;
     match (found.pop(), found.is_empty()) {
         (Some(host), true) => Ok(host),
@@ -127,7 +127,7 @@ fn one(resolver: &MemberResolver<'_>, member: &Member) -> Result<Host, Why> {
 }
 
 /// Returns the sides, after checking that none is empty and that no member is on two of them.
-fn distinct(sides: Vec<Side>) -> Result<Vec<Vec<Host>>, Why> {
+fn distinct(sides: Vec<Side>) -> Result<Vec<Vec<ResolvedMember>>, Why> {
     for (index, (second, side)) in sides.iter().enumerate() {
         if side.is_empty() {
             return Err(TopologyError::Empty { side: second.clone() }.into());
@@ -146,11 +146,11 @@ fn distinct(sides: Vec<Side>) -> Result<Vec<Vec<Host>>, Why> {
 fn everyone_placed(
     resolver: &MemberResolver<'_>,
     sides: &[Side],
-    but: Option<&Host>,
+    but: Option<&ResolvedMember>,
     kind: ShapeKind,
 ) -> Result<(), Why> {
     let everyone = resolver.everyone()?;
-    let placed = |who: &Host| sides.iter().any(|(_, side)| side.contains(who)) || but == Some(who);
+    let placed = |who: &ResolvedMember| sides.iter().any(|(_, side)| side.contains(who)) || but == Some(who);
     match everyone.into_iter().find(|who| !placed(who)) {
         Some(who) => Err(TopologyError::LeftOut { who: who.to_string(), kind }.into()),
         None => Ok(()),
@@ -162,11 +162,12 @@ fn majority(
     resolver: &MemberResolver<'_>,
     minority: &[Member],
     keep: &[Member],
-) -> Result<(Vec<Host>, Vec<Host>), Why> {
+) -> Result<(Vec<ResolvedMember>, Vec<ResolvedMember>), Why> {
     let everyone = resolver.everyone()?;
     let keep = resolver.members(keep)?;
     let minority = if minority.is_empty() {
-        let mut rest: Vec<Host> = everyone.iter().filter(|node| !keep.contains(node)).cloned().collect();
+        let mut rest: Vec<ResolvedMember> =
+            everyone.iter().filter(|node| !keep.contains(node)).cloned().collect();
         rest.sort();
         rest.truncate((everyone.len() - 1) / 2);
         rest

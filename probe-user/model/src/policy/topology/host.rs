@@ -12,14 +12,14 @@ use crate::cluster::{Node, endpoint_address};
 
 /// A host that a member of a topology means.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Host {
+pub(super) enum ResolvedMember {
     /// A node or another machine of the inventory, by name and address: rules can be enforced there.
     Node(String, IpNet),
     /// A host outside the inventory.
     Outside(IpNet),
 }
 
-impl Host {
+impl ResolvedMember {
     fn node(node: &Node) -> Self {
         Self::Node(node.name.clone(), node.address.into())
     }
@@ -43,7 +43,7 @@ impl Host {
     }
 }
 
-impl fmt::Display for Host {
+impl fmt::Display for ResolvedMember {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.peer().fmt(f)
     }
@@ -58,17 +58,17 @@ pub(super) struct MemberResolver<'a> {
 
 impl MemberResolver<'_> {
     /// Returns every node of the inventory, in its order.
-    pub(super) fn everyone(&self) -> Result<Vec<Host>, Why> {
+    pub(super) fn everyone(&self) -> Result<Vec<ResolvedMember>, Why> {
         self.nodes(&Role::All)
     }
 
     /// Returns the nodes that a role means, at least one.
-    pub(super) fn nodes(&self, role: &Role) -> Result<Vec<Host>, Why> {
-        Ok(self.targets.meant(role, self.roles)?.into_iter().map(Host::node).collect())
+    pub(super) fn nodes(&self, role: &Role) -> Result<Vec<ResolvedMember>, Why> {
+        Ok(self.targets.meant(role, self.roles)?.into_iter().map(ResolvedMember::node).collect())
     }
 
-    pub(super) fn members(&self, members: &[Member]) -> Result<Vec<Host>, Why> {
-        let mut found: Vec<Host> = Vec::new();
+    pub(super) fn members(&self, members: &[Member]) -> Result<Vec<ResolvedMember>, Why> {
+        let mut found: Vec<ResolvedMember> = Vec::new();
         for member in members {
             for host in self.member(member)? {
                 if !found.contains(&host) {
@@ -79,19 +79,21 @@ impl MemberResolver<'_> {
         Ok(found)
     }
 
-    fn member(&self, member: &Member) -> Result<Vec<Host>, Why> {
+    fn member(&self, member: &Member) -> Result<Vec<ResolvedMember>, Why> {
         let cluster = self.targets.cluster_for(member)?;
         let machine_at = |address: IpNet| {
-            let machines = cluster.machines().into_iter();
-            machines.map(Host::node).find(|machine| *machine.prefix() == address)
+            let has_it = |machine: &&Node| machine.addresses().any(|own| IpNet::from(own) == address);
+            cluster.machines().into_iter().find(has_it).map(ResolvedMember::node)
         };
         let outside = |address: IpAddr| {
-            let is_node = cluster.nodes.iter().any(|node| node.address == address);
-            (!is_node).then(|| machine_at(address.into()).unwrap_or(Host::Outside(address.into())))
+            let is_node = cluster.nodes.iter().flat_map(Node::addresses).any(|own| own == address);
+            (!is_node).then(|| machine_at(address.into()).unwrap_or(ResolvedMember::Outside(address.into())))
         };
         match member {
             Member::Node(role) => self.nodes(role),
-            Member::Prefix(prefix) => Ok(vec![machine_at(*prefix).unwrap_or(Host::Outside(*prefix))]),
+            Member::Prefix(prefix) => {
+                Ok(vec![machine_at(*prefix).unwrap_or(ResolvedMember::Outside(*prefix))])
+            }
             Member::Haproxy => {
                 let Some(haproxy) = &cluster.haproxy else { return Ok(Vec::new()) };
                 // Clients may know a virtual address, but `HAProxy` connects to the nodes from its machine's own.

@@ -230,7 +230,7 @@ fn machines_without_postgresql_are_cut_as_nodes_are() {
         let plan = plan_of(&parse("x", &text).expect("a good policy"), &cluster).expect(topology);
         assert_eq!(outline(&plan), expected, "{topology}");
     }
-    // netsplit may be unable to watch etcd, and know its machines.
+    // netsplit may know etcd's machines without watching etcd.
     cluster.etcd.endpoints.clear();
     let text = "[[topology]]\nkind = \"edge\"\nbetween = [\"pg2\", \"@dcs\"]\naction = \"drop\"";
     let plan = plan_of(&parse("x", text).expect("a good policy"), &cluster).expect("a plan");
@@ -351,7 +351,8 @@ fn the_shipped_topologies_do_what_they_say() {
     assert_eq!(shipped, expected.iter().map(|(name, _)| (*name).into()).collect());
     for (name, edges) in expected {
         let policy = Policy::load(&folder.join(name).with_extension("toml")).expect("a good policy");
-        assert!(policy.needs_cluster() && policy.needs_roles() && !policy.names_local(), "{name}");
+        assert!(policy.needs_cluster() && policy.needs_roles(), "{name}");
+        assert!(policy.rules.iter().all(|rule| rule.node != Role::Local), "{name}");
         let plan = plan_of(&policy, &cluster(3)).unwrap_or_else(|error| panic!("{name}: {error}"));
         assert_eq!(outline(&plan), edges, "{name}");
     }

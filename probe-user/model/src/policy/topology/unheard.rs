@@ -53,10 +53,6 @@ impl<P: Ord + Clone> Unheard<P> {
         self.0.is_empty()
     }
 
-    pub fn hears(&self, hearer: &P, other: &P) -> bool {
-        !self.0.get(hearer).is_some_and(|unheard| unheard.contains(other))
-    }
-
     /// Returns each member that cannot hear some others, with those others.
     pub fn iter(&self) -> impl Iterator<Item = (&P, &BTreeSet<P>)> {
         self.0.iter()
@@ -67,6 +63,12 @@ impl<P: Ord + Clone> Unheard<P> {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    impl<P: Ord> Unheard<P> {
+        fn hears(&self, hearer: &P, other: &P) -> bool {
+            !self.0.get(hearer).is_some_and(|unheard| unheard.contains(other))
+        }
+    }
 
     /// Generates numbers on a few sides. Each number is on one side or on none.
     fn sides(most: u32) -> impl Strategy<Value = (Vec<Vec<u32>>, Vec<u32>)> {

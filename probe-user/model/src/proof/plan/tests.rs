@@ -183,6 +183,33 @@ fn only_what_a_rule_names_and_a_probe_can_reach_is_probed() {
 }
 
 #[test]
+fn patroni_s_rest_api_is_probed_at_its_own_address() {
+    let mut cluster = cluster();
+    cluster.nodes[0].rest_address = Some([10, 1, 0, 1].into());
+    cluster.nodes[1].rest_address = Some([10, 1, 0, 2].into());
+    for (peer, edges) in [
+        (
+            "pg2",
+            [
+                "pg2 pg1 netns:pg2 > 10.0.0.1:5432 Connect Silence by pg1/0 1",
+                "pg2 pg1 netns:pg2 > 10.1.0.1:8008 Connect Silence by pg1/0 1",
+            ],
+        ),
+        (
+            "10.1.0.2",
+            [
+                "pg2 pg1 - a probe cannot send any packet that the rule matches",
+                "pg2 pg1 netns:pg2 > 10.1.0.1:8008 Connect Silence by pg1/0 1",
+            ],
+        ),
+    ] {
+        let rule =
+            format!("[[rule]]\nnode = 'pg1'\nports = [5432, 8008]\npeers = ['{peer}']\naction = 'drop'");
+        assert_eq!(planned(&rule, &cluster), edges, "{rule}");
+    }
+}
+
+#[test]
 fn machines_without_postgresql_are_not_probed() {
     let mut cluster = cluster();
     cluster.etcd.on = vec![Node::new("etcd1", Target::Netns("etcd1".to_owned()), [10, 0, 0, 9].into())];

@@ -13,14 +13,8 @@ fn rule(ports: &[(u16, u16)], peers: &[&str]) -> PlannedRule {
 }
 
 fn ranked(rule: &PlannedRule, deadline_ns: u64) -> RankedRule<'_> {
-    RankedRule {
-        rule,
-        since: BootInstant::default(),
-        deadline: BootInstant { ns: deadline_ns },
-        counter: 0,
-        ingress: Hook::Xdp,
-        bound_to: Vec::new(),
-    }
+    let deadline = BootInstant { ns: deadline_ns };
+    RankedRule { deadline, ingress: Hook::Xdp, ..RankedRule::in_force(0, rule) }
 }
 
 fn tables(rules: &[PlannedRule]) -> Tables {

@@ -4,7 +4,6 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::{
-    clock::BootInstant,
     policy::{Direction, Flows, PlannedRule, PortRange, Protocol},
     tables::{RankedRule, compile},
 };
@@ -13,21 +12,8 @@ use crate::{
 const PORTS: [u16; 8] = [1, 2, 3, 4, 5, 6, 40_000, u16::MAX];
 
 fn tables(rules: &[PlannedRule]) -> Tables {
-    let ranked: Vec<_> = (0..)
-        .zip(rules)
-        .map(|(counter, rule)| {
-            let bound_to = rule.interfaces.iter().map(|name| if name == "lo" { 1 } else { 2 }).collect();
-            let deadline = BootInstant { ns: u64::MAX };
-            RankedRule {
-                rule,
-                since: BootInstant::default(),
-                deadline,
-                counter,
-                ingress: probe_ebpf::abi::Hook::Tc,
-                bound_to,
-            }
-        })
-        .collect();
+    let ranked: Vec<_> =
+        (0..).zip(rules).map(|(counter, rule)| RankedRule::in_force(counter, rule)).collect();
     compile(&ranked).expect("few rules")
 }
 

@@ -5,8 +5,6 @@ mod runs;
 mod strip;
 mod tables;
 
-use std::collections::BTreeMap;
-
 use maud::{Markup, html as markup};
 
 use super::{
@@ -16,15 +14,11 @@ use super::{
 use crate::{
     figures::in_html,
     html::facts,
-    lanes::Lanes,
     page::{Section, page, paragraphs, prose},
 };
 use netsplit_judge::compare::Comparison;
 
-pub(super) use overlay::essence;
-
-/// The lanes of the runs, by directory, without runs whose record cannot be read.
-pub(super) type Pictures = BTreeMap<String, Lanes>;
+pub(super) use overlay::{Pictures, essence};
 
 /// Returns the report as a self-contained page.
 pub(super) fn html(comparison: &Comparison, pictures: &Pictures) -> String {

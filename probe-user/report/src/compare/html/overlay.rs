@@ -1,19 +1,19 @@
 //! Draws the runs below each other, aligned at the first packet hit: the leader, and the clients' writes and sessions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
 
-use super::{
-    super::table::{Section, heading},
-    Pictures,
-};
+use super::super::table::{Section, heading};
 use crate::{
     lanes::{CLIENTS, CLUSTER, CUT_OF, DONE, Lane, Lanes, Plot},
     page::{Chart, Panel, chart},
 };
-use netsplit_judge::compare::{Cell, Run};
+use netsplit_judge::compare::{Combination, Run};
 use netsplit_model::events::{LeaderKey, OpenSession, Payload};
+
+/// The lanes of the runs, by directory, without runs whose record cannot be read.
+pub(in crate::compare) type Pictures = BTreeMap<String, Lanes>;
 
 pub(super) fn section(tables: &[Section<'_>], pictures: &Pictures) -> Markup {
     html! {
@@ -34,7 +34,7 @@ pub(super) fn section(tables: &[Section<'_>], pictures: &Pictures) -> Markup {
 
 /// Makes one panel for each run. The first panel of a level has the level as its title.
 fn panels(section: &Section<'_>, pictures: &Pictures) -> Vec<Panel> {
-    let of_cell = |cell: &Cell| {
+    let of_cell = |cell: &Combination| {
         let runs = cell.runs.iter().filter(|run| run.counts && pictures.contains_key(&run.directory));
         let level = cell.level();
         let panel = |(index, run): (usize, &Run)| Panel {

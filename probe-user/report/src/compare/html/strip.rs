@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::super::table::{Section, heading, number};
 use crate::{html::anchor, page::shortened};
-use netsplit_judge::compare::{Cell, Comparison, Measure, Named, Reading, Unit};
+use netsplit_judge::compare::{Combination, Comparison, Measure, Named, Reading, Unit};
 
 const WIDTH: f64 = 420.0;
 const LEFT: f64 = 96.0;
@@ -57,7 +57,7 @@ fn figure(comparison: &Comparison, section: &Section<'_>, measure: &Named) -> Ma
     }
 }
 
-fn strip(cell: &Cell, measure: &Named, scale: &Scale, index: usize) -> Markup {
+fn strip(cell: &Combination, measure: &Named, scale: &Scale, index: usize) -> Markup {
     let level = cell.level();
     #[expect(clippy::cast_precision_loss, reason = "a handful of levels")]
     let y = TOP + STRIP * (index as f64 + 0.5);
@@ -95,18 +95,18 @@ fn spot(repetition: u32) -> f64 {
     f64::from(repetition % 5) * 2.5 - 5.0
 }
 
-fn numbers<'c>(cell: &'c Cell, measure: &'c Named) -> impl Iterator<Item = f64> + 'c {
+fn numbers<'c>(cell: &'c Combination, measure: &'c Named) -> impl Iterator<Item = f64> + 'c {
     readings(cell, measure).filter_map(|reading| match reading {
         Reading::Number(number) => Some(*number),
         _ => None,
     })
 }
 
-fn nevers(cell: &Cell, measure: &Named) -> usize {
+fn nevers(cell: &Combination, measure: &Named) -> usize {
     readings(cell, measure).filter(|reading| matches!(reading, Reading::Never(_))).count()
 }
 
-fn readings<'c>(cell: &'c Cell, measure: &'c Named) -> impl Iterator<Item = &'c Reading> {
+fn readings<'c>(cell: &'c Combination, measure: &'c Named) -> impl Iterator<Item = &'c Reading> {
     let runs = cell.runs.iter().filter(|run| run.counts);
     runs.filter_map(|run| run.readings.get(&measure.name))
 }

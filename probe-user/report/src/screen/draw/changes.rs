@@ -1,7 +1,6 @@
 //! Draws the changes and the state of the client's writes.
 
 use ratatui::{
-    Frame,
     layout::Rect,
     style::Style,
     text::{Line, Span},
@@ -10,28 +9,27 @@ use ratatui::{
 use super::{
     ScreenData,
     nodes::pad,
-    put,
     words::{count, cut_off, short, shorten, width},
 };
-use crate::{Tone, screen::Change};
+use crate::{Tone, screen::ChangeRow};
 
 /// The longest subject that is shown in full.
 const SUBJECT: usize = 20;
 
-/// Draws the changes, beginning with number `first`.
-pub(super) fn draw(frame: &mut Frame<'_>, area: Rect, data: &ScreenData<'_>, first: usize) {
+/// Returns the changes that fit into the area, beginning with number `first`.
+pub(super) fn lines(data: &ScreenData<'_>, area: Rect, first: usize) -> Vec<Line<'static>> {
     let changes = data.seen.changes();
     if changes.is_empty() {
-        return put(frame, area, vec![Line::raw("none since the watch began")]);
+        return vec![Line::raw("none since the watch began")];
     }
-    let shown: Vec<&Change> = changes.iter().skip(first).take(usize::from(area.height)).collect();
+    let shown: Vec<&ChangeRow> = changes.iter().skip(first).take(usize::from(area.height)).collect();
     let look = data.look;
     let subject = shown.iter().map(|change| width(&look.words(&change.subject))).max().unwrap_or(0);
     let subject = subject.clamp(7, SUBJECT);
-    put(frame, area, shown.into_iter().map(|change| line(data, change, subject, area.width)).collect());
+    shown.into_iter().map(|change| line(data, change, subject, area.width)).collect()
 }
 
-fn line(data: &ScreenData<'_>, change: &Change, subject: usize, room: u16) -> Line<'static> {
+fn line(data: &ScreenData<'_>, change: &ChangeRow, subject: usize, room: u16) -> Line<'static> {
     let look = data.look;
     let time = data.now.wall_of(change.at).strftime("%H:%M:%S").to_string();
     let sign = pad(look.tone_sign(change.tone), 1);
@@ -57,7 +55,7 @@ pub(super) fn writes(data: &ScreenData<'_>) -> Line<'static> {
     }
     let lost = match writes.unknown {
         0 => String::new(),
-        unknown => format!(", {} of unknown fate", count(unknown)),
+        unknown => format!(", {} with an unknown result", count(unknown)),
     };
     let counts =
         format!("{} acknowledged, {} failed{lost}", count(writes.acknowledged), count(writes.failed));

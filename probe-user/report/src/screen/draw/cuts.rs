@@ -1,15 +1,10 @@
 //! Draws the cuts in force.
 
-use ratatui::{
-    Frame,
-    layout::Rect,
-    text::{Line, Span},
-};
+use ratatui::text::{Line, Span};
 
 use super::{
     ScreenData,
     nodes::pad,
-    put,
     words::{count, cut_off, short, shorten, width},
 };
 use crate::{
@@ -31,13 +26,13 @@ pub(super) fn title(data: &ScreenData<'_>) -> String {
     format!("Cuts in force{}{elsewhere}", stale.unwrap_or_default())
 }
 
-/// Draws one line for each rule, and for each host whose cuts are unknown; or a sentence if there is none.
-pub(super) fn draw(frame: &mut Frame<'_>, area: Rect, data: &ScreenData<'_>, shown: &[CutRow]) {
+/// Returns one line for each rule, and for each host whose cuts are unknown; or a sentence if there is none.
+pub(super) fn lines(data: &ScreenData<'_>, room: u16, shown: &[CutRow]) -> Vec<Line<'static>> {
     let look = data.look;
-    let room = usize::from(area.width);
+    let room = usize::from(room);
     if shown.is_empty() {
         let text = if data.seen.cuts.complete() { "no cut is in force" } else { "cuts: not looked at yet" };
-        return put(frame, area, vec![Line::raw(text)]);
+        return vec![Line::raw(text)];
     }
     let names =
         shown.iter().filter_map(|row| if let CutRow::Rule(rule) = row { Some(&rule.node) } else { None });
@@ -48,7 +43,7 @@ pub(super) fn draw(frame: &mut Frame<'_>, area: Rect, data: &ScreenData<'_>, sho
             Line::styled(cut_off(&look.words(words), room, look.dots()), look.tone(Tone::Bad))
         }
     };
-    put(frame, area, shown.iter().map(line).collect());
+    shown.iter().map(line).collect()
 }
 
 fn line(data: &ScreenData<'_>, row: &RuleRow, node: usize, room: usize) -> Line<'static> {

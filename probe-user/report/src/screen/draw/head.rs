@@ -5,11 +5,11 @@ use std::time::Duration;
 use ratatui::text::{Line, Span};
 
 use super::{
-    Look, Pane, ScreenData, ScrollState,
+    Pane, ScreenData, ScreenLook, ScrollState,
     words::{cut_off, short, width},
 };
 use crate::Tone;
-use netsplit_model::events::Kind;
+use netsplit_model::events::EventKind;
 
 /// The time limit for the first look at everything; after that, an unseen state counts as missing.
 const FIRST_LOOK: Duration = Duration::from_secs(5);
@@ -33,22 +33,22 @@ pub(super) fn title(data: &ScreenData<'_>, scroll: &ScrollState, room: u16) -> L
     let right = rights.into_iter().find(|right| width(&left) + 2 + width(right) <= room).unwrap_or_default();
     let left = cut_off(&left, room.saturating_sub(width(&right)), look.dots());
     let gap = " ".repeat(room.saturating_sub(width(&left) + width(&right)));
-    Line::styled(left + &gap + &right, Look::reversed())
+    Line::styled(left + &gap + &right, ScreenLook::reversed())
 }
 
 /// Returns the line with the leader and the remaining lease of its key, shortened to fit.
 pub(super) fn leader(data: &ScreenData<'_>, room: u16) -> Line<'static> {
     let (seen, look, now) = (data.seen, data.look, data.now.boot);
-    let silent = seen.ill_for(Kind::EtcdReachable, "", now);
+    let silent = seen.ill_for(EventKind::EtcdReachable, "", now);
     let who = match (&seen.view().leader, silent) {
         (None, None) => Span::raw("not seen yet"),
         (None, Some(_)) => Span::styled("unknown", look.tone(Tone::Bad)),
         (Some(None), _) => {
-            let since = seen.ill_for(Kind::LeaderKey, "", now);
+            let since = seen.ill_for(EventKind::LeaderKey, "", now);
             let since = since.map(|since| format!(" for {}", short(since))).unwrap_or_default();
             Span::styled(format!("NONE{since}"), look.tone(Tone::Alarm))
         }
-        (Some(Some(holder)), _) => Span::styled(look.words(holder).into_owned(), Look::bold()),
+        (Some(Some(holder)), _) => Span::styled(look.words(holder).into_owned(), ScreenLook::bold()),
     };
     let mut rest = Vec::new();
     if let Some(silent) = silent {
@@ -97,7 +97,7 @@ pub(super) fn state(data: &ScreenData<'_>, room: usize) -> Vec<Line<'static>> {
         say(format!("NOT SEEN from outside for {since}: {why}; below is what was seen last"), Tone::Alarm);
         return lines;
     }
-    if let Some(silent) = seen.ill_for(Kind::Trouble, "", now) {
+    if let Some(silent) = seen.ill_for(EventKind::Trouble, "", now) {
         say(format!("HAProxy: no answer for {}; its servers are as last seen", short(silent)), Tone::Bad);
     }
     let mut lacks = seen.lacks();

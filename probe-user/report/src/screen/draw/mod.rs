@@ -5,6 +5,7 @@ mod columns;
 mod cuts;
 mod head;
 mod nodes;
+mod screen_data;
 
 use ratatui::{
     Frame,
@@ -12,17 +13,17 @@ use ratatui::{
     text::Line,
 };
 
-use super::{ClusterState, Look, Now, Pane, ScrollState, words};
-
-/// The input of the functions that draw.
-struct ScreenData<'a> {
-    seen: &'a ClusterState,
-    look: Look,
-    now: &'a Now,
-}
+use super::{ClusterState, Now, Pane, ScreenLook, ScrollState, words};
+use screen_data::ScreenData;
 
 /// Draws everything into the frame. Moves `scroll` back if it has scrolled beyond the end.
-pub fn draw(frame: &mut Frame<'_>, seen: &ClusterState, look: Look, scroll: &mut ScrollState, now: &Now) {
+pub fn draw(
+    frame: &mut Frame<'_>,
+    seen: &ClusterState,
+    look: ScreenLook,
+    scroll: &mut ScrollState,
+    now: &Now,
+) {
     let area = frame.area();
     let data = ScreenData { seen, look, now };
     if area.width < LEAST.0 || area.height < LEAST.1 {
@@ -50,11 +51,13 @@ pub fn draw(frame: &mut Frame<'_>, seen: &ClusterState, look: Look, scroll: &mut
         parts;
 
     let first = scroll.first(Pane::Nodes, names.len(), panes.nodes);
-    nodes::draw(frame, nodes, &data, &names[first..(first + panes.nodes).min(names.len())]);
+    let names_shown = &names[first..(first + panes.nodes).min(names.len())];
+    put(frame, nodes, nodes::lines(&data, nodes.width, names_shown));
     let first = scroll.first(Pane::Cuts, rows.len(), panes.cuts);
-    cuts::draw(frame, cuts, &data, &rows[first..(first + panes.cuts).min(rows.len())]);
+    let rows_shown = &rows[first..(first + panes.cuts).min(rows.len())];
+    put(frame, cuts, cuts::lines(&data, cuts.width, rows_shown));
     let first = scroll.first(Pane::Changes, seen.changes().len(), panes.changes);
-    changes::draw(frame, changes, &data, first);
+    put(frame, changes, changes::lines(&data, changes, first));
 
     frame.render_widget(head::title(&data, scroll, area.width), title);
     frame.render_widget(head::leader(&data, area.width), leader);
@@ -71,7 +74,7 @@ pub fn draw(frame: &mut Frame<'_>, seen: &ClusterState, look: Look, scroll: &mut
 }
 
 /// Keeps `room` lines. If there are more, the last line shows how many.
-fn shown(mut lines: Vec<Line<'static>>, room: usize, look: Look, width: usize) -> Vec<Line<'static>> {
+fn shown(mut lines: Vec<Line<'static>>, room: usize, look: ScreenLook, width: usize) -> Vec<Line<'static>> {
     if lines.len() > room {
         let more = format!(" (+{} more)", lines.len() - room);
         lines.truncate(room);
@@ -112,7 +115,7 @@ fn heading(
     };
     let text = format!("{rule}{rule} {name} {shown}");
     let rest = usize::from(width).saturating_sub(words::width(&text));
-    Line::styled(text + &rule.repeat(rest), Look::bold())
+    Line::styled(text + &rule.repeat(rest), ScreenLook::bold())
 }
 
 fn too_small(frame: &mut Frame<'_>, data: &ScreenData<'_>) {

@@ -1,24 +1,21 @@
 //! Draws the table of nodes.
 
 use ratatui::{
-    Frame,
-    layout::Rect,
     style::Style,
     text::{Line, Span},
 };
 
 use super::{
-    Look, ScreenData,
+    ScreenData, ScreenLook,
     columns::{Column, GAP, SIGN, columns},
-    put,
     words::{bytes, cut_off, short, shorten, width},
 };
 use crate::Tone;
-use netsplit_model::events::{Kind, PortState, RestState};
+use netsplit_model::events::{EventKind, PortState, RestState};
 
-/// Draws a line of headings, then one line for each of these nodes.
-pub(super) fn draw(frame: &mut Frame<'_>, area: Rect, data: &ScreenData<'_>, shown: &[String]) {
-    let room = usize::from(area.width);
+/// Returns a line of headings, then one line for each of these nodes.
+pub(super) fn lines(data: &ScreenData<'_>, room: u16, shown: &[String]) -> Vec<Line<'static>> {
+    let room = usize::from(room);
     let longest = data.seen.nodes().iter().map(|name| width(&data.look.words(name))).max().unwrap_or(0);
     let columns = columns(room, longest);
     let mut headings = " ".repeat(SIGN);
@@ -27,13 +24,13 @@ pub(super) fn draw(frame: &mut Frame<'_>, area: Rect, data: &ScreenData<'_>, sho
     }
     let mut lines = vec![Line::styled(headings.trim_end().to_owned(), Style::new())];
     lines.extend(shown.iter().map(|node| row(data, node, &columns)));
-    put(frame, area, lines);
+    lines
 }
 
 fn row(data: &ScreenData<'_>, node: &str, columns: &[(Column, &str, usize)]) -> Line<'static> {
     let (view, look) = (data.seen.view(), data.look);
     let leads = view.holder() == Some(node);
-    let style = if leads { Look::bold() } else { Style::new() };
+    let style = if leads { ScreenLook::bold() } else { Style::new() };
     let sign = if leads { look.sign("★", "*") } else { " " };
     let mut spans = vec![Span::styled(pad(sign, SIGN), style)];
     for (column, _, room) in columns {
@@ -88,7 +85,7 @@ fn cell(data: &ScreenData<'_>, node: &str, column: Column, room: usize) -> (Stri
         },
         Column::Postgres => match view.inside_now(node) {
             None => unknown(),
-            Some(None) => ill(Kind::Inside, "silent"),
+            Some(None) => ill(EventKind::Inside, "silent"),
             // Raise an alarm if another node is writable, too.
             Some(Some(inside)) if inside.writable() => {
                 let alarm = (view.writable().len() > 1).then_some(Tone::Alarm);
@@ -98,7 +95,7 @@ fn cell(data: &ScreenData<'_>, node: &str, column: Column, room: usize) -> (Stri
         },
         Column::Rest => match view.rest.get(node) {
             None => unknown(),
-            Some(RestState::Silent(port)) => ill(Kind::Rest, &port.to_string()),
+            Some(RestState::Silent(port)) => ill(EventKind::Rest, &port.to_string()),
             Some(rest @ RestState::Answers { status, role, .. }) => {
                 let words = [rest.to_string(), format!("{status} {role}"), status.to_string()];
                 let fits = words.iter().find(|words| width(words) <= room);
@@ -108,7 +105,7 @@ fn cell(data: &ScreenData<'_>, node: &str, column: Column, room: usize) -> (Stri
         Column::Port => match view.ports.get(node) {
             None => unknown(),
             Some(PortState::Accepts) => ("accepts".to_owned(), None),
-            Some(port) => ill(Kind::Port, &port.to_string()),
+            Some(port) => ill(EventKind::Port, &port.to_string()),
         },
         Column::Haproxy => {
             haproxy(data, node).unwrap_or_else(|| if seen.watched.haproxy { unknown() } else { nothing() })
@@ -124,7 +121,7 @@ fn haproxy(data: &ScreenData<'_>, node: &str) -> Option<(String, Option<Tone>)> 
     let up: Vec<_> = of_node().filter(|(_, server)| server.is_up()).map(|((_, proxy), _)| proxy).collect();
     Some(match up.as_slice() {
         [] => {
-            let since = seen.ill_for(Kind::Server, node, now).map(short).unwrap_or_default();
+            let since = seen.ill_for(EventKind::Server, node, now).map(short).unwrap_or_default();
             (format!("DOWN {since}").trim_end().to_owned(), Some(Tone::Bad))
         }
         [proxy] => (format!("{proxy} UP"), None),

@@ -1,7 +1,10 @@
 //! Tests files that people write: if the reader accepts a file, the schema does, too. If the reader refuses it, so does the
 //! schema, as far as a schema can.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    rc::Rc,
+};
 
 use serde_json::json;
 use toml::{Table, Value};
@@ -109,7 +112,8 @@ fn mistakes_that_only_the_reader_finds() {
 /// One table in a valid file.
 struct FileTable {
     kind: Kind,
-    validator: std::rc::Rc<Validator>,
+    schema: Rc<serde_json::Value>,
+    validator: Rc<Validator>,
     document: Table,
     path: Vec<Step>,
 }
@@ -130,14 +134,13 @@ impl FileTable {
 
     /// Returns the keys that the schema has for such a table.
     fn keys(&self) -> Vec<String> {
-        let schema = documents().iter().find(|one| one.name == self.kind.schema()).expect("one").schema();
         let heading = self.path.iter().rev().find_map(|step| match step {
             Step::Key(key) => Some(if key == "expect" { "expectation" } else { key.as_str() }),
             Step::Index(_) => None,
         });
         let table = match heading {
-            None => &schema,
-            Some(heading) => &schema["$defs"][heading],
+            None => &*self.schema,
+            Some(heading) => &self.schema["$defs"][heading],
         };
         table["properties"].as_object().into_iter().flatten().map(|(key, _)| key.clone()).collect()
     }
@@ -163,8 +166,9 @@ impl FileTable {
 
 /// Returns the tables of all valid files, but only one of those with the same keys and words.
 fn places() -> Vec<FileTable> {
-    let validators: BTreeMap<_, _> =
-        Kind::ALL.map(|kind| (kind, std::rc::Rc::new(validator(kind.schema())))).into();
+    let schema = |kind: Kind| documents().iter().find(|one| one.name == kind.schema()).expect("one").schema();
+    let schemas = Kind::ALL.map(|kind| (kind, (Rc::new(schema(kind)), Rc::new(validator(kind.schema())))));
+    let schemas = BTreeMap::from(schemas);
     let mut seen = BTreeSet::new();
     let mut places = Vec::new();
     for (kind, text) in small() {
@@ -172,8 +176,8 @@ fn places() -> Vec<FileTable> {
         let mut paths = Vec::new();
         tables(&Value::Table(document.clone()), &mut Vec::new(), &mut paths);
         for path in paths {
-            let validator = std::rc::Rc::clone(&validators[&kind]);
-            let place = FileTable { kind, validator, document: document.clone(), path };
+            let (schema, validator) = schemas[&kind].clone();
+            let place = FileTable { kind, schema, validator, document: document.clone(), path };
             let names = place.path.iter().filter_map(|step| match step {
                 Step::Key(key) => Some(key.clone()),
                 Step::Index(_) => None,

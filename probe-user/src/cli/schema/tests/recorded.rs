@@ -10,7 +10,7 @@ use netsplit_judge::{
     hunt,
     record::story::Story,
     scenario::Scenario,
-    suite::{JournalEntry, Outline, SectionOutline, SuiteResult, TurnOutline},
+    suite::{Outline, ScenarioOutline, SectionOutline, SuiteJournalEntry, SuiteResult},
     verdict::RunResult,
 };
 use netsplit_model::{
@@ -104,7 +104,7 @@ fn a_hunts_journal_and_result_fit() {
 
 #[test]
 fn a_suites_journal_and_result_fit() {
-    let turn = TurnOutline { id: "s".to_owned(), title: "x".to_owned(), row: None, document: None };
+    let outline = ScenarioOutline { id: "s".to_owned(), title: "x".to_owned(), row: None, document: None };
     let suite = Outline {
         id: "suite".to_owned(),
         title: "x".to_owned(),
@@ -112,15 +112,21 @@ fn a_suites_journal_and_result_fit() {
         source: None,
         repeat: 1,
         labs: 1,
-        sections: vec![SectionOutline { title: None, scenarios: vec![turn] }],
+        sections: vec![SectionOutline { title: None, scenarios: vec![outline] }],
     };
     assert_fits("run-list", &suite);
     let (text, number) = (|| "x".to_owned(), 1.5);
     let entries = [
-        JournalEntry::Begun { at: jiff::Timestamp::UNIX_EPOCH, suite },
-        JournalEntry::Lab { lab: text(), why: text(), stands: true, took_s: number, error: Some(text()) },
-        JournalEntry::Runs { scenario: "s".to_owned(), repetition: 1, directory: "s".to_owned() },
-        JournalEntry::Ran {
+        SuiteJournalEntry::Begun { at: jiff::Timestamp::UNIX_EPOCH, suite },
+        SuiteJournalEntry::Lab {
+            lab: text(),
+            why: text(),
+            stands: true,
+            took_s: number,
+            error: Some(text()),
+        },
+        SuiteJournalEntry::Runs { scenario: "s".to_owned(), repetition: 1, directory: "s".to_owned() },
+        SuiteJournalEntry::Ran {
             scenario: "s".to_owned(),
             repetition: 1,
             directory: Some("s".to_owned()),
@@ -128,14 +134,14 @@ fn a_suites_journal_and_result_fit() {
             health_s: number,
             error: None,
         },
-        JournalEntry::Healed {
+        SuiteJournalEntry::Healed {
             after: Some("s".to_owned()),
             repetition: 1,
             took_s: number,
-            mended: vec![text()],
+            repaired: vec![text()],
             lost: None,
         },
-        JournalEntry::Ended { took_s: number, interrupted: false, stopped: Some(text()) },
+        SuiteJournalEntry::Ended { took_s: number, interrupted: false, stopped: Some(text()) },
     ];
     for entry in &entries {
         assert_fits("suite-journal", entry);

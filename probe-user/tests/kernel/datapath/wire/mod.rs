@@ -31,7 +31,7 @@ use rustix::io::Errno;
 use self::{
     cable::{Cable, packet},
     policies::policies,
-    story::{Decision, Story, expected},
+    story::{ExpectedDecision, Story, expected},
 };
 use crate::{
     datapath::{corpus, rules::any_rule},
@@ -62,9 +62,15 @@ fn packets(guard: &Guard) -> (u64, Vec<u64>) {
     (named("arrived"), rules.collect())
 }
 
-/// Sends frames for which the same result is expected, and returns what is wrong.
-fn try_group(cable: &Cable, guard: &Guard, group: &[&Frame], wanted: &Story) -> Result<(), String> {
-    let (arrived, hits) = packets(guard);
+/// Sends frames for which the same result is expected, and returns what is wrong. `counted` has the [packets] before and after.
+fn try_group(
+    cable: &Cable,
+    guard: &Guard,
+    counted: &mut (u64, Vec<u64>),
+    group: &[&Frame],
+    wanted: &Story,
+) -> Result<(), String> {
+    let (arrived, hits) = counted.clone();
     cable.listen(&mut Story::default());
     let mut met = Story::default();
     for frame in group {
@@ -73,12 +79,12 @@ fn try_group(cable: &Cable, guard: &Guard, group: &[&Frame], wanted: &Story) -> 
     }
     let deadline = Instant::now() + Duration::from_secs(5);
     loop {
-        let (arrived_now, hits_now) = packets(guard);
+        *counted = packets(guard);
         cable.listen(&mut met);
         // The order does not matter, because the cable chooses a queue for each frame.
         met.left.sort_unstable();
-        met.arrived = arrived_now - arrived;
-        met.hits = hits_now.iter().zip(&hits).map(|(now, before)| now - before).collect();
+        met.arrived = counted.0 - arrived;
+        met.hits = counted.1.iter().zip(&hits).map(|(now, before)| now - before).collect();
         if met == *wanted {
             return Ok(());
         }
@@ -92,7 +98,9 @@ fn try_group(cable: &Cable, guard: &Guard, group: &[&Frame], wanted: &Story) -> 
 /// Sends all frames under a policy. Returns the groups to which something else happened than the model expects.
 fn disagreements(cable: &Cable, corpus: &[Frame], rules: &[PlannedRule]) -> Vec<String> {
     let guard = by_nft(rules);
-    let mut groups: Vec<(Decision, Vec<&Frame>)> = Vec::new();
+    // Each look at the counters starts nft, so it also counts as the look before the next group.
+    let mut counted = packets(&guard);
+    let mut groups: Vec<(ExpectedDecision, Vec<&Frame>)> = Vec::new();
     for frame in corpus.iter().filter(|frame| cable.carries(frame)) {
         let decision = expected(rules, frame, cable.way());
         match groups.iter_mut().find(|(known, _)| *known == decision) {
@@ -103,8 +111,9 @@ fn disagreements(cable: &Cable, corpus: &[Frame], rules: &[PlannedRule]) -> Vec<
     let bursts =
         groups.iter().flat_map(|(decision, group)| group.chunks(BURST).map(move |burst| (decision, burst)));
     let wrong = bursts.filter_map(|(decision, group)| {
-        let ask = |group: &[&Frame]| {
-            try_group(cable, &guard, group, &Story::of(group, *decision, rules, cable.way())).err()
+        let mut ask = |group: &[&Frame]| {
+            let wanted = Story::of(group, *decision, rules, cable.way());
+            try_group(cable, &guard, &mut counted, group, &wanted).err()
         };
         let whole = ask(group)?;
         let alone =

@@ -11,11 +11,11 @@ use super::cable::packet;
 use crate::datapath::model::{Outcome, outcome};
 
 /// What happens to a frame, and the rule that decides it.
-pub(super) type Decision = (Outcome, Option<usize>);
+pub(super) type ExpectedDecision = (Outcome, Option<usize>);
 
 /// Returns what nft does to a frame. That is what the model says, except for packets that netfilter does not see or does not
 /// answer.
-pub(super) fn expected(rules: &[PlannedRule], frame: &Frame, way: Way) -> Decision {
+pub(super) fn expected(rules: &[PlannedRule], frame: &Frame, way: Way) -> ExpectedDecision {
     // netfilter does not see what is behind a second VLAN tag.
     if frame.tags.len() > 1 {
         return (Outcome::Passes, None);
@@ -68,7 +68,7 @@ pub(super) struct Story {
 
 impl Story {
     /// Returns what should happen to a group of frames for which the model expects the same result.
-    pub(super) fn of(group: &[&Frame], decision: Decision, rules: &[PlannedRule], way: Way) -> Self {
+    pub(super) fn of(group: &[&Frame], decision: ExpectedDecision, rules: &[PlannedRule], way: Way) -> Self {
         let all = group.len();
         let mut story = Self { hits: vec![0; rules.len()], ..Self::default() };
         if let Some(rule) = decision.1 {

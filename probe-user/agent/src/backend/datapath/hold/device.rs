@@ -25,7 +25,7 @@ use rtnetlink::{
 
 use super::{DEVICE, Ending, is_device};
 use crate::{
-    backend::{Interface, InterfaceError, Reach, datapath::Pins, interface::change, interfaces},
+    backend::{Interface, InterfaceError, RevertScope, datapath::Pins, interface::change, interfaces},
     host::{namespace_files, netlink::ask, within_file},
 };
 
@@ -168,19 +168,19 @@ pub(in super::super) fn end(pins: &Pins, devices: &Ending) -> Result<(), Interfa
     .unwrap_or(Ok(()))
 }
 
-/// Removes the devices of all holders that are processes of the hosts within reach.
-pub(in super::super) fn sweep(reach: Reach) -> Result<(), InterfaceError> {
+/// Removes the devices of all holders that are processes of the hosts in scope.
+pub(in super::super) fn sweep(scope: RevertScope) -> Result<(), InterfaceError> {
     let mut failed = None;
     for file in namespace_files() {
-        if let Err(error) = sweep_one(&file, reach) {
+        if let Err(error) = sweep_one(&file, scope) {
             failed = failed.or(Some(error));
         }
     }
     failed.map_or(Ok(()), Err)
 }
 
-fn sweep_one(namespace: &Path, reach: Reach) -> Result<(), InterfaceError> {
-    let is_within = |device: &Interface| reach == Reach::EveryHost || is_held_here(&device.name);
+fn sweep_one(namespace: &Path, scope: RevertScope) -> Result<(), InterfaceError> {
+    let is_within = |device: &Interface| scope == RevertScope::EveryHost || is_held_here(&device.name);
     let sweep =
         || ours()?.iter().filter(|device| is_within(device)).try_for_each(|device| remove(device.index));
     // A namespace that cannot be entered has just been deleted.

@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeSet,
+    fs,
     io::{BufRead, BufReader, Write},
     os::unix::process::CommandExt,
     process::{Child, ChildStdin, Command, Stdio},
@@ -10,11 +11,14 @@ use std::{
 };
 
 use aya::maps::{Array, HashMap, MapData, MapError};
-use probe_ebpf::abi::{Lane, LaneKey, MAX_LANES, Origin, Return, Way};
+use probe_ebpf::abi::{DelayRoute, DelayRouteKey, MAX_DELAY_ROUTES, Origin, Return, Way};
 use serde::{Deserialize, Serialize};
 
-use super::{Ending, HoldError};
-use crate::backend::datapath::{DatapathError, Pins, RuleRecord, banks};
+use super::{Ending, HoldError, READY};
+use crate::{
+    backend::datapath::{DatapathError, Pins, RuleRecord, banks},
+    host::Program,
+};
 use netsplit_model::{
     clock::BootInstant,
     policy::{Action, Delay, Direction},
@@ -28,11 +32,11 @@ pub(in super::super) struct Holder {
 
 impl Holder {
     /// Starts a holder for the calling thread's network namespace, and waits until it is ready.
-    pub(in super::super) fn start(lanes: Vec<LaneOrder>) -> Result<Self, HoldError> {
-        if u32::try_from(lanes.len()).is_ok_and(|lanes| lanes > MAX_LANES) {
-            return Err(HoldError::TooMany { limit: MAX_LANES });
+    pub(in super::super) fn start(packets: Vec<DelayOrder>) -> Result<Self, HoldError> {
+        if u32::try_from(packets.len()).is_ok_and(|count| count > MAX_DELAY_ROUTES) {
+            return Err(HoldError::TooMany { limit: MAX_DELAY_ROUTES });
         }
-        let orders = Orders { starter: std::process::id(), lanes };
+        let orders = Orders { starter: std::process::id(), packets };
         // The program that is running now, even if its file has been replaced.
         let mut child = Command::new("/proc/self/exe")
             .arg0("netsplit")
@@ -45,7 +49,7 @@ impl Holder {
             .stderr(Stdio::null())
             .spawn()
             .map_err(HoldError::Start)?;
-        let (words, answer) = (child.stdin.take(), child.stdout.take());
+        let (words, answer, pid) = (child.stdin.take(), child.stdout.take(), child.id());
         let_go(child);
         let (Some(mut words), Some(answer)) = (words, answer) else {
             return Err(HoldError::Failed("it has no pipes".to_owned()));
@@ -55,7 +59,10 @@ impl Holder {
         let mut line = String::new();
         BufReader::new(answer).read_line(&mut line).map_err(HoldError::Start)?;
         match line.trim() {
-            super::serve::READY => Ok(Self { words }),
+            READY => {
+                give_scope(pid);
+                Ok(Self { words })
+            }
             "" => Err(HoldError::Failed("the process that holds them ended at once".to_owned())),
             why => Err(HoldError::Failed(why.to_owned())),
         }
@@ -72,6 +79,26 @@ fn let_go(mut child: Child) {
     thread::spawn(move || child.wait());
 }
 
+/// How long systemd may take to answer.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// Asks systemd for a scope of the holder's own. Otherwise, systemd may end the holder together with the SSH session or the service that
+/// applied the cut (`KillUserProcesses=` in logind.conf(5), `KillMode=` in systemd.kill(5)).
+fn give_scope(holder: u32) {
+    // A systemd outside this PID namespace would take the number for that of another process.
+    if fs::read_to_string("/proc/1/comm").is_ok_and(|name| name.trim_end() == "systemd") {
+        let (scope, pid) = (format!("netsplit-hold-{holder}.scope"), holder.to_string());
+        let mut busctl = Command::new("busctl");
+        busctl
+            .args(["--allow-interactive-authorization=no", "call", "org.freedesktop.systemd1"])
+            .args(["/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager", "StartTransientUnit"])
+            .args(["ssa(sv)a(sa(sv))", &scope, "fail", "1", "PIDs", "au", "1", &pid, "0"]);
+        if let Err(error) = Program::new(busctl).succeed(PATIENCE, &|| false) {
+            tracing::debug!(%error, "systemd may end the process that holds delayed packets too early");
+        }
+    }
+}
+
 const LANES: &str = "LANES";
 const ORIGINS: &str = "ORIGINS";
 const HELD_UNTIL: &str = "HELD_UNTIL";
@@ -80,26 +107,26 @@ const HELD_UNTIL: &str = "HELD_UNTIL";
 const GOOD_FOR: Duration = Duration::from_secs(1);
 
 /// A holder's entries in the maps.
-pub(super) struct Lanes {
-    ways_out: HashMap<MapData, LaneKey, Lane>,
+pub(super) struct DelayRoutes {
+    ways_out: HashMap<MapData, DelayRouteKey, DelayRoute>,
     origins: HashMap<MapData, Return, Origin>,
     held_until: Array<MapData, u64>,
-    ours: Vec<(LaneKey, Lane)>,
+    ours: Vec<(DelayRouteKey, DelayRoute)>,
 }
 
-impl Lanes {
+impl DelayRoutes {
     /// Writes into the programs' maps where to send the packets of these orders, and where the packets continue.
     pub(super) fn lay(pins: &Pins, orders: &Orders, device: u32) -> Result<Self, DatapathError> {
-        let mut ways_out = banks::hash::<LaneKey, Lane>(pins, LANES)?;
+        let mut ways_out = banks::hash::<DelayRouteKey, DelayRoute>(pins, LANES)?;
         let mut origins = banks::hash::<Return, Origin>(pins, ORIGINS)?;
         let held_until = banks::array::<u64>(pins, HELD_UNTIL)?;
         let mut ours = Vec::new();
-        for (tag, order) in (1..).zip(&orders.lanes) {
-            let (key, lane) = (order.key(), Lane { device, tag });
+        for (tag, order) in (1..).zip(&orders.packets) {
+            let (key, route) = (order.key(), DelayRoute { device, tag });
             let origin = Origin { ifindex: order.ifindex, way: order.way() as u32 };
-            origins.insert(lane, origin, 0).map_err(banks::written(ORIGINS))?;
-            ways_out.insert(key, lane, 0).map_err(banks::written(LANES))?;
-            ours.push((key, lane));
+            origins.insert(route, origin, 0).map_err(banks::written(ORIGINS))?;
+            ways_out.insert(key, route, 0).map_err(banks::written(LANES))?;
+            ours.push((key, route));
         }
         Ok(Self { ways_out, origins, held_until, ours })
     }
@@ -114,33 +141,33 @@ impl Lanes {
     }
 
     pub(super) fn are_there(&self) -> bool {
-        self.ours.iter().all(|(key, lane)| self.ways_out.get(key, 0).is_ok_and(|found| found == *lane))
+        self.ours.iter().all(|(key, route)| self.ways_out.get(key, 0).is_ok_and(|found| found == *route))
     }
 
     pub(super) fn clear(&mut self) {
-        for (key, lane) in &self.ours {
+        for (key, route) in &self.ours {
             // The entry is gone, or belongs to another cut.
-            if self.ways_out.get(key, 0).is_ok_and(|found| found == *lane) {
+            if self.ways_out.get(key, 0).is_ok_and(|found| found == *route) {
                 let _ = self.ways_out.remove(key);
             }
-            let _ = self.origins.remove(lane);
+            let _ = self.origins.remove(route);
         }
     }
 }
 
-/// Removes the lanes of the rules with these counters, and returns the devices of their holders.
+/// Removes the routes to the holders of the rules with these counters, and returns the devices of their holders.
 pub(in super::super) fn take(pins: &Pins, concerned: impl Fn(u32) -> bool) -> Result<Ending, DatapathError> {
-    let mut lanes = banks::hash::<LaneKey, Lane>(pins, LANES)?;
-    let keys: Vec<_> = lanes.keys().filter_map(Result::ok).filter(|key| concerned(key.counter)).collect();
+    let mut routes = banks::hash::<DelayRouteKey, DelayRoute>(pins, LANES)?;
+    let keys: Vec<_> = routes.keys().filter_map(Result::ok).filter(|key| concerned(key.counter)).collect();
     let mut devices = Ending::new();
     for key in keys {
-        match lanes.get(&key, 0) {
-            Ok(lane) => devices.insert(lane.device),
+        match routes.get(&key, 0) {
+            Ok(route) => devices.insert(route.device),
             // Its holder has already removed it.
             Err(MapError::KeyNotFound) => continue,
             Err(source) => return Err(banks::read(LANES)(source)),
         };
-        match lanes.remove(&key) {
+        match routes.remove(&key) {
             Ok(()) | Err(MapError::KeyNotFound) => {}
             Err(source) => return Err(banks::written(LANES)(source)),
         }
@@ -161,13 +188,13 @@ pub(super) struct Orders {
     /// The process whose network namespace keeps the device's file descriptor, so that the holder does not keep the
     /// node's own namespace alive.
     pub starter: u32,
-    /// The packets that it holds. A lane's VLAN identifier is its number in this list, from 1.
-    pub lanes: Vec<LaneOrder>,
+    /// The packets that it holds. Their VLAN identifier is the number of their order in this list, from 1.
+    pub packets: Vec<DelayOrder>,
 }
 
 /// A rule's packets on one interface and in one direction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in super::super) struct LaneOrder {
+pub(in super::super) struct DelayOrder {
     pub counter: u32,
     pub ifindex: u32,
     /// Whether the packets are outgoing. Otherwise they are incoming.
@@ -178,10 +205,10 @@ pub(in super::super) struct LaneOrder {
     pub seed: u64,
 }
 
-impl LaneOrder {
+impl DelayOrder {
     /// Returns its key in `LANES`.
-    pub(super) fn key(&self) -> LaneKey {
-        LaneKey { counter: self.counter, ifindex: self.ifindex, way: self.way() as u32 }
+    pub(super) fn key(&self) -> DelayRouteKey {
+        DelayRouteKey { counter: self.counter, ifindex: self.ifindex, way: self.way() as u32 }
     }
 
     pub(super) const fn way(&self) -> Way {
@@ -189,8 +216,8 @@ impl LaneOrder {
     }
 }
 
-/// Returns the lanes of one rule on these interfaces. Only rules that delay packets have any.
-pub(in super::super) fn lanes_of(record: &RuleRecord, on: &[u32]) -> Vec<LaneOrder> {
+/// Returns the orders for the packets of one rule on these interfaces. Only rules that delay packets have any.
+pub(in super::super) fn delay_orders(record: &RuleRecord, on: &[u32]) -> Vec<DelayOrder> {
     let rule = &record.rule;
     let (Action::Delay, Some(delay)) = (rule.action, rule.delay) else { return Vec::new() };
     let ways: &[bool] = match rule.direction {
@@ -199,6 +226,6 @@ pub(in super::super) fn lanes_of(record: &RuleRecord, on: &[u32]) -> Vec<LaneOrd
         Direction::Both => &[false, true],
     };
     let seed = rule.narrowing.seed.map_or(0, |seed| seed.0);
-    let lane = |ifindex, leaving| LaneOrder { counter: record.counter, ifindex, leaving, delay, seed };
-    on.iter().flat_map(|&ifindex| ways.iter().map(move |&leaving| lane(ifindex, leaving))).collect()
+    let order = |ifindex, leaving| DelayOrder { counter: record.counter, ifindex, leaving, delay, seed };
+    on.iter().flat_map(|&ifindex| ways.iter().map(move |&leaving| order(ifindex, leaving))).collect()
 }

@@ -8,16 +8,14 @@
 //! **Invariant: no cut depends on its holder.** The holder reports every tenth of a second that it is running. One
 //! second after the last report, the program lets packets pass at once. The holder's device, and the filter on it,
 //! disappear when the holder ends. The holder ends by itself when the lease ends, or when the rules or the pins are
-//! gone.
+//! gone. It outlives the SSH session in which it was started.
 
 mod device;
 mod holder;
 mod serve;
 
-use holder::Orders;
-
 pub(super) use device::{end, sweep};
-pub(super) use holder::{Holder, LaneOrder, clear, lanes_of, take};
+pub(super) use holder::{DelayOrder, Holder, clear, delay_orders, take};
 
 pub use device::Device;
 pub use serve::serve;
@@ -29,6 +27,9 @@ const DEVICE: &str = "nsplit-";
 pub fn is_device(name: &str) -> bool {
     name.strip_prefix(DEVICE).is_some_and(|rest| !rest.is_empty() && rest.bytes().all(|b| b.is_ascii_digit()))
 }
+
+/// The holder's answer when it is ready.
+const READY: &str = "ready";
 
 /// The devices of holders that must end, by index.
 pub(super) type Ending = std::collections::BTreeSet<u32>;
@@ -44,7 +45,7 @@ pub enum HoldError {
     )]
     Device(#[source] std::io::Error),
     #[error("the holder's device could not be brought into the node's network namespace")]
-    Place(#[source] Box<dyn std::error::Error + Send + Sync>),
+    Namespace(#[source] Box<dyn std::error::Error + Send + Sync>),
     #[error("the process that holds delayed packets could not be started")]
     Start(#[source] std::io::Error),
     #[error("delayed packets cannot be held: {0}")]
@@ -54,12 +55,10 @@ pub enum HoldError {
          the `interfaces` that you need"
     )]
     TooMany { limit: u32 },
-    #[error(transparent)]
-    Datapath(#[from] Box<super::DatapathError>),
 }
 
 impl HoldError {
-    fn place(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
-        Self::Place(error.into())
+    fn namespace(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
+        Self::Namespace(error.into())
     }
 }

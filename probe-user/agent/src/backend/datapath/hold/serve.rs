@@ -21,28 +21,29 @@ use rustix::{
     thread::{LinkNameSpaceType, move_into_link_name_space},
 };
 
-use super::{Device, HoldError, LaneOrder, Orders, RETURN, device::LONGEST, holder::Lanes};
+use super::{
+    DelayOrder, Device, HoldError, READY, RETURN,
+    device::LONGEST,
+    holder::{DelayRoutes, Orders},
+};
 use crate::{
     backend::datapath::{DatapathError, Pins},
     host::within_file,
 };
 use netsplit_model::{causes::in_a_line, clock::BootInstant, policy::Delay};
 
-/// The holder's answer when it is ready.
-pub(super) const READY: &str = "ready";
-
 /// How often it reports that it is running, and checks whether it is still needed.
 const BEAT: Duration = Duration::from_millis(100);
 
 /// Holds packets. Reads a line of [`Orders`] from `orders`, then, when the cut is certain, a line with its deadline on
 /// the boot clock in nanoseconds. Writes to `answers` whether it can hold them.
-pub fn serve(orders: impl BufRead + AsFd, mut answers: impl Write) -> Result<(), HoldError> {
+pub fn serve(orders: impl BufRead + AsFd, mut answers: impl Write) -> Result<(), DatapathError> {
     match prepare(orders) {
         Ok(mut holder) => {
             writeln!(answers, "{READY}").and_then(|()| answers.flush()).map_err(HoldError::Start)?;
             let held = holder.hold();
-            holder.lanes.clear();
-            held
+            holder.routes.clear();
+            Ok(held?)
         }
         Err(error) => {
             // The process that started the holder reports it.
@@ -56,43 +57,43 @@ struct Serving<R> {
     orders: R,
     pins: Pins,
     device: Device,
-    lanes: Lanes,
+    routes: DelayRoutes,
     queue: Queue,
     deadline: Option<BootInstant>,
     // Dropping it detaches the program.
     _program: SchedClassifier,
 }
 
-fn prepare<R: BufRead + AsFd>(mut words: R) -> Result<Serving<R>, HoldError> {
+fn prepare<R: BufRead + AsFd>(mut words: R) -> Result<Serving<R>, DatapathError> {
     let mut line = String::new();
     words.read_line(&mut line).map_err(HoldError::Start)?;
     let orders: Orders = serde_json::from_str(&line).map_err(|error| HoldError::Start(error.into()))?;
     // The holder starts in the node's namespace with the starter's mounts, so it finds the same pins.
-    let pins = Pins::of_this_namespace().and_then(|pins| pins.ok_or(DatapathError::Overtaken));
-    let pins = pins.map_err(Box::new)?;
-    let home = File::open("/proc/self/ns/net").map_err(HoldError::place)?;
+    let pins = Pins::of_this_namespace()?.ok_or(DatapathError::Overtaken)?;
+    let home = File::open("/proc/self/ns/net").map_err(HoldError::namespace)?;
     // The device is created in the starter's namespace, because its file descriptor would otherwise keep the node's namespace alive.
     let starter = format!("/proc/{}/ns/net", orders.starter);
-    let outside = File::open(&starter).map_err(HoldError::place)?;
-    move_into_link_name_space(outside.as_fd(), Some(LinkNameSpaceType::Network)).map_err(HoldError::place)?;
+    let outside = File::open(&starter).map_err(HoldError::namespace)?;
+    move_into_link_name_space(outside.as_fd(), Some(LinkNameSpaceType::Network))
+        .map_err(HoldError::namespace)?;
     let device = Device::new().map_err(HoldError::Device)?;
-    device.send_to(home.as_fd()).map_err(HoldError::place)?;
+    device.send_to(home.as_fd()).map_err(HoldError::namespace)?;
     let inside = Path::new("/proc/self/fd").join(home.as_raw_fd().to_string());
     let (index, program) = within_file(&inside, || {
-        let index = device.bring_up().map_err(HoldError::place)?;
-        let program = listen(&pins, device.name()).map_err(Box::new)?;
-        Ok::<_, HoldError>((index, program))
+        let index = device.bring_up().map_err(HoldError::namespace)?;
+        let program = listen(&pins, device.name())?;
+        Ok::<_, DatapathError>((index, program))
     })
-    .map_err(HoldError::place)??;
+    .map_err(HoldError::namespace)??;
     drop(home);
-    let mut lanes = Lanes::lay(&pins, &orders, index).map_err(Box::new)?;
-    lanes.vouch().map_err(Box::new)?;
+    let mut routes = DelayRoutes::lay(&pins, &orders, index)?;
+    routes.vouch()?;
     Ok(Serving {
         orders: words,
         pins,
         device,
-        lanes,
-        queue: Queue::new(&orders.lanes),
+        routes,
+        queue: Queue::new(&orders.packets),
         deadline: None,
         _program: program,
     })
@@ -159,10 +160,10 @@ impl<R: BufRead + AsFd> Serving<R> {
 
     /// Returns whether the holder is still needed. If so, reports that it is running.
     fn is_wanted(&mut self, now: BootInstant) -> bool {
-        let Some(deadline) = self.deadline else { return self.lanes.vouch().is_ok() };
-        let is_ours = self.pins.is_complete() && self.lanes.are_there();
+        let Some(deadline) = self.deadline else { return self.routes.vouch().is_ok() };
+        let is_ours = self.pins.is_complete() && self.routes.are_there();
         // After the deadline the kernel sends no more packets here, but those that are held still wait for their time.
-        is_ours && if now < deadline { self.lanes.vouch().is_ok() } else { self.queue.next_due().is_some() }
+        is_ours && if now < deadline { self.routes.vouch().is_ok() } else { self.queue.next_due().is_some() }
     }
 
     /// Waits for frames and for the deadline, at most for `limit`. Returns whether to continue.
@@ -193,14 +194,14 @@ const MOST_BYTES: usize = 64 << 20;
 
 #[derive(Debug)]
 struct Queue {
-    lanes: BTreeMap<u16, Lane>,
+    schedules: BTreeMap<u16, DelaySchedule>,
     waiting: BinaryHeap<Reverse<Waiting>>,
     bytes: usize,
     met: u64,
 }
 
 #[derive(Debug)]
-struct Lane {
+struct DelaySchedule {
     delay: Delay,
     seed: u64,
     drawn: u64,
@@ -216,28 +217,28 @@ struct Waiting {
 }
 
 impl Queue {
-    pub(super) fn new(orders: &[LaneOrder]) -> Self {
-        let lane = |order: &LaneOrder| Lane {
+    pub(super) fn new(orders: &[DelayOrder]) -> Self {
+        let schedule = |order: &DelayOrder| DelaySchedule {
             delay: order.delay,
             seed: order.seed,
             drawn: 0,
             last_due: BootInstant::default(),
         };
         Self {
-            lanes: (1..).zip(orders.iter().map(lane)).collect(),
+            schedules: (1..).zip(orders.iter().map(schedule)).collect(),
             waiting: BinaryHeap::new(),
             bytes: 0,
             met: 0,
         }
     }
 
-    /// Adds a frame to the lane with this tag. A frame without a lane, or without room, is dropped.
+    /// Adds a frame that the order with this tag delays. A frame without an order, or without room, is dropped.
     pub(super) fn push(&mut self, now: BootInstant, tag: u16, frame: &[u8]) {
-        let Some(lane) = self.lanes.get_mut(&tag) else { return };
+        let Some(schedule) = self.schedules.get_mut(&tag) else { return };
         if self.bytes + frame.len() > MOST_BYTES {
             return;
         }
-        let due = lane.due(now);
+        let due = schedule.due(now);
         self.bytes += frame.len();
         self.met += 1;
         self.waiting.push(Reverse(Waiting { due, number: self.met, frame: frame.to_vec() }));
@@ -259,7 +260,7 @@ impl Queue {
     }
 }
 
-impl Lane {
+impl DelaySchedule {
     /// Returns when a frame that arrives now is due.
     fn due(&mut self, now: BootInstant) -> BootInstant {
         let Delay { time_ns, jitter_ns, reorder } = self.delay;
@@ -285,9 +286,9 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn lane(time_ns: u64, jitter_ns: u64, reorder: bool, seed: u64) -> LaneOrder {
+    fn order(time_ns: u64, jitter_ns: u64, reorder: bool, seed: u64) -> DelayOrder {
         let delay = Delay { time_ns, jitter_ns, reorder };
-        LaneOrder { counter: 0, ifindex: 2, leaving: false, delay, seed }
+        DelayOrder { counter: 0, ifindex: 2, leaving: false, delay, seed }
     }
 
     fn at(ns: u64) -> BootInstant {
@@ -295,8 +296,8 @@ mod tests {
     }
 
     /// Returns when each frame is sent, and its number. One frame arrives every `gap_ns`.
-    fn going_on(lane: LaneOrder, frames: u32, gap_ns: u64) -> Vec<(u64, u32)> {
-        let mut queue = Queue::new(&[lane]);
+    fn going_on(order: DelayOrder, frames: u32, gap_ns: u64) -> Vec<(u64, u32)> {
+        let mut queue = Queue::new(&[order]);
         for number in 0..frames {
             queue.push(at(u64::from(number) * gap_ns), 1, &number.to_ne_bytes());
         }
@@ -312,12 +313,12 @@ mod tests {
 
     #[test]
     fn packets_are_equally_late_and_stay_in_order() {
-        assert_eq!(going_on(lane(100, 0, false, 0), 3, 10), [(100, 0), (110, 1), (120, 2)]);
+        assert_eq!(going_on(order(100, 0, false, 0), 3, 10), [(100, 0), (110, 1), (120, 2)]);
     }
 
     #[test]
-    fn lanes_do_not_wait_for_each_other() {
-        let mut queue = Queue::new(&[lane(100, 0, false, 0), lane(10, 0, false, 0)]);
+    fn orders_do_not_wait_for_each_other() {
+        let mut queue = Queue::new(&[order(100, 0, false, 0), order(10, 0, false, 0)]);
         queue.push(at(0), 1, b"slow");
         queue.push(at(1), 2, b"fast");
         queue.push(at(2), 3, b"no rule's");
@@ -329,7 +330,7 @@ mod tests {
 
     #[test]
     fn packets_are_dropped_if_the_queue_is_full() {
-        let mut queue = Queue::new(&[lane(100, 0, false, 0)]);
+        let mut queue = Queue::new(&[order(100, 0, false, 0)]);
         let frame = vec![0; MOST_BYTES / 2];
         (0..3).for_each(|_| queue.push(at(0), 1, &frame));
         assert_eq!(queue.waiting.len(), 2);
@@ -337,7 +338,7 @@ mod tests {
 
     #[test]
     fn the_seed_decides_the_jitter() {
-        let gone = |seed| going_on(lane(1000, 1000, true, seed), 64, 1);
+        let gone = |seed| going_on(order(1000, 1000, true, seed), 64, 1);
         assert_eq!(gone(1), gone(1));
         assert_ne!(gone(1), gone(2));
         let numbers: Vec<_> = gone(1).iter().map(|(_, number)| *number).collect();
@@ -348,11 +349,11 @@ mod tests {
         #[test]
         fn the_jitter_has_bounds(time in 1..10_000_u64, share in 0..=100_u64, seed: u64, gap in 0..2_000_u64) {
             let jitter = time * share / 100;
-            for (due, number) in going_on(lane(time, jitter, true, seed), 40, gap) {
+            for (due, number) in going_on(order(time, jitter, true, seed), 40, gap) {
                 let late = due - u64::from(number) * gap;
                 prop_assert!((time - jitter..=time + jitter).contains(&late), "{late}");
             }
-            let in_order = going_on(lane(time, jitter, false, seed), 40, gap);
+            let in_order = going_on(order(time, jitter, false, seed), 40, gap);
             prop_assert!(in_order.iter().map(|(_, number)| number).is_sorted());
         }
     }

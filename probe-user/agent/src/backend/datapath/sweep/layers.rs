@@ -18,16 +18,15 @@ use rustix::{
     thread::{UnshareFlags, unshare_unsafe},
 };
 
-use super::super::{Datapath, attach::remove_all, bpffs, folder::Folder, pins::Pins, status::last_status};
+use super::super::{Datapath, attach::clear_folder, bpffs, folder::Folder, pins::Pins, status::last_status};
 use crate::{
-    backend::{Cleared, Reach},
+    backend::{Cleared, RevertScope},
     host::{namespace_id, pids, within_mounts},
 };
-use netsplit_model::causes::in_a_line;
 
 /// Removes netsplit's folder from every hidden bpffs of this machine, and adds the cuts there to `cleared`. Returns the places
 /// where there was one.
-pub(super) fn clear(reach: Reach, cleared: &mut Cleared) -> Vec<PathBuf> {
+pub(super) fn clear(scope: RevertScope, cleared: &mut Cleared) -> Vec<PathBuf> {
     let mut seen: HashSet<_> = in_sight().into_iter().collect();
     let mut places = Vec::new();
     for process in processes() {
@@ -36,7 +35,7 @@ pub(super) fn clear(reach: Reach, cleared: &mut Cleared) -> Vec<PathBuf> {
         let bpffs = mounts.iter().filter_map(|mount| mount.bpffs.clone());
         // Usually all processes see the same bpffs, and nothing has to be unmounted.
         if bpffs.map(|device| seen.insert(device)).fold(false, |any, new| any | new) {
-            match within_copy(&process, || clear_layers(&mounts, reach, cleared)) {
+            match within_copy(&process, || clear_layers(&mounts, scope, cleared)) {
                 Ok(here) => places.extend(here),
                 Err(error) => {
                     tracing::debug!(%error, process = %process.display(), "the mounts of a process cannot \
@@ -99,12 +98,12 @@ fn parse(mountinfo: &str) -> Vec<Mount> {
 }
 
 /// Unmounts from the top, and clears each bpffs that it can then reach.
-fn clear_layers(mounts: &[Mount], reach: Reach, cleared: &mut Cleared) -> Vec<PathBuf> {
+fn clear_layers(mounts: &[Mount], scope: RevertScope, cleared: &mut Cleared) -> Vec<PathBuf> {
     let mut places = Vec::new();
     for (at, mount) in mounts.iter().enumerate().rev() {
         if mount.bpffs.is_some()
             && let Ok(Some(bpffs)) = bpffs::open(&mount.point)
-            && clear_folders(&bpffs, reach, cleared)
+            && clear_folders(&bpffs, scope, cleared)
         {
             places.push(mount.point.clone());
         }
@@ -119,11 +118,11 @@ fn clear_layers(mounts: &[Mount], reach: Reach, cleared: &mut Cleared) -> Vec<Pa
     places
 }
 
-/// Removes the folders of the hosts within reach, with their datapaths, and returns whether one is gone. Adds the cuts there to `cleared`.
+/// Removes the folders of the hosts in scope, with their datapaths, and returns whether one is gone. Adds the cuts there to `cleared`.
 /// Leaves other objects on the bpffs alone.
-pub(super) fn clear_folders(bpffs: &File, reach: Reach, cleared: &mut Cleared) -> bool {
+pub(super) fn clear_folders(bpffs: &File, scope: RevertScope, cleared: &mut Cleared) -> bool {
     let mut any = false;
-    for folder in Folder::all_on(bpffs).into_iter().filter(|folder| reach.includes(folder.host())) {
+    for folder in Folder::all_on(bpffs).into_iter().filter(|folder| scope.includes(folder.host())) {
         let folder = Arc::new(folder);
         for pins in Pins::all_in(&folder).unwrap_or_default() {
             cleared.take(last_status(&Datapath { pins, fresh: false }));
@@ -131,23 +130,6 @@ pub(super) fn clear_folders(bpffs: &File, reach: Reach, cleared: &mut Cleared) -
         any |= clear_folder(&folder);
     }
     any
-}
-
-/// Removes a folder with its datapaths, and returns whether it is gone.
-pub(in super::super) fn clear_folder(folder: &Arc<Folder>) -> bool {
-    for pins in Pins::all_in(folder).unwrap_or_default() {
-        // Some objects are recorded only there, such as a qdisc whose creator was killed before it added the first
-        // filter.
-        if let Err(error) = remove_all(&pins) {
-            tracing::debug!(error = in_a_line(&error), "it is unknown what this datapath attached");
-        }
-        if let Err(error) = fs::remove_dir_all(pins.path(""))
-            && error.kind() != io::ErrorKind::NotFound
-        {
-            tracing::debug!(%error, ?pins, "the files of a datapath could not be removed");
-        }
-    }
-    folder.remove().is_ok()
 }
 
 #[cfg(test)]

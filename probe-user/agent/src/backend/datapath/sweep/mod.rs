@@ -1,40 +1,25 @@
-//! Removes what netsplit has left in the kernel, without using any pin: `revert --all` searches the kernel itself.
+//! Removes what netsplit has left in the kernel, without using any pin: `revert --all` searches the kernel itself. Also
+//! finds the other hosts that have cuts there.
 
 mod layers;
 
-pub(super) use layers::clear_folder;
-
 use std::{
     collections::BTreeSet,
-    io,
-    mem::size_of,
-    os::fd::{AsRawFd, FromRawFd, OwnedFd},
+    io::ErrorKind,
     thread,
     time::{Duration, Instant},
 };
 
 use aya::{
     maps::{MapData, MapInfo, loaded_maps},
-    programs::{loaded_links, loaded_programs},
+    programs::{ProgramError, loaded_links, loaded_programs},
 };
 
-use super::{DatapathError, banks, bpffs, clsact, hold, object};
+use super::{DatapathError, Pins, banks, bpffs, clsact, hold, link::detach, object};
 use crate::{
-    backend::{Cleared, HostId, Reach},
+    backend::{Cleared, HostId, RevertScope},
     host::{namespace_files, within_file},
 };
-
-/// Numbers of `enum bpf_cmd` in `linux/bpf.h`. aya 0.14 has neither.
-const BPF_LINK_GET_FD_BY_ID: libc::c_int = 30;
-const BPF_LINK_DETACH: libc::c_int = 34;
-
-/// The part of `union bpf_attr` that both commands use: the link's id, or its descriptor.
-#[repr(C)]
-struct Attributes {
-    link: u32,
-    next_id: u32,
-    open_flags: u32,
-}
 
 /// Detaches every link of these programs, and returns the names of the programs that had one.
 fn detach_all(programs: &[OurProgram]) -> Result<Vec<&str>, DatapathError> {
@@ -56,26 +41,6 @@ fn detach_all(programs: &[OurProgram]) -> Result<Vec<&str>, DatapathError> {
     failed.map_or(Ok(met), Err)
 }
 
-pub(super) fn detach(id: u32) -> io::Result<()> {
-    let fd = bpf(BPF_LINK_GET_FD_BY_ID, id)?;
-    // SAFETY: the kernel has just made this descriptor for us, and no other code knows it.
-    let link = unsafe { OwnedFd::from_raw_fd(fd) };
-    bpf(BPF_LINK_DETACH, link.as_raw_fd().cast_unsigned()).map(drop)
-}
-
-/// Calls bpf(2) for a link.
-fn bpf(command: libc::c_int, link: u32) -> io::Result<libc::c_int> {
-    let mut attributes = Attributes { link, next_id: 0, open_flags: 0 };
-    // SAFETY: the attributes are of the size given and outlive the call; neither command keeps them.
-    let result =
-        unsafe { libc::syscall(libc::SYS_bpf, command, &raw mut attributes, size_of::<Attributes>()) };
-    if result < 0 {
-        Err(io::Error::last_os_error())
-    } else {
-        libc::c_int::try_from(result).map_err(io::Error::other)
-    }
-}
-
 /// A program is ours if it uses at least this many maps with our names.
 const ENOUGH: usize = 3;
 
@@ -86,48 +51,87 @@ const NAME_BYTES: usize = 15;
 struct OurProgram {
     id: u32,
     name: String,
-    /// The id of its datapath's `CONTROL` map.
-    control: Option<u32>,
+    /// The host that made its datapath.
+    host: HostId,
 }
 
-impl OurProgram {
-    fn host(&self) -> HostId {
-        self.control.map_or(HostId::UNKNOWN, |map| banks::host_of(MapData::from_id(map)))
+/// Returns the ids of the programs with a name of ours. Opens no map: Linux (6.18) never frees a program array that is
+/// opened while the kernel removes it.
+fn named_programs() -> Result<BTreeSet<u32>, DatapathError> {
+    let mut named = BTreeSet::new();
+    for program in loaded_programs() {
+        match program {
+            Ok(program) if program.name_as_str().is_some_and(has_our_name) => {
+                named.insert(program.id());
+            }
+            Ok(_) => {}
+            // The program has just been removed, or this kernel has no eBPF.
+            Err(ProgramError::SyscallError(error))
+                if matches!(error.io_error.kind(), ErrorKind::NotFound | ErrorKind::Unsupported) => {}
+            Err(error) => return Err(DatapathError::List(Box::new(error))),
+        }
     }
+    Ok(named)
 }
 
-/// Returns whether a program has a name of ours. Opens no map: Linux (6.18) never frees a program array that is opened
-/// while the kernel removes it.
-fn any_named() -> bool {
-    let mut names =
-        loaded_programs().filter_map(Result::ok).filter_map(|it| it.name_as_str().map(str::to_owned));
-    names.any(|name| has_our_name(&name))
+/// Returns the ids of the programs that this host has pinned.
+fn pinned_programs() -> BTreeSet<u32> {
+    let all = Pins::all().unwrap_or_default();
+    let ids = all.iter().flat_map(|pins| object::program_names().map(|name| object::program_id(pins, name)));
+    ids.filter_map(|id| id.ok().flatten()).collect()
 }
 
-/// Returns our programs that the kernel holds, attached or not.
-fn our_programs() -> Result<Vec<OurProgram>, DatapathError> {
+/// Returns the other hosts that have a datapath on this kernel.
+///
+/// This host has not pinned their programs. That is also true of its own programs while they are created or removed. So this
+/// looks only at programs that stay unpinned.
+pub(super) fn other_hosts() -> Result<BTreeSet<HostId>, DatapathError> {
+    let mut unpinned = named_programs()?;
+    let any_unpinned = || {
+        let (named, pinned) = (named_programs()?, pinned_programs());
+        unpinned.retain(|id| named.contains(id) && !pinned.contains(id));
+        Ok(!unpinned.is_empty())
+    };
+    if gone_soon(any_unpinned)? {
+        return Ok(BTreeSet::new());
+    }
+    let mut hosts = hosts_of(&our_programs(|id| unpinned.contains(&id))?);
+    hosts.retain(|host| !RevertScope::OwnHost.includes(*host));
+    Ok(hosts)
+}
+
+fn hosts_of(programs: &[OurProgram]) -> BTreeSet<HostId> {
+    programs.iter().map(|program| program.host).collect()
+}
+
+/// Returns our programs that the kernel holds, attached or not. Leaves out those whose ids are not meant.
+fn our_programs(is_meant: impl Fn(u32) -> bool) -> Result<Vec<OurProgram>, DatapathError> {
     let mut ours = Vec::new();
     for program in loaded_programs() {
         // A program that has just been removed is no error. If the kernel does not list a program's maps, that is one.
         let Ok(program) = program else { continue };
+        if !is_meant(program.id()) {
+            continue;
+        }
         let Some(name) = program.name_as_str().filter(|name| has_our_name(name)) else { continue };
         let maps = program.map_ids().map_err(|source| DatapathError::List(Box::new(source)))?;
         let maps: Vec<_> = maps.into_iter().flatten().filter_map(|id| MapInfo::from_id(id).ok()).collect();
         if are_our_maps(&maps) {
-            let control = maps.iter().find(|map| is_control(map)).map(MapInfo::id);
-            ours.push(OurProgram { id: program.id(), name: name.to_owned(), control });
+            let control = maps.iter().find(|map| is_control(map));
+            let host = control.map_or(HostId::UNKNOWN, |map| banks::host_of(MapData::from_id(map.id())));
+            ours.push(OurProgram { id: program.id(), name: name.to_owned(), host });
         }
     }
     Ok(ours)
 }
 
-/// Returns whether the kernel still holds a program of a host within reach, or the maps of an incomplete datapath.
-fn any_left(reach: Reach) -> Result<bool, DatapathError> {
-    if our_programs()?.iter().any(|program| reach.includes(program.host())) {
+/// Returns whether the kernel still holds a program of a host in scope, or the maps of an incomplete datapath.
+fn any_left(scope: RevertScope) -> Result<bool, DatapathError> {
+    if our_programs(|_| true)?.iter().any(|program| scope.includes(program.host)) {
         return Ok(true);
     }
     let maps: Vec<_> = loaded_maps().filter_map(Result::ok).collect();
-    let is_within = |map: &MapInfo| reach.includes(banks::host_of(MapData::from_id(map.id())));
+    let is_within = |map: &MapInfo| scope.includes(banks::host_of(MapData::from_id(map.id())));
     Ok(are_our_maps(&maps) && maps.iter().filter(|map| is_control(map)).any(is_within))
 }
 
@@ -156,18 +160,18 @@ fn kept(name: &str) -> &str {
 /// How long the kernel may take to free unreferenced objects.
 const FREED_WITHIN: Duration = Duration::from_millis(300);
 
-/// Removes everything from the kernel that netsplit put there for the hosts within reach, and that no visible pin lists.
-/// Returns the cuts whose pins it found, and how many datapaths of other hosts it left alone.
+/// Removes everything from the kernel that netsplit put there for the hosts in scope, and that no visible pin lists.
+/// Returns the cuts whose pins it found, and the other hosts whose datapaths it left alone.
 ///
 /// It searches every link, every network namespace and every mount namespace of this machine, so it is not used for a
-/// single cut. It needs no lock, because a stopped process may hold it for ever.
+/// single cut. It needs no lock, because a stopped process may hold it forever.
 ///
 /// It cannot find a filter in a network namespace that has neither a name nor a process, nor programs that are no
 /// longer attached but that a process keeps open.
-pub fn sweep(reach: Reach) -> Result<Cleared, DatapathError> {
+pub fn sweep(scope: RevertScope) -> Result<Cleared, DatapathError> {
     let_them_go();
     let (programs, others): (Vec<_>, Vec<_>) =
-        our_programs()?.into_iter().partition(|program| reach.includes(program.host()));
+        our_programs(|_| true)?.into_iter().partition(|program| scope.includes(program.host));
     let links = detach_all(&programs).map(|met| {
         for program in &met {
             tracing::warn!(program, "detached an eBPF program that was still attached");
@@ -177,14 +181,14 @@ pub fn sweep(reach: Reach) -> Result<Cleared, DatapathError> {
     let filters = sweep_filters(&programs.iter().map(|program| program.id).collect::<Vec<_>>());
     let mut cleared = Cleared::default();
     if let Ok(Some(bpffs)) = bpffs::find() {
-        layers::clear_folders(&bpffs, reach, &mut cleared);
+        layers::clear_folders(&bpffs, scope, &mut cleared);
     }
-    let held = hold::sweep(reach).map_err(DatapathError::from);
+    let held = hold::sweep(scope).map_err(DatapathError::from);
     // Always done: a controller that was killed early may have left nothing but a folder.
-    for mount in layers::clear(reach, &mut cleared) {
+    for mount in layers::clear(scope, &mut cleared) {
         tracing::warn!(bpffs = %mount.display(), "removed netsplit's files from a hidden mount of bpffs");
     }
-    if !all_freed(reach)? {
+    if !all_freed(scope)? {
         tracing::warn!(
             "a process still holds an eBPF program or map of netsplit's; it is not attached, so it does no harm"
         );
@@ -193,7 +197,7 @@ pub fn sweep(reach: Reach) -> Result<Cleared, DatapathError> {
     held?;
     // The pins of what was attached may be lost.
     cleared.unlisted |= (links || filters) && cleared.ended.is_empty();
-    cleared.left_alone = others.iter().map(|program| program.control).collect::<BTreeSet<_>>().len();
+    cleared.left_alone = hosts_of(&others);
     Ok(cleared)
 }
 
@@ -222,17 +226,17 @@ fn sweep_filters(programs: &[u32]) -> Result<bool, DatapathError> {
 
 /// Waits until the kernel has freed unreferenced objects.
 fn let_them_go() {
-    let _ = gone_soon(|| Ok(any_named()));
+    let _ = gone_soon(|| Ok(!named_programs()?.is_empty()));
 }
 
 /// Returns whether nothing of ours is left. The kernel frees programs and maps shortly after their last reference.
-fn all_freed(reach: Reach) -> Result<bool, DatapathError> {
+fn all_freed(scope: RevertScope) -> Result<bool, DatapathError> {
     let_them_go();
-    gone_soon(|| any_left(reach))
+    gone_soon(|| any_left(scope))
 }
 
 /// Waits until `there` returns false. Returns whether it did so within the time that the kernel may take.
-fn gone_soon(there: impl Fn() -> Result<bool, DatapathError>) -> Result<bool, DatapathError> {
+fn gone_soon(mut there: impl FnMut() -> Result<bool, DatapathError>) -> Result<bool, DatapathError> {
     let deadline = Instant::now() + FREED_WITHIN;
     while there()? {
         if Instant::now() > deadline {

@@ -25,7 +25,7 @@ fn second() -> NftCutRecord {
 
 /// Returns what nft lists after the script, with the chains that the script adds.
 fn after(known: &Known, record: &NftCutRecord) -> Known {
-    let script = put(known, record, NOW).unwrap();
+    let script = apply(known, record, NOW).unwrap();
     let mut after = known.clone();
     after.records.push(record.clone());
     let mut family = "inet".to_owned();
@@ -47,7 +47,7 @@ fn after(known: &Known, record: &NftCutRecord) -> Known {
 
 #[test]
 fn the_ruleset_of_a_policy() {
-    let script = put(&Known::default(), &first(), NOW).unwrap();
+    let script = apply(&Known::default(), &first(), NOW).unwrap();
     // The journal is in Base64. Other tests check its content.
     let shown: Vec<_> = script
         .lines()
@@ -59,7 +59,7 @@ fn the_ruleset_of_a_policy() {
 #[test]
 fn a_second_cut_leaves_the_firsts_leases_counters_and_chains_alone() {
     let known = after(&Known::default(), &first());
-    let script = put(&known, &second(), NOW).unwrap();
+    let script = apply(&known, &second(), NOW).unwrap();
     let touched: Vec<_> = script.lines().filter(|line| line.contains("c3f9a1")).collect();
     assert_eq!(
         touched,
@@ -80,7 +80,7 @@ fn a_second_cut_leaves_the_firsts_leases_counters_and_chains_alone() {
 #[test]
 fn the_next_cut_removes_one_that_has_expired() {
     let known = after(&Known::default(), &first());
-    let script = put(&known, &second(), BootInstant { ns: 61_500_000_000 }).unwrap();
+    let script = apply(&known, &second(), BootInstant { ns: 61_500_000_000 }).unwrap();
     for gone in [
         "delete chain inet netsplit cut_c3f9a1_in",
         "delete chain netdev netsplit cut_c3f9a1_egress",
@@ -97,7 +97,7 @@ fn the_next_cut_removes_one_that_has_expired() {
 #[test]
 fn existing_hooks_are_used_and_not_created_again() {
     let known = after(&Known::default(), &first());
-    let script = put(&known, &second(), NOW).unwrap();
+    let script = apply(&known, &second(), NOW).unwrap();
     // If `revert --all` has removed the hook meanwhile, nft refuses the script.
     assert!(
         script.contains(
@@ -111,7 +111,7 @@ fn existing_hooks_are_used_and_not_created_again() {
 fn a_lease_that_came_into_force_late_ends_on_time() {
     let late = BootInstant { ns: 60_500_000_000 };
     assert_eq!(
-        renew(&second(), late),
+        renew_lease(&second(), late),
         "flush set inet netsplit lease_0ddba1\n\
          add element inet netsplit lease_0ddba1 { ip timeout 1000ms, ip6 timeout 1000ms }\n"
     );
@@ -120,14 +120,14 @@ fn a_lease_that_came_into_force_late_ends_on_time() {
 #[test]
 fn the_last_cut_takes_the_tables_with_it() {
     let both = after(&after(&Known::default(), &first()), &second());
-    let one = take(&both, &first().cut.id, NOW);
+    let one = remove(&both, &first().cut.id, NOW);
     assert!(
         one.contains("delete chain inet netsplit cut_c3f9a1_in") && !one.contains("delete table"),
         "{one}"
     );
     let alone = after(&Known::default(), &first());
     assert_eq!(
-        take(&alone, &first().cut.id, NOW),
+        remove(&alone, &first().cut.id, NOW),
         "add table inet netsplit\ndelete table inet netsplit\nadd table netdev netsplit\ndelete table netdev netsplit\n"
     );
 }
@@ -135,7 +135,7 @@ fn the_last_cut_takes_the_tables_with_it() {
 #[test]
 fn the_end_of_a_cut_leaves_shared_parts_unchanged() {
     let both = after(&after(&Known::default(), &first()), &second());
-    let script = empty(&both, &first());
+    let script = clear_cut(&both, &first());
     for there in ["flush chain inet netsplit cut_c3f9a1_in\n", "delete set inet netsplit journal_c3f9a1\n"] {
         assert!(script.contains(there), "{there}: {script}");
     }
@@ -144,7 +144,7 @@ fn the_end_of_a_cut_leaves_shared_parts_unchanged() {
 
 #[test]
 fn only_the_journal_is_written_again() {
-    let script = file(&first()).unwrap();
+    let script = write_journal(&first()).unwrap();
     let lines: Vec<_> = script.lines().collect();
     assert!(
         matches!(lines.as_slice(), [flush, add] if *flush == "flush set inet netsplit journal_c3f9a1"

@@ -29,7 +29,7 @@ pub(super) struct RequestFields {
 
 /// The request of one kind of step, for both the REST API and `patronictl`.
 #[derive(Debug)]
-pub(super) struct Request {
+pub(super) struct StepRequest {
     pub(super) method: &'static str,
     /// Such as `/switchover`.
     pub(super) path: &'static str,
@@ -95,8 +95,8 @@ impl RequestFields {
     }
 
     /// Returns the operation for a request, with the expected answer.
-    pub(super) fn ask(&self, request: Request) -> Operation {
-        let Request { method, path, body, members, arguments, change } = request;
+    pub(super) fn ask(&self, request: StepRequest) -> Operation {
+        let StepRequest { method, path, body, members, arguments, change } = request;
         Operation::Patroni(Box::new(PatroniRequest {
             via: self.via,
             method: method.to_owned(),

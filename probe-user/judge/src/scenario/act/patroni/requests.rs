@@ -5,9 +5,9 @@ use serde_json::{Map, Value, json};
 use super::{
     super::{
         ClusterAction, StepContext,
-        kind::{Kind, NodeField},
+        spec::{ActionSpec, NodeField},
     },
-    fields::{Request, RequestFields, arguments, candidate, first, member, wanted},
+    fields::{RequestFields, StepRequest, arguments, candidate, first, member, wanted},
 };
 use netsplit_model::{
     agent::{Operation, PatroniChange, Via},
@@ -17,7 +17,7 @@ use netsplit_model::{
 };
 
 /// The leader key moves (`POST /switchover`, `patronictl switchover`).
-pub(in super::super) const SWITCHOVER: Kind = Kind {
+pub(in super::super) const SWITCHOVER: ActionSpec = ActionSpec {
     key: "switchover",
     example: "switchover = \"NODE\"",
     node: NodeField::Absent,
@@ -69,7 +69,7 @@ impl ClusterAction for Switchover {
             body.insert("candidate".to_owned(), json!(candidate));
             rest.extend(["--candidate", candidate]);
         }
-        Ok(self.fields.ask(Request {
+        Ok(self.fields.ask(StepRequest {
             method: "POST",
             path: "/switchover",
             body: Value::Object(body),
@@ -78,10 +78,14 @@ impl ClusterAction for Switchover {
             change: Some(PatroniChange::Succession { from: Some(leader.clone()), to: candidate.clone() }),
         }))
     }
+
+    fn roles(&self) -> Vec<&Role> {
+        [&self.leader].into_iter().chain(&self.candidate).collect()
+    }
 }
 
 /// A member takes the leader key, even if another one holds it (`POST /failover`, `patronictl failover`).
-pub(in super::super) const FAILOVER: Kind = Kind {
+pub(in super::super) const FAILOVER: ActionSpec = ActionSpec {
     key: "failover",
     example: "failover = \"NODE\"",
     node: NodeField::Absent,
@@ -119,7 +123,7 @@ impl ClusterAction for Failover {
         if let Some(candidate) = &candidate {
             rest.extend(["--candidate", candidate]);
         }
-        Ok(self.fields.ask(Request {
+        Ok(self.fields.ask(StepRequest {
             method: "POST",
             path: "/failover",
             // Patroni does not answer at all if the body is an empty object.
@@ -132,10 +136,14 @@ impl ClusterAction for Failover {
             }),
         }))
     }
+
+    fn roles(&self) -> Vec<&Role> {
+        self.candidate.iter().collect()
+    }
 }
 
 /// Patroni restarts a node's PostgreSQL (`POST /restart`, `patronictl restart`).
-pub(in super::super) const RESTART: Kind = Kind {
+pub(in super::super) const RESTART: ActionSpec = ActionSpec {
     key: "restart",
     example: "restart = true",
     node: NodeField::Required,
@@ -164,7 +172,7 @@ impl ClusterAction for Restart {
 
     fn operation(&self, context: &StepContext<'_>) -> Result<Operation, String> {
         let node = context.node.ok_or("the step names no node")?;
-        Ok(self.0.ask(Request {
+        Ok(self.0.ask(StepRequest {
             method: "POST",
             path: "/restart",
             body: json!({}),
@@ -177,7 +185,7 @@ impl ClusterAction for Restart {
 
 /// Patroni rebuilds a replica (`POST /reinitialize`, `patronictl reinit`). The answer only says that this has begun; the
 /// cluster's state shows the end.
-pub(in super::super) const REINITIALISE: Kind = Kind {
+pub(in super::super) const REINITIALISE: ActionSpec = ActionSpec {
     key: "reinitialise",
     example: "reinitialise = true",
     node: NodeField::Required,
@@ -227,7 +235,7 @@ impl ClusterAction for Reinitialise {
 
     fn operation(&self, context: &StepContext<'_>) -> Result<Operation, String> {
         let node = context.node.ok_or("the step names no node")?;
-        Ok(self.fields.ask(Request {
+        Ok(self.fields.ask(StepRequest {
             method: "POST",
             path: "/reinitialize",
             body: json!({"force": self.force}),
@@ -240,7 +248,7 @@ impl ClusterAction for Reinitialise {
 
 /// Patroni stops or resumes managing PostgreSQL (`PATCH /config`, `patronictl pause` and `resume`). If a scenario switched
 /// maintenance mode on, the agent switches it off at the end of the run.
-pub(in super::super) const MAINTENANCE: Kind = Kind {
+pub(in super::super) const MAINTENANCE: ActionSpec = ActionSpec {
     key: "maintenance",
     example: "maintenance = true",
     node: NodeField::Absent,
@@ -279,7 +287,7 @@ impl ClusterAction for Maintenance {
     }
 
     fn operation(&self, context: &StepContext<'_>) -> Result<Operation, String> {
-        Ok(self.fields.ask(Request {
+        Ok(self.fields.ask(StepRequest {
             method: "PATCH",
             path: "/config",
             body: json!({"pause": self.on.then_some(true)}),

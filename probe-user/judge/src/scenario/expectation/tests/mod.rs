@@ -2,7 +2,7 @@
 
 mod seen;
 
-use super::{Evidence, Expectation, Verdict};
+use super::{Evidence, Expectation, ExpectationVerdict};
 use crate::{
     record::{
         setup,
@@ -23,14 +23,14 @@ fn judge(expect: &str, story: &Story) -> Judgement {
     expectation(expect).judge(&Evidence::new(&story.events, FAST))
 }
 
-fn table(story: &Story, rows: &[(&str, Verdict, &str)]) {
+fn table(story: &Story, rows: &[(&str, ExpectationVerdict, &str)]) {
     for (expect, verdict, observed) in rows {
         let judgement = judge(expect, story);
         assert_eq!((judgement.verdict, judgement.observed.as_str()), (*verdict, *observed), "{expect}");
     }
 }
 
-use Verdict::{Error, Fail, Pass};
+use ExpectationVerdict::{Error, Fail, Pass};
 
 #[test]
 fn a_failover() {

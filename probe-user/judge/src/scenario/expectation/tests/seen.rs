@@ -4,7 +4,7 @@ use proptest::prelude::*;
 
 use super::{
     super::Evidence,
-    Verdict::{Error, Fail, Pass},
+    ExpectationVerdict::{Error, Fail, Pass},
     judge, table,
 };
 use crate::{

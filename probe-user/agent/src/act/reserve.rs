@@ -1,0 +1,189 @@
+//! Reserves the nodes on this host for one run, because two runs on a cluster would disturb each other.
+
+use std::{
+    collections::BTreeMap,
+    fs::{self, File},
+    path::Path,
+};
+
+use super::{
+    Undo, UntilEnd,
+    notes::{FOLDER, Note, NotedChange, stopped_holder},
+};
+use crate::host::is_here;
+use netsplit_model::{
+    agent::{RefusalReason, Refused, Reservation},
+    cluster::{Inventory, Node},
+};
+
+/// Reserves the cluster's nodes on this host until the session ends. The kernel ends the reservation of a killed agent.
+pub(crate) fn reserve(run: &Reservation, cluster: &Inventory, until_end: &UntilEnd) -> Result<(), Refused> {
+    reserve_in(Path::new(FOLDER), run, cluster, until_end)
+}
+
+fn reserve_in(
+    folder: &Path,
+    run: &Reservation,
+    cluster: &Inventory,
+    until_end: &UntilEnd,
+) -> Result<(), Refused> {
+    let here = cluster.nodes.iter().filter(|node| is_here(&node.transport));
+    let noted = here.map(|node| (NotedChange::of_run(run, node), node));
+    // Several nodes may be at one place. All runs use the order of the files: otherwise, two that begin at the same moment could refuse each
+    // other.
+    let places: BTreeMap<_, _> =
+        noted.map(|(note, node)| (folder.join(note.file_name()), (note, node))).collect();
+    for (file, (reserved, node)) in places {
+        // The controller has lost its connection to an earlier agent of this run, and that agent may not notice it for minutes. So this agent
+        // replaces the file. The earlier agent keeps only its lock on the removed file.
+        if read(&file).as_ref() == Some(&reserved) {
+            let _ = fs::remove_file(&file);
+        }
+        match Note::write(folder, &reserved) {
+            Ok(Some(note)) => until_end.push(Undo::noted(Some(note), || Ok(None))),
+            Ok(None) => {
+                let stopped = File::open(&file).ok().and_then(|file| stopped_holder(&file));
+                let said = in_use(node, read(&file), stopped.map(|process| process.pid()));
+                return Err(Refused::of(RefusalReason::Host, said));
+            }
+            Err(error) => {
+                tracing::warn!(%error, "{FOLDER} cannot be written: another run could begin on {}", node.name);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Reads the note of another agent. Returns `None` while that agent writes or removes it.
+fn read(file: &Path) -> Option<NotedChange> {
+    serde_json::from_slice(&fs::read(file).ok()?).ok()
+}
+
+/// Describes the run that uses a node, from the note of its agent. `stopped` is its process, if that is stopped.
+fn in_use(node: &Node, other: Option<NotedChange>, stopped: Option<u32>) -> String {
+    let by = match other {
+        Some(NotedChange::Run { run, .. }) => {
+            let since = run.since.strftime("%F %T UTC");
+            format!("{} has been using {} for another run since {since}", run.by, node.name)
+        }
+        _ => format!("another run is using {}", node.name),
+    };
+    let fix = match stopped {
+        Some(pid) => format!("that run is stopped, and `sudo kill -CONT {pid}` continues it"),
+        None => "wait until that run has ended".to_owned(),
+    };
+    format!("{by}, and two runs would disturb each other; {fix}")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        io::Read,
+        os::unix::process::CommandExt,
+        process::{Command, Stdio},
+    };
+
+    use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
+
+    use super::*;
+    use netsplit_model::cluster::{Target, Timings};
+
+    #[test]
+    fn a_cluster_is_reserved_for_one_run_until_its_agent_ends() {
+        let parent = tempfile::tempdir().expect("a folder");
+        let folder = parent.path().join("notes");
+        let cluster = |place: &str| {
+            let place: Target = place.parse().expect("a target");
+            Inventory::new("main", Timings::DEFAULT, vec![Node::new("pg1", place, [10, 0, 0, 1].into())])
+        };
+        let reserve = |by: &str, place: &str| {
+            let since = "2026-12-22T14:03:05Z".parse().expect("a time");
+            let (run, until_end) = (Reservation { by: by.to_owned(), since }, UntilEnd::default());
+            reserve_in(&folder, &run, &cluster(place), &until_end).map(|()| until_end)
+        };
+        let first = reserve("me@laptop", "container:a").expect("no other run");
+        let refused = reserve("you@desk", "container:a").err().expect("another run");
+        let words = "me@laptop has been using pg1 for another run since 2026-12-22 14:03:05 UTC, and";
+        assert!(refused.said.starts_with(words), "{refused}");
+        // Another cluster on this machine has the same names. A node on another host is reserved there.
+        for place in ["container:b", "ssh:db1"] {
+            assert!(reserve("you@desk", place).is_ok(), "{place}");
+        }
+        drop(first);
+        assert!(!folder.exists(), "nothing is left behind");
+        // The kernel unlocks the note of a killed agent.
+        fs::create_dir(&folder).expect("a folder");
+        fs::write(folder.join("container:a-run"), "{").expect("a file");
+        assert!(reserve("you@desk", "container:a").is_ok());
+    }
+
+    #[test]
+    fn a_run_is_not_refused_by_itself() {
+        let parent = tempfile::tempdir().expect("a folder");
+        let folder = parent.path().join("notes");
+        // Both nodes are at one place.
+        let nodes =
+            [1, 2].map(|last| Node::new(&format!("pg{last}"), Target::Local, [10, 0, 0, last].into()));
+        let cluster = Inventory::new("main", Timings::DEFAULT, nodes.to_vec());
+        let reserve = |by: &str| {
+            let since = "2026-12-22T14:03:05Z".parse().expect("a time");
+            let (run, until_end) = (Reservation { by: by.to_owned(), since }, UntilEnd::default());
+            reserve_in(&folder, &run, &cluster, &until_end).map(|()| until_end)
+        };
+        let earlier = reserve("me@laptop").expect("no other run");
+        let agent = reserve("me@laptop").expect("the same run, after its connection was lost");
+        assert!(reserve("you@desk").is_err(), "another run");
+        // The earlier agent notices the end of its connection.
+        drop(earlier);
+        assert!(reserve("you@desk").is_err(), "the run goes on");
+        drop(agent);
+        assert!(!folder.exists(), "nothing is left behind");
+    }
+
+    #[test]
+    fn a_stopped_agent_loses_its_reservation_and_a_stopped_controller_is_named() {
+        // On some file systems, the device in /proc/locks is not that of stat(2). On tmpfs, as in /run, it is.
+        let parent = tempfile::tempdir_in("/dev/shm").expect("a folder");
+        let folder = parent.path().join("notes");
+        let node = Node::new("pg1", Target::Local, [10, 0, 0, 1].into());
+        let cluster = Inventory::new("main", Timings::DEFAULT, vec![node]);
+        let run = Reservation {
+            by: "me@laptop".to_owned(),
+            since: "2026-12-22T14:03:05Z".parse().expect("a time"),
+        };
+        let reserve = || {
+            let until_end = UntilEnd::default();
+            reserve_in(&folder, &run, &cluster, &until_end).map_err(|refused| refused.said)
+        };
+        for (program, is_agent) in [("/tmp/netsplit-agent-1.0", true), ("netsplit", false)] {
+            fs::create_dir_all(&folder).expect("a folder");
+            let mut command = Command::new("flock");
+            command.arg0(program).arg("--close").arg(folder.join("local-run"));
+            command.args(["sh", "-c", "echo; exec cat"]);
+            let mut holder = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("flock(1)");
+            let locked = holder.stdout.as_mut().expect("a pipe").read_exact(&mut [0]);
+            locked.expect("a line, once the file is locked");
+            let refused = reserve().expect_err("its run goes on");
+            assert!(refused.ends_with("wait until that run has ended"), "{refused}");
+
+            let pid = Pid::from_child(&holder);
+            kill_process(pid, Signal::STOP).expect("its own child");
+            waitpid(Some(pid), WaitOptions::UNTRACED).expect("its own child");
+            let reserved = reserve();
+            if is_agent {
+                assert_eq!(reserved, Ok(()));
+            } else {
+                let refused = reserved.expect_err("its operator can continue it");
+                assert!(refused.contains(&format!("`sudo kill -CONT {}`", holder.id())), "{refused}");
+                holder.kill().expect("its own child");
+            }
+            holder.wait().expect("its own child");
+        }
+    }
+
+    #[test]
+    fn a_note_that_is_not_complete_names_no_operator() {
+        let node = Node::new("pg1", Target::Local, [10, 0, 0, 1].into());
+        assert!(in_use(&node, None, None).starts_with("another run is using pg1, and"));
+    }
+}

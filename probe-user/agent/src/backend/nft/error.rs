@@ -1,0 +1,39 @@
+//! Errors of nft and of its tables.
+
+use std::io;
+
+use crate::backend::{Busy, InterfaceError};
+
+#[derive(Debug, thiserror::Error)]
+pub enum NftError {
+    #[error("`nft` is not installed; install the package nftables, or use `--backend tc`")]
+    NotThere(#[source] io::Error),
+    #[error("`nft` cannot be run")]
+    Run(#[source] io::Error),
+    #[error("nft could not {doing}: {said}")]
+    Refused { doing: &'static str, said: String },
+    #[error("the kernel did not list the tables of nftables")]
+    Tables(#[source] io::Error),
+    #[error("nft's list cannot be read")]
+    List(#[source] serde_json::Error),
+    #[error("the network namespace cannot be locked")]
+    Lock(#[source] io::Error),
+    #[error(transparent)]
+    Busy(#[from] Busy),
+    #[error(
+        "another command, such as `netsplit revert --all`, changed the namespace's rules meanwhile; try \
+        again"
+    )]
+    Overtaken(#[source] Box<NftError>),
+    #[error(transparent)]
+    Interface(#[from] InterfaceError),
+    #[error("the journal of a cut has an unknown format")]
+    Journal(#[source] serde_json::Error),
+    #[error("the journal of a cut lacks a piece")]
+    JournalPieces,
+    #[error(
+        "another version of netsplit has cuts in this namespace, and a change would end them; end them with \
+         that version, or with `netsplit revert --all`"
+    )]
+    Strangers,
+}

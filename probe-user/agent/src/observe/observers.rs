@@ -1,0 +1,68 @@
+//! The observers of one thread, and why they cannot start.
+
+use std::{io, time::Duration};
+
+use tokio::task::JoinSet;
+
+use super::subject::Reporter;
+use crate::host::NamespaceError;
+use netsplit_model::events::{Source, Trouble};
+
+#[derive(Debug, thiserror::Error)]
+pub enum ObserveError {
+    #[error("the cluster cannot be watched from the place that its inventory names")]
+    Namespace(#[from] NamespaceError),
+    #[error("the observers cannot be started; see the limits of this process (`ulimit -a`)")]
+    Start(#[source] io::Error),
+    #[error("the observers' HTTP client cannot be made")]
+    Http(#[from] reqwest::Error),
+    #[error("{0}")]
+    Client(String),
+    #[error(
+        "nothing was seen of these after {} s: {}; check that they run, and that the inventory names them \
+         correctly",
+        waited.as_secs(),
+        missing.join(", ")
+    )]
+    NotReady {
+        /// The subjects that were not seen, such as `patroni rest of pg1`.
+        missing: Vec<String>,
+        waited: Duration,
+    },
+}
+
+/// A function that starts an observer among the tasks of its thread.
+type Begin = Box<dyn FnOnce(&mut JoinSet<()>) + Send>;
+
+/// The observers of one thread, before they start.
+#[derive(Default)]
+pub(super) struct Observers(Vec<Begin>);
+
+impl Observers {
+    /// Adds an observer. Its `run` must never return.
+    pub(super) fn add<O: Send + 'static, R: Future<Output = ()> + 'static>(
+        &mut self,
+        observer: O,
+        run: impl FnOnce(O) -> R + Send + 'static,
+    ) {
+        self.0.push(Box::new(move |tasks| drop(tasks.spawn_local(run(observer)))));
+    }
+
+    /// Runs the observers while `work` is done. Reports observers that end before that, because no observer should.
+    pub(super) async fn attend<T>(self, reporter: &Reporter, work: impl Future<Output = T>) -> T {
+        let mut tasks = JoinSet::new();
+        self.0.into_iter().for_each(|begin| begin(&mut tasks));
+        tokio::pin!(work);
+        loop {
+            tokio::select! {
+                done = &mut work => return done,
+                Some(ended) = tasks.join_next() => {
+                    if let Err(error) = ended {
+                        let words = format!("an observer ended too early: {error}");
+                        reporter.send(None, Source::Client, Trouble(words));
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,277 @@
+//! Cuts of several hosts.
+//!
+//! **Invariant: a cut is in force on all its hosts or on none.** Every host prepares its part. Then all hosts are armed for the same
+//! moment, a little later. If a host cannot be armed, or does not confirm before that moment, the cut is abandoned on all hosts.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard},
+    time::{Duration, Instant},
+};
+
+use netsplit_agent::observe::probe::{ProbeHosts, Prover, probe_edges};
+use netsplit_model::{
+    agent::{RefusalReason, Refused, Request, TO_THE_END},
+    clock::BootInstant,
+    cut::{Cut, CutId, CutRequest, CutStatus},
+    events::{ClockOffset, EventSink},
+    lock,
+    policy::Plan,
+    proof::PlannedEdge,
+};
+
+use crate::members::{FleetMember, FleetMembers};
+
+/// How far ahead the moment is at which a cut comes into force on several hosts, and how much more for each host.
+const LEAD: Duration = Duration::from_millis(400);
+const LEAD_PER_HOST: Duration = Duration::from_millis(20);
+
+/// How many times the largest error of a clock is added to that. Four errors are about two round trips.
+const LEAD_ERRORS: u32 = 4;
+
+/// How long a revert waits for the end of a round of probes. A round takes longer if a host does not answer.
+const LONGEST_ROUND: Duration = Duration::from_secs(5);
+
+/// A cut, from its preparation to its end.
+#[derive(Default)]
+pub(super) struct FleetCut {
+    /// The members that have a part of it, by their place.
+    pub(super) parts: Vec<usize>,
+    lease: Duration,
+    /// When its lease ends. `None` until it is in force.
+    pub(super) deadline: Option<BootInstant>,
+    prover: Option<Prover>,
+}
+
+impl FleetCut {
+    /// Returns whether its lease has ended it.
+    pub(super) fn is_over(&self) -> bool {
+        self.deadline.is_some_and(|deadline| deadline <= BootInstant::now())
+    }
+}
+
+/// The cuts of this session, and the members that have parts of them.
+pub(super) struct Cuts {
+    held: Mutex<BTreeMap<CutId, FleetCut>>,
+    members: Arc<FleetMembers>,
+    events: EventSink,
+}
+
+impl Cuts {
+    pub(super) fn new(members: Arc<FleetMembers>, events: EventSink) -> Self {
+        Self { held: Mutex::default(), members, events }
+    }
+
+    pub(super) fn held(&self) -> MutexGuard<'_, BTreeMap<CutId, FleetCut>> {
+        lock(&self.held)
+    }
+
+    /// Prepares a cut on each host that has a node of it.
+    ///
+    /// A prepared host is locked until the cut is in force. So all controllers prepare the hosts one by one, in the same order:
+    /// otherwise two of them could wait for each other.
+    pub(super) fn prepare(&self, request: &CutRequest) -> Result<CutId, Refused> {
+        let id = request.id.clone().unwrap_or_else(CutId::random);
+        let mut plans: BTreeMap<usize, Plan> = BTreeMap::new();
+        for node in &request.plan.nodes {
+            let place = self.members.place_of(&node.target)?;
+            let description = request.plan.description.clone();
+            let plan = plans.entry(place).or_insert_with(|| Plan { description, nodes: Vec::new() });
+            plan.nodes.push(node.clone());
+        }
+        let mut plans: Vec<_> = plans.into_iter().collect();
+        plans.sort_by_cached_key(|(place, _)| self.members.0[*place].agent.boot());
+        let members = plans.iter().map(|(place, _)| &self.members.0[*place]);
+        if let Some((one, other)) =
+            members.clone().zip(members.skip(1)).find(|(one, other)| one.agent.boot() == other.agent.boot())
+        {
+            // The second agent would wait for the lock that the first one holds.
+            let said = format!(
+                "{} and {} are the same host: use one of these names everywhere; in an inventory, both entries also need the same `name` \
+                 and `address`",
+                one.name(),
+                other.name()
+            );
+            return Err(Refused::of(RefusalReason::Request, said));
+        }
+        let parts = plans.iter().map(|(place, _)| *place).collect();
+        self.held().insert(id.clone(), FleetCut { parts, lease: request.lease, ..FleetCut::default() });
+        let prepared = plans.into_iter().try_for_each(|(place, plan)| {
+            let member = &self.members.0[place];
+            let mut part = CutRequest { id: Some(id.clone()), plan, ..request.clone() };
+            if !request.cut_own_session {
+                part.protect.extend(self.members.jumps_from(member));
+            }
+            let prepared = member.ask::<CutId>(Request::Prepare(Box::new(part)), TO_THE_END);
+            match (prepared, &member.host) {
+                (Err(refused), Some(host)) => Err(refused.by(host)),
+                (prepared, _) => prepared.map(drop),
+            }
+        });
+        if let Err(refused) = prepared {
+            self.abandon(&id);
+            return Err(refused);
+        }
+        Ok(id)
+    }
+
+    /// Puts a prepared cut in force on all its hosts at one moment, or on none.
+    pub(super) fn commit(&self, id: &CutId) -> Result<Cut, Refused> {
+        let parts = self.parts(id);
+        let clock_error_us = if parts.len() > 1 { Some(self.arm(id, &parts)?) } else { None };
+        let (began, lease) = (Instant::now(), self.held().get(id).map(|held| held.lease).unwrap_or_default());
+        let commit = |_, member: &FleetMember| member.ask::<Cut>(Request::Commit(id.clone()), TO_THE_END);
+        let committed: Result<Vec<Cut>, _> = self.members.these(&parts, commit).into_iter().collect();
+        let joined = committed.and_then(|cuts| {
+            let first = cuts.into_iter().reduce(|mut all, part| {
+                all.deadline = all.deadline.min(part.deadline);
+                all.nodes.extend(part.nodes);
+                all.closed_sockets.extend(part.closed_sockets);
+                all.in_force = all.in_force.zip(part.in_force).map(|(one, other)| one.and(other));
+                all
+            });
+            first.map(|cut| Cut { clock_error_us, ..cut }).ok_or_else(|| no_such_cut(id))
+        });
+        if let (Ok(cut), Some(held)) = (&joined, self.held().get_mut(id)) {
+            held.deadline = Some(cut.deadline);
+        }
+        joined.map_err(|refused| match self.revert(id) {
+            Err(left) if left.reason != RefusalReason::NoSuchCut => {
+                let said = match lease.saturating_sub(began.elapsed()).as_secs() {
+                    0 => format!("it is unknown whether the cut {id} came into force; its lease is over"),
+                    left => format!("the cut {id} may be in force; its lease ends it in about {left} s"),
+                };
+                Refused { reason: RefusalReason::Host, said, cause: Some(Box::new(refused)) }
+            }
+            _ => refused,
+        })
+    }
+
+    /// Makes a prepared cut start on all its hosts at one moment. If one does not confirm before it, the cut is abandoned on all. Returns the
+    /// largest possible error of a host's clock, in microseconds.
+    fn arm(&self, id: &CutId, parts: &[usize]) -> Result<u64, Refused> {
+        let clocks = self.members.these(parts, |_, member| member.agent.compare_clocks());
+        let clocks: Vec<ClockOffset> =
+            clocks.into_iter().collect::<Result<_, _>>().inspect_err(|_| drop(self.abandon(id)))?;
+        let clock_error = clocks.iter().map(|clock| clock.error_us).max().unwrap_or_default();
+        let at = BootInstant::now() + lead(parts.len(), clock_error);
+        let arm =
+            |_, member: &FleetMember| member.ask::<()>(Request::Arm { cut: id.clone(), at }, TO_THE_END);
+        let armed: Result<(), _> = self.members.these(parts, arm).into_iter().collect();
+        let late = || Refused::of(RefusalReason::Host, "a host has confirmed the cut too late".to_owned());
+        let armed = armed.and_then(|()| if BootInstant::now() < at { Ok(()) } else { Err(late()) });
+        let Err(refused) = armed else { return Ok(clock_error) };
+        let lease = self.held().get(id).map(|held| held.lease).unwrap_or_default().as_secs();
+        let silent = self.abandon(id).join(", ");
+        let (reason, said) = if silent.is_empty() {
+            (refused.reason.clone(), format!("the cut {id} was abandoned on all hosts"))
+        } else {
+            let said = format!(
+                "the cut {id} was abandoned, but {silent} did not confirm that: it may be in force there, and its lease ends it within \
+                 {lease} s"
+            );
+            (RefusalReason::Host, said)
+        };
+        Err(Refused { reason, said, cause: Some(Box::new(refused)) })
+    }
+
+    /// Discards a prepared cut on all its hosts. Returns the hosts that have not confirmed that.
+    pub(super) fn abandon(&self, id: &CutId) -> Vec<String> {
+        let parts = self.held().remove(id).unwrap_or_default().parts;
+        let abandon = |_, member: &FleetMember| member.ask::<()>(Request::Abandon(id.clone()), TO_THE_END);
+        let abandoned = self.members.these(&parts, abandon);
+        let silent = parts.iter().zip(abandoned).filter(|(_, abandoned)| abandoned.is_err());
+        silent.map(|(place, _)| self.members.0[*place].name()).collect()
+    }
+
+    /// Returns the members that have a part of a cut; all of them if this session did not make it.
+    fn parts(&self, id: &CutId) -> Vec<usize> {
+        self.held().get(id).map_or_else(|| self.members.with_machines(), |held| held.parts.clone())
+    }
+
+    pub(super) fn follow(&self, id: &CutId, edges: Vec<PlannedEdge>) -> Result<(), Refused> {
+        let count = |_, member: &FleetMember| {
+            member.ask::<()>(Request::Follow { cut: id.clone(), edges: Vec::new() }, TO_THE_END)
+        };
+        let counting: Result<(), _> = self.members.these(&self.parts(id), count).into_iter().collect();
+        let prover = Prover::start(
+            Arc::clone(&self.members) as Arc<dyn ProbeHosts>,
+            id.clone(),
+            edges,
+            self.events.clone(),
+        );
+        self.held().entry(id.clone()).or_default().prover = Some(prover);
+        counting
+    }
+
+    /// Ends a cut on all its hosts. If this fails on one host, the cut is still reverted on the others.
+    pub(super) fn revert(&self, id: &CutId) -> Result<Vec<CutStatus>, Refused> {
+        let parts = self.parts(id);
+        // The prover stops first: a running probe must still meet the cut.
+        let mut prover = self.held().get_mut(id).and_then(|held| held.prover.take());
+        if let Some(prover) = &mut prover {
+            prover.stop(LONGEST_ROUND);
+        }
+        let revert =
+            |_, member: &FleetMember| member.ask::<Vec<CutStatus>>(Request::Revert(id.clone()), TO_THE_END);
+        let answers = self.members.these(&parts, revert);
+        let is_known = answers.iter().any(Result::is_ok);
+        let ended = together(answers)?;
+        self.held().remove(id);
+        // The cut has ended already where the host was reset.
+        if is_known { Ok(ended) } else { Err(no_such_cut(id)) }
+    }
+
+    pub(super) fn prove(&self, id: &CutId, edges: &[PlannedEdge]) -> Result<Vec<CutStatus>, Refused> {
+        let probes = probe_edges(&*self.members, id, edges);
+        self.members.note(id, probes);
+        let status = |_, member: &FleetMember| member.ask(Request::Status, TO_THE_END);
+        let mut all = together(self.members.these(&self.members.with_machines(), status))?;
+        all.retain(|part: &CutStatus| part.id == *id);
+        Ok(all)
+    }
+}
+
+/// Returns how far ahead the moment is at which a cut comes into force on this many hosts. All have to confirm before it, which takes a
+/// round trip.
+fn lead(hosts: usize, clock_error_us: u64) -> Duration {
+    let hosts = u32::try_from(hosts).unwrap_or(u32::MAX);
+    LEAD + LEAD_PER_HOST * hosts + LEAD_ERRORS * Duration::from_micros(clock_error_us)
+}
+
+/// Joins the cuts of all hosts. A host without the cut is no error.
+pub(super) fn together(answers: Vec<Result<Vec<CutStatus>, Refused>>) -> Result<Vec<CutStatus>, Refused> {
+    let mut all = Vec::new();
+    let mut failed = None;
+    for answer in answers {
+        match answer {
+            Ok(cuts) => all.extend(cuts),
+            Err(refused) if refused.reason == RefusalReason::NoSuchCut => {}
+            Err(refused) => failed = failed.or(Some(refused)),
+        }
+    }
+    failed.map_or(Ok(all), Err)
+}
+
+fn no_such_cut(id: &CutId) -> Refused {
+    Refused::of(
+        RefusalReason::NoSuchCut,
+        format!("no cut {id} is in force; `netsplit status` lists the cuts"),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hosts_can_confirm_a_cut_over_a_slow_network() {
+        // Besides the round trip, a host needs time to arm the cut.
+        const ARMING: Duration = Duration::from_millis(300);
+        for round_trip_ms in [0, 2, 100, 600, 5000] {
+            // The error of a clock is half a round trip.
+            let lead = lead(2, round_trip_ms * 1000 / 2);
+            assert!(lead > Duration::from_millis(round_trip_ms) + ARMING, "{round_trip_ms} ms: {lead:?}");
+        }
+    }
+}

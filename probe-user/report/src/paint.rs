@@ -1,0 +1,40 @@
+//! Colours for terminals.
+
+use owo_colors::{OwoColorize, Style};
+
+use super::Tone;
+
+/// Whether to color.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Paint {
+    /// With ANSI colors.
+    Colors,
+    /// Text only.
+    Plain,
+}
+
+impl Paint {
+    /// Returns the text in this style, if styles are used.
+    pub fn text(self, text: &str, style: Style) -> String {
+        match self {
+            Self::Colors => text.style(style).to_string(),
+            Self::Plain => text.to_owned(),
+        }
+    }
+
+    /// Returns the text in the style of this tone.
+    pub fn tone(self, text: &str, tone: Tone) -> String {
+        let style = Style::new();
+        self.text(
+            text,
+            match tone {
+                Tone::Cut => style.magenta().bold(),
+                Tone::Bad => style.red(),
+                Tone::Good => style.green(),
+                Tone::Change => style.yellow(),
+                Tone::Alarm => style.white().on_red().bold(),
+                Tone::Step => style.dimmed(),
+            },
+        )
+    }
+}

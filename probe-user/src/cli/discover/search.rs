@@ -1,0 +1,390 @@
+//! Searches for the nodes of a cluster, and for its machines of etcd.
+
+use std::{collections::BTreeSet, net::IpAddr};
+
+use miette::miette;
+
+use super::{
+    places::{candidates, enter, machine_at, names_at},
+    unlisted::{Trace, is_same, traces},
+};
+use crate::cli::{
+    agent::{GUESS, agent_at_guess},
+    output::say,
+};
+use netsplit_model::{
+    agent::{Agent, Discovered, FoundHaproxy, FoundPgbouncer, Refused, Request, TO_THE_END},
+    at_once,
+    causes::in_a_line,
+    cluster::{Inventory, Node, Protected, Target},
+};
+
+pub(super) fn discover(
+    target: &Target,
+    agent: Result<Box<dyn Agent>, Refused>,
+) -> Result<Discovered, Refused> {
+    let seen: Box<Discovered> = agent?.call(Request::Discover(target.clone()), TO_THE_END)?;
+    Ok(*seen)
+}
+
+/// What the nodes said so far.
+#[derive(Default)]
+pub(super) struct DiscoveredCluster {
+    pub(super) cluster: Option<Inventory>,
+    /// The names of the members whose inside is known.
+    pub(super) asked: BTreeSet<String>,
+    pub(super) way_in: Vec<Protected>,
+    pub(super) neighbours: Vec<Target>,
+    /// The names that nodes have for addresses.
+    pub(super) names: Vec<(IpAddr, String)>,
+    /// The replication slots of members.
+    pub(super) slots: BTreeSet<String>,
+    /// The addresses of servers with which a node replicates.
+    pub(super) peers: BTreeSet<IpAddr>,
+    /// Whether Patroni's REST API on one node has given the members and their settings.
+    pub(super) is_listed: bool,
+    /// Why the REST APIs of other nodes have not given them.
+    pub(super) refusals: Vec<String>,
+    /// The targets that the operator has named, and that have no Patroni.
+    pub(super) others: Vec<Target>,
+    pub(super) haproxies: Vec<FoundHaproxy>,
+    pub(super) pgbouncers: Vec<FoundPgbouncer>,
+    pub(super) virtual_address: Option<IpAddr>,
+    /// What the file says about nodes, by their names, and about tables.
+    pub(super) notes: Vec<(String, String)>,
+    pub(super) unknown: Vec<String>,
+}
+
+impl DiscoveredCluster {
+    /// Adds what one host said.
+    pub(super) fn add(&mut self, seen: Discovered) -> miette::Result<()> {
+        if let Some(own) = seen.cluster.nodes.first() {
+            self.add_node(own.clone(), &seen.cluster, seen.refusal)?;
+        }
+        let new: Vec<_> = seen.way_in.into_iter().filter(|way| !self.way_in.contains(way)).collect();
+        self.way_in.extend(new);
+        self.neighbours.extend(seen.neighbours);
+        self.names.extend(seen.names);
+        self.slots.extend(seen.slots);
+        self.peers.extend(seen.peers);
+        self.haproxies.extend(seen.haproxy);
+        self.pgbouncers.extend(seen.pgbouncer);
+        self.virtual_address = self.virtual_address.or(seen.virtual_address);
+        self.unknown.extend(seen.unknown);
+        Ok(())
+    }
+
+    /// Adds a node, and the cluster as this node sees it. `refusal` says why it does not see the members or their settings.
+    fn add_node(&mut self, own: Node, seen: &Inventory, refusal: Option<String>) -> miette::Result<()> {
+        let cluster = self.cluster.get_or_insert_with(|| seen.clone());
+        if cluster.scope != seen.scope {
+            let (one, other) = (&cluster.scope, &seen.scope);
+            return Err(miette!(
+                help = "name nodes of one cluster; each cluster has an inventory of its own",
+                "{} belongs to the cluster `{other}`, and the first node to `{one}`",
+                own.name
+            ));
+        }
+        let mut asked = Vec::new();
+        if refusal.is_none() && !self.is_listed {
+            self.is_listed = true;
+            // The nodes before this one did not know all members and settings.
+            asked = std::mem::replace(cluster, seen.clone()).nodes;
+            asked.retain(|node| self.asked.contains(&node.name));
+        }
+        self.refusals.extend(refusal);
+        self.asked.insert(own.name.clone());
+        asked.push(own);
+        // A host may know only a loopback address for its own name. Its peers know the other one.
+        for node in &mut cluster.nodes {
+            let Some(seen) = seen.node(&node.name) else { continue };
+            node.address = if node.address.is_loopback() { seen.address } else { node.address };
+            node.rest_address = node.rest_address.or(seen.rest_address);
+        }
+        for own in asked {
+            match cluster.nodes.iter_mut().find(|node| node.name == own.name) {
+                Some(node) => {
+                    let address = if own.address.is_loopback() { node.address } else { own.address };
+                    let rest_address = own.rest_address.or(node.rest_address);
+                    *node = Node { address, rest_address, ..own };
+                }
+                None => cluster.nodes.push(own),
+            }
+        }
+        cluster.nodes.sort_by(|one, other| one.name.cmp(&other.name));
+        Ok(())
+    }
+
+    /// Returns a node whose inside is known.
+    fn first_asked(&self) -> Option<Node> {
+        let mut nodes = self.cluster.iter().flat_map(|cluster| &cluster.nodes);
+        nodes.find(|node| self.asked.contains(&node.name)).cloned()
+    }
+
+    /// Looks for nodes on the machines that PostgreSQL, `HAProxy` and etcd name, until Patroni's REST API on one lists the members.
+    pub(super) fn look_for_peers(&mut self) {
+        let mut tried = BTreeSet::new();
+        while !self.is_listed
+            && let Some(first) = self.first_asked()
+            && let Some(cluster) = &self.cluster
+        {
+            let is_new = |address: &IpAddr| {
+                !tried.contains(address) && cluster.nodes.iter().all(|node| node.address != *address)
+            };
+            let peer = self.peers.iter().copied().find(is_new);
+            let peer = peer.map(|address| machine_at(address, &self.names));
+            let traces = traces(cluster, &self.haproxies, &self.slots).into_iter();
+            let mut others = traces.filter_map(|trace| trace.node).chain(cluster.etcd.on.iter().cloned());
+            let other = || others.find(|machine| is_new(&machine.address));
+            let Some(machine) = peer.or_else(other) else { return };
+            tried.insert(machine.address);
+            let names = || names_at(machine.address, &self.names);
+            let entered = enter(&machine, &candidates(&first, &machine, &self.neighbours, names), cluster);
+            // `enter` returns only nodes of this cluster.
+            if let Ok((_, seen)) = entered {
+                let _ = self.add(seen);
+            }
+        }
+    }
+
+    /// Asks the members that were only listed.
+    pub(super) fn look_for_others(&mut self) {
+        let Some(first) = self.first_asked() else { return };
+        let nodes = self.cluster.iter().flat_map(|cluster| &cluster.nodes);
+        let others: Vec<Node> = nodes.filter(|node| !self.asked.contains(&node.name)).cloned().collect();
+        for node in others {
+            self.look_for(&first, node);
+        }
+    }
+
+    /// Asks a node, which is most often reached as the first one was.
+    fn look_for(&mut self, first: &Node, node: Node) {
+        let names = || names_at(node.address, &self.names);
+        let candidates = candidates(first, &node, &self.neighbours, names);
+        let (mut why, mut patience) = ("no target leads there".to_owned(), GUESS);
+        let found = candidates.iter().find_map(|target| {
+            say(&format!("asking {target}, which may be {}", node.name));
+            match discover(target, agent_at_guess(target, &mut patience)) {
+                Ok(seen) if seen.cluster.nodes.first().is_some_and(|own| own.name == node.name) => Some(seen),
+                Ok(seen) => {
+                    if seen.cluster.nodes.is_empty() {
+                        "Patroni does not run there".clone_into(&mut why);
+                    }
+                    None
+                }
+                Err(refused) => {
+                    why = in_a_line(&refused);
+                    None
+                }
+            }
+        });
+        let added = found.is_some_and(|seen| self.add(seen).is_ok());
+        if !added {
+            let transport = candidates.first().cloned().unwrap_or_else(|| first.transport.clone());
+            let nodes = self.cluster.iter_mut().flat_map(|cluster| &mut cluster.nodes);
+            for own in nodes.filter(|own| own.name == node.name) {
+                own.transport = transport.clone();
+            }
+            self.unknown
+                .push(format!("what only {} itself can say, such as its `socket_dir`: {why}", node.name));
+            let comment = format!(
+                "netsplit could not ask this node ({why}). Run `netsplit discover` again with all nodes as targets and `--force`."
+            );
+            self.notes.push((node.name, comment));
+        }
+    }
+
+    /// Looks for the nodes that Patroni did not list. It no longer lists a node that has been down for longer than the ttl.
+    pub(super) fn look_for_unlisted(&mut self) {
+        let Some(first) = self.first_asked() else { return };
+        let Some(cluster) = &self.cluster else { return };
+        for Trace { node, seen } in traces(cluster, &self.haproxies, &self.slots) {
+            let Some(node) = node else {
+                let unknown = format!(
+                    "whether the cluster has another node: {seen}, and Patroni listed no such node. If it is down, start it, and run \
+                     `netsplit discover` again with `--force`."
+                );
+                self.notes.push(("[[node]]".to_owned(), format!("Not found out: {unknown}")));
+                self.unknown.push(unknown);
+                continue;
+            };
+            say(&format!("Patroni did not list {}, but {seen}", node.name));
+            let (name, postgres_port, rest_port) = (node.name.clone(), first.postgres_port, first.rest_port);
+            let node = Node { postgres_port, rest_port, ..node };
+            if let Some(cluster) = &mut self.cluster
+                && cluster.node(&name).is_none()
+            {
+                cluster.nodes.push(node.clone());
+                cluster.nodes.sort_by(|one, other| one.name.cmp(&other.name));
+            }
+            self.look_for(&first, node);
+            if !self.asked.contains(&name) {
+                let rest = if first.rest_address.is_some_and(|address| address != first.address) {
+                    "`rest_address` is missing: cuts that name this node leave its REST API open until you add it. "
+                } else {
+                    ""
+                };
+                let comment = format!(
+                    "Patroni did not list it, but {seen}. Most often, such a node has been down for longer than Patroni's `ttl`. Its ports \
+                     here are those of {}. {rest}If it was removed from the cluster, delete this table.",
+                    first.name
+                );
+                self.notes.push((name, comment));
+            }
+        }
+    }
+
+    /// Looks for the machines of etcd that are not nodes. They are most often reached as the nodes are.
+    pub(super) fn look_for_etcd(&mut self) {
+        let Some(first) = self.first_asked() else { return };
+        let Some(cluster) = &mut self.cluster else { return };
+        let mut machines = std::mem::take(&mut cluster.etcd.on);
+        machines.retain(|machine| !cluster.nodes.iter().any(|node| is_same(node, machine)));
+        // A firewall may keep the operator from these machines. So netsplit tries all at the same time.
+        let entered = at_once(&machines, |machine| {
+            let names = || names_at(machine.address, &self.names);
+            let candidates =
+                [candidates(&first, machine, &self.neighbours, names), self.others.clone()].concat();
+            enter(machine, &candidates, cluster)
+        });
+        let mut nodes = Vec::new();
+        for (machine, entered) in machines.into_iter().zip(entered) {
+            match entered {
+                // Patroni does not list a node that has lost the configuration store.
+                Ok((_, seen)) if !seen.cluster.nodes.is_empty() => nodes.push(seen),
+                Ok((transport, seen)) => {
+                    self.haproxies.extend(seen.haproxy);
+                    cluster.etcd.on.push(Node { transport, ..machine });
+                }
+                Err(why) => {
+                    let Node { name, address, .. } = machine;
+                    // Patroni no longer lists a node that has been down for longer than the ttl.
+                    self.unknown.push(format!(
+                        "how to enter {name}, a machine of etcd: {why}; if it is a node that is down, start it, and run this again"
+                    ));
+                    let note = format!(
+                        "netsplit could not enter a machine of etcd ({why}). If it is a node that is down, run `netsplit discover` again \
+                         with `--force` when it is up. Otherwise, runs do without it. If a step should stop etcd there, or a \
+                         rule cut the machine, fill in its `transport` and remove the `#` before these four lines:\n[[etcd.on]]\nname = \"{name}\"\n\
+                         transport = \"ssh:HOST\"\naddress = \"{address}\""
+                    );
+                    self.notes.push(("[etcd]".to_owned(), note));
+                }
+            }
+        }
+        for seen in nodes {
+            // It is a node of this cluster.
+            let _ = self.add(seen);
+        }
+    }
+
+    /// Says which REST APIs did not answer, and that the timings are assumed if none did.
+    pub(super) fn describe_refusals(&mut self) {
+        let mut refusals = std::mem::take(&mut self.refusals);
+        // Patroni's dynamic configuration always decides `failsafe`.
+        if self.cluster.as_ref().is_some_and(|cluster| cluster.patroni.failsafe.is_none()) {
+            let why = format!("Patroni's REST API did not give them ({})", refusals.join("; "));
+            let note = format!(
+                "These timings are assumed: they are Patroni's defaults, in seconds. {why}. Compare them with `patronictl show-config`, and add \
+                 `failsafe`, `synchronous` and, if it is missing, `local` to [patroni]."
+            );
+            self.notes.push(("[timings]".to_owned(), note));
+            refusals = vec![format!(
+                "the timings and settings of the cluster, so the inventory has Patroni's defaults: {why}"
+            )];
+        }
+        self.unknown.extend(refusals);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::cluster::{EtcdEndpoints, PatroniSetup, Timings};
+
+    /// Returns the answer of an agent whose node describes the cluster like this.
+    fn seen(cluster: Inventory, refusal: Option<&str>) -> Discovered {
+        Discovered {
+            cluster,
+            haproxy: None,
+            way_in: Vec::new(),
+            neighbours: Vec::new(),
+            names: Vec::new(),
+            slots: Vec::new(),
+            peers: Vec::new(),
+            pgbouncer: None,
+            virtual_address: None,
+            refusal: refusal.map(str::to_owned),
+            unknown: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn what_the_nodes_share_comes_from_a_rest_api_that_answers() {
+        let node = |last| Node::new(&format!("db{last}"), Target::Local, [10, 0, 0, last].into());
+        let inside = |last| Node { data_dir: Some("/data".into()), ..node(last) };
+        let why = "https://10.0.0.3:8008/patroni: wrong certificate";
+        let refusing = || {
+            let etcd = EtcdEndpoints {
+                on: vec![node(1), node(2)],
+                ..EtcdEndpoints::at(vec!["https://10.0.0.1:2379".to_owned()])
+            };
+            seen(Inventory { etcd, ..Inventory::new("main", Timings::DEFAULT, vec![inside(3)]) }, Some(why))
+        };
+        let shared = Inventory {
+            patroni: PatroniSetup {
+                version: Some("4.1.5".to_owned()),
+                failsafe: Some(true),
+                ..PatroniSetup::default()
+            },
+            ..Inventory::new("main", Timings::FAST, vec![inside(1), node(2), node(3)])
+        };
+        let answering = || seen(shared.clone(), None);
+        for both in [[refusing(), answering()], [answering(), refusing()]] {
+            let mut found = DiscoveredCluster::default();
+            for one in both {
+                found.add(one).expect("one cluster");
+            }
+            found.describe_refusals();
+            assert_eq!((&found.unknown[..], &found.notes[..]), (&[why.to_owned()][..], &[][..]));
+            let nodes = vec![inside(1), node(2), inside(3)];
+            assert_eq!(found.cluster, Some(Inventory { nodes, ..shared.clone() }));
+        }
+
+        let mut found = DiscoveredCluster::default();
+        found.add(refusing()).expect("one cluster");
+        found.describe_refusals();
+        assert!(found.unknown.len() == 1 && found.unknown[0].contains(why), "{:?}", found.unknown);
+        let text = found.cluster.expect("a cluster").written("x", &found.notes).expect("TOML");
+        let assumed = text.contains("# These timings are assumed") && text.contains(why);
+        assert!(text.contains("`local`"), "it is unknown, too: {text}");
+        assert!(assumed && !text.contains("# Patroni's dynamic configuration"), "{text}");
+    }
+
+    #[test]
+    fn a_loopback_address_stays_only_if_no_member_knows_another() {
+        let seen = |nodes: [(&str, [u8; 4]); 2]| {
+            let nodes = nodes.map(|(name, address)| Node::new(name, Target::Local, address.into()));
+            seen(Inventory::new("main", Timings::DEFAULT, nodes.to_vec()), None)
+        };
+        for (one, other, expected) in [
+            (
+                [("db1", [127, 0, 1, 1]), ("db2", [10, 0, 0, 2])],
+                [("db2", [127, 0, 1, 1]), ("db1", [10, 0, 0, 1])],
+                ["10.0.0.1", "10.0.0.2"],
+            ),
+            (
+                [("db1", [127, 0, 0, 1]), ("db2", [127, 0, 0, 2])],
+                [("db2", [127, 0, 0, 2]), ("db1", [127, 0, 0, 1])],
+                ["127.0.0.1", "127.0.0.2"],
+            ),
+        ] {
+            let mut found = DiscoveredCluster::default();
+            for nodes in [one, other] {
+                found.add(seen(nodes)).expect("one cluster");
+            }
+            let nodes = found.cluster.expect("a cluster").nodes;
+            assert_eq!(nodes.iter().map(|node| node.address.to_string()).collect::<Vec<_>>(), expected);
+        }
+    }
+}

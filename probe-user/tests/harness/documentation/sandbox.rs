@@ -1,0 +1,30 @@
+//! Isolates what needs root, with a network, mounts, processes and labs of its own. It sees nothing outside, and leaves nothing
+//! behind.
+
+use std::{fs, os::unix::fs::PermissionsExt, process::Command, time::Duration};
+
+use super::script::Script;
+
+/// Everything in here ends with `unshare`, and the kernel ends `unshare` with its caller.
+const ISOLATE: &str = "set -e
+mount --make-rprivate /
+mount -t bpf bpf /sys/fs/bpf
+mkdir -p /run/netns /var/lib/netsplit/lab
+mount -t tmpfs tmpfs /run/netns
+mount --bind \"$1\" /var/lib/netsplit/lab
+ip link set lo up
+exec bash \"$2\"";
+
+/// Runs a page's script in isolation.
+pub(crate) fn run(script: &Script, at_most: Duration) {
+    // PostgreSQL reads this folder as another user than root.
+    let labs = tempfile::tempdir().unwrap();
+    fs::set_permissions(labs.path(), fs::Permissions::from_mode(0o755)).unwrap();
+    script.run(
+        Command::new("timeout")
+            .args(["--signal", "KILL", &format!("{}s", at_most.as_secs())])
+            .args(["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"])
+            .args(["bash", "-c", ISOLATE, "isolate"])
+            .arg(labs.path()),
+    );
+}

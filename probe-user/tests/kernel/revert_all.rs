@@ -15,7 +15,7 @@ use crate::harness::{
     self, CommandOutput, Pair, at_once, has_tcx, holder, json, netsplit, netsplit_command, output_of,
     pin_folder, run, signal, traces,
 };
-use netsplit_agent::host::within;
+use netsplit_agent::host::{within, within_mounts};
 use netsplit_model::cluster::Target;
 use rustix::process::Signal;
 use serde_json::Value;
@@ -188,6 +188,25 @@ fn revert_all_leaves_nothing_of_netsplits_on_the_machine() {
     assert_eq!(again.code, Some(0), "{again:?}");
     assert!(again.err.contains("no cut was in force"), "{again:?}");
     assert!(!Path::new(ROOT).exists());
+}
+
+/// `/proc` shows only the mounts below a process's root folder. On Linux 7.3, it shows none for the kernel's own threads.
+#[test]
+fn pins_are_found_outside_the_root_folder_of_a_process() {
+    // The shell ends with its stdin. Its root folder has no `/sys`.
+    let words = "mount -t bpf bpf /sys/fs/bpf && mkdir -m 700 /sys/fs/bpf/netsplit && mount --bind / /mnt &&
+        exec chroot /mnt sh -c 'echo up; read -r _'";
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "sh", "-c", words]).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut shell = command.spawn().unwrap();
+    assert_eq!(BufReader::new(shell.stdout.take().unwrap()).lines().next().unwrap().unwrap(), "up");
+    let process = format!("/proc/{}", shell.id());
+    let has_folder = || within_mounts(Path::new(&process), || Path::new(ROOT).exists()).unwrap();
+    assert!(has_folder());
+
+    let output = netsplit(&["revert", "--all"]);
+    assert!(output.code == Some(0) && !has_folder(), "{output:?}");
+    shell.wait().unwrap();
 }
 
 /// Another host on this kernel, like a container, with processes, mounts and a network of its own.

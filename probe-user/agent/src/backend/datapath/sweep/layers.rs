@@ -5,7 +5,7 @@
 
 use std::{
     collections::HashSet,
-    fs::{self, File},
+    fs::File,
     io,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
@@ -13,7 +13,7 @@ use std::{
 };
 
 use rustix::{
-    fs::{major, minor},
+    fs::{Mode, OFlags, major, minor, openat},
     mount::{MountFlags, MountPropagationFlags, UnmountFlags, mount, mount_change, unmount},
     thread::{UnshareFlags, unshare_unsafe},
 };
@@ -30,8 +30,7 @@ pub(super) fn clear(scope: RevertScope, cleared: &mut Cleared) -> Vec<PathBuf> {
     let mut seen: HashSet<_> = in_sight().into_iter().collect();
     let mut places = Vec::new();
     for process in processes() {
-        let Ok(mountinfo) = fs::read_to_string(process.join("mountinfo")) else { continue };
-        let mounts = parse(&mountinfo);
+        let Ok(mounts) = mounts_of(&process) else { continue };
         let bpffs = mounts.iter().filter_map(|mount| mount.bpffs.clone());
         // Usually all processes see the same bpffs, and nothing has to be unmounted.
         if bpffs.map(|device| seen.insert(device)).fold(false, |any, new| any | new) {
@@ -60,6 +59,16 @@ fn processes() -> Vec<PathBuf> {
     let mut seen = HashSet::new();
     let is_new = |process: &PathBuf| namespace_id(&process.join("ns/mnt")).is_some_and(|id| seen.insert(id));
     std::iter::once(own).chain(others).filter(is_new).collect()
+}
+
+/// Returns all mounts of a process's mount namespace.
+///
+/// The process's own `mountinfo` has only those below its root folder. On Linux 7.3, that of a kernel thread is empty.
+fn mounts_of(process: &Path) -> io::Result<Vec<Mount>> {
+    // A container's own /proc does not have this process.
+    let proc = File::open("/proc")?;
+    let open = || openat(&proc, "thread-self/mountinfo", OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty());
+    within_mounts(process, || Ok(parse(&io::read_to_string(File::from(open()?))?)))?
 }
 
 /// Runs `work` in a copy of a process's mount namespace. The copy ends with the call.

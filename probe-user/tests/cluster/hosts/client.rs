@@ -78,10 +78,8 @@ pub(super) fn seen_during<T>(hosts: &Hosts, work: impl FnOnce() -> T) -> (T, Pol
 impl PolledRows {
     /// Compares the three figures of a run in which the primary was isolated. `events` is the run's record.
     pub(super) fn confirm(&self, run: &RunResult, events: &[Event]) {
-        let pairs = self.rows.windows(2).map(|pair| (pair[0], pair[1]));
-        let pause = |(last, next): &(Row, Row)| next.acknowledged.since(last.acknowledged);
-        let (last, next) = pairs.max_by_key(pause).unwrap();
-        let pause = pause(&(last, next));
+        let pause_after = |at: usize| self.rows[at + 1].acknowledged.since(self.rows[at].acknowledged);
+        let pause = (0..self.rows.len() - 1).map(pause_after).max().unwrap();
         let reported = Duration::from_secs_f64(run.figures.outage.value.unwrap());
         assert!(pause > TOLERANCE, "a failover takes longer than {pause:?}");
         assert!(
@@ -93,13 +91,16 @@ impl PolledRows {
         // rows are lost, too, and those before a kept row are kept. Between a kept and a lost row, both is possible.
         let first_lost = self.rows.iter().position(|row| !row.kept).expect("an isolated primary loses rows");
         let (received, missing) = (self.rows[first_lost - 1], self.rows[first_lost]);
+        // On a busy machine, the longest pause may be another one than that of the failover.
+        let last_lost = self.rows.iter().rposition(|row| !row.kept).unwrap();
+        let (last, failover) = (self.rows[last_lost], pause_after(last_lost));
         let acknowledged = |from: BootInstant, to: BootInstant| {
             let is_acknowledged = |write: &ClientWrite| write.outcome == WriteOutcome::Acknowledged;
             let writes = events.iter().filter(|event| event.after().is_some_and(is_acknowledged));
             writes.filter(|event| from < event.boot_ns && event.boot_ns < to).count()
         };
         let at_least = acknowledged(missing.acknowledged, last.began);
-        let at_most = acknowledged(received.began, last.acknowledged + pause / 2);
+        let at_most = acknowledged(received.began, last.acknowledged + failover / 2);
         let reported = usize::try_from(run.metrics.writes_lost.unwrap()).unwrap();
         assert!(at_least > 0, "netsplit's client wrote to the isolated primary, too");
         assert!(

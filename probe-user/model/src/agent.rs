@@ -3,27 +3,32 @@
 //! An [`Agent`] does on its host what a controller asks, and sends its observations as events. Only the agent needs privileges.
 //! An agent that was opened for a cluster reverts its cuts when it ends, undoes what actions left behind, and stops its observers.
 
+mod action;
+mod check;
+mod discovered;
+mod refusal;
+
+pub use action::{
+    ActionOutcome, ActionRequest, Operation, PatroniChange, PatroniRequest, PutBack, Signal, Via,
+};
+pub use check::{Ability, CheckResult};
+pub use discovered::{Discovered, FoundHaproxy, FoundPgbouncer};
+pub use refusal::{RefusalReason, Refused};
+
 use std::{
     collections::{BTreeMap, BTreeSet},
-    error::Error,
-    fmt,
-    net::IpAddr,
-    path::PathBuf,
     time::Duration,
 };
 
 use derive_more::TryInto;
 use jiff::Timestamp;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use crate::{
-    causes::chain,
     clock::BootInstant,
-    cluster::{HaproxyConfig, Inventory, Misplaced, Node, Protected, Server, SshHost, Target},
-    cut::{self, BackendChoice, Cut, CutId, CutStatus, PlannedHooks, UnsupportedRule},
-    events::{Answered, EdgeProbe, HostSeen, LeftBehind, ProbeMet},
+    cluster::{Misplaced, Node, Target},
+    cut::{self, BackendChoice, Cut, CutId, CutStatus, PlannedHooks},
+    events::{EdgeProbe, HostSeen, ProbeMet},
     explain::Decision,
     packet::Packet,
     policy::{NodePlan, Roles},
@@ -236,56 +241,6 @@ pub struct HostFacts {
     pub hosts: BTreeMap<String, HostSeen>,
 }
 
-/// What an agent found out about a cluster. It has no password.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Discovered {
-    /// The cluster. Its first node is the one that was asked. Of the others, and of etcd's own machines, only name, address and ports are
-    /// known. It has no node if the target has no Patroni, but etcd or `HAProxy`.
-    pub cluster: Inventory,
-    /// The `HAProxy` of the target, if it has one.
-    pub haproxy: Option<FoundHaproxy>,
-    /// The operator's way to this host, by SSH.
-    pub way_in: Vec<Protected>,
-    /// Where other members may be.
-    pub neighbours: Vec<Target>,
-    /// The replication slots that the target's PostgreSQL has for members. Patroni 4 keeps a slot for some time after the member is gone.
-    pub slots: Vec<String>,
-    /// The addresses of the servers with which the target's PostgreSQL replicates. They are only looked for if there is a `refusal`.
-    pub peers: Vec<IpAddr>,
-    /// The names that the target's host has for the addresses of the cluster's other machines.
-    pub names: Vec<(IpAddr, String)>,
-    /// The target's pgbouncer, if other hosts can use it.
-    pub pgbouncer: Option<FoundPgbouncer>,
-    /// The virtual address that vip-manager or keepalived has given to the target.
-    pub virtual_address: Option<IpAddr>,
-    /// Why the target's Patroni did not give the cluster's members or settings by its REST API.
-    pub refusal: Option<String>,
-    /// What else could not be found out, and why.
-    pub unknown: Vec<String>,
-}
-
-/// `HAProxy` on a machine, as its configuration describes it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FoundHaproxy {
-    /// The machine. It may be a node of the cluster.
-    pub machine: Node,
-    /// The first file of the configuration.
-    pub file: PathBuf,
-    /// The configuration, with addresses instead of names.
-    pub config: HaproxyConfig,
-}
-
-/// pgbouncer on a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FoundPgbouncer {
-    /// The name of the node.
-    pub node: String,
-    /// The port at which pgbouncer listens.
-    pub port: u16,
-    /// The names of its databases. With a fallback for all databases (`*`), only those that clients have used are known.
-    pub databases: Vec<String>,
-}
-
 /// The identity of a network namespace: the device and inode of its file (`namespaces(7)`). A lab that replaces another one has
 /// new namespaces with the same names.
 pub type NamespaceId = (u64, u64);
@@ -321,80 +276,6 @@ pub struct OtherHosts {
     pub others: BTreeSet<String>,
 }
 
-/// One thing that was tried on a host.
-#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-pub struct CheckResult {
-    /// The node or host that it is about; missing if there is only one, or if it is about the cluster.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub place: String,
-    /// What.
-    pub what: String,
-    /// Whether it works.
-    pub verdict: Ability,
-    /// What was seen.
-    pub seen: String,
-    /// The fix, where it does not work.
-    #[serde(rename = "mend", default, skip_serializing_if = "Option::is_none")]
-    pub fix: Option<String>,
-}
-
-impl CheckResult {
-    /// The name of the check whether netsplit's client can write.
-    pub const CLIENT: &str = "client";
-
-    /// The name of the check whether a machine's servers run.
-    pub const PROCESSES: &str = "processes";
-
-    /// The name of the check whether each node's Patroni answers requests.
-    pub const REST: &str = "Patroni's REST API";
-
-    /// The name of the check whether the inventory lacks settings of Patroni. If a scenario depends on them, a run takes them from Patroni.
-    pub const UNNAMED_SETTINGS: &str = "unnamed settings";
-
-    /// The name of the check whether a node leads.
-    pub const LEADER_KEY: &str = "leader key";
-
-    /// The name of the check whether Patroni is in maintenance mode.
-    pub const MAINTENANCE: &str = "maintenance mode";
-
-    pub fn works(what: &str, seen: String) -> Self {
-        Self { place: String::new(), what: what.to_owned(), verdict: Ability::Works, seen, fix: None }
-    }
-
-    /// Makes a result about something that does not work, with the fix.
-    pub fn fails(what: &str, verdict: Ability, seen: String, fix: &str) -> Self {
-        Self { verdict, fix: Some(fix.to_owned()), ..Self::works(what, seen) }
-    }
-
-    /// Says which node or host it is about.
-    #[must_use]
-    pub fn of(self, place: &str) -> Self {
-        Self { place: place.to_owned(), ..self }
-    }
-}
-
-/// Writes the place, the check and what was seen, such as `pg1: processes: Patroni does not run on pg1`.
-impl fmt::Display for CheckResult {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if !self.place.is_empty() {
-            write!(f, "{}: ", self.place)?;
-        }
-        write!(f, "{}: {}", self.what, self.seen)
-    }
-}
-
-/// Whether a host can do something.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Ability {
-    /// It does.
-    Works,
-    /// It does not, and cuts can be made without it.
-    Lacking,
-    /// It does not, and no cut can be made without it.
-    Missing,
-}
-
 /// The purpose of watching a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -417,211 +298,8 @@ pub struct Reservation {
     pub since: Timestamp,
 }
 
-/// An action on the cluster.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct ActionRequest {
-    /// The node or machine that it acts on; `None` if there is none.
-    pub node: Option<String>,
-    /// How long it may take.
-    pub timeout: Duration,
-    /// What is done.
-    pub operation: Operation,
-}
-
-/// The kinds of actions on a cluster.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Operation {
-    /// Send a signal to a server's first process.
-    Kill {
-        /// The server.
-        server: Server,
-        /// The signal.
-        signal: Signal,
-    },
-    /// Stop a server and its children (SIGSTOP) until they are resumed, at the end of the run at the latest.
-    Pause(Server),
-    /// Let a server and its children go on (SIGCONT).
-    Resume(Server),
-    /// Shut a server down cleanly.
-    Stop(Server),
-    /// Start a server.
-    Start(Server),
-    /// Shut a machine down, or cut its power, and start it again.
-    Reboot {
-        /// Whether its services are stopped first, as systemd does.
-        clean: bool,
-        /// How long it is off.
-        off: Duration,
-    },
-    /// Run a program with its arguments.
-    Run(Vec<String>),
-    /// Send a request to Patroni.
-    Patroni(Box<PatroniRequest>),
-}
-
-/// A signal that ends a server, or asks it to read its configuration again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "UPPERCASE")]
-pub enum Signal {
-    Term,
-    Int,
-    Quit,
-    Hup,
-    Abrt,
-    Kill,
-}
-
-/// A request to Patroni, by its REST API or by `patronictl`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct PatroniRequest {
-    /// How it is sent.
-    pub via: Via,
-    /// The HTTP method, such as `POST`.
-    pub method: String,
-    /// Such as `/switchover`.
-    pub path: String,
-    /// The request's body.
-    pub body: Value,
-    /// The members to ask: the first that can be reached decides.
-    pub members: Vec<String>,
-    /// The arguments of `patronictl`, complete enough that it asks no questions.
-    pub arguments: Vec<String>,
-    /// The change that the request must cause. The agent waits for it.
-    pub change: Option<PatroniChange>,
-    /// The status that is expected; `None` for what Patroni documents as success.
-    pub status: Option<u16>,
-    /// Whether every answer is accepted, and a missing answer, too.
-    pub any: bool,
-    /// What the answer's body is expected to contain.
-    pub answer: Option<String>,
-    /// The exit code of `patronictl` that is expected.
-    pub exit: Option<i32>,
-}
-
-/// How a request reaches Patroni.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Via {
-    /// Its REST API.
-    Rest,
-    /// Its command-line tool.
-    Patronictl,
-}
-
-/// The change that a request to Patroni must cause.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum PatroniChange {
-    /// Another leader.
-    Succession {
-        /// The leader before.
-        from: Option<String>,
-        /// The next leader; `None` lets Patroni choose.
-        to: Option<String>,
-    },
-    /// Maintenance mode on or off. If a run switches it on, it is switched off at the end of the run.
-    Maintenance(bool),
-}
-
-/// The result of an action.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ActionOutcome {
-    /// The result in words.
-    pub said: String,
-    /// If the action was a request to Patroni: the request and its answer.
-    pub request: Option<Answered>,
-}
-
-/// What was restored at the end of a run.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PutBack {
-    /// What was done, in words.
-    pub done: Vec<String>,
-    /// What could not be restored.
-    pub failed: Vec<LeftBehind>,
-    /// Why it is unknown what is left to restore on a host: its watchdog may have reset it. Ask again when it has booted.
-    pub unknown: Option<Refused>,
-}
-
-/// Why an agent did not carry out a request, with the causes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Refused {
-    /// The kind of reason.
-    pub reason: RefusalReason,
-    /// What failed, in words.
-    pub said: String,
-    /// What caused it.
-    pub cause: Option<Box<Refused>>,
-}
-
-/// The kind of reason why a request was not carried out.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum RefusalReason {
-    /// The host lacks something.
-    Host,
-    /// The network namespace to work in cannot be entered.
-    #[serde(rename = "place")]
-    Namespace,
-    /// No host can meet the request.
-    Request,
-    /// No backend can enforce a rule as it is written.
-    Rule(UnsupportedRule),
-    /// The cut is not in force.
-    NoSuchCut,
-    /// No node has that name; nothing was done.
-    NoSuchNode,
-    /// The controller no longer wanted the answer.
-    Interrupted,
-    /// The host does not answer, and its watchdog may have reset it. It answers again when it has booted.
-    Reset,
-}
-
-impl Refused {
-    /// Makes a refusal without a cause.
-    pub fn of(reason: RefusalReason, said: String) -> Self {
-        Self { reason, said, cause: None }
-    }
-
-    /// Makes a refusal from an error and all its causes.
-    pub fn because(reason: RefusalReason, error: &(dyn Error + 'static)) -> Self {
-        let mut messages: Vec<_> = chain(error).map(ToString::to_string).collect();
-        let first = messages.remove(0);
-        let cause = messages
-            .into_iter()
-            .rev()
-            .fold(None, |cause, said| Some(Box::new(Self { reason: reason.clone(), said, cause })));
-        Self { reason, said: first, cause }
-    }
-
-    /// Adds the host that refuses to the words, unless they name it.
-    #[must_use]
-    pub fn by(self, host: &SshHost) -> Self {
-        let host = host.to_string();
-        if self.said.contains(&host) {
-            return self;
-        }
-        Self { said: format!("{host}: {}", self.said), ..self }
-    }
-}
-
-impl fmt::Display for Refused {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.said)
-    }
-}
-
-impl Error for Refused {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        self.cause.as_deref().map(|cause| cause as &(dyn Error + 'static))
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use std::io;
-
     use super::*;
     use crate::explain;
 
@@ -641,33 +319,5 @@ mod tests {
         let answer = Answer::Decisions(vec![decision(explain::Outcome::Passes), decision(answered)]);
         let text = serde_json::to_string(&answer).unwrap();
         assert_eq!(serde_json::from_str::<Answer>(&text).unwrap(), answer);
-    }
-
-    #[test]
-    fn a_refusal_names_its_host_once() {
-        let host: SshHost = "dba@db1".parse().unwrap();
-        for (said, words) in [
-            ("no BPF", "dba@db1: no BPF"),
-            ("dba@db1: no BPF", "dba@db1: no BPF"),
-            ("ssh:dba@db1 has no BPF", "ssh:dba@db1 has no BPF"),
-        ] {
-            assert_eq!(Refused::of(RefusalReason::Host, said.to_owned()).by(&host).said, words);
-        }
-    }
-
-    #[derive(Debug, thiserror::Error)]
-    #[error("the datapath failed")]
-    struct Outer(#[source] io::Error);
-
-    #[test]
-    fn a_refusal_keeps_its_causes_over_a_wire() {
-        let refused = Refused::because(RefusalReason::Host, &Outer(io::Error::other("no BPF")));
-        let text = serde_json::to_string(&refused).unwrap();
-        let read: Refused = serde_json::from_str(&text).unwrap();
-        assert_eq!(read, refused);
-        assert_eq!(
-            chain(&read).map(ToString::to_string).collect::<Vec<_>>(),
-            ["the datapath failed", "no BPF"]
-        );
     }
 }

@@ -1,0 +1,139 @@
+//! Actions on a cluster, and their results.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::Refused;
+use crate::{
+    cluster::Server,
+    events::{Answered, LeftBehind},
+};
+
+/// An action on the cluster.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ActionRequest {
+    /// The node or machine that it acts on; `None` if there is none.
+    pub node: Option<String>,
+    /// How long it may take.
+    pub timeout: Duration,
+    /// What is done.
+    pub operation: Operation,
+}
+
+/// The kinds of actions on a cluster.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Operation {
+    /// Send a signal to a server's first process.
+    Kill {
+        /// The server.
+        server: Server,
+        /// The signal.
+        signal: Signal,
+    },
+    /// Stop a server and its children (SIGSTOP) until they are resumed, at the end of the run at the latest.
+    Pause(Server),
+    /// Let a server and its children go on (SIGCONT).
+    Resume(Server),
+    /// Shut a server down cleanly.
+    Stop(Server),
+    /// Start a server.
+    Start(Server),
+    /// Shut a machine down, or cut its power, and start it again.
+    Reboot {
+        /// Whether its services are stopped first, as systemd does.
+        clean: bool,
+        /// How long it is off.
+        off: Duration,
+    },
+    /// Run a program with its arguments.
+    Run(Vec<String>),
+    /// Send a request to Patroni.
+    Patroni(Box<PatroniRequest>),
+}
+
+/// A signal that ends a server, or asks it to read its configuration again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub enum Signal {
+    Term,
+    Int,
+    Quit,
+    Hup,
+    Abrt,
+    Kill,
+}
+
+/// A request to Patroni, by its REST API or by `patronictl`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PatroniRequest {
+    /// How it is sent.
+    pub via: Via,
+    /// The HTTP method, such as `POST`.
+    pub method: String,
+    /// Such as `/switchover`.
+    pub path: String,
+    /// The request's body.
+    pub body: Value,
+    /// The members to ask: the first that can be reached decides.
+    pub members: Vec<String>,
+    /// The arguments of `patronictl`, complete enough that it asks no questions.
+    pub arguments: Vec<String>,
+    /// The change that the request must cause. The agent waits for it.
+    pub change: Option<PatroniChange>,
+    /// The status that is expected; `None` for what Patroni documents as success.
+    pub status: Option<u16>,
+    /// Whether every answer is accepted, and a missing answer, too.
+    pub any: bool,
+    /// What the answer's body is expected to contain.
+    pub answer: Option<String>,
+    /// The exit code of `patronictl` that is expected.
+    pub exit: Option<i32>,
+}
+
+/// How a request reaches Patroni.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Via {
+    /// Its REST API.
+    Rest,
+    /// Its command-line tool.
+    Patronictl,
+}
+
+/// The change that a request to Patroni must cause.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum PatroniChange {
+    /// Another leader.
+    Succession {
+        /// The leader before.
+        from: Option<String>,
+        /// The next leader; `None` lets Patroni choose.
+        to: Option<String>,
+    },
+    /// Maintenance mode on or off. If a run switches it on, it is switched off at the end of the run.
+    Maintenance(bool),
+}
+
+/// The result of an action.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ActionOutcome {
+    /// The result in words.
+    pub said: String,
+    /// If the action was a request to Patroni: the request and its answer.
+    pub request: Option<Answered>,
+}
+
+/// What was restored at the end of a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PutBack {
+    /// What was done, in words.
+    pub done: Vec<String>,
+    /// What could not be restored.
+    pub failed: Vec<LeftBehind>,
+    /// Why it is unknown what is left to restore on a host: its watchdog may have reset it. Ask again when it has booted.
+    pub unknown: Option<Refused>,
+}

@@ -1,0 +1,116 @@
+//! An agent's errors, as plain data.
+
+use std::{error::Error, fmt};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{causes::chain, cluster::SshHost, cut::UnsupportedRule};
+
+/// Why an agent did not carry out a request, with the causes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Refused {
+    /// The kind of reason.
+    pub reason: RefusalReason,
+    /// What failed, in words.
+    pub said: String,
+    /// What caused it.
+    pub cause: Option<Box<Refused>>,
+}
+
+/// The kind of reason why a request was not carried out.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RefusalReason {
+    /// The host lacks something.
+    Host,
+    /// The network namespace to work in cannot be entered.
+    #[serde(rename = "place")]
+    Namespace,
+    /// No host can meet the request.
+    Request,
+    /// No backend can enforce a rule as it is written.
+    Rule(UnsupportedRule),
+    /// The cut is not in force.
+    NoSuchCut,
+    /// No node has that name; nothing was done.
+    NoSuchNode,
+    /// The controller no longer wanted the answer.
+    Interrupted,
+    /// The host does not answer, and its watchdog may have reset it. It answers again when it has booted.
+    Reset,
+}
+
+impl Refused {
+    /// Makes a refusal without a cause.
+    pub fn of(reason: RefusalReason, said: String) -> Self {
+        Self { reason, said, cause: None }
+    }
+
+    /// Makes a refusal from an error and all its causes.
+    pub fn because(reason: RefusalReason, error: &(dyn Error + 'static)) -> Self {
+        let mut messages: Vec<_> = chain(error).map(ToString::to_string).collect();
+        let first = messages.remove(0);
+        let cause = messages
+            .into_iter()
+            .rev()
+            .fold(None, |cause, said| Some(Box::new(Self { reason: reason.clone(), said, cause })));
+        Self { reason, said: first, cause }
+    }
+
+    /// Adds the host that refuses to the words, unless they name it.
+    #[must_use]
+    pub fn by(self, host: &SshHost) -> Self {
+        let host = host.to_string();
+        if self.said.contains(&host) {
+            return self;
+        }
+        Self { said: format!("{host}: {}", self.said), ..self }
+    }
+}
+
+impl fmt::Display for Refused {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.said)
+    }
+}
+
+impl Error for Refused {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        self.cause.as_deref().map(|cause| cause as &(dyn Error + 'static))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io;
+
+    use super::*;
+
+    #[test]
+    fn a_refusal_names_its_host_once() {
+        let host: SshHost = "dba@db1".parse().unwrap();
+        for (said, words) in [
+            ("no BPF", "dba@db1: no BPF"),
+            ("dba@db1: no BPF", "dba@db1: no BPF"),
+            ("ssh:dba@db1 has no BPF", "ssh:dba@db1 has no BPF"),
+        ] {
+            assert_eq!(Refused::of(RefusalReason::Host, said.to_owned()).by(&host).said, words);
+        }
+    }
+
+    #[derive(Debug, thiserror::Error)]
+    #[error("the datapath failed")]
+    struct Outer(#[source] io::Error);
+
+    #[test]
+    fn a_refusal_keeps_its_causes_over_a_wire() {
+        let refused = Refused::because(RefusalReason::Host, &Outer(io::Error::other("no BPF")));
+        let text = serde_json::to_string(&refused).unwrap();
+        let read: Refused = serde_json::from_str(&text).unwrap();
+        assert_eq!(read, refused);
+        assert_eq!(
+            chain(&read).map(ToString::to_string).collect::<Vec<_>>(),
+            ["the datapath failed", "no BPF"]
+        );
+    }
+}

@@ -3,11 +3,13 @@
 //! Each host has its own boot clock. Instants are converted where messages are written and read, so all instants on this side are
 //! of this host's clock.
 
+mod listener;
+
 use std::{
     collections::BTreeMap,
-    io::{BufRead, BufReader, Write},
+    io::Write,
     net::SocketAddr,
-    process::{Child, ChildStdin, ChildStdout},
+    process::{Child, ChildStdin},
     sync::{
         Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, Ordering},
@@ -17,14 +19,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use jiff::Timestamp;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::{
-    arrivals::Arrivals,
     clock::{Ahead, Exchange, best},
     ssh::{self, Started},
 };
+use listener::Listener;
 use netsplit_agent::backend::PRIVILEGE_FIX;
 use netsplit_model::{
     agent::{Agent, Answer, RefusalReason, Refused, Request, StopCheck},
@@ -32,7 +33,7 @@ use netsplit_model::{
     cluster::{Inventory, SshHost, Target},
     events::{ClockOffset, Event, EventSink, InsideState, LostAgent, Payload, Source, Trouble},
     lock,
-    wire::{FromAgent, Hello, ToAgent},
+    wire::{Hello, ToAgent},
 };
 
 /// How often the clocks are compared. It also shows that both ends still hear each other.
@@ -139,7 +140,7 @@ impl Session {
         let nodes = own.map(|node| node.name.clone()).collect();
         let has_client = cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(&here));
         let link = Arc::new(Link::new(host.to_string(), events.clone(), nodes, has_client, Some(input)));
-        let listener = Listener { link: Arc::clone(&link), arrivals: Arrivals::default() };
+        let listener = Listener::new(Arc::clone(&link));
         let listening = thread::spawn(move || listener.listen(output));
         Self { link, hello, child, threads: vec![listening] }
     }
@@ -495,80 +496,19 @@ impl Link {
     }
 }
 
-/// Receives the agent's lines.
-struct Listener {
-    link: Arc<Link>,
-    arrivals: Arrivals,
-}
-
-impl Listener {
-    fn listen(mut self, output: BufReader<ChildStdout>) {
-        for line in output.lines().map_while(Result::ok) {
-            // In this order, `clock::Exchange` gives right bounds for both clocks, also if this thread has to wait in between.
-            let (wall, received) = (Timestamp::now(), BootInstant::now());
-            let ahead = lock(&self.link.ahead).boot;
-            *lock(&self.link.last_message) = received;
-            match on_clock_ahead(ahead, || serde_json::from_str(&line)) {
-                Ok(message) => self.take(message, wall, received),
-                Err(error) => self.link.trouble(format!("a message of the agent cannot be read: {error}")),
-            }
-        }
-        let late = self.arrivals.late();
-        self.tell(late);
-        if self.link.goes_down.load(Ordering::Relaxed) {
-            self.link.tell_silent(self.link.last());
-        } else if self.link.hung_up.load(Ordering::Relaxed) {
-            self.link.tell_unseen(BootInstant::now());
-        } else if !self.link.over.load(Ordering::Relaxed) {
-            *lock(&self.link.lost) = Some(self.link.last());
-        }
-        drop(lock(&self.link.input).take());
-        let mut waiting = self.link.waiting();
-        waiting.answers.clear();
-        waiting.times.clear();
-    }
-
-    /// Handles a message that came at this moment, on both clocks of this host.
-    fn take(&mut self, message: FromAgent, wall_here: Timestamp, received: BootInstant) {
-        match message {
-            FromAgent::Answer(number, answer) => {
-                if let Some(asked) = self.link.waiting().answers.remove(&number) {
-                    let _ = asked.send(*answer);
-                }
-            }
-            FromAgent::Time { number, boot_ns, wall } => {
-                if let Some((sent, asked)) = self.link.waiting().times.remove(&number) {
-                    let _ = asked.send(Exchange { sent, received, wall_here, boot_ns, wall });
-                }
-            }
-            FromAgent::Event(number, event) => {
-                let delay = received.since(event.boot_ns);
-                if let Some(said) = self.arrivals.add(number, delay) {
-                    self.tell(said);
-                    self.link.events.send(Event { wall: wall_here - delay, ..*event });
-                }
-            }
-        }
-    }
-
-    /// Records how many events came late or are lost.
-    fn tell(&self, said: impl IntoIterator<Item = (u64, String)>) {
-        for (count, what) in said {
-            self.link.trouble(format!("{count} events from {} {what}", self.link.host));
-        }
-    }
-}
-
 #[cfg(test)]
 pub(crate) mod tests {
-    use std::process::{Command, Stdio};
+    use std::{
+        io::BufReader,
+        process::{Command, Stdio},
+    };
 
     use super::*;
     use crate::ssh::Said;
     use netsplit_model::{
         agent::{TO_THE_END, Watching},
         cluster::{Node, Timings},
-        wire::PROTOCOL,
+        wire::{FromAgent, PROTOCOL},
     };
 
     /// Returns an order for db1, the host of pg1, and the receiver of the events.
@@ -621,38 +561,5 @@ pub(crate) mod tests {
             let lost = recorded.try_iter().filter(|event| event.after::<LostAgent>().is_some());
             assert_eq!(lost.count(), expected, "{request:?}");
         }
-    }
-
-    #[test]
-    fn the_record_says_which_events_came_late_and_how_many_are_lost() {
-        let (events, recorded) = mpsc::channel();
-        let link = Link::new("db1".to_owned(), EventSink::new(events), Vec::new(), false, None);
-        let mut listener = Listener { link: Arc::new(link), arrivals: Arrivals::default() };
-        let event = |number: u64, words: &str| {
-            let event = Event::now(None, Source::Agent, None, Trouble(words.to_owned()));
-            FromAgent::Event(number, Box::new(event))
-        };
-        // The network fails for nine seconds.
-        for (message, seconds) in [
-            (event(1, "one"), 9),
-            (event(2, "two"), 7),
-            (event(2, "two again"), 7),
-            (event(3, "three"), 0),
-            (event(7, "seven"), 0),
-        ] {
-            listener.take(message, Timestamp::now(), BootInstant::now() + Duration::from_secs(seconds));
-        }
-        let words = |event: Event| event.after::<Trouble>().expect("only words").0.clone();
-        assert_eq!(
-            recorded.try_iter().map(words).collect::<Vec<_>>(),
-            [
-                "one",
-                "two",
-                "2 events from db1 came up to 9 s late",
-                "three",
-                "3 events from db1 were lost while the connection was interrupted",
-                "seven",
-            ]
-        );
     }
 }

@@ -13,6 +13,12 @@ use super::{Process, arguments};
 /// The variable that names the configuration file of `patronictl`.
 pub(crate) const PATRONICTL_CONFIG: &str = "PATRONICTL_CONFIG_FILE";
 
+/// The beginnings of the variables by which Patroni's clients for Kubernetes and Consul find their server and their login. The default of
+/// `KUBECONFIG` is below `HOME`.
+///
+/// Other variables must not be passed on: `setpriv` starts as root, so Patroni's user could run code as root by `LD_PRELOAD`.
+const FOR_THE_STORE: [&str; 4] = ["HOME", "KUBECONFIG", "KUBERNETES_SERVICE_", "CONSUL_HTTP_"];
+
 /// How a Patroni was started. `patronictl` reads the same configuration, as the same user: only that user may be able to
 /// read the configuration and the keys that it names.
 pub(crate) struct PatroniProcess {
@@ -22,6 +28,8 @@ pub(crate) struct PatroniProcess {
     pub(crate) environment: Vec<(OsString, OsString)>,
     /// Its configuration file, or folder of files.
     pub(crate) file: Option<PathBuf>,
+    /// Its variables of [`FOR_THE_STORE`]. In a container, docker and podman set them.
+    for_the_store: Vec<(OsString, OsString)>,
     folder: PathBuf,
     user: String,
     group: String,
@@ -39,6 +47,9 @@ impl PatroniProcess {
             let at = entry.iter().position(|byte| *byte == b'=')?;
             Some((OsStr::from_bytes(&entry[..at]).to_owned(), OsString::from_vec(entry[at + 1..].to_vec())))
         });
+        let is_for_the_store =
+            |name: &OsStr| FOR_THE_STORE.iter().any(|start| name.as_bytes().starts_with(start.as_bytes()));
+        let for_the_store = variables.clone().filter(|(name, _)| is_for_the_store(name)).collect();
         let own = variables.filter(|(name, _)| name.as_bytes().starts_with(b"PATRONI"));
         let named = file.map(|file| (PATRONICTL_CONFIG.into(), file.into()));
         let folder = fs::read_link(about.join("cwd"))?;
@@ -53,6 +64,7 @@ impl PatroniProcess {
             program,
             environment: own.chain(named).collect(),
             file: file.map(|file| folder.join(file)),
+            for_the_store,
             folder,
             user: effective("Uid:"),
             group: effective("Gid:"),
@@ -73,7 +85,8 @@ impl PatroniProcess {
             groups,
             "--".to_owned(),
         ]);
-        command.arg(&self.program).args(arguments).envs(self.environment.clone()).current_dir(&self.folder);
+        command.arg(&self.program).args(arguments).current_dir(&self.folder);
+        command.envs(self.environment.iter().chain(&self.for_the_store).cloned());
         command
     }
 
@@ -106,7 +119,24 @@ fn programs(arguments: &[String]) -> (PathBuf, Option<&String>) {
 
 #[cfg(test)]
 mod tests {
+    use std::{io::Read, process::Stdio};
+
     use super::*;
+
+    #[test]
+    fn patronictl_gets_only_the_variables_of_patroni_and_its_store() {
+        let needed = ["CONSUL_HTTP_TOKEN", "HOME", "KUBECONFIG", "KUBERNETES_SERVICE_HOST", "PATRONI_SCOPE"];
+        let mut command = Command::new("/bin/sh");
+        command.args(["-c", "echo; read -r _"]).stdin(Stdio::piped()).stdout(Stdio::piped());
+        command.env_clear().envs(needed.iter().chain(&["LD_LIBRARY_PATH", "PATH"]).map(|name| (name, "/x")));
+        let mut patroni = command.spawn().unwrap();
+        // /proc shows the variables only when the program has started.
+        patroni.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
+        let patronictl = PatroniProcess::of(&Process::open(patroni.id()).unwrap()).unwrap().patronictl(&[]);
+        patroni.wait().unwrap();
+        let passed = patronictl.get_envs().filter(|(_, value)| *value == Some("/x".as_ref()));
+        assert_eq!(passed.map(|(name, _)| name).collect::<Vec<_>>(), needed);
+    }
 
     #[test]
     fn patronictl_is_beside_patroni_and_reads_the_same_file() {

@@ -5,7 +5,7 @@ use semver::{Comparator, Version, VersionReq};
 use serde_json::json;
 
 use netsplit_model::{
-    cluster::{LocalConnection, PatroniSetup},
+    cluster::{LocalConnection, PatroniSetup, Store},
     document::{Reported, Table},
     schema::Key,
 };
@@ -34,6 +34,8 @@ pub struct When {
     pub pooled: Option<bool>,
     /// Whether another node takes over at once if the leader's PostgreSQL crashes (`primary_start_timeout: 0`).
     pub failover_on_crash: Option<bool>,
+    /// Whether the cluster list loses a member whose Patroni is silent for the `ttl`. Kubernetes lists a member as long as its pod exists.
+    pub members_expire: Option<bool>,
 }
 
 const EXAMPLE: &str = "write when = { local = \"tcp\" } or when = { patroni = \"<4\" }, or leave it out";
@@ -62,6 +64,7 @@ impl When {
         let (failsafe, synchronous, haproxy) = (flag("failsafe"), flag("synchronous"), flag("haproxy"));
         let (synchronous_strict, watchdog) = (flag("synchronous_strict"), flag("watchdog"));
         let (pooled, failover_on_crash) = (flag("pooled"), flag("failover_on_crash"));
+        let members_expire = flag("members_expire");
         let empty = conditions.is_empty();
         conditions.finish();
         let when = Self {
@@ -74,6 +77,7 @@ impl When {
             watchdog: watchdog?,
             pooled: pooled?,
             failover_on_crash: failover_on_crash?,
+            members_expire: members_expire?,
         };
         if empty {
             return Err(value.refuse("`when` has no condition", "this holds on every cluster", EXAMPLE));
@@ -97,6 +101,7 @@ impl When {
             && self.watchdog.is_none_or(|wanted| wanted == (setup.watchdog == Some(true)))
             && self.pooled.is_none_or(|wanted| wanted == setup.pooled)
             && self.failover_on_crash.is_none_or(|wanted| wanted == (setup.primary_start_timeout == Some(0)))
+            && self.members_expire.is_none_or(|wanted| wanted == (setup.store != Some(Store::Kubernetes)))
     }
 
     /// Returns the unknown settings that decide whether this cluster meets the conditions, by their keys in `[patroni]`.
@@ -127,7 +132,8 @@ impl When {
             && fit(self.synchronous_strict.as_ref(), other.synchronous_strict.as_ref())
             && fit(self.watchdog.as_ref(), other.watchdog.as_ref())
             && fit(self.pooled.as_ref(), other.pooled.as_ref())
-            && fit(self.failover_on_crash.as_ref(), other.failover_on_crash.as_ref());
+            && fit(self.failover_on_crash.as_ref(), other.failover_on_crash.as_ref())
+            && fit(self.members_expire.as_ref(), other.members_expire.as_ref());
         let patroni = match (&self.patroni, &other.patroni) {
             (Some(one), Some(two)) => {
                 let comparators = one.comparators.iter().chain(&two.comparators);
@@ -202,6 +208,17 @@ mod tests {
                 "{timeout:?}"
             );
         }
+    }
+
+    #[test]
+    fn members_expire_in_every_store_but_kubernetes() {
+        let [expire, stay] = [true, false].map(|it| When { members_expire: Some(it), ..When::default() });
+        for (store, expected) in [(None, true), (Some(Store::Consul), true), (Some(Store::Kubernetes), false)]
+        {
+            let setup = PatroniSetup { store, ..PatroniSetup::default() };
+            assert_eq!((expire.holds(&setup), stay.holds(&setup)), (expected, !expected), "{store:?}");
+        }
+        assert!(!expire.overlaps(&stay));
     }
 
     #[test]

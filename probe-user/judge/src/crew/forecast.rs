@@ -86,7 +86,9 @@ pub(super) fn guess(scenario: &Scenario, cluster: &Inventory) -> Duration {
         let scope = Scope { timings: cluster.timings, cut: Some(sum) };
         let bound = step.bound().and_then(|bound| bound.evaluate(&scope).ok()).unwrap_or_default();
         let certain = matches!(step.kind, StepKind::Wait(_));
-        sum = sum.saturating_add(if certain { bound } else { bound.mul_f64(PART) });
+        // A very long timeout, such as that of a reboot, says nothing about the usual time.
+        let usual = bound.mul_f64(PART).min(cluster.timings.ttl());
+        sum = sum.saturating_add(if certain { bound } else { usual });
     }
     sum
 }
@@ -142,6 +144,9 @@ mod tests {
         let cluster = Inventory::parse(INVENTORY, "inventory.toml").expect("a good inventory");
         // 3 s, a tenth of 40 s, and a tenth of 7 s + 10 s.
         assert_eq!(guess(&scenario, &cluster), Duration::from_millis(3000 + 4000 + 1700));
+        let patient =
+            Scenario::parse("s.toml", "s", &text.replace("cut + 10s", "15m")).expect("a good scenario");
+        assert_eq!(guess(&patient, &cluster), seconds(3 + 4 + 20), "at most the ttl");
     }
 
     #[test]

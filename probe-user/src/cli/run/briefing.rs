@@ -271,6 +271,10 @@ fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
     lines
         .extend(named(false).map(|nodes| format!("  stop, start, kill or reboot servers or hosts: {nodes}")));
     lines.extend(dry_run.writes.then(|| format!("  write {}", WRITES.replace("removes", "remove"))));
+    lines.push(
+        "Steps for a role, such as `@leader`, follow it. After a failover, they can affect any node."
+            .to_owned(),
+    );
     let cannot = if cluster.patroni.standby_cluster.is_some() { "read" } else { "write" };
     lines.push(format!(
         "Clients may be unable to {cannot} for up to about {}, if the cluster behaves as the scenarios expect.",

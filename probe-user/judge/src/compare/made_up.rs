@@ -73,7 +73,8 @@ pub(super) fn made_up(name: &str, variant: &str, scenario: &Scenario, jitter: f6
             .rest(44.0 + jitter, "pg1", "replica")
             .server(45.0 + jitter, "pg1", "replica", "UP")
     };
-    let mut events = story.reverted(40.0, "pg1").rows(60.0, &[]).over(61.0, 2, None).events;
+    let story = story.step(40.0, 1, "revert", "begin").reverted(40.0, "pg1").step(40.0, 1, "revert", "end");
+    let mut events = story.rows(60.0, &[]).over(61.0, 2, None).events;
     events.sort_by_key(|event| event.boot_ns);
     RunResult::of(name, scenario, &events)
 }

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Metrics, View, WRITE_PAUSE, Zero, ZeroFrom, writes::waits};
+use super::{Metrics, View, WRITE_PAUSE, Zero, ZeroFrom, cut_ends, writes::waits};
 use netsplit_model::{
     accept::Accept,
     clock::BootInstant,
@@ -208,9 +208,7 @@ fn split_brain(ordered: &[&Event], zero: Zero, metrics: &Metrics) -> Measured {
 
 /// Returns when cuts were reverted. If a watchdog resets the host, that is the cluster's own reaction.
 fn reverts(ordered: &[&Event]) -> impl Iterator<Item = BootInstant> {
-    let taken =
-        |event: &&&Event| event.after::<Reverted>().is_some_and(|reverted| reverted.why != Reverted::RESET);
-    ordered.iter().filter(taken).map(|event| event.boot_ns)
+    cut_ends(ordered).filter(|(_, end)| end.why != Reverted::RESET).map(|(at, _)| at)
 }
 
 /// Returns whether a cut was reverted in this time.
@@ -384,6 +382,8 @@ mod tests {
         let outage = of(&hanging().reverted(30.0, "pg1").writing(31.0, 32.0)).outage;
         let why = "clients could write again only after the cut was reverted";
         assert_eq!(parts(&outage), (Some(30.8), true, why));
+        let slow = hanging().step(30.0, 1, "revert", "begin").writing(31.0, 32.0).reverted(32.0, "pg1");
+        assert_eq!(parts(&of(&slow).outage), (Some(30.8), true, why));
         let outage = of(&hanging()).outage;
         assert_eq!(parts(&outage), (Some(19.8), true, "clients still could not write when the run ended"));
         let outage = of(&hanging().writing(25.0, 26.0).reverted(30.0, "pg1")).outage;

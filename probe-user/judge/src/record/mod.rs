@@ -32,4 +32,4 @@ pub use view::View;
 pub(crate) use writes::longest_wait_before;
 pub use writes::{Outage, WRITE_PAUSE, outages};
 pub use zero::{Zero, ZeroFrom, hits, in_order, zero};
-pub(crate) use zero::{first_action, own_probes};
+pub(crate) use zero::{cut_ends, first_action, own_probes};

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use netsplit_model::{
     clock::BootInstant,
-    events::{EdgeProbe, Event, EventKind, HitSummary, Observation, StepMark},
+    events::{EdgeProbe, Event, EventKind, HitSummary, Observation, Reverted, StepMark},
 };
 
 /// The moment that a run counts its seconds from.
@@ -79,6 +79,21 @@ pub(crate) fn own_probes<'run>(ordered: &[&'run Event]) -> Vec<&'run EdgeProbe> 
 pub(crate) fn first_action(events: &[Event]) -> Option<BootInstant> {
     let actions = events.iter().filter_map(|event| event.after::<StepMark>()?.action.as_ref());
     actions.map(|action| action.began).min()
+}
+
+/// Returns the ends of cuts, each with the earliest moment at which packets can have passed again.
+///
+/// A node reports a revert when it has removed its programs. Packets pass before that, and other nodes may be quicker. So the moment of a
+/// revert is that at which the run began it.
+pub(crate) fn cut_ends<'run>(ordered: &[&'run Event]) -> impl Iterator<Item = (BootInstant, &'run Reverted)> {
+    let mut began = None;
+    ordered.iter().filter_map(move |event| {
+        if let Some(mark) = event.after::<StepMark>() {
+            began = mark.may_begin_a_revert().then_some(event.boot_ns);
+        }
+        let end = event.after::<Reverted>()?;
+        Some((began.filter(|_| end.why == Reverted::REVERT).unwrap_or(event.boot_ns), end))
+    })
 }
 
 /// Returns the counters in an event: those of a hit, or the last ones of a reverted cut.

@@ -37,6 +37,14 @@ impl StepMark {
 
     /// The name of the step at the end of a run in which netsplit undoes the scenario's actions.
     pub const UNDO: &str = "undo the scenario's actions";
+
+    /// The first word of a step that reverts cuts.
+    pub const REVERT: &str = "revert";
+
+    /// Returns whether a run can revert cuts right after this mark: in a step for that, or after its last step.
+    pub fn may_begin_a_revert(&self) -> bool {
+        self.what.starts_with(Self::REVERT) || self.what == Self::UNDO || self.phase == "end"
+    }
 }
 
 impl Payload for StepMark {

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     record::{
-        Metrics, Transition, View, Zero, before, first_action, in_order, metrics, setup, transitions, zero,
+        Metrics, Transition, View, Zero, before, cut_ends, first_action, in_order, metrics, setup,
+        transitions, zero,
     },
     scenario::{Expression, NotYetKnown, Scope},
 };
@@ -96,6 +97,12 @@ impl<'run> Evidence<'run> {
     /// Returns the seconds from the run's zero.
     pub fn seconds(&self, at: BootInstant) -> Option<f64> {
         self.zero.map(|zero| zero.seconds(at))
+    }
+
+    /// Returns from when on the cluster can have reacted to what happened at this moment. For the revert, that is its beginning.
+    pub(super) fn first_effect(&self, moment: BootInstant) -> BootInstant {
+        let began = cut_ends(&self.events).map(|(at, _)| at).max();
+        began.filter(|_| self.revert == Some(moment)).unwrap_or(moment)
     }
 
     /// Returns when a condition was first true at or after `from`: `from` itself if it was true then.

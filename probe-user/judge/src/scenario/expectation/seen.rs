@@ -60,7 +60,8 @@ fn throughout(
         Err(why) => return Evaluation::new(ExpectationVerdict::Error, format!("{what} throughout"), why),
     };
     let expected = format!("{what} {}", stretch.in_words(extent));
-    match stay(evidence, condition, nodes, extent) {
+    let to = evidence.first_effect(extent.to).max(extent.from);
+    match stay(evidence, condition, nodes, Extent { to, ..extent }) {
         Stay::NotSeen => not_seen(condition, nodes, expected, "was never seen"),
         Stay::SeenInPart => not_seen(condition, nodes, expected, "was not seen all the time"),
         Stay::Whole if !extent.missing.is_zero() => {

@@ -104,7 +104,7 @@ impl Window {
         moment: impl FnOnce(BootInstant) -> Option<BootInstant>,
     ) -> Evaluation {
         match self.bounds(what, evidence) {
-            Ok(bounds) => self.judge(what, evidence, bounds, moment(bounds.from)),
+            Ok(bounds) => self.judge(what, evidence, bounds, moment(evidence.first_effect(bounds.from))),
             Err(evaluation) => evaluation,
         }
     }

@@ -13,6 +13,7 @@ use super::{ActionStep, Expression, NodeCondition, When};
 use netsplit_model::{
     cluster::PatroniSetup,
     document::{Problem, Reported, Table, Value, not_a_name},
+    events::StepMark,
     policy::{Policy, Role, read_parts},
 };
 
@@ -50,8 +51,8 @@ impl Step {
             StepKind::Apply(step) => format!("apply {}", step.name),
             StepKind::Wait(span) => format!("wait {span}"),
             StepKind::Until(step) => format!("until {}, within {}", step.condition, step.within),
-            StepKind::Revert(None) => "revert".to_owned(),
-            StepKind::Revert(Some(name)) => format!("revert {name}"),
+            StepKind::Revert(None) => StepMark::REVERT.to_owned(),
+            StepKind::Revert(Some(name)) => format!("{} {name}", StepMark::REVERT),
             StepKind::Act(act) => act.in_words(),
         }
     }

@@ -33,6 +33,21 @@ fn table(story: &Story, rows: &[(&str, ExpectationVerdict, &str)]) {
 use ExpectationVerdict::{Error, Fail, Pass};
 
 #[test]
+fn the_cluster_can_react_before_a_revert_is_complete() {
+    let back = r#"that = "writes-back"; after = "revert"; within = "5s""#;
+    let stays = r#"that = "inside"; node = "pg1"; writable = true; throughout = true"#;
+    // During another step, only a lost agent reverts a cut.
+    for (step, phase, verdict) in
+        [("revert", "begin", Pass), ("wait 30s", "end", Pass), ("wait 30s", "begin", Fail)]
+    {
+        let cut = Story::healthy().writing(-8.0, 0.1).applied(0.0, "pg1").write(2.2, 2.0, "unknown");
+        let story = cut.step(30.0, 1, step, phase).writing(30.1, 40.0).reverted(30.5, "pg1");
+        let story = story.inside(30.2, "pg1", false, 1);
+        assert_eq!([back, stays].map(|expect| judge(expect, &story).verdict), [verdict; 2], "{step} {phase}");
+    }
+}
+
+#[test]
 fn a_failover() {
     table(
         &Story::failover(),

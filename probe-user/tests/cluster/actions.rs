@@ -1,54 +1,20 @@
 //! Tests the actions of a scenario on a real cluster, one after another.
 
-use netsplit_model::cluster::Timings;
-use std::{
-    fs,
-    ops::ControlFlow,
-    path::{Path, PathBuf},
-    process::{Command, Stdio},
-    thread,
-    time::{Duration, Instant},
-};
+use std::{path::Path, thread, time::Duration};
 
 use netsplit_judge::{
     record::ZeroFrom,
     scenario::ExpectationVerdict,
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_lab::{Lab, LabMachine, LabName, Options};
+use netsplit_lab::LabMachine;
 use netsplit_model::cluster::Inventory;
+use rustix::process::Signal;
 
-/// A fast lab for this process. It is removed at the end.
-struct Cluster(Lab, LabName);
-
-impl Cluster {
-    fn up() -> Self {
-        let name: LabName = format!("test-{}-act", std::process::id()).parse().unwrap();
-        let options = Options { name: name.clone(), timings: Timings::FAST, ..Options::default() };
-        let up = Lab::up(&options, &mut |_| ControlFlow::Continue(()));
-        Self(up.unwrap_or_else(|error| panic!("{error}")), name)
-    }
-
-    /// Returns the command `netsplit run` for a scenario.
-    fn command(&self, scenario: &Path, out: &Path) -> Command {
-        let mut run = Command::new(env!("CARGO_BIN_EXE_netsplit"));
-        run.arg("run").arg(scenario).arg("--cluster").arg(self.0.layout().inventory()).arg("--out").arg(out);
-        run
-    }
-
-    /// Runs a scenario, and returns the exit code and the result.
-    fn run(&self, scenario: &Path, out: &Path) -> (Option<i32>, RunResult) {
-        let output = self.command(scenario, out).output().unwrap();
-        let result = fs::read_to_string(out.join("result.json")).unwrap_or_else(|_| panic!("{output:?}"));
-        (output.status.code(), serde_json::from_str(&result).unwrap())
-    }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        let _ = Lab::remove(&self.1);
-    }
-}
+use crate::{
+    fixture::{TestLab, result, shipped, wait_for_words, write},
+    harness::{netsplit_command, signal},
+};
 
 /// No failover is expected. Patroni restarts the PostgreSQL that was killed, and the paused one continues.
 const SAME_LEADER: &str = r#"
@@ -310,7 +276,7 @@ node = "@any-replica"
 /// All tests share one lab, because making a lab takes longer than most of them.
 #[test]
 fn actions_on_a_real_cluster() {
-    let (cluster, folder) = (Cluster::up(), tempfile::tempdir().unwrap());
+    let (cluster, folder) = (TestLab::up("act"), tempfile::tempdir().unwrap());
     a_cluster_is_killed_paused_stopped_started_and_switched_over(&cluster, folder.path());
     patroni_is_asked_by_either_way_and_everything_is_put_back(&cluster, folder.path());
     what_an_interrupted_run_left_is_put_back(&cluster, folder.path());
@@ -319,14 +285,7 @@ fn actions_on_a_real_cluster() {
     what_cannot_be_put_back_stands_beside_the_verdict(folder.path());
 }
 
-/// Writes a scenario's file, and returns its path.
-fn write(folder: &Path, name: &str, text: &str) -> PathBuf {
-    let file = folder.join(name).with_extension("toml");
-    fs::write(&file, text).unwrap();
-    file
-}
-
-fn patroni_is_asked_by_either_way_and_everything_is_put_back(cluster: &Cluster, folder: &Path) {
+fn patroni_is_asked_by_either_way_and_everything_is_put_back(cluster: &TestLab, folder: &Path) {
     let (code, result) = cluster.run(&write(folder, "either", BY_EITHER_WAY), &folder.join("either"));
     assert_eq!((code, result.verdict), (Some(0), RunVerdict::Pass), "{result:#?}");
     let node = |step: usize| result.steps[step].action.as_ref().unwrap().node.clone().unwrap();
@@ -337,26 +296,23 @@ fn patroni_is_asked_by_either_way_and_everything_is_put_back(cluster: &Cluster, 
     }
 }
 
-fn a_switchover_through_the_dcs_counts(cluster: &Cluster, folder: &Path) {
+fn a_switchover_through_the_dcs_counts(cluster: &TestLab, folder: &Path) {
     let (code, result) = cluster.run(&write(folder, "dcs", THROUGH_THE_DCS), &folder.join("dcs"));
     assert_eq!((code, result.verdict), (Some(0), RunVerdict::Pass), "{result:#?}");
     let answer = result.steps[1].action.as_ref().unwrap().request.as_ref().unwrap();
     assert!(answer.status.is_none() && answer.new_leader.is_some(), "{answer:?}");
 }
 
-fn a_leader_without_time_to_start_is_replaced(cluster: &Cluster, folder: &Path) {
-    let mut edit = Command::new(env!("CARGO_BIN_EXE_netsplit"));
-    edit.args(["lab", "exec", "--name", &cluster.1.to_string(), "mon", "--", "patronictl", "edit-config"]);
-    assert!(edit.args(["--force", "--set", "primary_start_timeout=0"]).status().unwrap().success());
+fn a_leader_without_time_to_start_is_replaced(cluster: &TestLab, folder: &Path) {
+    cluster.patronictl(&["edit-config", "--force", "--set", "primary_start_timeout=0"]);
     // Each Patroni reads the new configuration in its next round.
     thread::sleep(Duration::from_secs(2));
-    let mut inventory = cluster.0.inventory().clone();
+    let mut inventory = cluster.inventory().clone();
     inventory.patroni.primary_start_timeout = Some(0);
     let (file, out) = (folder.join("no-time.toml"), folder.join("no-time"));
     inventory.save(&file).unwrap();
-    let row = Path::new(env!("CARGO_MANIFEST_DIR")).join("../policies/patroni-ha/primary-process-1.toml");
-    let mut run = Command::new(env!("CARGO_BIN_EXE_netsplit"));
-    run.arg("run").arg(row);
+    let mut run = netsplit_command();
+    run.arg("run").arg(shipped("patroni-ha/primary-process-1"));
     let output = run.arg("--cluster").arg(file).arg("--out").arg(out).output().unwrap();
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stdout));
 }
@@ -365,7 +321,7 @@ fn what_cannot_be_put_back_stands_beside_the_verdict(folder: &Path) {
     // Patroni no longer has the settings of the lab's own inventory.
     let (file, now) = (folder.join("inventory.toml"), Inventory::load(&folder.join("no-time.toml")).unwrap());
     Inventory { lab: None, ..now }.save(&file).unwrap();
-    let mut run = Command::new(env!("CARGO_BIN_EXE_netsplit"));
+    let mut run = netsplit_command();
     run.arg("run").arg(write(folder, "left", LEFT_STOPPED)).arg("--yes").arg("--cluster").arg(file);
     let output = run.arg("--out").arg(folder.join("left")).output().unwrap();
     let printed = String::from_utf8_lossy(&output.stdout);
@@ -374,23 +330,16 @@ fn what_cannot_be_put_back_stands_beside_the_verdict(folder: &Path) {
     assert!(last.starts_with("Left behind: ") && last.contains("systemctl restart patroni"), "{printed}");
 }
 
-fn what_an_interrupted_run_left_is_put_back(cluster: &Cluster, folder: &Path) {
-    let patronis = || LabMachine::POSTGRES.map(|host| cluster.0.pids(host).patroni);
+fn what_an_interrupted_run_left_is_put_back(cluster: &TestLab, folder: &Path) {
+    let patronis = || LabMachine::POSTGRES.map(|host| cluster.pids(host).patroni);
     let before = patronis();
     assert!(before.iter().all(Option::is_some), "{before:?}");
     let out = folder.join("interrupted");
-    let mut run = cluster.command(&write(folder, "interrupted", INTERRUPTED), &out);
-    let mut run = run.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-    let deadline = Instant::now() + Duration::from_mins(2);
-    while !fs::read_to_string(out.join("events.jsonl")).unwrap_or_default().contains("\"wait 300s\"") {
-        assert!(Instant::now() < deadline && run.try_wait().unwrap().is_none(), "it never waits");
-        thread::sleep(Duration::from_millis(100));
-    }
-    let pid = rustix::process::Pid::from_child(&run);
-    rustix::process::kill_process(pid, rustix::process::Signal::INT).unwrap();
+    let mut run = cluster.start(&write(folder, "interrupted", INTERRUPTED), &out);
+    wait_for_words(&out.join("events.jsonl"), "\"wait 300s\"", Duration::from_mins(2));
+    signal(run.id(), Signal::INT);
     assert_eq!(run.wait().unwrap().code(), Some(130));
-    let text = fs::read_to_string(out.join("result.json")).unwrap();
-    let result: RunResult = serde_json::from_str(&text).unwrap();
+    let result: RunResult = result(&out);
     let back = result.steps.last().unwrap().action.as_ref().unwrap().outcome.clone().unwrap();
     for words in ["goes on", "is started again", "maintenance mode is off again"] {
         assert!(back.contains(words), "{back}");
@@ -400,13 +349,11 @@ fn what_an_interrupted_run_left_is_put_back(cluster: &Cluster, folder: &Path) {
     assert_eq!(before.iter().zip(&after).filter(|(before, after)| before != after).count(), 1);
 }
 
-fn a_cluster_is_killed_paused_stopped_started_and_switched_over(cluster: &Cluster, folder: &Path) {
+fn a_cluster_is_killed_paused_stopped_started_and_switched_over(cluster: &TestLab, folder: &Path) {
     let run = |name: &str, text: &str| cluster.run(&write(folder, name, text), &folder.join(name));
 
-    let scenario =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../policies/patroni-ha/primary-process-4.toml");
     // This scenario runs first, while every replica certainly streams, because it fails if acknowledged writes are lost.
-    let (code, failover) = cluster.run(&scenario, &folder.join("failover"));
+    let (code, failover) = cluster.run(&shipped("patroni-ha/primary-process-4"), &folder.join("failover"));
     assert_eq!((code, failover.verdict), (Some(0), RunVerdict::Pass), "{failover:#?}");
 
     let (code, same) = run("same", SAME_LEADER);

@@ -3,19 +3,21 @@
 
 use std::{
     fs,
-    path::Path,
-    process::{Child, Command, Stdio},
-    thread,
-    time::{Duration, Instant},
+    process::{Child, Stdio},
+    time::Duration,
 };
 
 use netsplit_judge::{
     compare::{Comparison, JOURNAL, Reading},
     verdict::RunResult,
 };
-use netsplit_lab::{Lab, LabName, Layout};
 use netsplit_model::cluster::LocalConnection;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
+
+use crate::{
+    fixture::{Name, report, result, wait_for_words},
+    harness::{netsplit_command, signal},
+};
 
 /// A cut of the REST API that is too short for Patroni to react to, so the test is quick. It is known what a client meets
 /// during the cut.
@@ -40,7 +42,7 @@ that = "leader-unchanged"
 /// A comparison and its labs. The labs are removed at the end, even if the test fails.
 struct Bench {
     folder: tempfile::TempDir,
-    name: String,
+    name: Name,
     labs: u32,
 }
 
@@ -48,14 +50,14 @@ impl Bench {
     fn new(what: &str, labs: u32) -> Self {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("moment.toml"), SCENARIO).unwrap();
-        Self { folder, name: format!("cmp{}-{what}", std::process::id()), labs }
+        Self { folder, name: Name::new(&format!("cmp-{what}")), labs }
     }
 
     fn compare(&self, vary: &str, more: &[&str]) -> Child {
-        Command::new(env!("CARGO_BIN_EXE_netsplit"))
+        netsplit_command()
             .arg("compare")
             .arg(self.folder.path().join("moment.toml"))
-            .args(["--vary", vary, "--lab", "fast", "--name", &self.name, "--out"])
+            .args(["--vary", vary, "--lab", "fast", "--name", self.name.0.as_str(), "--out"])
             .arg(self.out())
             .args(["--labs", &self.labs.to_string()])
             .args(more)
@@ -68,23 +70,6 @@ impl Bench {
     fn out(&self) -> std::path::PathBuf {
         self.folder.path().join("out")
     }
-
-    /// Returns the names of all labs that the comparison may make.
-    fn names(&self) -> impl Iterator<Item = LabName> {
-        let kinds = ["", "-tcp", "-socket"];
-        let names = move |worker| kinds.map(|kind| format!("{}-{worker}{kind}", self.name));
-        (1..=self.labs).flat_map(names).map(|name| name.parse().unwrap())
-    }
-}
-
-impl Drop for Bench {
-    fn drop(&mut self) {
-        self.names().for_each(|name| drop(Lab::remove(&name)));
-    }
-}
-
-fn result(directory: &Path) -> Comparison {
-    serde_json::from_str(&fs::read_to_string(directory.join("result.json")).unwrap()).unwrap()
 }
 
 #[test]
@@ -94,7 +79,7 @@ fn two_labs_side_by_side_tell_a_drop_from_a_reset() {
         bench.compare("action=drop,reset", &["--repeat", "2", "--seed", "1"]).wait_with_output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(0), "{said}");
-    let comparison = result(&bench.out());
+    let comparison: Comparison = result(&bench.out());
     assert_eq!(comparison.counted(), (4, 4), "{said}");
     let seconds = |cell: usize, measure: &str| match comparison.cells[cell].runs[0].readings[measure] {
         Reading::Number(seconds) => seconds,
@@ -114,14 +99,12 @@ fn two_labs_side_by_side_tell_a_drop_from_a_reset() {
     for file in ["result.json", "report.html", "report.md", "runs.csv", "summary.csv"] {
         fs::remove_file(bench.out().join(file)).unwrap();
     }
-    let again = Command::new(env!("CARGO_BIN_EXE_netsplit")).arg("report").arg(bench.out()).output().unwrap();
+    let again = report(&bench.out());
     assert_eq!(again.status.code(), Some(0));
-    assert_eq!(result(&bench.out()), comparison);
+    assert_eq!(result::<Comparison>(&bench.out()), comparison);
     assert_eq!(fs::read_to_string(bench.out().join("report.html")).unwrap(), page);
     assert!(String::from_utf8_lossy(&again.stdout).contains("REST API timed out"));
-    for name in bench.names() {
-        assert!(!Layout::of(&name).root().exists(), "the lab {name} stays");
-    }
+    assert_eq!(bench.name.labs(), [], "labs stay");
 }
 
 #[test]
@@ -130,43 +113,33 @@ fn a_field_of_the_lab_is_varied_by_labs_that_differ_in_it() {
     let output = bench.compare("local=tcp,socket", &["--repeat", "1"]).wait_with_output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(0), "{said}");
-    let comparison = result(&bench.out());
+    let comparison: Comparison = result(&bench.out());
     assert_eq!(comparison.counted(), (2, 2), "{said}");
     let asked = comparison.cells.iter().map(|cell| {
         let run = &cell.runs[0];
-        let text = fs::read_to_string(bench.out().join(&run.directory).join("result.json")).unwrap();
-        let result: RunResult = serde_json::from_str(&text).unwrap();
+        let result: RunResult = result(&bench.out().join(&run.directory));
         let local = result.environment.and_then(|environment| environment.lab).map(|lab| lab.local);
         (cell.levels[0].clone(), run.lab.clone(), local)
     });
-    let lab = |kind: &str| format!("{}-1-{kind}", bench.name);
+    let lab = |kind: &str| format!("{}-1-{kind}", bench.name.0);
     let wanted = [
         ("tcp".to_owned(), lab("tcp"), Some(LocalConnection::Tcp)),
         ("socket".to_owned(), lab("socket"), Some(LocalConnection::Socket)),
     ];
     assert_eq!(asked.collect::<Vec<_>>(), wanted, "{said}");
     assert_eq!(comparison.environments.len(), 2, "two kinds of clusters");
-    for name in bench.names() {
-        assert!(!Layout::of(&name).root().exists(), "the lab {name} stays");
-    }
+    assert_eq!(bench.name.labs(), [], "labs stay");
 }
 
 #[test]
 fn an_interrupt_reverts_reports_and_removes_the_labs() {
     let bench = Bench::new("int", 1);
     let child = bench.compare("action=drop,reset", &["--repeat", "50"]);
-    let begun = Instant::now();
-    let ran = || fs::read_to_string(bench.out().join(JOURNAL)).is_ok_and(|text| text.contains("\"ran\""));
-    while !ran() {
-        assert!(begun.elapsed() < Duration::from_mins(3), "no run within three minutes");
-        thread::sleep(Duration::from_millis(100));
-    }
-    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+    wait_for_words(&bench.out().join(JOURNAL), "\"ran\"", Duration::from_mins(3));
+    signal(child.id(), Signal::INT);
     let output = child.wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(130), "{}", String::from_utf8_lossy(&output.stderr));
-    let comparison = result(&bench.out());
+    let comparison: Comparison = result(&bench.out());
     assert!(comparison.interrupted && comparison.counted().0 >= 1);
-    for name in bench.names() {
-        assert!(!Layout::of(&name).root().exists(), "the lab {name} stays");
-    }
+    assert_eq!(bench.name.labs(), [], "labs stay");
 }

@@ -14,6 +14,7 @@ mod terminal;
 mod actions;
 mod compare;
 mod containers;
+mod fixture;
 mod hosts;
 mod hunt;
 mod lab;

@@ -4,11 +4,9 @@
 
 #![expect(clippy::print_stderr, reason = "the figures are what a person runs this for")]
 
-use netsplit_model::cluster::Timings;
 use std::{
     collections::{BTreeMap, HashSet},
     fs,
-    ops::ControlFlow,
     os::unix::fs::MetadataExt,
     sync::{
         Arc, Mutex,
@@ -20,9 +18,11 @@ use std::{
 
 use netsplit_agent::{host::within, observe::Watch};
 use netsplit_judge::recorder::Recorder;
-use netsplit_lab::{Lab, LabName, Options};
+use netsplit_lab::Lab;
 use netsplit_model::{agent::Watching, cluster::Inventory};
 use tokio_postgres::NoTls;
+
+use crate::fixture::TestLab;
 
 const WINDOW: Duration = Duration::from_secs(6);
 const ROUNDS: u8 = 5;
@@ -33,47 +33,27 @@ const PACE: Duration = Duration::from_millis(20);
 /// The ticks per second in `/proc/PID/stat` (`USER_HZ`). They are 100 on every architecture that netsplit runs on.
 const TICKS: f64 = 100.0;
 
-struct OwnLab(Lab, LabName);
-
-impl OwnLab {
-    fn up() -> Self {
-        let name: LabName = "observer-cost".parse().unwrap();
-        Lab::remove(&name).unwrap();
-        let options = Options { name: name.clone(), timings: Timings::FAST, ..Options::default() };
-        Self(Lab::up(&options, &mut |_| ControlFlow::Continue(())).unwrap(), name)
-    }
-
-    /// Returns the CPU seconds of all processes on the lab's machines, by program. Child processes that have ended are
-    /// included.
-    fn cpu(&self) -> Cpu {
-        let id = |path: &str| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
-        let targets = self.0.layout().targets();
-        let lab: HashSet<_> =
-            targets.iter().filter_map(|target| id(target.namespace_path().to_str().unwrap())).collect();
-        let processes =
-            fs::read_dir("/proc").unwrap().flatten().filter_map(|entry| -> Option<(String, f64)> {
-                let folder = entry.path();
-                let folder = folder.to_str()?;
-                lab.contains(&id(&format!("{folder}/ns/net"))?).then_some(())?;
-                let stat = fs::read_to_string(format!("{folder}/stat")).ok()?;
-                // `fields` begins with the third field of the file. `utime`, `stime`, `cutime` and `cstime` are the 14th to the
-                // 17th.
-                let (name, fields) = stat.rsplit_once(')')?;
-                let fields: Vec<&str> = fields.split_whitespace().collect();
-                let ticks =
-                    fields[11..15].iter().map(|ticks| ticks.parse::<f64>().ok()).sum::<Option<f64>>()?;
-                Some((name.split_once('(')?.1.to_owned(), ticks / TICKS))
-            });
-        let mut cpu = Cpu::new();
-        processes.for_each(|(name, seconds)| *cpu.entry(name).or_default() += seconds);
-        cpu
-    }
-}
-
-impl Drop for OwnLab {
-    fn drop(&mut self) {
-        let _ = Lab::remove(&self.1);
-    }
+/// Returns the CPU seconds of all processes on the lab's machines, by program. Child processes that have ended are included.
+fn cpu(lab: &Lab) -> Cpu {
+    let id = |path: &str| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+    let targets = lab.layout().targets();
+    let lab: HashSet<_> =
+        targets.iter().filter_map(|target| id(target.namespace_path().to_str().unwrap())).collect();
+    let processes = fs::read_dir("/proc").unwrap().flatten().filter_map(|entry| -> Option<(String, f64)> {
+        let folder = entry.path();
+        let folder = folder.to_str()?;
+        lab.contains(&id(&format!("{folder}/ns/net"))?).then_some(())?;
+        let stat = fs::read_to_string(format!("{folder}/stat")).ok()?;
+        // `fields` begins with the third field of the file. `utime`, `stime`, `cutime` and `cstime` are the 14th to the
+        // 17th.
+        let (name, fields) = stat.rsplit_once(')')?;
+        let fields: Vec<&str> = fields.split_whitespace().collect();
+        let ticks = fields[11..15].iter().map(|ticks| ticks.parse::<f64>().ok()).sum::<Option<f64>>()?;
+        Some((name.split_once('(')?.1.to_owned(), ticks / TICKS))
+    });
+    let mut cpu = Cpu::new();
+    processes.for_each(|(name, seconds)| *cpu.entry(name).or_default() += seconds);
+    cpu
 }
 
 /// CPU by program.
@@ -118,10 +98,10 @@ struct Measured {
 }
 
 impl Measured {
-    fn window(&mut self, lab: &OwnLab, writes: &Writes) {
-        let (began, before) = (Instant::now(), lab.cpu());
+    fn window(&mut self, lab: &Lab, writes: &Writes) {
+        let (began, before) = (Instant::now(), cpu(lab));
         thread::sleep(WINDOW);
-        let (ended, after) = (Instant::now(), lab.cpu());
+        let (ended, after) = (Instant::now(), cpu(lab));
         let seconds = (ended - began).as_secs_f64();
         let writes = writes.lock().unwrap();
         let inside = writes.iter().filter(|(at, _)| (began..ended).contains(at)).map(|(_, took)| *took);
@@ -163,8 +143,8 @@ fn median(values: &[f64]) -> f64 {
 
 #[test]
 fn observers_cost_a_cluster_next_to_nothing() {
-    let lab = OwnLab::up();
-    let inventory = lab.0.inventory().clone();
+    let lab = TestLab::up("cost");
+    let inventory = lab.inventory().clone();
     let (writes, end) = (Writes::default(), Arc::new(AtomicBool::new(false)));
     let at_work = {
         let (inventory, writes, end) = (inventory.clone(), Arc::clone(&writes), Arc::clone(&end));

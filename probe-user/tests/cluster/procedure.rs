@@ -1,8 +1,8 @@
 //! Tests that every row of the procedure that netsplit ships passes.
 
-use std::{fs, io::ErrorKind, path::Path, process::Command};
+use std::{fs, io::ErrorKind, path::Path};
 
-use netsplit_lab::{Lab, list};
+use crate::{fixture::Name, harness::netsplit_command};
 
 /// The number of clusters on which the rows run side by side.
 const LABS: u8 = 3;
@@ -15,16 +15,12 @@ fn every_row_passes() {
     if let Err(error) = fs::remove_dir_all(&reports) {
         assert_eq!(error.kind(), ErrorKind::NotFound, "{}: {error}", reports.display());
     }
-    let lab = format!("test-{}-all", std::process::id());
-    let status = Command::new(env!("CARGO_BIN_EXE_netsplit"))
+    let lab = Name::new("all");
+    let status = netsplit_command()
         .arg("run")
         .arg(project.join("policies/patroni-ha"))
-        .args(["--lab", "fast", "--labs", &LABS.to_string(), "--name", &lab, "--out"])
+        .args(["--lab", "fast", "--labs", &LABS.to_string(), "--name", lab.0.as_str(), "--out"])
         .arg(&reports)
         .status();
-    // If netsplit was killed, its labs are left. Their names begin with this one.
-    for left in list().iter().filter(|left| left.as_str().starts_with(&lab)) {
-        let _ = Lab::remove(left);
-    }
     assert!(status.unwrap().success(), "the reports are in {}", reports.display());
 }

@@ -3,17 +3,18 @@
 
 use std::{
     fs,
-    path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
-    thread,
-    time::{Duration, Instant},
+    path::PathBuf,
+    process::{Child, Stdio},
+    time::Duration,
 };
 
 use netsplit_judge::suite::{JOURNAL, SuiteJournalEntry, SuiteResult, SuiteVerdict, read_journal};
-use netsplit_lab::LabName;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 
-use crate::scenario::report;
+use crate::{
+    fixture::{Name, report, result, wait_for_words, write},
+    harness::{netsplit_command, signal},
+};
 
 const QUIET: &str = r#"
 title = "A moment of ordinary life"
@@ -67,7 +68,7 @@ scenarios = ["long", "late"]
 /// A folder with scenarios, and a lab for this process. The lab is removed at the end.
 struct Bench {
     folder: tempfile::TempDir,
-    lab: LabName,
+    lab: Name,
 }
 
 impl Bench {
@@ -75,8 +76,8 @@ impl Bench {
         let folder = tempfile::tempdir().unwrap();
         let files = folder.path().join("scenarios");
         fs::create_dir(&files).unwrap();
-        let lab: LabName = format!("test-{}-{what}", std::process::id()).parse().unwrap();
-        let pid_file = netsplit_lab::Layout::of(&lab).pid_file(netsplit_lab::LabMachine::Pg2, "patroni");
+        let lab = Name::new(what);
+        let pid_file = netsplit_lab::Layout::of(&lab.0).pid_file(netsplit_lab::LabMachine::Pg2, "patroni");
         for (name, text) in [
             ("suite", SUITE),
             ("quiet", QUIET),
@@ -85,8 +86,7 @@ impl Bench {
             ("long", LONG),
             ("late", QUIET),
         ] {
-            let text = text.replace("PID_FILE", &pid_file.display().to_string());
-            fs::write(files.join(name).with_extension("toml"), text).unwrap();
+            write(&files, name, &text.replace("PID_FILE", &pid_file.display().to_string()));
         }
         Self { folder, lab }
     }
@@ -97,10 +97,10 @@ impl Bench {
 
     /// Starts `netsplit run` for the folder, on a lab that netsplit makes for it.
     fn run(&self, more: &[&str]) -> Child {
-        Command::new(env!("CARGO_BIN_EXE_netsplit"))
+        netsplit_command()
             .arg("run")
             .arg(self.folder.path().join("scenarios"))
-            .args(["--lab", "fast", "--name", self.lab.as_str(), "--out"])
+            .args(["--lab", "fast", "--name", self.lab.0.as_str(), "--out"])
             .arg(self.out())
             .args(more)
             .stdout(Stdio::piped())
@@ -110,16 +110,6 @@ impl Bench {
     }
 }
 
-impl Drop for Bench {
-    fn drop(&mut self) {
-        let _ = netsplit_lab::Lab::remove(&self.lab);
-    }
-}
-
-fn result(out: &Path) -> SuiteResult {
-    serde_json::from_str(&fs::read_to_string(out.join("result.json")).unwrap()).unwrap()
-}
-
 #[test]
 fn a_lab_is_repaired_after_a_scenario_and_the_repair_is_reported() {
     let bench = Bench::new("suite");
@@ -127,9 +117,9 @@ fn a_lab_is_repaired_after_a_scenario_and_the_repair_is_reported() {
     let (table, talk) =
         (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap());
     assert_eq!(output.status.code(), Some(1), "{talk}{table}");
-    assert!(!netsplit_lab::list().contains(&bench.lab), "the lab is still up");
+    assert_eq!(bench.lab.labs(), [], "the lab stays");
 
-    let suite = result(&bench.out());
+    let suite: SuiteResult = result(&bench.out());
     assert_eq!(suite.verdict, SuiteVerdict::Fail, "{talk}");
     assert_eq!(
         (suite.totals.scenarios, suite.totals.passed, suite.totals.failed),
@@ -148,7 +138,7 @@ fn a_lab_is_repaired_after_a_scenario_and_the_repair_is_reported() {
             .unwrap()
             .runs
             .iter()
-            .all(|run| run.lab.as_deref() == Some(bench.lab.as_str()))
+            .all(|run| run.lab.as_deref() == Some(bench.lab.0.as_str()))
     );
 
     // The parts of the time add up to the whole. Hardly any of it is netsplit's own work.
@@ -170,7 +160,7 @@ fn a_lab_is_repaired_after_a_scenario_and_the_repair_is_reported() {
     fs::remove_file(bench.out().join("result.json")).unwrap();
     fs::remove_file(bench.out().join("quiet/result.json")).unwrap();
     assert_eq!(report(&bench.out()).status.code(), Some(1));
-    assert_eq!(result(&bench.out()), suite);
+    assert_eq!(result::<SuiteResult>(&bench.out()), suite);
     assert!(bench.out().join("quiet/result.json").exists());
 }
 
@@ -178,21 +168,17 @@ fn a_lab_is_repaired_after_a_scenario_and_the_repair_is_reported() {
 fn an_interrupted_suite_reports_what_it_has_and_leaves_no_lab() {
     let bench = Bench::new("stop");
     let run = bench.run(&["--only", "quiet,fails,l*"]);
-    let (deadline, out) = (Instant::now() + Duration::from_mins(3), bench.out());
-    while !fs::read_to_string(out.join("long/events.jsonl")).unwrap_or_default().contains("wait 10m") {
-        assert!(Instant::now() < deadline, "it never came to the long one");
-        thread::sleep(Duration::from_millis(100));
-    }
+    let out = bench.out();
+    wait_for_words(&out.join("long/events.jsonl"), "wait 10m", Duration::from_mins(3));
     // An impatient person presses Ctrl-C twice.
-    let pid = Pid::from_child(&run);
-    kill_process(pid, Signal::INT).unwrap();
-    kill_process(pid, Signal::INT).unwrap();
+    signal(run.id(), Signal::INT);
+    signal(run.id(), Signal::INT);
     let output = run.wait_with_output().unwrap();
     let table = String::from_utf8(output.stdout).unwrap();
     assert_eq!(output.status.code(), Some(130), "{table}");
-    assert!(!netsplit_lab::list().contains(&bench.lab), "the lab is still up");
+    assert_eq!(bench.lab.labs(), [], "the lab stays");
 
-    let suite = result(&out);
+    let suite: SuiteResult = result(&out);
     let verdict = |id: &str| suite.scenario(id).unwrap().verdict;
     assert_eq!(suite.verdict, SuiteVerdict::Interrupted);
     assert_eq!((verdict("quiet"), verdict("fails")), (SuiteVerdict::Pass, SuiteVerdict::Fail));

@@ -1,22 +1,19 @@
 //! Tests `netsplit watch` on a real cluster, on a terminal and in pipes at the same time. Packets are cut, and then the whole
 //! lab is removed and made again.
 
-use netsplit_model::cluster::Timings;
 use std::{
     io::{BufRead, BufReader},
-    ops::ControlFlow,
     process::{Child, ChildStdout, Command, Stdio},
     time::Duration,
 };
 
 use crate::{
+    fixture::TestLab,
     harness::{netsplit, netsplit_command},
-    observe::own_lab::OwnLab,
     terminal::Terminal,
 };
-use netsplit_lab::{Lab, Options};
 
-const NAME: &str = "watch-live";
+const NAME: &str = "watch";
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -68,8 +65,8 @@ fn seconds_left(text: &str) -> Option<u64> {
 
 #[test]
 fn a_cluster_is_shown_while_it_is_cut() {
-    let lab = OwnLab::up(NAME);
-    let inventory = lab.lab().layout().inventory().display().to_string();
+    let lab = TestLab::up(NAME);
+    let inventory = lab.layout().inventory().display().to_string();
     let mut terminal = Terminal::start(watch(&inventory, &[]), (80, 24));
     let mut plain = Piped::start(watch(&inventory, &[]));
     let mut json = Piped::start(watch(&inventory, &["--format", "json"]));
@@ -81,7 +78,7 @@ fn a_cluster_is_shown_while_it_is_cut() {
     });
     let leader = text.lines().find_map(|line| line.strip_prefix("Leader: ")).unwrap();
     let leader = leader.split_whitespace().next().unwrap().to_owned();
-    for node in lab.lab().inventory().names() {
+    for node in lab.inventory().names() {
         let names_it = |line: &&str| line.split_whitespace().find(|word| *word != "★") == Some(node);
         let row = text.lines().find(names_it);
         let row = row.unwrap_or_else(|| panic!("no row of {node}\n{text}"));
@@ -135,14 +132,12 @@ fn cut_and_revert(terminal: &Terminal, inventory: &str, leader: &str, [plain, js
 }
 
 /// The new lab has the same names as the old one, but other network namespaces.
-fn the_lab_goes_and_comes_back(terminal: &Terminal, lab: OwnLab, leader: &str) {
-    let options = Options { name: NAME.parse().unwrap(), timings: Timings::FAST, ..Options::default() };
+fn the_lab_goes_and_comes_back(terminal: &Terminal, lab: TestLab, leader: &str) {
     drop(lab);
     let text = terminal.wait_for("no cluster", PATIENCE, |text| text.contains("NO CLUSTER"));
     assert!(text.contains(leader), "what was seen last stays\n{text}");
-    let lab = Lab::up(&options, &mut |_| ControlFlow::Continue(())).unwrap();
+    let _lab = TestLab::up(NAME);
     terminal.wait_for("the new cluster", PATIENCE, |text| {
         text.contains("Healthy") && text.contains("key lives") && text.contains("etcd answers")
     });
-    lab.down().unwrap();
 }

@@ -17,7 +17,10 @@ use rustix::{
     thread::{UnshareFlags, unshare_unsafe},
 };
 
-use crate::lab::name::{Name, poll_until};
+use crate::{
+    fixture::{Name, poll_until},
+    harness::signal,
+};
 
 /// A virtual environment whose Patroni does not work.
 struct BrokenPatroni(PathBuf);
@@ -91,8 +94,7 @@ fn an_interrupted_start_cleans_up() {
     let mut up = name.netsplit("up").stderr(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
     let patroni = Layout::of(&name.0).pid_file(LabMachine::Pg3, "patroni");
     poll_until("Patroni is started", || patroni.exists());
-    let pid = rustix::process::Pid::from_child(&up);
-    rustix::process::kill_process(pid, Signal::TERM).unwrap();
+    signal(up.id(), Signal::TERM);
     assert_eq!(up.wait().unwrap().code(), Some(130));
     name.assert_gone();
     assert!(!Layout::of(&name.0).failed().exists(), "nothing went wrong, so there is nothing to read");

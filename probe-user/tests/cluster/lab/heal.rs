@@ -10,7 +10,7 @@ use netsplit_lab::{EtcdMembers, Lab, LabError, LabMachine, Options};
 use netsplit_model::cluster::LocalConnection;
 use rustix::process::Signal;
 
-use crate::lab::name::{Name, poll_until};
+use crate::fixture::{Name, poll_until};
 
 const PATIENCE: Duration = Duration::from_secs(90);
 

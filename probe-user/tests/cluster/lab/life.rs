@@ -10,7 +10,7 @@ use netsplit_lab::{Lab, LabMachine};
 use netsplit_model::cluster::Inventory;
 use rustix::process::Signal;
 
-use crate::lab::name::{Name, datapaths_of, patroni_comes_from, poll_until};
+use crate::fixture::{Name, datapaths_of, patroni_comes_from, poll_until};
 
 #[test]
 fn a_lab_is_healthy_can_be_looked_into_and_leaves_nothing() {

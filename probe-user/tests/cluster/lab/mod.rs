@@ -3,6 +3,5 @@
 mod half;
 mod heal;
 mod life;
-pub(crate) mod name;
 mod two;
 mod versions;

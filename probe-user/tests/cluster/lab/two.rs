@@ -12,7 +12,7 @@ use netsplit_judge::verdict::{RunResult, RunVerdict};
 use netsplit_lab::{EtcdMembers, Lab, LabMachine, Options, Pids, Settings};
 use netsplit_model::cluster::LocalConnection;
 
-use crate::lab::name::{Name, patroni_comes_from, poll_until};
+use crate::fixture::{Name, patroni_comes_from, poll_until};
 
 #[test]
 fn two_labs_live_side_by_side_one_over_the_socket_with_three_etcds() {

@@ -4,23 +4,22 @@ use std::{fs, os::unix::fs::symlink, path::Path};
 
 use netsplit_lab::{Lab, LabError, LabMachine, Layout, Options};
 
-use crate::lab::name::{Name, poll_until};
+use crate::fixture::{Name, TestLab, poll_until};
 
 /// The version of Debian 12. It lists a streaming replica as `running`, and calls the primary a `master`.
 const OLD: &str = "3.0.2";
 
 #[test]
 fn an_old_patroni_comes_up_healthy_and_switches_over() {
-    let name = Name::new("old");
-    let lab = name.up(&Options { patroni: OLD.to_owned(), ..name.fast() });
+    let lab = TestLab::with("old", |fast| Options { patroni: OLD.to_owned(), ..fast });
     let status = lab.status().unwrap();
     assert!(status.healthy && status.patroni == OLD, "{status:?}");
-    let table = String::from_utf8(name.netsplit("status").output().unwrap().stdout).unwrap();
+    let table = String::from_utf8(lab.name.netsplit("status").output().unwrap().stdout).unwrap();
     assert!(table.contains("Patroni 3.0.2"), "{table}");
 
-    let said = String::from_utf8(name.exec("mon", &["patronictl", "version"]).stdout).unwrap();
+    let said = lab.patronictl(&["version"]);
     assert_eq!(said, "patronictl version 3.0.2\n");
-    let configuration = String::from_utf8(name.exec("mon", &["patronictl", "show-config"]).stdout).unwrap();
+    let configuration = lab.patronictl(&["show-config"]);
     assert!(
         configuration.contains("loop_wait: 1\n") && !configuration.contains("retry_interval"),
         "{configuration}"
@@ -28,16 +27,15 @@ fn an_old_patroni_comes_up_healthy_and_switches_over() {
 
     let leader = status.leader.unwrap();
     let next = LabMachine::POSTGRES.map(LabMachine::name).into_iter().find(|node| *node != leader).unwrap();
-    let switch = ["patronictl", "switchover", "--leader", &leader, "--candidate", next, "--force"];
-    let switched = name.exec("mon", &switch);
-    assert!(String::from_utf8_lossy(&switched.stdout).contains("Successfully switched over"), "{switched:?}");
+    let switched = lab.patronictl(&["switchover", "--leader", &leader, "--candidate", next, "--force"]);
+    assert!(switched.contains("Successfully switched over"), "{switched}");
     poll_until("the new leader is followed", || {
         let status = lab.status().unwrap();
         status.healthy && status.leader.as_deref() == Some(next)
     });
 
     // netsplit sees and ends maintenance mode as with a new version.
-    assert!(name.exec("mon", &["patronictl", "pause", "--wait"]).status.success());
+    lab.patronictl(&["pause", "--wait"]);
     assert!(lab.status().unwrap().paused);
     let healed = lab.heal(std::time::Duration::from_mins(1), &|| false).unwrap();
     assert_eq!(healed.repaired, ["ended maintenance mode"]);

@@ -22,14 +22,12 @@ use netsplit_model::{
 };
 use rustix::process::Signal;
 
-use super::{
-    holder,
-    own_lab::{OwnLab, RecordedEvents},
-};
+use super::{holder, recorded::RecordedEvents};
+use crate::fixture::TestLab;
 
 /// A cluster and its record, to compare with `patronictl`.
 struct ListedCluster {
-    lab: OwnLab,
+    lab: TestLab,
     seen: RecordedEvents,
 }
 
@@ -51,7 +49,7 @@ impl ListedCluster {
     /// Returns the list that `patronictl` prints now. This reads the table for people, because only that one shows maintenance
     /// mode.
     fn patronictl_list(&self) -> ClusterView {
-        let printed = self.lab.run(LabMachine::Mon, &["patronictl", "list"]);
+        let printed = self.lab.patronictl(&["list"]);
         let rows = printed.lines().filter(|line| line.starts_with('|'));
         let mut rows = rows.map(|row| row.split('|').map(str::trim).collect::<Vec<_>>());
         let columns = rows.next().unwrap();
@@ -89,7 +87,7 @@ impl ListedCluster {
             stream.write_all(b"OPTIONS /primary HTTP/1.0\r\n\r\n").unwrap();
             rustix::net::sockopt::set_socket_linger(&stream, Some(Duration::ZERO)).unwrap();
         };
-        within(&self.lab.lab().layout().target(LabMachine::Mon), asking).unwrap();
+        within(&self.lab.layout().target(LabMachine::Mon), asking).unwrap();
     }
 
     fn leader(&self) -> String {
@@ -137,21 +135,21 @@ fn whole(list: &ClusterView, leader: &str, well: &str) -> bool {
 
 #[test]
 fn the_record_agrees_with_patronictl_list() {
-    read_and_recorded("observe-list", Options::PATRONI, "streaming", None);
+    read_and_recorded("list-new", Options::PATRONI, "streaming", None);
 }
 
 /// An old Patroni lists a streaming standby as `running`. When a client leaves before the answer, it writes a traceback to its
 /// log.
 #[test]
 fn the_record_agrees_with_an_old_patronictl_list() {
-    read_and_recorded("observe-list-old", "3.0.2", "running", Some(TransitionKind::BenignTraceback));
+    read_and_recorded("list-old", "3.0.2", "running", Some(TransitionKind::BenignTraceback));
 }
 
 /// `well` is the state of a healthy standby. `abandoned` is the transition that follows from a request whose client has left.
 fn read_and_recorded(name: &str, patroni: &str, well: &str, abandoned: Option<TransitionKind>) {
     let whole = |list: &ClusterView, leader: &str| whole(list, leader, well);
-    let lab = OwnLab::of(name, patroni);
-    let inventory = lab.lab().inventory().clone();
+    let lab = TestLab::with(name, |fast| Options { patroni: patroni.to_owned(), ..fast });
+    let inventory = lab.inventory().clone();
     let dir = tempfile::tempdir().unwrap();
     let recorder = Recorder::create(dir.path()).unwrap();
     let logs = || {
@@ -176,19 +174,16 @@ fn read_and_recorded(name: &str, patroni: &str, well: &str, abandoned: Option<Tr
     listed.agrees("a replica's Patroni is stopped", |list| state(list, stopped) == "stopped");
     listed.stream_from(&leader, &[other]);
     listed.agrees("its key is gone", |list| state(list, stopped) == "absent");
-    listed.lab.lab().start_patroni(LabMachine::named(stopped).unwrap()).unwrap();
+    listed.lab.start_patroni(LabMachine::named(stopped).unwrap()).unwrap();
     listed.agrees("it is back", |list| whole(list, &leader));
     listed.stream_from(&leader, &[stopped, other]);
 
-    listed.lab.run(LabMachine::Mon, &["patronictl", "pause", "--wait"]);
+    listed.lab.patronictl(&["pause", "--wait"]);
     listed.agrees("maintenance mode", |list| list.paused && list.members.len() == 3);
-    listed.lab.run(LabMachine::Mon, &["patronictl", "resume", "--wait"]);
+    listed.lab.patronictl(&["resume", "--wait"]);
     listed.agrees("no maintenance mode", |list| whole(list, &leader));
 
-    listed.lab.run(
-        LabMachine::Mon,
-        &["patronictl", "switchover", "--force", "--leader", &leader, "--candidate", other],
-    );
+    listed.lab.patronictl(&["switchover", "--force", "--leader", &leader, "--candidate", other]);
     listed.agrees("after a switchover", |list| whole(list, other));
     listed.stream_from(other, &[stopped, &leader]);
 

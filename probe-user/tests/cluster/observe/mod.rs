@@ -1,7 +1,7 @@
 //! Tests the observers on a real cluster: PostgreSQL, Patroni, etcd and `HAProxy` in network namespaces.
 
 mod list;
-pub(crate) mod own_lab;
+mod recorded;
 
 use std::{
     net::SocketAddr,
@@ -19,9 +19,21 @@ use netsplit_model::{
         PortState, RestState, RowsFound, ServerState, Trouble, WriteOutcome,
     },
 };
-use own_lab::{OwnLab, RecordedEvents};
+use recorded::RecordedEvents;
 use rustix::process::Signal;
 use serde_json::{Value, json};
+
+use crate::{fixture::TestLab, harness::poll_until};
+
+/// Waits until PostgreSQL runs, and kills its first process, as the kernel's out-of-memory killer does. Returns the moment.
+fn kill_postmaster(lab: &TestLab, node: &str) -> BootInstant {
+    let host = LabMachine::named(node).unwrap();
+    let postmaster = || lab.pids(host).postmaster;
+    poll_until(&format!("PostgreSQL on {node}"), Duration::from_secs(30), || postmaster().is_some());
+    let now = BootInstant::now();
+    assert!(lab.signal(host, postmaster().unwrap(), Signal::KILL).unwrap());
+    now
+}
 
 fn of(event: &Event, node: &str, kind: EventKind) -> bool {
     event.node.as_deref() == Some(node) && event.kind() == kind
@@ -45,8 +57,8 @@ fn server_is(event: &Event, proxy: &str, status: &str) -> bool {
 
 #[test]
 fn a_cluster_is_seen_from_every_side() {
-    let lab = OwnLab::up("observe-all");
-    let inventory = lab.lab().inventory().clone();
+    let lab = TestLab::up("observe");
+    let inventory = lab.inventory().clone();
     let dir = tempfile::tempdir().unwrap();
     let seen = RecordedEvents { recorder: Recorder::create(dir.path()).unwrap() };
 
@@ -118,8 +130,8 @@ fn is_healthy<'a>(
 }
 
 /// The client's load balancer leads to the wrong node.
-fn a_client_that_reaches_only_a_replica_counts_nothing(lab: &OwnLab, replica: &str) {
-    let mut inventory = lab.lab().inventory().clone();
+fn a_client_that_reaches_only_a_replica_counts_nothing(lab: &TestLab, replica: &str) {
+    let mut inventory = lab.inventory().clone();
     let wrong = inventory.node(replica).unwrap();
     let wrong = SocketAddr::new(wrong.address, wrong.postgres_port);
     inventory.haproxy.as_mut().unwrap().primary = wrong;
@@ -136,8 +148,8 @@ fn a_client_that_reaches_only_a_replica_counts_nothing(lab: &OwnLab, replica: &s
     assert!(last.contains("cannot be made") && last.contains("read-only"), "{last}");
 }
 
-fn a_replica_dies_and_comes_back(seen: &RecordedEvents, lab: &OwnLab, node: &str) {
-    let killed = lab.kill_postmaster(node);
+fn a_replica_dies_and_comes_back(seen: &RecordedEvents, lab: &TestLab, node: &str) {
+    let killed = kill_postmaster(lab, node);
     let silent = seen.wait("silence inside", killed, |event| {
         of(event, node, EventKind::Inside) && event.after() == Some(&InsideState::Silent)
     });
@@ -164,8 +176,8 @@ fn a_replica_dies_and_comes_back(seen: &RecordedEvents, lab: &OwnLab, node: &str
     });
 }
 
-fn the_primary_dies_and_comes_back(seen: &RecordedEvents, lab: &OwnLab, node: &str) {
-    let killed = lab.kill_postmaster(node);
+fn the_primary_dies_and_comes_back(seen: &RecordedEvents, lab: &TestLab, node: &str) {
+    let killed = kill_postmaster(lab, node);
     let failed = seen.wait("a write that fails", killed, |event| {
         event.after::<ClientWrite>().is_some_and(|write| write.outcome != WriteOutcome::Acknowledged)
     });
@@ -180,19 +192,19 @@ fn the_primary_dies_and_comes_back(seen: &RecordedEvents, lab: &OwnLab, node: &s
     seen.wait("writes again", failed.boot_ns, is_acknowledged);
 }
 
-fn etcd_goes_and_comes_back(seen: &RecordedEvents, lab: &OwnLab) {
+fn etcd_goes_and_comes_back(seen: &RecordedEvents, lab: &TestLab) {
     let host = LabMachine::named("dcs").unwrap();
-    let pid = lab.lab().pids(host).etcd.unwrap();
+    let pid = lab.pids(host).etcd.unwrap();
     let killed = BootInstant::now();
-    assert!(lab.lab().signal(host, pid, Signal::KILL).unwrap());
+    assert!(lab.signal(host, pid, Signal::KILL).unwrap());
     let gone = seen
         .wait("etcd unreachable", killed, |event| matches!(event.after(), Some(EtcdState::Unreachable(_))));
-    lab.lab().start_etcd(host).unwrap();
+    lab.start_etcd(host).unwrap();
     let back =
         seen.wait("etcd reachable", gone.boot_ns, |event| event.after() == Some(&EtcdState::Reachable));
     // netsplit watches the keys in etcd again, so it sees what Patroni does next.
-    let node = lab.lab().inventory().nodes[0].name.clone();
-    lab.kill_postmaster(&node);
+    let node = lab.inventory().nodes[0].name.clone();
+    kill_postmaster(lab, &node);
     seen.wait("a key that changes after the watch was lost", back.boot_ns, |event| {
         of(event, &node, EventKind::MemberKey)
     });

@@ -1,28 +1,28 @@
 //! The shipped scenarios, run against real clusters through the command that people type.
 
-mod cluster;
 pub(crate) mod poller;
 
 use std::{
     fs,
     net::{SocketAddr, TcpStream},
     path::{Path, PathBuf},
-    process::{Command, Output},
     time::Duration,
 };
 
-use cluster::{Cluster, result, shipped};
 use netsplit_agent::{cut, host::within};
 use netsplit_judge::{
     recorder::{EVENTS_FILE, read_events},
-    verdict::RunVerdict,
+    verdict::{RunResult, RunVerdict},
 };
-use netsplit_lab::LabMachine;
+use netsplit_lab::{LabMachine, Options};
 use netsplit_model::{clock::BootInstant, cluster::LocalConnection, events::EventKind};
 use poller::seen_during;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 
-use crate::harness::poll_until;
+use crate::{
+    fixture::{TestLab, report, result, shipped, write},
+    harness::{netsplit, poll_until, signal},
+};
 
 /// Checks that netsplit and the poller saw the same moment, apart from the time that each needs to look.
 fn agree(what: &str, netsplit: Option<f64>, polled: f64) {
@@ -35,9 +35,10 @@ fn agree(what: &str, netsplit: Option<f64>, polled: f64) {
 
 #[test]
 fn by_tcp_the_primary_is_lost_and_two_nodes_are_writable() {
-    let (cluster, folder) = (Cluster::up("tcp", LocalConnection::Tcp), tempfile::tempdir().unwrap());
+    let (cluster, folder) = (TestLab::up("by-tcp"), tempfile::tempdir().unwrap());
     let out = folder.path().join("5432");
-    let ((code, judged), seen) = seen_during(&cluster, || cluster.judged("primary-5432-drop", &out));
+    let ((code, judged), seen) =
+        seen_during(&cluster, || cluster.run(&shipped("scenarios/primary-5432-drop"), &out));
     assert_eq!((code, judged.verdict), (Some(0), RunVerdict::Pass), "{:#?}", judged.expectations);
     assert!(judged.metrics.two_writable_primaries_s.is_some_and(|seconds| seconds > 5.0));
     assert!(!cluster.has_datapath());
@@ -51,47 +52,47 @@ fn by_tcp_the_primary_is_lost_and_two_nodes_are_writable() {
     agree("two writable primaries", judged.metrics.two_writable_primaries_s, seen.two_writable_s());
 
     // If the cluster does not suit the scenario, the run ends with an error that names the fix. Nothing is cut before.
-    let (code, refused) = cluster.judged("primary-5432-drop-socket", &folder.path().join("refused"));
+    let (code, refused) =
+        cluster.run(&shipped("scenarios/primary-5432-drop-socket"), &folder.path().join("refused"));
     assert_eq!((code, refused.cuts.len()), (Some(3), 0));
     assert!(refused.reason.unwrap().contains("netsplit lab up --local socket"));
 
-    let (code, judged) = cluster.judged("primary-8008-drop", &folder.path().join("8008"));
+    let (code, judged) = cluster.run(&shipped("scenarios/primary-8008-drop"), &folder.path().join("8008"));
     assert_eq!((code, judged.verdict), (Some(0), RunVerdict::Pass), "{:#?}", judged.expectations);
 
     // Every report is rebuilt from the record alone.
-    let before = result(&out);
+    let before: RunResult = result(&out);
     fs::remove_file(out.join("result.json")).unwrap();
     assert!(report(&out).status.success());
-    assert_eq!(result(&out), before);
+    assert_eq!(result::<RunResult>(&out), before);
 }
 
 #[test]
 fn by_socket_there_is_no_failover_and_an_interrupt_reverts() {
-    let (cluster, folder) = (Cluster::up("socket", LocalConnection::Socket), tempfile::tempdir().unwrap());
+    let cluster = TestLab::with("socket", |fast| Options { local: LocalConnection::Socket, ..fast });
+    let folder = tempfile::tempdir().unwrap();
     // A planned change needs no cut. It comes before the first cut, because it would hang while replication recovers from one.
-    let (scenario, out) = (folder.path().join("switchover.toml"), folder.path().join("switchover"));
     let leader = cluster.leader();
     let candidate = LabMachine::POSTGRES.into_iter().find(|host| host.name() != leader).unwrap();
-    fs::write(&scenario, switchover(&candidate.to_string(), &leader)).unwrap();
-    let code = cluster.run(&scenario, &out).wait().unwrap().code();
-    let judged = result(&out);
+    let scenario = write(folder.path(), "switchover", &switchover(candidate.name(), &leader));
+    let (code, judged) = cluster.run(&scenario, &folder.path().join("switchover"));
     assert_eq!((code, judged.reason), (Some(0), None));
     assert!(judged.metrics.writes_back_s.is_some(), "a switchover is a short outage");
     assert_eq!(cluster.leader(), candidate.name());
 
-    let (code, judged) = cluster.judged("primary-5432-drop-socket", &folder.path().join("run"));
+    let (code, judged) =
+        cluster.run(&shipped("scenarios/primary-5432-drop-socket"), &folder.path().join("run"));
     assert_eq!((code, judged.verdict), (Some(0), RunVerdict::Pass), "{:#?}", judged.expectations);
 
     let out = folder.path().join("interrupted");
-    let mut run = cluster.run(&shipped("primary-5432-drop-socket"), &out);
+    let mut run = cluster.start(&shipped("scenarios/primary-5432-drop-socket"), &out);
     poll_until("a cut in force", Duration::from_mins(1), || !cluster.cuts().is_empty());
     // An impatient person presses Ctrl-C twice.
-    let pid = Pid::from_child(&run);
-    kill_process(pid, Signal::INT).unwrap();
-    kill_process(pid, Signal::INT).unwrap();
+    signal(run.id(), Signal::INT);
+    signal(run.id(), Signal::INT);
     assert_eq!(run.wait().unwrap().code(), Some(130));
     assert!(!cluster.has_datapath());
-    assert!(result(&out).interrupted);
+    assert!(result::<RunResult>(&out).interrupted);
 }
 
 /// Returns a scenario in which Patroni switches over to the candidate, and then refuses to switch over to a node that does not
@@ -123,21 +124,15 @@ fn with_lease(scenario: &str, lease: &str, folder: &Path) -> PathBuf {
     let text = fs::read_to_string(shipped(scenario)).unwrap();
     let cuts = shipped(scenario).parent().unwrap().join("../cuts").canonicalize().unwrap();
     let text = text.replace("apply = \"../cuts", &format!("for = \"{lease}\"\napply = \"{}", cuts.display()));
-    let file = folder.join(scenario).with_extension("toml");
-    fs::write(&file, text).unwrap();
-    file
-}
-
-pub(crate) fn report(out: &Path) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_netsplit")).arg("report").arg(out).output().unwrap()
+    write(folder, "leased", &text)
 }
 
 #[test]
 fn a_cut_outlives_its_killed_run_until_its_lease_ends() {
-    let (cluster, folder) = (Cluster::up("killed", LocalConnection::Tcp), tempfile::tempdir().unwrap());
-    let scenario = with_lease("primary-5432-drop", "15s", folder.path());
+    let (cluster, folder) = (TestLab::up("killed"), tempfile::tempdir().unwrap());
+    let scenario = with_lease("scenarios/primary-5432-drop", "15s", folder.path());
     let out = folder.path().join("killed");
-    let mut run = cluster.run(&scenario, &out);
+    let mut run = cluster.start(&scenario, &out);
     // The run is killed after its observers have seen the cut, too.
     let record = out.join(EVENTS_FILE);
     poll_until("a cut that hits", Duration::from_mins(1), || {
@@ -148,13 +143,12 @@ fn a_cut_outlives_its_killed_run_until_its_lease_ends() {
     run.wait().unwrap();
 
     // The cut is still in force, although no process is left that would revert it.
-    let status = Command::new(env!("CARGO_BIN_EXE_netsplit")).arg("status").output().unwrap();
-    let table = String::from_utf8(status.stdout).unwrap();
+    let table = netsplit(&["status"]).out;
     let [cut] = cluster.cuts().try_into().unwrap();
     assert!(!cut.expired && table.contains(&cut.id.to_string()), "{table}");
     // No other run begins meanwhile, because the cut would change what it measures.
     let refused = folder.path().join("refused");
-    assert_eq!(cluster.run(&scenario, &refused).wait().unwrap().code(), Some(3));
+    assert_eq!(cluster.start(&scenario, &refused).wait().unwrap().code(), Some(3));
     assert!(!refused.exists(), "no run began");
     let node = LabMachine::named(&cut.node).unwrap();
     let postgres = SocketAddr::new(node.address().into(), 5432);
@@ -173,7 +167,7 @@ fn a_cut_outlives_its_killed_run_until_its_lease_ends() {
     // The record is readable. The report does not claim more than the record shows.
     assert!(read_events(&record).unwrap().len() > 10);
     assert_eq!(report(&out).status.code(), Some(3));
-    let judged = result(&out);
+    let judged: RunResult = result(&out);
     assert_eq!(judged.verdict, RunVerdict::Error);
     assert!(judged.reason.as_ref().unwrap().contains("netsplit was killed"), "{judged:?}");
     assert!(judged.cuts[0].packets > 0);
@@ -183,12 +177,12 @@ fn a_cut_outlives_its_killed_run_until_its_lease_ends() {
 
     // A run that is asked to end, instead of being killed, reverts its cut and writes its report.
     let out = folder.path().join("terminated");
-    let mut run = cluster.run(&scenario, &out);
+    let mut run = cluster.start(&scenario, &out);
     poll_until("a cut in force", Duration::from_mins(2), || !cluster.cuts().is_empty());
-    kill_process(Pid::from_child(&run), Signal::TERM).unwrap();
+    signal(run.id(), Signal::TERM);
     assert_eq!(run.wait().unwrap().code(), Some(130));
     assert!(!cluster.has_datapath());
-    let judged = result(&out);
+    let judged: RunResult = result(&out);
     assert!(judged.interrupted && judged.cuts.len() == 1, "{judged:?}");
     assert!(fs::read_to_string(out.join("report.md")).unwrap().contains("interrupted"));
 }

@@ -16,7 +16,7 @@ use netsplit_agent::host::within;
 use netsplit_lab::LabMachine;
 use netsplit_model::clock::BootInstant;
 
-use crate::scenario::cluster::Cluster;
+use crate::fixture::TestLab;
 
 /// How often the client writes, and how often etcd is asked.
 const BEAT: Duration = Duration::from_millis(200);
@@ -41,7 +41,7 @@ pub(crate) struct PolledStates {
 }
 
 /// Polls the cluster while `work` runs.
-pub(crate) fn seen_during<T>(cluster: &Cluster, work: impl FnOnce() -> T) -> (T, PolledStates) {
+pub(crate) fn seen_during<T>(cluster: &TestLab, work: impl FnOnce() -> T) -> (T, PolledStates) {
     psql(cluster, LabMachine::Mon, "CREATE TABLE polled (at timestamptz DEFAULT now())")
         .expect("a healthy cluster");
     let over = AtomicBool::new(false);
@@ -119,11 +119,11 @@ pub(crate) fn every<T>(
     answers
 }
 
-fn first_hit(cluster: &Cluster) -> Option<BootInstant> {
+fn first_hit(cluster: &TestLab) -> Option<BootInstant> {
     cluster.cuts().iter().flat_map(|cut| &cut.rules).filter_map(|rule| rule.first).min()
 }
 
-fn writable(cluster: &Cluster) -> usize {
+fn writable(cluster: &TestLab) -> usize {
     let query = "SELECT NOT pg_is_in_recovery()";
     LabMachine::POSTGRES
         .iter()
@@ -131,8 +131,11 @@ fn writable(cluster: &Cluster) -> usize {
         .count()
 }
 
-fn psql(cluster: &Cluster, host: LabMachine, query: &str) -> Option<String> {
-    answer(cluster.psql(host, query))
+fn psql(cluster: &TestLab, host: LabMachine, query: &str) -> Option<String> {
+    // `lab exec` becomes psql, so psql itself is killed if it takes too long.
+    let mut psql = cluster.name.netsplit("exec");
+    psql.args([host.name(), "--", "psql", "-XAtqc", query]).stderr(Stdio::null());
+    answer(psql)
 }
 
 /// Returns what a command prints, if it ends soon and without an error.
@@ -151,13 +154,13 @@ pub(crate) fn answer(mut command: Command) -> Option<String> {
 
 /// The leader key, read through etcd's JSON gateway.
 struct LeaderKey<'a> {
-    cluster: &'a Cluster,
+    cluster: &'a TestLab,
     etcd: SocketAddr,
     request: String,
 }
 
 impl<'a> LeaderKey<'a> {
-    fn of(cluster: &'a Cluster) -> Self {
+    fn of(cluster: &'a TestLab) -> Self {
         let inventory = cluster.inventory();
         let key = format!("/{}/{}/leader", inventory.namespace.trim_matches('/'), inventory.scope);
         let body = serde_json::to_string(&BTreeMap::from([("key", STANDARD.encode(key))])).unwrap();

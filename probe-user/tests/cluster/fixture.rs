@@ -1,0 +1,209 @@
+//! A lab for one test, and the files that its runs read and write.
+
+use std::{
+    fs,
+    ops::{ControlFlow, Deref},
+    path::{Path, PathBuf},
+    process::{Child, Command, Output, Stdio},
+    thread,
+    time::Duration,
+};
+
+use netsplit_agent::{backend::datapath::Datapath, cut};
+use netsplit_judge::verdict::RunResult;
+use netsplit_lab::{Lab, LabMachine, LabName, Layout, Options};
+use netsplit_model::{cluster::Timings, cut::CutStatus};
+use rustix::process::Signal;
+use serde::de::DeserializeOwned;
+
+use crate::harness::{self, netsplit_command};
+
+/// The name of a test's lab. When the name is dropped, the lab is removed, and so are the labs that netsplit has named after it.
+pub(crate) struct Name(pub(crate) LabName);
+
+impl Name {
+    pub(crate) fn new(what: &str) -> Self {
+        Self(format!("test-{}-{what}", std::process::id()).parse().unwrap())
+    }
+
+    pub(crate) fn fast(&self) -> Options {
+        Options { name: self.0.clone(), timings: Timings::FAST, ..Options::default() }
+    }
+
+    pub(crate) fn up(&self, options: &Options) -> Lab {
+        Lab::up(options, &mut |_| ControlFlow::Continue(()))
+            .unwrap_or_else(|error| panic!("{}: {error}", self.0))
+    }
+
+    pub(crate) fn netsplit(&self, verb: &str) -> Command {
+        let mut command = netsplit_command();
+        command.args(["lab", verb, "--name", self.0.as_str()]).stdin(Stdio::null());
+        command
+    }
+
+    pub(crate) fn exec(&self, host: &str, words: &[&str]) -> Output {
+        self.netsplit("exec").args([host, "--"]).args(words).output().unwrap()
+    }
+
+    pub(crate) fn sql(&self, host: &str, query: &str) -> String {
+        let output = self.exec(host, &["psql", "-XAtc", query]);
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap().trim_end().to_owned()
+    }
+
+    /// Returns the labs of this name that have a folder: the lab itself, and those of `--labs` and `--vary`.
+    pub(crate) fn labs(&self) -> Vec<LabName> {
+        let folders = fs::read_dir(Layout::LABS).into_iter().flatten().flatten();
+        let labs = folders.filter_map(|folder| folder.file_name().to_str()?.parse().ok());
+        labs.filter(|lab: &LabName| format!("{lab}-").starts_with(&format!("{}-", self.0))).collect()
+    }
+
+    /// Checks that no namespace, process or file of the lab is left, and no program of netsplit.
+    pub(crate) fn assert_gone(&self) {
+        let layout = Layout::of(&self.0);
+        for target in layout.targets() {
+            assert!(!target.namespace_path().exists(), "{target}");
+        }
+        assert!(!layout.root().exists());
+        assert_eq!(datapaths_of(&layout), 0);
+        assert_eq!(processes_of(&layout.root()), Vec::<String>::new());
+    }
+}
+
+impl Drop for Name {
+    fn drop(&mut self) {
+        // A lab whose start failed has no folder, but it has logs.
+        for lab in self.labs().iter().chain([&self.0]) {
+            if let Err(error) = Lab::remove(lab) {
+                assert!(thread::panicking(), "the lab {lab} stays behind: {error}");
+            }
+        }
+    }
+}
+
+/// A lab with short timings that is up until it is dropped.
+pub(crate) struct TestLab {
+    lab: Lab,
+    pub(crate) name: Name,
+}
+
+impl Deref for TestLab {
+    type Target = Lab;
+
+    fn deref(&self) -> &Lab {
+        &self.lab
+    }
+}
+
+impl TestLab {
+    pub(crate) fn up(what: &str) -> Self {
+        Self::with(what, |fast| fast)
+    }
+
+    pub(crate) fn with(what: &str, options: impl FnOnce(Options) -> Options) -> Self {
+        let name = Name::new(what);
+        Self { lab: name.up(&options(name.fast())), name }
+    }
+
+    pub(crate) fn leader(&self) -> String {
+        self.status().unwrap().leader.unwrap()
+    }
+
+    /// Starts `netsplit run` for a scenario.
+    pub(crate) fn start(&self, scenario: &Path, out: &Path) -> Child {
+        let mut run = netsplit_command();
+        run.arg("run").arg(scenario).arg("--cluster").arg(self.layout().inventory()).arg("--out").arg(out);
+        run.stdout(Stdio::null()).spawn().unwrap()
+    }
+
+    /// Runs a scenario to its end, and returns the exit code and the result.
+    pub(crate) fn run(&self, scenario: &Path, out: &Path) -> (Option<i32>, RunResult) {
+        let code = self.start(scenario, out).wait().unwrap().code();
+        (code, result(out))
+    }
+
+    /// Runs `patronictl` as an operator does, and returns what it printed.
+    pub(crate) fn patronictl(&self, words: &[&str]) -> String {
+        let output = self.name.exec("mon", &[&["patronictl"], words].concat());
+        assert!(output.status.success(), "{words:?}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    /// Returns the cuts on the lab's machines.
+    pub(crate) fn cuts(&self) -> Vec<CutStatus> {
+        let targets = self.layout().targets();
+        cut::status().unwrap().into_iter().filter(|cut| targets.contains(&cut.target)).collect()
+    }
+
+    /// Returns whether a machine of the lab has programs or maps of netsplit.
+    pub(crate) fn has_datapath(&self) -> bool {
+        datapaths_of(self.layout()) > 0
+    }
+
+    /// Sends a signal to Patroni on a node.
+    pub(crate) fn signal_patroni(&self, node: &str, signal: Signal) {
+        let host = LabMachine::named(node).unwrap();
+        assert!(self.signal(host, self.pids(host).patroni.unwrap(), signal).unwrap());
+    }
+}
+
+/// Returns the path of a file that netsplit ships, such as `cuts/primary-5432-drop`.
+pub(crate) fn shipped(file: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../policies").join(file).with_extension("toml")
+}
+
+/// Writes a scenario's file, and returns its path.
+pub(crate) fn write(folder: &Path, name: &str, text: &str) -> PathBuf {
+    let file = folder.join(name).with_extension("toml");
+    fs::write(&file, text).unwrap();
+    file
+}
+
+/// Reads the `result.json` of a run, a suite, a comparison or a hunt.
+pub(crate) fn result<R: DeserializeOwned>(out: &Path) -> R {
+    serde_json::from_str(&fs::read_to_string(out.join("result.json")).unwrap()).unwrap()
+}
+
+/// Runs `netsplit report`, which writes the reports of a directory again.
+pub(crate) fn report(out: &Path) -> Output {
+    netsplit_command().arg("report").arg(out).output().unwrap()
+}
+
+/// Waits until a run has written these words into a file.
+pub(crate) fn wait_for_words(file: &Path, words: &str, limit: Duration) {
+    let is_written = || fs::read_to_string(file).is_ok_and(|text| text.contains(words));
+    harness::poll_until(&format!("{words} in {}", file.display()), limit, is_written);
+}
+
+/// Returns how many of the lab's machines have programs and maps of netsplit.
+pub(crate) fn datapaths_of(layout: &Layout) -> usize {
+    let targets = layout.targets();
+    let datapaths = Datapath::all().unwrap();
+    // The namespace of another process may vanish while netsplit looks at it.
+    let found = datapaths.iter().filter_map(|datapath| datapath.installation().ok()?.target);
+    found.filter(|target| targets.contains(target)).count()
+}
+
+/// Returns the command lines that contain this folder. Every daemon of a lab names a file in the lab's folder.
+fn processes_of(folder: &Path) -> Vec<String> {
+    let needle = format!("{}/", folder.display());
+    let processes = fs::read_dir("/proc").unwrap().flatten();
+    processes
+        .filter_map(|process| fs::read(process.path().join("cmdline")).ok())
+        .map(|line| String::from_utf8_lossy(&line).replace('\0', " "))
+        .filter(|line| line.contains(&needle))
+        .collect()
+}
+
+pub(crate) fn poll_until(what: &str, done: impl FnMut() -> bool) {
+    harness::poll_until(what, Duration::from_mins(1), done);
+}
+
+/// Returns the address from which Patroni is connected to its PostgreSQL, or `socket`.
+pub(crate) fn patroni_comes_from(name: &Name, host: &str) -> String {
+    name.sql(
+        host,
+        "SELECT DISTINCT coalesce(host(client_addr), 'socket') FROM pg_stat_activity \
+         WHERE application_name LIKE 'Patroni%'",
+    )
+}

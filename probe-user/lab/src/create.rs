@@ -47,7 +47,7 @@ impl Lab {
         claim(&layout)?;
 
         let unfinished = Unfinished { layout: &layout };
-        let mut birth = Birth {
+        let mut startup = Startup {
             layout: &layout,
             servers,
             options,
@@ -55,7 +55,7 @@ impl Lab {
             started: Instant::now(),
             running: Vec::new(),
         };
-        match birth.run() {
+        match startup.run() {
             Ok(lab) => {
                 std::mem::forget(unfinished);
                 Ok(lab)
@@ -78,7 +78,7 @@ fn claim(layout: &Layout) -> Result<(), LabError> {
         Presence::Up => return Err(LabError::Exists(name())),
         Presence::Partial => return Err(LabError::Remains(name())),
     }
-    open_folder(Path::new(Layout::LABS))?;
+    make_folders(Path::new(Layout::LABS))?;
     if !make_folder(&layout.root())? {
         // Another `up` was faster.
         return Err(LabError::Remains(name()));
@@ -88,12 +88,12 @@ fn claim(layout: &Layout) -> Result<(), LabError> {
 }
 
 /// Creates a folder and its parents.
-fn open_folder(path: &Path) -> Result<(), LabError> {
+fn make_folders(path: &Path) -> Result<(), LabError> {
     if path.is_dir() {
         return Ok(());
     }
     if let Some(above) = path.parent() {
-        open_folder(above)?;
+        make_folders(above)?;
     }
     make_folder(path).map(drop)
 }
@@ -123,7 +123,7 @@ impl Drop for Unfinished<'_> {
 }
 
 /// A lab that is being created.
-struct Birth<'a> {
+struct Startup<'a> {
     layout: &'a Layout,
     servers: Servers,
     options: &'a Options,
@@ -139,12 +139,12 @@ struct Pending {
     blame: (&'static str, LabMachine),
 }
 
-impl Birth<'_> {
+impl Startup<'_> {
     fn run(&mut self) -> Result<Lab, LabError> {
-        self.tell(StartupStage::Network)?;
+        self.report(StartupStage::Network)?;
         let layout = self.layout;
         network::create(layout)?;
-        self.furnish()?;
+        self.write_files()?;
         within(&layout.target(LabMachine::Mon), || health::runtime()?.block_on(self.start()))??;
         let inventory = inventory_of(layout, self.options);
         inventory.save(&layout.inventory())?;
@@ -152,7 +152,7 @@ impl Birth<'_> {
     }
 
     /// Creates folders and configuration files.
-    fn furnish(&self) -> Result<(), LabError> {
+    fn write_files(&self) -> Result<(), LabError> {
         let layout = self.layout;
         for host in LabMachine::ALL {
             self.folder(&layout.home(host))?;
@@ -171,7 +171,7 @@ impl Birth<'_> {
         let probe = Probe::new();
         let layout = self.layout;
 
-        self.tell(StartupStage::Etcd)?;
+        self.report(StartupStage::Etcd)?;
         for host in self.options.etcd.hosts() {
             let member = etcd::member(layout, &self.servers, self.options.etcd, *host);
             self.running.push(member.start(layout, &self.servers)?);
@@ -206,7 +206,7 @@ impl Birth<'_> {
         })
         .await?;
 
-        self.is_the_patroni_asked_for(&probe).await?;
+        self.check_version(&probe).await?;
 
         // Started last, so that its first check already finds every server in its final state.
         self.running.push(haproxy::daemon(layout, &self.servers).start(layout, &self.servers)?);
@@ -218,7 +218,7 @@ impl Birth<'_> {
     }
 
     /// Checks that Patroni has the requested version, because the inventory will name it.
-    async fn is_the_patroni_asked_for(&self, probe: &Probe) -> Result<(), LabError> {
+    async fn check_version(&self, probe: &Probe) -> Result<(), LabError> {
         let asked = &self.options.patroni;
         match probe.version(LabMachine::Pg1).await {
             Some(is) if is != *asked => Err(LabError::OtherPatroni {
@@ -237,7 +237,7 @@ impl Birth<'_> {
         mut ask: impl AsyncFnMut() -> Result<(), Pending>,
     ) -> Result<(), LabError> {
         loop {
-            self.tell(stage)?;
+            self.report(stage)?;
             if let Some((dead, status)) = self.running.iter().find_map(|d| Some((d, *d.exit.get()?))) {
                 return Err(LabError::Died {
                     daemon: dead.daemon.clone(),
@@ -263,7 +263,7 @@ impl Birth<'_> {
         }
     }
 
-    fn tell(&mut self, stage: StartupStage) -> Result<(), LabError> {
+    fn report(&mut self, stage: StartupStage) -> Result<(), LabError> {
         match (self.listener)(LabProgress { stage, elapsed: self.started.elapsed() }) {
             ControlFlow::Continue(()) => Ok(()),
             ControlFlow::Break(()) => Err(LabError::Interrupted),
@@ -271,7 +271,7 @@ impl Birth<'_> {
     }
 
     fn folder(&self, path: &Path) -> Result<(), LabError> {
-        open_folder(path)?;
+        make_folders(path)?;
         self.give(path)
     }
 

@@ -1,8 +1,11 @@
 //! Tests every format with a sample comparison.
 
 use super::{Pictures, html, markdown, runs_csv, summary_csv, terminal, write};
-use crate::{Paint, json};
-use netsplit_judge::compare::{Comparison, sample};
+use crate::{Paint, json, lanes::lanes};
+use netsplit_judge::{
+    compare::{Comparison, sample},
+    record::story::Story,
+};
 
 /// Returns the sample without its start time, which would change the snapshots.
 fn comparison() -> Comparison {
@@ -50,6 +53,19 @@ fn the_page_escapes_text() {
     comparison.title = "<script>alert(1)</script>".to_owned();
     let page = html(&comparison, &Pictures::new());
     assert!(page.contains("&lt;script&gt;") && !page.contains("<script>alert"));
+}
+
+/// `netsplit report` takes the names of the runs from a journal, which anyone may have written.
+#[test]
+fn the_name_of_a_run_cannot_turn_a_link_into_a_script() {
+    let name = "javascript:alert(1)//";
+    let mut comparison = comparison();
+    comparison.cells[0].runs[0].directory = name.to_owned();
+    let page = html(&comparison, &[(name.to_owned(), lanes(&Story::failover().events))].into());
+    assert!(!page.contains("href=\"javascript:"));
+    for end in ["\"", "#number-", "#event-"] {
+        assert!(page.contains(&format!("href=\"javascript%3Aalert%281%29%2F%2F/report.html{end}")), "{end}");
+    }
 }
 
 #[test]

@@ -6,6 +6,7 @@ use maud::{Markup, html};
 
 use super::super::table::{Section, heading};
 use crate::{
+    directory::link,
     lanes::{CLIENTS, CLUSTER, CUT_OF, DONE, Lane, Lanes, Plot},
     page::{Chart, Panel, chart},
 };
@@ -40,7 +41,7 @@ fn panels(section: &Section<'_>, pictures: &Pictures) -> Vec<Panel> {
         let panel = |(index, run): (usize, &Run)| Panel {
             title: (index == 0).then(|| level.to_owned()),
             lanes: pictures.get(&run.directory).map(|lanes| named(lanes, level, run)).unwrap_or_default(),
-            events_in: format!("{}/report.html", run.directory),
+            events_in: link(&run.directory, "report.html"),
             ..Panel::default()
         };
         runs.enumerate().map(panel).collect::<Vec<_>>()

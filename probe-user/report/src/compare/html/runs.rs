@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use super::super::table::exceptions;
-use crate::page::table;
+use crate::{directory::link, page::table};
 use netsplit_judge::{
     compare::{Comparison, Run},
     verdict::RunVerdict,
@@ -27,7 +27,7 @@ fn rows(comparison: &Comparison) -> Markup {
     html! {
         @for cell in &comparison.cells { @for run in &cell.runs {
             tr {
-                th scope="row" { (link(run)) }
+                th scope="row" { (name(run)) }
                 @for level in &cell.levels { td { (level) } }
                 @let (class, word) = verdict(run);
                 td class=(class) { (word) @if !run.counts { ", does not count" } }
@@ -37,9 +37,9 @@ fn rows(comparison: &Comparison) -> Markup {
     }
 }
 
-fn link(run: &Run) -> Markup {
+fn name(run: &Run) -> Markup {
     html! {
-        @if run.verdict.is_some() { a href={ (run.directory) "/report.html" } { (run.directory) } } @else { (run.directory) }
+        @if run.verdict.is_some() { a href=(link(&run.directory, "report.html")) { (run.directory) } } @else { (run.directory) }
     }
 }
 

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use super::super::table::{Section, heading, number};
-use crate::{html::anchor, page::shortened};
+use crate::{directory::link, html::anchor, page::shortened};
 use netsplit_judge::compare::{Combination, Comparison, Measure, Named, Reading, Unit};
 
 const WIDTH: f64 = 420.0;
@@ -79,7 +79,7 @@ fn strip(cell: &Combination, measure: &Named, scale: &Scale, index: usize) -> Ma
                 };
                 @if let Some((x, words)) = at {
                     g role="listitem" {
-                        a.dot href={ (run.directory) "/report.html#" (place) } {
+                        a.dot href={ (link(&run.directory, "report.html")) "#" (place) } {
                             title { (level) ", run " (run.repetition) ": " (words) }
                             circle cx=(format!("{x:.1}")) cy=(format!("{:.1}", y + spot(run.repetition))) r="4" {}
                         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Zero;
+use super::{Zero, milliseconds};
 use netsplit_model::{
     clock::BootInstant,
     events::{Event, OpenSession, PortState, RestState},
@@ -37,7 +37,7 @@ pub struct ClientsMet {
 }
 
 /// Sums up what clients of these nodes met. `ordered` holds the run's events in order.
-pub(crate) fn clients_met(ordered: &[&Event], zero: Zero, nodes: &BTreeSet<String>) -> ClientsMet {
+pub(super) fn clients_met(ordered: &[&Event], zero: Zero, nodes: &BTreeSet<String>) -> ClientsMet {
     let Some(last) = ordered.last().map(|event| event.boot_ns) else { return ClientsMet::default() };
     let of_nodes =
         || ordered.iter().filter(|event| event.node.as_ref().is_some_and(|node| nodes.contains(node)));
@@ -114,10 +114,6 @@ fn ended(sessions: &[(&Event, &OpenSession)], zero: Zero) -> u64 {
         ended += u64::from(ends && was_open == Some(true) && event.boot_ns >= zero.at);
     }
     ended
-}
-
-fn milliseconds(seconds: f64) -> f64 {
-    (seconds * 1e3).round() / 1e3
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Metrics, View, WRITE_PAUSE, Zero, ZeroFrom, cut_ends, writes::waits};
+use super::{Metrics, View, Zero, ZeroFrom, cut_ends, writes::waits};
 use netsplit_model::{
     accept::Accept,
     clock::BootInstant,
@@ -54,36 +54,33 @@ pub enum Accepted {
     No,
 }
 
-/// A measured figure, before it is compared with its limit.
-struct Measured {
-    value: Option<f64>,
-    at_least: bool,
-    rests_on: String,
-}
+impl Figure {
+    /// Makes a figure that has no limit yet.
+    fn new(value: Option<f64>, at_least: bool, rests_on: impl Into<String>) -> Self {
+        Self { value, at_least, rests_on: rests_on.into(), limit: None, accepted: Accepted::Yes }
+    }
 
-impl Measured {
-    fn exactly(value: f64, rests_on: String) -> Self {
-        Self { value: Some(value), at_least: false, rests_on }
+    fn exactly(value: f64, rests_on: impl Into<String>) -> Self {
+        Self::new(Some(value), false, rests_on)
     }
 
     fn at_least(value: f64, why: impl Into<String>) -> Self {
-        Self { value: Some(value), at_least: true, rests_on: why.into() }
+        Self::new(Some(value), true, why)
     }
 
     fn unknown(why: impl Into<String>) -> Self {
-        Self { value: None, at_least: false, rests_on: why.into() }
+        Self::new(None, false, why)
     }
 
-    fn judge(self, limit: Option<f64>) -> Figure {
-        let Self { value, at_least, rests_on } = self;
-        let accepted = match (value, limit) {
+    fn judge(self, limit: Option<f64>) -> Self {
+        let accepted = match (self.value, limit) {
             (_, None) => Accepted::Yes,
             (None, _) => Accepted::Unknown,
             (Some(value), Some(limit)) if value > limit => Accepted::No,
-            _ if at_least => Accepted::Unknown,
+            _ if self.at_least => Accepted::Unknown,
             _ => Accepted::Yes,
         };
-        Figure { value, at_least, rests_on, limit, accepted }
+        Self { limit, accepted, ..self }
     }
 }
 
@@ -93,7 +90,7 @@ impl Figures {
     pub(crate) fn of(ordered: &[&Event], zero: Option<Zero>, metrics: &Metrics, accept: &Accept) -> Self {
         let (outage, split_brain) = match zero {
             Some(zero) => (outage(ordered, zero), split_brain(ordered, zero, metrics)),
-            None => (Measured::unknown(NOTHING), Measured::unknown(NOTHING)),
+            None => (Figure::unknown(NOTHING), Figure::unknown(NOTHING)),
         };
         Self {
             outage: outage.judge(accept.outage_s()),
@@ -125,42 +122,40 @@ fn no_client(ordered: &[&Event]) -> &'static str {
     if on_standby_cluster(ordered) { "clients cannot write to a standby cluster" } else { "no client wrote" }
 }
 
-fn outage(ordered: &[&Event], zero: Zero) -> Measured {
+fn outage(ordered: &[&Event], zero: Zero) -> Figure {
     if !ordered.iter().any(|event| event.kind() == EventKind::Write) {
-        return Measured::unknown(no_client(ordered));
+        return Figure::unknown(no_client(ordered));
     }
     let waits = waits(ordered).into_iter().filter(|wait| wait.seen_until > zero.at);
     let Some(longest) = waits.max_by_key(super::Outage::length) else {
-        return Measured::unknown("no write of the client was acknowledged");
+        return Figure::unknown("no write of the client was acknowledged");
     };
-    let seconds = Zero { at: longest.begin, ..zero }.seconds(longest.seen_until);
+    let seconds = longest.seconds();
     if let Some(lost) =
         ordered.iter().find_map(|event| event.after::<LostAgent>().filter(|lost| lost.observer))
     {
-        return Measured::at_least(
-            seconds,
-            format!("the client was not seen to the end: {}", lost.in_words()),
-        );
+        return Figure::at_least(seconds, format!("the client was not seen to the end: {}", lost.in_words()));
     }
     if longest.end.is_none() {
-        return Measured::at_least(seconds, "clients still could not write when the run ended");
+        return Figure::at_least(seconds, "clients still could not write when the run ended");
     }
-    if longest.length() >= WRITE_PAUSE && reverted_within(ordered, longest.begin, longest.seen_until) {
-        return Measured::at_least(seconds, "clients could write again only after the cut was reverted");
+    let is_within = |at| longest.begin < at && at <= longest.seen_until;
+    if longest.is_stop() && reverts(ordered).any(is_within) {
+        return Figure::at_least(seconds, "clients could write again only after the cut was reverted");
     }
-    Measured::exactly(seconds, "the longest wait of netsplit's client for an acknowledgement".to_owned())
+    Figure::exactly(seconds, "the longest wait of netsplit's client for an acknowledgement")
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a client writes ten rows a second")]
-fn lost_writes(ordered: &[&Event], metrics: &Metrics) -> Measured {
+fn lost_writes(ordered: &[&Event], metrics: &Metrics) -> Figure {
     let Some(acknowledged) = metrics.writes_acknowledged else {
-        return Measured::unknown(no_client(ordered));
+        return Figure::unknown(no_client(ordered));
     };
     let Some(lost) = metrics.writes_lost.map(|lost| lost as f64) else {
-        return Measured::unknown("the client's rows were not read back after the run");
+        return Figure::unknown("the client's rows were not read back after the run");
     };
     if metrics.two_writable_primaries.iter().flatten().any(|window| window.open) {
-        return Measured::at_least(lost, "two nodes were still writable when the rows were read back");
+        return Figure::at_least(lost, "two nodes were still writable when the rows were read back");
     }
     let view = View::after(ordered.iter().copied());
     let was_writable = |node: &&String| {
@@ -170,29 +165,29 @@ fn lost_writes(ordered: &[&Event], metrics: &Metrics) -> Measured {
     if let Some(node) = view.unseen.iter().find(was_writable) {
         let why =
             "was writable when netsplit last saw it, and may still have been when the rows were read back";
-        return Measured::at_least(lost, format!("{node} {why}"));
+        return Figure::at_least(lost, format!("{node} {why}"));
     }
-    Measured::exactly(
+    Figure::exactly(
         lost,
         format!("{acknowledged} acknowledged writes, looked for on the leader after the run"),
     )
 }
 
-fn split_brain(ordered: &[&Event], zero: Zero, metrics: &Metrics) -> Measured {
+fn split_brain(ordered: &[&Event], zero: Zero, metrics: &Metrics) -> Figure {
     let seconds = metrics.two_writable_primaries_s.unwrap_or_default();
     let unseen = unseen(ordered, zero);
     if !unseen.is_empty() {
         let why = unseen.join("; ");
-        return if seconds > 0.0 { Measured::at_least(seconds, why) } else { Measured::unknown(why) };
+        return if seconds > 0.0 { Figure::at_least(seconds, why) } else { Figure::unknown(why) };
     }
     let windows = metrics.two_writable_primaries.iter().flatten();
     if windows.clone().any(|window| window.open) {
-        return Measured::at_least(seconds, "two nodes were still writable when the run ended");
+        return Figure::at_least(seconds, "two nodes were still writable when the run ended");
     }
     let reverts = reverts(ordered).map(|at| zero.seconds(at)).collect::<Vec<_>>();
     let outlasts = |from_s: f64, to_s: f64| reverts.iter().any(|at_s| from_s < *at_s && *at_s <= to_s);
     if windows.clone().any(|window| outlasts(window.from_s, window.to_s)) {
-        return Measured::at_least(seconds, "it ended only after the cut was reverted");
+        return Figure::at_least(seconds, "it ended only after the cut was reverted");
     }
     let is_writable =
         |event: &&&Event| matches!(event.after(), Some(InsideState::Answers(inside)) if inside.writable());
@@ -201,19 +196,14 @@ fn split_brain(ordered: &[&Event], zero: Zero, metrics: &Metrics) -> Measured {
         && let Some(node) = ordered.iter().find(is_writable).and_then(|event| event.node.as_ref())
     {
         let why = "and netsplit did not watch the cluster that this standby cluster replays";
-        return Measured::unknown(format!("{node} was writable, {why}"));
+        return Figure::unknown(format!("{node} was writable, {why}"));
     }
-    Measured::exactly(seconds, format!("all {} members were watched from inside", members(ordered).len()))
+    Figure::exactly(seconds, format!("all {} members were watched from inside", members(ordered).len()))
 }
 
 /// Returns when cuts were reverted. If a watchdog resets the host, that is the cluster's own reaction.
 fn reverts(ordered: &[&Event]) -> impl Iterator<Item = BootInstant> {
     cut_ends(ordered).filter(|(_, end)| end.why != Reverted::RESET).map(|(at, _)| at)
-}
-
-/// Returns whether a cut was reverted in this time.
-fn reverted_within(ordered: &[&Event], begin: BootInstant, end: BootInstant) -> bool {
-    reverts(ordered).any(|at| begin < at && at <= end)
 }
 
 /// Returns the figures that this run cannot measure because something is not watched. Shown before anything is done to the
@@ -261,13 +251,10 @@ fn members(ordered: &[&Event]) -> BTreeSet<String> {
 /// Returns the members whose PostgreSQL was not watched from inside since the zero, each with the reason. If nothing was done to
 /// the cluster, it is enough that they were watched at some time.
 pub(crate) fn unseen(ordered: &[&Event], zero: Zero) -> Vec<String> {
-    let of = |member: &str| {
-        let member = member.to_owned();
-        let here = ordered.iter().filter(move |event| event.node.as_deref() == Some(&member));
-        here.filter_map(|event| Some((event.boot_ns, event.after::<InsideState>()?)))
-    };
     let why = |member: &String| {
-        let mut looks = of(member).peekable();
+        let here = ordered.iter().filter(|event| event.node.as_ref() == Some(member));
+        let mut looks =
+            here.filter_map(|event| Some((event.boot_ns, event.after::<InsideState>()?))).peekable();
         match looks.peek() {
             None => return Some(format!("{member} is not watched from inside")),
             Some((first, _)) if zero.from != ZeroFrom::Start && *first > zero.at => {
@@ -301,12 +288,6 @@ mod tests {
         Figures::of(&in_order(events), zero(events), &metrics(events), &accept)
     }
 
-    fn without(story: Story, dropped: impl Fn(&Event) -> bool) -> Story {
-        let mut story = story;
-        story.events.retain(|event| !dropped(event));
-        story
-    }
-
     /// Returns the value, whether it is a lower bound, and why.
     fn parts(figure: &Figure) -> (Option<f64>, bool, &str) {
         (figure.value, figure.at_least, &figure.rests_on)
@@ -324,17 +305,15 @@ mod tests {
 
     #[test]
     fn two_primaries_are_unknown_unless_every_member_was_watched() {
-        let one_sided = without(Story::failover(), |event| {
-            event.kind() == EventKind::Inside && event.node.as_deref() != Some("pg1")
-        });
+        let one_sided = Story::failover()
+            .without(|event| event.kind() == EventKind::Inside && event.node.as_deref() != Some("pg1"));
         let seen = of(&one_sided).split_brain;
         let why = "pg2 is not watched from inside; pg3 is not watched from inside";
         assert_eq!(parts(&seen), (None, false, why));
         assert_eq!(seen.accepted, Accepted::Unknown);
 
-        let third = without(Story::failover(), |event| {
-            event.kind() == EventKind::Inside && event.node.as_deref() == Some("pg3")
-        });
+        let third = Story::failover()
+            .without(|event| event.kind() == EventKind::Inside && event.node.as_deref() == Some("pg3"));
         let seen = of(&third).split_brain;
         assert_eq!(parts(&seen), (Some(22.0), true, "pg3 is not watched from inside"));
         assert_eq!(seen.accepted, Accepted::No, "what was seen is too much already");
@@ -397,7 +376,7 @@ mod tests {
         assert_eq!((parts(&figures.outage).0, parts(&figures.lost_writes).0), (None, None));
         let spots = blind_spots(&in_order(&silent.events));
         assert!(spots.len() == 1 && spots[0].contains("no client wrote"), "{spots:?}");
-        let blind = without(silent, |event| event.kind() == EventKind::Inside);
+        let blind = silent.without(|event| event.kind() == EventKind::Inside);
         assert_eq!(blind_spots(&in_order(&blind.events)).len(), 2);
         assert!(blind_spots(&in_order(&Story::healthy().writing(-8.0, 0.0).events)).is_empty());
     }

@@ -6,9 +6,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ClientsMet, Transition, TransitionKind, View, Zero, ZeroFrom, clients_met, outages, transitions,
-    two_primaries,
-    zero::{in_order, zero},
+    ClientsMet, Outage, Transition, TransitionKind, View, Zero, ZeroFrom,
+    clients::clients_met,
+    outages, transitions, two_primaries,
+    zero::{in_order, milliseconds, zero},
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -96,19 +97,12 @@ pub fn metrics(events: &[Event]) -> Metrics {
             .map(|found| found.at_s)
     };
     let old_leader = View::after(before(&ordered, zero.at)).holder().map(str::to_owned);
-    let new_leader = |transition: &Transition| {
-        matches!(transition.what, TransitionKind::LeaderElected | TransitionKind::LeaderMoved)
-            && transition.to.is_some()
-            && transition.to != old_leader
-    };
     let touched = touched(&ordered);
     let mut metrics = Metrics {
         zero: Some(zero.from),
         detection_s: first(&|transition| transition.what.is_reaction()),
-        leader_lost_s: first(&|transition| {
-            matches!(transition.what, TransitionKind::LeaderLost | TransitionKind::LeaderMoved)
-        }),
-        new_leader_s: first(&new_leader),
+        leader_lost_s: first(&|transition| transition.what.ends_a_leadership()),
+        new_leader_s: first(&|transition| transition.elects_another_than(old_leader.as_deref())),
         streaming_lost_s: first(&|transition| stream_lost(transition, &touched)),
         timeline_before: timeline(before(&ordered, zero.at)),
         timeline_after: timeline(ordered.iter().copied()),
@@ -120,7 +114,7 @@ pub fn metrics(events: &[Event]) -> Metrics {
     metrics.member_lost_s = member_lost(&ordered, zero).map(|lost| zero.seconds(lost));
     if let Some((revert, back)) = member_back(&ordered) {
         metrics.member_back_s = Some(zero.seconds(back));
-        metrics.member_back_after_revert_s = Some(Zero { at: revert, ..zero }.seconds(back));
+        metrics.member_back_after_revert_s = Some(milliseconds(back.seconds_after(revert)));
     }
     metrics
 }
@@ -133,9 +127,7 @@ impl Metrics {
             self.writes_stopped_s = Some(zero.seconds(outage.begin));
             self.writes_back_s = outage.end.map(|end| zero.seconds(end));
         }
-        let longest = outages.iter().max_by_key(|outage| outage.length());
-        self.write_outage_longest_s =
-            longest.map(|outage| Zero { at: outage.begin, ..zero }.seconds(outage.seen_until));
+        self.write_outage_longest_s = outages.into_iter().max_by_key(Outage::length).map(|it| it.seconds());
         for write in payloads::<ClientWrite>(ordered) {
             let acknowledged = self.writes_acknowledged.get_or_insert(0);
             let failed = self.writes_failed.get_or_insert(0);
@@ -154,21 +146,16 @@ impl Metrics {
     }
 
     fn take_primaries(&mut self, ordered: &[&Event], zero: Zero) {
-        let windows = two_primaries(ordered).map(|windows| {
-            windows.into_iter().map(|window| TwoWritable {
-                from_s: zero.seconds(window.begin),
-                to_s: zero.seconds(window.seen_until),
-                open: window.end.is_none(),
-                nodes: window.nodes,
-            })
+        let Some(windows) = two_primaries(ordered) else { return };
+        let windows = windows.into_iter().map(|window| TwoWritable {
+            from_s: zero.seconds(window.begin),
+            to_s: zero.seconds(window.seen_until),
+            open: window.end.is_none(),
+            nodes: window.nodes,
         });
-        self.two_writable_primaries = windows.map(Iterator::collect);
-        self.two_writable_primaries_s = self
-            .two_writable_primaries
-            .as_ref()
-            .filter(|windows| !windows.is_empty())
-            .map(|windows| windows.iter().map(|window| window.to_s - window.from_s).sum())
-            .map(|seconds: f64| (seconds * 1e3).round() / 1e3);
+        let windows = self.two_writable_primaries.insert(windows.collect());
+        let lengths = windows.iter().map(|window| window.to_s - window.from_s);
+        self.two_writable_primaries_s = (!windows.is_empty()).then(|| milliseconds(lengths.sum()));
     }
 }
 

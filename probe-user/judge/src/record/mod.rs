@@ -5,7 +5,6 @@ mod figures;
 mod health;
 mod metrics;
 mod primaries;
-mod setup;
 #[cfg(any(test, feature = "made-up"))]
 pub mod story;
 #[cfg(test)]
@@ -18,18 +17,17 @@ mod writes;
 mod zero;
 
 pub use clients::ClientsMet;
-pub(crate) use clients::clients_met;
 pub use figures::{Accepted, Figure, Figures};
 pub(crate) use figures::{blind_spots, unseen};
 pub use metrics::{Metrics, TwoWritable, metrics};
 pub(crate) use metrics::{before, member_back};
 pub use primaries::{TwoPrimaries, two_primaries};
-pub use setup::setup;
 pub use traceback::{Traceback, traceback};
 pub use transition::{Transition, TransitionKind};
-pub use transitions::{FLAP, Follower, REPEAT, transitions};
-pub use view::View;
+pub use transitions::{FLAP, Follower, transitions};
+pub(crate) use view::new_leader;
+pub use view::{View, setup};
 pub(crate) use writes::longest_wait_before;
 pub use writes::{Outage, WRITE_PAUSE, outages};
 pub use zero::{Zero, ZeroFrom, hits, in_order, zero};
-pub(crate) use zero::{cut_ends, first_action, own_probes};
+pub(crate) use zero::{cut_ends, first_action, milliseconds, own_probes};

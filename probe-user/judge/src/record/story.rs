@@ -9,9 +9,10 @@ use serde::de::{
 };
 use serde_json::{Value, json};
 
+use super::{View, in_order};
 use netsplit_model::{
     clock::BootInstant,
-    cluster::{Target, Timings},
+    cluster::{PatroniSetup, Target, Timings},
     events::{
         Acted, Applied, Change, ClientWrite, ClusterMember, ClusterView, EdgeProbe, Environment, Event,
         EventKind, HitSummary, Inside, InsideState, LeaderKey, LogEntry, MemberKey, MemberList, Observation,
@@ -27,6 +28,8 @@ const CUT: &str = "c0ffee";
 
 /// The boot time of a story's second 0, in seconds.
 const BASE: f64 = 1000.0;
+
+pub const NODES: [&str; 3] = ["pg1", "pg2", "pg3"];
 
 pub const FAST: Timings = Timings { ttl: 20, loop_wait: 1, retry_timeout: 3 };
 
@@ -116,14 +119,34 @@ impl Story {
             versions: [("patroni".to_owned(), "4.1.5".to_owned())].into(),
             cluster: "main".to_owned(),
             timings: FAST,
-            patroni: netsplit_model::cluster::PatroniSetup::default(),
+            patroni: PatroniSetup::default(),
             store: String::new(),
             lab: None,
             hosts: BTreeMap::new(),
-            nodes: ["pg1", "pg2", "pg3"].map(str::to_owned).into(),
+            nodes: NODES.map(str::to_owned).into(),
             accept: None,
         };
         self.tell(at, "", Source::Scenario, environment)
+    }
+
+    /// Changes what the environment says of Patroni.
+    pub fn set_up(mut self, change: impl Fn(&mut PatroniSetup)) -> Self {
+        for event in &mut self.events {
+            if let Observation::Environment(on) = &mut event.observation {
+                change(&mut on.after.patroni);
+            }
+        }
+        self
+    }
+
+    pub fn without(mut self, dropped: impl Fn(&Event) -> bool) -> Self {
+        self.events.retain(|event| !dropped(event));
+        self
+    }
+
+    /// Returns the cluster's state at the end.
+    pub fn view(&self) -> View {
+        View::after(in_order(&self.events))
     }
 
     pub fn step(self, at: f64, index: usize, what: &str, phase: &str) -> Self {
@@ -300,7 +323,7 @@ impl Story {
     /// Returns a healthy cluster of three nodes from second -10 on, with pg1 as the primary.
     pub fn healthy() -> Self {
         let mut story = Self::default().environment(-10.0).leader(-9.0, Some("pg1"));
-        for node in ["pg1", "pg2", "pg3"] {
+        for node in NODES {
             let primary = node == "pg1";
             let role = if primary { "primary" } else { "replica" };
             let (up, down) = if primary { ("primary", "replica") } else { ("replica", "primary") };
@@ -317,12 +340,7 @@ impl Story {
 
     /// Returns a healthy standby cluster of three nodes from second -10 on, with pg1 as its leader.
     pub fn standby_cluster() -> Self {
-        let mut story = Self::default().environment(-10.0);
-        for event in &mut story.events {
-            if let Observation::Environment(on) = &mut event.observation {
-                on.after.patroni.standby_cluster = Some(Vec::new());
-            }
-        }
+        let mut story = Self::default().environment(-10.0).set_up(|it| it.standby_cluster = Some(Vec::new()));
         let rows = [("pg1", "standby_leader"), ("pg2", "replica"), ("pg3", "replica")];
         story =
             story.leader(-9.0, Some("pg1")).list(-9.0, &rows.map(|(node, role)| (node, role, "streaming")));

@@ -5,12 +5,12 @@ use serde_json::json;
 
 use super::{
     Follower, Metrics, TransitionKind, View, ZeroFrom, in_order, metrics,
-    story::{Story, boot, members},
+    story::{NODES, Story, boot, members},
     transitions, zero,
 };
 use netsplit_model::{
     events::{
-        ClusterView, Event, EventKind, HitSummary, InsideState, MemberList, Observation, Reverted,
+        ClusterView, Event, EventKind, HitSummary, InsideState, MemberList, Reverted,
         ServerState, Source, Standbys, Streaming,
     },
     policy::Action,
@@ -146,13 +146,8 @@ fn one_silence_is_reported_once() {
         .port(1.0, "pg1", "times-out")
         .port(2.5, "pg1", "refused")
         .port(9.0, "pg1", "accepts");
-    assert_eq!(
-        reported(&story.events),
-        ["10.0 pg1 port-fails", "18.0 pg1 port-accepts"].map(|line| {
-            // The zero is the first event, ten seconds before the story's.
-            line.replace("10.0", "11.0").replace("18.0", "19.0")
-        })
-    );
+    // The zero is the first event, ten seconds before the story's.
+    assert_eq!(reported(&story.events), ["11.0 pg1 port-fails", "19.0 pg1 port-accepts"]);
 }
 
 #[test]
@@ -198,12 +193,12 @@ fn the_last_state_of_a_silent_host_is_unknown() {
         story.tell(at, "pg1", Source::Postgres, InsideState::Unseen { unseen: why })
     };
     let lost = unseen(Story::healthy().applied(0.0, "pg1"), 1.0);
-    let view = View::after(in_order(&lost.events));
+    let view = lost.view();
     assert_eq!((view.writable().len(), view.inside_now("pg1")), (0, None));
-    assert!(view.healthy(&["pg1", "pg2", "pg3"]), "it is not known that pg1 is not writable");
+    assert!(view.healthy(&NODES), "it is not known that pg1 is not writable");
     let succeeded = lost.inside(20.0, "pg2", true, 2);
     assert_eq!(
-        View::after(in_order(&succeeded.events)).lacks(&["pg1", "pg2", "pg3"]),
+        succeeded.view().lacks(&NODES),
         ["pg2 is writable, but pg1 holds the leader key"]
     );
     assert_eq!(metrics(&succeeded.events).two_writable_primaries, Some(Vec::new()));
@@ -216,50 +211,34 @@ fn the_last_state_of_a_silent_host_is_unknown() {
 
 #[test]
 fn a_healthy_standby_may_be_down_in_haproxy() {
-    let nodes = ["pg1", "pg2", "pg3"];
-    let is_healthy = |story: &Story| View::after(in_order(&story.events)).healthy(&nodes);
+    let is_healthy = |story: &Story| story.view().healthy(&NODES);
     let down = Story::healthy().server(0.0, "pg3", "replica", "DOWN");
     assert!(!is_healthy(&down));
-    let mut tagged = down.clone();
-    for event in &mut tagged.events {
-        if let Observation::Environment(on) = &mut event.observation {
-            on.after.patroni.noloadbalance = ["pg3".to_owned()].into();
-        }
-    }
+    let tagged = down.clone().set_up(|it| it.noloadbalance = ["pg3".to_owned()].into());
     assert!(is_healthy(&tagged) && !is_healthy(&tagged.clone().server(1.0, "pg2", "replica", "DOWN")));
-    let mut without_readers = down;
-    without_readers
-        .events
-        .retain(|event| event.after().is_none_or(|server: &ServerState| server.proxy == "primary"));
+    let without_readers = down.without(|event| event.after().is_some_and(|it: &ServerState| it.proxy != "primary"));
     assert!(is_healthy(&without_readers));
     assert!(!is_healthy(&without_readers.server(1.0, "pg1", "primary", "DOWN")), "no node serves writes");
 }
 
 #[test]
 fn a_standby_whose_state_is_hidden_is_not_unhealthy() {
-    let nodes = ["pg1", "pg2", "pg3"];
     for (state, expected) in [("streaming", true), (Streaming::HIDDEN, true), ("catchup", false)] {
         let of = |name: &str| {
             (name.to_owned(), Streaming { state: state.to_owned(), sync_state: "async".to_owned() })
         };
         let standbys: Standbys = ["pg2", "pg3"].map(of).into();
         let story = Story::healthy().tell(0.0, "pg1", Source::Postgres, Some(standbys));
-        assert_eq!(View::after(in_order(&story.events)).healthy(&nodes), expected, "{state}");
+        assert_eq!(story.view().healthy(&NODES), expected, "{state}");
     }
 }
 
 #[test]
 fn a_standby_that_replays_only_the_archive_need_not_stream() {
-    let nodes = ["pg1", "pg2", "pg3"];
-    let mut story = Story::healthy().streaming(0.0, "pg1", &["pg2"]);
-    let lacks = |story: &Story| View::after(in_order(&story.events)).lacks(&nodes);
-    assert_eq!(lacks(&story), ["pg3: it does not stream"]);
-    for event in &mut story.events {
-        if let Observation::Environment(on) = &mut event.observation {
-            on.after.patroni.nostream = ["pg3".to_owned()].into();
-        }
-    }
-    assert_eq!(lacks(&story), [""; 0]);
+    let story = Story::healthy().streaming(0.0, "pg1", &["pg2"]);
+    assert_eq!(story.view().lacks(&NODES), ["pg3: it does not stream"]);
+    let tagged = story.set_up(|it| it.nostream = ["pg3".to_owned()].into());
+    assert_eq!(tagged.view().lacks(&NODES), [""; 0]);
 }
 
 #[test]
@@ -459,23 +438,20 @@ proptest! {
 #[test]
 fn problems_of_a_cluster_are_reported_for_each_node() {
     let story = Story::healthy();
-    let nodes = ["pg1", "pg2", "pg3"];
-    let view = |story: &Story| View::after(in_order(&story.events));
-    assert_eq!(view(&story).lacks(&nodes), Vec::<String>::new());
-    let synchronous = View { synchronous_mode: true, ..view(&story) };
-    assert_eq!(synchronous.lacks(&nodes), ["no standby is synchronous"]);
+    assert_eq!(story.view().lacks(&NODES), Vec::<String>::new());
+    let synchronous = View { synchronous_mode: true, ..story.view() };
+    assert_eq!(synchronous.lacks(&NODES), ["no standby is synchronous"]);
     let story = story.leader(1.0, None);
-    let lacks = view(&story).lacks(&nodes);
+    let lacks = story.view().lacks(&NODES);
     assert_eq!(lacks[0], "no node holds the leader key");
     assert_eq!(
-        view(&Story::default()).lacks(&["pg1"]),
+        Story::default().view().lacks(&["pg1"]),
         ["no node holds the leader key", "pg1: not seen yet"]
     );
 }
 
 #[test]
 fn a_standby_cluster_is_healthy_without_a_writable_node() {
-    let nodes = ["pg1", "pg2", "pg3"];
     let list = |leads: &'static str, states: [&'static str; 3]| {
         let [pg1, pg2, pg3] = states;
         let rows = [("pg1", leads, pg1), ("pg2", "replica", pg2), ("pg3", "replica", pg3)];
@@ -501,10 +477,9 @@ fn a_standby_cluster_is_healthy_without_a_writable_node() {
             vec!["pg1 leads, but HAProxy has no primary", "pg1 is not writable", "pg1: HAProxy has it DOWN"],
         ),
     ] {
-        assert_eq!(View::after(in_order(&story.events)).lacks(&nodes), lacks);
+        assert_eq!(story.view().lacks(&NODES), lacks);
     }
     assert_eq!(reported(&Story::standby_cluster().events), [""; 0]);
-    let mut unlisted = Story::standby_cluster();
-    unlisted.events.retain(|event| event.kind() != EventKind::List);
+    let unlisted = Story::standby_cluster().without(|event| event.kind() == EventKind::List);
     assert_eq!(reported(&unlisted.events), [""; 0], "HAProxy has no primary there, whatever is seen first");
 }

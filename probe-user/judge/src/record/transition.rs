@@ -23,6 +23,14 @@ pub struct Transition {
     pub to: Option<String>,
 }
 
+impl Transition {
+    /// Returns whether a node other than this one took the leader key.
+    pub(crate) fn elects_another_than(&self, leader: Option<&str>) -> bool {
+        matches!(self.what, TransitionKind::LeaderElected | TransitionKind::LeaderMoved)
+            && self.to.as_deref() != leader
+    }
+}
+
 /// The kind of change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -125,6 +133,11 @@ impl TransitionKind {
                 | Self::PostgresStopped
                 | Self::TimelineGrew
         )
+    }
+
+    /// Returns whether the leader lost the leader key: the key is gone, or another node holds it.
+    pub(crate) fn ends_a_leadership(self) -> bool {
+        matches!(self, Self::LeaderLost | Self::LeaderMoved)
     }
 
     /// Returns whether a short failure of an observer can look like this change, or two observers that see one change at different moments.

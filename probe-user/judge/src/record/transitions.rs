@@ -22,11 +22,11 @@ use std::{
 };
 
 use super::{
-    Outage, Transition, TransitionKind, View, Zero, ZeroFrom,
+    Outage, Transition, TransitionKind, View,
     primaries::Writable,
     traceback,
     writes::Pace,
-    zero::{hits, in_order, zero},
+    zero::{hits, in_order, milliseconds, zero},
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -39,11 +39,11 @@ use netsplit_model::{
 pub const FLAP: Duration = Duration::from_secs(1);
 
 /// The same traceback of the same node is reported again only after this time.
-pub const REPEAT: Duration = Duration::from_secs(10);
+const REPEAT: Duration = Duration::from_secs(10);
 
 pub fn transitions(events: &[Event]) -> Vec<Transition> {
     let Some(zero) = zero(events) else { return Vec::new() };
-    let mut follower = Follower::from(zero);
+    let mut follower = Follower::new(zero.at);
     for event in in_order(events) {
         follower.take(event);
     }
@@ -54,9 +54,9 @@ pub fn transitions(events: &[Event]) -> Vec<Transition> {
 /// A search for transitions, event by event. It forgets the transitions that it has returned, so it can run for hours.
 ///
 /// All events together give the same result as [`transitions`]. Events must come nearly in order.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Follower {
-    zero: Zero,
+    zero: BootInstant,
     /// Transitions that were not returned yet, in the order in which they were found.
     transitions: Vec<Transition>,
     view: View,
@@ -76,28 +76,10 @@ pub struct Follower {
     writable: Writable,
 }
 
-impl From<Zero> for Follower {
-    fn from(zero: Zero) -> Self {
-        Self {
-            zero,
-            transitions: Vec::new(),
-            view: View::default(),
-            lost_leader: None,
-            no_primary: None,
-            timeline: None,
-            hit: BTreeSet::new(),
-            tracebacks: BTreeMap::new(),
-            pace: Pace::default(),
-            outage_told: false,
-            writable: Writable::default(),
-        }
-    }
-}
-
 impl Follower {
     /// Begins to follow; transitions count their seconds from `start`.
     pub fn new(start: BootInstant) -> Self {
-        Self::from(Zero { at: start, from: ZeroFrom::Start })
+        Self { zero: start, ..Self::default() }
     }
 
     /// Takes what the inventory says of Patroni, for a live view. In a record, an event says it.
@@ -151,7 +133,7 @@ impl Follower {
             self.transitions.remove(last);
             return;
         }
-        let at_s = self.zero.seconds(at);
+        let at_s = milliseconds(at.seconds_after(self.zero));
         self.transitions.push(Transition { at, at_s, subject: subject.to_owned(), what, from, to });
     }
 
@@ -223,13 +205,8 @@ impl Follower {
             && !matches!(event.after(), Some(InsideState::Unseen { .. }))
         {
             let lasted = format!("{:.1} s", end.since(window.begin).as_secs_f64());
-            self.push(
-                end,
-                "cluster",
-                TransitionKind::TwoPrimariesEnd,
-                Some(window.nodes.join(" and ")),
-                Some(lasted),
-            );
+            let nodes = window.nodes.join(" and ");
+            self.push(end, "cluster", TransitionKind::TwoPrimariesEnd, Some(nodes), Some(lasted));
         }
         if let Some(window) = &self.writable.together
             && known != Some(window.begin)
@@ -252,36 +229,9 @@ fn same_probe(one: TransitionKind, other: TransitionKind) -> bool {
     probe(one) == probe(other)
 }
 
-impl Follower {
-    /// Compares the leader that `HAProxy` does not serve before and after an event.
-    pub(super) fn no_primary(&mut self, at: BootInstant, before: Option<&str>, after: Option<&str>) {
-        match (before, after) {
-            (None, Some(leader)) => {
-                // If the last gap ended only a moment ago, it continues.
-                let goes_on = self.no_primary.filter(|(_, until)| at.since(*until) <= FLAP);
-                self.no_primary = Some((goes_on.map_or(at, |(since, _)| since), at));
-                self.push(at, "cluster", TransitionKind::NoPrimaryBegins, None, Some(leader.to_owned()));
-            }
-            (Some(leader), None) => {
-                let since = self.no_primary.map_or(at, |(since, _)| since);
-                self.no_primary = Some((since, at));
-                let lasted = format!("{:.1} s", at.since(since).as_secs_f64());
-                self.push(
-                    at,
-                    "cluster",
-                    TransitionKind::NoPrimaryEnds,
-                    Some(leader.to_owned()),
-                    Some(lasted),
-                );
-            }
-            _ => {}
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use crate::record::{TransitionKind, View, in_order, story::Story, transitions};
+    use crate::record::{TransitionKind, story::{NODES, Story}, transitions};
 
     /// Prints each beginning and end, with the leader and the duration.
     fn reported(story: &Story) -> Vec<String> {
@@ -296,10 +246,7 @@ mod tests {
     #[test]
     fn a_leader_that_haproxy_does_not_serve_is_reported_with_how_long() {
         let story = Story::healthy().applied(0.0, "pg1").server(12.0, "pg1", "primary", "DOWN");
-        let view = View::after(in_order(&story.events));
-        assert!(
-            view.lacks(&["pg1", "pg2", "pg3"]).contains(&"pg1 leads, but HAProxy has no primary".to_owned())
-        );
+        assert!(story.view().lacks(&NODES).contains(&"pg1 leads, but HAProxy has no primary".to_owned()));
         let back = story.clone().server(33.0, "pg1", "primary", "UP");
         assert_eq!(reported(&back), ["12.0  > pg1", "33.0 pg1 > 21.0 s"]);
         let lost = story.leader(20.0, None);

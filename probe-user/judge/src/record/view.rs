@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use netsplit_model::{
+    clock::BootInstant,
     cluster::{PatroniSetup, Server},
     events::{
-        ClusterView, EtcdState, Event, EventKind, Inside, InsideState, MemberKey, Observation, PortState,
-        RestState, ServerState, Standbys,
+        ClientWrite, ClusterView, Environment, EtcdState, Event, EventKind, Inside, InsideState, LeaderKey,
+        MemberKey, Observation, PortState, RestState, ServerState, Standbys,
     },
 };
 
@@ -204,4 +205,24 @@ impl View {
         let has_readers = self.servers.keys().any(|(_, proxy)| proxy != "primary");
         has_readers && !self.noloadbalance.contains(node)
     }
+}
+
+/// Returns what was known of the cluster's setup when the run began, and what was seen since. It decides which steps and
+/// expectations are for the cluster.
+pub fn setup(events: &[&Event]) -> PatroniSetup {
+    let environment = events.iter().find_map(|event| event.after::<Environment>());
+    let servers = events.iter().filter_map(|event| event.after::<ServerState>());
+    let mut writes = events.iter().filter_map(|event| event.after::<ClientWrite>());
+    PatroniSetup {
+        proxies: servers.map(|server| server.proxy.clone()).collect(),
+        pooled: writes.any(|write| write.pooled),
+        ..environment.map(Environment::setup).unwrap_or_default()
+    }
+}
+
+/// Returns the first node other than `old` that held the leader key at or after `from`.
+pub(crate) fn new_leader(ordered: &[&Event], from: BootInstant, old: Option<&str>) -> Option<String> {
+    let later = ordered.iter().filter(|event| event.boot_ns >= from);
+    let keys = later.filter_map(|event| event.after::<Option<LeaderKey>>()?.as_ref());
+    keys.map(|key| key.holder.clone()).find(|holder| Some(holder.as_str()) != old)
 }

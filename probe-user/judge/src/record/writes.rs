@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::milliseconds;
 use netsplit_model::{
     clock::BootInstant,
     events::{ClientWrite, Event, WriteOutcome},
@@ -25,6 +26,11 @@ impl Outage {
     /// Returns the length of the outage, as far as it was seen.
     pub fn length(&self) -> Duration {
         self.seen_until.since(self.begin)
+    }
+
+    /// Returns the length in seconds, to the millisecond.
+    pub(super) fn seconds(&self) -> f64 {
+        milliseconds(self.seen_until.seconds_after(self.begin))
     }
 
     /// Returns whether writes had stopped, and not just paused.

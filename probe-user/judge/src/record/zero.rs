@@ -32,8 +32,13 @@ pub enum ZeroFrom {
 impl Zero {
     /// Returns the seconds from the zero to `at`, to the millisecond; negative before the zero.
     pub fn seconds(self, at: BootInstant) -> f64 {
-        (at.seconds_after(self.at) * 1e3).round() / 1e3
+        milliseconds(at.seconds_after(self.at))
     }
+}
+
+/// Rounds seconds to the millisecond.
+pub(crate) fn milliseconds(seconds: f64) -> f64 {
+    (seconds * 1e3).round() / 1e3
 }
 
 /// Returns the run's zero: the first packet hit, else the first cut in force, else the first action on the cluster, else the

@@ -10,7 +10,7 @@ use super::{
     cluster::Cluster,
     cuts::Cuts,
     live::{LiveEvents, RunListener, RunNotice},
-    parts::{RolesAtStart, roles_now},
+    roles::{RolesAtStart, roles_now},
 };
 use crate::{
     record::{View, blind_spots, in_order, setup},

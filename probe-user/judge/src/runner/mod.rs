@@ -12,7 +12,7 @@ mod attempt;
 mod cluster;
 mod cuts;
 mod live;
-mod parts;
+mod roles;
 #[cfg(test)]
 mod tests;
 

@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use super::{
     ScenarioOutline, SectionOutline, SuiteJournalEntry,
     journal::{is_one, killed_in_words, one, unended},
-    time::{TimeSplit, milliseconds, waited_s},
+    time::{TimeSplit, waited_s},
 };
 use crate::{
-    record::{Figures, Metrics},
+    record::{Figures, Metrics, milliseconds},
     scenario::{Judgement, Row},
     verdict::{RunResult, RunVerdict, deviations, figures::accepted_because, measured},
 };

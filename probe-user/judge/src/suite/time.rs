@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::verdict::RunResult;
+use crate::{record::milliseconds, verdict::RunResult};
 use netsplit_model::events::StepMark;
 
 /// How a suite spent its time. If labs ran in parallel, their times are added together, except in `wall_s`.
@@ -55,11 +55,6 @@ pub(super) fn waited_s(run: &RunResult) -> f64 {
     let ours = |what: &str| ["apply ", "revert", StepMark::UNDO].iter().any(|word| what.starts_with(word));
     let waits = run.steps.iter().filter(|step| !ours(&step.what));
     waits.filter_map(|step| Some(step.to_s? - step.from_s)).sum()
-}
-
-/// Rounds seconds to the millisecond.
-pub(super) fn milliseconds(seconds: f64) -> f64 {
-    (seconds * 1e3).round() / 1e3
 }
 
 fn percent(part: f64, whole: f64) -> f64 {

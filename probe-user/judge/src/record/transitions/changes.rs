@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use super::Follower;
-use crate::record::{TransitionKind, View};
+use crate::record::{FLAP, TransitionKind, View};
 use netsplit_model::{
     clock::BootInstant,
     events::{ClusterView, Event, Inside, Observation, PortState, RestState, Standbys, inside_in_words},
 };
 
 impl Follower {
-    /// Adds the transitions that one event causes.
+    /// Adds the transitions that one event causes. Only something that was seen before can change.
     pub(super) fn changed(&mut self, event: &Event, before: &View, view: &View) {
         let at = event.boot_ns;
         let node = event.node.as_deref().unwrap_or_default();
@@ -18,13 +18,8 @@ impl Follower {
             Observation::LeaderKey(_) => self.leader(at, before, view),
             Observation::EtcdReachable(etcd) => match (before.etcd, view.etcd) {
                 (Some(true), Some(false)) => {
-                    self.push(
-                        at,
-                        "etcd",
-                        TransitionKind::EtcdUnreachable,
-                        None,
-                        Some(etcd.after.clone().into()),
-                    );
+                    let why = etcd.after.clone().into();
+                    self.push(at, "etcd", TransitionKind::EtcdUnreachable, None, Some(why));
                 }
                 (Some(false), Some(true)) => self.push(at, "etcd", TransitionKind::EtcdReachable, None, None),
                 _ => {}
@@ -38,12 +33,16 @@ impl Follower {
                 }
                 _ => {}
             },
-            Observation::List(_) => self.list(at, before.list.as_ref(), view.list.as_ref()),
-            Observation::Replication(_) => {
-                self.replication(at, node, before.replication.get(node), view.replication.get(node));
+            Observation::List(list) if let Some(was) = &before.list => self.list(at, was, &list.after.0),
+            Observation::Replication(standbys) if let Some(was) = before.replication.get(node) => {
+                self.replication(at, node, was.as_ref(), standbys.after.as_ref());
             }
-            Observation::Rest(_) => self.rest(at, node, before.rest.get(node), view.rest.get(node)),
-            Observation::Port(_) => self.port(at, node, before.ports.get(node), view.ports.get(node)),
+            Observation::Rest(rest) if let Some(was) = before.rest.get(node) => {
+                self.rest(at, node, was, &rest.after);
+            }
+            Observation::Port(port) if let Some(was) = before.ports.get(node) => {
+                self.port(at, node, was, &port.after);
+            }
             Observation::Server(_) => {
                 for ((_, proxy), server) in view.servers.iter().filter(|((name, _), _)| name == node) {
                     let key = (node.to_owned(), proxy.clone());
@@ -57,9 +56,12 @@ impl Follower {
                     self.push(at, node, what, Some(format!("{proxy} {}", was.status)), to);
                 }
             }
-            Observation::Inside(_) => {
-                self.inside(at, node, before.inside.get(node), view.inside.get(node));
-                self.timeline(at, node, before.inside.get(node), view.inside.get(node));
+            Observation::Inside(_) if let Some(is) = view.inside.get(node) => {
+                let was = before.inside.get(node);
+                if let Some(was) = was {
+                    self.inside(at, node, was.as_ref(), is.as_ref());
+                }
+                self.timeline(at, node, was.is_some(), is.as_ref());
             }
             _ => {}
         }
@@ -82,8 +84,7 @@ impl Follower {
         self.push(at, "cluster", what, from, is.clone());
     }
 
-    fn list(&mut self, at: BootInstant, before: Option<&ClusterView>, after: Option<&ClusterView>) {
-        let (Some(before), Some(after)) = (before, after) else { return };
+    fn list(&mut self, at: BootInstant, before: &ClusterView, after: &ClusterView) {
         for (node, member) in &after.members {
             let Some(was) = before.members.get(node).filter(|was| was.state != member.state) else {
                 continue;
@@ -91,13 +92,8 @@ impl Follower {
             // A promoted node changes to `running`, which is normal.
             let promoted = was.role != member.role && member.role == "leader" && member.state == "running";
             if !promoted {
-                self.push(
-                    at,
-                    node,
-                    TransitionKind::ListState,
-                    Some(was.state.clone()),
-                    Some(member.state.clone()),
-                );
+                let (from, to) = (was.state.clone(), member.state.clone());
+                self.push(at, node, TransitionKind::ListState, Some(from), Some(to));
             }
         }
         match (before.paused, after.paused) {
@@ -107,19 +103,13 @@ impl Follower {
         }
     }
 
-    fn replication(
-        &mut self,
-        at: BootInstant,
-        node: &str,
-        before: Option<&Option<Standbys>>,
-        after: Option<&Option<Standbys>>,
-    ) {
-        let (Some(before), Some(Some(after))) = (before, after) else { return };
+    fn replication(&mut self, at: BootInstant, node: &str, was: Option<&Standbys>, is: Option<&Standbys>) {
+        let Some(is) = is else { return };
         let streams = |standbys: &Standbys| -> BTreeSet<String> {
             let streaming = standbys.iter().filter(|(_, standby)| standby.state == "streaming");
             streaming.map(|(name, _)| name.clone()).collect()
         };
-        let (before, after) = (before.as_ref().map(streams).unwrap_or_default(), streams(after));
+        let (before, after) = (was.map(streams).unwrap_or_default(), streams(is));
         for standby in before.difference(&after) {
             self.push(at, standby, TransitionKind::StreamingEnds, Some(node.to_owned()), None);
         }
@@ -128,8 +118,7 @@ impl Follower {
         }
     }
 
-    fn rest(&mut self, at: BootInstant, node: &str, before: Option<&RestState>, after: Option<&RestState>) {
-        let (Some(before), Some(after)) = (before, after) else { return };
+    fn rest(&mut self, at: BootInstant, node: &str, before: &RestState, after: &RestState) {
         let (from, to) = (Some(before.to_string()), Some(after.to_string()));
         match (before, after) {
             (RestState::Answers { .. }, RestState::Silent(_)) => {
@@ -143,13 +132,8 @@ impl Follower {
                 RestState::Answers { role, status: new, .. },
             ) => {
                 if old != new {
-                    self.push(
-                        at,
-                        node,
-                        TransitionKind::RestStatus,
-                        Some(old.to_string()),
-                        Some(new.to_string()),
-                    );
+                    let (from, to) = (old.to_string(), new.to_string());
+                    self.push(at, node, TransitionKind::RestStatus, Some(from), Some(to));
                 }
                 if was != role {
                     self.push(at, node, TransitionKind::RestRole, Some(was.clone()), Some(role.clone()));
@@ -159,8 +143,7 @@ impl Follower {
         }
     }
 
-    fn port(&mut self, at: BootInstant, node: &str, before: Option<&PortState>, after: Option<&PortState>) {
-        let (Some(before), Some(after)) = (before, after) else { return };
+    fn port(&mut self, at: BootInstant, node: &str, before: &PortState, after: &PortState) {
         let what = match (before == &PortState::Accepts, after == &PortState::Accepts) {
             (true, false) => TransitionKind::PortFails,
             (false, true) => TransitionKind::PortAccepts,
@@ -169,15 +152,8 @@ impl Follower {
         self.push(at, node, what, Some(before.to_string()), Some(after.to_string()));
     }
 
-    fn inside(
-        &mut self,
-        at: BootInstant,
-        node: &str,
-        before: Option<&Option<Inside>>,
-        after: Option<&Option<Inside>>,
-    ) {
-        let (Some(before), Some(after)) = (before, after) else { return };
-        let (from, to) = (inside_in_words(before.as_ref()), inside_in_words(after.as_ref()));
+    fn inside(&mut self, at: BootInstant, node: &str, before: Option<&Inside>, after: Option<&Inside>) {
+        let (from, to) = (inside_in_words(before), inside_in_words(after));
         if from == to {
             return;
         }
@@ -189,21 +165,34 @@ impl Follower {
         self.push(at, node, what, Some(from.to_owned()), Some(to.to_owned()));
     }
 
-    fn timeline(
-        &mut self,
-        at: BootInstant,
-        node: &str,
-        before: Option<&Option<Inside>>,
-        after: Option<&Option<Inside>>,
-    ) {
-        let Some(Some(inside)) = after else { return };
+    fn timeline(&mut self, at: BootInstant, node: &str, was_seen: bool, inside: Option<&Inside>) {
+        let Some(inside) = inside else { return };
         if inside.in_recovery || self.timeline.is_some_and(|known| inside.timeline <= known) {
             return;
         }
         // At the first observation of a node, its timeline is no change.
-        if let (Some(known), Some(_)) = (self.timeline.replace(inside.timeline), before) {
+        if let Some(known) = self.timeline.replace(inside.timeline).filter(|_| was_seen) {
             let (from, to) = (known.to_string(), inside.timeline.to_string());
             self.push(at, node, TransitionKind::TimelineGrew, Some(from), Some(to));
+        }
+    }
+
+    /// Compares the leader that `HAProxy` does not serve before and after an event.
+    fn no_primary(&mut self, at: BootInstant, before: Option<&str>, after: Option<&str>) {
+        match (before, after) {
+            (None, Some(leader)) => {
+                // If the last gap ended only a moment ago, it continues.
+                let goes_on = self.no_primary.filter(|(_, until)| at.since(*until) <= FLAP);
+                self.no_primary = Some((goes_on.map_or(at, |(since, _)| since), at));
+                self.push(at, "cluster", TransitionKind::NoPrimaryBegins, None, Some(leader.to_owned()));
+            }
+            (Some(leader), None) => {
+                let since = self.no_primary.map_or(at, |(since, _)| since);
+                self.no_primary = Some((since, at));
+                let lasted = format!("{:.1} s", at.since(since).as_secs_f64());
+                self.push(at, "cluster", TransitionKind::NoPrimaryEnds, Some(leader.into()), Some(lasted));
+            }
+            _ => {}
         }
     }
 }

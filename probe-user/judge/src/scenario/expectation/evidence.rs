@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     record::{
-        Metrics, Transition, View, Zero, before, cut_ends, first_action, in_order, metrics, setup,
+        Metrics, Transition, View, Zero, before, cut_ends, first_action, in_order, metrics, new_leader, setup,
         transitions, zero,
     },
     scenario::{Expression, NotYetKnown, Scope},
@@ -55,11 +55,7 @@ impl<'run> Evidence<'run> {
         let from = settled.or(zero.map(|zero| zero.at)).unwrap_or_default();
         let start = View::after(before(&ordered, from));
         let leader = start.holder().map(str::to_owned);
-        let new_leader = ordered
-            .iter()
-            .filter(|event| event.boot_ns >= from && event.kind() == EventKind::LeaderKey)
-            .filter_map(|event| View::after([*event]).holder().map(str::to_owned))
-            .find(|holder| Some(holder) != leader.as_ref());
+        let new_leader = new_leader(&ordered, from, leader.as_deref());
         let last = View::after(ordered.iter().copied());
         let environment = ordered.iter().filter_map(|event| event.after::<Environment>());
         let named = environment.flat_map(|on| &on.nodes).cloned();
@@ -103,6 +99,11 @@ impl<'run> Evidence<'run> {
     pub(super) fn first_effect(&self, moment: BootInstant) -> BootInstant {
         let began = cut_ends(&self.events).map(|(at, _)| at).max();
         began.filter(|_| self.revert == Some(moment)).unwrap_or(moment)
+    }
+
+    /// Returns the first such transition at or after `from`.
+    pub(super) fn first_change(&self, from: BootInstant, wanted: impl Fn(&Transition) -> bool) -> Option<&Transition> {
+        self.transitions.iter().find(|change| change.at >= from && wanted(change))
     }
 
     /// Returns when a condition was first true at or after `from`: `from` itself if it was true then.
@@ -177,6 +178,12 @@ impl Evaluation {
 
     pub(super) fn met(met: bool, expected: impl Into<String>, observed: impl Into<String>) -> Self {
         Self::new(if met { ExpectationVerdict::Pass } else { ExpectationVerdict::Fail }, expected, observed)
+    }
+
+    /// Returns the evaluation for a run that ended before the time that the expectation is about.
+    pub(super) fn too_early(expected: String, missing: Duration) -> Self {
+        let why = format!("the run ended {:.1} s too early to tell", missing.as_secs_f64());
+        Self::new(ExpectationVerdict::Error, expected, why)
     }
 
     pub(super) fn at(mut self, at_s: Option<f64>) -> Self {

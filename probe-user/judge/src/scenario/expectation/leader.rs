@@ -11,24 +11,14 @@ pub(super) fn lost(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let Some(leader) = &evidence.roles.leader else { return no_leader("leader lost") };
     let what = format!("{leader} loses the leader key");
     window.judge_first(&what, evidence, |from| {
-        let found = evidence.transitions.iter().find(|transition| {
-            transition.at >= from
-                && matches!(transition.what, TransitionKind::LeaderLost | TransitionKind::LeaderMoved)
-        });
-        found.map(|transition| transition.at)
+        evidence.first_change(from, |change| change.what.ends_a_leadership()).map(|lost| lost.at)
     })
 }
 
 pub(super) fn elected(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let Some(leader) = &evidence.roles.leader else { return no_leader("new leader") };
     let what = format!("another leader than {leader}");
-    let found = |from| {
-        evidence.transitions.iter().find(|transition| {
-            transition.at >= from
-                && matches!(transition.what, TransitionKind::LeaderElected | TransitionKind::LeaderMoved)
-                && transition.to.as_ref() != Some(leader)
-        })
-    };
+    let found = |from| evidence.first_change(from, |change| change.elects_another_than(Some(leader)));
     let mut evaluation = window.judge_first(&what, evidence, |from| found(from).map(|elected| elected.at));
     if let (Some(at_s), Some(holder)) = (evaluation.at_s, &evidence.roles.new_leader) {
         let same = evidence
@@ -56,20 +46,8 @@ pub(super) fn unchanged(evidence: &Evidence<'_>, length: Option<&Expression>) ->
         _ => (format!("{leader} holds the leader key throughout"), evidence.end),
     };
     let from = evidence.first_cut.unwrap_or_default();
-    let change = evidence.transitions.iter().find(|transition| {
-        transition.at >= from
-            && transition.at <= to
-            && matches!(transition.what, TransitionKind::LeaderLost | TransitionKind::LeaderMoved)
-    });
-    match change {
-        None if to > evidence.end => {
-            let missing = to.since(evidence.end).as_secs_f64();
-            Evaluation::new(
-                ExpectationVerdict::Error,
-                expected,
-                format!("the run ended {missing:.1} s too early to tell"),
-            )
-        }
+    match evidence.first_change(from, |change| change.at <= to && change.what.ends_a_leadership()) {
+        None if to > evidence.end => Evaluation::too_early(expected, to.since(evidence.end)),
         None => Evaluation::met(true, expected, "it did"),
         Some(change) => {
             let now = change.to.as_ref().map_or("no node held it".to_owned(), |to| format!("{to} held it"));
@@ -94,12 +72,8 @@ pub(super) fn is(evidence: &Evidence<'_>, node: &Role) -> Evaluation {
     let Some(holder) = View::after(evidence.events.iter().copied()).leader else {
         return Evaluation::new(ExpectationVerdict::Error, expected, "the leader key was never seen");
     };
-    let since = evidence.transitions.iter().rev().find(|transition| {
-        matches!(
-            transition.what,
-            TransitionKind::LeaderLost | TransitionKind::LeaderMoved | TransitionKind::LeaderElected
-        )
-    });
+    let mut changes = evidence.transitions.iter();
+    let since = changes.rfind(|it| it.what.ends_a_leadership() || it.what == TransitionKind::LeaderElected);
     let (met, observed) = match holder {
         Some(holder) => (nodes.contains(&holder), format!("{holder} did")),
         None => (false, "no node did".to_owned()),

@@ -64,14 +64,7 @@ fn throughout(
     match stay(evidence, condition, nodes, Extent { to, ..extent }) {
         Stay::NotSeen => not_seen(condition, nodes, expected, "was never seen"),
         Stay::SeenInPart => not_seen(condition, nodes, expected, "was not seen all the time"),
-        Stay::Whole if !extent.missing.is_zero() => {
-            let missing = extent.missing.as_secs_f64();
-            Evaluation::new(
-                ExpectationVerdict::Error,
-                expected,
-                format!("the run ended {missing:.1} s too early to tell"),
-            )
-        }
+        Stay::Whole if !extent.missing.is_zero() => Evaluation::too_early(expected, extent.missing),
         Stay::Whole => Evaluation::met(true, expected, "it was so").at(evidence.seconds(extent.to)),
         Stay::Broken { at, shown } => {
             let at_s = evidence.seconds(at);

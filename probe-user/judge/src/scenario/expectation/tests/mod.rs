@@ -10,7 +10,7 @@ use crate::{
     },
     scenario::{Judgement, Scenario},
 };
-use netsplit_model::events::{ClientWrite, Environment, Observation, ServerState, Source, WriteOutcome};
+use netsplit_model::events::{ClientWrite, ServerState, Source, WriteOutcome};
 
 /// Reads one `[[expect]]` table.
 fn expectation(expect: &str) -> Expectation {
@@ -161,11 +161,8 @@ fn nothing_happened() {
 fn a_failover_without_haproxy_can_be_too_quick_for_an_outage() {
     let row = r#"that = "writes-back"; within = "30s""#;
     let late = r#"that = "writes-back"; not_before = "ttl"; within = "30s""#;
-    let story_with = |haproxy| {
-        let mut on = Story::healthy().events[0].after::<Environment>().unwrap().clone();
-        on.patroni.haproxy = Some(haproxy);
-        Story::healthy().tell(-11.0, "", Source::Scenario, on).writing(-5.0, 40.0).applied(0.0, "pg1")
-    };
+    let story = Story::healthy().writing(-5.0, 40.0).applied(0.0, "pg1");
+    let story_with = |haproxy| story.clone().set_up(|it| it.haproxy = Some(haproxy));
     let never = "never, in the 39.5 s that were watched";
     table(&story_with(false), &[(row, Pass, "they never stopped for 2 s"), (late, Fail, never)]);
     table(&story_with(true), &[(row, Fail, never)]);
@@ -174,16 +171,9 @@ fn a_failover_without_haproxy_can_be_too_quick_for_an_outage() {
 #[test]
 fn expectations_that_do_not_fit_the_cluster_are_not_judged() {
     let healthy = Story::healthy();
-    let mut tagged = healthy.clone();
-    for event in &mut tagged.events {
-        if let Observation::Environment(on) = &mut event.observation {
-            on.after.patroni.noloadbalance = ["pg3".to_owned()].into();
-        }
-    }
-    let mut without_readers = healthy.clone();
-    without_readers
-        .events
-        .retain(|event| event.after().is_none_or(|server: &ServerState| server.proxy == "primary"));
+    let tagged = healthy.clone().set_up(|it| it.noloadbalance = ["pg3".to_owned()].into());
+    let is_reader = |server: &ServerState| server.proxy != "primary";
+    let without_readers = healthy.clone().without(|event| event.after().is_some_and(is_reader));
     let write =
         ClientWrite { id: 1, outcome: WriteOutcome::Acknowledged, took_ms: 1, pooled: true, error: None };
     let pooled = healthy.clone().tell(-1.0, "", Source::Client, write);
@@ -211,9 +201,7 @@ fn expectations_that_do_not_fit_the_cluster_are_not_judged() {
 
 #[test]
 fn a_log_without_info_lines_may_have_no_entry() {
-    let mut on = Story::healthy().events[0].after::<Environment>().unwrap().clone();
-    on.patroni.log_level = Some("WARNING".to_owned());
-    let story = Story::healthy().tell(-11.0, "", Source::Scenario, on).applied(0.0, "pg1");
+    let story = Story::healthy().set_up(|it| it.log_level = Some("WARNING".to_owned())).applied(0.0, "pg1");
     let none = "unknown: no entry in the log of pg1 was seen, and Patroni writes only those from WARNING on";
     table(
         &story,

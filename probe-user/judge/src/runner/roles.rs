@@ -2,12 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::record::{View, in_order};
-use netsplit_model::{
-    clock::BootInstant,
-    events::{Event, EventKind},
-    policy::Roles,
-};
+use crate::record::{View, in_order, new_leader};
+use netsplit_model::{clock::BootInstant, events::Event, policy::Roles};
 
 /// The moment at which something was first done to the cluster, and the roles then.
 #[derive(Clone, Debug)]
@@ -28,11 +24,8 @@ pub(super) fn roles_now(events: &[Event], at_start: &mut Option<RolesAtStart>) -
         leader: leader.clone(),
         sync: sync.clone(),
     });
-    let keys =
-        ordered.iter().filter(|event| event.kind() == EventKind::LeaderKey && event.boot_ns >= at_start.at);
-    let mut holders = keys.filter_map(|event| View::after([*event]).holder().map(str::to_owned));
     Roles {
-        new_leader: holders.find(|holder| Some(holder) != at_start.leader.as_ref()),
+        new_leader: new_leader(&ordered, at_start.at, at_start.leader.as_deref()),
         sync,
         old_leader: at_start.leader.clone(),
         old_sync: at_start.sync.clone(),

@@ -10,13 +10,13 @@ use crate::{
         Metrics, Transition, View, Zero, before, cut_ends, first_action, in_order, metrics, new_leader, setup,
         transitions, zero,
     },
-    scenario::{Expression, NotYetKnown, Scope},
+    scenario::{Expression, Scope},
 };
 use netsplit_model::{
-    clock::BootInstant,
+    clock::{BootInstant, in_seconds},
     cluster::Timings,
     events::{Environment, Event, EventKind},
-    policy::Roles,
+    policy::{Role, Roles},
 };
 
 /// The record of one run, prepared once for all its expectations.
@@ -30,10 +30,15 @@ pub struct Evidence<'run> {
     pub zero: Option<Zero>,
     /// When the first cut came into force.
     pub first_cut: Option<BootInstant>,
+    /// When the last cut was reverted.
     pub revert: Option<BootInstant>,
+    /// When that revert began.
+    revert_began: Option<BootInstant>,
     pub end: BootInstant,
     /// The last known state of everything before the first cut came into force.
     pub start: View,
+    /// The last known state of everything at the end.
+    pub last: View,
     /// The node of each role when the first cut or action began.
     pub roles: Roles,
     /// Every node of the inventory, and every other one with a member key or a REST API, by name.
@@ -46,10 +51,8 @@ impl<'run> Evidence<'run> {
         let ordered = in_order(events);
         let zero = zero(events);
         let transitions = transitions(events);
-        let moment = |kind| ordered.iter().find(|event| event.kind() == kind).map(|event| event.boot_ns);
-        let first_cut = moment(EventKind::Applied);
-        let revert =
-            ordered.iter().rev().find(|event| event.kind() == EventKind::Reverted).map(|event| event.boot_ns);
+        let first_cut = ordered.iter().find(|it| it.kind() == EventKind::Applied).map(|it| it.boot_ns);
+        let revert = ordered.iter().rfind(|it| it.kind() == EventKind::Reverted).map(|it| it.boot_ns);
         // The first cut or action, whichever came first, fixes the roles.
         let settled = first_cut.into_iter().chain(first_action(events)).min();
         let from = settled.or(zero.map(|zero| zero.at)).unwrap_or_default();
@@ -69,16 +72,18 @@ impl<'run> Evidence<'run> {
             zero,
             first_cut,
             revert,
+            revert_began: cut_ends(&ordered).map(|(at, _)| at).max(),
             end: ordered.last().map(|event| event.boot_ns).unwrap_or_default(),
             roles: Roles {
                 old_leader: leader.clone(),
                 leader,
                 new_leader,
                 old_sync: start.synchronous(),
-                nofailover: last.nofailover,
+                nofailover: last.nofailover.clone(),
                 ..Roles::default()
             },
             start,
+            last,
             nodes,
             scope: Scope { timings, cut: first_cut.zip(revert).map(|(begin, end)| end.since(begin)) },
             events: ordered,
@@ -86,8 +91,8 @@ impl<'run> Evidence<'run> {
     }
 
     /// Evaluates a time span for this run, from the cluster's timings and the length of the cut.
-    pub fn span(&self, expression: &Expression) -> Result<Duration, NotYetKnown> {
-        expression.evaluate(&self.scope)
+    pub fn span(&self, expression: &Expression) -> Result<Duration, String> {
+        expression.evaluate(&self.scope).map_err(|error| error.to_string())
     }
 
     /// Returns the seconds from the run's zero.
@@ -95,10 +100,25 @@ impl<'run> Evidence<'run> {
         self.zero.map(|zero| zero.seconds(at))
     }
 
+    /// Returns the nodes that have the role in this run; empty if no node had it.
+    pub(in crate::scenario) fn nodes_of(&self, role: &Role) -> Vec<String> {
+        // Without a leader it is unknown which nodes are replicas.
+        if self.roles.leader.is_none() && matches!(role, Role::AnyReplica | Role::OtherReplica) {
+            return Vec::new();
+        }
+        let nodes: Vec<_> = self.nodes.iter().map(String::as_str).collect();
+        self.roles.nodes(role, &nodes).into_iter().map(str::to_owned).collect()
+    }
+
+    /// Returns the evaluation for something that was seen at this moment, such as `pg1 after 2.0 s`.
+    pub(super) fn seen_at(&self, met: bool, expected: String, what: &str, at: BootInstant) -> Evaluation {
+        let at_s = self.seconds(at);
+        Evaluation::met(met, expected, format!("{what} after {}", in_seconds(at_s.unwrap_or_default()))).at(at_s)
+    }
+
     /// Returns from when on the cluster can have reacted to what happened at this moment. For the revert, that is its beginning.
     pub(super) fn first_effect(&self, moment: BootInstant) -> BootInstant {
-        let began = cut_ends(&self.events).map(|(at, _)| at).max();
-        began.filter(|_| self.revert == Some(moment)).unwrap_or(moment)
+        self.revert_began.filter(|_| self.revert == Some(moment)).unwrap_or(moment)
     }
 
     /// Returns the first such transition at or after `from`.
@@ -168,32 +188,23 @@ pub struct Evaluation {
 }
 
 impl Evaluation {
-    pub(super) fn new(
-        verdict: ExpectationVerdict,
-        expected: impl Into<String>,
-        observed: impl Into<String>,
-    ) -> Self {
+    pub(super) fn met(met: bool, expected: impl Into<String>, observed: impl Into<String>) -> Self {
+        let verdict = if met { ExpectationVerdict::Pass } else { ExpectationVerdict::Fail };
         Self { verdict, expected: expected.into(), observed: observed.into(), at_s: None }
     }
 
-    pub(super) fn met(met: bool, expected: impl Into<String>, observed: impl Into<String>) -> Self {
-        Self::new(if met { ExpectationVerdict::Pass } else { ExpectationVerdict::Fail }, expected, observed)
+    /// Returns the evaluation for a record that does not show whether the expectation was met.
+    pub(super) fn unknown(expected: impl Into<String>, why: impl Into<String>) -> Self {
+        Self { verdict: ExpectationVerdict::Error, ..Self::met(false, expected, why) }
     }
 
     /// Returns the evaluation for a run that ended before the time that the expectation is about.
     pub(super) fn too_early(expected: String, missing: Duration) -> Self {
-        let why = format!("the run ended {:.1} s too early to tell", missing.as_secs_f64());
-        Self::new(ExpectationVerdict::Error, expected, why)
+        Self::unknown(expected, format!("the run ended {:.1} s too early to tell", missing.as_secs_f64()))
     }
 
-    pub(super) fn at(mut self, at_s: Option<f64>) -> Self {
-        self.at_s = at_s;
-        self
-    }
-
-    pub(super) fn named(self, name: &str) -> Judgement {
-        let Self { verdict, expected, observed, at_s } = self;
-        Judgement { name: name.to_owned(), verdict, expected, observed, at_s, in_table: true }
+    pub(super) fn at(self, at_s: Option<f64>) -> Self {
+        Self { at_s, ..self }
     }
 }
 

@@ -1,11 +1,8 @@
 //! Expectations about the leader key.
 
-use super::{Evaluation, Evidence, ExpectationVerdict, Window};
-use crate::{
-    record::{TransitionKind, View},
-    scenario::Expression,
-};
-use netsplit_model::{clock::in_seconds, policy::Role};
+use super::{Evaluation, Evidence, Window};
+use crate::{record::TransitionKind, scenario::Expression};
+use netsplit_model::policy::Role;
 
 pub(super) fn lost(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let Some(leader) = &evidence.roles.leader else { return no_leader("leader lost") };
@@ -36,9 +33,7 @@ pub(super) fn elected(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
 pub(super) fn unchanged(evidence: &Evidence<'_>, length: Option<&Expression>) -> Evaluation {
     let Some(leader) = &evidence.roles.leader else { return no_leader("leader unchanged") };
     let (expected, to) = match (length.map(|length| evidence.span(length)).transpose(), evidence.zero) {
-        (Err(error), _) => {
-            return Evaluation::new(ExpectationVerdict::Error, "leader unchanged", error.to_string());
-        }
+        (Err(why), _) => return Evaluation::unknown("leader unchanged", why),
         (Ok(Some(length)), Some(zero)) => {
             let expected = format!("{leader} holds the leader key for {:.1} s", length.as_secs_f64());
             (expected, zero.at + length)
@@ -51,8 +46,7 @@ pub(super) fn unchanged(evidence: &Evidence<'_>, length: Option<&Expression>) ->
         None => Evaluation::met(true, expected, "it did"),
         Some(change) => {
             let now = change.to.as_ref().map_or("no node held it".to_owned(), |to| format!("{to} held it"));
-            Evaluation::met(false, expected, format!("{now} after {}", in_seconds(change.at_s)))
-                .at(Some(change.at_s))
+            evidence.seen_at(false, expected, &now, change.at)
         }
     }
 }
@@ -62,29 +56,21 @@ pub(super) fn is(evidence: &Evidence<'_>, node: &Role) -> Evaluation {
     let nodes = evidence.nodes_of(node);
     if nodes.is_empty() {
         let observed = format!("no node was {node} in this run");
-        return Evaluation::new(
-            ExpectationVerdict::Error,
-            format!("{node} holds the leader key at the end"),
-            observed,
-        );
+        return Evaluation::unknown(format!("{node} holds the leader key at the end"), observed);
     }
     let expected = format!("{} holds the leader key at the end", nodes.join(" or "));
-    let Some(holder) = View::after(evidence.events.iter().copied()).leader else {
-        return Evaluation::new(ExpectationVerdict::Error, expected, "the leader key was never seen");
+    let Some(holder) = &evidence.last.leader else {
+        return Evaluation::unknown(expected, "the leader key was never seen");
     };
     let mut changes = evidence.transitions.iter();
     let since = changes.rfind(|it| it.what.ends_a_leadership() || it.what == TransitionKind::LeaderElected);
     let (met, observed) = match holder {
-        Some(holder) => (nodes.contains(&holder), format!("{holder} did")),
+        Some(holder) => (nodes.contains(holder), format!("{holder} did")),
         None => (false, "no node did".to_owned()),
     };
     Evaluation::met(met, expected, observed).at(since.map(|since| since.at_s))
 }
 
 fn no_leader(expected: &str) -> Evaluation {
-    Evaluation::new(
-        ExpectationVerdict::Error,
-        expected,
-        "no node was seen to hold the leader key when the cut was applied",
-    )
+    Evaluation::unknown(expected, "no node was seen to hold the leader key when the cut was applied")
 }

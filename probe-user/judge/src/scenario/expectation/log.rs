@@ -9,10 +9,10 @@ use crate::{
     },
 };
 use netsplit_model::{
-    clock::{BootInstant, in_seconds},
-    events::{Environment, LogEntry},
+    clock::BootInstant,
+    events::{Environment, Event, LogEntry},
     policy::Role,
-    visible,
+    visible::in_short,
 };
 
 /// The longest part of an entry that is shown, in characters.
@@ -39,9 +39,9 @@ pub(super) const OTHER: [(&str, bool); 2] = [("none", false), ("allowed", true)]
 /// Checks that one of the nodes logged such an entry, in the window or at any time after the zero.
 pub(super) fn contains(evidence: &Evidence<'_>, logged: &Logged, window: Option<&Window>) -> Evaluation {
     let evaluation = search(evidence, logged, window);
-    match hidden(evidence, logged) {
+    match hidden(evidence, logged.level) {
         Some(why) if evaluation.verdict == ExpectationVerdict::Fail => {
-            Evaluation::new(ExpectationVerdict::Error, evaluation.expected, why)
+            Evaluation::unknown(evaluation.expected, why)
         }
         _ => evaluation,
     }
@@ -50,28 +50,39 @@ pub(super) fn contains(evidence: &Evidence<'_>, logged: &Logged, window: Option<
 fn search(evidence: &Evidence<'_>, logged: &Logged, window: Option<&Window>) -> Evaluation {
     let (nodes, from) = match watched(evidence, &logged.node) {
         Ok(watched) => watched,
-        Err(why) => return Evaluation::new(ExpectationVerdict::Error, logged.to_string(), why),
+        Err(why) => return Evaluation::unknown(logged.to_string(), why),
     };
     let what = format!("the log of {} has {}", nodes.join(" or "), logged.entry());
     if let Some(window) = window {
-        return window
-            .judge_first(&what, evidence, |from| logged.first(evidence, from).map(|event| event.boot_ns));
+        return window.judge_first(&what, evidence, |from| Some(logged.first(evidence, from)?.0.boot_ns));
     }
     match logged.first(evidence, from) {
-        Some(event) => {
-            let node = event.node.as_deref().unwrap_or_default();
-            let at_s = evidence.seconds(event.boot_ns);
-            Evaluation::met(true, what, format!("{node} after {}", in_seconds(at_s.unwrap_or_default())))
-                .at(at_s)
-        }
+        Some((event, _)) => found(evidence, true, what, event, None),
         None => Evaluation::met(false, what, "it has none"),
     }
 }
 
+/// Returns the evaluation for a log entry that decides the verdict, with the first line of `text`.
+fn found(
+    evidence: &Evidence<'_>,
+    met: bool,
+    expected: String,
+    event: &Event,
+    text: Option<&str>,
+) -> Evaluation {
+    let node = event.node.as_deref().unwrap_or_default();
+    let mut evaluation = evidence.seen_at(met, expected, node, event.boot_ns);
+    if let Some(text) = text {
+        let line = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
+        evaluation.observed = format!("{}: {}", evaluation.observed, in_short(line, LONGEST));
+    }
+    evaluation
+}
+
 /// Returns why it is unknown whether Patroni meant to write an entry that its log does not have.
-fn hidden(evidence: &Evidence<'_>, logged: &Logged) -> Option<String> {
+fn hidden(evidence: &Evidence<'_>, level: Option<&str>) -> Option<String> {
     // Without a level, the entry may have any.
-    let lowest = lowest_above(evidence, logged.level.unwrap_or(INFO))?;
+    let lowest = lowest_above(evidence, level.unwrap_or(INFO))?;
     Some(format!("unknown: Patroni's log has only entries from {lowest} on"))
 }
 
@@ -87,26 +98,15 @@ fn lowest_above(evidence: &Evidence<'_>, level: &str) -> Option<String> {
 pub(super) fn lacks(evidence: &Evidence<'_>, logged: &Logged) -> Evaluation {
     let (nodes, from) = match watched(evidence, &logged.node) {
         Ok(watched) => watched,
-        Err(why) => return Evaluation::new(ExpectationVerdict::Error, logged.to_string(), why),
+        Err(why) => return Evaluation::unknown(logged.to_string(), why),
     };
     let expected = format!("the log of {} never has {}", nodes.join(" or "), logged.entry());
-    let found = entries(evidence, &logged.node, from).find(|(_, entry)| logged.is(entry));
-    match found {
-        None => match hidden(evidence, logged) {
-            Some(why) => Evaluation::new(ExpectationVerdict::Error, expected, why),
+    match logged.first(evidence, from) {
+        None => match hidden(evidence, logged.level) {
+            Some(why) => Evaluation::unknown(expected, why),
             None => Evaluation::met(true, expected, "it has none"),
         },
-        Some((event, entry)) => {
-            let at_s = evidence.seconds(event.boot_ns);
-            let node = event.node.as_deref().unwrap_or_default();
-            let words = in_short(&entry.text);
-            Evaluation::met(
-                false,
-                expected,
-                format!("{node} after {}: {words}", in_seconds(at_s.unwrap_or_default())),
-            )
-            .at(at_s)
-        }
+        Some((event, entry)) => found(evidence, false, expected, event, Some(&entry.text)),
     }
 }
 
@@ -120,12 +120,11 @@ pub(super) fn tracebacks(
 ) -> Evaluation {
     let (nodes, zero) = match watched(evidence, node) {
         Ok(watched) => watched,
-        Err(why) => return Evaluation::new(ExpectationVerdict::Error, "tracebacks", why),
+        Err(why) => return Evaluation::unknown("tracebacks", why),
     };
     // The shortest tracebacks are warnings.
-    if let Some(lowest) = lowest_above(evidence, "WARNING") {
-        let why = format!("unknown: Patroni's log has only entries from {lowest} on");
-        return Evaluation::new(ExpectationVerdict::Error, "tracebacks", why);
+    if let Some(why) = hidden(evidence, Some("WARNING")) {
+        return Evaluation::unknown("tracebacks", why);
     }
     let logs = nodes.join(" or ");
     let mut expected = Vec::new();
@@ -138,32 +137,26 @@ pub(super) fn tracebacks(
         expected.push(format!("only benign tracebacks in the log of {logs}"));
     }
     let expected = if expected.is_empty() { "any traceback".to_owned() } else { expected.join("; ") };
-    let found: Vec<(BootInstant, String, Traceback)> = entries(evidence, node, zero)
-        .filter_map(|(event, entry)| {
-            Some((event.boot_ns, event.node.clone().unwrap_or_default(), traceback(entry)?))
-        })
-        .collect();
-    let of = |wanted: bool| found.iter().filter(move |(_, _, traceback)| traceback.benign == wanted);
-    let evaluation = |met, (at, node, traceback): &(BootInstant, String, Traceback), expected| {
-        let at_s = evidence.seconds(*at);
-        let words = in_short(&traceback.exception);
-        let observed = format!("{node} after {}: {words}", in_seconds(at_s.unwrap_or_default()));
-        Evaluation::met(met, expected, observed).at(at_s)
+    let all = entries(evidence, node, zero).filter_map(|(event, entry)| Some((event, traceback(entry)?)));
+    let all: Vec<_> = all.collect();
+    let of = |wanted: bool| all.iter().filter(move |(_, traceback)| traceback.benign == wanted);
+    let evaluation = |met, (event, traceback): &(&Event, Traceback), expected| {
+        found(evidence, met, expected, event, Some(&traceback.exception))
     };
     if let Some(other) = of(false).next().filter(|_| !others) {
         return evaluation(false, other, expected);
     }
     let first = of(true).next();
     match (benign, first, window) {
-        (Benign::Expected, _, Some(window)) => window
-            .judge_first(&expected, evidence, |from| of(true).map(|(at, ..)| *at).find(|at| *at >= from)),
+        (Benign::Expected, _, Some(window)) => window.judge_first(&expected, evidence, |from| {
+            of(true).map(|(event, _)| event.boot_ns).find(|at| *at >= from)
+        }),
         (Benign::Expected, Some(first), None) => evaluation(true, first, expected),
         (Benign::None, Some(first), _) => evaluation(false, first, expected),
         (Benign::Expected, None, None) => Evaluation::met(false, expected, "there was none"),
         (Benign::None, None, _) => Evaluation::met(true, expected, "there was none"),
         (Benign::Allowed, _, _) => {
-            let count = of(true).count();
-            let observed = match count {
+            let observed = match of(true).count() {
                 0 => "there was none".to_owned(),
                 1 => "one benign traceback".to_owned(),
                 many => format!("{many} benign tracebacks"),
@@ -199,9 +192,4 @@ fn watched(evidence: &Evidence<'_>, node: &Role) -> Result<(Vec<String>, BootIns
             })
         }
     }
-}
-
-fn in_short(text: &str) -> String {
-    let line = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
-    visible::in_short(line, LONGEST)
 }

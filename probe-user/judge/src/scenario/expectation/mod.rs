@@ -6,8 +6,6 @@
 mod evidence;
 mod leader;
 mod log;
-mod member;
-mod nodes;
 mod origin;
 mod postgres;
 mod seen;
@@ -21,7 +19,6 @@ mod writes;
 use evidence::FirstTime;
 pub use evidence::{Evaluation, Evidence, ExpectationVerdict, Judgement, uninterrupted};
 pub use log::Benign;
-pub(super) use nodes::{node, node_or_every};
 pub use origin::TimeOrigin;
 pub use timing::{Stretch, StretchEnd, Timing};
 pub use window::Window;
@@ -70,33 +67,18 @@ pub enum Check {
     /// `writes-back`: the first acknowledged write after the outage.
     WritesBack(Window),
     /// `no-acknowledged-write-lost`, `acknowledged-writes-lost`: the client's rows, read back after the run.
-    WritesLost {
-        /// How many acknowledged writes must be lost.
-        at_least: u64,
-        /// How many acknowledged writes may be lost.
-        at_most: Option<u64>,
-    },
-    /// `two-writable-primaries`: how long more than one node would have accepted writes.
-    TwoWritablePrimaries {
-        /// The shortest total time that is expected.
-        at_least: Option<Expression>,
-        /// The longest total time that is allowed.
-        at_most: Option<Expression>,
-    },
+    WritesLost { at_least: u64, at_most: Option<u64> },
+    /// `two-writable-primaries`: how long in total more than one node would have accepted writes.
+    TwoWritablePrimaries { at_least: Option<Expression>, at_most: Option<Expression> },
     /// `timeline-grows`, `timeline-unchanged`: whether a primary begins a new WAL timeline by the end of the run.
-    Timeline {
-        /// Whether the timeline must grow.
-        grows: bool,
-    },
+    Timeline { grows: bool },
     /// `log` with `contains`: Patroni's log has this entry, after the run's zero or in a window.
     LogContains(Logged, Option<Window>),
     /// `log` with `lacks`: Patroni's log has no such entry after the run's zero.
     LogLacks(Logged),
     /// `tracebacks`: the tracebacks in Patroni's log after the run's zero.
     Tracebacks {
-        /// The node that logs them.
         node: Role,
-        /// What is expected of benign tracebacks.
         benign: Benign,
         /// Whether other tracebacks are allowed.
         others: bool,
@@ -121,24 +103,21 @@ impl Expectation {
     /// Returns whether it is judged in this run. Nothing is expected of a load balancer that is not there, or that sends no clients to the
     /// node because of a tag.
     pub fn is_for(&self, setup: &PatroniSetup, evidence: &Evidence<'_>) -> bool {
-        let condition = if let Check::Seen(condition, _) = &self.check { Some(condition) } else { None };
-        let is_seen = |condition: &NodeCondition| {
-            let reads = matches!(&condition.state, ExpectedState::Server { proxy, .. } if proxy != "primary");
-            let without_clients = |node: &String| setup.noloadbalance.contains(node);
-            condition.is_there(setup)
-                && !(reads && evidence.nodes_of(&condition.node).iter().any(without_clients))
-        };
-        self.when.holds(setup) && condition.is_none_or(is_seen)
+        let Check::Seen(condition, _) = &self.check else { return self.when.holds(setup) };
+        let reads = matches!(&condition.state, ExpectedState::Server { proxy, .. } if proxy != "primary");
+        let is_tagged =
+            evidence.nodes_of(&condition.node).iter().any(|node| setup.noloadbalance.contains(node));
+        self.when.holds(setup) && condition.is_there(setup) && !(reads && is_tagged)
     }
 
     pub fn judge(&self, evidence: &Evidence<'_>) -> Judgement {
-        let evaluation = match &self.check {
+        let Evaluation { verdict, expected, observed, at_s } = match &self.check {
             Check::LeaderLost(window) => leader::lost(evidence, window),
             Check::NewLeader(window) => leader::elected(evidence, window),
             Check::LeaderUnchanged { length } => leader::unchanged(evidence, length.as_ref()),
             Check::LeaderIs(node) => leader::is(evidence, node),
             Check::Seen(condition, timing) => seen::seen(evidence, condition, timing),
-            Check::MemberBack(window) => member::back(evidence, window),
+            Check::MemberBack(window) => seen::members_back(evidence, window),
             Check::WritesStop { window, at_most } => {
                 writes::stop(evidence, window.as_ref(), at_most.as_ref())
             }
@@ -155,6 +134,6 @@ impl Expectation {
                 log::tracebacks(evidence, node, *benign, *others, window.as_ref())
             }
         };
-        Judgement { in_table: self.in_table, ..evaluation.named(&self.name) }
+        Judgement { name: self.name.clone(), verdict, expected, observed, at_s, in_table: self.in_table }
     }
 }

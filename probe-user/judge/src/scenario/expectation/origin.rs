@@ -6,15 +6,14 @@ use super::Evidence;
 use crate::scenario::{Step, StepKind};
 use netsplit_model::{
     clock::BootInstant,
-    document::{Reported, Value, list_of, nearest},
+    document::{Reported, Table, Value, list_of, nearest},
     events::StepMark,
 };
 
 /// The moment that a window counts from.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TimeOrigin {
     /// The run's zero: the first packet hit, or the first action.
-    #[default]
     Hit,
     Revert,
     /// The step of that name.
@@ -30,6 +29,11 @@ pub enum TimeOrigin {
 pub(in crate::scenario) type Named<'a> = Option<&'a [&'a Step]>;
 
 impl TimeOrigin {
+    /// Reads the field `after`.
+    pub(super) fn after(table: &Table<'_>, steps: Named<'_>) -> Result<Self, Reported> {
+        table.optional("after").map_or(Ok(Self::Hit), |value| Self::read(&value, steps))
+    }
+
     pub(super) fn read(value: &Value<'_>, steps: Named<'_>) -> Result<Self, Reported> {
         let text = value.text()?;
         match text {

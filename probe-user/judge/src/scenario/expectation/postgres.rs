@@ -1,6 +1,6 @@
 //! Expectations about PostgreSQL's own state, seen from inside.
 
-use super::{Evaluation, Evidence, ExpectationVerdict};
+use super::{Evaluation, Evidence};
 use crate::{
     record::{TransitionKind, unseen},
     scenario::Expression,
@@ -16,9 +16,7 @@ pub(super) fn two_writable(
     let span = |expression: Option<&Expression>| expression.map(|span| evidence.span(span)).transpose();
     let (at_least, at_most) = match (span(at_least), span(at_most)) {
         (Ok(at_least), Ok(at_most)) => (at_least, at_most),
-        (Err(error), _) | (_, Err(error)) => {
-            return Evaluation::new(ExpectationVerdict::Error, what, error.to_string());
-        }
+        (Err(why), _) | (_, Err(why)) => return Evaluation::unknown(what, why),
     };
     let expected = match (at_least, at_most) {
         (Some(least), Some(most)) => {
@@ -42,11 +40,7 @@ pub(super) fn two_writable(
     let settled = if met { at_most.is_none() } else { at_most.is_some() && at_least.is_none() };
     if !unseen.is_empty() && !settled {
         let seen = if windows.is_empty() { String::new() } else { format!("; seen was {observed}") };
-        return Evaluation::new(
-            ExpectationVerdict::Error,
-            expected,
-            format!("unknown: {}{seen}", unseen.join("; ")),
-        );
+        return Evaluation::unknown(expected, format!("unknown: {}{seen}", unseen.join("; ")));
     }
     Evaluation::met(met, expected, observed).at(windows.first().map(|window| window.from_s))
 }
@@ -56,7 +50,7 @@ pub(super) fn timeline(evidence: &Evidence<'_>, grows: bool) -> Evaluation {
     let expected = if grows { "the WAL timeline grows" } else { "the WAL timeline stays the same" };
     let (Some(before), Some(after)) = (evidence.metrics.timeline_before, evidence.metrics.timeline_after)
     else {
-        return Evaluation::new(ExpectationVerdict::Error, expected, "no primary's timeline was seen");
+        return Evaluation::unknown(expected, "no primary's timeline was seen");
     };
     let grew = evidence.transitions.iter().find(|transition| transition.what == TransitionKind::TimelineGrew);
     Evaluation::met((after > before) == grows, expected, format!("from {before} to {after}"))

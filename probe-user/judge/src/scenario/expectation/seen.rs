@@ -1,19 +1,33 @@
-//! Expectations about node conditions: that one comes true, or that it stays true.
+//! Expectations about nodes: that a condition comes true or stays true, and that they take part again.
 
-use super::{Evaluation, Evidence, ExpectationVerdict, FirstTime, Stretch, Timing, Window, timing::Extent};
-use crate::{record::View, scenario::NodeCondition};
-use netsplit_model::clock::{BootInstant, in_seconds};
+use super::{Evaluation, Evidence, FirstTime, Stretch, Timing, Window, timing::Extent};
+use crate::{
+    record::{View, member_back},
+    scenario::NodeCondition,
+};
+use netsplit_model::clock::BootInstant;
 
 pub(super) fn seen(evidence: &Evidence<'_>, condition: &NodeCondition, timing: &Timing) -> Evaluation {
     let nodes = evidence.nodes_of(&condition.node);
     if nodes.is_empty() {
         let observed = format!("no node was {} in this run", condition.node);
-        return Evaluation::new(ExpectationVerdict::Error, condition.to_string(), observed);
+        return Evaluation::unknown(condition.to_string(), observed);
     }
     match timing {
         Timing::Within(window) => within(evidence, condition, &nodes, window),
         Timing::Throughout(stretch) => throughout(evidence, condition, &nodes, stretch),
     }
+}
+
+/// Checks that every node that was cut took part again after the last revert.
+pub(super) fn members_back(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
+    let what = "the nodes that were cut take part again";
+    let back = member_back(&evidence.events).map(|(_, back)| back);
+    let mut evaluation = window.judge_first(what, evidence, |_| back);
+    if back.is_none() && evaluation.observed.starts_with("never") {
+        evaluation.observed += " (or they had never stopped taking part)";
+    }
+    evaluation
 }
 
 /// Checks that the condition was true of all selected nodes at one moment in the window.
@@ -41,7 +55,7 @@ fn within(
     }
     let mut evaluation = window.judge(&what, evidence, bounds, moment);
     if moment.is_none() {
-        let last = condition.shown_of(&View::after(evidence.events.iter().copied()), nodes);
+        let last = condition.shown_of(&evidence.last, nodes);
         evaluation.observed = format!("{} ({last} at the end)", evaluation.observed);
     }
     evaluation
@@ -57,7 +71,7 @@ fn throughout(
     let what = condition.in_words(&nodes.join(" and "));
     let extent = match stretch.extent(evidence) {
         Ok(extent) => extent,
-        Err(why) => return Evaluation::new(ExpectationVerdict::Error, format!("{what} throughout"), why),
+        Err(why) => return Evaluation::unknown(format!("{what} throughout"), why),
     };
     let expected = format!("{what} {}", stretch.in_words(extent));
     let to = evidence.first_effect(extent.to).max(extent.from);
@@ -66,11 +80,7 @@ fn throughout(
         Stay::SeenInPart => not_seen(condition, nodes, expected, "was not seen all the time"),
         Stay::Whole if !extent.missing.is_zero() => Evaluation::too_early(expected, extent.missing),
         Stay::Whole => Evaluation::met(true, expected, "it was so").at(evidence.seconds(extent.to)),
-        Stay::Broken { at, shown } => {
-            let at_s = evidence.seconds(at);
-            let observed = format!("{shown} after {}", in_seconds(at_s.unwrap_or_default()));
-            Evaluation::met(false, expected, observed).at(at_s)
-        }
+        Stay::Broken { at, shown } => evidence.seen_at(false, expected, &shown, at),
     }
 }
 
@@ -124,5 +134,5 @@ fn stay(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String], ex
 /// Returns the evaluation for a record that does not show the condition. `why` says what was not seen of the nodes.
 fn not_seen(condition: &NodeCondition, nodes: &[String], expected: String, why: &str) -> Evaluation {
     let observed = format!("{} of {} {why}", condition.watched(), nodes.join(" and "));
-    Evaluation::new(ExpectationVerdict::Error, expected, observed)
+    Evaluation::unknown(expected, observed)
 }

@@ -5,18 +5,17 @@ use serde_json::{Value, json};
 use super::{
     Benign, Check, Expectation, Timing, Window,
     log::{BENIGN, OTHER},
-    node, node_or_every,
     origin::Named,
 };
 use crate::scenario::{
     Expression, Logged, NodeCondition, When,
-    node_condition::{ConditionSpec, words},
+    node_condition::{ConditionSpec, node, node_or_every, words},
 };
 use netsplit_model::{
     document::{Problem, Reported, Table, not_a_name},
     policy::{Namer, Role},
     schema::{
-        Key, TableKind, also, expression, flag, integer, one_of, says, some_text, table_of_kinds, text,
+        Key, TableKind, also, expression, flag, has, integer, one_of, says, some_text, table_of_kinds, text,
     },
 };
 
@@ -82,12 +81,11 @@ const EXPECTATIONS: [(&str, Reader, Kinds); 15] = [
         vec![TableKind { when: contains, keys }, TableKind { when: lacks, keys: Logged::keys("lacks") }]
     }),
     ("tracebacks", tracebacks, |when| {
-        let node = "The nodes whose log is searched. The default is every node.";
         let benign = "What is expected of harmless tracebacks. They only show that a client closed its connection. \
              The default is `allowed`.";
         let other = "Whether the log may have other tracebacks. The default is `none`.";
         let keys = vec![
-            Key::optional("node", Role::schema(node, Namer::Expectation)),
+            Logged::node_key(),
             Key::optional("benign", one_of(benign, &BENIGN)),
             Key::optional("other", one_of(other, &OTHER)),
         ];
@@ -195,8 +193,7 @@ fn writes_lost(table: &Table<'_>, _: Named<'_>) -> Result<Check, Reported> {
     let bound = |key| table.optional(key).map(|value| value.integer(0..=i64::MAX)).transpose();
     let (at_least, at_most) = (bound("at_least"), bound("at_most"));
     let (at_least, at_most) = (at_least?, at_most?);
-    let either = at_least.as_ref().or(at_most.as_ref());
-    bounded(table, "acknowledged-writes-lost", "at_least = 1, or at_most = 100", either)?;
+    bounded(table, "acknowledged-writes-lost", "at_least = 1, or at_most = 100")?;
     Ok(Check::WritesLost { at_least: at_least.unwrap_or_default(), at_most })
 }
 
@@ -236,14 +233,13 @@ fn two_writable(table: &Table<'_>, _: Named<'_>) -> Result<Check, Reported> {
     let at_least = table.optional("at_least").map(Expression::read).transpose();
     let at_most = table.optional("at_most").map(Expression::read).transpose();
     let (at_least, at_most) = (at_least?, at_most?);
-    let either = at_least.as_ref().or(at_most.as_ref());
-    bounded(table, "two-writable-primaries", "at_least = \"5s\", or at_most = \"0s\" for never", either)?;
+    bounded(table, "two-writable-primaries", "at_least = \"5s\", or at_most = \"0s\" for never")?;
     Ok(Check::TwoWritablePrimaries { at_least, at_most })
 }
 
 /// Refuses a table that has neither `at_least` nor `at_most`.
-fn bounded<T>(table: &Table<'_>, that: &str, example: &str, either: Option<&T>) -> Result<(), Reported> {
-    if either.is_some() {
+fn bounded(table: &Table<'_>, that: &str, example: &str) -> Result<(), Reported> {
+    if table.has("at_least") || table.has("at_most") {
         return Ok(());
     }
     let problem = Problem::new(format!("`{that}` needs a bound"));
@@ -293,7 +289,6 @@ fn time() -> Vec<Key> {
 
 /// Returns the rules for which keys go together.
 fn conditions() -> [Value; 6] {
-    let has = |key: &str| json!({"required": [key]});
     let lacks = |key: &str| json!({"not": {"required": [key]}});
     let conditions: Vec<_> = NodeCondition::words().map(|(word, _)| word).collect();
     let throughout = json!({"required": ["throughout"], "properties": {"throughout": {"const": true}}});

@@ -78,8 +78,7 @@ impl Timing {
 
 impl Stretch {
     fn read(table: &Table<'_>, steps: Named<'_>) -> Result<Self, Reported> {
-        let after =
-            table.optional("after").map_or(Ok(TimeOrigin::Hit), |value| TimeOrigin::read(&value, steps));
+        let after = TimeOrigin::after(table, steps);
         let not_before = table.optional("not_before").map(Expression::read).transpose();
         let length = table.optional("for").map(Expression::read).transpose();
         let until = table.optional("until");
@@ -102,7 +101,7 @@ impl Stretch {
     /// Returns the beginning and end in this run, or why there are none.
     pub(super) fn extent(&self, evidence: &Evidence<'_>) -> Result<Extent, String> {
         let origin = self.after.moment(evidence)?;
-        let span = |expression: &Expression| evidence.span(expression).map_err(|error| error.to_string());
+        let span = |expression| evidence.span(expression);
         let not_before = self.not_before.as_ref().map_or(Ok(Duration::ZERO), span)?;
         let from = origin + not_before;
         let to = match &self.end {

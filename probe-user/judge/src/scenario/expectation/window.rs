@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Evaluation, Evidence, ExpectationVerdict, TimeOrigin, origin::Named};
+use super::{Evaluation, Evidence, TimeOrigin, origin::Named};
 use crate::scenario::Expression;
 use netsplit_model::{
     clock::BootInstant,
@@ -44,18 +44,17 @@ impl Window {
     pub(super) fn read_or(table: &Table<'_>, steps: Named<'_>, help: &str) -> Result<Self, Reported> {
         let within = table.required("within", help).and_then(Expression::read);
         let not_before = table.optional("not_before").map(Expression::read).transpose();
-        let after =
-            table.optional("after").map_or(Ok(TimeOrigin::Hit), |value| TimeOrigin::read(&value, steps));
+        let after = TimeOrigin::after(table, steps);
         Ok(Self { after: after?, not_before: not_before?, within: within? })
     }
 
     /// Returns the window in this run, or the evaluation if it does not exist.
     pub(super) fn bounds(&self, what: &str, evidence: &Evidence<'_>) -> Result<Bounds, Evaluation> {
         let lost = |why: &str| {
-            Evaluation::new(ExpectationVerdict::Error, format!("{what} within {}", self.within), why)
+            Evaluation::unknown(format!("{what} within {}", self.within), why)
         };
         let from = self.after.moment(evidence).map_err(|why| lost(&why))?;
-        let span = |expression| evidence.span(expression).map_err(|error| lost(&error.to_string()));
+        let span = |expression| evidence.span(expression).map_err(|why| lost(&why));
         let not_before = self.not_before.as_ref().map_or(Ok(Duration::ZERO), span)?;
         Ok(Bounds { from, not_before, within: span(&self.within)? })
     }
@@ -81,11 +80,8 @@ impl Window {
         };
         let Some(moment) = moment else {
             let watched = evidence.end.since(bounds.from).as_secs_f64();
-            return Evaluation::met(
-                false,
-                expected,
-                format!("never, in the {watched:.1} s that were watched"),
-            );
+            let observed = format!("never, in the {watched:.1} s that were watched");
+            return Evaluation::met(false, expected, observed);
         };
         let took = moment.since(bounds.from);
         let met = took <= bounds.within && took >= bounds.not_before;

@@ -23,9 +23,7 @@ pub(super) fn stop(
         },
         (Some(stopped), _) => stopped,
         (None, Some(lasted)) => lasted,
-        (None, None) => {
-            Evaluation::new(ExpectationVerdict::Error, "writes stop", "the expectation has no bound")
-        }
+        (None, None) => Evaluation::unknown("writes stop", "the expectation has no bound"),
     }
 }
 
@@ -34,13 +32,7 @@ fn at_most_for(evidence: &Evidence<'_>, at_most: &Expression) -> Evaluation {
     let what = "writes stop for at most";
     let at_most = match evidence.span(at_most) {
         Ok(span) => span.as_secs_f64(),
-        Err(error) => {
-            return Evaluation::new(
-                ExpectationVerdict::Error,
-                format!("{what} {at_most}"),
-                error.to_string(),
-            );
-        }
+        Err(why) => return Evaluation::unknown(format!("{what} {at_most}"), why),
     };
     let expected = format!("{what} {at_most:.1} s");
     if evidence.metrics.writes_acknowledged.is_none() {
@@ -95,9 +87,7 @@ pub(super) fn lost(evidence: &Evidence<'_>, at_least: u64, at_most: Option<u64>)
         (least, Some(most)) => format!("{least} to {most} acknowledged writes are lost"),
     };
     match evidence.metrics.writes_lost {
-        None => {
-            Evaluation::new(ExpectationVerdict::Error, expected, "the rows were not read back after the run")
-        }
+        None => Evaluation::unknown(expected, "the rows were not read back after the run"),
         Some(lost) => {
             let written = evidence.metrics.writes_acknowledged.unwrap_or_default();
             let read_back = evidence.events.iter().rev().find(|event| event.kind() == EventKind::RowsFound);
@@ -123,15 +113,12 @@ fn timed(evidence: &Evidence<'_>, window: &Window, expected: &str, what: Transit
             let found = evidence.transitions.iter().find(|t| t.what == what && Some(t.at_s) == at_s)?;
             (from <= zero.at || found.at >= from).then_some(found.at.max(from))
         };
-        match what {
-            TransitionKind::WritesStopped => {
-                let begun = || under_way(evidence, from).then_some(from);
-                stopped(evidence.metrics.writes_stopped_s)
-                    .or_else(begun)
-                    .or_else(|| later(evidence, from, what))
-            }
-            _ => later(evidence, from, what),
+        let later = || evidence.first_change(from, |change| change.what == what).map(|found| found.at);
+        if what != TransitionKind::WritesStopped {
+            return later();
         }
+        let begun = || under_way(evidence, from).then_some(from);
+        stopped(evidence.metrics.writes_stopped_s).or_else(begun).or_else(later)
     })
 }
 
@@ -142,10 +129,6 @@ fn under_way(evidence: &Evidence<'_>, at: BootInstant) -> bool {
     last.is_some_and(|last| last.what == TransitionKind::WritesStopped && at.since(last.at) < WRITE_PAUSE)
 }
 
-fn later(evidence: &Evidence<'_>, from: BootInstant, what: TransitionKind) -> Option<BootInstant> {
-    evidence.transitions.iter().find(|t| t.what == what && t.at >= from).map(|found| found.at)
-}
-
 fn no_writes(expected: &str) -> Evaluation {
-    Evaluation::new(ExpectationVerdict::Error, expected, "no client wrote")
+    Evaluation::unknown(expected, "no client wrote")
 }

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use crate::scenario::{Evidence, expectation::node_or_every};
+use super::node_or_every;
+use crate::scenario::Evidence;
 use netsplit_model::{
     clock::BootInstant,
     document::{Reported, Table},
@@ -14,7 +15,6 @@ use netsplit_model::{
 /// A log entry that at least one of the selected nodes must write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Logged {
-    /// The selected nodes.
     pub node: Role,
     /// A part of its text.
     pub text: String,
@@ -28,14 +28,10 @@ impl Logged {
     /// Reads the description of an entry; `key` is the field with the text.
     pub(in crate::scenario) fn read(table: &Table<'_>, key: &'static str) -> Result<Self, Reported> {
         let node = node_or_every(table);
-        let text = table.required(key, "give a part of the entry's text").and_then(|value| {
-            let text = value.text()?;
-            let help = "give a part of the entry's text";
-            if text.is_empty() {
-                Err(value.refuse("every entry contains nothing", "empty", help))
-            } else {
-                Ok(text)
-            }
+        let help = "give a part of the entry's text";
+        let text = table.required(key, help).and_then(|value| match value.text()? {
+            "" => Err(value.refuse("every entry contains nothing", "empty", help)),
+            text => Ok(text),
         });
         let level = table.optional("level").map(|value| value.keyword(&LEVELS.map(|level| (level, level))));
         let level = level.transpose();
@@ -44,23 +40,18 @@ impl Logged {
 
     /// Returns the keys that [`Self::read`] reads; `key` is the field with the text.
     pub(in crate::scenario) fn keys(key: &'static str) -> Vec<Key> {
+        let level = "The level of the log entry. The default is any level.";
         vec![
-            Key::optional(
-                "node",
-                Role::schema(
-                    "The nodes whose log is searched. The default is every node.",
-                    Namer::Expectation,
-                ),
-            ),
+            Self::node_key(),
             Key::required(key, some_text("A part of the text of an entry in Patroni's log.")),
-            Key::optional(
-                "level",
-                one_of(
-                    "The level of the log entry. The default is any level.",
-                    &LEVELS.map(|level| (level, ())),
-                ),
-            ),
+            Key::optional("level", one_of(level, &LEVELS.map(|level| (level, ())))),
         ]
+    }
+
+    /// Returns the key that selects the logs.
+    pub(in crate::scenario) fn node_key() -> Key {
+        let about = "The nodes whose log is searched. The default is every node.";
+        Key::optional("node", Role::schema(about, Namer::Expectation))
     }
 
     /// Returns the first such entry at or after `from`.
@@ -68,11 +59,11 @@ impl Logged {
         &self,
         evidence: &Evidence<'run>,
         from: BootInstant,
-    ) -> Option<&'run Event> {
-        entries(evidence, &self.node, from).find(|(_, entry)| self.is(entry)).map(|(event, _)| event)
+    ) -> Option<(&'run Event, &'run LogEntry)> {
+        entries(evidence, &self.node, from).find(|(_, entry)| self.is(entry))
     }
 
-    pub(in crate::scenario) fn is(&self, entry: &LogEntry) -> bool {
+    fn is(&self, entry: &LogEntry) -> bool {
         self.level.is_none_or(|level| entry.level == level) && entry.text.contains(&self.text)
     }
 

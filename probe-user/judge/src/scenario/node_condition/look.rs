@@ -7,11 +7,11 @@ use crate::{
     record::{FLAP, View},
     scenario::Evidence,
 };
-use netsplit_model::events::{Inside, Streaming};
+use netsplit_model::events::{Inside, Streaming, inside_in_words};
 
 impl NodeCondition {
     /// Returns whether the condition is true of the node; `None` if it is not seen. `start` is the view at the run's zero.
-    pub(in crate::scenario) fn sees(&self, start: &View, view: &View, node: &str) -> Option<bool> {
+    fn sees(&self, start: &View, view: &View, node: &str) -> Option<bool> {
         Some(match &self.state {
             ExpectedState::Server { proxy, up } => {
                 view.servers.get(&(node.to_owned(), proxy.clone()))?.is_up() == *up
@@ -45,7 +45,7 @@ impl NodeCondition {
     }
 
     /// Describes the node's actual state in a few words.
-    pub(in crate::scenario) fn shown(&self, view: &View, node: &str) -> Option<String> {
+    fn shown(&self, view: &View, node: &str) -> Option<String> {
         Some(match &self.state {
             ExpectedState::Server { proxy, .. } => {
                 let server = view.servers.get(&(node.to_owned(), proxy.clone()))?;
@@ -65,11 +65,7 @@ impl NodeCondition {
                 let words = if streams(view, node)? { "streams" } else { "does not stream" };
                 words.to_owned()
             }
-            ExpectedState::Inside { .. } => match view.inside_now(node)? {
-                Some(inside) if inside.writable() => "writable".to_owned(),
-                Some(_) => "read-only".to_owned(),
-                None => "stopped".to_owned(),
-            },
+            ExpectedState::Inside { .. } => inside_in_words(view.inside_now(node)?.as_ref()).to_owned(),
             ExpectedState::Process { server, .. } => match view.processes.get(&(node.to_owned(), *server))? {
                 Some(pid) => format!("pid {pid}"),
                 None => "no process".to_owned(),
@@ -100,8 +96,7 @@ impl NodeCondition {
     /// Returns whether the condition is true at the end of the record so far.
     pub(in crate::scenario) fn now(&self, evidence: &Evidence<'_>) -> bool {
         let nodes = evidence.nodes_of(&self.node);
-        let view = View::after(evidence.events.iter().copied());
-        !nodes.is_empty() && self.all(&evidence.start, &view, &nodes) == Some(true)
+        !nodes.is_empty() && self.all(&evidence.start, &evidence.last, &nodes) == Some(true)
     }
 
     /// Returns how long the state may look different because of a failure of the probe, not of the cluster.

@@ -10,5 +10,5 @@ mod model;
 
 pub use listed::Listed;
 pub use log::Logged;
-pub(super) use model::{ConditionSpec, words};
+pub(super) use model::{ConditionSpec, node, node_or_every, words};
 pub use model::{ExpectedState, Meets, NodeCondition, ProcessState, Rest};

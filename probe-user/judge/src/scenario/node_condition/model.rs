@@ -5,7 +5,6 @@ use std::fmt;
 use serde_json::json;
 
 use super::{Listed, listed};
-use crate::scenario::expectation::node;
 use netsplit_model::{
     cluster::{PatroniSetup, Server},
     document::{Reported, Table, Value},
@@ -17,50 +16,29 @@ use netsplit_model::{
 /// A condition on all selected nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeCondition {
-    /// The selected nodes.
     pub node: Role,
-    /// The condition on each node.
     pub state: ExpectedState,
 }
 
 /// A condition on a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ExpectedState {
-    /// `server`: `HAProxy`'s state of the node.
-    Server {
-        /// The proxy's name.
-        proxy: String,
-        /// Whether the node must be UP.
-        up: bool,
-    },
+    /// `server`: `HAProxy`'s state of the node in a proxy.
+    Server { proxy: String, up: bool },
     /// `rest`: the answer of its REST API, or its silence.
     Rest(Rest),
     /// `port`: a client of its PostgreSQL port meets one of these.
     Port(Vec<Meets>),
     /// `member-key`: whether its member key exists.
-    MemberKey {
-        /// Whether the key must exist.
-        present: bool,
-    },
+    MemberKey { present: bool },
     /// `listed`: its row in `patronictl list`, or that it has none.
     Listed(Listed),
     /// `replication`: whether it streams from the node that holds the leader key, as the leader's PostgreSQL reports.
-    Replication {
-        /// Whether it must stream.
-        streaming: bool,
-    },
+    Replication { streaming: bool },
     /// `inside`: whether its own PostgreSQL, seen over its Unix socket, would accept a write.
-    Inside {
-        /// Whether it must accept writes.
-        writable: bool,
-    },
-    /// `process`: the first process of a server.
-    Process {
-        /// The server of this process.
-        server: Server,
-        /// The expected state of the process, compared with the run's zero.
-        state: ProcessState,
-    },
+    Inside { writable: bool },
+    /// `process`: the first process of a server, compared with the run's zero.
+    Process { server: Server, state: ProcessState },
 }
 
 /// The behaviour of a REST API.
@@ -79,9 +57,7 @@ pub enum Rest {
 pub enum Meets {
     /// PostgreSQL answers, and begins to authenticate.
     Accepts,
-    /// The connection is refused.
     Refused,
-    /// The connection is reset.
     Reset,
     /// No answer comes back.
     TimesOut,
@@ -310,6 +286,22 @@ static CONDITIONS: [ConditionSpec; 8] = [
         },
     },
 ];
+
+/// Reads the field `node`.
+pub(in crate::scenario) fn node(table: &Table<'_>) -> Result<Role, Reported> {
+    role(&table.required("node", Role::HELP)?)
+}
+
+/// Reads the field `node`. Without it, the expectation is for every node.
+pub(in crate::scenario) fn node_or_every(table: &Table<'_>) -> Result<Role, Reported> {
+    table.optional("node").map_or(Ok(Role::All), |value| role(&value))
+}
+
+fn role(value: &Value<'_>) -> Result<Role, Reported> {
+    let role = Role::read(value, Namer::Expectation)?;
+    // At the zero, the old leader is still the leader.
+    Ok(if role == Role::OldLeader { Role::Leader } else { role })
+}
 
 fn rest(value: &Value<'_>) -> Result<Rest, Reported> {
     match value.as_text() {

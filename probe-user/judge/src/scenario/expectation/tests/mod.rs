@@ -14,7 +14,11 @@ use netsplit_model::events::{ClientWrite, ServerState, Source, WriteOutcome};
 
 /// Reads one `[[expect]]` table.
 fn expectation(expect: &str) -> Expectation {
-    let text = format!("title = \"t\"\n[[step]]\nwait = \"1s\"\n[[expect]]\n{}", expect.replace("; ", "\n"));
+    expectation_after("wait = '1s'", expect)
+}
+
+fn expectation_after(step: &str, expect: &str) -> Expectation {
+    let text = format!("title = 't'; [[step]]; {step}; [[expect]]; {expect}").replace("; ", "\n");
     let scenario = Scenario::parse("s.toml", "s", &text);
     scenario.unwrap_or_else(|error| panic!("{expect}: {error:?}")).expectations.remove(0)
 }

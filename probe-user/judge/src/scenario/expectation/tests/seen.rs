@@ -5,12 +5,9 @@ use proptest::prelude::*;
 use super::{
     super::Evidence,
     ExpectationVerdict::{Error, Fail, Pass},
-    judge, table,
+    expectation_after, judge, table,
 };
-use crate::{
-    record::story::{FAST, Story},
-    scenario::Scenario,
-};
+use crate::record::story::{FAST, Story};
 use netsplit_model::events::{InsideState, Source};
 
 /// Returns the failover, with events of the list, the logs, the processes and the replication.
@@ -305,10 +302,9 @@ fn writes_stop_with_the_attempt_that_was_under_way() {
     let story = Story::healthy().writing(-5.0, 9.8).applied(0.0, "pg1").hit(0.5, "pg1", 0.0, 9);
     let story = story.named_step(10.0, "start", "begin").named_step(10.1, "start", "end");
     let story = story.write(11.9, 2.0, "failed").writing(14.0, 20.0);
-    let text = "title = \"t\"\n[[step]]\nkill = \"postgres\"\nnode = \"pg1\"\nas = \"start\"\n\
-                [[expect]]\nthat = \"writes-stop\"\nafter = \"start\"\nwithin = \"3s\"";
-    let scenario = Scenario::parse("s.toml", "s", text).unwrap_or_else(|error| panic!("{error:?}"));
-    let judgement = scenario.expectations[0].judge(&Evidence::new(&story.events, FAST));
+    let step = r#"kill = "postgres"; node = "pg1"; as = "start""#;
+    let expect = expectation_after(step, r#"that = "writes-stop"; after = "start"; within = "3s""#);
+    let judgement = expect.judge(&Evidence::new(&story.events, FAST));
     assert_eq!(judgement.verdict, Pass, "{judgement:?}");
     assert!(judgement.observed.starts_with("0.0 s after"), "{judgement:?}");
 }
@@ -317,11 +313,9 @@ fn writes_stop_with_the_attempt_that_was_under_way() {
 fn bounds_count_from_steps_with_a_name() {
     let story = Story::failover().named_step(20.0, "start", "begin").named_step(22.0, "start", "end");
     let judge = |kind: &str, expect: &str| {
-        let text = format!(
-            "title = \"t\"\n[[step]]\n{kind}\nas = \"start\"\n[[expect]]\n{expect}\nnode = \"@new-leader\""
-        );
-        let scenario = Scenario::parse("s.toml", "s", &text).unwrap_or_else(|error| panic!("{error:?}"));
-        let judgement = scenario.expectations[0].judge(&Evidence::new(&story.events, FAST));
+        let expect =
+            expectation_after(&format!("{kind}; as = 'start'"), &format!("{expect}; node = '@new-leader'"));
+        let judgement = expect.judge(&Evidence::new(&story.events, FAST));
         (judgement.verdict, judgement.expected, judgement.observed)
     };
     let up = "that = \"server\"\nproxy = \"primary\"\nstatus = \"UP\"\nwithin = \"5s\"\nafter = \"start\"";

@@ -347,11 +347,11 @@ impl<'run> Attempt<'run> {
     }
 
     fn act(&mut self, act: &ActionStep) -> Result<(), EarlyEnd> {
-        let timeout = self.span(act.timeout())?;
+        let timeout = self.span(&act.timeout)?;
         self.live.look(self.progress);
         let roles = roles_now(&self.live.events, &mut self.at_start);
         let context = StepContext { inventory: self.inventory, roles: &roles, node: None };
-        let node = act.node().map(|choice| context.name_of(choice)).transpose().map_err(EarlyEnd::Failed)?;
+        let node = act.node.as_ref().map(|choice| context.name_of(choice)).transpose().map_err(EarlyEnd::Failed)?;
         let acted = self.acted.insert(Acted {
             began: BootInstant::now(),
             node: node.clone(),
@@ -359,7 +359,7 @@ impl<'run> Attempt<'run> {
             request: None,
         });
         let operation =
-            act.operation(&StepContext { node: node.as_deref(), ..context }).map_err(EarlyEnd::Failed)?;
+            act.action.operation(&StepContext { node: node.as_deref(), ..context }).map_err(EarlyEnd::Failed)?;
         let asked = Request::Act(agent::ActionRequest { node, timeout, operation });
         match self.agent.call::<ActionOutcome>(asked, self.stop) {
             Ok(ActionOutcome { said, request }) => {

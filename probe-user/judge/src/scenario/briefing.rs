@@ -94,7 +94,7 @@ impl Briefing {
                 }
                 (StepKind::Act(act), _) => {
                     let context = StepContext { inventory: cluster, roles, node: None };
-                    act.node().map(|role| context.name_of(role)).transpose().map(|node| {
+                    act.node.as_ref().map(|role| context.name_of(role)).transpose().map(|node| {
                         let target = node.as_ref().and_then(|name| cluster.machine(name));
                         let target = target.map_or(Target::Local, |node| node.transport.clone());
                         vec![BriefAction { node, target, what: act.in_words() }]

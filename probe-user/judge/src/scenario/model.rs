@@ -19,7 +19,7 @@ pub(super) const MEMBERS: RangeInclusive<i64> = 1..=9;
 pub(super) const SECONDS: RangeInclusive<i64> = 1..=86_400;
 
 /// A scenario file.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct Scenario {
     /// Its stable name: the file's name without `.toml`.
     pub id: String,
@@ -77,7 +77,7 @@ impl Scenario {
             let steps = self.steps.iter().filter(|step| step.is_for(&setup));
             let mut acts =
                 steps.filter_map(|step| if let StepKind::Act(act) = &step.kind { Some(act) } else { None });
-            if let Some(act) = acts.find(|act| act.server() == Some(Server::Etcd)) {
+            if let Some(act) = acts.find(|act| act.action.server() == Some(Server::Etcd)) {
                 unmet.push(format!(
                     "the step `{}` needs etcd, but the configuration store is {store}",
                     act.in_words()

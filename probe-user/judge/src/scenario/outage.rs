@@ -38,7 +38,8 @@ pub(super) fn longest_outage(scenario: &Scenario, timings: Timings, setup: &Patr
     let moments = latest_moments(steps.iter().copied(), timings);
     let last_fault = steps.iter().rposition(|step| step.disturbs()).unwrap_or_default();
     // Without such a step, cuts last until the end.
-    let revert = steps.iter().rposition(|step| step.kind == StepKind::Revert(None)).unwrap_or(steps.len());
+    let revert =
+        steps.iter().rposition(|step| matches!(step.kind, StepKind::Revert(None))).unwrap_or(steps.len());
     let scope = Scope { timings, cut: Some(moments[revert]) };
     let moment = |origin: &TimeOrigin| match origin {
         TimeOrigin::Hit => Some(0),

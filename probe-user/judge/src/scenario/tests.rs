@@ -256,7 +256,7 @@ revert = "wire"
     assert_eq!((apply.name.as_str(), apply.must_hit), ("wire", false));
     let CutSource::Inline(policy) = &apply.source else { panic!("{apply:?}") };
     assert_eq!(policy.rules.len(), 1);
-    assert_eq!(scenario.steps[1].kind, StepKind::Revert(Some("wire".to_owned())));
+    assert!(matches!(&scenario.steps[1].kind, StepKind::Revert(Some(name)) if name == "wire"));
 }
 
 #[test]

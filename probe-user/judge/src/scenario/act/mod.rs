@@ -2,7 +2,6 @@
 //!
 //! A new action needs an [`ActionSpec`] here with its line in [`model::ACTIONS`], an `Operation`, and the agent's function that does it.
 
-mod context;
 mod model;
 mod patroni;
 mod process;
@@ -12,6 +11,5 @@ mod spec;
 #[cfg(test)]
 mod tests;
 
-pub use context::StepContext;
 pub use model::ActionStep;
-pub use spec::ClusterAction;
+pub use spec::{ClusterAction, StepContext};

@@ -5,13 +5,11 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::{
-    ClusterAction, StepContext, patroni, process, reboot, run,
+    ClusterAction, patroni, process, reboot, run,
     spec::{ActionSpec, NodeField},
 };
 use crate::scenario::Expression;
 use netsplit_model::{
-    agent::Operation,
-    cluster::Server,
     document::{Reported, Table},
     policy::{Namer, Role},
     schema::{Key, TableKind, has, says},
@@ -37,17 +35,14 @@ const ACTIONS: [ActionSpec; 13] = [
 /// A step that does something to the cluster.
 #[derive(Clone, Debug)]
 pub struct ActionStep {
-    node: Option<Role>,
-    timeout: Expression,
-    action: Arc<dyn ClusterAction>,
+    /// The node that the action is for.
+    pub node: Option<Role>,
+    /// The longest time that the action may take.
+    pub timeout: Expression,
+    pub action: Arc<dyn ClusterAction>,
 }
 
 impl ActionStep {
-    /// Counts the actions that a table asks for.
-    pub(in crate::scenario) fn count_in(table: &Table<'_>) -> usize {
-        ACTIONS.iter().filter(|spec| table.has(spec.key)).count()
-    }
-
     /// Lists an example of every action for help texts.
     pub(in crate::scenario) fn examples() -> String {
         ACTIONS.map(|spec| spec.example).join(", ")
@@ -86,40 +81,14 @@ impl ActionStep {
         Ok(Self { node: node?, timeout, action: Arc::from(action?) })
     }
 
-    /// Describes the action.
     pub fn in_words(&self) -> String {
         let place = self.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
         self.action.in_words(&place)
     }
 
-    /// Returns the longest time that the action may take.
-    pub fn timeout(&self) -> &Expression {
-        &self.timeout
-    }
-
-    /// Returns the node that the action is for.
-    pub fn node(&self) -> Option<&Role> {
-        self.node.as_ref()
-    }
-
     /// Returns all roles that the step names.
     pub(in crate::scenario) fn roles(&self) -> Vec<&Role> {
         self.node.iter().chain(self.action.roles()).collect()
-    }
-
-    /// Returns the server that the action is about, if there is one.
-    pub(in crate::scenario) fn server(&self) -> Option<Server> {
-        self.action.server()
-    }
-
-    /// Returns whether the step only lets a server run again.
-    pub(in crate::scenario) fn restores(&self) -> bool {
-        self.action.restores()
-    }
-
-    /// Returns the operation for the agent, or why there is none.
-    pub fn operation(&self, context: &StepContext<'_>) -> Result<Operation, String> {
-        self.action.operation(context)
     }
 }
 
@@ -144,12 +113,5 @@ fn kinds(spec: &ActionSpec) -> Vec<TableKind> {
             let shared = json!({"allOf": [has(spec.key), {"not": own}]});
             vec![kind(own, Some(&optional)), kind(shared, Some(&required))]
         }
-    }
-}
-
-/// Compares descriptions, because an action's description is complete.
-impl PartialEq for ActionStep {
-    fn eq(&self, other: &Self) -> bool {
-        self.in_words() == other.in_words() && self.timeout == other.timeout
     }
 }

@@ -64,13 +64,8 @@ struct ToServer {
     verb: &'static str,
     server: Server,
     operation: Operation,
-}
-
-/// `kill`, which names a signal as well.
-#[derive(Debug)]
-struct Kill {
-    server: Server,
-    signal: (&'static str, Signal),
+    /// The name of the signal, for `kill`.
+    signal: Option<&'static str>,
 }
 
 fn server(table: &Table<'_>, key: &'static str) -> Result<Server, Reported> {
@@ -89,14 +84,16 @@ fn simple(
     operation: fn(Server) -> Operation,
 ) -> Result<Box<dyn ClusterAction>, Reported> {
     let server = server(table, verb)?;
-    Ok(Box::new(ToServer { verb, server, operation: operation(server) }))
+    Ok(Box::new(ToServer { verb, server, operation: operation(server), signal: None }))
 }
 
 fn read_kill(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
     let server = server(table, "kill");
     let words = SIGNALS.map(|(word, signal)| (word, (word, signal)));
     let signal = table.optional("signal").map(|value| value.keyword(&words)).transpose();
-    Ok(Box::new(Kill { server: server?, signal: signal?.unwrap_or(("TERM", Signal::Term)) }))
+    let (server, (word, signal)) = (server?, signal?.unwrap_or(("TERM", Signal::Term)));
+    let operation = Operation::Kill { server, signal };
+    Ok(Box::new(ToServer { verb: "kill", server, operation, signal: Some(word) }))
 }
 
 fn kill_keys() -> Vec<Key> {
@@ -114,7 +111,7 @@ fn read_start(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
         ));
     }
     let server = value.keyword(&SERVERS[1..])?;
-    Ok(Box::new(ToServer { verb: "start", server, operation: Operation::Start(server) }))
+    Ok(Box::new(ToServer { verb: "start", server, operation: Operation::Start(server), signal: None }))
 }
 
 /// Lists the servers that have their own machine in a lab with one etcd. Their steps need no `node`.
@@ -131,7 +128,8 @@ pub(super) fn own_machine(table: &Table<'_>, key: &'static str) -> Option<Role> 
 
 impl ClusterAction for ToServer {
     fn in_words(&self, place: &str) -> String {
-        format!("{} {}{place}", self.verb, self.server)
+        let with = self.signal.map(|signal| format!(" with SIG{signal}")).unwrap_or_default();
+        format!("{} {}{place}{with}", self.verb, self.server)
     }
 
     fn operation(&self, _: &StepContext<'_>) -> Result<Operation, String> {
@@ -144,19 +142,5 @@ impl ClusterAction for ToServer {
 
     fn restores(&self) -> bool {
         matches!(self.operation, Operation::Start(_) | Operation::Resume(_))
-    }
-}
-
-impl ClusterAction for Kill {
-    fn in_words(&self, place: &str) -> String {
-        format!("kill {}{place} with SIG{}", self.server, self.signal.0)
-    }
-
-    fn operation(&self, _: &StepContext<'_>) -> Result<Operation, String> {
-        Ok(Operation::Kill { server: self.server, signal: self.signal.1 })
-    }
-
-    fn server(&self) -> Option<Server> {
-        Some(self.server)
     }
 }

@@ -2,13 +2,13 @@
 
 use super::{
     ClusterAction, StepContext,
-    spec::{ActionSpec, NodeField},
+    spec::{ActionSpec, NodeField, wanted},
 };
 use crate::scenario::{Expression, Scope};
 use netsplit_model::{
     agent::Operation,
     document::{Reported, Table},
-    schema::{Key, one_of, only_true},
+    schema::{Key, expression, one_of, only_true},
 };
 
 const REBOOT: &str = "reboot";
@@ -56,26 +56,16 @@ struct Reboot {
 }
 
 fn read(table: &Table<'_>, key: &'static str, clean: bool) -> Result<Box<dyn ClusterAction>, Reported> {
-    let wanted = table.required(key, &format!("write {key} = true"))?;
+    let wanted = wanted(table, key);
     let after = table.optional("after").map(Expression::read).transpose();
-    if !wanted.boolean()? {
-        let help = "write true, or leave the step out";
-        return Err(wanted.refuse(format!("`{key} = false` does nothing"), "false", help));
-    }
+    wanted?;
     Ok(Box::new(Reboot { clean, off: after?.unwrap_or_else(|| Expression::built_in(AFTER)) }))
 }
 
 fn keys(key: &'static str, description: &str) -> Vec<Key> {
-    vec![
-        Key::required(key, only_true(description)),
-        Key::optional(
-            "after",
-            netsplit_model::schema::expression(
-                "How long a lab's machine or a container is off. The default is 5s. A host is off for as long \
-                 as its boot takes.",
-            ),
-        ),
-    ]
+    let after = "How long a lab's machine or a container is off. The default is 5s. A host is off for as long as its \
+         boot takes.";
+    vec![Key::required(key, only_true(description)), Key::optional("after", expression(after))]
 }
 
 impl ClusterAction for Reboot {

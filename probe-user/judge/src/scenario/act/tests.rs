@@ -1,7 +1,7 @@
 //! Tests how actions are read from scenario files.
 
-use crate::scenario::{Scenario, StepKind};
-use netsplit_model::document::Rejected;
+use crate::{fakes::INVENTORY, scenario::{Scenario, StepContext, StepKind}};
+use netsplit_model::{agent::Operation, cluster::Inventory, document::Rejected, policy::Roles};
 
 fn read(step: &str) -> Result<Scenario, Rejected> {
     Scenario::parse("s.toml", "s", &format!("title = \"x\"\nexpect = []\n[[step]]\n{step}\n"))
@@ -42,9 +42,29 @@ fn actions_in_the_words_of_the_timeline() {
     let lines = steps.map(|text| {
         let scenario = read(text).unwrap_or_else(|error| panic!("{error:?}"));
         let StepKind::Act(act) = &scenario.steps[0].kind else { panic!("{scenario:?}") };
-        format!("{} (within {})", act.in_words(), act.timeout())
+        format!("{} (within {})", act.in_words(), act.timeout)
     });
     insta::assert_snapshot!(lines.join("\n"));
+}
+
+#[test]
+fn requests_name_their_members_and_need_no_questions() {
+    let inventory = &Inventory::parse(INVENTORY, "x.toml").expect("a good inventory");
+    let roles = &Roles { leader: Some("pg2".to_owned()), ..Roles::default() };
+    for (text, expected) in [
+        ("switchover = true", r#"pg2 pg1: POST /switchover {"leader":"pg2"}; switchover main --force --leader pg2"#),
+        ("failover = true", r#"pg2 pg1: POST /failover {"candidate":null}; failover main --force"#),
+        ("failover = 'pg1'", r#"pg2 pg1: POST /failover {"candidate":"pg1"}; failover main --force --candidate pg1"#),
+        ("restart = true\nnode = 'pg1'", "pg1: POST /restart {}; restart main pg1 --force"),
+        ("reinitialise = true\nnode = 'pg1'", r#"pg1: POST /reinitialize {"force":false}; reinit main pg1 --force"#),
+        ("maintenance = false", r#"pg2 pg1: PATCH /config {"pause":null}; resume main --wait"#),
+    ] {
+        let StepKind::Act(act) = read(text).expect(text).steps.remove(0).kind else { panic!("{text}") };
+        let context = StepContext { inventory, roles, node: act.node.as_ref().map(|_| "pg1") };
+        let Ok(Operation::Patroni(it)) = act.action.operation(&context) else { panic!("{text}") };
+        let (members, arguments) = (it.members.join(" "), it.arguments.join(" "));
+        assert_eq!(format!("{members}: {} {} {}; {arguments}", it.method, it.path, it.body), expected);
+    }
 }
 
 #[test]

@@ -9,7 +9,7 @@ mod until;
 
 use std::path::PathBuf;
 
-use super::{ActionStep, Expression, NodeCondition, When};
+use super::{ActionStep, Expression, When};
 use netsplit_model::{
     cluster::PatroniSetup,
     document::{Problem, Reported, Table, Value, not_a_name},
@@ -22,7 +22,7 @@ pub use until::{Condition, UntilStep};
 /// The words that a step cannot have as its name, because expectations use them for other moments.
 const RESERVED: [&str; 3] = ["hit", "revert", "end"];
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct Step {
     /// Its name for the expectations that count from it: its `as`, or the name of the cut that it applies.
     pub name: Option<String>,
@@ -32,7 +32,7 @@ pub struct Step {
 }
 
 /// What a step does.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub enum StepKind {
     Apply(ApplyStep),
     Wait(Expression),
@@ -59,10 +59,11 @@ impl Step {
 
     /// Returns whether the step is for this cluster. Nothing waits for a load balancer that is not there.
     pub fn is_for(&self, setup: &PatroniSetup) -> bool {
-        let waits_for = |condition: &NodeCondition| condition.is_there(setup);
-        let condition =
-            if let StepKind::Until(until) = &self.kind { until.condition.node_condition() } else { None };
-        self.when.holds(setup) && condition.is_none_or(waits_for)
+        let is_there = match &self.kind {
+            StepKind::Until(UntilStep { condition: Condition::Node(node), .. }) => node.is_there(setup),
+            _ => true,
+        };
+        self.when.holds(setup) && is_there
     }
 
     /// Returns the longest time that the step may take, if it has a limit.
@@ -70,7 +71,7 @@ impl Step {
         match &self.kind {
             StepKind::Wait(span) => Some(span),
             StepKind::Until(step) => Some(&step.within),
-            StepKind::Act(act) => Some(act.timeout()),
+            StepKind::Act(act) => Some(&act.timeout),
             StepKind::Apply(_) | StepKind::Revert(_) => None,
         }
     }
@@ -79,7 +80,7 @@ impl Step {
     pub(super) fn disturbs(&self) -> bool {
         match &self.kind {
             StepKind::Apply(_) => true,
-            StepKind::Act(act) => !act.restores(),
+            StepKind::Act(act) => !act.action.restores(),
             StepKind::Wait(_) | StepKind::Until(_) | StepKind::Revert(_) => false,
         }
     }
@@ -99,7 +100,6 @@ impl Step {
 pub struct ApplyStep {
     /// Its name for `revert`: `as`, or the policy file's name, or `cut`.
     pub name: String,
-    /// The policy that it applies.
     pub source: CutSource,
     /// The lease. By default it lasts for the rest of the scenario, plus a margin.
     pub lease: Option<Expression>,
@@ -122,6 +122,7 @@ impl ApplyStep {
         ["apply", "rule", "topology"].iter().any(|key| table.has(key))
     }
 
+    /// Reads a table that [`Self::recognises`] accepts.
     pub(super) fn read(table: &Table<'_>) -> Result<Self, Reported> {
         let file = table.optional("apply");
         let inline = table.optional("rule").or_else(|| table.optional("topology"));
@@ -141,15 +142,11 @@ impl ApplyStep {
                 let stem = path.file_stem().map(|stem| stem.to_string_lossy().into_owned());
                 (CutSource::File(path), stem.unwrap_or_default())
             }
-            (None, Some(_)) => {
+            (None, _) => {
                 let (rules, topologies) = read_parts(table)?;
                 let description = name?.unwrap_or("a cut").to_owned();
                 (CutSource::Inline(Policy { description, rules, topologies }), "cut".to_owned())
             }
-            (None, None) => (
-                CutSource::File(table.required("apply", "name a policy file")?.text()?.into()),
-                String::new(),
-            ),
         };
         Ok(Self { name: name?.map_or(default, str::to_owned), source, lease: lease?, must_hit: must_hit? })
     }
@@ -168,7 +165,8 @@ impl Step {
     pub(in crate::scenario) fn read(table: Table<'_>) -> Result<Self, Reported> {
         let present =
             [ApplyStep::recognises(&table), table.has("wait"), table.has("until"), table.has("revert")];
-        let count = present.iter().filter(|present| **present).count() + ActionStep::count_in(&table);
+        let count = present.iter().filter(|present| **present).count()
+            + ActionStep::keys().filter(|key| table.has(key)).count();
         if count != 1 {
             let (what, label) = if count > 1 {
                 ("a step does one thing", "this one has several")

@@ -76,11 +76,6 @@ impl Condition {
         matches!(self, Self::WritesStopped | Self::WritesBack | Self::Writing)
     }
 
-    /// Returns the condition on a node, if it is one.
-    pub(super) fn node_condition(&self) -> Option<&NodeCondition> {
-        if let Self::Node(condition) = self { Some(condition) } else { None }
-    }
-
     /// Returns the role of the nodes that the condition is about, if it names one.
     pub(super) fn node(&self) -> Option<&Role> {
         match self {

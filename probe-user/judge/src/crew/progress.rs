@@ -1,6 +1,6 @@
 //! The progress of a crew's work.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::{Forecast, Job};
 use crate::{runner, verdict::RunResult};
@@ -73,24 +73,4 @@ pub enum CrewNotice<'a> {
         /// How long the other jobs will take.
         left: Duration,
     },
-}
-
-/// Passes on the notices of a run, and measures how long the run waits for a healthy cluster.
-pub(super) struct Stopwatch<'p> {
-    pub(super) tell: &'p mut dyn FnMut(runner::RunNotice<'_>),
-    pub(super) since: Option<Instant>,
-    pub(super) health: Duration,
-}
-
-impl runner::RunListener for Stopwatch<'_> {
-    fn notice(&mut self, notice: runner::RunNotice<'_>) {
-        match notice {
-            runner::RunNotice::Waiting(_) => self.since = self.since.or_else(|| Some(Instant::now())),
-            runner::RunNotice::Phase(_) => {
-                self.health += self.since.take().map(|since| since.elapsed()).unwrap_or_default();
-            }
-            _ => {}
-        }
-        (self.tell)(notice);
-    }
 }

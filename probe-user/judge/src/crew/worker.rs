@@ -9,11 +9,10 @@ use std::{
 
 use super::{
     ClusterPool, Crew, CrewListener, CrewNotice, Forecast, GoOn, Job, LabWork, forecast::guess,
-    progress::Stopwatch,
 };
 use crate::{
     journal::JournalError,
-    runner,
+    runner::RunNotice,
     scenario::LabNeeds,
     verdict::{RunResult, RunVerdict},
 };
@@ -225,15 +224,20 @@ impl<'w, 's> Worker<'w, 's> {
         self.tell(CrewNotice::Runs(job));
         let began = Instant::now();
         let (shared, alone) = (self.shared, self.labs == 1);
-        let mut tell = |notice: runner::RunNotice<'_>| {
+        let (mut waiting_since, mut health) = (None::<Instant>, Duration::ZERO);
+        let mut listener = |notice: RunNotice<'_>| {
+            match notice {
+                RunNotice::Waiting(_) => _ = waiting_since.get_or_insert_with(Instant::now),
+                RunNotice::Phase(_) => health += waiting_since.take().map_or(Duration::ZERO, |since| since.elapsed()),
+                _ => {}
+            }
             // Messages of several runs at the same time would be mixed up.
-            if alone || matches!(notice, runner::RunNotice::Unknown(_)) {
+            if alone || matches!(notice, RunNotice::Unknown(_)) {
                 lock(shared).tell(CrewNotice::Run(notice));
             }
         };
-        let mut watch = Stopwatch { tell: &mut tell, since: None, health: Duration::ZERO };
-        let outcome = self.pool.run(cluster, job, &self.crew.directory.join(&job.directory), &mut watch);
-        let (health, took) = (watch.health, began.elapsed());
+        let outcome = self.pool.run(cluster, job, &self.crew.directory.join(&job.directory), &mut listener);
+        let took = began.elapsed();
         let outcome = outcome.map_err(|error| in_a_line(&error));
         let (lab, error) = (self.pool.name(cluster), outcome.as_ref().err().map(String::as_str));
         self.tell(CrewNotice::Ran { number, job, lab: Some(&lab), took, health, error });

@@ -18,7 +18,7 @@ use crate::{
     journal::{Journal, JournalError},
     record::{in_order, longest_wait_before, zero},
     recorder::{EVENTS_FILE, read_events},
-    runner,
+    runner::RunNotice,
     scenario::LabNeeds,
     verdict::{RunResult, RunVerdict, name},
 };
@@ -208,7 +208,9 @@ impl<'h> Hunt<'h> {
         let directory = self.directory.join(&id);
         // A directory without an entry in the journal is from a trial that was interrupted.
         let _ = std::fs::remove_dir_all(&directory);
-        let result = pool.run(&main, &job, &directory, &mut Silent).map_err(|error| in_a_line(&error))?;
+        // The notices of several runs at the same time are too much to read.
+        let mut silent = |_: RunNotice<'_>| {};
+        let result = pool.run(&main, &job, &directory, &mut silent).map_err(|error| in_a_line(&error))?;
         let events = read_events(&directory.join(EVENTS_FILE)).map_err(|error| in_a_line(&error))?;
         let outcome = TrialOutcome::of(&result, &events)?;
         let mut shared = self.shared();
@@ -246,11 +248,4 @@ impl TrialOutcome {
         let pause_s = longest_wait_before(&in_order(events), zero.at).as_secs_f64();
         Ok(Self { harm: Harm::of(result, events), figures: result.figures.clone(), steps_s, pause_s })
     }
-}
-
-/// Several runs at the same time are too much to read.
-struct Silent;
-
-impl runner::RunListener for Silent {
-    fn notice(&mut self, _: runner::RunNotice<'_>) {}
 }

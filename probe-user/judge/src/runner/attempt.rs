@@ -19,6 +19,7 @@ use crate::{
         ActionStep, ApplyStep, Condition, Evidence, Expression, PreparedScenario, Scope, Step, StepContext,
         StepKind, UntilStep,
     },
+    verdict::INTERRUPTED,
 };
 use netsplit_model::{
     agent::{self, ActionOutcome, Agent, PutBack, RefusalReason, Refused, Request, TO_THE_END, Watching},
@@ -27,7 +28,7 @@ use netsplit_model::{
     cluster::{Inventory, PatroniSetup, Target},
     cut::DEFAULT_LEASE,
     events::{Acted, Event, EventSink, LeftBehind, OfKind, Source, StepMark},
-    policy::{Policy, Targets, resolve},
+    policy::{Targets, resolve},
 };
 
 /// How often a waiting step reads the record.
@@ -60,10 +61,11 @@ const UNKNOWN: &str = "it is unknown what is left to undo";
 const MARGIN: Duration = Duration::from_secs(30);
 
 /// Why a run ended before its last step.
+#[derive(Debug, thiserror::Error)]
 pub(super) enum EarlyEnd {
-    /// The operator interrupted it.
+    #[error("{INTERRUPTED}")]
     Interrupted,
-    /// It could not go on.
+    #[error("{0}")]
     Failed(String),
 }
 
@@ -140,11 +142,7 @@ impl<'run> Attempt<'run> {
                 }
             }
             let outcome = self.step(index, step);
-            let error = match &outcome {
-                Ok(note) => note.clone(),
-                Err(EarlyEnd::Interrupted) => Some("interrupted".to_owned()),
-                Err(EarlyEnd::Failed(why)) => Some(why.clone()),
-            };
+            let error = outcome.as_ref().map_or_else(|end| Some(end.to_string()), Clone::clone);
             self.mark(mark_of(index, step, "end", error));
             outcome.map_err(|stop| match stop {
                 EarlyEnd::Failed(why) => EarlyEnd::Failed(format!("{what}: {why}")),
@@ -235,16 +233,8 @@ impl<'run> Attempt<'run> {
 
     /// Refuses a cluster in maintenance mode, because Patroni would not repair there what the scenario breaks.
     fn check_maintenance(&mut self) -> Result<(), EarlyEnd> {
-        let deadline = Instant::now() + ARRIVAL;
-        let list = loop {
-            self.live.look(self.progress);
-            let list = View::after(in_order(&self.live.events)).list;
-            if list.is_some() || Instant::now() >= deadline {
-                break list;
-            }
-            thread::sleep(Duration::from_millis(5));
-        };
-        if list.is_none_or(|list| !list.paused) {
+        self.wait_for_arrival(|events| View::after(in_order(events)).list.is_some());
+        if View::after(in_order(&self.live.events)).list.is_none_or(|list| !list.paused) {
             return Ok(());
         }
         let in_lab = self.inventory.lab.as_ref().map(|lab| {
@@ -262,10 +252,7 @@ impl<'run> Attempt<'run> {
         self.check_interrupt()?;
         match &step.kind {
             StepKind::Apply(apply) => self.apply(index, apply).map(|()| None),
-            StepKind::Wait(span) => {
-                let span = self.span(span)?;
-                self.wait(span).map(|()| None)
-            }
+            StepKind::Wait(span) => self.wait(self.span(span)?, |_| false).map(|_| None),
             StepKind::Until(until) => self.until(until),
             StepKind::Revert(name) => {
                 self.until_booted(LONGEST_BOOT, |this| this.cuts.revert(name.as_deref())).map(|()| None)
@@ -276,8 +263,7 @@ impl<'run> Attempt<'run> {
 
     fn apply(&mut self, index: usize, step: &ApplyStep) -> Result<(), EarlyEnd> {
         let policy = self.prepared.policies[index].as_ref();
-        let policy: &Policy =
-            policy.ok_or_else(|| EarlyEnd::Failed("no policy was read for it".to_owned()))?;
+        let policy = policy.ok_or_else(|| EarlyEnd::Failed("no policy was read for it".to_owned()))?;
         self.live.look(self.progress);
         let roles = roles_now(&self.live.events, &mut self.at_start);
         let targets = Targets { cluster: Some(self.inventory), local: Target::Local };
@@ -351,15 +337,14 @@ impl<'run> Attempt<'run> {
         self.live.look(self.progress);
         let roles = roles_now(&self.live.events, &mut self.at_start);
         let context = StepContext { inventory: self.inventory, roles: &roles, node: None };
-        let node = act.node.as_ref().map(|choice| context.name_of(choice)).transpose().map_err(EarlyEnd::Failed)?;
-        let acted = self.acted.insert(Acted {
-            began: BootInstant::now(),
-            node: node.clone(),
-            outcome: None,
-            request: None,
-        });
-        let operation =
-            act.action.operation(&StepContext { node: node.as_deref(), ..context }).map_err(EarlyEnd::Failed)?;
+        let node =
+            act.node.as_ref().map(|choice| context.name_of(choice)).transpose().map_err(EarlyEnd::Failed)?;
+        let acted = Acted { began: BootInstant::now(), node: node.clone(), outcome: None, request: None };
+        let acted = self.acted.insert(acted);
+        let operation = act
+            .action
+            .operation(&StepContext { node: node.as_deref(), ..context })
+            .map_err(EarlyEnd::Failed)?;
         let asked = Request::Act(agent::ActionRequest { node, timeout, operation });
         match self.agent.call::<ActionOutcome>(asked, self.stop) {
             Ok(ActionOutcome { said, request }) => {
@@ -377,11 +362,15 @@ impl<'run> Attempt<'run> {
 
     /// Waits until the condition holds; returns `false` after the timeout.
     fn wait_for(&mut self, condition: &Condition, within: Duration) -> Result<bool, EarlyEnd> {
-        let nodes = self.inventory.names();
+        let (nodes, timings) = (self.inventory.names(), self.inventory.timings);
+        self.wait(within, |events| condition.holds(events, &nodes, timings))
+    }
+
+    fn wait(&mut self, within: Duration, holds: impl Fn(&[Event]) -> bool) -> Result<bool, EarlyEnd> {
         let deadline = Instant::now() + within;
         loop {
             self.live.look(self.progress);
-            if condition.holds(&self.live.events, &nodes, self.inventory.timings) {
+            if holds(&self.live.events) {
                 return Ok(true);
             }
             let now = Instant::now();
@@ -392,15 +381,15 @@ impl<'run> Attempt<'run> {
         }
     }
 
-    fn wait(&mut self, span: Duration) -> Result<(), EarlyEnd> {
-        let deadline = Instant::now() + span;
+    /// Waits until an event that was already sent has reached the record. An interrupt does not end this.
+    fn wait_for_arrival(&mut self, has_arrived: impl Fn(&[Event]) -> bool) {
+        let deadline = Instant::now() + ARRIVAL;
         loop {
             self.live.look(self.progress);
-            let now = Instant::now();
-            if now >= deadline {
-                return Ok(());
+            if has_arrived(&self.live.events) || Instant::now() >= deadline {
+                return;
             }
-            self.nap(GLANCE.min(deadline - now))?;
+            thread::sleep(Duration::from_millis(5));
         }
     }
 
@@ -426,16 +415,9 @@ impl<'run> Attempt<'run> {
     fn mark(&mut self, mark: StepMark) {
         let mark = event(StepMark { action: self.acted.take(), ..mark });
         self.sink.send(mark.clone());
-        let deadline = Instant::now() + ARRIVAL;
-        loop {
-            self.live.look(self.progress);
-            // Compare time and content, because the recorder adds a line number.
-            let here = |event: &Event| event.boot_ns == mark.boot_ns && event.observation == mark.observation;
-            if self.live.events.iter().rev().any(here) || Instant::now() >= deadline {
-                return;
-            }
-            thread::sleep(Duration::from_millis(5));
-        }
+        // Compare time and content, because the recorder adds a line number.
+        let here = |event: &Event| event.boot_ns == mark.boot_ns && event.observation == mark.observation;
+        self.wait_for_arrival(|events| events.iter().rev().any(here));
     }
 }
 

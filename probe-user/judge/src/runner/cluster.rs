@@ -10,11 +10,9 @@ use netsplit_model::{
 /// A cluster, the connection to its agent, and the settings for cuts.
 #[derive(Clone, Copy)]
 pub struct Cluster<'a> {
-    /// Its nodes.
     pub inventory: &'a Inventory,
     /// The connection to the agent. It is closed when the run ends.
     pub connect: &'a dyn Connect,
-    /// The settings for cuts.
     pub cutting: &'a Cutting,
 }
 

@@ -14,6 +14,12 @@ pub trait RunListener {
     fn notice(&mut self, notice: RunNotice<'_>);
 }
 
+impl<F: FnMut(RunNotice<'_>)> RunListener for F {
+    fn notice(&mut self, notice: RunNotice<'_>) {
+        self(notice);
+    }
+}
+
 /// A message about a run's progress.
 #[derive(Clone, Copy, Debug)]
 pub enum RunNotice<'a> {
@@ -43,10 +49,7 @@ impl<'run> LiveEvents<'run> {
 
     /// Reads the new events, and reports their transitions.
     pub(super) fn look(&mut self, progress: &mut dyn RunListener) {
-        let new = self.recorder.events_since(self.events.len());
-        if !new.is_empty() {
-            self.events.extend(new);
-        }
+        self.events.extend(self.recorder.events_since(self.events.len()));
         let now = BootInstant::now();
         // Identify a reported transition by its number, since a zero or a beginning can still move a little.
         let mut counts: HashMap<(TransitionKind, &str), usize> = HashMap::new();

@@ -31,7 +31,7 @@ pub use live::{RunListener, RunNotice};
 use crate::{
     recorder::{RecordError, Recorder},
     scenario::{Briefing, PreparedScenario, Scenario},
-    verdict::{INTERRUPTED, INVENTORY, RunResult, SCENARIO},
+    verdict::{INVENTORY, RunResult, SCENARIO},
 };
 use netsplit_model::{
     agent::{Agent, HostFacts, RefusalReason, Refused, Request, StopCheck, TO_THE_END},
@@ -57,9 +57,7 @@ pub enum RunError {
     /// The scenario cannot be saved beside the record.
     #[error("{path} cannot be written")]
     Keep {
-        /// The file.
         path: PathBuf,
-        /// The system's error.
         source: io::Error,
     },
     /// The reports cannot be written.
@@ -101,10 +99,7 @@ pub fn run(
         let ended = attempt.end(outcome.is_ok());
         outcome.and(ended)
     });
-    let error = outcome.err().map(|stop| match stop {
-        EarlyEnd::Interrupted => INTERRUPTED.to_owned(),
-        EarlyEnd::Failed(why) => why,
-    });
+    let error = outcome.err().map(|end| end.to_string());
     let index = scenario.steps.len();
     let what = StepMark::END_OF_RUN.to_owned();
     let mark = StepMark { index, what, phase: "end".to_owned(), error, ..StepMark::default() };

@@ -14,9 +14,9 @@ use std::{
     time::Duration,
 };
 
-use world::{MadeUp, Silent};
+use world::MadeUp;
 
-use super::{Cluster, Cutting, PreparedScenario, keep, run};
+use super::{Cluster, Cutting, PreparedScenario, RunNotice, keep, run};
 use crate::{
     fakes::{INVENTORY, Postmaster},
     record::{TransitionKind, ZeroFrom},
@@ -63,7 +63,7 @@ fn go_on(inventory: &Inventory, world: &MadeUp, text: &str, directory: &Path) ->
     let (asked, patience) = (AtomicUsize::new(0), world.patience);
     let stop = || asked.fetch_add(1, Ordering::Relaxed) >= patience;
     let cluster = Cluster { inventory, connect: world, cutting: &Cutting::default() };
-    let result = run(&prepared, &cluster, directory, write_result, &stop, &mut Silent).expect("a report");
+    let result = run(&prepared, &cluster, directory, write_result, &stop, &mut |_: RunNotice<'_>| {}).expect("a report");
     assert!(lock(&world.in_force).is_empty(), "a cut is still in force");
     assert_eq!(rebuild(directory).expect("a whole record").0, result, "a rebuilt result differs");
     let reported = fs::read_to_string(directory.join(REPORT)).expect("a report");

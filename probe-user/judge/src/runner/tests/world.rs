@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use super::super::{Connect, RunListener, RunNotice};
+use super::super::Connect;
 use netsplit_agent::Local;
 use netsplit_model::{
     agent::{Agent, Answer, HostFacts, PutBack, RefusalReason, Refused, Request, StopCheck},
@@ -274,10 +274,4 @@ fn status(id: &CutId, node: &NodePlan, packets: u64) -> CutStatus {
         rules: node.rules.iter().map(rule).collect(),
         edges: Vec::new(),
     }
-}
-
-pub(super) struct Silent;
-
-impl RunListener for Silent {
-    fn notice(&mut self, _: RunNotice<'_>) {}
 }

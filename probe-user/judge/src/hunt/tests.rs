@@ -2,7 +2,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use super::{
     ActionKind, CutAction, Disruption, Harm, HarmKind, HarmTrials, NodeRole, PeerGroup, Ports, REPEATS,
-    Recipe, RecipeAction, RecipeCut, Search, Space, Trial, TrialOutcome, Wait, finds, scenario::FindFacts,
+    Recipe, RecipeAction, RecipeCut, RecipeStep, Search, Space, Trial, TrialOutcome, Wait, finds, scenario::FindFacts,
     scenario::prepare,
 };
 use crate::{
@@ -19,90 +19,55 @@ const LAB: Space = Space { store: true, proxy: true, power: true };
 /// A made-up cluster with a fault that only some recipes show.
 type Planted = fn(&Recipe) -> Option<HarmKind>;
 
-fn has(recipe: &Recipe, disruption: impl Fn(&Disruption) -> bool) -> bool {
-    recipe.0.iter().any(|step| disruption(&step.disruption))
+const LEADERS: [NodeRole; 2] = [NodeRole::Leader, NodeRole::FirstLeader];
+
+/// Returns the index of the first step with such a cut.
+fn cut(steps: &[RecipeStep], wanted: impl Fn(RecipeCut, Wait) -> bool) -> Option<usize> {
+    steps.iter().position(|step| matches!(step.disruption, Disruption::Cut(cut) if wanted(cut, step.wait)))
+}
+
+/// Returns whether a step does this to one of these nodes.
+fn acts(steps: &[RecipeStep], what: ActionKind, nodes: &[NodeRole]) -> bool {
+    let is_wanted = |act: RecipeAction| act.what == what && nodes.contains(&act.node);
+    steps.iter().any(|step| matches!(step.disruption, Disruption::Act(act) if is_wanted(act)))
 }
 
 /// What lies behind each planted fault, from easy to hard to find.
 const PLANTED: [(Planted, usize); 4] = [
     // A cut of PostgreSQL's port on the leader that lasts longer than the leader key.
     (
-        |recipe| {
-            let long = recipe.0.iter().any(|step| {
-                step.wait == Wait::Long
-                    && matches!(
-                        step.disruption,
-                        Disruption::Cut(RecipeCut {
-                            node: NodeRole::Leader,
-                            ports: Ports::All | Ports::Postgres,
-                            peers: PeerGroup::All,
-                            ..
-                        })
-                    )
+        |Recipe(steps)| {
+            let long = cut(steps, |cut, wait| {
+                (cut.node, cut.peers, wait) == (NodeRole::Leader, PeerGroup::All, Wait::Long)
+                    && cut.ports != Ports::Patroni
             });
-            long.then_some(HarmKind::SplitBrain)
+            long.and(Some(HarmKind::SplitBrain))
         },
         30,
     ),
     // Replication does not arrive, and then the leader is gone.
     (
-        |recipe| {
-            let behind = |disruption: &Disruption| {
-                matches!(
-                    disruption,
-                    Disruption::Cut(RecipeCut {
-                        peers: PeerGroup::Members | PeerGroup::All,
-                        ports: Ports::All | Ports::Postgres,
-                        ..
-                    })
-                )
-            };
-            let gone = |disruption: &Disruption| {
-                matches!(
-                    disruption,
-                    Disruption::Act(RecipeAction {
-                        what: ActionKind::PowerFailure,
-                        node: NodeRole::Leader | NodeRole::FirstLeader
-                    })
-                )
-            };
-            let first = recipe.0.iter().position(|step| behind(&step.disruption))?;
-            recipe.0[first..].iter().any(|step| gone(&step.disruption)).then_some(HarmKind::LostWrites)
+        |Recipe(steps)| {
+            let first = cut(steps, |cut, _| {
+                matches!(cut.peers, PeerGroup::Members | PeerGroup::All) && cut.ports != Ports::Patroni
+            })?;
+            acts(&steps[first..], ActionKind::PowerFailure, &LEADERS).then_some(HarmKind::LostWrites)
         },
         100,
     ),
     // Late packets to the store, which no recipe of the first list has.
     (
-        |recipe| {
-            has(recipe, |disruption| {
-                matches!(
-                    disruption,
-                    Disruption::Cut(RecipeCut { peers: PeerGroup::Store, action: CutAction::Delay, .. })
-                )
-            })
-            .then_some(HarmKind::Outage)
+        |Recipe(steps)| {
+            let late = cut(steps, |cut, _| cut.peers == PeerGroup::Store && cut.action == CutAction::Delay);
+            late.and(Some(HarmKind::Outage))
         },
         400,
     ),
     // Two events that are no cuts, on a standby and on the leader.
     (
-        |recipe| {
-            let standby = |disruption: &Disruption| {
-                matches!(
-                    disruption,
-                    Disruption::Act(RecipeAction { what: ActionKind::KillPostgres, node: NodeRole::Standby })
-                )
-            };
-            let leader = |disruption: &Disruption| {
-                matches!(
-                    disruption,
-                    Disruption::Act(RecipeAction {
-                        what: ActionKind::Restart,
-                        node: NodeRole::Leader | NodeRole::FirstLeader
-                    })
-                )
-            };
-            (has(recipe, standby) && has(recipe, leader)).then_some(HarmKind::NotHealthy)
+        |Recipe(steps)| {
+            let standby = acts(steps, ActionKind::KillPostgres, &[NodeRole::Standby]);
+            (standby && acts(steps, ActionKind::Restart, &LEADERS)).then_some(HarmKind::NotHealthy)
         },
         600,
     ),
@@ -216,13 +181,8 @@ fn every_kind_of_find_has_a_good_scenario() {
     for kind in [HarmKind::LostWrites, HarmKind::NotHealthy, HarmKind::SplitBrain, HarmKind::Outage] {
         let harm = Harm { kind, story: kind.to_string() };
         let outage = Some(TimeLimit::AtMost(Duration::from_secs(29)));
-        let text = recipe.scenario(Some(&FindFacts {
-            harm: &harm,
-            times: "Seen".to_owned(),
-            lab: None,
-            watchdog: false,
-            outage,
-        }));
+        let facts = FindFacts { harm: &harm, times: "Seen".to_owned(), lab: None, watchdog: false, outage };
+        let text = recipe.scenario(Some(&facts));
         let scenario = Scenario::parse("s", "s", &text).unwrap_or_else(|error| panic!("{text}: {error:?}"));
         assert_eq!(scenario.accept.outage, outage.filter(|_| kind == HarmKind::Outage));
     }

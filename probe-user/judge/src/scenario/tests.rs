@@ -9,6 +9,16 @@ use netsplit_model::cluster::{
     EtcdEndpoints, HaproxyEndpoints, Inventory, LocalConnection, Node, Store, Target, Timings,
 };
 
+pub(super) fn parsed(text: &str) -> Scenario {
+    Scenario::parse("s.toml", "s", text).unwrap_or_else(|error| panic!("{text}: {error:?}"))
+}
+
+/// Returns a cluster of this many nodes.
+fn cluster(nodes: u8) -> Inventory {
+    let node = |last| Node::new(&format!("pg{last}"), Target::Local, [10, 0, 0, last].into());
+    Inventory::new("main", Timings::DEFAULT, (1..=nodes).map(node).collect())
+}
+
 fn complaints(text: &str) -> String {
     let rejected = Scenario::parse("scenario.toml", "scenario", text).expect_err("a mistake");
     let mut shown = String::new();
@@ -163,7 +173,7 @@ fn mistakes_in_rows_deviations_and_steps_are_reported_with_a_fix() {
 }
 
 /// Prints each error of a file as one line.
-fn in_lines(text: &str) -> String {
+pub(super) fn in_lines(text: &str) -> String {
     let rejected = Scenario::parse("s.toml", "s", text).expect_err(text);
     let problems = rejected.problems().iter().map(|problem| {
         let label = problem.label().unwrap_or_default();
@@ -217,7 +227,7 @@ after = "gone"
 when = { local = "tcp" }
 table = false
 "#;
-    let scenario = Scenario::parse("s.toml", "s", text).unwrap_or_else(|error| panic!("{error:?}"));
+    let scenario = parsed(text);
     let row = scenario.row.as_ref().expect("a row");
     assert_eq!((row.id.as_str(), row.commands.as_str()), ("1B", "patronictl switchover"));
     let deviation = &scenario.deviations[0];
@@ -251,7 +261,7 @@ action = "reject"
 [[step]]
 revert = "wire"
 "#;
-    let scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
+    let scenario = parsed(text);
     let StepKind::Apply(apply) = &scenario.steps[0].kind else { panic!("{:?}", scenario.steps) };
     assert_eq!((apply.name.as_str(), apply.must_hit), ("wire", false));
     let CutSource::Inline(policy) = &apply.source else { panic!("{apply:?}") };
@@ -262,9 +272,8 @@ revert = "wire"
 #[test]
 fn a_step_on_etcd_is_for_clusters_with_etcd() {
     let text = "title = 'x'\nexpect = []\n[lab]\netcd_members = 1\n[[step]]\nstop = 'etcd'\nnode = 'pg1'";
-    let scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
-    let node = Node::new("pg1", Target::Local, [10, 0, 0, 1].into());
-    let mut cluster = Inventory::new("main", Timings::DEFAULT, vec![node]);
+    let scenario = parsed(text);
+    let mut cluster = cluster(1);
     cluster.patroni.store = Some(Store::Zookeeper);
     assert_eq!(
         scenario.unmet(&cluster),
@@ -292,8 +301,8 @@ when = { failsafe = true, patroni = ">=3.1" }
 that = "timeline-unchanged"
 when = { local = "socket", pooled = true, synchronous = false }
 "#;
-    let mut scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
-    let mut cluster = Inventory::new("main", Timings::DEFAULT, Vec::new());
+    let mut scenario = parsed(text);
+    let mut cluster = cluster(0);
     let (tcp, socket) = (Some(LocalConnection::Tcp), Some(LocalConnection::Socket));
     for (local, failsafe, patroni, missing) in [
         (None, None, None, &["failsafe", "local", "synchronous", "version"][..]),
@@ -313,8 +322,8 @@ when = { local = "socket", pooled = true, synchronous = false }
 #[test]
 fn zookeeper_keeps_the_keys_of_a_patroni_that_hangs() {
     let text = "title = 'x'\nexpect = []\n[[step]]\nwait = '1s'\nwhen = { local = 'tcp' }";
-    let scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
-    let mut cluster = Inventory::new("main", Timings::DEFAULT, Vec::new());
+    let scenario = parsed(text);
+    let mut cluster = cluster(0);
     for (store, local, unmet) in [
         (Store::Zookeeper, LocalConnection::Tcp, 1),
         (Store::Zookeeper, LocalConnection::Socket, 0),
@@ -328,9 +337,8 @@ fn zookeeper_keeps_the_keys_of_a_patroni_that_hangs() {
 #[test]
 fn a_scenario_says_which_nodes_and_ports_it_needs() {
     let text = "title = 'x'\nexpect = []\n[lab]\nhaproxy = true\n[[step]]\nstop = 'patroni'\nnode = \"@other-replica\"";
-    let scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
-    let nodes = [1, 2, 3].map(|last| Node::new(&format!("pg{last}"), Target::Local, [10, 0, 0, last].into()));
-    let mut cluster = Inventory::new("main", Timings::DEFAULT, nodes[..2].to_vec());
+    let scenario = parsed(text);
+    let mut cluster = cluster(2);
     let mut haproxy = HaproxyEndpoints::at(([10, 0, 0, 9], 5000).into());
     haproxy.proxies.insert("primary".to_owned(), "batman".to_owned());
     cluster.haproxy = Some(haproxy.clone());
@@ -342,13 +350,12 @@ fn a_scenario_says_which_nodes_and_ports_it_needs() {
         ]
     );
     haproxy.proxies.insert("replica".to_owned(), "robin".to_owned());
-    (cluster.haproxy, cluster.nodes) = (Some(haproxy), nodes.to_vec());
+    (cluster.haproxy, cluster.nodes) = (Some(haproxy), self::cluster(3).nodes);
     assert_eq!(scenario.unmet(&cluster), [""; 0]);
 }
 
 #[test]
 fn a_second_standby_is_needed_only_where_the_scenario_names_it() {
-    let nodes = [1, 2, 3].map(|last| Node::new(&format!("pg{last}"), Target::Local, [10, 0, 0, last].into()));
     for (table, needed) in [
         ("[[step]]\nstop = 'patroni'\nnode = '@other-replica'", true),
         ("[[step]]\nstop = 'patroni'\nnode = '@other-replica'\nwhen = { local = 'socket' }", false),
@@ -367,14 +374,13 @@ fn a_second_standby_is_needed_only_where_the_scenario_names_it() {
     ] {
         let missing = if table.starts_with("[[step]]") { "expect = []" } else { "step = [{ wait = '1s' }]" };
         let text = format!("title = 'x'\n{missing}\n{table}\n");
-        let scenario = Scenario::parse("s.toml", "s", &text).expect(table);
-        let prepared = PreparedScenario::new(scenario, Path::new(".")).expect("nothing to read");
-        let unmet = |nodes: &[Node]| {
-            let mut cluster = Inventory::new("main", Timings::DEFAULT, nodes.to_vec());
+        let prepared = PreparedScenario::new(parsed(&text), Path::new(".")).expect("nothing to read");
+        let unmet = |nodes| {
+            let mut cluster = cluster(nodes);
             cluster.patroni.local = Some(LocalConnection::Tcp);
             prepared.unmet(&cluster).len()
         };
-        assert_eq!((unmet(&nodes[..2]), unmet(&nodes)), (usize::from(needed), 0), "{table}");
+        assert_eq!((unmet(2), unmet(3)), (usize::from(needed), 0), "{table}");
     }
 }
 
@@ -385,8 +391,7 @@ fn a_topology_needs_the_hosts_that_it_names() {
         let scenario = Scenario::load(&folder.join(scenario)).expect("a shipped scenario");
         PreparedScenario::new(scenario, &folder).expect("nothing to read").unmet(cluster)
     };
-    let nodes = [1, 2, 3].map(|last| Node::new(&format!("pg{last}"), Target::Local, [10, 0, 0, last].into()));
-    let mut cluster = Inventory::new("main", Timings::DEFAULT, nodes.to_vec());
+    let mut cluster = cluster(3);
     cluster.patroni.version = Some("4.1.5".to_owned());
     let needs = [
         ("leader-isolated.toml", "the step `apply alone` cannot be done: it names `@dcs`"),
@@ -417,7 +422,7 @@ expect = [
     { that = "writes-continue", when = { local = "socket" } },
 ]
 "#;
-    let scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
+    let scenario = parsed(text);
     let names: Vec<_> = scenario.expectations.iter().map(|expectation| expectation.name.as_str()).collect();
     assert_eq!(names[..3], ["timeline-grows", "timeline-grows-2", "timeline-grows-3"]);
     assert_eq!(names[3..], ["writes-continue", "writes-continue"], "no cluster has both");
@@ -448,14 +453,13 @@ fn the_scenario_of_the_manual_is_a_good_one() {
     let page = include_str!("../../../manual/scenarios.md");
     let scenario = page.split("```toml\n").find(|block| block.starts_with("title")).expect("a scenario");
     let (text, _) = scenario.split_once("```").expect("the end of the block");
-    let scenario =
-        Scenario::parse("scenarios.md", "manual", text).unwrap_or_else(|error| panic!("{error:?}"));
+    let scenario = parsed(text);
     assert_eq!((scenario.steps.len(), scenario.deviations.len()), (3, 1));
 }
 
 #[test]
 fn a_scenario_is_for_standby_clusters_or_for_all_others() {
-    let mut cluster = Inventory::new("main", Timings::DEFAULT, Vec::new());
+    let mut cluster = cluster(0);
     for (wanted, replays, lacks) in [
         (false, false, None),
         (true, false, Some("it must be a standby cluster")),

@@ -51,24 +51,39 @@ that = "new-leader"
 within = "20s"
 "#;
 
-/// Runs a scenario, and checks the conditions that every run must meet.
-fn go(world: &MadeUp, text: &str, directory: &Path) -> RunResult {
-    let inventory = Inventory::parse(INVENTORY, "inventory.toml").expect("a good inventory");
-    go_on(&inventory, world, text, directory)
+fn inventory() -> Inventory {
+    Inventory::parse(INVENTORY, "inventory.toml").expect("a good inventory")
 }
 
-fn go_on(inventory: &Inventory, world: &MadeUp, text: &str, directory: &Path) -> RunResult {
+fn go(world: &MadeUp, text: &str) -> RunResult {
+    go_on(&inventory(), world, text)
+}
+
+fn go_on(inventory: &Inventory, world: &MadeUp, text: &str) -> RunResult {
+    let folder = tempfile::tempdir().expect("a folder");
+    go_into(&folder.path().join("run"), inventory, world, text)
+}
+
+/// Runs a scenario, and checks the conditions that every run must meet.
+fn go_into(directory: &Path, inventory: &Inventory, world: &MadeUp, text: &str) -> RunResult {
     let scenario = Scenario::parse("s.toml", "cut-and-revert", text).expect("a good scenario");
     let prepared = PreparedScenario::new(scenario, Path::new(".")).expect("nothing to read");
     let (asked, patience) = (AtomicUsize::new(0), world.patience);
     let stop = || asked.fetch_add(1, Ordering::Relaxed) >= patience;
     let cluster = Cluster { inventory, connect: world, cutting: &Cutting::default() };
-    let result = run(&prepared, &cluster, directory, write_result, &stop, &mut |_: RunNotice<'_>| {}).expect("a report");
+    let result = run(&prepared, &cluster, directory, write_result, &stop, &mut |_: RunNotice<'_>| {})
+        .expect("a report");
     assert!(lock(&world.in_force).is_empty(), "a cut is still in force");
     assert_eq!(rebuild(directory).expect("a whole record").0, result, "a rebuilt result differs");
     let reported = fs::read_to_string(directory.join(REPORT)).expect("a report");
     assert_eq!(serde_json::from_str::<RunResult>(&reported).expect("reads back"), result);
     result
+}
+
+#[track_caller]
+fn assert_ends(result: &RunResult, verdict: RunVerdict, reason: &str) {
+    assert_eq!(result.verdict, verdict, "{:?}", result.reason);
+    assert!(result.reason.as_deref().is_some_and(|said| said.contains(reason)), "{:?}", result.reason);
 }
 
 const REPORT: &str = "result.json";
@@ -79,10 +94,9 @@ fn write_result(directory: &Path, result: &RunResult, _: &[Event]) -> Result<(),
 
 #[test]
 fn a_step_waits_for_its_mark_no_longer_than_the_record_takes() {
-    let folder = tempfile::tempdir().expect("a folder");
     let moments = "[[step]]\nwait = '10ms'\n".repeat(5);
     let text = format!("title = 'x'\nexpect = []\n{moments}");
-    let result = go(&MadeUp::default(), &text, &folder.path().join("moments"));
+    let result = go(&MadeUp::default(), &text);
     let (first, last) = (&result.steps[0], &result.steps[4]);
     let took = last.to_s.expect("it ended") - first.from_s;
     // A mark that is not found costs two seconds.
@@ -91,23 +105,21 @@ fn a_step_waits_for_its_mark_no_longer_than_the_record_takes() {
 
 #[test]
 fn how_many_sockets_a_cut_closed_is_recorded_and_reported() {
-    let folder = tempfile::tempdir().expect("a folder");
     let closing = CUT_AND_REVERT.replace("[5432]", "[5432]\nclose_sockets = true");
-    let world = MadeUp { hits: true, ..MadeUp::default() };
-    let cut_in_words = |text: &str, name: &str| {
-        let result = go(&world, text, &folder.path().join(name));
+    let cut_in_words = |text: &str| {
+        let result = go(&MadeUp::default(), text);
         let cut =
             result.transitions.into_iter().find(|it| it.what == TransitionKind::CutInForce).expect("a cut");
         cut.to.expect("its rules")
     };
-    assert_eq!(cut_in_words(&closing, "closing"), "drop tcp to 5432; 3 sockets closed");
-    assert_eq!(cut_in_words(CUT_AND_REVERT, "other"), "drop tcp to 5432");
+    assert_eq!(cut_in_words(&closing), "drop tcp to 5432; 3 sockets closed");
+    assert_eq!(cut_in_words(CUT_AND_REVERT), "drop tcp to 5432");
 }
 
 #[test]
 fn a_paused_server_continues_when_the_run_ends() {
-    let (folder, postmaster) = (tempfile::tempdir().expect("a folder"), Postmaster::start());
-    let mut inventory = Inventory::parse(INVENTORY, "inventory.toml").expect("a good inventory");
+    let postmaster = Postmaster::start();
+    let mut inventory = inventory();
     inventory.nodes[0].data_dir = Some(postmaster.data_dir().to_owned());
     let pause = "title = 'x'\nexpect = []\n[[step]]\npause = 'postgres'\nnode = '@leader'\n";
     for (name, rest, interrupted) in [
@@ -116,7 +128,7 @@ fn a_paused_server_continues_when_the_run_ends() {
         ("interrupt", "[[step]]\nrun = ['sleep', '600']", true),
     ] {
         let world = MadeUp { patience: if interrupted { 12 } else { usize::MAX }, ..MadeUp::default() };
-        let result = go_on(&inventory, &world, &format!("{pause}{rest}"), &folder.path().join(name));
+        let result = go_on(&inventory, &world, &format!("{pause}{rest}"));
         assert_eq!(result.interrupted, interrupted, "{name}: {:?}", result.reason);
         let acted = result.steps[0].action.as_ref().expect("an action");
         let said = format!("PostgreSQL on pg1 (pid {}) is stopped", postmaster.pid());
@@ -128,28 +140,25 @@ fn a_paused_server_continues_when_the_run_ends() {
 
 #[test]
 fn an_action_that_cannot_be_done_says_why() {
-    let folder = tempfile::tempdir().expect("a folder");
-    for (name, step, reason) in [
-        ("data", "kill = 'postgres'\nnode = '@leader'", "add `data_dir` to its [[node]]"),
-        ("no node", "stop = 'patroni'\nnode = 'pg9'", "the inventory has no node `pg9`; it has pg1, pg2"),
+    for (step, reason) in [
+        ("kill = 'postgres'\nnode = '@leader'", "add `data_dir` to its [[node]]"),
+        ("stop = 'patroni'\nnode = 'pg9'", "the inventory has no node `pg9`; it has pg1, pg2"),
     ] {
         let text = format!("title = 'x'\nexpect = []\n[[step]]\n{step}\n");
-        let result = go(&MadeUp::default(), &text, &folder.path().join(name));
-        assert_eq!(result.verdict, RunVerdict::Error, "{name}");
-        assert!(result.reason.as_deref().is_some_and(|said| said.contains(reason)), "{:?}", result.reason);
+        let result = go(&MadeUp::default(), &text);
+        assert_ends(&result, RunVerdict::Error, reason);
     }
 }
 
 #[test]
 fn a_switchover_without_an_answer_is_judged_as_any_other() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let mut inventory = Inventory::parse(INVENTORY, "inventory.toml").expect("a good inventory");
+    let mut inventory = inventory();
     // Loopback, where no server listens on port 1.
     for (last, node) in (1..).zip(&mut inventory.nodes) {
         (node.address, node.rest_port) = (Ipv4Addr::new(127, 0, 0, last).into(), 1);
     }
     let text = "title = 'x'\nexpect = []\n[[step]]\nswitchover = true\n";
-    let result = go_on(&inventory, &MadeUp::default(), text, &folder.path().join("run"));
+    let result = go_on(&inventory, &MadeUp::default(), text);
     assert_eq!(result.verdict, RunVerdict::Fail, "{:?}", result.reason);
     let observed = &result.expectations[0].observed;
     assert!(observed.starts_with("no answer") && observed.contains("refused"), "{observed}");
@@ -160,7 +169,7 @@ fn a_run_cuts_reverts_and_judges() {
     let folder = tempfile::tempdir().expect("a folder");
     let directory = folder.path().join("run");
     let world = MadeUp::default();
-    let result = go(&world, CUT_AND_REVERT, &directory);
+    let result = go_into(&directory, &inventory(), &world, CUT_AND_REVERT);
     assert_eq!((result.verdict, result.reason.as_deref()), (RunVerdict::Pass, None));
     assert_eq!((result.id.as_str(), result.scenario.as_str()), ("run", "cut-and-revert"));
     assert_eq!(result.cuts[0].packets, 1);
@@ -171,10 +180,9 @@ fn a_run_cuts_reverts_and_judges() {
 
 #[test]
 fn without_a_client_a_run_says_that_its_writes_are_unknown() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let mut inventory = Inventory::parse(INVENTORY, "inventory.toml").expect("a good inventory");
+    let mut inventory = inventory();
     inventory.leave_out_client();
-    let result = go_on(&inventory, &MadeUp::default(), CUT_AND_REVERT, &folder.path().join("figures"));
+    let result = go_on(&inventory, &MadeUp::default(), CUT_AND_REVERT);
     assert_eq!(result.verdict, RunVerdict::Unknown, "{:?}", result.reason);
     assert_eq!(result.figures.each().map(|figure| figure.value), [None, None, Some(0.0)]);
 
@@ -182,7 +190,7 @@ fn without_a_client_a_run_says_that_its_writes_are_unknown() {
     let waits = "[[step]]\nuntil = 'writes-back'\nwithin = '5s'\n[[step]]\nrevert = true";
     let text = CUT_AND_REVERT.replace("[[step]]\nrevert = true", waits);
     let text = format!("{text}[[expect]]\nthat = 'writes-continue'\n");
-    let result = go_on(&inventory, &MadeUp::default(), &text, &folder.path().join("expectation"));
+    let result = go_on(&inventory, &MadeUp::default(), &text);
     assert_eq!(result.reason.as_deref(), Some("could not be judged: writes-continue"));
     let step = &result.steps[2];
     assert_eq!(step.error.as_deref(), Some("unknown, because no client writes"));
@@ -193,7 +201,7 @@ fn without_a_client_a_run_says_that_its_writes_are_unknown() {
 #[test]
 fn a_kept_inventory_has_no_password() {
     let folder = tempfile::tempdir().expect("a folder");
-    let mut inventory = Inventory::parse(INVENTORY, "inventory.toml").expect("a good inventory");
+    let mut inventory = inventory();
     inventory.client = Some(Client { connect: "host=pg1 password=secret".to_owned(), from: None });
     inventory.etcd.login = Some(Login { user: "root".to_owned(), password: "secret".to_owned() });
     let scenario = Scenario::parse("s.toml", "s", CUT_AND_REVERT).expect("a good scenario");
@@ -204,22 +212,20 @@ fn a_kept_inventory_has_no_password() {
 
 #[test]
 fn a_cut_without_a_hit_proves_nothing() {
-    let folder = tempfile::tempdir().expect("a folder");
     let world = MadeUp { hits: false, ..MadeUp::default() };
     let text = CUT_AND_REVERT.replace("within = \"20s\"", "within = \"100ms\"");
-    let result = go(&world, &text, &folder.path().join("run"));
+    let result = go(&world, &text);
     assert_eq!(result.verdict, RunVerdict::Invalid);
     // If the cut need not hit, the expectations decide.
     let text = text.replace("[[step.rule]]", "must_hit = false\n[[step.rule]]");
-    let result = go(&world, &text, &folder.path().join("again"));
+    let result = go(&world, &text);
     assert_eq!(result.verdict, RunVerdict::Fail);
     assert_eq!(result.steps[1].error.as_deref(), Some("not within 0 s"));
 }
 
 #[test]
 fn a_cut_that_leaks_proves_nothing_and_one_that_does_not_is_proven() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let mut inventory = Inventory::parse(INVENTORY, "inventory.toml").expect("a good inventory");
+    let mut inventory = inventory();
     for node in &mut inventory.nodes {
         node.transport = Target::Netns(node.name.clone());
     }
@@ -229,11 +235,10 @@ fn a_cut_that_leaks_proves_nothing_and_one_that_does_not_is_proven() {
         (false, RunVerdict::Invalid, EdgeVerdict::Confirmed),
     ] {
         let world = MadeUp { meets: leaks.then_some(ProbeMet::Passes), ..MadeUp::default() };
-        let result = go_on(&inventory, &world, CUT_AND_REVERT, &folder.path().join(leaks.to_string()));
-        assert_eq!(result.verdict, verdict, "{:?}", result.reason);
+        let result = go_on(&inventory, &world, CUT_AND_REVERT);
         assert_eq!(result.cuts[0].edges[0].verdict, proof);
         let reason = if leaks { "`cut` leaked on pg2" } else { "only netsplit's own probes" };
-        assert!(result.reason.as_deref().is_some_and(|said| said.contains(reason)), "{:?}", result.reason);
+        assert_ends(&result, verdict, reason);
     }
 }
 
@@ -272,7 +277,7 @@ when = { local = "tcp", patroni = ">=4.1" }
     let policy = folder.path().join("cut.toml");
     fs::write(&policy, "description = 'x'\n[[rule]]\nnode = '@leader'\naction = 'drop'\n").expect("a file");
     let text = text.replace("POLICY", &policy.display().to_string());
-    let result = go(&MadeUp::default(), &text, &folder.path().join("run"));
+    let result = go(&MadeUp::default(), &text);
     assert_eq!((result.verdict, result.reason.as_deref()), (RunVerdict::Pass, None));
     let indices: Vec<_> = result.steps.iter().map(|step| (step.index, step.error.is_none())).collect();
     assert_eq!(indices, [(2, true), (3, true)]);
@@ -282,10 +287,9 @@ when = { local = "tcp", patroni = ">=4.1" }
 
 #[test]
 fn an_interrupted_run_reverts_its_cuts_and_reports() {
-    let folder = tempfile::tempdir().expect("a folder");
     let text = CUT_AND_REVERT.replace("until = \"new-leader\"\nwithin = \"20s\"", "wait = \"1h\"");
     let world = MadeUp { patience: 8, ..MadeUp::default() };
-    let result = go(&world, &text, &folder.path().join("run"));
+    let result = go(&world, &text);
     assert!(result.interrupted);
     assert_eq!((result.verdict, result.reason.as_deref()), (RunVerdict::Error, Some("interrupted")));
     assert_eq!(result.steps[1].error.as_deref(), Some("interrupted"));
@@ -294,77 +298,55 @@ fn an_interrupted_run_reverts_its_cuts_and_reports() {
 
 #[test]
 fn failures_become_a_verdict_with_a_reason() {
-    let folder = tempfile::tempdir().expect("a folder");
     let socket = CUT_AND_REVERT.replace("\"tcp\"", "\"socket\"");
     let paused = ClusterView { members: BTreeMap::new(), paused: true };
-    for (name, world, text, reason) in [
-        (
-            "refused",
-            MadeUp { refuses: true, ..MadeUp::default() },
-            CUT_AND_REVERT,
-            "apply cut: this kernel has no BPF",
-        ),
-        ("unmet", MadeUp::default(), &socket, "netsplit lab up --local socket"),
-        (
-            "paused",
-            MadeUp { list: paused, ..MadeUp::default() },
-            CUT_AND_REVERT,
-            "`patronictl resume` ends it",
-        ),
+    for (world, text, reason) in [
+        (MadeUp { refuses: true, ..MadeUp::default() }, CUT_AND_REVERT, "apply cut: this kernel has no BPF"),
+        (MadeUp::default(), &socket, "netsplit lab up --local socket"),
+        (MadeUp { list: paused, ..MadeUp::default() }, CUT_AND_REVERT, "`patronictl resume` ends it"),
     ] {
-        let result = go(&world, text, &folder.path().join(name));
-        assert_eq!(result.verdict, RunVerdict::Error, "{name}");
-        assert!(result.reason.as_deref().is_some_and(|said| said.contains(reason)), "{:?}", result.reason);
+        let result = go(&world, text);
+        assert_ends(&result, RunVerdict::Error, reason);
         assert!(!result.interrupted);
     }
 }
 
 #[test]
 fn no_run_begins_on_a_cluster_that_is_not_healthy() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let mut inventory = Inventory::parse(INVENTORY, "inventory.toml").expect("a good inventory");
+    let mut inventory = inventory();
     inventory.timings.ttl = 1;
     let world = MadeUp { unseen: Some("pg2"), ..MadeUp::default() };
-    let result = go_on(&inventory, &world, CUT_AND_REVERT, &folder.path().join("run"));
-    assert_eq!(result.verdict, RunVerdict::Error);
+    let result = go_on(&inventory, &world, CUT_AND_REVERT);
     let why = "not healthy within 1 s, so the run did not start: pg2: not seen yet";
-    assert!(result.reason.as_deref().is_some_and(|said| said.contains(why)), "{:?}", result.reason);
+    assert_ends(&result, RunVerdict::Error, why);
     assert!(lock(&world.leases).is_empty(), "nothing was cut");
 
     let world = MadeUp { boots: 2.into(), ..MadeUp::default() };
-    let result = go(&world, CUT_AND_REVERT, &folder.path().join("booted"));
-    assert_eq!(
-        result.verdict,
-        RunVerdict::Pass,
-        "a run waits for a host that still boots: {:?}",
-        result.reason
-    );
+    let result = go(&world, CUT_AND_REVERT);
+    assert_eq!(result.verdict, RunVerdict::Pass, "a run waits for a host that boots: {:?}", result.reason);
 
     let world = MadeUp { boots: 2.into(), patience: 1, ..MadeUp::default() };
-    let result = go(&world, CUT_AND_REVERT, &folder.path().join("interrupted"));
+    let result = go(&world, CUT_AND_REVERT);
     assert!(result.interrupted, "{:?}", result.reason);
     assert_eq!(world.boots.into_inner(), 1, "an interrupted run connects to no more hosts");
 }
 
 #[test]
 fn a_revert_that_fails_is_tried_again_and_reported() {
-    let folder = tempfile::tempdir().expect("a folder");
     let world = MadeUp { stubborn: 1.into(), ..MadeUp::default() };
-    let result = go(&world, CUT_AND_REVERT, &folder.path().join("step"));
+    let result = go(&world, CUT_AND_REVERT);
     assert_eq!(result.verdict, RunVerdict::Error);
     assert!(result.reason.is_some_and(|reason| reason.starts_with("revert: c0ffee cannot be reverted")));
 
     // If no step reverts the cut, the end of the run does.
     let text = CUT_AND_REVERT.replace("[[step]]\nrevert = true\n", "");
     let world = MadeUp { stubborn: 1.into(), ..MadeUp::default() };
-    let result = go(&world, &text, &folder.path().join("end"));
-    assert_eq!(result.verdict, RunVerdict::Error);
-    assert!(result.reason.is_some_and(|reason| reason.contains("its lease ends it")));
+    let result = go(&world, &text);
+    assert_ends(&result, RunVerdict::Error, "its lease ends it");
 }
 
 #[test]
 fn a_cut_that_a_node_no_longer_has_was_ended_by_its_lease_or_by_another_command() {
-    let folder = tempfile::tempdir().expect("a folder");
     let text = CUT_AND_REVERT.replace("revert = true", "wait = '150ms'\n[[step]]\nrevert = true");
     for (name, lease, nodes, ends) in [
         ("lease", "for = '100ms'", "@leader", &["lease"][..]),
@@ -373,7 +355,7 @@ fn a_cut_that_a_node_no_longer_has_was_ended_by_its_lease_or_by_another_command(
     ] {
         let world = MadeUp { forgets: 1, ..MadeUp::default() };
         let text = text.replacen("[[step]]", &format!("[[step]]\n{lease}"), 1).replace("@leader", nodes);
-        let result = go(&world, &text, &folder.path().join(name));
+        let result = go(&world, &text);
         let reverted = result.transitions.iter().filter(|it| it.what == TransitionKind::CutReverted);
         assert_eq!(reverted.filter_map(|it| it.to.as_deref()).collect::<Vec<_>>(), ends, "{name}");
         let other = result.reason.is_some_and(|reason| reason.contains("another command has ended the cut"));
@@ -383,7 +365,6 @@ fn a_cut_that_a_node_no_longer_has_was_ended_by_its_lease_or_by_another_command(
 
 #[test]
 fn a_run_that_goes_on_waits_for_a_host_that_its_watchdog_has_reset() {
-    let folder = tempfile::tempdir().expect("a folder");
     let revert = "[[step]]\nrevert = true\n";
     let at_the_end = CUT_AND_REVERT.replace(revert, "");
     let failing = CUT_AND_REVERT.replace(revert, "[[step]]\nrun = ['false']\n");
@@ -396,13 +377,13 @@ fn a_run_that_goes_on_waits_for_a_host_that_its_watchdog_has_reset() {
         ("failed", &failing, RunVerdict::Error, 3),
     ] {
         let world = MadeUp { resets: 5.into(), ..MadeUp::default() };
-        let result = go(&world, text, &folder.path().join(name));
+        let result = go(&world, text);
         assert_eq!((result.verdict, 5 - world.resets.into_inner()), (verdict, refused), "{name}");
     }
 
     // Each refusal takes 10 ms.
     let world = MadeUp { resets: usize::MAX.into(), patience: 20, ..MadeUp::default() };
-    let result = go(&world, CUT_AND_REVERT, &folder.path().join("interrupted"));
+    let result = go(&world, CUT_AND_REVERT);
     let step = &result.steps[2];
     assert_eq!((result.interrupted, step.error.as_deref()), (true, Some("interrupted")));
     let healthy = result.transitions.iter().find(|it| it.what == TransitionKind::CutReverted);
@@ -416,25 +397,20 @@ fn a_panic_reverts_the_cuts() {
     let directory = folder.path().join("run");
     let world = MadeUp { panics: true, ..MadeUp::default() };
     let in_force = Arc::clone(&world.in_force);
-    let panic =
-        std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| go(&world, CUT_AND_REVERT, &directory)));
+    let panic = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+        go_into(&directory, &inventory(), &world, CUT_AND_REVERT)
+    }));
     assert!(panic.is_err());
     assert!(lock(&in_force).is_empty(), "a cut is still in force");
     let (result, _) = rebuild(&directory).expect("a record");
-    assert_eq!(result.verdict, RunVerdict::Error);
-    assert!(result.reason.is_some_and(|reason| reason.contains("ends before the run did")));
+    assert_ends(&result, RunVerdict::Error, "ends before the run did");
     assert!(directory.join(EVENTS_FILE).exists());
 }
 
 #[test]
 fn the_lease_covers_the_rest_of_the_cut() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let text = CUT_AND_REVERT.replacen(
-        "[[step]]\nrevert = true",
-        "[[step]]\nwait = \"10ms\"\n[[step]]\nrevert = true",
-        1,
-    );
+    let text = CUT_AND_REVERT.replace("revert = true", "wait = '10ms'\n[[step]]\nrevert = true");
     let world = MadeUp::default();
-    go(&world, &text, &folder.path().join("run"));
+    go(&world, &text);
     assert_eq!(*lock(&world.leases), [Duration::from_millis(20_000 + 10 + 30_000)]);
 }

@@ -1,10 +1,21 @@
 //! Tests how actions are read from scenario files.
 
-use crate::{fakes::INVENTORY, scenario::{Scenario, StepContext, StepKind}};
-use netsplit_model::{agent::Operation, cluster::Inventory, document::Rejected, policy::Roles};
+use crate::{
+    fakes::INVENTORY,
+    scenario::{
+        ActionStep, StepContext, StepKind,
+        tests::{in_lines, parsed},
+    },
+};
+use netsplit_model::{agent::Operation, cluster::Inventory, policy::Roles};
 
-fn read(step: &str) -> Result<Scenario, Rejected> {
-    Scenario::parse("s.toml", "s", &format!("title = \"x\"\nexpect = []\n[[step]]\n{step}\n"))
+fn with_step(step: &str) -> String {
+    format!("title = \"x\"\nexpect = []\n[[step]]\n{step}\n")
+}
+
+fn action(step: &str) -> ActionStep {
+    let StepKind::Act(act) = parsed(&with_step(step)).steps.remove(0).kind else { panic!("{step}") };
+    act
 }
 
 #[test]
@@ -40,8 +51,7 @@ fn actions_in_the_words_of_the_timeline() {
         "maintenance = false\nvia = 'patronictl'",
     ];
     let lines = steps.map(|text| {
-        let scenario = read(text).unwrap_or_else(|error| panic!("{error:?}"));
-        let StepKind::Act(act) = &scenario.steps[0].kind else { panic!("{scenario:?}") };
+        let act = action(text);
         format!("{} (within {})", act.in_words(), act.timeout)
     });
     insta::assert_snapshot!(lines.join("\n"));
@@ -52,14 +62,23 @@ fn requests_name_their_members_and_need_no_questions() {
     let inventory = &Inventory::parse(INVENTORY, "x.toml").expect("a good inventory");
     let roles = &Roles { leader: Some("pg2".to_owned()), ..Roles::default() };
     for (text, expected) in [
-        ("switchover = true", r#"pg2 pg1: POST /switchover {"leader":"pg2"}; switchover main --force --leader pg2"#),
+        (
+            "switchover = true",
+            r#"pg2 pg1: POST /switchover {"leader":"pg2"}; switchover main --force --leader pg2"#,
+        ),
         ("failover = true", r#"pg2 pg1: POST /failover {"candidate":null}; failover main --force"#),
-        ("failover = 'pg1'", r#"pg2 pg1: POST /failover {"candidate":"pg1"}; failover main --force --candidate pg1"#),
+        (
+            "failover = 'pg1'",
+            r#"pg2 pg1: POST /failover {"candidate":"pg1"}; failover main --force --candidate pg1"#,
+        ),
         ("restart = true\nnode = 'pg1'", "pg1: POST /restart {}; restart main pg1 --force"),
-        ("reinitialise = true\nnode = 'pg1'", r#"pg1: POST /reinitialize {"force":false}; reinit main pg1 --force"#),
+        (
+            "reinitialise = true\nnode = 'pg1'",
+            r#"pg1: POST /reinitialize {"force":false}; reinit main pg1 --force"#,
+        ),
         ("maintenance = false", r#"pg2 pg1: PATCH /config {"pause":null}; resume main --wait"#),
     ] {
-        let StepKind::Act(act) = read(text).expect(text).steps.remove(0).kind else { panic!("{text}") };
+        let act = action(text);
         let context = StepContext { inventory, roles, node: act.node.as_ref().map(|_| "pg1") };
         let Ok(Operation::Patroni(it)) = act.action.operation(&context) else { panic!("{text}") };
         let (members, arguments) = (it.members.join(" "), it.arguments.join(" "));
@@ -91,13 +110,6 @@ fn mistakes_in_actions_are_reported_with_a_fix() {
         "reinitialise = true\nnode = 'pg1'\nvia = 'patronictl'\nforce = false",
         "maintenance = 'on'\nexit = 1",
     ];
-    let lines = steps.map(|text| {
-        let rejected = read(text).expect_err(text);
-        let problems = rejected.problems().iter().map(|problem| {
-            let label = problem.label().unwrap_or_default();
-            format!("  {} [{label}] → {}\n", problem.message(), problem.fix().unwrap_or_default())
-        });
-        format!("{}\n{}", text.replace('\n', "; "), problems.collect::<String>())
-    });
+    let lines = steps.map(|text| format!("{}\n{}", text.replace('\n', "; "), in_lines(&with_step(text))));
     insta::assert_snapshot!(lines.join(""));
 }

@@ -53,7 +53,7 @@ pub(super) fn planned(vary: &[&str], repeat: u32, labs: u32) -> (ComparisonSetti
 }
 
 /// Returns a run: after `drop`, another node becomes primary in about twenty seconds; after `reset`, none does.
-pub(super) fn made_up(name: &str, variant: &str, scenario: &Scenario, jitter: f64) -> RunResult {
+pub(crate) fn made_up(name: &str, variant: &str, scenario: &Scenario, jitter: f64) -> RunResult {
     let story = Story::healthy()
         .writing(-8.0, 0.0)
         .step(-0.1, 0, "apply cut", "begin")

@@ -11,7 +11,7 @@ mod factor;
 mod field;
 mod journal;
 #[cfg(any(test, feature = "made-up"))]
-mod made_up;
+pub(crate) mod made_up;
 mod measure;
 mod result;
 mod runner;

@@ -4,6 +4,8 @@
 //! back to health between them. Every [`CrewNotice`] goes to the journal first, then to the progress display.
 
 mod forecast;
+#[cfg(test)]
+pub(crate) mod made_up;
 mod pool;
 mod progress;
 mod worker;

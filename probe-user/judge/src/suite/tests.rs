@@ -1,5 +1,4 @@
 //! Tests suite files with and without errors, and suites on a simulated cluster.
 
 mod files;
-mod made_up;
 mod runs;

@@ -1,19 +1,10 @@
 //! Tests how a suite reacts to failures.
 
-use std::{
-    collections::BTreeMap,
-    fs,
-    path::Path,
-    sync::atomic::{AtomicBool, Ordering},
-    time::Duration,
-};
+use std::{collections::BTreeMap, fs, path::Path, sync::atomic::Ordering, time::Duration};
 
-use super::{
-    files::scenario,
-    made_up::{Goes, MadeUp, well},
-};
+use super::files::scenario;
 use crate::{
-    crew::{ClusterPool, CrewListener, CrewNotice, GoOn},
+    crew::{ClusterPool, CrewListener, CrewNotice, GoOn, made_up::{Fault, MadeUp, well}},
     suite::{Suite, SuiteOptions, SuiteResult, SuiteVerdict, judge, read_journal, run},
 };
 use netsplit_model::cluster::Healed;
@@ -46,10 +37,11 @@ fn suite(folder: &Path, socket: bool) -> Suite {
 }
 
 /// Runs the suite, and checks the conditions that every suite must meet.
-fn go(socket: bool, options: SuiteOptions, pool: &mut MadeUp<'_>, pressed: &AtomicBool) -> SuiteResult {
+fn go(socket: bool, options: SuiteOptions, pool: &mut MadeUp) -> SuiteResult {
     let folder = tempfile::tempdir().expect("a folder");
     let suite = suite(folder.path(), socket);
     let (directory, mut ear) = (folder.path().join("out"), Ear::default());
+    let pressed = pool.pressed.clone();
     let stop = || pressed.load(Ordering::Relaxed);
     let (result, _) = run(&suite, options, &directory, &mut [pool], &stop, &mut ear).expect("a journal");
     let text = serde_json::to_string(&result).expect("plain data");
@@ -78,24 +70,23 @@ fn verdicts(result: &SuiteResult) -> Vec<SuiteVerdict> {
 
 #[test]
 fn a_suite_makes_its_lab_heals_it_and_takes_it_down() {
-    let pressed = AtomicBool::new(false);
-    let mut pool = MadeUp::new(&pressed);
-    let result = go(false, ONCE, &mut pool, &pressed);
+    let mut pool = MadeUp::default();
+    let result = go(false, ONCE, &mut pool);
     assert_eq!((result.verdict, result.reason.as_deref()), (SuiteVerdict::Pass, None));
     assert_eq!(
         pool.asked,
         [
             "make main",
-            "heal Main",
-            "run a on Main",
-            "heal Main",
-            "run b on Main",
-            "heal Main",
-            "run c on Main",
-            "heal Main",
-            "run d on Main",
-            "heal Main",
-            "clear"
+            "heal main",
+            "run a on main",
+            "heal main",
+            "run b on main",
+            "heal main",
+            "run c on main",
+            "heal main",
+            "run d on main",
+            "heal main",
+            "remove main"
         ]
     );
     assert_eq!((result.totals.passed, result.labs.len()), (4, 2));
@@ -103,30 +94,27 @@ fn a_suite_makes_its_lab_heals_it_and_takes_it_down() {
 
 #[test]
 fn a_suite_continues_after_a_failure_by_default() {
-    let pressed = AtomicBool::new(false);
     for (go_on, last) in [
         (GoOn::WhileThereIsACluster, SuiteVerdict::Pass),
         (GoOn::Always, SuiteVerdict::Pass),
         (GoOn::UntilFailure, SuiteVerdict::NotRun),
     ] {
-        let mut pool = MadeUp::new(&pressed);
-        pool.goes.insert("b", Goes::Badly);
-        let result = go(false, SuiteOptions { go_on, ..ONCE }, &mut pool, &pressed);
+        let mut pool = MadeUp::default().with(2, Fault::Fails);
+        let result = go(false, SuiteOptions { go_on, ..ONCE }, &mut pool);
         assert_eq!(result.verdict, SuiteVerdict::Fail);
         assert_eq!(verdicts(&result)[1..], [SuiteVerdict::Fail, last, last]);
         assert_eq!(result.reason.is_some(), go_on == GoOn::UntilFailure);
-        assert_eq!(pool.asked.last().map(String::as_str), Some("clear"));
+        assert_eq!(pool.asked.last().map(String::as_str), Some("remove main"));
     }
 }
 
 #[test]
 fn a_cluster_that_does_not_come_back_is_a_finding_and_made_again() {
-    let pressed = AtomicBool::new(false);
-    let mut pool = MadeUp::new(&pressed);
     let repaired =
         Healed { took: Duration::from_secs(3), repaired: vec!["Patroni on pg1 started".to_owned()] };
-    pool.heals = [Ok(well()), Ok(repaired), Err("pg1 is not listed")].into();
-    let result = go(false, ONCE, &mut pool, &pressed);
+    let heals = [Ok(well()), Ok(repaired), Err("pg1 is not listed")].into();
+    let mut pool = MadeUp { heals, ..MadeUp::default() };
+    let result = go(false, ONCE, &mut pool);
     assert_eq!(result.verdict, SuiteVerdict::Fail);
     assert_eq!(
         verdicts(&result),
@@ -137,43 +125,37 @@ fn a_cluster_that_does_not_come_back_is_a_finding_and_made_again() {
     assert_eq!(healing("b").lost.as_deref(), Some("pg1 is not listed"));
     let reason = result.scenarios[1].reason.as_deref();
     assert_eq!(reason, Some("the cluster did not come back: pg1 is not listed"));
-    assert_eq!(pool.asked[5..8], ["heal Main", "make main", "run c on Main"]);
+    assert_eq!(pool.asked[5..8], ["heal main", "make main", "run c on main"]);
     assert_eq!(result.labs[1].why, "the one before did not come back after b");
 }
 
 #[test]
 fn without_a_cluster_the_other_scenarios_do_not_run_by_default() {
-    let pressed = AtomicBool::new(false);
     for (go_on, rest) in
         [(GoOn::WhileThereIsACluster, SuiteVerdict::NotRun), (GoOn::Always, SuiteVerdict::Error)]
     {
-        let mut pool = MadeUp::foreign(&pressed);
-        pool.lab = true;
+        let mut pool = MadeUp { is_foreign: false, room: Some(0), ..MadeUp::foreign() };
         pool.heals = [Ok(well()), Err("pg1 is not listed")].into();
-        pool.impossible.insert("main");
-        let result = go(false, SuiteOptions { go_on, ..ONCE }, &mut pool, &pressed);
+        let result = go(false, SuiteOptions { go_on, ..ONCE }, &mut pool);
         assert_eq!(verdicts(&result), [SuiteVerdict::Fail, rest, rest, rest]);
-        let makes = pool.asked.iter().filter(|asked| *asked == "make main").count();
-        assert_eq!(makes, if go_on == GoOn::Always { 4 } else { 1 });
+        assert_eq!(pool.count("make main"), if go_on == GoOn::Always { 4 } else { 1 });
         assert_ne!(result.verdict, SuiteVerdict::Pass);
     }
     // If the first lab cannot be made, no scenario runs.
-    let mut pool = MadeUp::new(&pressed);
-    pool.impossible.insert("main");
-    let result = go(false, ONCE, &mut pool, &pressed);
+    let mut pool = MadeUp { room: Some(0), ..MadeUp::default() };
+    let result = go(false, ONCE, &mut pool);
     assert_eq!((result.verdict, result.totals.not_run), (SuiteVerdict::Error, 4));
     assert!(result.reason.is_some_and(|why| why.contains("there is no room")));
 
     // netsplit cannot repair a cluster that is not a lab. If only the scenario does not fit the cluster, the next one may.
     let [pass, error, not_run] = [SuiteVerdict::Pass, SuiteVerdict::Error, SuiteVerdict::NotRun];
     for (socket, not_at_all, go_on, expected) in [
-        (false, "b", GoOn::WhileThereIsACluster, [pass, error, not_run, not_run]),
-        (false, "b", GoOn::Always, [pass, error, pass, pass]),
-        (true, "c", GoOn::WhileThereIsACluster, [pass, pass, error, pass]),
+        (false, 2, GoOn::WhileThereIsACluster, [pass, error, not_run, not_run]),
+        (false, 2, GoOn::Always, [pass, error, pass, pass]),
+        (true, 3, GoOn::WhileThereIsACluster, [pass, pass, error, pass]),
     ] {
-        let mut pool = MadeUp::foreign(&pressed);
-        pool.goes.insert(not_at_all, Goes::NotAtAll);
-        let result = go(socket, SuiteOptions { go_on, ..ONCE }, &mut pool, &pressed);
+        let mut pool = MadeUp::foreign().with(not_at_all, Fault::NotHealthy);
+        let result = go(socket, SuiteOptions { go_on, ..ONCE }, &mut pool);
         assert_eq!((verdicts(&result), result.verdict), (expected.into(), error));
         let is_named = result
             .reason
@@ -184,52 +166,46 @@ fn without_a_cluster_the_other_scenarios_do_not_run_by_default() {
 
 #[test]
 fn scenarios_that_need_another_lab_get_one_while_they_run() {
-    let pressed = AtomicBool::new(false);
-    let mut pool = MadeUp::new(&pressed);
-    let result = go(true, SuiteOptions { repeat: 2, ..ONCE }, &mut pool, &pressed);
+    let mut pool = MadeUp::default();
+    let result = go(true, SuiteOptions { repeat: 2, ..ONCE }, &mut pool);
     assert_eq!(result.verdict, SuiteVerdict::Pass);
     let of_interest = pool.asked.iter().filter(|asked| !asked.starts_with("heal"));
     let once = |n: &str| {
-        ["run a", "run b", "make main-socket", "run c", "run d", "remove side"].map(|what| match what {
-            "run a" | "run b" => format!("{what}{n} on Main"),
-            "run c" | "run d" => format!("{what}{n} on Side"),
+        ["run a", "run b", "make side", "run c", "run d", "remove side"].map(|what| match what {
+            "run a" | "run b" => format!("{what}{n} on main"),
+            "run c" | "run d" => format!("{what}{n} on side"),
             other => other.to_owned(),
         })
     };
     let expected: Vec<_> =
-        [vec!["make main".to_owned()], once("").into(), once("-2").into(), vec!["clear".to_owned()]].concat();
+        [vec!["make main".to_owned()], once("").into(), once("-2").into(), vec!["remove main".to_owned()]].concat();
     assert_eq!(of_interest.cloned().collect::<Vec<_>>(), expected);
     assert!(result.scenarios.iter().all(|one| (one.passed, one.runs.len()) == (2, 2)));
     assert_eq!(result.scenarios[3].runs[0].lab, None, "the made-up runs name none");
 
     // A lab that cannot be made is tried once, and the other scenarios go on.
-    let mut pool = MadeUp::new(&pressed);
-    pool.impossible.insert("main-socket");
-    let result = go(true, ONCE, &mut pool, &pressed);
+    let mut pool = MadeUp { room: Some(1), ..MadeUp::default() };
+    let result = go(true, ONCE, &mut pool);
     assert_eq!(
         verdicts(&result),
         [SuiteVerdict::Pass, SuiteVerdict::Pass, SuiteVerdict::Error, SuiteVerdict::Error]
     );
-    assert_eq!(pool.asked.iter().filter(|asked| *asked == "make main-socket").count(), 1);
+    assert_eq!(pool.count("make side"), 1);
     assert!(result.scenarios[3].reason.as_ref().is_some_and(|why| why.contains("there is no room")));
 
     // A cluster that is not a lab is neither made nor repaired: its runs report the problem.
-    let mut pool = MadeUp::foreign(&pressed);
-    go(true, ONCE, &mut pool, &pressed);
-    assert_eq!(pool.asked, ["run a on Main", "run b on Main", "run c on Main", "run d on Main"]);
+    let mut pool = MadeUp::foreign();
+    go(true, ONCE, &mut pool);
+    assert_eq!(pool.asked, ["run a on main", "run b on main", "run c on main", "run d on main"]);
 }
 
 #[test]
 fn labs_side_by_side_share_the_scenarios() {
-    let pressed = AtomicBool::new(false);
     // Once with both labs, and once with the first alone.
     for possible in [true, false] {
         let folder = tempfile::tempdir().expect("a folder");
         let suite = suite(folder.path(), false);
-        let (mut one, mut other) = (MadeUp::new(&pressed), MadeUp::new(&pressed));
-        if !possible {
-            other.impossible.insert("main");
-        }
+        let (mut one, mut other) = (MadeUp::default(), MadeUp { room: (!possible).then_some(0), ..MadeUp::default() });
         let pools: &mut [&mut dyn ClusterPool] = &mut [&mut one, &mut other];
         let (directory, mut ear) = (folder.path().join("out"), Ear::default());
         let (result, _) = run(&suite, ONCE, &directory, pools, &|| false, &mut ear).expect("reports");
@@ -237,11 +213,11 @@ fn labs_side_by_side_share_the_scenarios() {
         let mut runs: Vec<_> =
             one.asked.iter().chain(&other.asked).filter(|asked| asked.starts_with("run")).collect();
         runs.sort();
-        assert_eq!(runs, ["run a on Main", "run b on Main", "run c on Main", "run d on Main"]);
-        assert_eq!(one.asked.last().map(String::as_str), Some("clear"));
+        assert_eq!(runs, ["run a on main", "run b on main", "run c on main", "run d on main"]);
+        assert_eq!(one.asked.last().map(String::as_str), Some("remove main"));
         assert_eq!(
             other.asked.last().map(String::as_str),
-            Some(if possible { "clear" } else { "make main" })
+            Some(if possible { "remove main" } else { "make main" })
         );
         assert_eq!(ear.over.len(), 4);
     }
@@ -249,13 +225,11 @@ fn labs_side_by_side_share_the_scenarios() {
 
 #[test]
 fn an_interrupted_suite_reports_the_finished_scenarios() {
-    let pressed = AtomicBool::new(false);
-    let mut pool = MadeUp::new(&pressed);
-    pool.goes.insert("b", Goes::Interrupted);
-    let result = go(false, ONCE, &mut pool, &pressed);
+    let mut pool = MadeUp::default().with(2, Fault::Interrupted);
+    let result = go(false, ONCE, &mut pool);
     assert_eq!((result.verdict, result.reason.as_deref()), (SuiteVerdict::Interrupted, Some("interrupted")));
 
     let [passed, stopped, left] = [SuiteVerdict::Pass, SuiteVerdict::Interrupted, SuiteVerdict::NotRun];
     assert_eq!(verdicts(&result), [passed, stopped, left, left]);
-    assert_eq!(pool.asked[4..], ["run b on Main", "clear"], "it is neither healed nor gone on with");
+    assert_eq!(pool.asked[4..], ["run b on main", "remove main"], "it is neither healed nor gone on with");
 }

@@ -57,11 +57,8 @@ fn path(key: &str, segments: &[&str]) -> Result<Vec<Segment>, VariantError> {
         let number = words.peek().and_then(|next| next.parse::<usize>().ok());
         path.push(match number {
             Some(0) => {
-                return Err(VariantError::nowhere(
-                    key,
-                    "there is no entry 0",
-                    "the first one is 1, as in step.1.wait".to_owned(),
-                ));
+                let help = "the first one is 1, as in step.1.wait";
+                return Err(VariantError::nowhere(key, "there is no entry 0", help));
             }
             Some(number) => {
                 words.next();

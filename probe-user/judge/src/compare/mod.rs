@@ -6,7 +6,6 @@
 //! by more than the noise, and `result` holds the outcome.
 
 mod design;
-mod error;
 mod factor;
 mod field;
 mod journal;
@@ -20,7 +19,6 @@ mod statistics;
 mod tests;
 mod variant;
 
-pub use error::VariantError;
 pub use factor::{Factor, FactorError};
 pub use journal::{ComparisonJournalEntry, ComparisonSettings, JOURNAL, read_journal};
 #[cfg(any(test, feature = "made-up"))]
@@ -29,4 +27,4 @@ pub use measure::{MEASURES, Measure, Reading, Unit};
 pub use result::{Combination, Comparison, Difference, Given, Named, Run, SCHEMA, Strength};
 pub use runner::run;
 pub use statistics::{SIGNIFICANCE, Spread};
-pub use variant::{Variant, variants};
+pub use variant::{Variant, VariantError, variants};

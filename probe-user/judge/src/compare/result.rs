@@ -229,32 +229,28 @@ fn cell_of(
     entries: &[ComparisonJournalEntry],
     results: &BTreeMap<String, RunResult>,
 ) -> Combination {
-    let mut runs: Vec<Run> = entries
-        .iter()
-        .filter_map(|entry| match entry {
-            ComparisonJournalEntry::Ran { cell: of, repetition, turn, lab, directory, took_s, error }
-                if *of == cell =>
-            {
-                let result = results.get(directory);
-                let verdict = result.map(|result| result.verdict);
-                let is_judged =
-                    verdict.is_some_and(|verdict| verdict.is_as_expected() || verdict == RunVerdict::Fail);
-                Some(Run {
-                    repetition: *repetition,
-                    turn: *turn,
-                    lab: lab.clone(),
-                    directory: directory.clone(),
-                    took_s: *took_s,
-                    verdict,
-                    reason: error.clone().or_else(|| result.and_then(|result| result.reason.clone())),
-                    counts: is_judged && result.is_some_and(|result| !result.interrupted),
-                    figures: result.map(|result| result.figures.clone()),
-                    readings: result.map(readings).unwrap_or_default(),
-                })
-            }
-            _ => None,
-        })
-        .collect();
+    let mut runs = Vec::new();
+    for entry in entries {
+        if let ComparisonJournalEntry::Ran { cell: of, repetition, turn, lab, directory, took_s, error } =
+            entry
+            && *of == cell
+        {
+            let result = results.get(directory);
+            let is_judged = |run: &RunResult| run.verdict.is_as_expected() || run.verdict == RunVerdict::Fail;
+            runs.push(Run {
+                repetition: *repetition,
+                turn: *turn,
+                lab: lab.clone(),
+                directory: directory.clone(),
+                took_s: *took_s,
+                verdict: result.map(|result| result.verdict),
+                reason: error.clone().or_else(|| result?.reason.clone()),
+                counts: result.is_some_and(|result| is_judged(result) && !result.interrupted),
+                figures: result.map(|result| result.figures.clone()),
+                readings: result.map(readings).unwrap_or_default(),
+            });
+        }
+    }
     runs.sort_by_key(|run| run.turn);
     let spread = |measure: &Measure| {
         let spread = Spread::of(&numbers(&runs, measure.name))?;
@@ -305,18 +301,15 @@ fn families<'c>(place: usize, factor: &Factor, cells: &'c [Combination]) -> Vec<
 
 /// Compares every pair of a family by one measure.
 fn of_family(place: usize, factors: &[Factor], family: &[&Combination], measure: &str) -> Vec<Difference> {
-    let pairs: Vec<(&Combination, &Combination)> = family
-        .iter()
-        .enumerate()
-        .flat_map(|(index, one)| family[index + 1..].iter().map(|other| (*one, *other)))
-        .collect();
-    let tested: Vec<_> = pairs
-        .into_iter()
-        .filter_map(|(one, other)| {
+    let mut tested = Vec::new();
+    for (index, one) in family.iter().enumerate() {
+        for other in &family[index + 1..] {
             let (a, b) = (numbers(&one.runs, measure), numbers(&other.runs, measure));
-            Some((one, other, chance(&a, &b)?, a, b))
-        })
-        .collect();
+            if let Some(chance) = chance(&a, &b) {
+                tested.push((*one, *other, chance, a, b));
+            }
+        }
+    }
     let adjusted = holm(&tested.iter().map(|(_, _, chance, ..)| *chance).collect::<Vec<_>>());
     let count = tested.len();
     let given = |cell: &Combination| {

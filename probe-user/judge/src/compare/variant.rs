@@ -3,7 +3,6 @@
 //! It edits the text of the files and reads them again with the ordinary parsers. So every field that the parsers know can be
 //! varied, and errors read as they do for a file.
 
-use netsplit_model::cluster::Timings;
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
@@ -12,12 +11,13 @@ use std::{
 use toml_edit::{Array, DocumentMut, Value};
 
 use super::{
-    Factor, VariantError,
+    Factor,
     design::combinations,
     field::{FieldPath, LAB, Segment, put, value_of},
 };
 use crate::scenario::{CutSource, PreparedScenario, Scenario, StepKind};
 use netsplit_model::{
+    cluster::Timings,
     cut::BackendChoice,
     document::{self, LoadError, list_of, nearest},
     policy::{self, Policy},
@@ -25,6 +25,32 @@ use netsplit_model::{
 
 /// The values of `timings`, as in `netsplit lab up --timings`.
 const TIMINGS: [&str; 2] = ["fast", "default"];
+
+#[derive(Debug, thiserror::Error, miette::Diagnostic)]
+pub enum VariantError {
+    /// The scenario, or a policy that it names, cannot be read.
+    #[error(transparent)]
+    #[diagnostic(transparent)]
+    Load(#[from] LoadError),
+    #[error("`{key}` cannot be varied: {why}")]
+    #[diagnostic(help("{help}"))]
+    Nowhere { key: String, why: String, help: String },
+    /// The edited file is not a valid scenario or policy.
+    #[error("{set}")]
+    Level {
+        /// The key and the level, in a sentence.
+        set: Box<str>,
+        #[source]
+        #[diagnostic_source]
+        source: LoadError,
+    },
+}
+
+impl VariantError {
+    pub(super) fn nowhere(key: &str, why: &str, help: &str) -> Self {
+        Self::Nowhere { key: key.to_owned(), why: why.to_owned(), help: help.to_owned() }
+    }
+}
 
 #[derive(Clone, Debug)]
 pub struct Variant {
@@ -63,11 +89,9 @@ pub fn variants(file: &Path, factors: &[Factor]) -> Result<Vec<Variant>, Variant
 }
 
 fn backend_of(level: &str) -> Result<BackendChoice, VariantError> {
-    serde_json::from_value(level.into()).map_err(|_| VariantError::Nowhere {
-        key: "backend".to_owned(),
-        why: format!("there is no backend `{level}`"),
-        help: "use auto, xdp, tc or nft".to_owned(),
-    })
+    let why = format!("there is no backend `{level}`");
+    serde_json::from_value(level.into())
+        .map_err(|_| VariantError::nowhere("backend", &why, "use auto, xdp, tc or nft"))
 }
 
 /// Makes a name from the letters and digits of the levels, and appends a number if another variant has that name.
@@ -147,11 +171,11 @@ impl Texts {
             "fast" => Timings::FAST,
             "default" => Timings::DEFAULT,
             _ => {
-                let words = list_of(TIMINGS, "or");
+                let why = format!("there are no timings `{level}`");
                 return Err(VariantError::nowhere(
                     "timings",
-                    &format!("there are no timings `{level}`"),
-                    format!("use {words}"),
+                    &why,
+                    &format!("use {}", list_of(TIMINGS, "or")),
                 ));
             }
         };
@@ -211,7 +235,7 @@ fn no_such_place(key: &str) -> VariantError {
     };
     let why =
         if key.contains('.') { "the scenario has no such field" } else { "no cut of the scenario has rules" };
-    VariantError::nowhere(key, why, help)
+    VariantError::nowhere(key, why, &help)
 }
 
 #[cfg(test)]

@@ -3,7 +3,8 @@
 use std::{
     collections::BTreeMap,
     mem,
-    sync::{Mutex, MutexGuard},
+    sync::{Mutex, MutexGuard, PoisonError},
+    thread,
     time::{Duration, Instant},
 };
 
@@ -22,32 +23,24 @@ use netsplit_model::{
     lock,
 };
 
-/// The state that all workers share.
-pub(super) struct Shared<'s> {
-    /// How many jobs have begun.
-    pub(super) begun: usize,
-    write: &'s mut (dyn FnMut(&CrewNotice<'_>) -> Result<(), JournalError> + Send),
-    progress: &'s mut dyn CrewListener,
-    /// `None` until the first cluster exists.
-    forecast: Option<Forecast>,
-    /// Clusters that could not be made, and why.
-    missing: Vec<(LabNeeds, String)>,
+/// The result of a crew's work.
+pub(crate) struct CrewResult {
     /// The runs by directory.
-    pub(super) runs: BTreeMap<String, RunResult>,
-    /// Why all workers end.
-    pub(super) stopped: Option<String>,
-    /// Why a worker has no cluster any more.
-    pub(super) without_cluster: Option<String>,
-    /// The error of the journal, after which nothing more can be recorded.
-    pub(super) broken: Option<JournalError>,
+    pub(crate) runs: BTreeMap<String, RunResult>,
+    /// Why jobs were left out, unless the operator interrupted.
+    pub(crate) stopped: Option<String>,
 }
 
-impl<'s> Shared<'s> {
-    pub(super) fn new(
-        write: &'s mut (dyn FnMut(&CrewNotice<'_>) -> Result<(), JournalError> + Send),
-        progress: &'s mut dyn CrewListener,
-    ) -> Self {
-        Self {
+impl Crew<'_> {
+    /// Runs all jobs, one at a time on each pool. `write` writes the journal; if it fails, this fails.
+    pub(crate) fn work(
+        &self,
+        pools: &mut [&mut dyn ClusterPool],
+        write: &mut (dyn FnMut(&CrewNotice<'_>) -> Result<(), JournalError> + Send),
+        progress: &mut dyn CrewListener,
+    ) -> Result<CrewResult, JournalError> {
+        let labs = u32::try_from(pools.len()).unwrap_or(u32::MAX);
+        let shared = Mutex::new(Shared {
             begun: 0,
             write,
             progress,
@@ -57,9 +50,45 @@ impl<'s> Shared<'s> {
             stopped: None,
             without_cluster: None,
             broken: None,
+        });
+        thread::scope(|scope| {
+            for pool in pools {
+                let mut worker = Worker { crew: self, pool: &mut **pool, shared: &shared, labs, beside: Vec::new() };
+                scope.spawn(move || worker.work());
+            }
+        });
+        let shared = shared.into_inner().unwrap_or_else(PoisonError::into_inner);
+        if let Some(broken) = shared.broken {
+            return Err(broken);
         }
+        // Without a cluster, the remaining jobs cannot run.
+        let without_cluster = shared.without_cluster.filter(|_| shared.begun < self.jobs.len());
+        let stopped = shared.stopped.or(without_cluster).filter(|_| !(self.stop)());
+        Ok(CrewResult { runs: shared.runs, stopped })
     }
+}
 
+/// The state that all workers share.
+struct Shared<'s> {
+    /// How many jobs have begun.
+    begun: usize,
+    write: &'s mut (dyn FnMut(&CrewNotice<'_>) -> Result<(), JournalError> + Send),
+    progress: &'s mut dyn CrewListener,
+    /// `None` until the first cluster exists.
+    forecast: Option<Forecast>,
+    /// Clusters that could not be made, and why.
+    missing: Vec<(LabNeeds, String)>,
+    /// The runs by directory.
+    runs: BTreeMap<String, RunResult>,
+    /// Why all workers end.
+    stopped: Option<String>,
+    /// Why a worker has no cluster any more.
+    without_cluster: Option<String>,
+    /// The error of the journal, after which nothing more can be recorded.
+    broken: Option<JournalError>,
+}
+
+impl Shared<'_> {
     fn tell(&mut self, notice: CrewNotice<'_>) {
         if let Err(error) = (self.write)(&notice) {
             self.broken.get_or_insert(error);
@@ -68,7 +97,7 @@ impl<'s> Shared<'s> {
     }
 }
 
-pub(super) struct Worker<'w, 's> {
+struct Worker<'w, 's> {
     crew: &'w Crew<'w>,
     pool: &'w mut dyn ClusterPool,
     shared: &'w Mutex<Shared<'s>>,
@@ -92,17 +121,8 @@ impl StopReason {
 }
 
 impl<'w, 's> Worker<'w, 's> {
-    pub(super) fn new(
-        crew: &'w Crew<'w>,
-        pool: &'w mut dyn ClusterPool,
-        shared: &'w Mutex<Shared<'s>>,
-        labs: u32,
-    ) -> Self {
-        Self { crew, pool, shared, labs, beside: Vec::new() }
-    }
-
     /// Works from making the first cluster to removing the last one.
-    pub(super) fn work(&mut self) {
+    fn work(&mut self) {
         match self.go() {
             Ok(()) => {}
             Err(StopReason::Crew(why)) => _ = self.shared().stopped.get_or_insert(why),

@@ -14,11 +14,10 @@ pub fn sample() -> Vec<HuntJournalEntry> {
         RunResult::of("0001", &scenario.expect("a good scenario"), &Story::failover().events).figures;
     let cut = |action| {
         let cut = RecipeCut {
-            node: NodeRole::Leader,
-            peers: PeerGroup::All,
             way: Direction::In,
             ports: Ports::Postgres,
             action,
+            ..RecipeCut::isolation(PeerGroup::All)
         };
         RecipeStep { disruption: Disruption::Cut(cut), wait: Wait::Long }
     };

@@ -197,10 +197,13 @@ pub struct Space {
 }
 
 impl RecipeCut {
+    /// Returns the cut that drops all packets between the leader and these peers.
+    pub(super) fn isolation(peers: PeerGroup) -> Self {
+        Self { node: NodeRole::Leader, peers, way: Direction::Both, ports: Ports::All, action: CutAction::Drop }
+    }
+
     /// Returns whether such packets exist.
     fn makes_sense(self, space: Space) -> bool {
-        let serves = self.ports == Ports::All
-            || matches!(self.peers, PeerGroup::All | PeerGroup::Members | PeerGroup::OneStandby);
         match self.peers {
             PeerGroup::Store => self.ports == Ports::All,
             // The load balancer connects to nodes, but no node connects to it.
@@ -209,9 +212,9 @@ impl RecipeCut {
             PeerGroup::All => {
                 self.action != CutAction::Delay && (self.ports == Ports::All || self.way == Direction::In)
             }
-            PeerGroup::OneStandby => self.node == NodeRole::Leader && serves,
+            PeerGroup::OneStandby => self.node == NodeRole::Leader,
             // For a cut in one direction, policies have no word for all members except a standby.
-            PeerGroup::Members => serves && (self.node == NodeRole::Leader || self.way == Direction::Both),
+            PeerGroup::Members => self.node == NodeRole::Leader || self.way == Direction::Both,
         }
     }
 
@@ -351,12 +354,8 @@ impl Recipe {
         let mut reverts = self.0.iter().enumerate().filter(|(_, step)| step.disruption == Disruption::Revert);
         let fits =
             |(index, _): (usize, &RecipeStep)| self.0[..index].iter().any(cut) && index + 1 < self.0.len();
-        let mut seen = Vec::new();
-        let twice = self.0.iter().any(|step| {
-            let again = seen.contains(&step.disruption);
-            seen.push(step.disruption);
-            again
-        });
+        let steps = || self.0.iter().enumerate();
+        let twice = steps().any(|(index, step)| self.0[..index].iter().any(|it| it.disruption == step.disruption));
         let switches = |step: &RecipeStep| {
             matches!(step.disruption, Disruption::Act(RecipeAction { what: ActionKind::Switchover, .. }))
         };
@@ -365,11 +364,7 @@ impl Recipe {
             before.iter().any(switches)
                 || expires.is_some_and(|from| before[from..].iter().any(|step| step.wait == Wait::Long))
         };
-        let lost = self
-            .0
-            .iter()
-            .enumerate()
-            .any(|(index, step)| step.disruption.names_a_standby() && fails_over(&self.0[..index]));
+        let lost = steps().any(|(index, step)| step.disruption.names_a_standby() && fails_over(&self.0[..index]));
         !self.0.is_empty() && self.0.len() <= Self::MOST && !twice && !lost && reverts.all(fits)
     }
 

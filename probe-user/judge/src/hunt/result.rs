@@ -1,12 +1,14 @@
 //! The result of a hunt, as it is written in `result.json`. It is a function of the hunt's journal.
 
+use std::collections::HashSet;
+
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Disruption, Harm, HarmKind, HarmTrials, HuntJournalEntry, Recipe, RecipeCut, Trial, finds,
-    journal::tried, scenario::FindFacts,
+    Disruption, Harm, HarmKind, HarmTrials, HuntJournalEntry, RecipeCut, Trial, finds, journal::tried,
+    scenario::FindFacts,
 };
 use crate::record::Figures;
 use netsplit_model::events::Environment;
@@ -156,13 +158,10 @@ fn find(index: usize, found: &HarmTrials<'_>, on: Option<&Environment>) -> Find 
         watchdog: on.is_some_and(|on| on.setup().watchdog == Some(true)),
         outage: on.and_then(|on| on.accept.as_ref()?.outage),
     };
-    let mut variants: Vec<(&Recipe, SimilarFind)> = Vec::new();
-    for trial in found.trials.iter().filter(|trial| trial.recipe != *smallest) {
-        if variants.iter().all(|(recipe, _)| **recipe != trial.recipe) {
-            let variant = SimilarFind { title: trial.recipe.in_words(), directory: trial.directory() };
-            variants.push((&trial.recipe, variant));
-        }
-    }
+    let mut seen = HashSet::from([smallest]);
+    let others = found.trials.iter().filter(|trial| seen.insert(&trial.recipe));
+    let variants =
+        others.map(|trial| SimilarFind { title: trial.recipe.in_words(), directory: trial.directory() });
     Find {
         id: format!("{:02}-{}", index + 1, harm.kind.to_string().replace(' ', "-")),
         title: smallest.in_words(),
@@ -172,7 +171,7 @@ fn find(index: usize, found: &HarmTrials<'_>, on: Option<&Environment>) -> Find 
         figures: figures.clone(),
         directory: worst.directory(),
         scenario: smallest.scenario(Some(&facts)),
-        variants: variants.into_iter().map(|(_, variant)| variant).collect(),
+        variants: variants.collect(),
     }
 }
 

@@ -330,13 +330,7 @@ pub(super) fn prepare(recipe: &Recipe, id: &str) -> Result<PreparedScenario, Str
 
 impl Space {
     pub(super) fn of(cluster: &Inventory) -> Self {
-        let from_proxy = Disruption::Cut(RecipeCut {
-            node: NodeRole::Leader,
-            peers: PeerGroup::Proxy,
-            way: Direction::Both,
-            ports: Ports::All,
-            action: CutAction::Drop,
-        });
+        let from_proxy = Disruption::Cut(RecipeCut::isolation(PeerGroup::Proxy));
         let proxy = prepare(&Recipe::of(&[(from_proxy, Wait::Long)]), "proxy");
         Self {
             store: cluster.lab.as_ref().is_some_and(|lab| lab.etcd_members == 1)

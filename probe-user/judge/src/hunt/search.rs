@@ -60,10 +60,7 @@ impl<'t> Tried<'t> {
 
 /// Returns the finds so far, the worst first.
 pub fn finds(trials: &[Trial]) -> Vec<HarmTrials<'_>> {
-    finds_in(trials, &Tried::new(trials))
-}
-
-fn finds_in<'t>(trials: &'t [Trial], tried: &Tried<'t>) -> Vec<HarmTrials<'t>> {
+    let tried = Tried::new(trials);
     let mut stories: BTreeMap<&Harm, Vec<&Trial>> = BTreeMap::new();
     for trial in trials {
         if let Some(harm) = trial.harm() {
@@ -118,7 +115,7 @@ impl Search {
     /// part.
     fn refine(&self, trials: &[Trial], tried: &Tried<'_>, last_part: bool) -> Option<Recipe> {
         let worth = |found: &HarmTrials<'_>| last_part || found.harm.kind != HarmKind::Outage;
-        finds_in(trials, tried).into_iter().filter(worth).find_map(|found| {
+        finds(trials).into_iter().filter(worth).find_map(|found| {
             let small = found.smallest;
             let begun = tried.of(small).len();
             if begun < 2 {
@@ -180,9 +177,7 @@ impl Search {
 /// most one more event: first each of these alone, for longer than the leader key lives, then each isolation with each event. Late and
 /// lost packets come after the isolations.
 fn likely(first: &[Disruption]) -> Vec<Recipe> {
-    let cut = |peers, way, ports| {
-        Disruption::Cut(RecipeCut { node: NodeRole::Leader, peers, way, ports, action: CutAction::Drop })
-    };
+    let cut = |peers, way, ports| Disruption::Cut(RecipeCut { way, ports, ..RecipeCut::isolation(peers) });
     let possible = |disruption: &Disruption| first.contains(disruption);
     let isolations = PeerGroup::ALL.iter().flat_map(|peers| Ports::ALL.map(|ports| (*peers, ports)));
     let isolations = isolations.map(|(peers, ports)| {
@@ -193,15 +188,8 @@ fn likely(first: &[Disruption]) -> Vec<Recipe> {
     let acts: Vec<_> = acts.into_iter().filter(possible).collect();
     let ways = [Direction::In, Direction::Out].map(|way| cut(PeerGroup::Members, way, Ports::All));
     let bad_links = [PeerGroup::Members, PeerGroup::Store, PeerGroup::Proxy].into_iter().flat_map(|peers| {
-        [CutAction::Delay, CutAction::Lose].map(|action| {
-            Disruption::Cut(RecipeCut {
-                node: NodeRole::Leader,
-                peers,
-                way: Direction::Both,
-                ports: Ports::All,
-                action,
-            })
-        })
+        [CutAction::Delay, CutAction::Lose]
+            .map(|action| Disruption::Cut(RecipeCut { action, ..RecipeCut::isolation(peers) }))
     });
     let others = ways.into_iter().chain(bad_links.filter(possible));
     let alone = isolations.iter().chain(&acts).copied().chain(others);

@@ -9,9 +9,7 @@ use netsplit_model::{accept::Accept, cluster::Inventory, document::LoadError, po
 #[derive(Debug, thiserror::Error, miette::Diagnostic)]
 #[error("`{scenario}` applies a policy that cannot be used")]
 pub struct UnusablePolicy {
-    /// The scenario's id.
     pub scenario: String,
-    /// The error in the policy.
     #[source]
     #[diagnostic_source]
     pub source: LoadError,
@@ -54,7 +52,6 @@ impl PreparedScenario {
         self
     }
 
-    /// Returns the scenario as it was read.
     pub fn scenario(&self) -> &Scenario {
         &self.scenario
     }

@@ -220,36 +220,35 @@ fn steps(file: &Table<'_>) -> Result<Vec<Step>, Reported> {
         let taken = |names: &[(&str, &When)], name: &str| {
             names.iter().any(|(other, when)| *other == name && when.overlaps(&step.when))
         };
-        let wrong = match &step.kind {
-            StepKind::Apply(apply) if taken(&applied, &apply.name) => Some(
-                Problem::new(format!("two cuts are called `{}`", apply.name))
-                    .at(span, "the second")
-                    .help("give one of them another name with `as`"),
-            ),
-            _ if step.name.as_ref().is_some_and(|name| taken(&named, name)) => Some(
-                Problem::new(format!("two steps are called `{}`", step.name.as_deref().unwrap_or_default()))
-                    .at(span, "the second")
-                    .help("give one of them another name with `as`"),
-            ),
-            StepKind::Revert(Some(name)) if !taken(&applied, name) => Some(
-                Problem::new(format!("no step before this one applies `{name}`"))
-                    .at(span, "nothing to revert")
-                    .help("write revert = true for all cuts, or the `as` of an apply step"),
-            ),
-            StepKind::Revert(None) if applied.is_empty() => Some(
-                Problem::new("nothing was applied before this step")
-                    .at(span, "nothing to revert")
-                    .help("put the apply step before it"),
-            ),
-            _ if !reverted && step.bound().is_some_and(super::Expression::needs_cut) => Some(
-                Problem::new("`cut` is how long the cut lasted, but no step before this one reverts it")
-                    .at(span, "not known yet")
-                    .help("use it after the revert, or write a time span"),
-            ),
-            _ => None,
+        let refuse = |message: &str, label: &str, help: &str| {
+            problems.report(Problem::new(message).at(span, label).help(help));
         };
-        if let Some(wrong) = wrong {
-            problems.report(wrong);
+        let rename = "give one of them another name with `as`";
+        match (&step.kind, &step.name) {
+            (StepKind::Apply(apply), _) if taken(&applied, &apply.name) => {
+                refuse(&format!("two cuts are called `{}`", apply.name), "the second", rename);
+            }
+            (_, Some(name)) if taken(&named, name) => {
+                refuse(&format!("two steps are called `{name}`"), "the second", rename);
+            }
+            (StepKind::Revert(Some(name)), _) if !taken(&applied, name) => refuse(
+                &format!("no step before this one applies `{name}`"),
+                "nothing to revert",
+                "write revert = true for all cuts, or the `as` of an apply step",
+            ),
+            (StepKind::Revert(None), _) if applied.is_empty() => {
+                refuse(
+                    "nothing was applied before this step",
+                    "nothing to revert",
+                    "put the apply step before it",
+                );
+            }
+            _ if !reverted && step.bound().is_some_and(super::Expression::needs_cut) => refuse(
+                "`cut` is how long the cut lasted, but no step before this one reverts it",
+                "not known yet",
+                "use it after the revert, or write a time span",
+            ),
+            _ => {}
         }
         if let Some(name) = &step.name {
             named.push((name, &step.when));

@@ -93,7 +93,7 @@ pub enum SuiteJournalEntry {
 }
 
 /// A suite without its steps and expectations.
-#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct Outline {
     /// The suite's stable name.
     pub id: String,

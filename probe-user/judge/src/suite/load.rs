@@ -150,17 +150,14 @@ impl Suite {
     /// Leaves out the scenarios that need another cluster than this one, and returns for each what it needs.
     pub fn fitting(&mut self, cluster: &Inventory) -> Vec<String> {
         let mut left_out = Vec::new();
-        for section in &mut self.sections {
-            section.scenarios.retain(|prepared| {
-                let unmet = prepared.unmet(cluster);
-                if !unmet.is_empty() {
-                    let id = &prepared.scenario().id;
-                    left_out.push(format!("`{id}` is for another cluster: {}", unmet.join("; ")));
-                }
-                unmet.is_empty()
-            });
-        }
-        self.sections.retain(|section| !section.scenarios.is_empty());
+        self.retain(|prepared| {
+            let unmet = prepared.unmet(cluster);
+            if !unmet.is_empty() {
+                let id = &prepared.scenario().id;
+                left_out.push(format!("`{id}` is for another cluster: {}", unmet.join("; ")));
+            }
+            unmet.is_empty()
+        });
         left_out
     }
 
@@ -179,12 +176,15 @@ impl Suite {
             };
             return Err(UnknownScenario { written: written.clone(), help });
         }
+        self.retain(|prepared| patterns.iter().any(|pattern| fits(pattern, &prepared.scenario().id)));
+        Ok(self)
+    }
+
+    fn retain(&mut self, mut wanted: impl FnMut(&PreparedScenario) -> bool) {
         for section in &mut self.sections {
-            let wanted = |id: &str| patterns.iter().any(|pattern| fits(pattern, id));
-            section.scenarios.retain(|prepared| wanted(&prepared.scenario().id));
+            section.scenarios.retain(&mut wanted);
         }
         self.sections.retain(|section| !section.scenarios.is_empty());
-        Ok(self)
     }
 }
 

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ScenarioOutline, SectionOutline, SuiteJournalEntry,
+    Outline, ScenarioOutline, SectionOutline, SuiteJournalEntry,
     journal::{is_one, killed_in_words, one, unended},
     time::{TimeSplit, waited_s},
 };
@@ -242,13 +242,12 @@ impl SuiteResult {
             SuiteJournalEntry::Begun { at, suite } => Some((*at, suite.clone())),
             _ => None,
         });
-        let (begun, suite) = outline.map_or((None, None), |(at, suite)| (Some(at), Some(suite)));
-        let sections = suite.as_ref().map(|suite| suite.sections.as_slice()).unwrap_or_default();
-        let outlines = sections
-            .iter()
-            .flat_map(|section| section.scenarios.iter().map(move |outline| (section, outline)));
-        let scenarios: Vec<_> =
-            outlines.map(|(section, outline)| scenario(section, outline, entries, runs)).collect();
+        let (begun, suite) = outline.unzip();
+        let suite = suite.unwrap_or_else(|| Outline { repeat: 1, labs: 1, ..Outline::default() });
+        let scenarios = suite.sections.iter().flat_map(|section| {
+            section.scenarios.iter().map(move |outline| scenario(section, outline, entries, runs))
+        });
+        let scenarios: Vec<_> = scenarios.collect();
         let (ended, interrupted, stopped) = entries
             .iter()
             .find_map(|entry| match entry {
@@ -269,21 +268,20 @@ impl SuiteResult {
             worst => worst,
         };
         let reason = if interrupted { Some("interrupted".to_owned()) } else { stopped };
-        let suite_text = |text: fn(&crate::suite::Outline) -> Option<String>| suite.as_ref().and_then(text);
         Self {
             schema: SUITE_SCHEMA,
-            suite: suite_text(|suite| Some(suite.id.clone())).unwrap_or_default(),
+            suite: suite.id,
             id: id.to_owned(),
-            title: suite_text(|suite| Some(suite.title.clone())).unwrap_or_default(),
-            description: suite_text(|suite| suite.description.clone()),
-            source: suite_text(|suite| suite.source.clone()),
+            title: suite.title,
+            description: suite.description,
+            source: suite.source,
             verdict,
             reason,
             begun,
-            repeat: suite.as_ref().map_or(1, |suite| suite.repeat),
-            side_by_side: suite.as_ref().map_or(1, |suite| suite.labs),
+            repeat: suite.repeat,
+            side_by_side: suite.labs,
             totals: totals(&scenarios),
-            time: time(entries, &scenarios, ended, suite.as_ref().map_or(1, |suite| suite.labs)),
+            time: time(entries, &scenarios, ended, suite.labs),
             environments: environments(&scenarios, runs),
             healing: healing(entries, None, 1),
             labs: labs(entries),
@@ -303,8 +301,6 @@ fn scenario(
     results: &BTreeMap<String, RunResult>,
 ) -> ScenarioRecord {
     let mut runs = Vec::new();
-    // The first run with the worst verdict decides.
-    let mut decided: Option<(SuiteVerdict, Option<&RunResult>)> = None;
     let ends = unended(entries);
     for entry in entries.iter().chain(&ends) {
         let SuiteJournalEntry::Ran { scenario, repetition, directory, took_s, health_s, error } = entry
@@ -318,9 +314,6 @@ fn scenario(
         let healing = healing(entries, Some(scenario), *repetition);
         let lost = healing.as_ref().and_then(|healing| healing.lost.as_deref());
         let (verdict, reason) = judge(result, error.as_deref(), lost);
-        if decided.as_ref().is_none_or(|(worst, _)| verdict > *worst) {
-            decided = Some((verdict, result));
-        }
         let environment = result.and_then(|result| result.environment.as_ref());
         runs.push(RunRecord {
             repetition: *repetition,
@@ -336,8 +329,10 @@ fn scenario(
             healing,
         });
     }
-    let (verdict, result) = decided.unwrap_or((SuiteVerdict::NotRun, None));
-    let reason = runs.iter().find(|run| run.verdict == verdict).and_then(|run| run.reason.clone());
+    let verdict = runs.iter().map(|run| run.verdict).max().unwrap_or(SuiteVerdict::NotRun);
+    // The first run with the worst verdict decides.
+    let decided = runs.iter().find(|run| run.verdict == verdict);
+    let result = decided.and_then(|run| results.get(run.directory.as_ref()?));
     ScenarioRecord {
         id: outline.id.clone(),
         title: outline.title.clone(),
@@ -345,7 +340,7 @@ fn scenario(
         document: outline.document.clone(),
         section: section.title.clone(),
         verdict,
-        reason,
+        reason: decided.and_then(|run| run.reason.clone()),
         measured: result.map(measured).unwrap_or_default(),
         deviations: result.map(deviations).unwrap_or_default(),
         because: result.and_then(|result| accepted_because(result).map(str::to_owned)),
@@ -402,14 +397,14 @@ fn time(
     side_by_side: u32,
 ) -> TimeSplit {
     let runs = || scenarios.iter().flat_map(|one| &one.runs);
-    let healing: f64 = entries
-        .iter()
-        .map(|entry| if let SuiteJournalEntry::Healed { took_s, .. } = entry { *took_s } else { 0.0 })
-        .sum();
-    let labs: f64 = entries
-        .iter()
-        .map(|entry| if let SuiteJournalEntry::Lab { took_s, .. } = entry { *took_s } else { 0.0 })
-        .sum();
+    let (mut healing, mut labs) = (0.0_f64, 0.0_f64);
+    for entry in entries {
+        match entry {
+            SuiteJournalEntry::Healed { took_s, .. } => healing += took_s,
+            SuiteJournalEntry::Lab { took_s, .. } => labs += took_s,
+            _ => {}
+        }
+    }
     let waiting = runs().map(|run| run.waiting_s).sum::<f64>() + healing;
     // If the suite was killed, its length is the sum of the known times.
     let wall = ended.unwrap_or_else(|| runs().map(|run| run.seconds).sum::<f64>() + healing + labs);
@@ -425,10 +420,10 @@ fn environments(scenarios: &[ScenarioRecord], runs: &BTreeMap<String, RunResult>
     let mut found: Vec<Environment> = Vec::new();
     let directories = scenarios.iter().flat_map(|one| &one.runs).filter_map(|run| run.directory.as_ref());
     for environment in directories.filter_map(|name| runs.get(name)?.environment.as_ref()) {
-        let same = |known: &&Environment| {
-            Environment { scenario: known.scenario.clone(), ..environment.clone() } == **known
+        let same = |known: &Environment| {
+            Environment { scenario: known.scenario.clone(), ..environment.clone() } == *known
         };
-        if !found.iter().any(|known| same(&known)) {
+        if !found.iter().any(same) {
             found.push(environment.clone());
         }
     }

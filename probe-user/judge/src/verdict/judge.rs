@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     NOT_AS_EXPECTED, RuleResult, RunResult, RunVerdict, SCHEMA, StepRecord, answers, deviation, figures,
-    left_behind, proof, result::INTERRUPTED,
+    proof, result::INTERRUPTED,
 };
 use crate::{
     record::{Accepted, Figures, Zero, hits, in_order, own_probes, setup, zero},
@@ -12,7 +12,7 @@ use crate::{
 };
 use netsplit_model::{
     cluster::{PatroniSetup, Timings},
-    events::{Environment, Event, HitSummary, Observation, StepMark, Trouble},
+    events::{Environment, Event, HitSummary, LeftBehind, Observation, StepMark, Trouble},
     policy::rule_in_words,
 };
 
@@ -35,8 +35,9 @@ impl RunResult {
         let figures = Figures::of(&ordered, evidence.zero, &evidence.metrics, accept);
         let judged = verdict(scenario, &record, environment.map(|_| &setup), &expectations)
             .unwrap_or_else(|| acceptance(&figures));
-        let left_behind = left_behind::left_behind(&ordered);
-        let (verdict, reason) = left_behind::judged(&left_behind, judged);
+        let marks = ordered.iter().filter_map(|event| event.after::<StepMark>());
+        let left_behind: Vec<_> = marks.flat_map(|mark| mark.left_behind.clone()).collect();
+        let (verdict, reason) = with_left_behind(&left_behind, judged);
         Self {
             schema: SCHEMA,
             scenario: scenario.id.clone(),
@@ -65,6 +66,9 @@ impl RunResult {
     }
 }
 
+/// A verdict, and why it is not `pass`.
+type Judged = (RunVerdict, Option<String>);
+
 /// What the events say about the steps and the cuts.
 struct StepsAndCuts {
     steps: Vec<StepRecord>,
@@ -83,7 +87,7 @@ fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Option<Zero>) -
     let mut record = StepsAndCuts { steps: Vec::new(), cuts: Vec::new(), end: EndMark::Missing };
     let Some(zero) = zero else { return record };
     let mut counters: BTreeMap<(String, String, usize), HitSummary> = BTreeMap::new();
-    let mut rules = Vec::new();
+    let mut origins = Vec::new();
     let mut planned = Vec::new();
     let mut step = None;
     for event in ordered {
@@ -140,15 +144,14 @@ fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Option<Zero>) -
                         example: None,
                         edges: Vec::new(),
                     });
-                    rules.push(rule.origin);
+                    origins.push(rule.origin);
                 }
                 planned.extend(applied.edges.iter().map(|edge| (applied.cut.as_str(), edge)));
             }
             _ => {}
         }
     }
-    let origins = rules.clone();
-    for (cut, rule) in record.cuts.iter_mut().zip(rules) {
+    for (cut, &rule) in record.cuts.iter_mut().zip(&origins) {
         let Some(hit) = counters.remove(&(cut.cut.clone(), cut.node.clone(), rule)) else { continue };
         cut.packets = hit.packets;
         cut.bytes = hit.bytes;
@@ -166,7 +169,7 @@ fn trouble_in_words(event: &Event) -> Option<String> {
 }
 
 /// Returns the verdict of a run that did what was expected.
-fn acceptance(figures: &Figures) -> (RunVerdict, Option<String>) {
+fn acceptance(figures: &Figures) -> Judged {
     let verdict = match figures.accepted() {
         Accepted::Yes => return (RunVerdict::Pass, None),
         Accepted::Unknown => RunVerdict::Unknown,
@@ -177,13 +180,26 @@ fn acceptance(figures: &Figures) -> (RunVerdict, Option<String>) {
     (verdict, Some(reasons.join("; ")))
 }
 
+/// Includes the changes that the run could not undo: a run that leaves any is not acceptable, unless its verdict is worse already.
+fn with_left_behind(left: &[LeftBehind], (verdict, reason): Judged) -> Judged {
+    if left.is_empty() || !verdict.is_as_expected() {
+        return (verdict, reason);
+    }
+    let whats = left.iter().map(|one| match &one.node {
+        Some(node) => format!("{} on {node}", one.what),
+        None => one.what.clone(),
+    });
+    let reasons: Vec<String> = reason.into_iter().chain(whats).collect();
+    (RunVerdict::NotAcceptable, Some(reasons.join("; ")))
+}
+
 /// Returns the verdict of a run that did not do what was expected, or for which this is unknown; else `None`.
 fn verdict(
     scenario: &Scenario,
     record: &StepsAndCuts,
     setup: Option<&PatroniSetup>,
     expectations: &[Judgement],
-) -> Option<(RunVerdict, Option<String>)> {
+) -> Option<Judged> {
     let error = |reason: &str| Some((RunVerdict::Error, Some(reason.to_owned())));
     match &record.end {
         EndMark::Missing => {
@@ -200,14 +216,9 @@ fn verdict(
         if let Some(leak) = proof::leak(&record.cuts, &apply.name) {
             return Some((RunVerdict::Invalid, Some(leak)));
         }
-        let packets: u64 = record
-            .cuts
-            .iter()
-            .filter(|cut| cut.name == apply.name)
-            .map(|cut| cut.packets - cut.of_probes)
-            .sum();
-        if apply.must_hit && packets == 0 {
-            let probed = record.cuts.iter().any(|cut| cut.name == apply.name && cut.of_probes > 0);
+        let rules = || record.cuts.iter().filter(|cut| cut.name == apply.name);
+        if apply.must_hit && rules().all(|rule| rule.packets == rule.of_probes) {
+            let probed = rules().any(|rule| rule.of_probes > 0);
             let none = if probed { "only netsplit's own probes" } else { "none" };
             let reason = format!(
                 "the cut `{}` had to hit packets but hit {none}, so it caused nothing of what followed",

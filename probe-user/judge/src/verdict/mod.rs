@@ -6,7 +6,6 @@ mod answers;
 mod deviation;
 pub mod figures;
 mod judge;
-mod left_behind;
 pub mod proof;
 mod rebuild;
 mod result;

@@ -41,8 +41,7 @@ pub fn run(
     })?;
     let job = |repetition, prepared| {
         let id = &PreparedScenario::scenario(prepared).id;
-        let directory = if repetition == 1 { id.clone() } else { format!("{id}-{repetition}") };
-        Job { id, prepared, backend: None, repetition, directory }
+        Job { id, prepared, backend: None, repetition, directory: directory_of(suite, id, repetition) }
     };
     let jobs = (1..=options.repeat).flat_map(|time| suite.scenarios().map(move |one| job(time, one)));
     let crew = Crew { jobs: jobs.collect(), directory, go_on: options.go_on, stop };
@@ -51,6 +50,18 @@ pub fn run(
     let took_s = began.elapsed().as_secs_f64();
     journal.append(SuiteJournalEntry::Ended { took_s, interrupted: stop(), stopped: outcome.stopped })?;
     Ok((SuiteResult::of(&name(directory), journal.entries(), &outcome.runs), outcome.runs))
+}
+
+/// Returns the name of a run's directory: `a`, then `a-2`. If the suite has a scenario `a-2`, too, the repetition gets `a-2_`.
+fn directory_of(suite: &Suite, id: &str, repetition: u32) -> String {
+    if repetition == 1 {
+        return id.to_owned();
+    }
+    let mut name = format!("{id}-{repetition}");
+    while suite.scenarios().any(|other| other.scenario().id == name) {
+        name.push('_');
+    }
+    name
 }
 
 /// Returns the journal's entry for a notice, if it has one.

@@ -200,6 +200,19 @@ fn scenarios_that_need_another_lab_get_one_while_they_run() {
 }
 
 #[test]
+fn a_repetition_does_not_take_the_directory_of_another_scenario() {
+    let folder = tempfile::tempdir().expect("a folder");
+    for id in ["a", "a-2"] {
+        fs::write(folder.path().join(format!("{id}.toml")), scenario(id, "")).expect("a file");
+    }
+    let suite = Suite::load(&[folder.path().to_owned()]).expect("a good suite");
+    let (twice, directory) = (SuiteOptions { repeat: 2, ..ONCE }, folder.path().join("out"));
+    let ran = run(&suite, twice, &directory, &mut [&mut MadeUp::default()], &|| false, &mut Ear::default());
+    let (_, runs) = ran.expect("a journal");
+    assert_eq!(runs.keys().collect::<Vec<_>>(), ["a", "a-2", "a-2-2", "a-2_"]);
+}
+
+#[test]
 fn labs_side_by_side_share_the_scenarios() {
     // Once with both labs, and once with the first alone.
     for possible in [true, false] {

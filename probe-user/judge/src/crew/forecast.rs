@@ -14,7 +14,7 @@ const PART: f64 = 0.1;
 /// by how good the guesses for finished jobs were.
 #[derive(Clone, Debug, Default)]
 pub struct Forecast {
-    turns: Vec<Estimate>,
+    jobs: Vec<Estimate>,
     /// How many run side by side.
     labs: u32,
 }
@@ -27,34 +27,34 @@ struct Estimate {
 }
 
 impl Forecast {
-    /// Makes a forecast for these turns, each with a scenario's id and a guess of its time.
-    pub fn new(turns: Vec<(String, Duration)>, labs: u32) -> Self {
-        let turns = turns.into_iter().map(|(id, guess)| Estimate { id, guess, taken: None }).collect();
-        Self { turns, labs }
+    /// Makes a forecast for these jobs, each with a scenario's id and a guess of its time.
+    pub fn new(jobs: Vec<(String, Duration)>, labs: u32) -> Self {
+        let jobs = jobs.into_iter().map(|(id, guess)| Estimate { id, guess, taken: None }).collect();
+        Self { jobs, labs }
     }
 
-    /// Records how long a turn took, healing included. Turns count from 1.
-    pub fn took(&mut self, turn: usize, span: Duration) {
-        if let Some(turn) = turn.checked_sub(1).and_then(|index| self.turns.get_mut(index)) {
-            turn.taken = Some(span);
+    /// Records how long a job took, healing included. Jobs count from 1.
+    pub fn took(&mut self, job: usize, span: Duration) {
+        if let Some(job) = job.checked_sub(1).and_then(|index| self.jobs.get_mut(index)) {
+            job.taken = Some(span);
         }
     }
 
-    /// Returns the remaining time. The first unfinished turn has been running for `running`.
+    /// Returns the remaining time. The first unfinished job has been running for `running`.
     pub fn left(&self, running: Duration) -> Duration {
         let mut measured: HashMap<&str, (Duration, u32)> = HashMap::new();
-        for Estimate { id, taken, .. } in &self.turns {
+        for Estimate { id, taken, .. } in &self.jobs {
             if let Some(span) = taken {
                 let known = measured.entry(id).or_default();
                 *known = (known.0 + *span, known.1 + 1);
             }
         }
         let share = self.share();
-        let rest = self.turns.iter().filter(|turn| turn.taken.is_none());
+        let rest = self.jobs.iter().filter(|job| job.taken.is_none());
         let mut left: Vec<_> = rest
-            .map(|turn| match measured.get(turn.id.as_str()) {
+            .map(|job| match measured.get(job.id.as_str()) {
                 Some((sum, times)) => *sum / *times,
-                None => turn.guess.mul_f64(share),
+                None => job.guess.mul_f64(share),
             })
             .collect();
         if let Some(present) = left.first_mut() {
@@ -63,16 +63,14 @@ impl Forecast {
         left.into_iter().sum::<Duration>() / self.labs.max(1)
     }
 
-    /// Returns the ratio of measured to guessed times. The guess itself weighs as much as one measured turn.
+    /// Returns the ratio of measured to guessed times. The guess itself weighs as much as one measured job.
     fn share(&self) -> f64 {
-        let seconds =
-            |spans: &mut dyn Iterator<Item = Duration>| spans.map(|span| span.as_secs_f64()).sum::<f64>();
-        let all = seconds(&mut self.turns.iter().map(|turn| turn.guess));
-        let (Ok(turns), true) = (u32::try_from(self.turns.len()), all > 0.0) else { return 1.0 };
-        let one = all / f64::from(turns.max(1));
-        let over = || self.turns.iter().filter_map(|turn| Some((turn.guess, turn.taken?)));
-        let guessed = seconds(&mut over().map(|(guess, _)| guess));
-        let taken = seconds(&mut over().map(|(_, taken)| taken));
+        let all: f64 = self.jobs.iter().map(|job| job.guess.as_secs_f64()).sum();
+        let (Ok(jobs), true) = (u32::try_from(self.jobs.len()), all > 0.0) else { return 1.0 };
+        let one = all / f64::from(jobs.max(1));
+        let over = || self.jobs.iter().filter(|job| job.taken.is_some());
+        let guessed: f64 = over().map(|job| job.guess.as_secs_f64()).sum();
+        let taken: f64 = over().filter_map(|job| job.taken).map(|span| span.as_secs_f64()).sum();
         (one + taken) / (one + guessed)
     }
 }
@@ -115,11 +113,11 @@ mod tests {
 
     #[test]
     fn measured_runs_correct_the_forecast_of_the_others() {
-        let turn = |id: &str, bound| (id.to_owned(), seconds(bound));
-        let mut forecast = Forecast::new(vec![turn("a", 60), turn("b", 60), turn("a", 60), turn("b", 60)], 1);
+        let job = |id: &str, bound| (id.to_owned(), seconds(bound));
+        let mut forecast = Forecast::new(vec![job("a", 60), job("b", 60), job("a", 60), job("b", 60)], 1);
         assert_eq!(forecast.left(Duration::ZERO), seconds(240));
         assert_eq!(forecast.left(seconds(20)), seconds(220));
-        assert_eq!(forecast.left(seconds(500)), seconds(180), "late, and no less is left of the others");
+        assert_eq!(forecast.left(seconds(500)), seconds(180), "a late job does not shorten the others");
         forecast.took(1, seconds(20));
         // a takes 20 again; b runs twice, at (60 + 20) / (60 + 60) of its guess.
         assert_eq!(forecast.left(Duration::ZERO), seconds(40 + 20 + 40));
@@ -128,11 +126,11 @@ mod tests {
         let two = Forecast { labs: 2, ..forecast.clone() };
         assert_eq!(two.left(Duration::ZERO), seconds(15), "side by side");
         forecast.took(4, seconds(20));
-        assert_eq!(forecast.left(Duration::ZERO), seconds(20), "whichever is over");
+        assert_eq!(forecast.left(Duration::ZERO), seconds(20), "jobs may end in any order");
         forecast.took(3, seconds(20));
         assert_eq!(forecast.left(seconds(5)), Duration::ZERO);
         assert_eq!(Forecast::new(Vec::new(), 1).left(Duration::ZERO), Duration::ZERO);
-        assert_eq!(Forecast::new(vec![turn("x", 0)], 1).left(Duration::ZERO), Duration::ZERO);
+        assert_eq!(Forecast::new(vec![job("x", 0)], 1).left(Duration::ZERO), Duration::ZERO);
     }
 
     #[test]

@@ -41,7 +41,7 @@ pub enum GoOn {
     Always,
 }
 
-/// The jobs to run, and the conditions.
+/// The jobs to run, and when to stop.
 pub(crate) struct Crew<'c> {
     pub(crate) jobs: Vec<Job<'c>>,
     /// Each job has a directory in this one.

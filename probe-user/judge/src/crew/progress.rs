@@ -14,7 +14,6 @@ pub trait CrewListener: Send {
 /// Work on a lab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LabWork<'a> {
-    /// The lab's name.
     pub lab: &'a str,
     pub why: &'a str,
     /// Whether the lab is being made; otherwise it is being removed.

@@ -8,9 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{
-    ClusterPool, Crew, CrewListener, CrewNotice, Forecast, GoOn, Job, LabWork, forecast::guess,
-};
+use super::{ClusterPool, Crew, CrewListener, CrewNotice, Forecast, GoOn, Job, LabWork, forecast::guess};
 use crate::{
     journal::JournalError,
     runner::RunNotice,
@@ -53,7 +51,8 @@ impl Crew<'_> {
         });
         thread::scope(|scope| {
             for pool in pools {
-                let mut worker = Worker { crew: self, pool: &mut **pool, shared: &shared, labs, beside: Vec::new() };
+                let mut worker =
+                    Worker { crew: self, pool: &mut **pool, shared: &shared, labs, beside: Vec::new() };
                 scope.spawn(move || worker.work());
             }
         });
@@ -159,7 +158,7 @@ impl<'w, 's> Worker<'w, 's> {
             }
         }
         while let Some((number, job)) = self.next() {
-            self.turn(number, job)?;
+            self.do_job(number, job)?;
         }
         Ok(())
     }
@@ -176,7 +175,7 @@ impl<'w, 's> Worker<'w, 's> {
     }
 
     /// Runs one job, and brings the cluster back to health.
-    fn turn(&mut self, number: usize, job: &Job<'_>) -> Result<(), StopReason> {
+    fn do_job(&mut self, number: usize, job: &Job<'_>) -> Result<(), StopReason> {
         let of = self.crew.jobs.len();
         let forecast = self.shared().forecast.clone().unwrap_or_default();
         self.tell(CrewNotice::Begins { number, of, job, forecast: &forecast });
@@ -248,7 +247,9 @@ impl<'w, 's> Worker<'w, 's> {
         let mut listener = |notice: RunNotice<'_>| {
             match notice {
                 RunNotice::Waiting(_) => _ = waiting_since.get_or_insert_with(Instant::now),
-                RunNotice::Phase(_) => health += waiting_since.take().map_or(Duration::ZERO, |since| since.elapsed()),
+                RunNotice::Phase(_) => {
+                    health += waiting_since.take().map_or(Duration::ZERO, |since| since.elapsed());
+                }
                 _ => {}
             }
             // Messages of several runs at the same time would be mixed up.

@@ -174,7 +174,7 @@ impl ActionKind {
         !matches!(self, Self::Switchover | Self::PauseStore)
     }
 
-    /// Returns something less drastic that goes wrong in the same place.
+    /// Returns a milder action on the same server.
     fn milder(self) -> Option<Self> {
         match self {
             Self::PowerFailure => Some(Self::KillPostgres),
@@ -199,7 +199,13 @@ pub struct Space {
 impl RecipeCut {
     /// Returns the cut that drops all packets between the leader and these peers.
     pub(super) fn isolation(peers: PeerGroup) -> Self {
-        Self { node: NodeRole::Leader, peers, way: Direction::Both, ports: Ports::All, action: CutAction::Drop }
+        Self {
+            node: NodeRole::Leader,
+            peers,
+            way: Direction::Both,
+            ports: Ports::All,
+            action: CutAction::Drop,
+        }
     }
 
     /// Returns whether such packets exist.
@@ -266,7 +272,7 @@ impl Disruption {
         let possible = |act: &RecipeAction| {
             let role = match act.node {
                 NodeRole::Standby => act.what.has_node(),
-                // Only the first leader can be found again when its process is to go on.
+                // To undo a lasting action, the run must find the node again. Only the first leader keeps its role.
                 NodeRole::Leader => first || !act.what.lasts() || !act.what.has_node(),
                 NodeRole::FirstLeader => !first && act.what.has_node(),
             };
@@ -355,7 +361,8 @@ impl Recipe {
         let fits =
             |(index, _): (usize, &RecipeStep)| self.0[..index].iter().any(cut) && index + 1 < self.0.len();
         let steps = || self.0.iter().enumerate();
-        let twice = steps().any(|(index, step)| self.0[..index].iter().any(|it| it.disruption == step.disruption));
+        let twice =
+            steps().any(|(index, step)| self.0[..index].iter().any(|it| it.disruption == step.disruption));
         let switches = |step: &RecipeStep| {
             matches!(step.disruption, Disruption::Act(RecipeAction { what: ActionKind::Switchover, .. }))
         };
@@ -364,7 +371,8 @@ impl Recipe {
             before.iter().any(switches)
                 || expires.is_some_and(|from| before[from..].iter().any(|step| step.wait == Wait::Long))
         };
-        let lost = steps().any(|(index, step)| step.disruption.names_a_standby() && fails_over(&self.0[..index]));
+        let lost =
+            steps().any(|(index, step)| step.disruption.names_a_standby() && fails_over(&self.0[..index]));
         !self.0.is_empty() && self.0.len() <= Self::MOST && !twice && !lost && reverts.all(fits)
     }
 
@@ -373,7 +381,7 @@ impl Recipe {
         self.0.iter().map(|step| Self(vec![RecipeStep { wait: Wait::Long, ..*step }]).tidy())
     }
 
-    /// Returns what does a little less than this, the greatest reductions first.
+    /// Returns the recipes that do a little less than this one, the greatest reductions first.
     pub fn simpler(&self, space: Space) -> Vec<Self> {
         let mut simpler = Vec::new();
         for index in 0..self.0.len() {

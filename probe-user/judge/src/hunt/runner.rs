@@ -123,13 +123,13 @@ impl<'h> Hunt<'h> {
         while let Some(trial) = self.begin(&search) {
             let began = Instant::now();
             let outcome = self.outcome(pool, &trial);
-            let stands = (self.stop)()
+            let is_ready = (self.stop)()
                 || if pool.is_lab() {
                     pool.heal(&main, patience).is_ok() || self.make(pool)
                 } else {
                     self.can_go_on(&outcome)
                 };
-            // After an interrupt, a run says nothing of its recipe.
+            // An interrupted run does not show what its recipe does.
             if (self.stop)() {
                 self.shared().trials.retain(|other| other.number != trial.number);
             } else {
@@ -137,7 +137,7 @@ impl<'h> Hunt<'h> {
                     outcome.map_or_else(|why| (None, Some(why.said)), |it| (Some(it), None));
                 self.end(&Trial { outcome, error, took_s: began.elapsed().as_secs_f64(), ..trial });
             }
-            if !stands {
+            if !is_ready {
                 return;
             }
         }
@@ -223,7 +223,7 @@ impl<'h> Hunt<'h> {
     }
 }
 
-/// Why a run shows nothing of its recipe.
+/// Why a run has no outcome.
 struct NoOutcome {
     said: String,
     /// Whether it did anything to the cluster.

@@ -2,8 +2,8 @@ use std::{collections::BTreeSet, time::Duration};
 
 use super::{
     ActionKind, CutAction, Disruption, Harm, HarmKind, HarmTrials, NodeRole, PeerGroup, Ports, REPEATS,
-    Recipe, RecipeAction, RecipeCut, RecipeStep, Search, Space, Trial, TrialOutcome, Wait, finds, scenario::FindFacts,
-    scenario::prepare,
+    Recipe, RecipeAction, RecipeCut, RecipeStep, Search, Space, Trial, TrialOutcome, Wait, finds,
+    scenario::FindFacts, scenario::prepare,
 };
 use crate::{
     record::{Figures, in_order, metrics, story::Story, zero},
@@ -32,7 +32,7 @@ fn acts(steps: &[RecipeStep], what: ActionKind, nodes: &[NodeRole]) -> bool {
     steps.iter().any(|step| matches!(step.disruption, Disruption::Act(act) if is_wanted(act)))
 }
 
-/// What lies behind each planted fault, from easy to hard to find.
+/// The planted faults, from easy to hard to find, each with the number of runs in which the hunt must find it.
 const PLANTED: [(Planted, usize); 4] = [
     // A cut of PostgreSQL's port on the leader that lasts longer than the leader key.
     (
@@ -124,7 +124,7 @@ fn planted_faults_are_found_and_shrunk() {
     }
 }
 
-/// The last fault has no cut. Nothing but chance leads to it.
+/// The last fault has no cut. The search finds it only by chance.
 #[test]
 fn the_search_finds_faults_sooner_than_chance_does() {
     for (place, (planted, _)) in PLANTED[..3].iter().enumerate() {

@@ -10,8 +10,8 @@ use super::{
 };
 use netsplit_model::{
     events::{
-        ClusterView, Event, EventKind, HitSummary, InsideState, MemberList, Reverted,
-        ServerState, Source, Standbys, Streaming,
+        ClusterView, Event, EventKind, HitSummary, InsideState, MemberList, Reverted, ServerState, Source,
+        Standbys, Streaming,
     },
     policy::Action,
 };
@@ -56,13 +56,17 @@ fn a_follower_waits_until_a_transition_is_certain() {
     };
     assert_eq!(reported(Story::healthy(), 0.0), []);
     assert_eq!(reported(Story::default().silent(5.0, "pg2"), 5.9), []);
-    assert_eq!(reported(Story::default().rest(5.9, "pg2", "replica"), 9.0), [], "a bad moment");
+    assert_eq!(
+        reported(Story::default().rest(5.9, "pg2", "replica"), 9.0),
+        [],
+        "a short failure is no change"
+    );
     assert_eq!(reported(Story::default().silent(20.0, "pg2"), 20.5), []);
     assert_eq!(reported(Story::default(), 21.1), [TransitionKind::RestSilent]);
     assert_eq!(
         reported(Story::default().leader(30.0, None), 30.0),
         [TransitionKind::LeaderLost],
-        "sure at once"
+        "a lost key is certain at once"
     );
 }
 
@@ -197,10 +201,7 @@ fn the_last_state_of_a_silent_host_is_unknown() {
     assert_eq!((view.writable().len(), view.inside_now("pg1")), (0, None));
     assert!(view.healthy(&NODES), "it is not known that pg1 is not writable");
     let succeeded = lost.inside(20.0, "pg2", true, 2);
-    assert_eq!(
-        succeeded.view().lacks(&NODES),
-        ["pg2 is writable, but pg1 holds the leader key"]
-    );
+    assert_eq!(succeeded.view().lacks(&NODES), ["pg2 is writable, but pg1 holds the leader key"]);
     assert_eq!(metrics(&succeeded.events).two_writable_primaries, Some(Vec::new()));
     let back = succeeded.inside(30.0, "pg1", true, 1).inside(33.0, "pg1", false, 2);
     assert_eq!(metrics(&back.events).two_writable_primaries_s, Some(3.0));
@@ -216,7 +217,8 @@ fn a_healthy_standby_may_be_down_in_haproxy() {
     assert!(!is_healthy(&down));
     let tagged = down.clone().set_up(|it| it.noloadbalance = ["pg3".to_owned()].into());
     assert!(is_healthy(&tagged) && !is_healthy(&tagged.clone().server(1.0, "pg2", "replica", "DOWN")));
-    let without_readers = down.without(|event| event.after().is_some_and(|it: &ServerState| it.proxy != "primary"));
+    let without_readers =
+        down.without(|event| event.after().is_some_and(|it: &ServerState| it.proxy != "primary"));
     assert!(is_healthy(&without_readers));
     assert!(!is_healthy(&without_readers.server(1.0, "pg1", "primary", "DOWN")), "no node serves writes");
 }
@@ -301,7 +303,7 @@ fn reported_in_full(events: &[Event]) -> Vec<String> {
 }
 
 #[test]
-fn the_list_tells_states_and_maintenance_only() {
+fn the_list_gives_only_changes_of_state_and_maintenance() {
     let list =
         |rows: &[(&str, &str, &str)], paused| MemberList(ClusterView { members: members(rows), paused });
     let (pg1, pg2) = (("pg1", "leader", "running"), ("pg2", "replica", "streaming"));

@@ -72,7 +72,7 @@ pub struct Follower {
     tracebacks: BTreeMap<(String, String), BootInstant>,
     pace: Pace,
     /// Whether the current outage was reported.
-    outage_told: bool,
+    outage_reported: bool,
     writable: Writable,
 }
 
@@ -98,8 +98,8 @@ impl Follower {
     /// Returns the new transitions that will not be taken back, sorted by time. Those that [may flap](FLAP) are held back until
     /// they are certain.
     pub fn settled(&mut self, now: BootInstant) -> Vec<Transition> {
-        let held = |one: &mut Transition| !one.what.may_flap() || now.since(one.at) > FLAP;
-        let mut settled: Vec<_> = self.transitions.extract_if(.., held).collect();
+        let is_certain = |one: &mut Transition| !one.what.may_flap() || now.since(one.at) > FLAP;
+        let mut settled: Vec<_> = self.transitions.extract_if(.., is_certain).collect();
         settled.sort_by_key(|transition| transition.at);
         settled
     }
@@ -185,13 +185,13 @@ impl Follower {
     fn writes(&mut self, event: &Event) {
         let ended = self.pace.take(event).filter(Outage::is_stop);
         if let Some(outage) = ended.or_else(|| self.pace.wait().filter(Outage::is_stop))
-            && !self.outage_told
+            && !self.outage_reported
         {
-            self.outage_told = true;
+            self.outage_reported = true;
             self.push(outage.begin, "clients", TransitionKind::WritesStopped, None, None);
         }
         if let Some((outage, end)) = ended.and_then(|outage| Some((outage, outage.end?))) {
-            self.outage_told = false;
+            self.outage_reported = false;
             let paused = format!("none for {:.1} s", outage.length().as_secs_f64());
             self.push(end, "clients", TransitionKind::WritesBack, Some(paused), None);
         }
@@ -231,7 +231,11 @@ fn same_probe(one: TransitionKind, other: TransitionKind) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::record::{TransitionKind, story::{NODES, Story}, transitions};
+    use crate::record::{
+        TransitionKind,
+        story::{NODES, Story},
+        transitions,
+    };
 
     /// Prints each beginning and end, with the leader and the duration.
     fn reported(story: &Story) -> Vec<String> {

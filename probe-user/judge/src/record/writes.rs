@@ -16,7 +16,7 @@ pub const WRITE_PAUSE: Duration = Duration::from_secs(2);
 pub struct Outage {
     /// The beginning of the first attempt that was not acknowledged, or not in time.
     pub begin: BootInstant,
-    /// The next acknowledgement; `None` where there was none.
+    /// The next acknowledgement; `None` if there was none.
     pub end: Option<BootInstant>,
     /// `end`, or the client's last event.
     pub seen_until: BootInstant,

@@ -56,10 +56,7 @@ pub enum RunError {
     Inventory(#[from] InventoryError),
     /// The scenario cannot be saved beside the record.
     #[error("{path} cannot be written")]
-    Keep {
-        path: PathBuf,
-        source: io::Error,
-    },
+    Keep { path: PathBuf, source: io::Error },
     /// The reports cannot be written.
     #[error(transparent)]
     Report(Failure),
@@ -179,7 +176,7 @@ fn place_observer(
     }
     let facts: HostFacts = agent.call(Request::Describe, TO_THE_END).ok()?;
     let briefing = Briefing::of(prepared, cluster.inventory, &now);
-    let transport = briefing.onlooker(cluster.inventory, &facts.hosts)?.clone();
+    let transport = briefing.observer_host(cluster.inventory, &facts.hosts)?.clone();
     Some(Inventory { observer: Some(Observer { transport }), ..cluster.inventory.clone() })
 }
 

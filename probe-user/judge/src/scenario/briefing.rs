@@ -128,7 +128,7 @@ impl Briefing {
     }
 
     /// Returns the node from which the rest of the cluster is best watched: the last one that the scenario does not touch.
-    pub fn onlooker<'n>(
+    pub fn observer_host<'n>(
         &self,
         cluster: &'n Inventory,
         hosts: &BTreeMap<String, HostSeen>,
@@ -214,7 +214,7 @@ that = "leader-unchanged"
         assert!((briefing.at_most_s - 80.0).abs() < 0.1, "{}", briefing.at_most_s);
         assert!((briefing.outage_s - 20.0).abs() < 0.1, "{}", briefing.outage_s);
         assert_eq!(briefing.nodes(true), ["pg1"].into());
-        assert_eq!(briefing.onlooker(&cluster, &BTreeMap::new()), Some(&cluster.nodes[2].transport));
+        assert_eq!(briefing.observer_host(&cluster, &BTreeMap::new()), Some(&cluster.nodes[2].transport));
     }
 
     #[test]
@@ -236,7 +236,7 @@ that = "leader-unchanged"
                 clock: ClockOffset::default(),
                 through: jump_host.map(str::to_owned),
             };
-            briefing.onlooker(&cluster, &[("ssh:pg3".to_owned(), seen)].into()).map(ToString::to_string)
+            briefing.observer_host(&cluster, &[("ssh:pg3".to_owned(), seen)].into()).map(ToString::to_string)
         };
         assert_eq!(through(None).as_deref(), Some("ssh:pg3"));
         assert_eq!(through(Some("ssh:pg2")).as_deref(), Some("ssh:pg3"));

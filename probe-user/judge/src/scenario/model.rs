@@ -25,7 +25,6 @@ pub struct Scenario {
     pub id: String,
     /// Its question, in one line.
     pub title: String,
-    /// More about it, for reports.
     pub description: Option<String>,
     /// What a written procedure claims will happen, shown beside the measurements.
     pub document: Option<String>,
@@ -35,7 +34,6 @@ pub struct Scenario {
     pub deviations: Vec<Deviation>,
     /// The properties that the cluster must have for this question.
     pub lab: LabNeeds,
-    /// The limits of what is acceptable.
     pub accept: Accept,
     /// The steps in order; at least one.
     pub steps: Vec<Step>,

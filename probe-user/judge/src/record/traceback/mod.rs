@@ -28,7 +28,7 @@ pub fn traceback(entry: &LogEntry) -> Option<Traceback> {
     let parts: Vec<&str> = parts.collect();
     let exceptions = parts.iter().map(|part| exception(part)).collect::<Option<Vec<_>>>()?;
     let benign = exceptions.iter().all(|exception| GONE.contains(exception))
-        && parts.first().is_some_and(|first| frames(first).any(|frame| frame.takes_a_request_up()))
+        && parts.first().is_some_and(|first| frames(first).any(|frame| frame.accepts_a_request()))
         && parts.iter().flat_map(|part| frames(part)).all(|frame| frame.is_of_the_rest_api());
     let exception = (*exceptions.last()?).to_owned();
     Some(Traceback { exception, benign })
@@ -59,7 +59,7 @@ fn frames(part: &str) -> impl Iterator<Item = StackFrame<'_>> {
 }
 
 impl StackFrame<'_> {
-    fn takes_a_request_up(&self) -> bool {
+    fn accepts_a_request(&self) -> bool {
         self.is_in("socketserver.py") && ["process_request_thread", "finish_request"].contains(&self.function)
     }
 

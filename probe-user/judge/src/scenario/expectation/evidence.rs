@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     record::{
-        Metrics, Transition, View, Zero, before, cut_ends, first_action, in_order, metrics, new_leader, setup,
-        transitions, zero,
+        Metrics, Transition, View, Zero, before, cut_ends, first_action, in_order, metrics, new_leader,
+        setup, transitions, zero,
     },
     scenario::{Expression, Scope},
 };
@@ -26,7 +26,7 @@ pub struct Evidence<'run> {
     pub events: Vec<&'run Event>,
     pub transitions: Vec<Transition>,
     pub metrics: Metrics,
-    /// The run's zero; `None` where nothing was recorded.
+    /// The run's zero; `None` if nothing was recorded.
     pub zero: Option<Zero>,
     /// When the first cut came into force.
     pub first_cut: Option<BootInstant>,
@@ -113,16 +113,21 @@ impl<'run> Evidence<'run> {
     /// Returns the evaluation for something that was seen at this moment, such as `pg1 after 2.0 s`.
     pub(super) fn seen_at(&self, met: bool, expected: String, what: &str, at: BootInstant) -> Evaluation {
         let at_s = self.seconds(at);
-        Evaluation::met(met, expected, format!("{what} after {}", in_seconds(at_s.unwrap_or_default()))).at(at_s)
+        Evaluation::met(met, expected, format!("{what} after {}", in_seconds(at_s.unwrap_or_default())))
+            .at(at_s)
     }
 
-    /// Returns from when on the cluster can have reacted to what happened at this moment. For the revert, that is its beginning.
+    /// Returns the earliest time at which the cluster can react to what happened at this moment. For the revert, that is its beginning.
     pub(super) fn first_effect(&self, moment: BootInstant) -> BootInstant {
         self.revert_began.filter(|_| self.revert == Some(moment)).unwrap_or(moment)
     }
 
     /// Returns the first such transition at or after `from`.
-    pub(super) fn first_change(&self, from: BootInstant, wanted: impl Fn(&Transition) -> bool) -> Option<&Transition> {
+    pub(super) fn first_change(
+        &self,
+        from: BootInstant,
+        wanted: impl Fn(&Transition) -> bool,
+    ) -> Option<&Transition> {
         self.transitions.iter().find(|change| change.at >= from && wanted(change))
     }
 
@@ -157,7 +162,6 @@ pub fn uninterrupted(events: &[&Event], metrics: &Metrics) -> bool {
 /// When a condition was first true.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FirstTime {
-    /// At this moment.
     At(BootInstant),
     /// Never, as far as it was watched.
     Never,

@@ -16,11 +16,9 @@ pub enum TimeOrigin {
     /// The run's zero: the first packet hit, or the first action.
     Hit,
     Revert,
-    /// The step of that name.
+    /// The step with this `as`: its `end` if the step waits, else its beginning.
     Step {
-        /// The step's `as`.
         name: String,
-        /// Whether the step's end counts, as for steps that wait; otherwise its beginning does.
         end: bool,
     },
 }

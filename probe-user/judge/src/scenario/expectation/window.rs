@@ -50,9 +50,7 @@ impl Window {
 
     /// Returns the window in this run, or the evaluation if it does not exist.
     pub(super) fn bounds(&self, what: &str, evidence: &Evidence<'_>) -> Result<Bounds, Evaluation> {
-        let lost = |why: &str| {
-            Evaluation::unknown(format!("{what} within {}", self.within), why)
-        };
+        let lost = |why: &str| Evaluation::unknown(format!("{what} within {}", self.within), why);
         let from = self.after.moment(evidence).map_err(|why| lost(&why))?;
         let span = |expression| evidence.span(expression).map_err(|why| lost(&why));
         let not_before = self.not_before.as_ref().map_or(Ok(Duration::ZERO), span)?;
@@ -92,7 +90,7 @@ impl Window {
         Evaluation::met(met, expected, observed).at(evidence.seconds(moment))
     }
 
-    /// Judges the moment that `moment` returns for the window's beginning: that of the first transition after it.
+    /// Judges the first matching event. `moment` gets the window's beginning, and returns the time of that event.
     pub(super) fn judge_first(
         &self,
         what: &str,

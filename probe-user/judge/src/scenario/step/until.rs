@@ -123,7 +123,7 @@ fn last_step<'e>(events: &[&'e Event]) -> Option<&'e Event> {
     events.iter().rfind(begins).copied()
 }
 
-/// Returns whether the last write was acknowledged, and was sent after this step began. An older one says nothing of this moment.
+/// Returns whether the last write was acknowledged, and was sent after this step began. An older write does not show that clients can write now.
 fn writing(events: &[&Event]) -> bool {
     let last = events.iter().rev().find_map(|event| Some((event, event.after::<ClientWrite>()?)));
     last.zip(last_step(events)).is_some_and(|((event, write), step)| {

@@ -4,7 +4,10 @@ use std::{collections::BTreeMap, fs, path::Path, sync::atomic::Ordering, time::D
 
 use super::files::scenario;
 use crate::{
-    crew::{ClusterPool, CrewListener, CrewNotice, GoOn, made_up::{Fault, MadeUp, well}},
+    crew::{
+        ClusterPool, CrewListener, CrewNotice, GoOn,
+        made_up::{Fault, MadeUp, well},
+    },
     suite::{Suite, SuiteOptions, SuiteResult, SuiteVerdict, judge, read_journal, run},
 };
 use netsplit_model::cluster::Healed;
@@ -12,11 +15,11 @@ use netsplit_model::cluster::Healed;
 const ONCE: SuiteOptions = SuiteOptions { repeat: 1, go_on: GoOn::WhileThereIsACluster };
 
 #[derive(Default)]
-struct Ear {
+struct Verdicts {
     over: Vec<(String, SuiteVerdict)>,
 }
 
-impl CrewListener for Ear {
+impl CrewListener for Verdicts {
     fn notice(&mut self, notice: CrewNotice<'_>) {
         if let CrewNotice::Over { job, run, healed, .. } = notice {
             let lost = healed.and_then(Result::err);
@@ -40,10 +43,10 @@ fn suite(folder: &Path, socket: bool) -> Suite {
 fn go(socket: bool, options: SuiteOptions, pool: &mut MadeUp) -> SuiteResult {
     let folder = tempfile::tempdir().expect("a folder");
     let suite = suite(folder.path(), socket);
-    let (directory, mut ear) = (folder.path().join("out"), Ear::default());
+    let (directory, mut heard) = (folder.path().join("out"), Verdicts::default());
     let pressed = pool.pressed.clone();
     let stop = || pressed.load(Ordering::Relaxed);
-    let (result, _) = run(&suite, options, &directory, &mut [pool], &stop, &mut ear).expect("a journal");
+    let (result, _) = run(&suite, options, &directory, &mut [pool], &stop, &mut heard).expect("a journal");
     let text = serde_json::to_string(&result).expect("plain data");
     assert_eq!(serde_json::from_str::<SuiteResult>(&text).expect("reads back"), result);
     // The simulated runs leave no record, and the rebuilt suite says so.
@@ -51,7 +54,7 @@ fn go(socket: bool, options: SuiteOptions, pool: &mut MadeUp) -> SuiteResult {
     let again = SuiteResult::of("out", &entries, &BTreeMap::new());
     assert_eq!(again.totals.scenarios, result.totals.scenarios);
     assert_eq!(again.totals.not_run, result.totals.not_run);
-    let verdicts: Vec<_> = ear.over.iter().map(|(_, verdict)| *verdict).collect();
+    let verdicts: Vec<_> = heard.over.iter().map(|(_, verdict)| *verdict).collect();
     let runs =
         result.scenarios.iter().flat_map(|one| one.runs.iter().map(|run| (run.repetition, run.verdict)));
     let mut runs: Vec<_> = runs.collect();
@@ -59,7 +62,7 @@ fn go(socket: bool, options: SuiteOptions, pool: &mut MadeUp) -> SuiteResult {
     assert_eq!(verdicts, runs.into_iter().map(|(_, verdict)| verdict).collect::<Vec<_>>());
     // A second suite does not overwrite the first.
     let error =
-        run(&suite, options, &directory, &mut [pool], &stop, &mut ear).expect_err("a journal is there");
+        run(&suite, options, &directory, &mut [pool], &stop, &mut heard).expect_err("a journal is there");
     assert!(error.to_string().contains("holds runs already"), "{error}");
     result
 }
@@ -178,7 +181,8 @@ fn scenarios_that_need_another_lab_get_one_while_they_run() {
         })
     };
     let expected: Vec<_> =
-        [vec!["make main".to_owned()], once("").into(), once("-2").into(), vec!["remove main".to_owned()]].concat();
+        [vec!["make main".to_owned()], once("").into(), once("-2").into(), vec!["remove main".to_owned()]]
+            .concat();
     assert_eq!(of_interest.cloned().collect::<Vec<_>>(), expected);
     assert!(result.scenarios.iter().all(|one| (one.passed, one.runs.len()) == (2, 2)));
     assert_eq!(result.scenarios[3].runs[0].lab, None, "the made-up runs name none");
@@ -207,7 +211,8 @@ fn a_repetition_does_not_take_the_directory_of_another_scenario() {
     }
     let suite = Suite::load(&[folder.path().to_owned()]).expect("a good suite");
     let (twice, directory) = (SuiteOptions { repeat: 2, ..ONCE }, folder.path().join("out"));
-    let ran = run(&suite, twice, &directory, &mut [&mut MadeUp::default()], &|| false, &mut Ear::default());
+    let ran =
+        run(&suite, twice, &directory, &mut [&mut MadeUp::default()], &|| false, &mut Verdicts::default());
     let (_, runs) = ran.expect("a journal");
     assert_eq!(runs.keys().collect::<Vec<_>>(), ["a", "a-2", "a-2-2", "a-2_"]);
 }
@@ -218,10 +223,11 @@ fn labs_side_by_side_share_the_scenarios() {
     for possible in [true, false] {
         let folder = tempfile::tempdir().expect("a folder");
         let suite = suite(folder.path(), false);
-        let (mut one, mut other) = (MadeUp::default(), MadeUp { room: (!possible).then_some(0), ..MadeUp::default() });
+        let (mut one, mut other) =
+            (MadeUp::default(), MadeUp { room: (!possible).then_some(0), ..MadeUp::default() });
         let pools: &mut [&mut dyn ClusterPool] = &mut [&mut one, &mut other];
-        let (directory, mut ear) = (folder.path().join("out"), Ear::default());
-        let (result, _) = run(&suite, ONCE, &directory, pools, &|| false, &mut ear).expect("reports");
+        let (directory, mut heard) = (folder.path().join("out"), Verdicts::default());
+        let (result, _) = run(&suite, ONCE, &directory, pools, &|| false, &mut heard).expect("reports");
         assert_eq!((result.verdict, result.side_by_side), (SuiteVerdict::Pass, 2), "{:?}", result.reason);
         let mut runs: Vec<_> =
             one.asked.iter().chain(&other.asked).filter(|asked| asked.starts_with("run")).collect();
@@ -232,7 +238,7 @@ fn labs_side_by_side_share_the_scenarios() {
             other.asked.last().map(String::as_str),
             Some(if possible { "remove main" } else { "make main" })
         );
-        assert_eq!(ear.over.len(), 4);
+        assert_eq!(heard.over.len(), 4);
     }
 }
 
@@ -244,5 +250,9 @@ fn an_interrupted_suite_reports_the_finished_scenarios() {
 
     let [passed, stopped, left] = [SuiteVerdict::Pass, SuiteVerdict::Interrupted, SuiteVerdict::NotRun];
     assert_eq!(verdicts(&result), [passed, stopped, left, left]);
-    assert_eq!(pool.asked[4..], ["run b on main", "remove main"], "it is neither healed nor gone on with");
+    assert_eq!(
+        pool.asked[4..],
+        ["run b on main", "remove main"],
+        "the suite neither heals the lab nor goes on"
+    );
 }

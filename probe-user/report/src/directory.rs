@@ -1,4 +1,4 @@
-//! The reports in a run directory.
+//! Writes reports into the directory of a run, a suite, a comparison or a hunt.
 
 use std::{
     collections::BTreeMap,
@@ -9,67 +9,35 @@ use std::{
 
 use serde::Serialize;
 
-use super::{html, junit, markdown};
+use crate::{html::html, junit::junit, markdown::markdown};
 use netsplit_judge::{
     journal::JournalError,
     verdict::{RunResult, rebuild},
 };
-use netsplit_model::{events::Event, visible::visible};
+use netsplit_model::{causes::Failure, events::Event, visible::visible};
 
-/// The paths of a run's reports.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Paths {
-    /// The run directory.
-    pub directory: PathBuf,
-    /// `result.json`.
-    pub json: PathBuf,
-    /// `report.md`.
-    pub markdown: PathBuf,
-    /// `report.html`.
-    pub html: PathBuf,
-    /// `junit.xml`.
-    pub junit: PathBuf,
-}
-
-/// Why a report could not be written.
-#[derive(Debug, thiserror::Error)]
+/// Why reports could not be written or rebuilt.
+#[derive(Debug, thiserror::Error, miette::Diagnostic)]
 pub enum ReportError {
-    /// The file cannot be written.
     #[error("{path} cannot be written; `netsplit report` rebuilds it from the run's events")]
-    Write {
-        /// The file.
-        path: PathBuf,
-        /// The system's error.
-        source: io::Error,
-    },
-    /// The result cannot be put in this format.
+    Write { path: PathBuf, source: io::Error },
     #[error("the result cannot be written as {format}")]
-    Format {
-        /// The format.
-        format: &'static str,
-        /// The error of the writer.
-        source: Box<dyn std::error::Error + Send + Sync>,
-    },
+    Format { format: &'static str, source: Failure },
+    #[error(transparent)]
+    #[diagnostic(transparent)]
+    Journal(#[from] JournalError),
 }
 
-impl Paths {
-    /// Returns the paths for this run directory.
-    pub fn of(directory: &Path) -> Self {
-        Self {
-            directory: directory.to_owned(),
-            json: directory.join("result.json"),
-            markdown: directory.join("report.md"),
-            html: directory.join("report.html"),
-            junit: directory.join("junit.xml"),
-        }
+impl ReportError {
+    pub(super) fn format(format: &'static str, source: impl Into<Failure>) -> Self {
+        Self::Format { format, source: source.into() }
     }
 }
 
-/// Returns `result.json` of a run, a suite or a comparison: indented, with a newline at the end.
-pub fn json(result: &impl Serialize) -> Result<String, ReportError> {
-    serde_json::to_string_pretty(result)
-        .map(|text| text + "\n")
-        .map_err(|source| ReportError::Format { format: "JSON", source: source.into() })
+/// Returns indented JSON with a newline at the end.
+pub(super) fn json(result: &impl Serialize) -> Result<String, ReportError> {
+    let text = serde_json::to_string_pretty(result).map_err(|source| ReportError::format("JSON", source))?;
+    Ok(text + "\n")
 }
 
 /// Returns the relative link to a file in a run's directory. Escapes the directory's name, which can have any character:
@@ -87,59 +55,28 @@ pub(super) fn link(directory: &str, file: &str) -> String {
     format!("{address}/{file}")
 }
 
-/// One report in every format.
-pub(super) struct Formats {
-    pub(super) json: String,
-    pub(super) markdown: String,
-    pub(super) html: String,
-    pub(super) junit: Result<String, quick_junit::SerializeError>,
-}
-
-impl Formats {
-    /// Writes each format into its file in the directory.
-    pub(super) fn write(self, directory: &Path) -> Result<Paths, ReportError> {
-        let paths = Paths::of(directory);
-        let junit =
-            self.junit.map_err(|source| ReportError::Format { format: "JUnit", source: source.into() })?;
-        for (path, text) in [
-            (&paths.json, self.json),
-            (&paths.markdown, self.markdown),
-            (&paths.html, self.html),
-            (&paths.junit, junit),
-        ] {
-            put(path, &text)?;
-        }
-        Ok(paths)
-    }
-}
-
-/// Writes one report. Makes control characters visible, because people also read reports in terminals.
-pub(super) fn put(path: &Path, text: &str) -> Result<(), ReportError> {
-    fs::write(path, visible(text).as_bytes())
-        .map_err(|source| ReportError::Write { path: path.to_owned(), source })
+/// Writes texts into the files with these names. Makes control characters visible, because people also read reports in terminals.
+pub(super) fn write_files(
+    directory: &Path,
+    files: impl IntoIterator<Item = (impl AsRef<Path>, String)>,
+) -> Result<(), ReportError> {
+    files.into_iter().try_for_each(|(name, text)| {
+        let path = directory.join(name);
+        fs::write(&path, visible(&text).as_bytes()).map_err(|source| ReportError::Write { path, source })
+    })
 }
 
 /// Writes every report of a run into its directory.
 ///
 /// `events` are the events that the result was judged by; the HTML page draws them.
-pub fn write(directory: &Path, result: &RunResult, events: &[Event]) -> Result<Paths, ReportError> {
-    let formats = Formats {
-        json: json(result)?,
-        markdown: markdown(result),
-        html: html(result, events),
-        junit: junit(result),
-    };
-    formats.write(directory)
-}
-
-/// Why the journal or the reports of several runs could not be written or rebuilt.
-#[derive(Debug, thiserror::Error, miette::Diagnostic)]
-pub enum SeriesError {
-    #[error(transparent)]
-    #[diagnostic(transparent)]
-    Journal(#[from] JournalError),
-    #[error(transparent)]
-    Report(#[from] ReportError),
+pub fn write(directory: &Path, result: &RunResult, events: &[Event]) -> Result<(), ReportError> {
+    let files = [
+        ("result.json", json(result)?),
+        ("report.md", markdown(result)),
+        ("report.html", html(result, events)),
+        ("junit.xml", junit(result)?),
+    ];
+    write_files(directory, files)
 }
 
 /// Judges each of these runs again, and rebuilds its reports. Returns the runs by directory, each once. `seen` receives the

@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
-use super::left_behind;
+use super::{ReportError, left_behind};
 use netsplit_judge::{
     record::Accepted,
     scenario::ExpectationVerdict,
@@ -16,14 +16,14 @@ use netsplit_judge::{
 };
 use netsplit_model::proof::EdgeVerdict;
 
-pub fn junit(result: &RunResult) -> Result<String, quick_junit::SerializeError> {
+pub(super) fn junit(result: &RunResult) -> Result<String, ReportError> {
     let mut report = Report::new(result.id.as_str());
     report.add_test_suite(suite(result, &result.scenario));
     finish(report)
 }
 
 /// Returns the text of a report, and gives every case a unique name.
-pub(super) fn finish(mut report: Report) -> Result<String, quick_junit::SerializeError> {
+pub(super) fn finish(mut report: Report) -> Result<String, ReportError> {
     for suite in &mut report.test_suites {
         // Of several cases with the same name, GitLab would show only the first.
         let names = set_apart(suite.test_cases.iter().map(|case| case.name.as_str()));
@@ -36,7 +36,7 @@ pub(super) fn finish(mut report: Report) -> Result<String, quick_junit::Serializ
         suite.extra.insert("skipped".into(), skipped.into());
     }
     let counts: BTreeSet<usize> = report.test_suites.iter().map(|suite| suite.disabled).collect();
-    let mut text = report.to_string()?;
+    let mut text = report.to_string().map_err(|source| ReportError::format("JUnit", source))?;
     // quick-junit writes the number of skipped cases as `disabled`, an attribute that Jenkins' schema does not allow. Quotes
     // within values and texts are escaped, so this replaces nothing else.
     for count in counts {

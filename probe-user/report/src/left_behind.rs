@@ -10,7 +10,7 @@ pub(super) fn lines(result: &RunResult) -> impl Iterator<Item = String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Paint, junit, markdown, terminal};
+    use crate::{Paint, junit::junit, markdown::markdown, terminal};
     use netsplit_judge::{record::story::Story, scenario::Scenario, verdict::RunVerdict};
     use netsplit_model::events::{LeftBehind, Source, StepMark};
 

@@ -29,12 +29,9 @@ mod timeline;
 mod trace;
 mod trace_events;
 
-pub use directory::{Paths, ReportError, SeriesError, json, write};
+pub use directory::{ReportError, write};
 pub use exposition::exposition;
-pub use html::html;
-pub use junit::junit;
-pub use markdown::markdown;
 pub use paint::Paint;
 pub use terminal::{closing, terminal};
-pub use timeline::{Line, Tone, line, timeline};
+pub use timeline::{Line, Tone, line};
 pub use trace_events::trace_events;

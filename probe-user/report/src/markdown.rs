@@ -16,7 +16,7 @@ use netsplit_judge::{
 use netsplit_model::{cluster::Timings, events::Environment};
 
 /// Returns the report in Markdown.
-pub fn markdown(result: &RunResult) -> String {
+pub(super) fn markdown(result: &RunResult) -> String {
     let mut out = String::new();
     let mut say = |text: &str| {
         // Writing to a string cannot fail.

@@ -2,10 +2,17 @@
 
 use proptest::prelude::*;
 
-use super::{
-    Paint, closing, exposition, html, json, junit, junit_rules::assert_accepted, markdown, terminal, write,
+use crate::{
+    Paint, closing,
+    directory::json,
+    exposition,
+    html::{anchor, html},
+    junit::junit,
+    junit_rules::assert_accepted,
+    markdown::markdown,
+    prometheus::tests::assert_exposition,
+    terminal, write,
 };
-use crate::prometheus::tests::assert_exposition;
 use netsplit_judge::{
     compare::MEASURES,
     record::story::Story,
@@ -81,8 +88,10 @@ fn the_json() {
 #[test]
 fn every_format_is_written_into_the_run_directory() {
     let folder = tempfile::tempdir().expect("a folder");
-    let paths = write(folder.path(), &judged(&Story::failover()), &[]).expect("room");
-    assert!(paths.html.exists() && paths.junit.exists() && paths.markdown.exists() && paths.json.exists());
+    write(folder.path(), &judged(&Story::failover()), &[]).expect("room");
+    for name in ["report.html", "junit.xml", "report.md", "result.json"] {
+        assert!(folder.path().join(name).exists(), "{name}");
+    }
 }
 
 #[test]
@@ -303,7 +312,7 @@ fn a_page_has_a_row_for_each_measure_that_comparisons_link_to() {
     let page = html(&judged(&story), &story.events);
     for measure in MEASURES {
         let row =
-            format!("<tr id=\"{}\"><th scope=\"row\">{}</th>", html::anchor(measure.row()), measure.row());
+            format!("<tr id=\"{}\"><th scope=\"row\">{}</th>", anchor(measure.row()), measure.row());
         assert!(page.contains(&row), "{}: no {row}", measure.name);
     }
 }

@@ -58,7 +58,7 @@ impl Tone {
 }
 
 /// Returns the timeline of a run: its transitions, and the steps that cause no transition of their own.
-pub fn timeline(result: &RunResult) -> Vec<Line> {
+pub(super) fn timeline(result: &RunResult) -> Vec<Line> {
     let mut lines: Vec<Line> = result.transitions.iter().map(line).collect();
     for step in &result.steps {
         let has_transition = step.what.starts_with("apply") || step.what.starts_with("revert");

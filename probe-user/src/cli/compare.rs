@@ -11,19 +11,16 @@ use progress::ComparisonProgress;
 use super::{
     ExitCode,
     interrupt::Interrupt,
-    output::{self, print, print_painted, say, width},
+    labs::pools,
+    output::{print, print_json, print_painted, say_reports, width},
     run::{RunClusterArgs, complete, directory, reserve},
 };
 use netsplit_judge::{
     compare::{self, Comparison, ComparisonSettings, Factor, Variant, variants},
-    crew::ClusterPool,
+    verdict::RunVerdict,
 };
 use netsplit_model::{cluster::Inventory, cut::BackendChoice};
-use netsplit_report::{
-    SeriesError,
-    compare::{Paths, markdown, rebuild, runs_csv, terminal, write},
-    json,
-};
+use netsplit_report::compare::{markdown, runs_csv, terminal, write};
 
 /// Run a scenario under every combination of what is varied, many times over, and say what differs by more than the noise.
 ///
@@ -72,7 +69,7 @@ pub(super) struct Args {
 
 /// How a comparison is printed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-enum Format {
+pub(super) enum Format {
     /// For people.
     #[default]
     Table,
@@ -112,15 +109,10 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let settings = settings(args, &variants);
     let directory = directory(args.out.as_deref(), &format!("compare-{}", settings.scenario));
     let mut progress = ComparisonProgress::begin(&settings, &directory);
-    let mut pools: Vec<_> = labs.iter_mut().map(|one| one as &mut dyn ClusterPool).collect();
-    let outcome = compare::run(&settings, &variants, &directory, &mut pools, &stop, &mut progress);
-    let written = outcome.map_err(SeriesError::from).and_then(|comparison| {
-        let paths = write(&directory, &comparison)?;
-        Ok((comparison, paths))
-    });
+    let comparison = compare::run(&settings, &variants, &directory, &mut pools(&mut labs), &stop, &mut progress)?;
+    write(&directory, &comparison)?;
     drop(progress);
-    let (comparison, paths) = written?;
-    show(&comparison, &paths, args.format)
+    show(&comparison, &directory, args.format)
 }
 
 /// Fails if a variant cannot run on the existing cluster.
@@ -152,34 +144,22 @@ fn settings(args: &Args, variants: &[Variant]) -> ComparisonSettings {
     }
 }
 
-/// Rebuilds a comparison's reports, and shows it as `compare` did.
-pub(super) fn show_again(directory: &Path, format: output::Format) -> miette::Result<ExitCode> {
-    let (comparison, paths) = rebuild(directory)?;
-    let format = match format {
-        output::Format::Table => Format::Table,
-        output::Format::Json => Format::Json,
-    };
-    show(&comparison, &paths, format)
-}
 
-fn show(comparison: &Comparison, paths: &Paths, format: Format) -> miette::Result<ExitCode> {
+pub(super) fn show(comparison: &Comparison, directory: &Path, format: Format) -> miette::Result<ExitCode> {
     match format {
         Format::Table => print_painted(|paint| terminal(comparison, paint, width()))?,
         Format::Markdown => print(&markdown(comparison))?,
-        Format::Csv => print(&runs_csv(comparison).into_diagnostic()?)?,
-        Format::Json => print(&json(comparison).into_diagnostic()?)?,
+        Format::Csv => print(&runs_csv(comparison)?)?,
+        Format::Json => print_json(comparison)?,
     }
-    say(&format!("reports: {}", paths.html.display()));
-    for path in [&paths.markdown, &paths.json, &paths.runs, &paths.summary] {
-        say(&format!("         {}", path.display()));
-    }
+    say_reports(directory, &["report.html", "report.md", "result.json", "runs.csv", "summary.csv"]);
     Ok(exit_code(comparison))
 }
 
 fn exit_code(comparison: &Comparison) -> ExitCode {
     let runs = || comparison.cells.iter().flat_map(|cell| &cell.runs);
     let planned = comparison.cells.len() * comparison.repeat as usize;
-    let invalid = |run: &compare::Run| run.verdict == Some(netsplit_judge::verdict::RunVerdict::Invalid);
+    let invalid = |run: &compare::Run| run.verdict == Some(RunVerdict::Invalid);
     if comparison.interrupted {
         ExitCode::Interrupted
     } else if runs().any(invalid) {

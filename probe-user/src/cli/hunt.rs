@@ -11,7 +11,8 @@ use super::{
     ExitCode,
     apply::span,
     interrupt::Interrupt,
-    output::{Format, print, print_painted, say, width},
+    labs::pools,
+    output::{Format, say_reports, width},
     run::{ProgressOutput, RunClusterArgs, directory, reserve},
 };
 use netsplit_judge::{
@@ -19,11 +20,7 @@ use netsplit_judge::{
     hunt::{self, HuntListener, HuntNotice, HuntResult, HuntSettings, Trial, finds},
 };
 use netsplit_model::cut::BackendChoice;
-use netsplit_report::{
-    SeriesError,
-    hunt::{Paths, rebuild, terminal, write},
-    json,
-};
+use netsplit_report::hunt::{terminal, write};
 
 /// Look for the cuts that hurt a cluster most: many short runs, each with one to three faults.
 ///
@@ -96,33 +93,16 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     };
     let directory = directory(args.out.as_deref(), "hunt");
     let mut progress = HuntProgress::begin(&settings, &directory);
-    let mut pools: Vec<_> = labs.iter_mut().map(|one| one as &mut dyn ClusterPool).collect();
-    let outcome = hunt::run(&settings, &directory, &mut pools, &stop, &mut progress);
-    let written = outcome.map_err(SeriesError::from).and_then(|result| {
-        let paths = write(&directory, &result)?;
-        Ok((result, paths))
-    });
+    let result = hunt::run(&settings, &directory, &mut pools(&mut labs), &stop, &mut progress)?;
+    write(&directory, &result)?;
     drop(progress);
-    let (result, paths) = written?;
-    let code = show(&result, &paths, args.format)?;
+    let code = show(&result, &directory, args.format)?;
     Ok(if interrupt.came() { ExitCode::Interrupted } else { code })
 }
 
-/// Rebuilds a hunt's reports, and shows it as `hunt` did.
-pub(super) fn show_again(directory: &Path, format: Format) -> miette::Result<ExitCode> {
-    let (result, paths) = rebuild(directory)?;
-    show(&result, &paths, format)
-}
-
-fn show(result: &HuntResult, paths: &Paths, format: Format) -> miette::Result<ExitCode> {
-    match format {
-        Format::Table => print_painted(|paint| terminal(result, paint, width()))?,
-        Format::Json => print(&json(result).into_diagnostic()?)?,
-    }
-    say(&format!("reports: {}", paths.html.display()));
-    for path in [&paths.markdown, &paths.json, &paths.finds] {
-        say(&format!("         {}", path.display()));
-    }
+pub(super) fn show(result: &HuntResult, directory: &Path, format: Format) -> miette::Result<ExitCode> {
+    format.print(result, |paint| terminal(result, paint, width()))?;
+    say_reports(directory, &["report.html", "report.md", "result.json", "finds"]);
     Ok(match (result.runs, result.finds.len()) {
         (0, _) => ExitCode::HostCannot,
         (_, 0) => ExitCode::Success,

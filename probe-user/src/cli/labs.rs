@@ -161,10 +161,13 @@ impl ClusterPool for Labs<'_> {
     }
 }
 
+pub(super) fn pools<'l>(labs: &'l mut [Labs<'_>]) -> Vec<&'l mut dyn ClusterPool> {
+    labs.iter_mut().map(|labs| labs as &mut dyn ClusterPool).collect()
+}
+
 /// Writes the reports of a run that has just ended.
 pub(super) fn write_reports(directory: &Path, result: &RunResult, events: &[Event]) -> Result<(), Failure> {
-    write(directory, result, events)?;
-    Ok(())
+    Ok(write(directory, result, events)?)
 }
 
 fn up(options: &Options, stop: &(dyn Fn() -> bool + Sync)) -> Result<Lab, LabError> {

@@ -8,6 +8,7 @@ use std::{
     borrow::Cow,
     fmt,
     io::{self, IsTerminal, Write},
+    path::Path,
 };
 
 use clap::ValueEnum;
@@ -27,10 +28,26 @@ pub(super) enum Format {
     Json,
 }
 
+impl Format {
+    /// Prints a result as JSON, or as the text that `draw` makes.
+    pub(super) fn print(self, result: &impl Serialize, draw: impl Fn(Paint) -> String) -> miette::Result<()> {
+        match self {
+            Self::Table => print_painted(draw),
+            Self::Json => print_json(result),
+        }
+    }
+}
+
 /// Prints a message to stderr, and ignores errors. `eprintln!` would panic if the disk behind stderr is full, and the cut would
 /// stay in force.
 pub(super) fn say(text: &str) {
     let _ = writeln!(io::stderr(), "{}", visible(text));
+}
+
+/// Lists the paths of these reports on stderr.
+pub(super) fn say_reports(directory: &Path, names: &[&str]) {
+    let paths: Vec<_> = names.iter().map(|name| directory.join(name).display().to_string()).collect();
+    say(&format!("reports: {}", paths.join("\n         ")));
 }
 
 /// Does the same as [`say`], with colors if stderr is a terminal.

@@ -5,18 +5,14 @@ use std::path::{Path, PathBuf};
 use miette::{IntoDiagnostic, miette};
 
 use super::{
-    ExitCode,
-    output::{Format as Shown, print},
+    ExitCode, compare, hunt,
+    output::{self, print},
     run::{exit_code, show, show_suite, suite_exit_code},
 };
 use netsplit_judge::{
-    compare::JOURNAL as COMPARISON,
-    hunt::JOURNAL as HUNT,
-    suite::JOURNAL,
-    verdict::{RunResult, rebuild},
+    compare::JOURNAL as COMPARISON, hunt::JOURNAL as HUNT, suite::JOURNAL as SUITE, verdict::rebuild,
 };
-use netsplit_model::events::Event;
-use netsplit_report::{Paths, ReportError, exposition, prometheus::Dialect, suite, trace_events, write};
+use netsplit_report::{exposition, prometheus::Dialect, suite, terminal, trace_events, write};
 
 /// Rebuild every report of a run, a suite, a comparison or a hunt from what was recorded.
 ///
@@ -51,64 +47,68 @@ enum Format {
     Trace,
 }
 
-pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
-    let report = |error: ReportError| miette::Report::from_err(error);
-    if args.run.join(JOURNAL).exists() {
-        if args.format == Format::Trace {
-            return Err(several(&args.run, "a suite", "a trace"));
-        }
-        let (result, runs) = suite::rebuild(&args.run)?;
-        let paths = suite::write(&args.run, &result, &runs).map_err(report)?;
-        let numbers = |dialect| suite::exposition(&result, &runs).text(dialect).into_diagnostic();
-        match args.format {
-            Format::Table => show_suite(&result, &paths, Shown::Table)?,
-            Format::Json => show_suite(&result, &paths, Shown::Json)?,
-            Format::OpenMetrics => print(&numbers(Dialect::OpenMetrics)?)?,
-            Format::Prometheus => print(&numbers(Dialect::Prometheus)?)?,
-            // This format was refused above.
-            Format::Trace => {}
-        }
-        return Ok(suite_exit_code(&result));
-    }
-    let comparison = args.run.join(COMPARISON).exists();
-    if comparison || args.run.join(HUNT).exists() {
-        let what = if comparison { "a comparison" } else { "a hunt" };
-        let format = match args.format {
-            Format::Table => Shown::Table,
-            Format::Json => Shown::Json,
-            Format::OpenMetrics | Format::Prometheus => {
-                return Err(several(&args.run, what, "what Prometheus takes"));
-            }
-            Format::Trace => return Err(several(&args.run, what, "a trace")),
+pub(super) fn run(Args { run: directory, format }: &Args) -> miette::Result<ExitCode> {
+    let has = |journal| directory.join(journal).exists();
+    if has(SUITE) {
+        of_suite(directory, *format)
+    } else if has(COMPARISON) {
+        let format = match table_or_json(directory, "a comparison", *format)? {
+            output::Format::Table => compare::Format::Table,
+            output::Format::Json => compare::Format::Json,
         };
-        return if comparison {
-            super::compare::show_again(&args.run, format)
-        } else {
-            super::hunt::show_again(&args.run, format)
-        };
+        compare::show(&netsplit_report::compare::rebuild(directory)?, directory, format)
+    } else if has(HUNT) {
+        let format = table_or_json(directory, "a hunt", *format)?;
+        hunt::show(&netsplit_report::hunt::rebuild(directory)?, directory, format)
+    } else {
+        of_run(directory, *format)
     }
-    let (result, events) = rebuild(&args.run)?;
-    let paths = write(&args.run, &result, &events).map_err(report)?;
-    tell(&result, &events, &paths, args.format)?;
+}
+
+fn of_run(directory: &Path, format: Format) -> miette::Result<ExitCode> {
+    let (result, events) = rebuild(directory)?;
+    write(directory, &result, &events)?;
+    match format {
+        Format::Table => show(&result, directory, output::Format::Table, terminal)?,
+        Format::Json => show(&result, directory, output::Format::Json, terminal)?,
+        Format::OpenMetrics => print(&exposition(&result).text(Dialect::OpenMetrics).into_diagnostic()?)?,
+        Format::Prometheus => print(&exposition(&result).text(Dialect::Prometheus).into_diagnostic()?)?,
+        Format::Trace => print(&trace_events(&result, &events)?)?,
+    }
     Ok(exit_code(&result))
 }
 
-/// Returns the error for a format that exists only for a single run.
-fn several(directory: &Path, what: &str, format: &str) -> miette::Report {
+fn of_suite(directory: &Path, format: Format) -> miette::Result<ExitCode> {
+    if format == Format::Trace {
+        return Err(only_of_one_run(directory, "a suite", "a trace"));
+    }
+    let (result, runs) = suite::rebuild(directory)?;
+    suite::write(directory, &result, &runs)?;
+    let numbers = |dialect| suite::exposition(&result, &runs).text(dialect).into_diagnostic();
+    match format {
+        Format::OpenMetrics => print(&numbers(Dialect::OpenMetrics)?)?,
+        Format::Prometheus => print(&numbers(Dialect::Prometheus)?)?,
+        other => show_suite(&result, directory, table_or_json(directory, "a suite", other)?)?,
+    }
+    Ok(suite_exit_code(&result))
+}
+
+/// Refuses the other formats. `what` is what the directory holds.
+fn table_or_json(directory: &Path, what: &str, format: Format) -> miette::Result<output::Format> {
+    match format {
+        Format::Table => Ok(output::Format::Table),
+        Format::Json => Ok(output::Format::Json),
+        Format::OpenMetrics | Format::Prometheus => {
+            Err(only_of_one_run(directory, what, "what Prometheus takes"))
+        }
+        Format::Trace => Err(only_of_one_run(directory, what, "a trace")),
+    }
+}
+
+fn only_of_one_run(directory: &Path, what: &str, format: &str) -> miette::Report {
     let directory = directory.display();
     miette!(
         help = format!("name one of the runs in {directory}"),
         "{directory} holds {what}, and {format} is of one run"
     )
-}
-
-fn tell(result: &RunResult, events: &[Event], paths: &Paths, format: Format) -> miette::Result<()> {
-    let numbers = |dialect| exposition(result).text(dialect).into_diagnostic();
-    match format {
-        Format::Table => show(result, paths, Shown::Table),
-        Format::Json => show(result, paths, Shown::Json),
-        Format::OpenMetrics => print(&numbers(Dialect::OpenMetrics)?),
-        Format::Prometheus => print(&numbers(Dialect::Prometheus)?),
-        Format::Trace => print(&trace_events(result, events).map_err(miette::Report::from_err)?),
-    }
 }

@@ -9,19 +9,21 @@ mod settings;
 mod show;
 mod suite_progress;
 
-use std::path::{Path, PathBuf};
+use std::{
+    io::{self, IsTerminal},
+    path::{Path, PathBuf},
+};
 
 use jiff::Timestamp;
 use miette::IntoDiagnostic;
 use progress::RunProgress;
-use show::show_end;
 
 use super::{
     ExitCode,
     agent::{HostConnector, this_machine, why_nft},
     cluster::report,
     interrupt::Interrupt,
-    labs::{Labs, write_reports},
+    labs::{Labs, pools, write_reports},
     output::{Format, say},
 };
 use netsplit_judge::{
@@ -31,7 +33,7 @@ use netsplit_judge::{
     suite::{Suite, SuiteOptions, run as run_suite},
 };
 use netsplit_model::{agent::Agent, cluster::Inventory, cut::BackendChoice, visible::visible};
-use netsplit_report::{Paths, SeriesError, suite::write as write_suite};
+use netsplit_report::{closing, suite::write as write_suite, terminal};
 
 pub(super) use briefing::DryRun;
 use briefing::dry_run;
@@ -203,11 +205,12 @@ fn one(
     let directory = directory(args.out.as_deref(), &prepared.scenario().id);
     let mut progress = RunProgress::begin(prepared.scenario(), &directory);
     let cluster = Cluster { inventory, connect: &HostConnector, cutting: &labs.cutting };
-    let outcome = run_scenario(prepared, &cluster, &directory, write_reports, stop, &mut progress);
+    let result = run_scenario(prepared, &cluster, &directory, write_reports, stop, &mut progress)?;
     drop(progress);
-    let result = outcome?;
     labs.clear().map_err(report)?;
-    show_end(&result, &Paths::of(&directory), args.format)?;
+    // A terminal already shows the timeline.
+    let on_terminals = io::stdout().is_terminal() && io::stderr().is_terminal();
+    show(&result, &directory, args.format, if on_terminals { closing } else { terminal })?;
     Ok(exit_code(&result))
 }
 
@@ -221,14 +224,9 @@ fn several(
     let directory = directory(args.out.as_deref(), &suite.id);
     let options = SuiteOptions { repeat: args.repeat, go_on: args.go_on() };
     let mut progress = SuiteProgress::begin(suite, &directory, verbose > 0);
-    let mut pools: Vec<_> = labs.iter_mut().map(|labs| labs as &mut dyn ClusterPool).collect();
-    let outcome = run_suite(suite, options, &directory, &mut pools, stop, &mut progress);
-    let written = outcome.map_err(SeriesError::from).and_then(|(result, runs)| {
-        let paths = write_suite(&directory, &result, &runs)?;
-        Ok((result, paths))
-    });
+    let (result, runs) = run_suite(suite, options, &directory, &mut pools(labs), stop, &mut progress)?;
+    write_suite(&directory, &result, &runs)?;
     drop(progress);
-    let (result, paths) = written?;
-    show_suite(&result, &paths, args.format)?;
+    show_suite(&result, &directory, args.format)?;
     Ok(suite_exit_code(&result))
 }

@@ -2,15 +2,15 @@
 
 use crate::ReportError;
 use netsplit_judge::compare::{Comparison, Reading};
+use netsplit_model::causes::Failure;
 
 /// Returns `runs.csv`: each run's levels, verdict and numbers. `never` stands for an event that did not happen; a number that was
 /// not seen is empty.
 pub fn runs_csv(comparison: &Comparison) -> Result<String, ReportError> {
-    let mut writer = csv::Writer::from_writer(Vec::new());
     let factors = comparison.factors.iter().map(|factor| factor.key.as_str());
     let measures = || comparison.measures.iter().map(|measure| measure.name.as_str());
     let facts = ["repetition", "turn", "lab", "directory", "seconds", "verdict", "counts"];
-    writer.write_record(factors.chain(facts).chain(measures())).map_err(failed)?;
+    let mut rows = vec![factors.chain(facts).chain(measures()).map(str::to_owned).collect()];
     for cell in &comparison.cells {
         for run in &cell.runs {
             let verdict = run.verdict.and_then(|verdict| serde_json::to_value(verdict).ok());
@@ -29,19 +29,18 @@ pub fn runs_csv(comparison: &Comparison) -> Result<String, ReportError> {
                 Some(Reading::Nothing) | None => String::new(),
             };
             let readings = measures().map(reading);
-            writer.write_record(cell.levels.iter().cloned().chain(facts).chain(readings)).map_err(failed)?;
+            rows.push(cell.levels.iter().cloned().chain(facts).chain(readings).collect());
         }
     }
-    text(writer)
+    text(&rows).map_err(|source| ReportError::format("CSV", source))
 }
 
 /// Returns `summary.csv`: medians and their spread over the runs that count.
-pub fn summary_csv(comparison: &Comparison) -> Result<String, ReportError> {
-    let mut writer = csv::Writer::from_writer(Vec::new());
+pub(super) fn summary_csv(comparison: &Comparison) -> Result<String, ReportError> {
     let factors = comparison.factors.iter().map(|factor| factor.key.as_str());
     let numbers =
         ["measure", "runs", "happened", "median", "lower_quartile", "upper_quartile", "least", "most"];
-    writer.write_record(factors.chain(numbers)).map_err(failed)?;
+    let mut rows = vec![factors.chain(numbers).map(str::to_owned).collect()];
     for cell in &comparison.cells {
         for measure in &comparison.measures {
             let Some(spread) = cell.spreads.get(&measure.name) else { continue };
@@ -57,17 +56,14 @@ pub fn summary_csv(comparison: &Comparison) -> Result<String, ReportError> {
                 late(spread.least),
                 late(spread.most),
             ];
-            writer.write_record(cell.levels.iter().cloned().chain(numbers)).map_err(failed)?;
+            rows.push(cell.levels.iter().cloned().chain(numbers).collect());
         }
     }
-    text(writer)
+    text(&rows).map_err(|source| ReportError::format("CSV", source))
 }
 
-fn text(writer: csv::Writer<Vec<u8>>) -> Result<String, ReportError> {
-    let bytes = writer.into_inner().map_err(|error| failed(csv::Error::from(error.into_error())))?;
-    String::from_utf8(bytes).map_err(|source| ReportError::Format { format: "CSV", source: source.into() })
-}
-
-fn failed(source: csv::Error) -> ReportError {
-    ReportError::Format { format: "CSV", source: source.into() }
+fn text(rows: &[Vec<String>]) -> Result<String, Failure> {
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    rows.iter().try_for_each(|row| writer.write_record(row))?;
+    Ok(String::from_utf8(writer.into_inner()?)?)
 }

@@ -1,11 +1,15 @@
 //! The reports in a comparison's directory.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use super::{Pictures, essence, html, markdown, runs_csv, summary_csv};
+use super::{
+    csv::{runs_csv, summary_csv},
+    html::{Pictures, essence, html},
+    markdown,
+};
 use crate::{
-    ReportError, SeriesError,
-    directory::{json, put, rebuild_runs},
+    ReportError,
+    directory::{json, rebuild_runs, write_files},
     lanes::lanes,
 };
 use netsplit_judge::{
@@ -14,38 +18,21 @@ use netsplit_judge::{
     verdict::name,
 };
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Paths {
-    pub html: PathBuf,
-    pub markdown: PathBuf,
-    pub json: PathBuf,
-    pub runs: PathBuf,
-    pub summary: PathBuf,
-}
 
 /// Writes every report of a comparison into its directory, which also has the run directories.
-pub fn write(directory: &Path, comparison: &Comparison) -> Result<Paths, ReportError> {
+pub fn write(directory: &Path, comparison: &Comparison) -> Result<(), ReportError> {
     write_all(directory, comparison, &pictures(directory, comparison))
 }
 
-fn write_all(directory: &Path, comparison: &Comparison, pictures: &Pictures) -> Result<Paths, ReportError> {
-    let paths = Paths {
-        html: directory.join("report.html"),
-        markdown: directory.join("report.md"),
-        json: directory.join("result.json"),
-        runs: directory.join("runs.csv"),
-        summary: directory.join("summary.csv"),
-    };
-    for (path, text) in [
-        (&paths.json, json(comparison)?),
-        (&paths.markdown, markdown(comparison)),
-        (&paths.html, html(comparison, pictures)),
-        (&paths.runs, runs_csv(comparison)?),
-        (&paths.summary, summary_csv(comparison)?),
-    ] {
-        put(path, &text)?;
-    }
-    Ok(paths)
+fn write_all(directory: &Path, comparison: &Comparison, pictures: &Pictures) -> Result<(), ReportError> {
+    let files = [
+        ("result.json", json(comparison)?),
+        ("report.md", markdown(comparison)),
+        ("report.html", html(comparison, pictures)),
+        ("runs.csv", runs_csv(comparison)?),
+        ("summary.csv", summary_csv(comparison)?),
+    ];
+    write_files(directory, files)
 }
 
 /// Returns the lanes of the runs that count, if their records can be read.
@@ -60,7 +47,7 @@ fn pictures(directory: &Path, comparison: &Comparison) -> Pictures {
 
 /// Calculates the result of a comparison again, from its journal and the records of its runs alone. Writes all reports again,
 /// including those of the runs. A run whose record cannot be read counts as a run without a record.
-pub fn rebuild(directory: &Path) -> Result<(Comparison, Paths), SeriesError> {
+pub fn rebuild(directory: &Path) -> Result<Comparison, ReportError> {
     let entries = read_journal(directory)?;
     let names = entries.iter().filter_map(|entry| match entry {
         ComparisonJournalEntry::Ran { directory: run, .. } => Some(run.as_str()),
@@ -71,6 +58,6 @@ pub fn rebuild(directory: &Path) -> Result<(Comparison, Paths), SeriesError> {
         pictures.insert(name.to_owned(), essence(lanes(events)));
     })?;
     let comparison = Comparison::of(&name(directory), &entries, &runs);
-    let paths = write_all(directory, &comparison, &pictures)?;
-    Ok((comparison, paths))
+    write_all(directory, &comparison, &pictures)?;
+    Ok(comparison)
 }

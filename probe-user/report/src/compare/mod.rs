@@ -10,10 +10,8 @@ mod terminal;
 #[cfg(test)]
 mod tests;
 
-use html::{Pictures, essence, html};
-
-pub use csv::{runs_csv, summary_csv};
-pub use directory::{Paths, rebuild, write};
+pub use csv::runs_csv;
+pub use directory::{rebuild, write};
 pub use markdown::markdown;
 pub use table::each;
 pub use terminal::terminal;

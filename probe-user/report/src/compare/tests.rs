@@ -1,7 +1,11 @@
 //! Tests every format with a sample comparison.
 
-use super::{Pictures, html, markdown, runs_csv, summary_csv, terminal, write};
-use crate::{Paint, json, lanes::lanes};
+use super::{
+    csv::{runs_csv, summary_csv},
+    html::{Pictures, html},
+    markdown, terminal, write,
+};
+use crate::{Paint, directory::json, lanes::lanes};
 use netsplit_judge::{
     compare::{Comparison, sample},
     record::story::Story,
@@ -34,9 +38,9 @@ fn the_csv() {
 #[test]
 fn every_format_is_written_into_the_comparisons_directory() {
     let folder = tempfile::tempdir().expect("a folder");
-    let paths = write(folder.path(), &comparison()).expect("room");
-    for path in [&paths.html, &paths.markdown, &paths.json, &paths.runs, &paths.summary] {
-        assert!(path.exists(), "{}", path.display());
+    write(folder.path(), &comparison()).expect("room");
+    for name in ["report.html", "report.md", "result.json", "runs.csv", "summary.csv"] {
+        assert!(folder.path().join(name).exists(), "{name}");
     }
 }
 

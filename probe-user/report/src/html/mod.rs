@@ -26,7 +26,7 @@ pub(super) use numbers::anchor;
 use run_data::{RunData, line_link};
 
 /// Returns the report as a self-contained page. `events` are the events that the result was judged by.
-pub fn html(result: &RunResult, events: &[Event]) -> String {
+pub(super) fn html(result: &RunResult, events: &[Event]) -> String {
     let ordered = in_order(events);
     let run = RunData { result, ordered: &ordered, zero: zero(events), lanes: lanes(events) };
     let mut sections = vec![

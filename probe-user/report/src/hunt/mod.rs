@@ -1,29 +1,50 @@
 //! The report of a hunt: the finds, the worst first, and a map of the cuts that were tried.
 
-mod directory;
 mod html;
 mod map;
 #[cfg(test)]
 mod tests;
 
+use std::{fs, path::Path};
+
 use owo_colors::Style;
 
 use crate::{
-    Paint,
-    directory::link,
+    Paint, ReportError,
+    directory::{json, link, write_files},
     figures::{ReportFigure, in_markdown, in_terminal, worst as worst_of},
     table::{plain, ruled},
 };
 use netsplit_judge::{
-    hunt::{Find, HuntResult},
-    verdict::figures::rows,
+    hunt::{Find, HuntResult, read_journal},
+    verdict::{figures::rows, name},
 };
-
-pub use directory::{Paths, rebuild, write};
 
 /// The headings of the table of finds.
 const HEADINGS: [&str; 7] =
     ["Find", "What was done", "What came of it", "Outage", "Lost writes", "Split brain", "Shown"];
+
+/// Writes every report of a hunt into its directory, and a scenario for each find.
+pub fn write(directory: &Path, result: &HuntResult) -> Result<(), ReportError> {
+    let path = directory.join("finds");
+    // A hunt that went on may have other finds now.
+    let cleared = if path.exists() { fs::remove_dir_all(&path) } else { Ok(()) };
+    cleared.and_then(|()| fs::create_dir_all(&path)).map_err(|source| ReportError::Write { path, source })?;
+    write_files(directory, result.finds.iter().map(|find| (file(find), find.scenario.clone())))?;
+    let files = [
+        ("result.json", json(result)?),
+        ("report.md", markdown(result)),
+        ("report.html", html::html(result, directory)),
+    ];
+    write_files(directory, files)
+}
+
+/// Calculates the result of a hunt again from its journal, and writes its reports again.
+pub fn rebuild(directory: &Path) -> Result<HuntResult, ReportError> {
+    let result = HuntResult::of(&name(directory), &read_journal(directory)?);
+    write(directory, &result)?;
+    Ok(result)
+}
 
 /// Returns the report for a terminal, at most `width` columns wide.
 pub fn terminal(result: &HuntResult, paint: Paint, width: u16) -> String {
@@ -44,7 +65,7 @@ pub fn terminal(result: &HuntResult, paint: Paint, width: u16) -> String {
 }
 
 /// Returns `report.md`, with links to files in the same directory.
-pub fn markdown(result: &HuntResult) -> String {
+fn markdown(result: &HuntResult) -> String {
     let mut lines = vec![format!("# A hunt: {}", counted(result.finds.len(), "find")), String::new()];
     lines.extend([in_markdown(&worst(result)), String::new()]);
     lines.extend(summary(result).iter().map(|line| format!("{}  ", plain(line))));

@@ -1,7 +1,7 @@
 //! Tests every format with a hand-written hunt.
 
 use super::{markdown, terminal, write};
-use crate::{Paint, json};
+use crate::{Paint, directory::json};
 use netsplit_judge::{
     hunt::{HuntResult, sample},
     scenario::Scenario,
@@ -25,10 +25,11 @@ fn the_markdown() {
 fn every_find_has_a_scenario() {
     let folder = tempfile::tempdir().expect("a folder");
     let hunt = hunt();
-    let paths = write(folder.path(), &hunt).expect("room");
-    let files: Vec<_> = std::fs::read_dir(&paths.finds).expect("the folder").collect();
+    write(folder.path(), &hunt).expect("room");
+    let finds = folder.path().join("finds");
+    let files: Vec<_> = std::fs::read_dir(&finds).expect("the folder").collect();
     assert_eq!(files.len(), hunt.finds.len());
-    Scenario::load(&paths.finds.join("01-split-brain.toml")).expect("a good scenario");
+    Scenario::load(&finds.join("01-split-brain.toml")).expect("a good scenario");
     let read: HuntResult = serde_json::from_str(&json(&hunt).expect("plain numbers")).expect("reads back");
     assert_eq!(read, hunt);
 }

@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use super::{html, junit, markdown};
+use super::{html::html, junit::junit, markdown::markdown};
 use crate::{
-    Paths, ReportError, SeriesError,
-    directory::{Formats, json, rebuild_runs},
+    ReportError,
+    directory::{json, rebuild_runs, write_files},
 };
 use netsplit_judge::{
     suite::{SuiteJournalEntry, SuiteResult, read_journal},
@@ -17,19 +17,19 @@ pub fn write(
     directory: &Path,
     result: &SuiteResult,
     runs: &BTreeMap<String, RunResult>,
-) -> Result<Paths, ReportError> {
-    let formats = Formats {
-        json: json(result)?,
-        markdown: markdown(result),
-        html: html(result),
-        junit: junit(result, runs),
-    };
-    formats.write(directory)
+) -> Result<(), ReportError> {
+    let files = [
+        ("result.json", json(result)?),
+        ("report.md", markdown(result)),
+        ("report.html", html(result)),
+        ("junit.xml", junit(result, runs)?),
+    ];
+    write_files(directory, files)
 }
 
 /// Judges a suite again, from its journal and the records of its runs alone, and rebuilds the reports of the runs. A run whose
 /// record cannot be read counts as a run without a record.
-pub fn rebuild(directory: &Path) -> Result<(SuiteResult, BTreeMap<String, RunResult>), SeriesError> {
+pub fn rebuild(directory: &Path) -> Result<(SuiteResult, BTreeMap<String, RunResult>), ReportError> {
     let entries = read_journal(directory)?;
     let names = entries.iter().filter_map(|entry| match entry {
         SuiteJournalEntry::Ran { directory: Some(run), .. }

@@ -19,7 +19,7 @@ use netsplit_judge::{
 };
 
 /// Returns the report as a self-contained page, with links to files in the same directory.
-pub fn html(result: &SuiteResult) -> String {
+pub(super) fn html(result: &SuiteResult) -> String {
     let failed = result.scenarios.iter().any(|one| one.verdict != SuiteVerdict::Pass && !one.runs.is_empty());
     let healings = healings(result);
     let mut parts = vec![Section::new("table", "The table", tables(result))];

@@ -4,17 +4,17 @@ use std::{collections::BTreeMap, time::Duration};
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
-use crate::junit as of_run;
+use crate::{ReportError, junit as of_run};
 use netsplit_judge::{
     suite::{RunRecord, ScenarioRecord, SuiteResult},
     verdict::RunResult,
 };
 
 /// Returns the report for a continuous integration server. `runs` are by directory.
-pub fn junit(
+pub(super) fn junit(
     result: &SuiteResult,
     runs: &BTreeMap<String, RunResult>,
-) -> Result<String, quick_junit::SerializeError> {
+) -> Result<String, ReportError> {
     let mut report = Report::new(result.suite.as_str());
     if let Some(time) = seconds(result.time.wall_s) {
         report.set_time(time);

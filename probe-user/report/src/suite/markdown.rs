@@ -10,7 +10,7 @@ use netsplit_judge::{
 };
 
 /// Returns the report in Markdown, with links to files in the same directory.
-pub fn markdown(result: &SuiteResult) -> String {
+pub(super) fn markdown(result: &SuiteResult) -> String {
     let mut out = String::new();
     let mut say = |text: &str| {
         // Writing to a string cannot fail.

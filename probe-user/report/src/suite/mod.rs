@@ -14,7 +14,4 @@ mod tests;
 
 pub use directory::{rebuild, write};
 pub use exposition::exposition;
-pub use html::html;
-pub use junit::junit;
-pub use markdown::markdown;
 pub use terminal::terminal;

@@ -4,8 +4,8 @@ use std::{collections::BTreeMap, fs};
 
 use jiff::Timestamp;
 
-use super::{exposition, html, junit, markdown, terminal, write};
-use crate::{Paint, json, junit_rules::assert_accepted, prometheus::tests::assert_exposition};
+use super::{exposition, html::html, junit::junit, markdown::markdown, terminal, write};
+use crate::{Paint, directory::json, junit_rules::assert_accepted, prometheus::tests::assert_exposition};
 use netsplit_judge::{
     record::story::Story,
     scenario::{Row, Scenario},
@@ -190,11 +190,11 @@ fn the_json() {
 fn every_format_is_written_into_the_suites_directory() {
     let folder = tempfile::tempdir().expect("a folder");
     let (result, runs) = result();
-    let paths = write(folder.path(), &result, &runs).expect("room");
-    for path in [&paths.html, &paths.junit, &paths.markdown, &paths.json] {
-        assert!(path.exists(), "{}", path.display());
+    write(folder.path(), &result, &runs).expect("room");
+    for name in ["report.html", "junit.xml", "report.md", "result.json"] {
+        assert!(folder.path().join(name).exists(), "{name}");
     }
-    let text = fs::read_to_string(&paths.json).expect("a result");
+    let text = fs::read_to_string(folder.path().join("result.json")).expect("a result");
     assert_eq!(serde_json::from_str::<SuiteResult>(&text).expect("reads back"), result);
 }
 

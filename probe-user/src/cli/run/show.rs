@@ -1,56 +1,43 @@
 //! Prints the result of a run on stdout.
 
-use std::io::{self, IsTerminal};
-
-use miette::IntoDiagnostic;
+use std::path::Path;
 
 use crate::cli::{
     ExitCode,
-    output::{Format, print, print_painted, say, width},
+    output::{Format, say, width},
 };
 use netsplit_judge::{
     suite::{SuiteResult, SuiteVerdict},
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_report::{Paint, Paths, closing, json, suite, terminal};
+use netsplit_report::{Paint, suite};
 
-/// Prints a result on stdout, and the paths of its reports on stderr.
-pub(in crate::cli) fn show(result: &RunResult, paths: &Paths, format: Format) -> miette::Result<()> {
-    print_result(result, paths, format, terminal)
-}
-
-/// Does the same as [`show`] for a run with live output: if the terminal already shows the timeline, prints only the end.
-pub(super) fn show_end(result: &RunResult, paths: &Paths, format: Format) -> miette::Result<()> {
-    let on_terminals = io::stdout().is_terminal() && io::stderr().is_terminal();
-    print_result(result, paths, format, if on_terminals { closing } else { terminal })
-}
-
-fn print_result(
+/// Prints a result on stdout, and the paths of its reports on stderr. `draw` makes the text for people.
+pub(in crate::cli) fn show(
     result: &RunResult,
-    paths: &Paths,
+    directory: &Path,
     format: Format,
-    table: fn(&RunResult, Paint) -> String,
+    draw: fn(&RunResult, Paint) -> String,
 ) -> miette::Result<()> {
-    match format {
-        Format::Json => print(&json(result).into_diagnostic()?)?,
-        Format::Table => print_painted(|paint| table(result, paint))?,
-    }
-    tell(paths);
+    format.print(result, |paint| draw(result, paint))?;
+    name_reports(directory);
     Ok(())
 }
 
-/// Prints a suite's result on stdout, and the paths of its reports on stderr.
-pub(in crate::cli) fn show_suite(result: &SuiteResult, paths: &Paths, format: Format) -> miette::Result<()> {
-    match format {
-        Format::Json => print(&json(result).into_diagnostic()?)?,
-        Format::Table => print_painted(|paint| suite::terminal(result, paint, width()))?,
-    }
-    tell(paths);
+/// Does the same for a suite.
+pub(in crate::cli) fn show_suite(
+    result: &SuiteResult,
+    directory: &Path,
+    format: Format,
+) -> miette::Result<()> {
+    format.print(result, |paint| suite::terminal(result, paint, width()))?;
+    name_reports(directory);
     Ok(())
 }
 
-fn tell(paths: &Paths) {
-    say(&format!("report: {}, and beside it report.md, result.json and junit.xml", paths.html.display()));
+fn name_reports(directory: &Path) {
+    let page = directory.join("report.html");
+    say(&format!("report: {}, and beside it report.md, result.json and junit.xml", page.display()));
 }
 
 pub(in crate::cli) fn exit_code(result: &RunResult) -> ExitCode {

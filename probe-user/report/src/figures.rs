@@ -1,13 +1,8 @@
 //! The three figures in the form that reports show: those of one run, or the worst of several.
 
-use maud::Markup;
+use maud::{Markup, html};
 
-use super::{
-    Paint, Tone,
-    directory::link,
-    page::{Tile, tiles},
-    table::plain,
-};
+use super::{Paint, Tone, directory::link, table::plain, text::capitalised};
 use netsplit_judge::{
     record::{Accepted, Figures},
     verdict::figures::{InWords, compare, rows},
@@ -38,9 +33,7 @@ pub(super) struct ReportFigure {
 
 impl ReportFigure {
     fn of(row: &InWords<'_>, note: String, needed: bool, link: String) -> Self {
-        let mut letters = row.name.chars();
-        let name = letters.next().map(|first| first.to_uppercase().chain(letters).collect());
-        let (name, value) = (name.unwrap_or_default(), row.value());
+        let (name, value) = (capitalised(row.name), row.value());
         Self { name, term: row.term, value, tone: tone(row), note, needed, link }
     }
 }
@@ -103,13 +96,16 @@ pub(super) fn in_markdown(figures: &[ReportFigure]) -> String {
 }
 
 /// Returns the figures as large tiles for the top of a page.
-pub(super) fn in_html(figures: Vec<ReportFigure>) -> Markup {
-    let tile = |ReportFigure { name, term, value, tone, note, link, .. }: ReportFigure| Tile {
-        name: format!("{name} ({term})"),
-        value,
-        link,
-        note,
-        class: tone.class(),
-    };
-    tiles(&figures.into_iter().map(tile).collect::<Vec<_>>())
+pub(super) fn in_html(figures: &[ReportFigure]) -> Markup {
+    html! {
+        dl.tiles {
+            @for ReportFigure { name, term, value, tone, note, link, .. } in figures {
+                div class=(tone.class()) {
+                    dt { (name) " (" (term) ")" }
+                    dd.value { a href=(link) { (value) } }
+                    dd.note { (note) }
+                }
+            }
+        }
+    }
 }

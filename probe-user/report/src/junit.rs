@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
-use super::{ReportError, left_behind};
+use super::{ReportError, verdict::left_behind};
 use netsplit_judge::{
     record::Accepted,
     scenario::ExpectationVerdict,
@@ -48,9 +48,7 @@ pub(super) fn finish(mut report: Report) -> Result<String, ReportError> {
 /// Returns the cases of one run, all with the class `name`.
 pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
     let mut suite = TestSuite::new(name);
-    if let Some(time) = took(result) {
-        suite.set_time(time);
-    }
+    suite.time = took(result);
     if let Some(started) = result.started {
         suite.extra.insert("timestamp".into(), started.strftime("%Y-%m-%dT%H:%M:%S").to_string().into());
     }
@@ -59,7 +57,7 @@ pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
             non_success(NonSuccessKind::Error, result.reason.as_deref().unwrap_or("no reason was given"))
         }
         RunVerdict::NotAcceptable if !result.left_behind.is_empty() => {
-            let lines: Vec<String> = left_behind::lines(result).collect();
+            let lines: Vec<String> = left_behind(result).collect();
             non_success(NonSuccessKind::Failure, &lines.join("\n"))
         }
         // The failed expectation or figure has its own case.
@@ -67,9 +65,7 @@ pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
             TestCaseStatus::success()
         }
     };
-    let mut run = TestCase::new("run", status);
-    run.set_classname(name);
-    suite.add_test_case(run);
+    suite.add_test_case(case(name, "run", status, None));
     for row in rows(&result.figures) {
         let said = format!("{}: {}", row.value(), row.figure.rests_on);
         let status = match row.figure.accepted {
@@ -78,8 +74,8 @@ pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
             Accepted::Yes if row.figure.value.is_none() => explained(TestCaseStatus::skipped(), &said),
             Accepted::Yes => TestCaseStatus::success(),
         };
-        let mut case = TestCase::new(format!("{} ({})", row.name, row.term), status);
-        case.set_classname(name).set_system_out(said);
+        let mut case = case(name, &format!("{} ({})", row.name, row.term), status, None);
+        case.set_system_out(said);
         suite.add_test_case(case);
     }
     for one in &result.expectations {
@@ -89,12 +85,7 @@ pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
             ExpectationVerdict::Fail => non_success(NonSuccessKind::Failure, &message),
             ExpectationVerdict::Error => non_success(NonSuccessKind::Error, &message),
         };
-        let mut case = TestCase::new(one.name.as_str(), status);
-        case.set_classname(name);
-        if let Some(at) = one.at_s.and_then(|at_s| Duration::try_from_secs_f64(at_s).ok()) {
-            case.set_time(at);
-        }
-        suite.add_test_case(case);
+        suite.add_test_case(case(name, &one.name, status, one.at_s));
     }
     for (rule, edge) in proof::rows(result) {
         let message = format!("{}: {}", edge.verdict, edge.why);
@@ -103,9 +94,7 @@ pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
             EdgeVerdict::Leaked => non_success(NonSuccessKind::Error, &message),
             EdgeVerdict::NoTraffic => explained(TestCaseStatus::skipped(), &message),
         };
-        let mut case = TestCase::new(format!("proof: {rule}: {edge}"), status);
-        case.set_classname(name);
-        suite.add_test_case(case);
+        suite.add_test_case(case(name, &format!("proof: {rule}: {edge}"), status, None));
     }
     suite
 }
@@ -114,7 +103,17 @@ pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
 fn took(result: &RunResult) -> Option<Duration> {
     let first = result.steps.first()?.from_s;
     let last = result.steps.iter().filter_map(|step| step.to_s).reduce(f64::max)?;
-    Duration::try_from_secs_f64(last - first).ok()
+    duration(last - first)
+}
+
+pub(super) fn duration(seconds: f64) -> Option<Duration> {
+    Duration::try_from_secs_f64(seconds).ok()
+}
+
+pub(super) fn case(class: &str, name: &str, status: TestCaseStatus, seconds: Option<f64>) -> TestCase {
+    let mut case = TestCase::new(name, status);
+    case.set_classname(class).time = seconds.and_then(duration);
+    case
 }
 
 pub(super) fn non_success(kind: NonSuccessKind, message: &str) -> TestCaseStatus {

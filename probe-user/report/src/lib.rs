@@ -13,7 +13,6 @@ mod junit;
 #[cfg(test)]
 mod junit_rules;
 mod lanes;
-mod left_behind;
 mod markdown;
 mod page;
 mod paint;
@@ -25,9 +24,11 @@ pub mod table;
 mod terminal;
 #[cfg(test)]
 mod tests;
+mod text;
 mod timeline;
 mod trace;
 mod trace_events;
+mod verdict;
 
 pub use directory::{ReportError, write};
 pub use exposition::exposition;

@@ -1,129 +1,89 @@
 //! `report.md`.
 
-use std::fmt::Write;
-
-use super::{
-    figures, left_behind,
+use crate::{
+    figures,
+    html::{host_in_words, lab_in_words, timings_in_words},
     table::plain,
-    terminal::{verdict_sentence, verdict_word},
-    timeline::{rows, signed, timeline, warning},
+    timeline::{Line, rows, signed, timeline, warning},
+    verdict::{expectation_sign, left_behind, verdict_sentence, verdict_word},
 };
-use crate::html::host_in_words;
-use netsplit_judge::{
-    scenario::ExpectationVerdict,
-    verdict::{RunResult, deviations, proof},
-};
-use netsplit_model::{cluster::Timings, events::Environment};
+use netsplit_judge::verdict::{RunResult, deviations, proof};
+use netsplit_model::events::Environment;
 
-/// Returns the report in Markdown.
 pub(super) fn markdown(result: &RunResult) -> String {
-    let mut out = String::new();
-    let mut say = |text: &str| {
-        // Writing to a string cannot fail.
-        let _ = writeln!(out, "{text}");
-    };
-    let (word, _) = verdict_word(result.verdict);
-    say(&format!("# {}: {word}\n", plain(&result.scenario)));
-    say(&format!("{}\n", plain(&result.title)));
-    say(&figures::in_markdown(&figures::of_run(&result.figures, Default::default())));
-    say(&format!("\n**{}**\n", plain(&verdict_sentence(result))));
-    for line in left_behind::lines(result) {
-        say(&format!("**{}**\n", plain(&line)));
-    }
-    if let Some(started) = result.started {
-        say(&format!("Run `{}`, begun {started:.0}.\n", result.id));
-    }
-    if let Some(description) = &result.description {
-        say(&format!("{description}\n"));
-    }
-    if let Some(document) = &result.document {
-        say(&format!("The procedure says: *{}*\n", plain(document)));
-    }
-    for sentence in deviations(result) {
-        say(&format!("{}\n", plain(&sentence)));
-    }
-    if let Some((head, rest)) = warning(result).split_first() {
-        say(&format!("> **⚠ {head}**\n>"));
-        for line in rest {
-            say(&format!("> {line}  "));
-        }
-        say("");
-    }
-    say("## Expectations\n");
-    say("| | Expected | Observed | At |\n|---|---|---|---:|");
+    let mut lines = summary(result);
+    lines.push("## Expectations\n\n| | Expected | Observed | At |\n|---|---|---|---:|".to_owned());
     for one in &result.expectations {
-        let symbol = match one.verdict {
-            ExpectationVerdict::Pass => "✓",
-            ExpectationVerdict::Fail => "✗",
-            ExpectationVerdict::Error => "?",
-        };
+        let (symbol, _) = expectation_sign(one.verdict);
         let at = one.at_s.map(|at_s| format!("{} s", signed(at_s))).unwrap_or_default();
-        say(&format!("| {symbol} | {} | {} | {at} |", plain(&one.expected), plain(&one.observed)));
+        lines.push(row(&[symbol, &one.expected, &one.observed, &at]));
     }
-    say("\n## Timeline\n");
-    say("| Seconds | | Subject | What happened |\n|---:|---|---|---|");
-    for line in timeline(result) {
-        let symbol = line.tone.symbol();
-        say(&format!(
-            "| {} | {symbol} | {} | {} |",
-            signed(line.at_s),
-            plain(&line.subject),
-            plain(&line.text)
-        ));
+    lines.push("\n## Timeline\n\n| Seconds | | Subject | What happened |\n|---:|---|---|---|".to_owned());
+    for Line { at_s, tone, subject, text } in timeline(result) {
+        lines.push(row(&[&signed(at_s), tone.symbol(), &subject, &text]));
     }
-    say("\n## Numbers\n\n| | |\n|---|---:|");
-    for (name, value) in rows(result) {
-        say(&format!("| {name} | {value} |"));
-    }
-    say(
-        "\n## Cuts\n\n| Node | Rule | Hook | Packets | Bytes | First hit | Last hit |\n|---|---|---|---:|---:|---:|---:|",
-    );
+    lines.push("\n## Numbers\n\n| | |\n|---|---:|".to_owned());
+    lines.extend(rows(result).iter().map(|(name, value)| row(&[name, value])));
+    lines.push("\n## Cuts\n\n| Node | Rule | Hook | Packets | Bytes | First hit | Last hit |".to_owned());
+    lines.push("|---|---|---|---:|---:|---:|---:|".to_owned());
     for cut in &result.cuts {
         let at = |at_s: Option<f64>| at_s.map_or("–".to_owned(), |at_s| format!("{} s", signed(at_s)));
-        say(&format!(
-            "| {} | {} | {} | {} | {} | {} | {} |",
-            plain(&cut.node),
-            plain(&cut.rule),
-            plain(&cut.hook),
-            cut.packets,
-            cut.bytes,
-            at(cut.first_hit_s),
-            at(cut.last_hit_s)
-        ));
+        let (packets, bytes) = (cut.packets.to_string(), cut.bytes.to_string());
+        let (first, last) = (at(cut.first_hit_s), at(cut.last_hit_s));
+        lines.push(row(&[&cut.node, &cut.rule, &cut.hook, &packets, &bytes, &first, &last]));
     }
     if proof::rows(result).next().is_some() {
-        say("\n## Proof\n\n| | Edge | Rule | Why |\n|---|---|---|---|");
+        lines.push("\n## Proof\n\n| | Edge | Rule | Why |\n|---|---|---|---|".to_owned());
     }
     for (rule, edge) in proof::rows(result) {
-        let (ends, why) = (plain(&edge.to_string()), plain(&edge.why));
-        say(&format!("| {} | {ends} | {} | {why} |", edge.verdict, plain(rule)));
+        lines.push(row(&[&edge.verdict.to_string(), &edge.to_string(), rule, &edge.why]));
     }
     if !result.troubles.is_empty() {
-        say("\n## Problems of the observers\n");
-        for trouble in &result.troubles {
-            say(&format!("- {}", plain(trouble)));
-        }
+        lines.push("\n## Problems of the observers\n".to_owned());
     }
-    if let Some(environment) = &result.environment {
-        say(&format!("\n## Environment\n\n{}", in_markdown(environment)));
+    lines.extend(result.troubles.iter().map(|trouble| format!("- {}", plain(trouble))));
+    lines.extend(result.environment.iter().map(|on| format!("\n## Environment\n\n{}", in_markdown(on))));
+    lines.join("\n") + "\n"
+}
+
+/// Returns the paragraphs before the first table's heading.
+fn summary(result: &RunResult) -> Vec<String> {
+    let (word, _) = verdict_word(result.verdict);
+    let mut lines = vec![
+        format!("# {}: {word}\n", plain(&result.scenario)),
+        format!("{}\n", plain(&result.title)),
+        figures::in_markdown(&figures::of_run(&result.figures, Default::default())),
+        format!("\n**{}**\n", plain(&verdict_sentence(result))),
+    ];
+    lines.extend(left_behind(result).map(|line| format!("**{}**\n", plain(&line))));
+    lines.extend(result.started.map(|started| format!("Run `{}`, begun {started:.0}.\n", result.id)));
+    lines.extend(result.description.iter().map(|description| format!("{description}\n")));
+    lines.extend(result.document.iter().map(|claim| format!("The procedure says: *{}*\n", plain(claim))));
+    for sentence in deviations(result) {
+        lines.push(format!("{}\n", plain(&sentence)));
     }
-    out
+    if let Some((head, rest)) = warning(result).split_first() {
+        lines.push(format!("> **⚠ {head}**\n>"));
+        lines.extend(rest.iter().map(|line| format!("> {line}  ")));
+        lines.push(String::new());
+    }
+    lines
 }
 
 /// Returns the environment as a table without its last line break.
 pub(super) fn in_markdown(environment: &Environment) -> String {
-    let Timings { ttl, loop_wait, retry_timeout } = environment.timings;
-    let timings = format!("ttl {ttl} s, loop_wait {loop_wait} s, retry_timeout {retry_timeout} s");
-    let lab = environment.lab.as_ref().map(|lab| {
-        let local = format!("{:?}", lab.local).to_lowercase();
-        ("lab", format!("local connection by {local}, {} etcd", lab.etcd_members))
-    });
-    let versions = environment.versions.iter().map(|(program, version)| (program.as_str(), version.clone()));
-    let rows = [("kernel", environment.kernel.clone())].into_iter().chain(versions);
-    let hosts = environment.hosts.iter().map(|(host, seen)| (host.as_str(), host_in_words(seen)));
-    let store = Some(("store", environment.store.clone())).filter(|(_, store)| !store.is_empty());
-    let rows = rows.chain([("timings", timings)]).chain(store).chain(hosts).chain(lab);
-    let rows: Vec<_> =
-        rows.map(|(name, value)| format!("\n| {} | {} |", plain(name), plain(&value))).collect();
-    format!("| | |\n|---|---|{}", rows.concat())
+    let mut lines = vec!["| | |\n|---|---|".to_owned(), row(&["kernel", &environment.kernel])];
+    lines.extend(environment.versions.iter().map(|(program, version)| row(&[program, version])));
+    lines.push(row(&["timings", &timings_in_words(environment.timings)]));
+    if !environment.store.is_empty() {
+        lines.push(row(&["store", &environment.store]));
+    }
+    lines.extend(environment.hosts.iter().map(|(host, seen)| row(&[host, &host_in_words(seen)])));
+    lines.extend(environment.lab.iter().map(|lab| row(&["lab", &lab_in_words(lab)])));
+    lines.join("\n")
+}
+
+/// Returns a row of a table, with its cells escaped.
+pub(super) fn row(cells: &[&str]) -> String {
+    format!("| {} |", cells.iter().copied().map(plain).collect::<Vec<_>>().join(" | "))
 }

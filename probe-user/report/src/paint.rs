@@ -4,12 +4,10 @@ use owo_colors::{OwoColorize, Style};
 
 use super::Tone;
 
-/// Whether to color.
+/// Whether to use ANSI colours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Paint {
-    /// With ANSI colors.
     Colors,
-    /// Text only.
     Plain,
 }
 
@@ -22,7 +20,10 @@ impl Paint {
         }
     }
 
-    /// Returns the text in the style of this tone.
+    pub(crate) fn bold(self, text: &str) -> String {
+        self.text(text, Style::new().bold())
+    }
+
     pub fn tone(self, text: &str, tone: Tone) -> String {
         let style = Style::new();
         self.text(

@@ -19,7 +19,7 @@ use netsplit_judge::{
     scenario::Scenario,
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_model::events::EventKind;
+use netsplit_model::events::{EventKind, LeftBehind, Source, StepMark};
 
 const SCENARIO: &str = r#"
 title = "PostgreSQL's port on the primary is dropped"
@@ -246,6 +246,33 @@ fn a_pass_needs_what_is_acceptable_as_well_as_what_was_expected() {
             verdict == RunVerdict::NotAcceptable
         );
     }
+}
+
+#[test]
+fn a_run_that_leaves_a_patroni_stopped_does_not_pass_and_says_how_to_start_it() {
+    let text = "title = 'x'\nexpect = []\n[[step]]\nstop = 'patroni'\nnode = 'db1'\n";
+    let scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
+    let left = LeftBehind {
+        what: "Patroni is stopped".to_owned(),
+        node: Some("db1".to_owned()),
+        command: "systemctl restart patroni".to_owned(),
+    };
+    let run = |left_behind| {
+        let (what, phase) = ("put back".to_owned(), "end".to_owned());
+        let mark = StepMark { index: 1, what, phase, left_behind, ..StepMark::default() };
+        let story = Story::healthy().writing(-8.0, 20.0).acted(0.0, 1.0, "pg1");
+        let story = story.rows(20.0, &[]).tell(21.0, "", Source::Scenario, mark).over(22.0, 1, None);
+        RunResult::of("run", &scenario, &story.events)
+    };
+    assert_eq!(run(Vec::new()).verdict, RunVerdict::Pass);
+    let result = run(vec![left]);
+    assert_eq!(result.verdict, RunVerdict::NotAcceptable);
+    assert_eq!(result.reason.as_deref(), Some("Patroni is stopped on db1"));
+    let last = terminal(&result, Paint::Plain);
+    let last = last.lines().next_back().expect("lines");
+    assert_eq!(last, "Left behind: db1: Patroni is stopped; fix it with `systemctl restart patroni`");
+    assert!(markdown(&result).contains("systemctl restart patroni"));
+    assert!(junit(&result).expect("XML").contains("failures=\"1\""));
 }
 
 #[test]

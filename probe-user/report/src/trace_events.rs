@@ -14,11 +14,11 @@ use serde_json::{Map, Value, json};
 use super::{
     ReportError, directory,
     lanes::{Lane, Lanes, Plot, lanes},
+    text::grouped,
 };
 use netsplit_judge::verdict::RunResult;
 use netsplit_model::events::Event;
 
-/// The whole trace.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Trace {
@@ -28,7 +28,6 @@ struct Trace {
     other_data: Value,
 }
 
-/// One event of the trace.
 #[derive(Clone, Debug, Serialize)]
 struct TraceEvent {
     name: String,
@@ -59,7 +58,6 @@ struct LocalId {
     local: usize,
 }
 
-/// The type of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 enum Phase {
     #[serde(rename = "M")]
@@ -84,8 +82,9 @@ pub fn trace_events(result: &RunResult, events: &[Event]) -> Result<String, Repo
     let lanes = lanes(events);
     let clock = Clock { from_s: lanes.from_s };
     let mut trace_events = run(&lanes, clock, result);
-    for (index, group) in groups(&lanes).into_iter().enumerate() {
-        trace_events.extend(process(RUN + 1 + index, group, &lanes, clock));
+    let groups = grouped(lanes.rows.iter().map(|lane| (&lane.group, lane)));
+    for (index, (group, lanes)) in groups.iter().enumerate() {
+        trace_events.extend(process(RUN + 1 + index, group, lanes, clock));
     }
     // Names come first, then all events by time. Of events that begin together the longest comes first, because it contains the
     // others.
@@ -116,16 +115,6 @@ impl Clock {
     }
 }
 
-fn groups(lanes: &Lanes) -> Vec<&str> {
-    let mut groups: Vec<&str> = Vec::new();
-    for lane in &lanes.rows {
-        if !groups.contains(&lane.group.as_str()) {
-            groups.push(&lane.group);
-        }
-    }
-    groups
-}
-
 /// Returns the events that concern all lanes: the run's zero, and each band.
 fn run(lanes: &Lanes, clock: Clock, result: &RunResult) -> Vec<TraceEvent> {
     let mut events = named(RUN, 0, "process", &format!("Run of {}", result.scenario), 0).to_vec();
@@ -146,9 +135,9 @@ fn run(lanes: &Lanes, clock: Clock, result: &RunResult) -> Vec<TraceEvent> {
 }
 
 /// Returns the events of a group of lanes.
-fn process(pid: usize, group: &str, lanes: &Lanes, clock: Clock) -> Vec<TraceEvent> {
+fn process(pid: usize, group: &str, lanes: &[&Lane], clock: Clock) -> Vec<TraceEvent> {
     let mut events = named(pid, 0, "process", group, pid).to_vec();
-    for (index, lane) in lanes.rows.iter().filter(|lane| lane.group == group).enumerate() {
+    for (index, lane) in lanes.iter().enumerate() {
         let tid = index + 1;
         events.extend(named(pid, tid, "thread", &lane.name, tid));
         events.extend(thread(pid, tid, lane, clock));

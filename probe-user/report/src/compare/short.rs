@@ -1,6 +1,7 @@
 //! Answers the most common questions about a comparison in sentences, before any table.
 
-use super::table::{Section, number};
+use super::table::{Section, median};
+use crate::text::{capitalised, grouped};
 use netsplit_judge::{
     compare::{Combination, Spread, Strength, Unit},
     record::WRITE_PAUSE,
@@ -49,10 +50,7 @@ const QUESTIONS: &[Question] = &[
 /// Summarises a table in a few sentences.
 pub(super) fn short(section: &Section<'_>) -> String {
     let answers: Vec<_> = QUESTIONS.iter().filter_map(|question| answer(question, section)).collect();
-    let mut said = answers.join("; ");
-    if let Some(first) = said.get(..1).map(str::to_uppercase) {
-        said.replace_range(..1, &first);
-    }
+    let said = capitalised(&answers.join("; "));
     [said, pairs(section)].into_iter().filter(|one| !one.is_empty()).collect::<Vec<_>>().join(". ")
 }
 
@@ -71,14 +69,7 @@ fn answer<'s>(question: &Question, section: &Section<'s>) -> Option<String> {
 
 /// Lists the medians by level, and groups levels with the same text: `21.8 s with drop and reject, never with reset`.
 fn figures(spreads: &[(&str, &Spread)], unit: Unit) -> String {
-    let mut same: Vec<(String, Vec<&str>)> = Vec::new();
-    for (level, spread) in spreads {
-        let median = spread.median.map_or_else(|| "never".to_owned(), |median| number(median, unit));
-        match same.iter_mut().find(|(known, _)| *known == median) {
-            Some((_, levels)) => levels.push(level),
-            None => same.push((median, vec![level])),
-        }
-    }
+    let same = grouped(spreads.iter().map(|(level, spread)| (median(spread, unit), *level)));
     let words = same.iter().map(|(median, levels)| format!("{median} with {}", and(levels)));
     words.collect::<Vec<_>>().join(", ")
 }
@@ -89,15 +80,11 @@ fn pairs(section: &Section<'_>) -> String {
     if section.differences.iter().any(|one| one.strength == Strength::TooFew) {
         return "Too few runs to tell a difference from noise.".to_owned();
     }
-    let mut counted: Vec<(&str, &str, usize)> = Vec::new();
-    for one in &section.differences {
-        let larger = usize::from(one.strength == Strength::Larger);
-        match counted.iter_mut().find(|(level, other, _)| *level == one.one && *other == one.other) {
-            Some((.., count)) => *count += larger,
-            None => counted.push((&one.one, &one.other, larger)),
-        }
-    }
-    let words = counted.iter().map(|(level, other, count)| format!("{level} and {other} differ in {count}"));
+    let pairs = grouped(section.differences.iter().map(|one| ((&one.one, &one.other), one.strength)));
+    let words = pairs.iter().map(|((level, other), strengths)| {
+        let count = strengths.iter().filter(|strength| **strength == Strength::Larger).count();
+        format!("{level} and {other} differ in {count}")
+    });
     let words: Vec<_> = words.collect();
     if words.is_empty() {
         return String::new();

@@ -1,17 +1,17 @@
 //! The tables of a comparison: the first factor's levels are the columns, and each setting of the other factors has its own
 //! table.
 
-use std::collections::BTreeMap;
-
-use crate::figures;
+use crate::{figures, text::grouped};
 use netsplit_judge::compare::{
     Combination, Comparison, Difference, Given, Named, Reading, Spread, Strength, Unit,
 };
 use netsplit_model::{clock::in_seconds, policy::Action};
 
 pub(super) struct Section<'c> {
-    /// The levels of the other factors.
-    pub(super) given: Vec<Given>,
+    /// The key of the first factor.
+    pub(super) factor: &'c str,
+    /// The levels of the other factors in words; empty if there are none.
+    pub(super) heading: String,
     pub(super) cells: Vec<&'c Combination>,
     /// One row for each measure that is not quiet.
     pub(super) rows: Vec<Row<'c>>,
@@ -32,33 +32,28 @@ pub(super) struct Row<'c> {
     pub(super) larger: bool,
 }
 
-/// Describes the levels of the other factors; empty if there are none.
-pub(super) fn heading(given: &[Given]) -> String {
-    given.iter().map(|one| format!("{} {}", one.key, one.level)).collect::<Vec<_>>().join(", ")
+impl Section<'_> {
+    pub(super) fn columns(&self) -> Vec<&str> {
+        let levels = self.cells.iter().map(|cell| cell.level());
+        [self.factor].into_iter().chain(levels).chain(["differs"]).collect()
+    }
 }
 
 pub(super) fn sections(comparison: &Comparison) -> Vec<Section<'_>> {
     let Some(first) = comparison.factors.first() else { return Vec::new() };
-    let mut by_others: Vec<(&[String], Vec<&Combination>)> = Vec::new();
-    for cell in &comparison.cells {
-        let others = cell.levels.get(1..).unwrap_or_default();
-        match by_others.iter_mut().find(|(known, _)| *known == others) {
-            Some((_, cells)) => cells.push(cell),
-            None => by_others.push((others, vec![cell])),
-        }
-    }
-    let given = |others: &[String]| {
+    let by_others = comparison.cells.iter().map(|cell| (cell.levels.get(1..).unwrap_or_default(), cell));
+    let given = |others: &[String]| -> Vec<Given> {
         let set = comparison.factors.iter().skip(1).zip(others);
         set.map(|(factor, level)| Given { key: factor.key.clone(), level: level.clone() }).collect()
     };
-    let tables = by_others.into_iter();
-    tables.map(|(others, cells)| table(comparison, &first.key, given(others), cells)).collect()
+    let tables = grouped(by_others).into_iter();
+    tables.map(|(others, cells)| table(comparison, &first.key, &given(others), cells)).collect()
 }
 
 fn table<'c>(
     comparison: &'c Comparison,
-    factor: &str,
-    given: Vec<Given>,
+    factor: &'c str,
+    given: &[Given],
     cells: Vec<&'c Combination>,
 ) -> Section<'c> {
     let (mut rows, mut all, mut quiet) = (Vec::new(), Vec::new(), Vec::new());
@@ -82,35 +77,31 @@ fn table<'c>(
         });
         all.extend(differences);
     }
-    Section { given, cells, rows, differences: all, quiet }
+    let heading = given.iter().map(|one| format!("{} {}", one.key, one.level)).collect::<Vec<_>>().join(", ");
+    Section { factor, heading, cells, rows, differences: all, quiet }
 }
 
 /// Returns whether a measure is zero or unknown in all runs of a cell.
 fn is_quiet(cell: &Combination, measure: &str) -> bool {
-    let quiet = |reading: &Reading| match reading {
+    readings(cell, measure).all(|reading| match reading {
         Reading::Number(number) => number.abs() < 1e-9,
         Reading::Never(_) => false,
         Reading::Nothing => true,
-    };
-    let runs = cell.runs.iter().filter(|run| run.counts);
-    runs.filter_map(|run| run.readings.get(measure)).all(quiet)
+    })
+}
+
+/// Returns a measure's readings in the runs that count.
+pub(super) fn readings<'c>(cell: &'c Combination, measure: &'c str) -> impl Iterator<Item = &'c Reading> {
+    cell.runs.iter().filter(|run| run.counts).filter_map(move |run| run.readings.get(measure))
 }
 
 /// Lists the levels that differ by more than the noise, such as `drop from reset, reject`, or says why there are none.
 fn differs(differences: &[&Difference]) -> String {
-    let mut others: BTreeMap<usize, (&str, Vec<&str>)> = BTreeMap::new();
-    for (place, one) in differences.iter().enumerate().filter(|(_, one)| one.strength == Strength::Larger) {
-        let known = others.values_mut().find(|(level, _)| *level == one.one);
-        match known {
-            Some((_, levels)) => levels.push(&one.other),
-            None => {
-                others.insert(place, (&one.one, vec![&one.other]));
-            }
-        }
-    }
+    let larger = differences.iter().filter(|one| one.strength == Strength::Larger);
+    let others = grouped(larger.map(|one| (&one.one, one.other.as_str())));
     let all = |strength| !differences.is_empty() && differences.iter().all(|one| one.strength == strength);
     if !others.is_empty() {
-        let words = others.values().map(|(level, others)| format!("{level} from {}", others.join(", ")));
+        let words = others.iter().map(|(level, others)| format!("{level} from {}", others.join(", ")));
         words.collect::<Vec<_>>().join("; ")
     } else if all(Strength::Alike) {
         "alike".to_owned()
@@ -200,6 +191,10 @@ pub(super) fn number(number: f64, unit: Unit) -> String {
     }
 }
 
+pub(super) fn median(spread: &Spread, unit: Unit) -> String {
+    spread.median.map_or_else(|| "never".to_owned(), |median| number(median, unit))
+}
+
 /// Describes how often each combination runs.
 pub fn each(times: u32) -> String {
     match times {
@@ -209,9 +204,8 @@ pub fn each(times: u32) -> String {
 }
 
 /// Returns the median, the least and the most. If the event did not happen in all runs, also says in how many it did.
-pub(super) fn spread(spread: &Spread, unit: Unit) -> String {
+fn spread(spread: &Spread, unit: Unit) -> String {
     let bare = |one: f64| number(one, unit).trim_end_matches(" s").to_owned();
-    let median = spread.median.map_or_else(|| "never".to_owned(), |median| number(median, unit));
     let always = spread.happened == spread.runs;
     let range = match (spread.least, spread.most) {
         (Some(least), Some(most)) if bare(least) == bare(most) && always => String::new(),
@@ -225,7 +219,7 @@ pub(super) fn spread(spread: &Spread, unit: Unit) -> String {
     } else {
         format!(", {} of {}", spread.happened, spread.runs)
     };
-    format!("{median}{range}{happened}")
+    format!("{}{range}{happened}", median(spread, unit))
 }
 
 #[cfg(test)]

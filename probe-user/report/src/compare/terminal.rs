@@ -2,11 +2,9 @@
 
 use comfy_table::{Attribute, Cell, Table, TableComponent, presets};
 
-use owo_colors::Style;
-
 use super::{
     short::short,
-    table::{LEGEND, Section, exceptions, heading, introduction, sections, worst},
+    table::{LEGEND, Section, exceptions, introduction, sections, worst},
 };
 use crate::{Paint, figures::in_terminal, table::fit};
 use netsplit_judge::compare::Comparison;
@@ -19,28 +17,25 @@ pub fn terminal(comparison: &Comparison, paint: Paint, width: u16) -> String {
     lines.extend(in_terminal(&worst(comparison), paint));
     for section in sections(comparison) {
         lines.push(String::new());
-        if !section.given.is_empty() {
-            lines.push(paint.text(&heading(&section.given), Style::new().bold()));
+        if !section.heading.is_empty() {
+            lines.push(paint.bold(&section.heading));
         }
         lines.push(short(&section));
-        lines
-            .extend(table(&section, comparison, paint, width).lines().map(|line| line.trim_end().to_owned()));
+        lines.extend(table(&section, paint, width).lines().map(|line| line.trim_end().to_owned()));
         if !section.quiet.is_empty() {
             lines.push(format!("zero or unknown in all runs: {}", section.quiet.join(", ")));
         }
     }
-    lines.push(String::new());
-    lines.push(LEGEND.to_owned());
+    lines.push(format!("\n{LEGEND}"));
     let exceptions = exceptions(comparison);
     if !exceptions.is_empty() {
-        lines.push(String::new());
-        lines.push("Not as expected, or not acceptable:".to_owned());
+        lines.push("\nNot as expected, or not acceptable:".to_owned());
         lines.extend(exceptions.iter().map(|line| format!("  {line}")));
     }
     lines.join("\n") + "\n"
 }
 
-fn table(section: &Section<'_>, comparison: &Comparison, paint: Paint, width: u16) -> Table {
+fn table(section: &Section<'_>, paint: Paint, width: u16) -> Table {
     let mut table = Table::new();
     table.load_preset(presets::UTF8_HORIZONTAL_ONLY);
     for between_rows in [
@@ -51,14 +46,11 @@ fn table(section: &Section<'_>, comparison: &Comparison, paint: Paint, width: u1
     ] {
         table.remove_style(between_rows);
     }
-    if paint == Paint::Plain {
-        table.force_no_tty();
-    } else {
-        table.enforce_styling();
-    }
-    let key = comparison.factors.first().map(|factor| factor.key.clone()).unwrap_or_default();
-    let levels = section.cells.iter().map(|cell| cell.level().to_owned());
-    table.set_header([key].into_iter().chain(levels).chain(["differs".to_owned()]));
+    match paint {
+        Paint::Colors => table.enforce_styling(),
+        Paint::Plain => table.force_no_tty(),
+    };
+    table.set_header(section.columns());
     for row in &section.rows {
         let differs = Cell::new(&row.differs);
         let differs = if row.larger { differs.add_attribute(Attribute::Bold) } else { differs };

@@ -4,10 +4,10 @@ use maud::{Markup, html};
 
 use super::{RunData, anchor, signature};
 use crate::{
-    figures, left_behind,
+    figures,
     page::{figure, paragraphs, prose},
-    terminal::{verdict_sentence, verdict_word},
     timeline::warning,
+    verdict::{left_behind, verdict_sentence, verdict_word},
 };
 use netsplit_judge::{record::ZeroFrom, verdict::deviations};
 use netsplit_model::{
@@ -22,10 +22,10 @@ pub(super) fn header(run: &RunData<'_>) -> Markup {
     html! {
         h1 { (result.scenario) ": " span class=(tone.class()) { (word) } }
         p.asked { (prose(&result.title)) }
-        (figures::in_html(figures::of_run(&result.figures, NUMBERS.map(|number| format!("#{}", anchor(number))))))
+        (figures::in_html(&figures::of_run(&result.figures, NUMBERS.map(|number| format!("#{}", anchor(number))))))
         div class={ "verdict " (tone.class()) } {
             p { strong { (word) } span.told { (verdict_sentence(result)) } }
-            @for line in left_behind::lines(result) { p { strong { (prose(&line)) } } }
+            @for line in left_behind(result) { p { strong { (prose(&line)) } } }
             p.told { (story(run)) }
         }
         @if !warning.is_empty() {

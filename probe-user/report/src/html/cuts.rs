@@ -6,15 +6,13 @@ use super::RunData;
 use crate::{
     page::{figure, table},
     timeline::signed,
+    verdict::edge_tone,
 };
 use netsplit_judge::{
     record::hits,
     verdict::{RuleResult, proof},
 };
-use netsplit_model::{
-    events::{Event, EventKind},
-    proof::EdgeVerdict,
-};
+use netsplit_model::events::{Event, EventKind};
 
 pub(super) fn section(run: &RunData<'_>) -> Markup {
     let at = |at_s: Option<f64>, line: Option<usize>| {
@@ -36,14 +34,9 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
     };
     let edges = html! {
         @for (rule, edge) in proof::rows(run.result) {
-            @let class = match edge.verdict {
-                EdgeVerdict::Confirmed => "good",
-                EdgeVerdict::NoTraffic => "change",
-                EdgeVerdict::Leaked => "bad",
-            };
             tr {
                 th scope="row" { (edge) }
-                td class={ "nowrap " (class) } { (edge.verdict) }
+                td class={ "nowrap " (edge_tone(edge.verdict).class()) } { (edge.verdict) }
                 td { (rule) }
                 td { (edge.why) }
             }

@@ -6,7 +6,10 @@ use maud::{Markup, html};
 
 use crate::page::table;
 use netsplit_judge::verdict::RunResult;
-use netsplit_model::events::{Environment, HostSeen};
+use netsplit_model::{
+    cluster::{LabFacts, Timings},
+    events::{Environment, HostSeen},
+};
 
 pub(super) fn section(result: &RunResult) -> Markup {
     html! {
@@ -29,24 +32,26 @@ pub(crate) fn host_in_words(HostSeen { kernel, clock, through }: &HostSeen) -> S
     format!("Linux {kernel}, clock {sign}{ahead:.3} ms (± {error:.3} ms){way}")
 }
 
+pub(crate) fn timings_in_words(Timings { ttl, loop_wait, retry_timeout }: Timings) -> String {
+    format!("ttl {ttl} s, loop_wait {loop_wait} s, retry_timeout {retry_timeout} s")
+}
+
+pub(crate) fn lab_in_words(lab: &LabFacts) -> String {
+    format!("local connection by {}, {} etcd", lab.local, lab.etcd_members)
+}
+
 /// Returns the environment as a table.
 pub(crate) fn facts(environment: &Environment) -> Markup {
-    let timings = environment.timings;
     let row = |name: &str, value: &str| html! { tr { th scope="row" { (name) } td { (value) } } };
     let rows = html! {
         (row("kernel", &environment.kernel))
         @for (program, version) in &environment.versions { (row(program, version)) }
-        (row("timings", &format!(
-            "ttl {} s, loop_wait {} s, retry_timeout {} s",
-            timings.ttl, timings.loop_wait, timings.retry_timeout
-        )))
+        (row("timings", &timings_in_words(environment.timings)))
         (row("cluster", &format!("{}: {}", environment.cluster, environment.nodes.join(", "))))
         @if !environment.store.is_empty() { (row("store", &environment.store)) }
         @for (host, seen) in &environment.hosts { (row(host, &host_in_words(seen))) }
         @if let Some(lab) = &environment.lab {
-            (row("lab", &format!(
-                "{}: local connection by {}, {} etcd", lab.name, format!("{:?}", lab.local).to_lowercase(), lab.etcd_members
-            )))
+            (row("lab", &format!("{}: {}", lab.name, lab_in_words(lab))))
         }
     };
     table("What it ran on", &["", ""], &rows)

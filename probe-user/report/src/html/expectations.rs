@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use super::{RunData, line_link, picture::pin};
-use crate::{page::table, timeline::signed};
+use crate::{page::table, timeline::signed, verdict::expectation_sign};
 use netsplit_judge::scenario::ExpectationVerdict;
 
 pub(super) fn section(run: &RunData<'_>) -> Markup {
@@ -13,14 +13,15 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
     }
     let rows = html! {
         @for (index, one) in all.iter().enumerate() {
-            @let (symbol, class, word) = match one.verdict {
-                ExpectationVerdict::Pass => ("✓", "good", "met"),
-                ExpectationVerdict::Fail => ("✗", "bad", "not met"),
-                ExpectationVerdict::Error => ("?", "change", "not judged"),
+            @let (symbol, tone) = expectation_sign(one.verdict);
+            @let word = match one.verdict {
+                ExpectationVerdict::Pass => "met",
+                ExpectationVerdict::Fail => "not met",
+                ExpectationVerdict::Error => "not judged",
             };
             tr {
                 th scope="row" { (one.name) }
-                td class={ "nowrap " (class) } { span aria-hidden="true" { (symbol) " " } (word) }
+                td class={ "nowrap " (tone.class()) } { span aria-hidden="true" { (symbol) " " } (word) }
                 td { (one.expected) }
                 td { (one.observed) }
                 td.n { @if let Some(at_s) = one.at_s {

@@ -13,7 +13,7 @@ mod run_data;
 use super::{
     lanes::lanes,
     page::{Section, page},
-    terminal::verdict_word,
+    verdict::verdict_word,
 };
 use netsplit_judge::{
     record::{in_order, zero},
@@ -21,7 +21,7 @@ use netsplit_judge::{
 };
 use netsplit_model::events::Event;
 
-pub(super) use environment::{facts, host_in_words, signature};
+pub(super) use environment::{facts, host_in_words, lab_in_words, signature, timings_in_words};
 pub(super) use numbers::anchor;
 use run_data::{RunData, line_link};
 

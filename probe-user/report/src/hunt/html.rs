@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use maud::{Markup, html as markup};
+use maud::{Markup, html};
 
 use super::{file, map, summary, times, worst};
 use crate::{
@@ -21,16 +21,16 @@ use netsplit_judge::{
 pub(super) fn html(result: &HuntResult, directory: &Path) -> String {
     let mut parts = Vec::new();
     if !result.finds.is_empty() {
-        let finds = markup! { @for one in &result.finds { (find(one, directory)) } };
+        let finds = html! { @for one in &result.finds { (find(one, directory)) } };
         parts.push(Section::new("finds", "Finds, the worst first", finds));
     }
     parts.push(Section::new("map", "Cuts that were tried", tried(result)));
     if let Some(environment) = &result.environment {
         parts.push(Section::new("environment", "What it ran on", facts(environment)));
     }
-    let header = markup! {
+    let header = html! {
         h1 { "A hunt for the cuts that hurt" }
-        (in_html(worst(result)))
+        (in_html(&worst(result)))
         @for line in summary(result) { p { (line) } }
         @if let Some(begun) = result.begun { p.quiet { "Hunt " code { (result.id) } ", begun " (format!("{begun:.0}")) "." } }
     };
@@ -41,10 +41,10 @@ fn find(find: &Find, directory: &Path) -> Markup {
     let events = read_events(&directory.join(&find.directory).join(EVENTS_FILE)).unwrap_or_default();
     let page = link(&find.directory, "report.html");
     let panel = Panel { lanes: lanes(&events), events_in: page.clone(), ..Panel::default() };
-    markup! {
+    html! {
         h3 id=(find.id) { (find.title) }
         p { (find.harm.story) ". " (times(find)) "." }
-        (in_html(of_run(&find.figures, [(); 3].map(|()| page.clone()))))
+        (in_html(&of_run(&find.figures, [(); 3].map(|()| page.clone()))))
         p { a href=(file(find)) { "The scenario that shows it" } ", " a href=(page) { "its worst run" } "." }
         @if !find.variants.is_empty() {
             details {
@@ -62,10 +62,10 @@ fn find(find: &Find, directory: &Path) -> Markup {
 }
 
 fn tried(result: &HuntResult) -> Markup {
-    let rows = markup! {
+    let rows = html! {
         @for [ports, cells @ ..] in map::rows(result) {
             tr { th scope="row" { (ports) } @for cell in &cells { td { (cell) } } }
         }
     };
-    markup! { p { (map::LEGEND) } (table("Cuts that were tried", &map::HEADINGS, &rows)) }
+    html! { p { (map::LEGEND) } (table("Cuts that were tried", &map::HEADINGS, &rows)) }
 }

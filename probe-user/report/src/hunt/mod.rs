@@ -7,13 +7,12 @@ mod tests;
 
 use std::{fs, path::Path};
 
-use owo_colors::Style;
-
 use crate::{
     Paint, ReportError,
     directory::{json, link, write_files},
     figures::{ReportFigure, in_markdown, in_terminal, worst as worst_of},
     table::{plain, ruled},
+    text::trimmed,
 };
 use netsplit_judge::{
     hunt::{Find, HuntResult, read_journal},
@@ -48,48 +47,37 @@ pub fn rebuild(directory: &Path) -> Result<HuntResult, ReportError> {
 
 /// Returns the report for a terminal, at most `width` columns wide.
 pub fn terminal(result: &HuntResult, paint: Paint, width: u16) -> String {
-    let bold = |text: &str| paint.text(text, Style::new().bold());
     let mut lines = summary(result);
     if !result.finds.is_empty() {
         lines.push(String::new());
         lines.extend(in_terminal(&worst(result), paint));
-        lines.extend([String::new(), bold("Finds, the worst first")]);
+        lines.extend([String::new(), paint.bold("Finds, the worst first")]);
         lines.push(ruled(HEADINGS, result.finds.iter().map(cells), width).to_string());
     }
-    lines.extend([String::new(), bold("Cuts that were tried: runs that did harm, of all runs")]);
+    lines.extend([String::new(), paint.bold("Cuts that were tried: runs that did harm, of all runs")]);
     lines.push(ruled(map::HEADINGS, map::rows(result), width).to_string());
-    lines
-        .iter()
-        .flat_map(|text| text.lines().chain(text.is_empty().then_some("")))
-        .fold(String::new(), |text, line| text + line.trim_end() + "\n")
+    trimmed(lines.join("\n").lines())
 }
 
 /// Returns `report.md`, with links to files in the same directory.
 fn markdown(result: &HuntResult) -> String {
-    let mut lines = vec![format!("# A hunt: {}", counted(result.finds.len(), "find")), String::new()];
-    lines.extend([in_markdown(&worst(result)), String::new()]);
+    let finds = counted(result.finds.len(), "find");
+    let mut lines = vec![format!("# A hunt: {finds}\n\n{}\n", in_markdown(&worst(result)))];
     lines.extend(summary(result).iter().map(|line| format!("{}  ", plain(line))));
     for find in &result.finds {
-        lines.extend([String::new(), format!("## {}: {}", find.id, plain(&find.title)), String::new()]);
-        lines.push(format!("{}.", plain(&find.harm.story)));
-        lines.push(format!(
-            "{}. [The scenario]({}), [its worst run]({}).",
-            times(find),
-            file(find),
-            link(&find.directory, "report.md")
-        ));
-        lines.push(String::new());
+        lines.push(format!("\n## {}: {}\n\n{}.", find.id, plain(&find.title), plain(&find.harm.story)));
+        let run = link(&find.directory, "report.md");
+        lines.push(format!("{}. [The scenario]({}), [its worst run]({run}).\n", times(find), file(find)));
         lines
             .extend(rows(&find.figures).iter().map(|row| format!("- {}: {}", row.name, plain(&row.value()))));
         if !find.variants.is_empty() {
-            lines.extend([String::new(), "Other recipes with the same result:".to_owned(), String::new()]);
+            lines.push("\nOther recipes with the same result:\n".to_owned());
         }
         for variant in &find.variants {
             lines.push(format!("- [{}]({})", plain(&variant.title), link(&variant.directory, "report.md")));
         }
     }
-    lines.extend([String::new(), "## Cuts that were tried".to_owned(), String::new()]);
-    lines.extend([map::LEGEND.to_owned(), String::new()]);
+    lines.push(format!("\n## Cuts that were tried\n\n{}\n", map::LEGEND));
     lines.push(format!("| {} |\n|{}", map::HEADINGS.join(" | "), "---|".repeat(map::HEADINGS.len())));
     lines.extend(map::rows(result).iter().map(|row| format!("| {} |", row.join(" | "))));
     lines.join("\n") + "\n"

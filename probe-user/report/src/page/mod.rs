@@ -5,7 +5,6 @@
 //! |---|---|
 //! | [`page`], [`Section`] | the document: title, header, contents, sections, style and script |
 //! | [`chart`], [`Chart`], [`Panel`] | the picture of the lanes of one run, or of several runs aligned at their zero |
-//! | [`tiles`] | the most important numbers, large at the top |
 //! | [`table`] | a table that scrolls by itself on a narrow screen |
 //! | [`prose`], [`paragraphs`] | texts by authors of scenarios, with their code and links |
 //! | [`figure`] | a number with a link to the event behind it |
@@ -17,4 +16,5 @@ mod shell;
 mod tests;
 
 pub(crate) use chart::{Chart, Panel, Pin, chart, shortened};
-pub(crate) use shell::{Section, Tile, figure, page, paragraphs, prose, table, tiles};
+pub(crate) use plot::round_step;
+pub(crate) use shell::{Section, figure, page, paragraphs, prose, table};

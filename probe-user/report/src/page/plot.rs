@@ -82,6 +82,12 @@ fn writes(bins: &[Bin], axis: Axis, room: Room) -> Markup {
     }
 }
 
+/// Rounds a step up to 1, 2 or 5 times a power of ten.
+pub(crate) fn round_step(least: f64) -> f64 {
+    let power = 10_f64.powf(least.log10().floor());
+    [1.0, 2.0, 5.0, 10.0].map(|factor| factor * power).into_iter().find(|step| *step >= least).unwrap_or(least)
+}
+
 /// The smallest distance between two ticks, in pixels.
 const ROOM: f64 = 84.0;
 
@@ -100,15 +106,9 @@ impl Axis {
         self.left + share.clamp(0.0, 1.0) * (self.right - self.left)
     }
 
-    /// Returns the seconds between two ticks: 1, 2 or 5 times a power of ten.
-    pub(super) fn step_s(self) -> f64 {
-        let least = (self.to_s - self.from_s) * ROOM / (self.right - self.left);
-        let power = 10_f64.powf(least.log10().floor());
-        [1.0, 2.0, 5.0, 10.0]
-            .map(|factor| factor * power)
-            .into_iter()
-            .find(|step| *step >= least)
-            .unwrap_or(least)
+    /// Returns the seconds between two ticks.
+    fn step_s(self) -> f64 {
+        round_step((self.to_s - self.from_s) * ROOM / (self.right - self.left))
     }
 
     pub(super) fn ticks(self) -> Vec<f64> {

@@ -10,16 +10,16 @@ const SCRIPT: &str = include_str!("script.js");
 /// A part of a page with a heading of its own.
 pub(crate) struct Section {
     /// Its anchor for links; unique in its page.
-    pub(crate) id: &'static str,
+    id: &'static str,
     /// Its heading, and its line in the contents.
-    pub(crate) title: String,
+    title: &'static str,
     /// Its content. Headings in it begin with `h3`.
-    pub(crate) body: Markup,
+    body: Markup,
 }
 
 impl Section {
-    pub(crate) fn new(id: &'static str, title: &str, body: Markup) -> Self {
-        Self { id, title: title.to_owned(), body }
+    pub(crate) fn new(id: &'static str, title: &'static str, body: Markup) -> Self {
+        Self { id, title, body }
     }
 }
 
@@ -62,30 +62,7 @@ pub(crate) fn page(title: &str, header: &Markup, sections: &[Section]) -> String
     .into_string()
 }
 
-/// A large number at the top of a page.
-pub(crate) struct Tile {
-    pub(crate) name: String,
-    pub(crate) value: String,
-    /// The link to its details.
-    pub(crate) link: String,
-    /// What it rests on.
-    pub(crate) note: String,
-    pub(crate) class: &'static str,
-}
 
-pub(crate) fn tiles(tiles: &[Tile]) -> Markup {
-    html! {
-        dl.tiles {
-            @for Tile { name, value, link, note, class } in tiles {
-                div class=(class) {
-                    dt { (name) }
-                    dd.value { a href=(link) { (value) } }
-                    dd.note { (note) }
-                }
-            }
-        }
-    }
-}
 
 /// Returns a table with a row of column headings, which may be empty. A heading that begins with `>` is aligned to the right, as
 /// numbers are.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use prometheus_client::registry::Unit;
 
+use super::table;
 use crate::{exposition as of_run, prometheus::Exposition};
 use netsplit_judge::{suite::SuiteResult, verdict::RunResult};
 
@@ -33,8 +34,7 @@ pub fn exposition(result: &SuiteResult, runs: &BTreeMap<String, RunResult>) -> E
         [("waiting", result.time.waiting_s), ("labs", result.time.labs_s), ("netsplit", result.time.own_s)];
     let time = time.map(|(word, seconds)| (and("spent_on", word), seconds));
     out.gauge("suite_time", Some(Unit::Seconds), "Where the time went.", time);
-    let records = result.scenarios.iter().flat_map(|one| one.runs.iter().map(move |run| (one, run)));
-    let runs = records.filter_map(|(one, record)| {
+    let runs = table::runs(result).filter_map(|(one, record)| {
         let directory = record.directory.as_ref()?;
         let mut labels = and("scenario", &one.id);
         labels.extend([("run", directory.clone()), ("repetition", record.repetition.to_string())]);

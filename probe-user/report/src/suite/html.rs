@@ -1,10 +1,10 @@
 //! `report.html` of a suite: one self-contained page. The pages of the runs are in subdirectories.
 
-use maud::{Markup, html as markup, html};
+use maud::{Markup, html};
 
-use super::{
-    table::{HEADER, cells, healings, notes, reasons, sections, summary, worst},
-    terminal::tone,
+use super::table::{
+    HEADER, cells, decided_by, failures, healings, notes, reasons, repetition, runs, sections, summary, tone,
+    unmet, worst,
 };
 use crate::{
     directory::link as address,
@@ -14,21 +14,19 @@ use crate::{
 };
 use netsplit_judge::{
     record::Metrics,
-    scenario::ExpectationVerdict,
     suite::{ScenarioRecord, SuiteResult, SuiteVerdict},
 };
 
 /// Returns the report as a self-contained page, with links to files in the same directory.
 pub(super) fn html(result: &SuiteResult) -> String {
-    let failed = result.scenarios.iter().any(|one| one.verdict != SuiteVerdict::Pass && !one.runs.is_empty());
     let healings = healings(result);
     let mut parts = vec![Section::new("table", "The table", tables(result))];
-    if failed {
+    if !failures(result).is_empty() {
         parts.push(Section::new("failed", "What did not pass", not_passed(result)));
     }
-    parts.push(Section::new("runs", "Runs", runs(result)));
+    parts.push(Section::new("runs", "Runs", all_runs(result)));
     if !healings.is_empty() {
-        let lines = markup! { ul { @for line in &healings { li { (line) } } } };
+        let lines = html! { ul { @for line in &healings { li { (line) } } } };
         parts.push(Section::new("healing", "The cluster between scenarios", lines));
     }
     if !result.labs.is_empty() {
@@ -41,10 +39,10 @@ pub(super) fn html(result: &SuiteResult) -> String {
 }
 
 fn header(result: &SuiteResult) -> Markup {
-    markup! {
+    html! {
         h1 { (result.title) ": " span class=(class(result.verdict)) { (result.verdict) } }
         @if let Some(source) = &result.source { p.asked { "Source: " (prose(source)) } }
-        (in_html(worst(result)))
+        (in_html(&worst(result)))
         @for reason in reasons(result) { p.change { (prose(&reason)) } }
         div class={ "verdict " (class(result.verdict)) } {
             @for (index, line) in summary(result).iter().enumerate() {
@@ -58,52 +56,45 @@ fn header(result: &SuiteResult) -> Markup {
 }
 
 fn tables(result: &SuiteResult) -> Markup {
-    markup! {
-        @for section in sections(result) {
-            @if let Some(title) = section.title { h3 { (title) } }
-            (table(section.title.unwrap_or("Scenarios"), &HEADER, &markup! {
-                @for one in &section.scenarios { (row(one)) }
-            }))
-            @for note in &notes(&section) { p.change { (prose(note)) } }
+    html! {
+        @for (title, scenarios) in sections(result) {
+            @if let Some(title) = title { h3 { (title) } }
+            (table(title.unwrap_or("Scenarios"), &HEADER, &html! { @for one in scenarios { (row(one)) } }))
+            @for note in &notes(scenarios) { p.change { (prose(note)) } }
         }
     }
 }
 
 fn row(one: &ScenarioRecord) -> Markup {
     let [id, test, commands, claim, measured, figures @ .., verdict] = cells(one);
-    let decided = one.runs.iter().find(|run| run.verdict == one.verdict);
-    let directory = decided.and_then(|run| run.directory.as_deref());
-    markup! {
+    html! {
         tr {
             th scope="row" { (broken(&id)) }
             @for lines in [test, commands, claim, measured] { td { (broken(&lines)) } }
             @for lines in &figures { td.nowrap { (broken(lines)) } }
-            td class={ "nowrap " (class(one.verdict)) } { (link(directory, &verdict.join(", "))) }
+            td class={ "nowrap " (class(one.verdict)) } { (link(decided_by(one), &verdict.join(", "))) }
         }
     }
 }
 
 fn not_passed(result: &SuiteResult) -> Markup {
-    let failed = || result.scenarios.iter().filter(|one| one.verdict != SuiteVerdict::Pass);
-    markup! {
-        @for one in failed() { @for run in one.runs.iter().filter(|run| run.verdict != SuiteVerdict::Pass) {
+    html! {
+        @for (one, run) in failures(result) {
             p {
                 span class=(class(run.verdict)) { (run.verdict) } " " strong { (link(run.directory.as_deref(), &one.id)) }
-                @if result.repeat > 1 { " (run " (run.repetition) ")" }
-                ": " (run.reason.as_deref().unwrap_or_default())
+                (repetition(result, run)) ": " (run.reason.as_deref().unwrap_or_default())
             }
-            ul { @for judged in run.expectations.iter().filter(|judged| judged.verdict != ExpectationVerdict::Pass) {
-                li { "expected " (judged.expected) "; observed: " span.bad { (judged.observed) } }
-            } }
-        } }
+            ul { @for judged in unmet(run) { li { "expected " (judged.expected) "; observed: " span.bad { (judged.observed) } } } }
+        }
     }
 }
 
-fn runs(result: &SuiteResult) -> Markup {
-    let all = result.scenarios.iter().flat_map(|one| &one.runs);
-    let scale_s = scale_s(all.filter_map(|run| run.metrics.as_ref()));
-    let rows = markup! {
-        @for one in &result.scenarios { @for run in &one.runs {
+fn all_runs(result: &SuiteResult) -> Markup {
+    // All pictures have the length of the longest phase.
+    let phases = runs(result).filter_map(|(_, run)| run.metrics.as_ref()).flat_map(phases);
+    let scale_s = phases.map(|phase| phase.to_s).fold(1.0, f64::max);
+    let rows = html! {
+        @for (one, run) in runs(result) {
             tr {
                 th scope="row" { (link(run.directory.as_deref(), run.directory.as_deref().unwrap_or(&one.id))) }
                 td class={ "nowrap " (class(run.verdict)) } { (run.verdict) }
@@ -112,9 +103,9 @@ fn runs(result: &SuiteResult) -> Markup {
                 td.n { (format!("{:.1}", run.waiting_s)) }
                 td.n { @if let Some(healing) = &run.healing { (format!("{:.1}", healing.seconds)) } }
             }
-        } }
+        }
     };
-    markup! {
+    html! {
         p.quiet {
             "The pictures begin at each run's first packet hit, or action, and are " (format!("{scale_s:.0}")) " s wide: "
             "the upper strip is when clients could not write, the middle one when no node led, the lower one when two nodes were writable."
@@ -124,7 +115,7 @@ fn runs(result: &SuiteResult) -> Markup {
 }
 
 fn labs(result: &SuiteResult) -> Markup {
-    let rows = markup! {
+    let rows = html! {
         @for lab in &result.labs {
             tr {
                 th scope="row" { (lab.lab) }
@@ -138,7 +129,7 @@ fn labs(result: &SuiteResult) -> Markup {
 }
 
 fn environments(result: &SuiteResult) -> Markup {
-    markup! {
+    html! {
         @for environment in &result.environments {
             h3 { (environment.lab.as_ref().map_or(&environment.cluster, |lab| &lab.name)) }
             (facts(environment))
@@ -147,11 +138,11 @@ fn environments(result: &SuiteResult) -> Markup {
 }
 
 fn broken(lines: &[String]) -> Markup {
-    markup! { @for (index, line) in lines.iter().enumerate() { @if index > 0 { br; } (prose(line)) } }
+    html! { @for (index, line) in lines.iter().enumerate() { @if index > 0 { br; } (prose(line)) } }
 }
 
 fn link(directory: Option<&str>, text: &str) -> Markup {
-    markup! {
+    html! {
         @if let Some(directory) = directory { a href=(address(directory, "report.html")) { (text) } }
         @else { (text) }
     }
@@ -162,12 +153,6 @@ fn class(verdict: SuiteVerdict) -> &'static str {
 }
 
 const WIDTH: f64 = 240.0;
-
-/// Returns the common length of all pictures of a suite, in seconds: that of the longest phase.
-fn scale_s<'m>(all: impl Iterator<Item = &'m Metrics>) -> f64 {
-    let ends = all.flat_map(|metrics| phases(metrics).into_iter().map(|phase| phase.to_s));
-    ends.fold(1.0, f64::max)
-}
 
 /// A phase of a run. Each kind of phase has its own strip.
 struct Phase {
@@ -199,7 +184,7 @@ fn phases(metrics: &Metrics) -> Vec<Phase> {
 }
 
 /// Draws the phases; the whole width stands for `scale_s`. The text beside the picture says the same.
-pub(super) fn small(metrics: &Metrics, scale_s: f64) -> Markup {
+fn small(metrics: &Metrics, scale_s: f64) -> Markup {
     let phases = phases(metrics);
     let x = |at_s: f64| at_s / scale_s * WIDTH;
     let words: Vec<String> =

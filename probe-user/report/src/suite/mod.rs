@@ -14,4 +14,5 @@ mod tests;
 
 pub use directory::{rebuild, write};
 pub use exposition::exposition;
+pub use table::tone;
 pub use terminal::terminal;

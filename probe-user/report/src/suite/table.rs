@@ -1,19 +1,51 @@
 //! The table of the written procedure: its rows, and the text of their cells.
 
-use crate::figures;
+use crate::{Tone, figures, text::grouped};
 use netsplit_judge::{
-    scenario::ExpectationVerdict,
-    suite::{Healing, ScenarioRecord, SuiteResult, SuiteVerdict},
+    scenario::{ExpectationVerdict, Judgement},
+    suite::{Healing, RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
     verdict::figures::{compare, rows},
 };
 
 pub(super) const HEADER: [&str; 9] =
     ["ID", "Test scenario", "Commands", "Observations", "Measured", "RTO", "RPO", "Split brain", "Verdict"];
 
+pub fn tone(verdict: SuiteVerdict) -> Tone {
+    match verdict {
+        SuiteVerdict::Pass => Tone::Good,
+        SuiteVerdict::NotAcceptable | SuiteVerdict::Fail | SuiteVerdict::Error => Tone::Bad,
+        SuiteVerdict::Unknown | SuiteVerdict::Invalid | SuiteVerdict::Interrupted => Tone::Change,
+        SuiteVerdict::NotRun => Tone::Step,
+    }
+}
+
+/// Returns every run with its scenario.
+pub(super) fn runs(result: &SuiteResult) -> impl DoubleEndedIterator<Item = (&ScenarioRecord, &RunRecord)> + Clone {
+    result.scenarios.iter().flat_map(|one| one.runs.iter().map(move |run| (one, run)))
+}
+
+/// Returns the runs that did not pass, of the scenarios that did not.
+pub(super) fn failures(result: &SuiteResult) -> Vec<(&ScenarioRecord, &RunRecord)> {
+    runs(result).filter(|(one, run)| one.verdict != SuiteVerdict::Pass && run.verdict != SuiteVerdict::Pass).collect()
+}
+
+pub(super) fn unmet(run: &RunRecord) -> impl Iterator<Item = &Judgement> {
+    run.expectations.iter().filter(|judged| judged.verdict != ExpectationVerdict::Pass)
+}
+
+/// Returns what follows a scenario's name if the suite repeats it, such as ` (run 2)`.
+pub(super) fn repetition(result: &SuiteResult, run: &RunRecord) -> String {
+    if result.repeat > 1 { format!(" (run {})", run.repetition) } else { String::new() }
+}
+
+/// Returns the directory of the run that decided the scenario's verdict.
+pub(super) fn decided_by(one: &ScenarioRecord) -> Option<&str> {
+    one.runs.iter().find(|run| run.verdict == one.verdict)?.directory.as_deref()
+}
+
 /// Returns the worst figures of all runs.
 pub(super) fn worst(result: &SuiteResult) -> Vec<figures::ReportFigure> {
-    let runs = result.scenarios.iter().flat_map(|one| one.runs.iter().map(move |run| (one, run)));
-    let known = runs
+    let known = runs(result)
         .filter_map(|(one, run)| Some((one.id.as_str(), run.directory.as_deref(), run.figures.as_ref()?)));
     figures::worst(&known)
 }
@@ -27,18 +59,10 @@ fn of_scenario(one: &ScenarioRecord) -> [Vec<String>; 3] {
     })
 }
 
-pub(super) struct Section<'r> {
-    pub(super) title: Option<&'r str>,
-    pub(super) scenarios: Vec<&'r ScenarioRecord>,
-}
-
-/// Groups the scenarios by their headings, in order.
-pub(super) fn sections(result: &SuiteResult) -> Vec<Section<'_>> {
-    let same = |one: &ScenarioRecord, other: &ScenarioRecord| one.section == other.section;
-    let parts = result.scenarios.chunk_by(same);
-    parts
-        .map(|part| Section { title: part[0].section.as_deref(), scenarios: part.iter().collect() })
-        .collect()
+/// Returns each heading with its scenarios, in order.
+pub(super) fn sections(result: &SuiteResult) -> impl Iterator<Item = (Option<&str>, &[ScenarioRecord])> {
+    let parts = result.scenarios.chunk_by(|one, other| one.section == other.section);
+    parts.map(|part| (part[0].section.as_deref(), part))
 }
 
 /// Returns a row's cells, each with its lines; the last cell is the verdict.
@@ -81,25 +105,17 @@ fn needs_reason(one: &ScenarioRecord) -> bool {
 
 /// Returns why lost writes or two writable nodes are acceptable: a sentence for each reason, with its scenarios.
 pub(super) fn reasons(result: &SuiteResult) -> Vec<String> {
-    let mut reasons: Vec<(&str, Vec<&str>)> = Vec::new();
-    for one in &result.scenarios {
-        let Some(because) = &one.because else { continue };
-        match reasons.iter_mut().find(|(known, _)| known == because) {
-            Some((_, scenarios)) => scenarios.push(&one.id),
-            None => reasons.push((because, vec![&one.id])),
-        }
-    }
+    let reasons = result.scenarios.iter().filter_map(|one| Some((one.because.as_deref()?, one.id.as_str())));
     let sentence = |(because, scenarios): (&str, Vec<&str>)| {
         format!("What happened in {} is acceptable, because: {because}", scenarios.join(", "))
     };
-    reasons.into_iter().map(sentence).collect()
+    grouped(reasons).into_iter().map(sentence).collect()
 }
 
 /// Returns the sentences below a section: the deviations, each with the name of its row.
-pub(super) fn notes(section: &Section<'_>) -> Vec<String> {
+pub(super) fn notes(scenarios: &[ScenarioRecord]) -> Vec<String> {
     let name = |one: &ScenarioRecord| one.row.as_ref().map_or_else(|| one.id.clone(), |row| row.id.clone());
-    let each = section
-        .scenarios
+    let each = scenarios
         .iter()
         .flat_map(|one| one.deviations.iter().map(move |sentence| format!("{}: {sentence}", name(one))));
     each.collect()
@@ -107,28 +123,16 @@ pub(super) fn notes(section: &Section<'_>) -> Vec<String> {
 
 /// Returns a line for each run after which the cluster needed repair or did not recover.
 pub(super) fn healings(result: &SuiteResult) -> Vec<String> {
-    let mut lines = Vec::new();
-    let mut tell = |before: &str, healing: &Healing| match &healing.lost {
-        Some(lost) => lines.push(format!("{before}: THE CLUSTER DID NOT COME BACK: {lost}")),
-        None if healing.repaired.is_empty() => {}
-        None => lines.push(format!(
-            "{before}: healthy after {:.1} s: {}",
-            healing.seconds,
-            healing.repaired.join(", ")
-        )),
+    let line = |(when, healing): (String, &Healing)| match &healing.lost {
+        Some(lost) => Some(format!("{when}: THE CLUSTER DID NOT COME BACK: {lost}")),
+        None if healing.repaired.is_empty() => None,
+        None => Some(format!("{when}: healthy after {:.1} s: {}", healing.seconds, healing.repaired.join(", "))),
     };
-    if let Some(healing) = &result.healing {
-        tell("before the first", healing);
-    }
-    for one in &result.scenarios {
-        for run in &one.runs {
-            let times = if result.repeat > 1 { format!(" (run {})", run.repetition) } else { String::new() };
-            if let Some(healing) = &run.healing {
-                tell(&format!("after {}{times}", one.id), healing);
-            }
-        }
-    }
-    lines
+    let first = result.healing.iter().map(|healing| ("before the first".to_owned(), healing));
+    let later = runs(result).filter_map(|(one, run)| {
+        Some((format!("after {}{}", one.id, repetition(result, run)), run.healing.as_ref()?))
+    });
+    first.chain(later).filter_map(line).collect()
 }
 
 /// Summarises the suite: how many rows passed, how long it took, and how the time was spent.
@@ -167,7 +171,7 @@ pub(super) fn summary(result: &SuiteResult) -> Vec<String> {
         time.own_s,
         time.own_percent
     ));
-    let healing = result.scenarios.iter().flat_map(|one| &one.runs).filter_map(|run| run.healing.as_ref());
+    let healing = runs(result).filter_map(|(_, run)| run.healing.as_ref());
     let healing: f64 = healing.chain(result.healing.as_ref()).map(|healing| healing.seconds).sum();
     if healing > 0.0 {
         lines.push(format!(

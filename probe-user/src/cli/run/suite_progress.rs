@@ -14,7 +14,7 @@ use netsplit_judge::{
     verdict::figures::in_a_line,
 };
 use netsplit_model::cluster::Healed;
-use netsplit_report::{Paint, Tone, line};
+use netsplit_report::{Paint, Tone, line, suite::tone};
 
 /// A line for each finished scenario. On a terminal, a bar below them shows the current step.
 pub(super) struct SuiteProgress {
@@ -162,12 +162,7 @@ fn over(
     left: Duration,
     paint: Paint,
 ) -> String {
-    let tone = match verdict {
-        SuiteVerdict::Pass => Tone::Good,
-        SuiteVerdict::NotAcceptable | SuiteVerdict::Fail | SuiteVerdict::Error => Tone::Bad,
-        _ => Tone::Change,
-    };
-    let word = paint.tone(&verdict.to_string(), tone);
+    let word = paint.tone(&verdict.to_string(), tone(verdict));
     let healed = healed.filter(|healed| !healed.repaired.is_empty() || healed.took >= Duration::from_secs(1));
     let healed = healed.map(|healed| format!(", {}", healed_in_words(healed))).unwrap_or_default();
     let left = if left.is_zero() { String::new() } else { format!(" (still {})", about(left)) };

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
 
-use super::super::table::{Section, heading};
+use super::super::table::Section;
 use crate::{
     directory::link,
     lanes::{CLIENTS, CLUSTER, CUT_OF, DONE, Lane, Lanes, Plot},
@@ -19,7 +19,7 @@ pub(in crate::compare) type Pictures = BTreeMap<String, Lanes>;
 pub(super) fn section(tables: &[Section<'_>], pictures: &Pictures) -> Markup {
     html! {
         @for (index, one) in tables.iter().enumerate() {
-            @let words = heading(&one.given);
+            @let words = &one.heading;
             @if !words.is_empty() { h3 { (words) } }
             @let panels = panels(one, pictures);
             @let label = if words.is_empty() { "The runs by time".to_owned() } else { format!("The runs by time, with {words}") };

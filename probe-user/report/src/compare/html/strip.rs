@@ -2,9 +2,13 @@
 
 use maud::{Markup, html};
 
-use super::super::table::{Section, heading, number};
-use crate::{directory::link, html::anchor, page::shortened};
-use netsplit_judge::compare::{Combination, Comparison, Measure, Named, Reading, Unit};
+use super::super::table::{Section, number, readings};
+use crate::{
+    directory::link,
+    html::anchor,
+    page::{round_step, shortened},
+};
+use netsplit_judge::compare::{Combination, Measure, Named, Reading, Unit};
 
 const WIDTH: f64 = 420.0;
 const LEFT: f64 = 96.0;
@@ -14,28 +18,29 @@ const NEVER: f64 = 396.0;
 const TOP: f64 = 6.0;
 const STRIP: f64 = 24.0;
 
-pub(super) fn section(comparison: &Comparison, tables: &[Section<'_>]) -> Markup {
+pub(super) fn section(tables: &[Section<'_>]) -> Markup {
     html! {
         p { "Each dot is a run, and links to this number in its report. The tall line is the median. Under " i { "never" }
             " are the runs in which it did not happen." }
         @for one in tables {
-            @let words = heading(&one.given);
-            @if !words.is_empty() { h3 { (words) } }
+            @if !one.heading.is_empty() { h3 { (one.heading) } }
             div.strips {
-                @for row in &one.rows { (figure(comparison, one, row.measure)) }
+                @for row in &one.rows { (figure(one, row.measure)) }
             }
         }
     }
 }
 
-fn figure(comparison: &Comparison, section: &Section<'_>, measure: &Named) -> Markup {
-    let most = section.cells.iter().flat_map(|cell| numbers(cell, measure)).fold(0.0, f64::max);
+fn figure(section: &Section<'_>, measure: &Named) -> Markup {
+    let readings = || section.cells.iter().flat_map(|cell| readings(cell, &measure.name));
+    let numbers =
+        readings().filter_map(|one| if let Reading::Number(number) = one { Some(*number) } else { None });
+    let most = numbers.fold(0.0, f64::max);
     let scale = Scale::up_to(most, measure.unit);
     #[expect(clippy::cast_precision_loss, reason = "a handful of levels")]
     let bottom = TOP + STRIP * section.cells.len() as f64;
-    let never = section.cells.iter().any(|cell| nevers(cell, measure) > 0);
-    let factor = comparison.factors.first().map(|factor| factor.key.as_str()).unwrap_or_default();
-    let label = format!("{} by {factor}", measure.title);
+    let never = readings().any(|reading| matches!(reading, Reading::Never(_)));
+    let label = format!("{} by {}", measure.title, section.factor);
     html! {
         figure.strip {
             figcaption { (measure.title) }
@@ -95,22 +100,6 @@ fn spot(repetition: u32) -> f64 {
     f64::from(repetition % 5) * 2.5 - 5.0
 }
 
-fn numbers<'c>(cell: &'c Combination, measure: &'c Named) -> impl Iterator<Item = f64> + 'c {
-    readings(cell, measure).filter_map(|reading| match reading {
-        Reading::Number(number) => Some(*number),
-        _ => None,
-    })
-}
-
-fn nevers(cell: &Combination, measure: &Named) -> usize {
-    readings(cell, measure).filter(|reading| matches!(reading, Reading::Never(_))).count()
-}
-
-fn readings<'c>(cell: &'c Combination, measure: &'c Named) -> impl Iterator<Item = &'c Reading> {
-    let runs = cell.runs.iter().filter(|run| run.counts);
-    runs.filter_map(|run| run.readings.get(&measure.name))
-}
-
 /// A scale from zero to the largest number, in round steps.
 struct Scale {
     most: f64,
@@ -121,10 +110,7 @@ impl Scale {
     /// Makes at most four steps of 1, 2 or 5 times a power of ten. The steps of a count are whole numbers.
     fn up_to(most: f64, unit: Unit) -> Self {
         let least = if unit == Unit::Count { 1.0 } else { 0.0 };
-        let rough = (most.max(1.0) / 4.0).max(least);
-        let power = 10_f64.powf(rough.log10().floor());
-        let step = [1.0, 2.0, 5.0, 10.0].map(|times| times * power).into_iter().find(|step| *step >= rough);
-        let step = step.unwrap_or(rough);
+        let step = round_step((most.max(1.0) / 4.0).max(least));
         Self { most: (most.max(1.0) / step).ceil() * step, step }
     }
 

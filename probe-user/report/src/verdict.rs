@@ -1,0 +1,66 @@
+//! The words and colours for the verdicts of a run, of its expectations and of its edges.
+
+use crate::Tone;
+use netsplit_judge::{
+    scenario::ExpectationVerdict,
+    verdict::{NOT_AS_EXPECTED, RunResult, RunVerdict, figures::accepted_because},
+};
+use netsplit_model::proof::EdgeVerdict;
+
+pub(super) fn verdict_word(verdict: RunVerdict) -> (&'static str, Tone) {
+    match verdict {
+        RunVerdict::Pass => ("PASS", Tone::Good),
+        RunVerdict::Unknown => ("UNKNOWN", Tone::Change),
+        RunVerdict::NotAcceptable => ("NOT ACCEPTABLE", Tone::Bad),
+        RunVerdict::Fail => ("FAIL", Tone::Bad),
+        RunVerdict::Invalid => ("INVALID", Tone::Change),
+        RunVerdict::Error => ("ERROR", Tone::Bad),
+    }
+}
+
+/// Explains the verdict for this run.
+pub(super) fn verdict_sentence(result: &RunResult) -> String {
+    let all = result.expectations.len();
+    let failed = result.expectations.iter().filter(|one| one.verdict != ExpectationVerdict::Pass).count();
+    let reason = result.reason.as_deref().unwrap_or("no reason was recorded");
+    let expected = match all {
+        0 => "Nothing was expected of the cluster".to_owned(),
+        1 => "The cluster did what was expected of it".to_owned(),
+        all => format!("The cluster did all {all} things that were expected of it"),
+    };
+    match result.verdict {
+        RunVerdict::Pass => match accepted_because(result) {
+            Some(because) => format!("{expected}. What happened is acceptable, because: {because}"),
+            None => format!("{expected}, and what happened is acceptable."),
+        },
+        RunVerdict::Unknown => format!("{expected}. Whether it is acceptable is unknown: {reason}."),
+        RunVerdict::NotAcceptable => format!("{expected}, but that is not acceptable: {reason}."),
+        RunVerdict::Fail => {
+            let names = reason.trim_start_matches(NOT_AS_EXPECTED);
+            format!("{failed} of {all} expectations were not met: {names}.")
+        }
+        RunVerdict::Invalid => format!("The run shows nothing about the cluster: {reason}."),
+        RunVerdict::Error => format!("The run could not be made or judged: {reason}."),
+    }
+}
+
+/// Returns a line for each change that the run could not undo, with the command that undoes it.
+pub(super) fn left_behind(result: &RunResult) -> impl Iterator<Item = String> {
+    result.left_behind.iter().map(|left| format!("Left behind: {left}"))
+}
+
+pub(super) fn expectation_sign(verdict: ExpectationVerdict) -> (&'static str, Tone) {
+    match verdict {
+        ExpectationVerdict::Pass => ("✓", Tone::Good),
+        ExpectationVerdict::Fail => ("✗", Tone::Bad),
+        ExpectationVerdict::Error => ("?", Tone::Change),
+    }
+}
+
+pub(super) fn edge_tone(verdict: EdgeVerdict) -> Tone {
+    match verdict {
+        EdgeVerdict::Confirmed => Tone::Good,
+        EdgeVerdict::NoTraffic => Tone::Change,
+        EdgeVerdict::Leaked => Tone::Bad,
+    }
+}

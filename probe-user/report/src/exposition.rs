@@ -10,7 +10,7 @@ use netsplit_judge::{
     scenario::{ExpectationVerdict, Judgement},
     verdict::{RuleResult, RunResult, RunVerdict},
 };
-use netsplit_model::proof::EdgeVerdict;
+use netsplit_model::proof::{Edge, EdgeVerdict};
 
 /// Returns the numbers of one run.
 pub fn exposition(result: &RunResult) -> Exposition {
@@ -64,7 +64,7 @@ fn about(out: &mut Exposition, runs: &Runs<'_>) {
                 ("error", RunVerdict::Error),
             ]
             .map(|(word, verdict)| {
-                (with(labels, [("verdict", word.to_owned())]), one_if(run.verdict == verdict))
+                (with(labels, [("verdict", word.to_owned())]), f64::from(run.verdict == verdict))
             })
         }),
     );
@@ -81,7 +81,7 @@ fn about(out: &mut Exposition, runs: &Runs<'_>) {
         runs.iter().flat_map(|(labels, run)| {
             let names = set_apart(run.expectations.iter().map(|one| one.name.as_str()));
             let met = |(one, name): (&Judgement, String)| {
-                (with(labels, [("expectation", name)]), one_if(one.verdict == ExpectationVerdict::Pass))
+                (with(labels, [("expectation", name)]), f64::from(one.verdict == ExpectationVerdict::Pass))
             };
             run.expectations.iter().zip(names).map(met).collect::<Vec<_>>()
         }),
@@ -204,24 +204,24 @@ fn cuts(out: &mut Exposition, runs: &Runs<'_>) {
         "run_edges",
         None,
         "Edges of the run's cuts, by the result of their probes.",
-        runs.iter().flat_map(|(labels, run)| {
-            EdgeVerdict::ALL.map(|verdict| {
-                let edges = run.cuts.iter().flat_map(|cut| &cut.edges);
-                let found = edges.filter(|edge| edge.verdict == verdict).count();
-                (with(labels, [("verdict", verdict.to_string().to_lowercase())]), count(found))
-            })
-        }),
+        runs.iter().flat_map(|(labels, run)| by_verdict(labels, &run.cuts.iter().flat_map(|cut| &cut.edges))),
     );
 }
 
+/// Counts the edges with each verdict.
+pub(super) fn by_verdict<'e>(labels: &Labels, edges: &(impl Iterator<Item = &'e Edge> + Clone)) -> Vec<(Labels, f64)> {
+    let sample = |verdict: EdgeVerdict| {
+        let found = edges.clone().filter(|edge| edge.verdict == verdict).count();
+        (with(labels, [("verdict", verdict.to_string().to_lowercase())]), count(found))
+    };
+    EdgeVerdict::ALL.map(sample).into()
+}
+
 /// Returns the labels with `more` added.
-fn with<const N: usize>(labels: &Labels, more: [(&'static str, String); N]) -> Labels {
+pub(super) fn with<const N: usize>(labels: &Labels, more: [(&'static str, String); N]) -> Labels {
     labels.iter().cloned().chain(more).collect()
 }
 
-fn one_if(so: bool) -> f64 {
-    if so { 1.0 } else { 0.0 }
-}
 
 #[expect(clippy::cast_precision_loss, reason = "far fewer than 2^52")]
 pub(super) fn count(number: usize) -> f64 {

@@ -37,14 +37,14 @@ struct Family {
     name: &'static str,
     help: &'static str,
     unit: Option<Unit>,
-    samples: Samples,
+    samples: Vec<(Labels, Value)>,
 }
 
 #[derive(Debug)]
-enum Samples {
-    Gauge(Vec<(Labels, f64)>),
-    Counter(Vec<(Labels, u64)>),
-    Info(Vec<Labels>),
+enum Value {
+    Gauge(f64),
+    Counter(u64),
+    Info,
 }
 
 impl Exposition {
@@ -56,7 +56,8 @@ impl Exposition {
         help: &'static str,
         samples: impl IntoIterator<Item = (Labels, f64)>,
     ) {
-        self.add(name, unit, help, Samples::Gauge(samples.into_iter().collect()));
+        let samples = samples.into_iter().map(|(labels, value)| (labels, Value::Gauge(value))).collect();
+        self.families.push(Family { name, help, unit, samples });
     }
 
     /// Adds a number that only rises. `name` is without prefix, unit and `_total`.
@@ -67,7 +68,8 @@ impl Exposition {
         help: &'static str,
         samples: impl IntoIterator<Item = (Labels, u64)>,
     ) {
-        self.add(name, unit, help, Samples::Counter(samples.into_iter().collect()));
+        let samples = samples.into_iter().map(|(labels, value)| (labels, Value::Counter(value))).collect();
+        self.families.push(Family { name, help, unit, samples });
     }
 
     /// Adds facts that are not numbers, as labels. `name` is without prefix and `_info`.
@@ -77,11 +79,8 @@ impl Exposition {
         help: &'static str,
         samples: impl IntoIterator<Item = Labels>,
     ) {
-        self.add(name, None, help, Samples::Info(samples.into_iter().collect()));
-    }
-
-    fn add(&mut self, name: &'static str, unit: Option<Unit>, help: &'static str, samples: Samples) {
-        self.families.push(Family { name, help, unit, samples });
+        let samples = samples.into_iter().map(|labels| (labels, Value::Info)).collect();
+        self.families.push(Family { name, help, unit: None, samples });
     }
 
     /// Returns the text. Fails if a label or a value cannot be encoded, which does not happen with our data.
@@ -97,42 +96,22 @@ impl Exposition {
     }
 }
 
-impl Samples {
-    fn is_empty(&self) -> bool {
-        match self {
-            Self::Gauge(samples) => samples.is_empty(),
-            Self::Counter(samples) => samples.is_empty(),
-            Self::Info(samples) => samples.is_empty(),
-        }
-    }
-}
-
 impl Collector for Exposition {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        for family in self.families.iter().filter(|family| !family.samples.is_empty()) {
-            let kind = match family.samples {
-                Samples::Gauge(_) => MetricType::Gauge,
-                Samples::Counter(_) => MetricType::Counter,
-                Samples::Info(_) => MetricType::Info,
+        for Family { name, help, unit, samples } in &self.families {
+            let kind = match samples.first() {
+                None => continue,
+                Some((_, Value::Gauge(_))) => MetricType::Gauge,
+                Some((_, Value::Counter(_))) => MetricType::Counter,
+                Some((_, Value::Info)) => MetricType::Info,
             };
-            let mut family_encoder =
-                encoder.encode_descriptor(family.name, family.help, family.unit.as_ref(), kind)?;
-            match &family.samples {
-                Samples::Gauge(samples) => {
-                    for (labels, value) in samples {
-                        family_encoder.encode_family(labels)?.encode_gauge(value)?;
-                    }
-                }
-                Samples::Counter(samples) => {
-                    for (labels, value) in samples {
-                        let none: Option<&Exemplar<Labels, u64>> = None;
-                        family_encoder.encode_family(labels)?.encode_counter(value, none)?;
-                    }
-                }
-                Samples::Info(samples) => {
-                    for labels in samples {
-                        family_encoder.encode_info(labels)?;
-                    }
+            let mut family = encoder.encode_descriptor(name, help, unit.as_ref(), kind)?;
+            let exemplar: Option<&Exemplar<Labels, u64>> = None;
+            for (labels, value) in samples {
+                match value {
+                    Value::Gauge(value) => family.encode_family(labels)?.encode_gauge(value)?,
+                    Value::Counter(value) => family.encode_family(labels)?.encode_counter(value, exemplar)?,
+                    Value::Info => family.encode_info(labels)?,
                 }
             }
         }

@@ -6,13 +6,12 @@ use jiff::Timestamp;
 use prometheus_client::registry::Unit;
 
 use crate::{
-    exposition::{count, since_1970},
+    exposition::{by_verdict, count, since_1970, with},
     prometheus::{Exposition, Labels},
 };
 use netsplit_model::{
     clock::BootInstant,
     cut::{CutStatus, RuleStatus},
-    proof::EdgeVerdict,
 };
 
 /// Returns everything that `status` knows. `now` and `wall` are the same moment.
@@ -29,9 +28,7 @@ pub fn exposition(cuts: &[CutStatus], now: BootInstant, wall: Timestamp) -> Expo
         "cut",
         "What each cut is, and where.",
         cuts.iter().map(|cut| {
-            let mut labels = of_cut(cut);
-            labels.extend([("target", cut.target.to_string()), ("description", cut.description.clone())]);
-            labels
+            with(&of_cut(cut), [("target", cut.target.to_string()), ("description", cut.description.clone())])
         }),
     );
     out.info(
@@ -39,13 +36,11 @@ pub fn exposition(cuts: &[CutStatus], now: BootInstant, wall: Timestamp) -> Expo
         "The interfaces and hooks where the cut is enforced.",
         cuts.iter().flat_map(|cut| {
             cut.hooks.iter().map(|hook| {
-                let mut labels = of_cut(cut);
-                labels.extend([
-                    ("interface", hook.interface.clone()),
-                    ("hook", hook.hook.to_string()),
-                    ("mode", hook.mode.clone()),
-                ]);
-                labels
+                let (interface, mode) = (hook.interface.clone(), hook.mode.clone());
+                with(
+                    &of_cut(cut),
+                    [("interface", interface), ("hook", hook.hook.to_string()), ("mode", mode)],
+                )
             })
         }),
     );
@@ -60,15 +55,14 @@ pub fn exposition(cuts: &[CutStatus], now: BootInstant, wall: Timestamp) -> Expo
         "cut_expired",
         None,
         "1 if the lease has ended and the cut is not removed yet; otherwise 0.",
-        cuts.iter().map(|cut| (of_cut(cut), count(usize::from(cut.expired)))),
+        cuts.iter().map(|cut| (of_cut(cut), f64::from(cut.expired))),
     );
     out.info(
         "rule",
         "What each rule does.",
         rules(cuts).map(|(cut, part, rule)| {
-            let mut labels = of_rule(cut, part, rule);
-            labels.extend([("action", rule.rule.action.to_string()), ("words", rule.rule.to_string())]);
-            labels
+            let more = [("action", rule.rule.action.to_string()), ("words", rule.rule.to_string())];
+            with(&of_rule(cut, part, rule), more)
         }),
     );
     out.counter(
@@ -100,13 +94,7 @@ pub fn exposition(cuts: &[CutStatus], now: BootInstant, wall: Timestamp) -> Expo
         "edges",
         None,
         "Edges of the cut, by the result of their probes.",
-        cuts.iter().flat_map(|cut| {
-            EdgeVerdict::ALL.map(|verdict| {
-                let mut labels = of_cut(cut);
-                labels.push(("verdict", verdict.to_string().to_lowercase()));
-                (labels, count(cut.edges.iter().filter(|edge| edge.verdict == verdict).count()))
-            })
-        }),
+        cuts.iter().flat_map(|cut| by_verdict(&of_cut(cut), &cut.edges.iter())),
     );
     out
 }
@@ -123,11 +111,6 @@ fn of_cut(cut: &CutStatus) -> Labels {
 /// Returns the labels of a rule. Rules of the policy and parts of the cut count from 1, as in messages. A topology has many
 /// parts.
 fn of_rule(cut: &CutStatus, part: usize, rule: &RuleStatus) -> Labels {
-    let mut labels = of_cut(cut);
-    labels.extend([
-        ("rule", (rule.rule.origin + 1).to_string()),
-        ("backend", rule.backend.to_string()),
-        ("part", (part + 1).to_string()),
-    ]);
-    labels
+    let (origin, part) = ((rule.rule.origin + 1).to_string(), (part + 1).to_string());
+    with(&of_cut(cut), [("rule", origin), ("backend", rule.backend.to_string()), ("part", part)])
 }

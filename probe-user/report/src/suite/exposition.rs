@@ -5,18 +5,17 @@ use std::collections::BTreeMap;
 use prometheus_client::registry::Unit;
 
 use super::table;
-use crate::{exposition as of_run, prometheus::Exposition};
+use crate::{
+    exposition::{count, tell, with},
+    prometheus::Exposition,
+};
 use netsplit_judge::{suite::SuiteResult, verdict::RunResult};
 
 /// Returns the numbers of a suite. `runs` are by directory.
 pub fn exposition(result: &SuiteResult, runs: &BTreeMap<String, RunResult>) -> Exposition {
     let mut out = Exposition::default();
-    let suite = || vec![("suite", result.suite.clone()), ("id", result.id.clone())];
-    let and = |label: &'static str, word: &str| {
-        let mut labels = suite();
-        labels.push((label, word.to_owned()));
-        labels
-    };
+    let suite = vec![("suite", result.suite.clone()), ("id", result.id.clone())];
+    let and = |label: &'static str, word: &str| with(&suite, [(label, word.to_owned())]);
     let totals = &result.totals;
     let scenarios = [
         ("passed", totals.passed),
@@ -28,7 +27,7 @@ pub fn exposition(result: &SuiteResult, runs: &BTreeMap<String, RunResult>) -> E
         ("interrupted", totals.interrupted),
         ("not-run", totals.not_run),
     ];
-    let scenarios = scenarios.map(|(word, number)| (and("came_to", word), of_run::count(number)));
+    let scenarios = scenarios.map(|(word, number)| (and("came_to", word), count(number)));
     out.gauge("suite_scenarios", None, "Scenarios, by their worst verdict.", scenarios);
     let time =
         [("waiting", result.time.waiting_s), ("labs", result.time.labs_s), ("netsplit", result.time.own_s)];
@@ -36,10 +35,9 @@ pub fn exposition(result: &SuiteResult, runs: &BTreeMap<String, RunResult>) -> E
     out.gauge("suite_time", Some(Unit::Seconds), "Where the time went.", time);
     let runs = table::runs(result).filter_map(|(one, record)| {
         let directory = record.directory.as_ref()?;
-        let mut labels = and("scenario", &one.id);
-        labels.extend([("run", directory.clone()), ("repetition", record.repetition.to_string())]);
-        Some((labels, runs.get(directory)?))
+        let more = [("run", directory.clone()), ("repetition", record.repetition.to_string())];
+        Some((with(&and("scenario", &one.id), more), runs.get(directory)?))
     });
-    of_run::tell(&mut out, &runs.collect::<Vec<_>>());
+    tell(&mut out, &runs.collect::<Vec<_>>());
     out
 }

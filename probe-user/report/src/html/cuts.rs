@@ -20,7 +20,7 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
     };
     let rows = html! {
         @for cut in &run.result.cuts {
-            @let (first, last) = counted(run, cut);
+            @let [first, last] = counted(run, cut);
             tr {
                 th scope="row" { (cut.node) }
                 td { (cut.rule) }
@@ -62,12 +62,11 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
 }
 
 /// Returns the lines of the events with a cut's first hit on its node, and with its last counters.
-fn counted(run: &RunData<'_>, cut: &RuleResult) -> (Option<usize>, Option<usize>) {
+fn counted(run: &RunData<'_>, cut: &RuleResult) -> [Option<usize>; 2] {
     let here = |event: &&&Event| {
         event.node.as_deref() == Some(cut.node.as_str()) && hits(event).any(|hit| hit.cut == cut.cut)
     };
-    let line = |event: &&Event| event.line;
-    (run.ordered.iter().find(here).and_then(line), run.ordered.iter().rev().find(here).and_then(line))
+    [run.ordered.iter().find(here), run.ordered.iter().rfind(here)].map(|event| event?.line)
 }
 
 fn probes(run: &RunData<'_>) -> Vec<usize> {
@@ -77,9 +76,6 @@ fn probes(run: &RunData<'_>) -> Vec<usize> {
 
 /// Returns the lines of the events that this section links to.
 pub(super) fn lines(run: &RunData<'_>) -> Vec<usize> {
-    let counted = run.result.cuts.iter().flat_map(|cut| {
-        let (first, last) = counted(run, cut);
-        [first, last]
-    });
+    let counted = run.result.cuts.iter().flat_map(|cut| counted(run, cut));
     counted.flatten().chain(probes(run)).collect()
 }

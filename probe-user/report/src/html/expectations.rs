@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::{RunData, line_link, picture::pin};
+use super::{RunData, line_link, pin};
 use crate::{page::table, timeline::signed, verdict::expectation_sign};
 use netsplit_judge::scenario::ExpectationVerdict;
 

@@ -1,4 +1,4 @@
-//! `report.html` of a run: one self-contained page. Each section has its own file.
+//! `report.html` of a run: one self-contained page.
 
 mod asked;
 mod cuts;
@@ -7,30 +7,30 @@ mod events;
 mod expectations;
 mod happened;
 mod numbers;
-mod picture;
-mod run_data;
+
+use maud::Markup;
 
 use super::{
-    lanes::lanes,
-    page::{Section, page},
+    lanes::{Lanes, lanes},
+    page::{Chart, Panel, Pin, Section, chart, figure, page},
+    trace,
     verdict::verdict_word,
 };
 use netsplit_judge::{
-    record::{in_order, zero},
+    record::{Zero, ZeroFrom, in_order, zero},
     verdict::RunResult,
 };
 use netsplit_model::events::Event;
 
 pub(super) use environment::{facts, host_in_words, lab_in_words, signature, timings_in_words};
 pub(super) use numbers::anchor;
-use run_data::{RunData, line_link};
 
 /// Returns the report as a self-contained page. `events` are the events that the result was judged by.
 pub(super) fn html(result: &RunResult, events: &[Event]) -> String {
     let ordered = in_order(events);
     let run = RunData { result, ordered: &ordered, zero: zero(events), lanes: lanes(events) };
     let mut sections = vec![
-        Section::new("picture", "The run as a picture", picture::section(&run)),
+        Section::new("picture", "The run as a picture", picture(&run)),
         Section::new("expectations", "Expectations", expectations::section(&run)),
         Section::new("timeline", "What happened, by time", happened::section(&run)),
         Section::new("numbers", "Numbers", numbers::section(&run)),
@@ -42,4 +42,61 @@ pub(super) fn html(result: &RunResult, events: &[Event]) -> String {
     sections.push(Section::new("events", "The events behind it", events::section(&run)));
     let (word, _) = verdict_word(result.verdict);
     page(&format!("{}: {word}", result.scenario), &asked::header(&run), &sections)
+}
+
+/// A run, with the data that its sections need.
+struct RunData<'a> {
+    result: &'a RunResult,
+    /// The events, sorted by the boot clock.
+    ordered: &'a [&'a Event],
+    zero: Option<Zero>,
+    lanes: Lanes,
+}
+
+impl<'a> RunData<'a> {
+    /// Returns the event behind a moment that a report names.
+    fn at(&self, at_s: f64) -> Option<&'a Event> {
+        trace::of_moment(self.ordered, self.zero?, &self.result.transitions, at_s)
+    }
+
+    /// Returns the line of the event behind this moment.
+    fn line_at(&self, at_s: Option<f64>) -> Option<usize> {
+        self.at(at_s?)?.line
+    }
+
+    /// Returns the seconds from the run's zero to an event.
+    fn seconds(&self, event: &Event) -> f64 {
+        self.zero.map_or(0.0, |zero| zero.seconds(event.boot_ns))
+    }
+}
+
+/// Returns a link to an event, by its line.
+fn line_link(line: usize) -> Markup {
+    figure(format!("line {line}"), Some(line))
+}
+
+/// Draws the lanes, with a pin for the moment that decided each expectation.
+fn picture(run: &RunData<'_>) -> Markup {
+    let judged = run.result.expectations.iter().enumerate();
+    let pins = judged.filter_map(|(index, one)| {
+        let words = one.name.replace('-', " ");
+        Some(Pin { id: pin(index), at_s: one.at_s?, words })
+    });
+    let panel = Panel { lanes: run.lanes.clone(), pins: pins.collect(), ..Panel::default() };
+    chart(&Chart {
+        id: "chart",
+        label: "The cluster over time; the tables below show the same",
+        zero: match run.result.metrics.zero {
+            Some(ZeroFrom::Hit) => "0 s is the first packet that the cut hit.",
+            Some(ZeroFrom::Applied) => "0 s is when the cut came into force; it hit no packet.",
+            Some(ZeroFrom::Action) => "0 s is when the first action on the cluster began.",
+            Some(ZeroFrom::Start) | None => "0 s is the first event.",
+        },
+        panels: &[panel],
+    })
+}
+
+/// Returns the anchor of the moment that decided an expectation.
+fn pin(index: usize) -> String {
+    format!("decided-{}", index + 1)
 }

@@ -8,7 +8,7 @@ use crate::{
     timeline::rows,
     trace,
 };
-use netsplit_judge::record::TransitionKind;
+use netsplit_judge::record::{Transition, TransitionKind};
 use netsplit_model::events::{ClientWrite, Event, EventKind, WriteOutcome};
 
 pub(super) fn section(run: &RunData<'_>) -> Markup {
@@ -43,13 +43,9 @@ fn said(events: &[&Event]) -> Markup {
             [] => { "–" }
             [one] => (link(one)),
             [one, other] => { (link(one)) ", " (link(other)) }
-            [first, .., last] => { (link(first)) " to " (link(last)) ", " (events.len()) " events of the kind " (kind(first)) }
+            [first, .., last] => { (link(first)) " to " (link(last)) ", " (events.len()) " events of the kind " (first.kind_in_words()) }
         }
     }
-}
-
-fn kind(event: &Event) -> String {
-    event.kind_in_words()
 }
 
 /// Returns the events from which a number is calculated, by its name in [`rows`].
@@ -102,21 +98,12 @@ fn behind<'a>(run: &RunData<'a>, name: &str) -> Vec<&'a Event> {
 }
 
 fn longest_outage<'a>(run: &RunData<'a>) -> Vec<&'a Event> {
-    let stops = run.result.transitions.iter().filter(|one| one.what == TransitionKind::WritesStopped);
-    let end = |from: f64| {
-        let back = run
-            .result
-            .transitions
-            .iter()
-            .find(|one| one.what == TransitionKind::WritesBack && one.at_s > from);
-        back.map(|back| (back.at_s, back))
-    };
-    let longest = stops.max_by(|one, other| {
-        let length = |at_s: f64| end(at_s).map_or(f64::INFINITY, |(to_s, _)| to_s - at_s);
-        length(one.at_s).total_cmp(&length(other.at_s))
-    });
-    let Some(stop) = longest else { return Vec::new() };
-    let ends = [Some(stop), end(stop.at_s).map(|(_, back)| back)];
+    let all = |kind| run.result.transitions.iter().filter(move |one| one.what == kind);
+    let back = |stop: &Transition| all(TransitionKind::WritesBack).find(|back| back.at_s > stop.at_s);
+    let length = |stop: &Transition| back(stop).map_or(f64::INFINITY, |back| back.at_s - stop.at_s);
+    let longest =
+        all(TransitionKind::WritesStopped).max_by(|one, other| length(one).total_cmp(&length(other)));
+    let ends = [longest, longest.and_then(back)];
     ends.into_iter().flatten().filter_map(|one| trace::of_transition(run.ordered, one)).collect()
 }
 

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use super::{Band, BandKind, CUT_OF, DONE, Lane, Plot, Point, Record, Span};
 use netsplit_judge::record::hits;
 use netsplit_model::{
-    clock::BootInstant,
     events::{Applied, Event, HitSummary, Reverted, State},
     policy::rule_in_words,
 };
@@ -15,70 +14,46 @@ const MOST_POINTS: usize = 400;
 
 /// A cut on one node.
 struct Enforced<'e> {
-    event: &'e Event,
-    applied: &'e Applied,
+    cut: &'e str,
     node: &'e str,
-    /// When it was reverted; `None` if the record has no revert.
-    end: Option<BootInstant>,
+    /// It lasts until the recorded revert, else until the end of its lease or of the record, whichever is first.
+    span: Span,
 }
 
 fn enforced<'e>(record: &Record<'e>) -> Vec<Enforced<'e>> {
     let begun = record.of::<Applied>().map(|(event, applied)| {
-        let node = event.node.as_deref().unwrap_or("cluster");
         let ends = |(revert, reverted): &(&Event, &Reverted)| {
             revert.node == event.node && revert.boot_ns >= event.boot_ns && reverted.cut == applied.cut
         };
-        let end = record.of().find(ends).map(|(revert, _)| revert.boot_ns);
-        Enforced { event, applied, node, end }
+        let reverted = record.of().find(ends).map(|(revert, _)| record.at(revert));
+        let from_s = record.at(event);
+        let to_s = reverted.unwrap_or(record.zero.seconds(applied.deadline).min(record.end_s())).max(from_s);
+        let words = applied.rules.iter().map(rule_in_words).collect::<Vec<_>>().join("; ");
+        let span = Span { from_s, to_s, state: State::Cut, words, line: event.line };
+        Enforced { cut: &applied.cut, node: event.node.as_deref().unwrap_or("cluster"), span }
     });
     begun.collect()
 }
 
-impl Enforced<'_> {
-    /// Returns its end: the recorded revert, else the end of its lease or of the record, whichever is first.
-    fn to_s(&self, record: &Record<'_>) -> f64 {
-        let lease = record.zero.seconds(self.applied.deadline);
-        self.end.map_or_else(|| lease.min(record.end_s()), |end| record.zero.seconds(end))
-    }
-
-    fn words(&self) -> String {
-        let rules: Vec<String> = self.applied.rules.iter().map(rule_in_words).collect();
-        rules.join("; ")
-    }
-}
-
 /// Returns one lane for each cut and node.
 pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
-    let all = enforced(record);
-    let lane = |one: &Enforced<'_>| {
-        let from_s = record.at(one.event);
-        let to_s = one.to_s(record).max(from_s);
-        let span = Span { from_s, to_s, state: State::Cut, words: one.words(), line: one.event.line };
-        let ends = |points: &[Point]| points.last().map_or(to_s, |last| last.at_s.max(to_s));
-        let mut points = counted(record, &one.applied.cut, one.node);
+    let lane = |Enforced { cut, node, span }| {
+        let mut points = counted(record, cut, node);
         if let Some(last) = points.last().copied() {
-            points.push(Point { at_s: ends(&points), ..last });
+            points.push(Point { at_s: last.at_s.max(span.to_s), ..last });
         }
-        Lane {
-            group: DONE.to_owned(),
-            name: format!("{CUT_OF}{}", one.node),
-            spans: vec![span],
-            plot: Plot::Counter(thinned(points)),
-            ..Lane::default()
-        }
+        let (name, plot) = (format!("{CUT_OF}{node}"), Plot::Counter(thinned(points)));
+        Lane { group: DONE.to_owned(), name, spans: vec![span], plot, ..Lane::default() }
     };
-    all.iter().map(lane).collect()
+    enforced(record).into_iter().map(lane).collect()
 }
 
 /// Returns when each cut was in force on any node.
 pub(super) fn bands(record: &Record<'_>) -> Vec<Band> {
     let mut bands: BTreeMap<&str, Band> = BTreeMap::new();
-    for one in enforced(record) {
-        let from_s = record.at(one.event);
-        let to_s = one.to_s(record).max(from_s);
-        let words = format!("cut in force: {}", one.words());
-        let fresh = Band { from_s, to_s, kind: BandKind::Cut, words };
-        let band = bands.entry(&one.applied.cut).or_insert(fresh);
+    for Enforced { cut, span: Span { from_s, to_s, words, .. }, .. } in enforced(record) {
+        let fresh = Band { from_s, to_s, kind: BandKind::Cut, words: format!("cut in force: {words}") };
+        let band = bands.entry(cut).or_insert(fresh);
         (band.from_s, band.to_s) = (band.from_s.min(from_s), band.to_s.max(to_s));
     }
     bands.into_values().collect()

@@ -10,7 +10,6 @@ mod cut;
 mod marks;
 mod model;
 mod node;
-mod record;
 mod scenario;
 #[cfg(test)]
 mod tests;
@@ -20,20 +19,44 @@ mod writes;
 pub(crate) use model::{
     Band, BandKind, Bin, CLIENTS, CLUSTER, CUT_OF, DONE, Lane, Lanes, Mark, Plot, Point, Span,
 };
-use record::Record;
 
-use netsplit_judge::record::{View, in_order, transitions, zero};
-use netsplit_model::events::{Environment, Event};
+use netsplit_judge::record::{View, Zero, in_order, transitions, zero};
+use netsplit_model::events::{Environment, Event, OfKind};
+
+/// A run's events, sorted by the boot clock, and the zero of its seconds.
+struct Record<'e> {
+    zero: Zero,
+    events: &'e [&'e Event],
+}
+
+impl<'e> Record<'e> {
+    /// Returns the events with payloads of this type.
+    fn of<T: OfKind + 'e>(&self) -> impl Iterator<Item = (&'e Event, &'e T)> {
+        self.events.iter().filter_map(|event| Some((*event, event.after()?)))
+    }
+
+    fn at(&self, event: &Event) -> f64 {
+        self.zero.seconds(event.boot_ns)
+    }
+
+    fn begin_s(&self) -> f64 {
+        self.events.first().map_or(0.0, |event| self.at(event))
+    }
+
+    fn end_s(&self) -> f64 {
+        self.events.last().map_or(0.0, |event| self.at(event))
+    }
+}
 
 /// Returns the lanes of a run; none if there are no events.
 pub(crate) fn lanes(events: &[Event]) -> Lanes {
     let Some(zero) = zero(events) else { return Lanes::default() };
     let ordered = in_order(events);
     let record = Record { zero, events: &ordered };
-    let mut rows = scenario::lanes(&record);
+    let mut rows = Vec::from_iter(scenario::lane(&record));
     rows.extend(cut::lanes(&record));
     rows.extend(cluster::lanes(&record));
-    rows.extend(writes::lanes(&record));
+    rows.extend(writes::lane(&record));
     for node in nodes(&ordered) {
         rows.extend(node::lanes(&record, &node));
     }

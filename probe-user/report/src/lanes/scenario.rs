@@ -3,10 +3,8 @@
 use super::{Band, BandKind, DONE, Lane, Record, Span};
 use netsplit_model::events::{State, StepMark};
 
-pub(super) const STEPS: &str = "Steps";
-
 /// Returns one lane with a span for each step. A step without an end lasts until the next one or the end of the record.
-pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
+pub(super) fn lane(record: &Record<'_>) -> Option<Lane> {
     let mut spans: Vec<Span> = Vec::new();
     let mut open = None;
     for (event, mark) in record.of::<StepMark>().filter(|(_, mark)| mark.what != StepMark::END_OF_RUN) {
@@ -30,8 +28,8 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
     if let Some(last) = spans.last_mut().filter(|_| open.is_some()) {
         last.to_s = record.end_s();
     }
-    let lane = Lane { group: DONE.to_owned(), name: STEPS.to_owned(), spans, ..Lane::default() };
-    (!lane.spans.is_empty()).then_some(lane).into_iter().collect()
+    let lane = Lane { group: DONE.to_owned(), name: "Steps".to_owned(), spans, ..Lane::default() };
+    (!lane.spans.is_empty()).then_some(lane)
 }
 
 /// Returns the actions on the cluster, such as a killed server, each from its beginning to its end.

@@ -13,10 +13,10 @@ pub(super) const WRITES: &str = "Writes";
 const SHORTEST_BIN_S: f64 = 0.5;
 const MOST_BINS: f64 = 400.0;
 
-/// Returns one lane if a client wrote, else none.
-pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
+/// Returns the lane, if a client wrote.
+pub(super) fn lane(record: &Record<'_>) -> Option<Lane> {
     let writes: Vec<(&Event, &ClientWrite)> = record.of().collect();
-    let (Some((first, _)), Some((last, _))) = (writes.first(), writes.last()) else { return Vec::new() };
+    let ((first, _), (last, _)) = (writes.first()?, writes.last()?);
     let mut spans = Vec::new();
     let mut from = first.boot_ns;
     for outage in outages(record.events) {
@@ -35,7 +35,7 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
     }
     spans.extend(served(record, &writes, from, last.boot_ns));
     let plot = Plot::Writes(bins(record, &writes));
-    vec![Lane { group: CLIENTS.to_owned(), name: WRITES.to_owned(), spans, plot, ..Lane::default() }]
+    Some(Lane { group: CLIENTS.to_owned(), name: WRITES.to_owned(), spans, plot, ..Lane::default() })
 }
 
 /// Returns the span between two outages.

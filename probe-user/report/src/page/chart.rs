@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 
-use super::plot::{Axis, Room, plot};
+use super::plot::{Axis, HEIGHT as PLOT, plot};
 use crate::{
     Tone,
     lanes::{Band, BandKind, Lane, Lanes, Mark, Plot, Span},
@@ -54,7 +54,6 @@ const TITLE: f64 = 26.0;
 const GROUP: f64 = 22.0;
 const SPAN: f64 = 18.0;
 const GAP: f64 = 4.0;
-const PLOT: f64 = 30.0;
 /// The approximate width of a letter in a span; an alarm's text is bold and in capitals.
 const LETTER: f64 = 6.4;
 const BOLD: f64 = 7.2;
@@ -164,7 +163,7 @@ fn row(panel: &Panel, lane: &Lane, heading: Option<&str>, axis: Axis, top: f64) 
         g.lane role="list" aria-label=(words) {
             text.name x="12" y=(top + 13.0) { (shortened(&lane.name, 21)) }
             rect.bed x=(axis.left) y=(top) width=(axis.right - axis.left) height=(height_of(lane)) {}
-            (plot(&lane.plot, axis, Room { top: top + SPAN + 2.0, height: PLOT }))
+            (plot(&lane.plot, axis, top + height_of(lane)))
             @for one in &lane.spans { (span(panel, &words, one, axis, top)) }
             @for one in &lane.marks { (mark(panel, &words, one, axis, top)) }
         }

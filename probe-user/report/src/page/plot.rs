@@ -1,45 +1,41 @@
 //! Draws a lane's counts as SVG paths. After a zoom the script draws them again from the same numbers.
 
-use std::fmt::Write;
+use std::{fmt::Write, iter};
 
 use maud::{Markup, html};
 
 use crate::lanes::{Bin, Plot, Point};
 
-/// Where a plot is drawn: its upper edge and its height, in pixels.
-#[derive(Clone, Copy)]
-pub(super) struct Room {
-    pub(super) top: f64,
-    pub(super) height: f64,
-}
+/// The height of a plot, in pixels.
+pub(super) const HEIGHT: f64 = 30.0;
 
 /// The lowest bar for failed writes, so that even a few are visible.
 const LEAST_BAR: f64 = 6.0;
 
-pub(super) fn plot(plot: &Plot, axis: Axis, room: Room) -> Markup {
+/// `base` is the lower edge of the plot.
+pub(super) fn plot(plot: &Plot, axis: Axis, base: f64) -> Markup {
     match plot {
         Plot::None => Markup::default(),
-        Plot::Counter(points) => counter(points, axis, room),
-        Plot::Writes(bins) => writes(bins, axis, room),
+        Plot::Counter(points) => counter(points, axis, base),
+        Plot::Writes(bins) => writes(bins, axis, base),
     }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a picture, in pixels")]
-fn counter(points: &[Point], axis: Axis, room: Room) -> Markup {
+fn counter(points: &[Point], axis: Axis, base: f64) -> Markup {
     let most = points.last().map_or(0, |last| last.count);
     let Some(last) = points.last().filter(|_| most > 0) else {
         return html! {
-            text.note x=(axis.left + 6.0) y=(room.top + room.height - 6.0) { "no packet hit" }
+            text.note x=(axis.left + 6.0) y=(base - 6.0) { "no packet hit" }
         };
     };
     let mut data = String::new();
     let mut line = String::new();
-    let base = room.top + room.height;
     for Point { at_s, count } in points {
         let height = *count as f64 / most as f64;
         // Writing to a string cannot fail.
         let _ = write!(data, "{at_s:.2},{height:.3} ");
-        let _ = write!(line, "L{:.1} {:.1}", axis.x(*at_s), base - height * room.height);
+        let _ = write!(line, "L{:.1} {:.1}", axis.x(*at_s), base - height * HEIGHT);
     }
     let first = points.first().map_or(0.0, |first| first.at_s);
     let packets = if most == 1 { "1 packet hit".to_owned() } else { format!("{most} packets hit") };
@@ -50,21 +46,20 @@ fn counter(points: &[Point], axis: Axis, room: Room) -> Markup {
         (axis.x(last.at_s) + 6.0, "start")
     };
     html! {
-        path.counter data-points=(data.trim_end()) data-base=(base) data-height=(room.height)
+        path.counter data-points=(data.trim_end()) data-base=(base) data-height=(HEIGHT)
             d={ "M" (format!("{:.1} {base:.1}", axis.x(first))) (line) (format!("L{:.1} {base:.1}Z", axis.x(last.at_s))) } {}
         text.note data-x=(format!("{:.2}", last.at_s)) x=(format!("{x:.1}")) y=(base - 6.0) text-anchor=(anchor) { (packets) }
     }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a picture, in pixels")]
-fn writes(bins: &[Bin], axis: Axis, room: Room) -> Markup {
+fn writes(bins: &[Bin], axis: Axis, base: f64) -> Markup {
     let most =
         bins.iter().map(|bin| bin.acknowledged.max(bin.failed).max(bin.unknown)).max().unwrap_or(0).max(1);
-    let base = room.top + room.height;
     let kind = |class: &str, count: &dyn Fn(&Bin) -> u64, least: f64| {
         let (mut data, mut bars) = (String::new(), String::new());
         for bin in bins.iter().filter(|bin| count(bin) > 0) {
-            let height = (count(bin) as f64 / most as f64 * room.height).max(least);
+            let height = (count(bin) as f64 / most as f64 * HEIGHT).max(least);
             let (left, right) = (axis.x(bin.from_s), axis.x(bin.to_s));
             // Writing to a string cannot fail.
             let _ = write!(data, "{:.1},{:.1},{height:.1} ", bin.from_s, bin.to_s);
@@ -85,7 +80,11 @@ fn writes(bins: &[Bin], axis: Axis, room: Room) -> Markup {
 /// Rounds a step up to 1, 2 or 5 times a power of ten.
 pub(crate) fn round_step(least: f64) -> f64 {
     let power = 10_f64.powf(least.log10().floor());
-    [1.0, 2.0, 5.0, 10.0].map(|factor| factor * power).into_iter().find(|step| *step >= least).unwrap_or(least)
+    [1.0, 2.0, 5.0, 10.0]
+        .map(|factor| factor * power)
+        .into_iter()
+        .find(|step| *step >= least)
+        .unwrap_or(least)
 }
 
 /// The smallest distance between two ticks, in pixels.
@@ -113,13 +112,8 @@ impl Axis {
 
     pub(super) fn ticks(self) -> Vec<f64> {
         let step = self.step_s();
-        let mut ticks = Vec::new();
-        let mut number = (self.from_s / step).ceil();
-        while number * step <= self.to_s {
-            ticks.push(number * step);
-            number += 1.0;
-        }
-        ticks
+        let numbers = iter::successors(Some((self.from_s / step).ceil()), |number| Some(number + 1.0));
+        numbers.map(|number| number * step).take_while(|at_s| *at_s <= self.to_s).collect()
     }
 
     pub(super) fn label(self, at_s: f64) -> String {

@@ -62,8 +62,6 @@ pub(crate) fn page(title: &str, header: &Markup, sections: &[Section]) -> String
     .into_string()
 }
 
-
-
 /// Returns a table with a row of column headings, which may be empty. A heading that begins with `>` is aligned to the right, as
 /// numbers are.
 /// `label` describes the table for screen readers.
@@ -96,16 +94,15 @@ pub(crate) fn figure(text: impl Render, line: Option<usize>) -> Markup {
 }
 
 /// Converts `code` and [links](https://example.org) as in Markdown, and leaves all other text unchanged.
-pub(crate) fn prose(text: &str) -> Markup {
-    html! {
-        @for part in parts(text) {
-            @match part {
-                ProsePart::Text(text) => (text),
-                ProsePart::Code(code) => code { (code) },
-                ProsePart::Link { text, to } => a href=(to) { (text) },
-            }
-        }
+pub(crate) fn prose(mut text: &str) -> Markup {
+    let mut parts = Vec::new();
+    while let Some((at, (part, rest))) =
+        text.match_indices(['`', '[', '<']).find_map(|(at, _)| Some((at, code_or_link(&text[at..])?)))
+    {
+        parts.push(html! { (text[..at]) (part) });
+        text = rest;
     }
+    html! { @for part in parts { (part) } (text) }
 }
 
 /// Does the same for several paragraphs, which empty lines separate.
@@ -113,51 +110,23 @@ pub(crate) fn paragraphs(text: &str) -> Markup {
     html! { @for paragraph in text.split("\n\n").filter(|text| !text.trim().is_empty()) { p { (prose(paragraph)) } } }
 }
 
-#[derive(Debug, PartialEq, Eq)]
-enum ProsePart<'t> {
-    Text(&'t str),
-    Code(&'t str),
-    Link { text: &'t str, to: &'t str },
-}
-
-fn parts(mut rest: &str) -> Vec<ProsePart<'_>> {
-    let mut parts = Vec::new();
-    let mut from = 0;
-    while let Some(at) = rest[from..].find(['`', '[', '<']).map(|found| from + found) {
-        let Some((part, length)) = part_at(&rest[at..]) else {
-            from = at + 1;
-            continue;
-        };
-        if at > 0 {
-            parts.push(ProsePart::Text(&rest[..at]));
-        }
-        parts.push(part);
-        rest = &rest[at + length..];
-        from = 0;
-    }
-    if !rest.is_empty() {
-        parts.push(ProsePart::Text(rest));
-    }
-    parts
-}
-
-/// Returns the code or link that the text begins with, and its length.
-fn part_at(text: &str) -> Option<(ProsePart<'_>, usize)> {
+/// Returns the code or link that the text begins with, and the rest of the text.
+fn code_or_link(text: &str) -> Option<(Markup, &str)> {
     // Accept only links to web pages, because a link can also be a script.
     let is_page = |to: &str| {
         (to.starts_with("https://") || to.starts_with("http://")) && !to.contains(char::is_whitespace)
     };
     if let Some(rest) = text.strip_prefix('`') {
-        let (code, _) = rest.split_once('`').filter(|(code, _)| !code.is_empty())?;
-        return Some((ProsePart::Code(code), code.len() + 2));
+        let (code, rest) = rest.split_once('`').filter(|(code, _)| !code.is_empty())?;
+        return Some((html! { code { (code) } }, rest));
     }
     if let Some(rest) = text.strip_prefix('<') {
-        let (to, _) = rest.split_once('>').filter(|(to, _)| is_page(to))?;
-        return Some((ProsePart::Link { text: to, to }, to.len() + 2));
+        let (to, rest) = rest.split_once('>').filter(|(to, _)| is_page(to))?;
+        return Some((html! { a href=(to) { (to) } }, rest));
     }
     let (label, rest) = text.strip_prefix('[')?.split_once("](")?;
-    let (to, _) = rest.split_once(')').filter(|(to, _)| is_page(to) && !label.contains(['[', ']']))?;
-    Some((ProsePart::Link { text: label, to }, label.len() + to.len() + 4))
+    let (to, rest) = rest.split_once(')').filter(|(to, _)| is_page(to) && !label.contains(['[', ']']))?;
+    Some((html! { a href=(to) { (label) } }, rest))
 }
 
 #[cfg(test)]
@@ -183,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn empty_lines_part_paragraphs() {
+    fn empty_lines_separate_paragraphs() {
         assert_eq!(paragraphs("a\nb\n\n\n`c`").into_string(), "<p>a\nb</p><p>\n<code>c</code></p>");
     }
 }

@@ -14,12 +14,12 @@ const KEPT: usize = 1000;
 /// The same problem of an observer is reported again only after this time, in seconds.
 const REPEAT_S: u64 = 10;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ChangeRow {
-    pub at: BootInstant,
-    pub tone: Tone,
-    pub subject: String,
-    pub text: String,
+#[derive(Debug)]
+pub(super) struct ChangeRow {
+    pub(super) at: BootInstant,
+    pub(super) tone: Tone,
+    pub(super) subject: String,
+    pub(super) text: String,
 }
 
 impl From<&Transition> for ChangeRow {
@@ -29,25 +29,17 @@ impl From<&Transition> for ChangeRow {
     }
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(super) struct Changes {
-    kept: VecDeque<ChangeRow>,
-    change_count: u64,
+    /// The newest is at the end.
+    pub(super) kept: VecDeque<ChangeRow>,
+    /// The number of all changes, including dropped ones.
+    pub(super) count: u64,
 }
 
 impl Changes {
-    /// Returns the changes that are still kept, the newest at the end.
-    pub(super) fn kept(&self) -> &VecDeque<ChangeRow> {
-        &self.kept
-    }
-
-    /// Returns the total number of changes, including dropped ones.
-    pub(super) fn change_count(&self) -> u64 {
-        self.change_count
-    }
-
     pub(super) fn push(&mut self, change: ChangeRow) {
-        self.change_count += 1;
+        self.count += 1;
         // Some changes are certain only after later ones.
         let later = self.kept.iter().rev().take_while(|kept| kept.at > change.at).count();
         self.kept.insert(self.kept.len() - later, change);
@@ -89,7 +81,7 @@ mod tests {
             let (subject, text) = ("pg1".to_owned(), String::new());
             changes.push(ChangeRow { at: BootInstant { ns }, tone: Tone::Bad, subject, text });
         }
-        assert_eq!(changes.kept().len(), KEPT);
-        assert_eq!(changes.kept().back().map(|last| last.at.ns), Some(2999));
+        assert_eq!(changes.kept.len(), KEPT);
+        assert_eq!(changes.kept.back().map(|last| last.at.ns), Some(2999));
     }
 }

@@ -1,13 +1,10 @@
 //! The current state of the cluster, since when it holds, and what changed.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use super::{
     Now,
-    changes::{ChangeRow, Changes},
+    changes::Changes,
     cuts::{CutRow, Cuts},
     wal::{Positions, lag},
     writes::Writes,
@@ -20,22 +17,15 @@ use netsplit_model::{
     events::{EtcdState, Event, EventKind, LeaderLease, Observation, PortState, Source},
 };
 
-/// The cluster that is watched.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Watched {
-    /// Patroni's scope.
-    pub scope: String,
-    pub lab: Option<String>,
-    /// The nodes, in the inventory's order.
-    pub nodes: Vec<String>,
-    pub haproxy: bool,
-    pub writes: bool,
-}
+/// The time limit for the first look at everything; after that, an unseen state counts as missing.
+const FIRST_LOOK: Duration = Duration::from_secs(5);
 
 /// The state of the cluster and its cuts, as events and hosts report it.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct ClusterState {
-    pub(super) watched: Watched,
+    pub(super) cluster: Inventory,
+    /// Whether netsplit's client writes.
+    pub(super) has_client: bool,
     pub(super) start: BootInstant,
     follower: Follower,
     /// Since when something does not answer, or is down.
@@ -44,7 +34,7 @@ pub struct ClusterState {
     lease: Option<LeaderLease>,
     pub(super) writes: Writes,
     pub(super) cuts: Cuts,
-    changes: Changes,
+    pub(super) changes: Changes,
     /// Since when the observers' network namespace is gone.
     pub(super) gone: Option<BootInstant>,
     /// Since when no host watches the cluster over the network, and why.
@@ -55,7 +45,8 @@ impl ClusterState {
     /// Makes an empty state. `writes` says whether the client writes.
     pub fn new(inventory: &Inventory, writes: bool, start: BootInstant) -> Self {
         let mut seen = Self {
-            watched: watched(inventory, writes),
+            cluster: inventory.clone(),
+            has_client: writes,
             start,
             follower: Follower::new(start),
             ill: BTreeMap::new(),
@@ -73,7 +64,7 @@ impl ClusterState {
 
     /// Continues with the inventory of a cluster that has replaced the old one.
     pub fn begin_again(&mut self, inventory: &Inventory) {
-        self.watched = watched(inventory, self.watched.writes);
+        self.cluster = inventory.clone();
         self.follower.set_up(&inventory.patroni);
         self.cuts.concern(inventory);
         self.gone = None;
@@ -151,22 +142,13 @@ impl ClusterState {
         settled
     }
 
-    /// Returns the latest changes, the newest at the end.
-    pub fn changes(&self) -> &VecDeque<ChangeRow> {
-        self.changes.kept()
-    }
-
     /// Returns the total number of changes, including dropped ones.
     pub fn change_count(&self) -> u64 {
-        self.changes.change_count()
+        self.changes.count
     }
 
-    pub fn watched(&self) -> &Watched {
-        &self.watched
-    }
-
-    pub fn age(&self, now: BootInstant) -> Duration {
-        now.since(self.start)
+    pub fn cluster(&self) -> &Inventory {
+        &self.cluster
     }
 
     pub fn view(&self) -> &View {
@@ -174,16 +156,17 @@ impl ClusterState {
     }
 
     pub fn lacks(&self) -> Vec<String> {
-        let names: Vec<&str> = self.watched.nodes.iter().map(String::as_str).collect();
-        self.view().lacks(&names)
+        self.view().lacks(&self.cluster.names())
     }
 
-    /// Returns whether every node and the configuration store have been checked once. Of a store that netsplit cannot watch, it sees
-    /// who leads.
-    pub fn complete(&self) -> bool {
+    /// Returns whether the watch has just begun, and a node or the configuration store has not been checked yet. If netsplit cannot watch
+    /// the store, it waits until it knows who leads.
+    pub fn is_first_look(&self, now: BootInstant) -> bool {
         let view = self.view();
-        let seen = |node: &String| view.rest.contains_key(node) && view.ports.contains_key(node);
-        (view.etcd.is_some() || view.leader.is_some()) && self.watched.nodes.iter().all(seen)
+        let seen = |node: &str| view.rest.contains_key(node) && view.ports.contains_key(node);
+        let complete =
+            (view.etcd.is_some() || view.leader.is_some()) && self.cluster.names().into_iter().all(seen);
+        !complete && now.since(self.start) < FIRST_LOOK
     }
 
     pub fn cut_rows(&self) -> Vec<CutRow> {
@@ -197,10 +180,9 @@ impl ClusterState {
 
     /// Returns the nodes of the inventory, then members that it does not name.
     pub(super) fn nodes(&self) -> Vec<String> {
-        let view = self.view();
-        let strangers =
-            view.members.iter().filter(|(name, key)| key.is_some() && !self.watched.nodes.contains(name));
-        self.watched.nodes.iter().chain(strangers.map(|(name, _)| name)).cloned().collect()
+        let members = self.view().members.iter().filter(|(_, key)| key.is_some()).map(|(name, _)| name);
+        let strangers = members.filter(|name| self.cluster.node(name).is_none());
+        self.cluster.nodes.iter().map(|node| &node.name).chain(strangers).cloned().collect()
     }
 
     /// Returns the lease of the leader key, if it belongs to the current leader.
@@ -229,15 +211,5 @@ impl ClusterState {
         self.view().inside_now(node)?.as_ref().filter(|inside| inside.in_recovery)?;
         let primary = self.primary().filter(|primary| primary != node)?;
         lag(self.positions.get(&primary)?, self.positions.get(node)?, now)
-    }
-}
-
-fn watched(inventory: &Inventory, writes: bool) -> Watched {
-    Watched {
-        scope: inventory.scope.clone(),
-        lab: inventory.lab.as_ref().map(|lab| lab.name.clone()),
-        nodes: inventory.nodes.iter().map(|node| node.name.clone()).collect(),
-        haproxy: inventory.haproxy.is_some(),
-        writes,
     }
 }

@@ -39,7 +39,7 @@ pub struct RuleRow {
     pub leaks: bool,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(super) struct Cuts {
     /// The cluster's nodes and its other machines, in the order of the inventory.
     places: Vec<(Target, String)>,
@@ -50,7 +50,7 @@ pub(super) struct Cuts {
 }
 
 /// What is known of the cuts on one host.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 struct HostCuts {
     /// When its kernel's state was last read.
     answered: Option<BootInstant>,

@@ -19,10 +19,10 @@ mod wal;
 mod words;
 mod writes;
 
-pub use changes::ChangeRow;
-pub use cluster_state::{ClusterState, Watched};
+pub use cluster_state::ClusterState;
 pub use cuts::{CutRow, RuleRow};
 pub use draw::draw;
 pub use look::{ScreenLook, Signs};
 pub use now::Now;
-pub use scroll::{Pane, ScrollBy, ScrollState};
+use scroll::Pane;
+pub use scroll::{ScrollBy, ScrollState};

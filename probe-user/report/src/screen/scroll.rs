@@ -1,10 +1,11 @@
 //! The scroll positions that the operator has set with keys.
 
 /// A part of the screen that can have more lines than it shows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Pane {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Pane {
     Nodes,
     Cuts,
+    #[default]
     Changes,
 }
 
@@ -19,7 +20,7 @@ pub enum ScrollBy {
 }
 
 /// The pane that the keys scroll, and the position of each pane.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Debug, Default)]
 pub struct ScrollState {
     pane: Pane,
     panes: [Scroll; 3],
@@ -34,14 +35,9 @@ struct Scroll {
     room: usize,
 }
 
-impl Default for ScrollState {
-    fn default() -> Self {
-        Self { pane: Pane::Changes, panes: [Scroll::default(); 3] }
-    }
-}
 
 impl ScrollState {
-    pub fn pane(&self) -> Pane {
+    pub(super) fn pane(&self) -> Pane {
         self.pane
     }
 
@@ -93,10 +89,20 @@ impl ScrollState {
 
     /// Returns the first line to show, for a pane with `lines` lines and room for `room`.
     pub(super) fn first(&mut self, pane: Pane, lines: usize, room: usize) -> usize {
-        let most = lines.saturating_sub(room);
         let scroll = &mut self.panes[pane as usize];
-        *scroll = Scroll { offset: scroll.offset.min(most), lines, room };
-        if pane == Pane::Changes { most - scroll.offset } else { scroll.offset }
+        *scroll = Scroll { offset: scroll.offset.min(lines.saturating_sub(room)), lines, room };
+        self.top(pane)
+    }
+
+    /// Describes the visible lines of a pane that hides some, such as `1-8 of 12`.
+    pub(super) fn visible(&self, pane: Pane) -> Option<String> {
+        let (Scroll { lines, room, .. }, top) = (self.panes[pane as usize], self.top(pane));
+        self.hides(pane).then(|| format!("{}-{} of {lines}", top + 1, top + room))
+    }
+
+    fn top(&self, pane: Pane) -> usize {
+        let Scroll { offset, lines, room } = self.panes[pane as usize];
+        if pane == Pane::Changes { lines.saturating_sub(room + offset) } else { offset }
     }
 }
 

@@ -419,7 +419,7 @@ fn hours_of_watching_take_no_more_memory() {
         take(&mut seen, &story);
         seen.changed(boot(at + 5.0));
     }
-    assert_eq!(seen.changes().len(), 1000);
+    assert_eq!(seen.changes.kept.len(), 1000);
     assert!(seen.change_count() > 1999);
     // The length of the debug output measures the memory: no part grows with time.
     let words = format!("{seen:?}").len();

@@ -30,7 +30,6 @@ use netsplit_report::screen::{ClusterState, Now};
 pub(super) struct Feed {
     pub(super) seen: ClusterState,
     file: PathBuf,
-    inventory: Inventory,
     writes: bool,
     /// The agent of this machine, while it watches.
     watch: Option<Box<dyn Agent>>,
@@ -79,7 +78,6 @@ impl Feed {
             watch: Some(watch),
             hosts,
             file,
-            inventory,
             writes,
             sink,
             events,
@@ -89,7 +87,7 @@ impl Feed {
     /// Processes everything that has arrived since the last call, and returns the changes.
     pub(super) fn take_in(&mut self, now: &Now) -> Vec<Transition> {
         // A host keeps its network namespace.
-        if self.inventory.observed_from().is_here() && Instant::now() >= self.namespace_due {
+        if self.seen.cluster().observed_from().is_here() && Instant::now() >= self.namespace_due {
             self.namespace_due = Instant::now() + PERIOD;
             self.follow_the_namespace(now);
         }
@@ -109,7 +107,7 @@ impl Feed {
     /// the observers must leave it when a lab goes, and start again when a lab with the same name comes. If the observers' container
     /// stops, they start again beside another node.
     fn follow_the_namespace(&mut self, now: &Now) {
-        let there = namespace_of(self.inventory.observed_from());
+        let there = namespace_of(self.seen.cluster().observed_from());
         if self.watch.is_some() && there == self.namespace {
             return;
         }
@@ -124,7 +122,6 @@ impl Feed {
         if let Some((inventory, namespace, watch)) = begun {
             self.namespace = Some(namespace);
             self.seen.begin_again(&inventory);
-            self.inventory = inventory;
             self.watch = Some(watch);
         }
     }

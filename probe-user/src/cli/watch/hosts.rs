@@ -41,7 +41,7 @@ pub(super) struct HostReport {
 }
 
 /// The live view has ended.
-pub(super) struct ViewClosed;
+struct ViewClosed;
 
 /// What the threads of all hosts share.
 struct Shared {
@@ -64,12 +64,6 @@ struct Watcher {
 struct Connected {
     agent: Remote,
     observes: bool,
-}
-
-impl Connected {
-    fn agent(&self) -> &dyn Agent {
-        &self.agent
-    }
 }
 
 /// Watches the other hosts of a cluster until the receiver is dropped. Returns why some of them cannot be reached yet. Returns an error if
@@ -156,16 +150,16 @@ impl Watcher {
         let cluster = cluster.as_seen_elsewhere();
         let agent = Remote::connect_within(PATIENCE, &self.name, Some(cluster), events.clone());
         meanwhile();
-        let connected = Connected { agent: agent?, observes };
-        let watching = Watching::Live { writes: *writes };
-        connected.agent().call::<()>(Request::Watch(watching), TO_THE_END)?;
-        Ok(connected)
+        let agent = agent?;
+        <dyn Agent>::call::<()>(&agent, Request::Watch(Watching::Live { writes: *writes }), TO_THE_END)?;
+        Ok(Connected { agent, observes })
     }
 
     /// Reads the cuts once a second. Returns why the host no longer answers, or `None` if it has to begin or end the outside view.
     fn read_cuts(&self, connected: &Connected) -> Result<Option<Refused>, ViewClosed> {
+        let agent: &dyn Agent = &connected.agent;
         while self.observes() == connected.observes {
-            match connected.agent().call(Request::Status, TO_THE_END) {
+            match agent.call(Request::Status, TO_THE_END) {
                 Err(refused) if !connected.agent.answers() => return Ok(Some(refused)),
                 cuts => self.tell(cuts, connected.observes.then_some(true))?,
             }

@@ -1,6 +1,6 @@
 //! Prints changes as lines, if stdout is not a terminal.
 
-use std::{collections::VecDeque, io, time::Duration};
+use std::{collections::VecDeque, io};
 
 use clap::ValueEnum;
 use jiff::Timestamp;
@@ -23,9 +23,6 @@ use netsplit_report::{
 
 /// The longest delay in handling a signal or new events.
 const TICK: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
-
-/// The time limit for the first look at the cluster, before the initial state is printed.
-const FIRST_LOOK: Duration = Duration::from_secs(5);
 
 /// The largest number of lines that wait for a slow reader.
 const WAITING: usize = 10_000;
@@ -73,7 +70,7 @@ pub(super) fn print(
                 Format::Json => json(&transition, &now)?,
             });
         }
-        if !begun && (feed.seen.complete() || feed.seen.age(now.boot) > FIRST_LOOK) {
+        if !begun && !feed.seen.is_first_look(now.boot) {
             begun = true;
             say(&look.words(&beginning(&feed.seen)));
         }
@@ -98,7 +95,7 @@ fn beginning(seen: &ClusterState) -> String {
         .into_iter()
         .filter_map(|row| if let CutRow::Unknown(why) = row { Some(why) } else { None });
     let all: Vec<_> = [leader, state].into_iter().chain(unknown).collect();
-    format!("watching {}: {}", seen.watched().nodes.join(", "), all.join("; "))
+    format!("watching {}: {}", seen.cluster().names().join(", "), all.join("; "))
 }
 
 fn text(transition: &Transition, look: ScreenLook, now: &Now) -> String {

@@ -11,14 +11,14 @@ use super::{
     nodes::pad,
     words::{count, cut_off, short, shorten, width},
 };
-use crate::{Tone, screen::ChangeRow};
+use crate::{Tone, screen::changes::ChangeRow};
 
 /// The longest subject that is shown in full.
 const SUBJECT: usize = 20;
 
 /// Returns the changes that fit into the area, beginning with number `first`.
 pub(super) fn lines(data: &ScreenData<'_>, area: Rect, first: usize) -> Vec<Line<'static>> {
-    let changes = data.seen.changes();
+    let changes = &data.seen.changes.kept;
     if changes.is_empty() {
         return vec![Line::raw("none since the watch began")];
     }
@@ -50,7 +50,7 @@ fn line(data: &ScreenData<'_>, change: &ChangeRow, subject: usize, room: u16) ->
 pub(super) fn writes(data: &ScreenData<'_>) -> Line<'static> {
     let (seen, look, now) = (data.seen, data.look, data.now.boot);
     let writes = &seen.writes;
-    if !seen.watched.writes {
+    if !seen.has_client {
         return Line::raw("Writes: no write probe (--writes adds one: a client that writes rows)");
     }
     let lost = match writes.unknown {

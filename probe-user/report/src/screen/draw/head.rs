@@ -1,7 +1,5 @@
 //! Draws the first lines: the watched cluster, its leader, and its problems.
 
-use std::time::Duration;
-
 use ratatui::text::{Line, Span};
 
 use super::{
@@ -11,15 +9,12 @@ use super::{
 use crate::Tone;
 use netsplit_model::events::EventKind;
 
-/// The time limit for the first look at everything; after that, an unseen state counts as missing.
-const FIRST_LOOK: Duration = Duration::from_secs(5);
-
 /// Returns the line with the cluster, the time and the keys.
 pub(super) fn title(data: &ScreenData<'_>, scroll: &ScrollState, room: u16) -> Line<'static> {
     let (seen, look) = (data.seen, data.look);
     let room = usize::from(room);
-    let lab = seen.watched.lab.as_ref().map(|lab| format!(" of lab {lab}")).unwrap_or_default();
-    let left = look.words(&format!(" netsplit watch: cluster {}{lab}", seen.watched.scope)).into_owned();
+    let lab = seen.cluster.lab.as_ref().map(|lab| format!(" of lab {}", lab.name)).unwrap_or_default();
+    let left = look.words(&format!(" netsplit watch: cluster {}{lab}", seen.cluster.scope)).into_owned();
     let hides = [Pane::Nodes, Pane::Cuts, Pane::Changes].into_iter().any(|pane| scroll.hides(pane));
     let scroll = if hides { look.sign("  ↑↓ Tab scroll", "  up/down/Tab scroll") } else { "" };
     let time = data.now.wall.strftime("%H:%M:%S").to_string();
@@ -106,7 +101,7 @@ pub(super) fn state(data: &ScreenData<'_>, room: usize) -> Vec<Line<'static>> {
     if seen.view().leader.is_none() {
         lacks.retain(|lack| lack != "no node holds the leader key");
     }
-    if !seen.complete() && now.since(seen.start) < FIRST_LOOK {
+    if seen.is_first_look(now) {
         say("Looking at the cluster for the first time".to_owned(), Tone::Step);
     } else if seen.lacks().is_empty() {
         say("Healthy: every node takes part".to_owned(), Tone::Good);

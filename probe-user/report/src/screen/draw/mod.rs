@@ -5,7 +5,6 @@ mod columns;
 mod cuts;
 mod head;
 mod nodes;
-mod screen_data;
 
 use ratatui::{
     Frame,
@@ -14,7 +13,13 @@ use ratatui::{
 };
 
 use super::{ClusterState, Now, Pane, ScreenLook, ScrollState, words};
-use screen_data::ScreenData;
+
+/// The input of the functions that draw.
+struct ScreenData<'a> {
+    seen: &'a ClusterState,
+    look: ScreenLook,
+    now: &'a Now,
+}
 
 /// Draws everything into the frame. Moves `scroll` back if it has scrolled beyond the end.
 pub fn draw(
@@ -56,20 +61,18 @@ pub fn draw(
     let first = scroll.first(Pane::Cuts, rows.len(), panes.cuts);
     let rows_shown = &rows[first..(first + panes.cuts).min(rows.len())];
     put(frame, cuts, cuts::lines(&data, cuts.width, rows_shown));
-    let first = scroll.first(Pane::Changes, seen.changes().len(), panes.changes);
+    let first = scroll.first(Pane::Changes, seen.changes.kept.len(), panes.changes);
     put(frame, changes, changes::lines(&data, changes, first));
 
     frame.render_widget(head::title(&data, scroll, area.width), title);
     frame.render_widget(head::leader(&data, area.width), leader);
     put(frame, lacking, shown(state, panes.state, data.look, usize::from(area.width)));
     if panes.roomy {
-        let ruled =
-            |name: &str, pane, lines, room| heading(&data, scroll, name, pane, lines, room, area.width);
-        frame.render_widget(ruled("Nodes", Pane::Nodes, names.len(), panes.nodes), nodes_title);
-        frame.render_widget(ruled(&cuts::title(&data), Pane::Cuts, rows.len(), panes.cuts), cuts_title);
+        let heading = |name: &str, pane| heading(look, scroll, name, pane, area.width);
+        frame.render_widget(heading("Nodes", Pane::Nodes), nodes_title);
+        frame.render_widget(heading(&cuts::title(&data), Pane::Cuts), cuts_title);
         frame.render_widget(changes::writes(&data), writes);
-        let count = seen.changes().len();
-        frame.render_widget(ruled("Changes", Pane::Changes, count, panes.changes), changes_title);
+        frame.render_widget(heading("Changes", Pane::Changes), changes_title);
     }
 }
 
@@ -95,24 +98,10 @@ fn put(frame: &mut Frame<'_>, area: Rect, lines: Vec<Line<'_>>) {
 }
 
 /// Draws a line with a title, and with the range of visible lines if there are more.
-fn heading(
-    data: &ScreenData<'_>,
-    scroll: &ScrollState,
-    name: &str,
-    pane: Pane,
-    lines: usize,
-    room: usize,
-    width: u16,
-) -> Line<'static> {
-    let rule = data.look.sign("─", "-");
-    let shown = if lines > room {
-        let mut scroll = *scroll;
-        let first = scroll.first(pane, lines, room);
-        let keys = if scroll.pane() == pane { data.look.sign("↑↓", "up/down") } else { "Tab" };
-        format!("[{}-{} of {lines}, {keys}] ", first + 1, first + room)
-    } else {
-        String::new()
-    };
+fn heading(look: ScreenLook, scroll: &ScrollState, name: &str, pane: Pane, width: u16) -> Line<'static> {
+    let rule = look.sign("─", "-");
+    let keys = if scroll.pane() == pane { look.sign("↑↓", "up/down") } else { "Tab" };
+    let shown = scroll.visible(pane).map(|range| format!("[{range}, {keys}] ")).unwrap_or_default();
     let text = format!("{rule}{rule} {name} {shown}");
     let rest = usize::from(width).saturating_sub(words::width(&text));
     Line::styled(text + &rule.repeat(rest), ScreenLook::bold())

@@ -107,9 +107,8 @@ fn cell(data: &ScreenData<'_>, node: &str, column: Column, room: usize) -> (Stri
             Some(PortState::Accepts) => ("accepts".to_owned(), None),
             Some(port) => ill(EventKind::Port, &port.to_string()),
         },
-        Column::Haproxy => {
-            haproxy(data, node).unwrap_or_else(|| if seen.watched.haproxy { unknown() } else { nothing() })
-        }
+        Column::Haproxy => haproxy(data, node)
+            .unwrap_or_else(|| if seen.cluster.haproxy.is_some() { unknown() } else { nothing() }),
     }
 }
 

@@ -8,7 +8,7 @@ use netsplit_fleet::{Fleet, FleetMember, Remote};
 use netsplit_judge::runner::Connect;
 use netsplit_lab::{LabName, LabServices};
 use netsplit_model::{
-    agent::{Agent, HostFacts, NamespaceId, RefusalReason, Refused, Request, TO_THE_END},
+    agent::{Agent, Discovered, HostFacts, NamespaceId, RefusalReason, Refused, Request, TO_THE_END},
     at_once,
     causes::in_a_line,
     cluster::{Inventory, Misplaced, Node, Observer, SshHost, Target},
@@ -147,6 +147,11 @@ pub(super) fn is_in(places: &[Target]) -> impl Fn(&CutStatus) -> bool {
     let numbers = ids.iter().map(|(_, number)| Target::Netns(number.to_string()));
     let names: Vec<Target> = places.iter().cloned().chain(numbers).collect();
     move |cut| names.contains(&cut.target) || namespace_of(&cut.target).is_some_and(|id| ids.contains(&id))
+}
+
+/// Asks an agent what it finds out about the cluster at a target.
+pub(super) fn discover(agent: &dyn Agent, target: &Target) -> Result<Discovered, Refused> {
+    agent.call::<Box<Discovered>>(Request::Discover(target.clone()), TO_THE_END).map(|seen| *seen)
 }
 
 /// Returns the agent of this machine, for commands that cut and do not watch.

@@ -9,13 +9,13 @@ use serde::Serialize;
 use super::{
     ExitCode,
     agent::{agent_on, check_whereabouts, refused, why_nft},
-    output::{Format, print, print_json, say, width},
+    output::{Format, listed, print, print_json, say, width},
     planned::{PolicyArgs, plan_table},
     protect::ProtectArgs,
     revert::revert_command,
 };
 use netsplit_model::{
-    agent::{self, Agent, Refused, TO_THE_END},
+    agent::{Agent, Refused, Request, TO_THE_END},
     clock::BootInstant,
     cluster::{Inventory, Node},
     cut::{BackendChoice, Cut, CutId, CutRequest, CutStatus, DEFAULT_LEASE, PlannedHooks, TcFlavour},
@@ -105,7 +105,6 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     // Probes start on the peers, so these must be on this machine, too.
     let is_entered = |node: &&Node| args.prove || plan.nodes.iter().any(|planned| planned.node == node.name);
     check_whereabouts(cluster.iter().flat_map(Inventory::machines).filter(is_entered))?;
-    // Probes start on the peers.
     let peers = cluster.iter().flat_map(|cluster| &cluster.nodes).filter(|_| args.prove);
     let targets: Vec<_> =
         plan.nodes.iter().map(|node| &node.target).chain(peers.map(|node| &node.transport)).collect();
@@ -131,15 +130,15 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         protect: args.protect.all(cluster.as_ref())?,
     };
     let edges = request.edges.clone();
-    let id: Result<CutId, _> = agent.call(agent::Request::Prepare(Box::new(request)), TO_THE_END);
-    let cut = id.and_then(|id| agent.call::<Cut>(agent::Request::Commit(id), TO_THE_END));
+    let id: Result<CutId, _> = agent.call(Request::Prepare(Box::new(request)), TO_THE_END);
+    let cut = id.and_then(|id| agent.call::<Cut>(Request::Commit(id), TO_THE_END));
     let mut cut = cut.map_err(|error| args.policy.refused(error))?;
     // If the id was not printed, the operator could not revert the cut. If the cut cannot be proven, it is not what the operator
     // asked for.
     let proven = if args.prove { prove(&*agent, &mut cut, edges) } else { Ok(()) };
     if let Err(error) = proven.and_then(|()| tell(args, &cut, lease)) {
         let ended: Result<Vec<CutStatus>, _> =
-            agent.call(agent::Request::Revert(cut.id.clone()), TO_THE_END).map_err(refused);
+            agent.call(Request::Revert(cut.id.clone()), TO_THE_END).map_err(refused);
         return Err(error.wrap_err(match ended {
             Ok(_) => "the cut could not be probed or reported, so it was reverted".to_owned(),
             Err(_) => format!("the cut {} is in force, but could not be probed or reported", cut.id),
@@ -152,7 +151,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
 /// Returns the rules of the cuts in force, which decide before the rules of this cut.
 fn in_force(agent: &dyn Agent) -> Vec<NodePlan> {
     // If an error here matters, apply itself reports it later.
-    let cuts: Vec<CutStatus> = agent.call(agent::Request::Status, TO_THE_END).unwrap_or_default();
+    let cuts: Vec<CutStatus> = agent.call(Request::Status, TO_THE_END).unwrap_or_default();
     let rules = |cut: CutStatus| cut.rules.into_iter().map(|part| part.rule).collect();
     let cuts = cuts.into_iter().filter(|cut| !cut.expired);
     cuts.map(|cut| NodePlan { node: cut.node.clone(), target: cut.target.clone(), rules: rules(cut) })
@@ -163,7 +162,7 @@ fn in_force(agent: &dyn Agent) -> Vec<NodePlan> {
 fn prove(agent: &dyn Agent, cut: &mut Cut, edges: Vec<PlannedEdge>) -> miette::Result<()> {
     // Probing takes a while, and an operator who interrupts it needs the id to end the cut.
     say(&format!("probing the edges of {}", cut.id));
-    let request = agent::Request::Prove { cut: cut.id.clone(), edges };
+    let request = Request::Prove { cut: cut.id.clone(), edges };
     cut.nodes = agent.call(request, TO_THE_END).map_err(refused)?;
     Ok(())
 }
@@ -185,8 +184,7 @@ fn tell(args: &Args, cut: &Cut, lease: Duration) -> miette::Result<()> {
         }),
         Format::Table => {
             for node in &cut.nodes {
-                let hooks: Vec<_> = node.hooks.iter().map(ToString::to_string).collect();
-                say(&format!("{}: in force on {}", node.node, hooks.join(", ")));
+                say(&format!("{}: in force on {}", node.node, listed(&node.hooks, ", ")));
             }
             if let Some(within) = cut.within_us() {
                 say(&within_in_words(within, cut.clock_error_us));
@@ -219,7 +217,7 @@ fn dry_run(args: &Args, agent: &dyn Agent, policy: &Policy, plan: &Plan) -> miet
         .nodes
         .iter()
         .map(|node| {
-            let request = agent::Request::Preview { node: node.clone(), choice: args.backend };
+            let request = Request::Preview { node: node.clone(), choice: args.backend };
             Ok((node, agent.call::<Vec<PlannedHooks>>(request, TO_THE_END)?))
         })
         .collect::<Result<Vec<_>, Refused>>()

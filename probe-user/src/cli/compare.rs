@@ -12,7 +12,7 @@ use super::{
     ExitCode,
     interrupt::Interrupt,
     labs::pools,
-    output::{print, print_json, print_painted, say_reports, width},
+    output::{print, print_json, print_lines, print_painted, say_reports, width},
     run::{RunClusterArgs, complete, directory, reserve},
 };
 use netsplit_judge::{
@@ -82,16 +82,14 @@ pub(super) enum Format {
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
-    if let Some((again, _)) = args.vary.iter().enumerate().find_map(|(index, factor)| {
-        args.vary[..index].iter().find(|earlier| earlier.key == factor.key).map(|earlier| (factor, earlier))
-    }) {
-        miette::bail!(help = "name all its values in one --vary", "`{}` is varied twice", again.key);
+    for (index, Factor { key, .. }) in args.vary.iter().enumerate() {
+        let is_new = args.vary[..index].iter().all(|earlier| earlier.key != *key);
+        miette::ensure!(is_new, help = "name all its values in one --vary", "`{key}` is varied twice");
     }
     // All files are read before anything is touched.
     let variants = variants(&args.scenario, &args.vary)?;
     if args.list {
-        let names = variants.iter().map(|variant| format!("{}\n", variant.name));
-        print(&names.collect::<String>())?;
+        print_lines(variants.iter().map(|variant| &variant.name))?;
         return Ok(ExitCode::Success);
     }
     let interrupt = Interrupt::catch().into_diagnostic()?;
@@ -157,14 +155,14 @@ pub(super) fn show(comparison: &Comparison, directory: &Path, format: Format) ->
 }
 
 fn exit_code(comparison: &Comparison) -> ExitCode {
-    let runs = || comparison.cells.iter().flat_map(|cell| &cell.runs);
+    let mut runs = comparison.cells.iter().flat_map(|cell| &cell.runs);
+    let (counted, _) = comparison.counted();
     let planned = comparison.cells.len() * comparison.repeat as usize;
-    let invalid = |run: &compare::Run| run.verdict == Some(RunVerdict::Invalid);
     if comparison.interrupted {
         ExitCode::Interrupted
-    } else if runs().any(invalid) {
+    } else if runs.any(|run| run.verdict == Some(RunVerdict::Invalid)) {
         ExitCode::RunInvalid
-    } else if runs().filter(|run| run.counts).count() < planned {
+    } else if counted < planned {
         ExitCode::HostCannot
     } else {
         ExitCode::Success

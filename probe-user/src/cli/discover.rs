@@ -16,15 +16,15 @@ use miette::{IntoDiagnostic, WrapErr, miette};
 
 use super::{
     ExitCode,
-    agent::{agent_on, refused},
-    output::{print, say},
+    agent::{agent_on, discover, refused},
+    output::{listed, print, say},
 };
 use client::path_through;
 use netsplit_model::{
     agent::FoundHaproxy,
     cluster::{Client, HaproxyEndpoints, Inventory, Node, Protected, Target},
 };
-use search::{DiscoveredCluster, discover};
+use search::DiscoveredCluster;
 
 /// Find a cluster from any of its nodes, and write its inventory.
 ///
@@ -55,18 +55,17 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let mut found = DiscoveredCluster::default();
     for target in &args.targets {
         say(&format!("asking {target}"));
-        let seen = discover(target, agent_on(&[target], None)).map_err(refused)?;
+        let seen = agent_on(&[target], None).and_then(|agent| discover(&*agent, target)).map_err(refused)?;
         if seen.cluster.nodes.is_empty() {
             found.others.push(target.clone());
         }
         found.add(seen)?;
     }
-    let others: Vec<_> = found.others.iter().map(ToString::to_string).collect();
     miette::ensure!(
         found.cluster.is_some(),
         help = "name one of the cluster's PostgreSQL nodes, too",
         "Patroni does not run on {}",
-        others.join(", ")
+        listed(&found.others, ", ")
     );
     found.look_for_peers();
     found.look_for_others();
@@ -166,9 +165,8 @@ impl DiscoveredCluster {
         self.notes.push(("[haproxy]".to_owned(), note));
         // If every node has `HAProxy`, the node that watches the cluster has it, too.
         let is_everywhere = cluster.nodes.iter().all(|node| machines.contains(node));
-        let each = |part: fn(&SocketAddr) -> String| entries.iter().map(part).collect::<Vec<_>>().join(",");
-        let hosts = each(|entry| entry.ip().to_string());
-        let connect = format!("host={hosts} port={}", each(|entry| entry.port().to_string()));
+        let hosts = listed(entries.iter().map(SocketAddr::ip), ",");
+        let connect = format!("host={hosts} port={}", listed(entries.iter().map(SocketAddr::port), ","));
         // Only this machine reaches a loopback address.
         let is_inside = endpoints.primary.ip().is_loopback() && !is_everywhere;
         cluster.client = Some(Client { connect, from: is_inside.then_some(first.transport) });
@@ -225,11 +223,10 @@ impl DiscoveredCluster {
         let is_node =
             |way: &&Protected| cluster.machines().iter().any(|node| way.addresses.contains(&node.address));
         cluster.protect = self.way_in.iter().filter(|way| !is_node(way)).copied().collect();
-        let targets: Vec<_> = args.targets.iter().map(ToString::to_string).collect();
         let title = format!(
             "The cluster `{}`, as `netsplit discover {}` found it. netsplit added no passwords: they stay on the hosts.",
             cluster.scope,
-            targets.join(" ")
+            listed(&args.targets, " ")
         );
         cluster.written(&title, &self.notes).into_diagnostic()
     }

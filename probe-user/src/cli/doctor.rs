@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::{
     ExitCode,
     agent::{agent_on, check_whereabouts, reachable, refused},
-    output::{Format, print, print_json, width},
+    output::{Format, listed, print, print_json, width},
 };
 use netsplit_agent::backend::kernels::{MILESTONES, Milestone, OLDEST, Release};
 use netsplit_model::{
@@ -138,8 +138,7 @@ fn network(agent: &dyn Agent, target: &Target) -> Vec<CheckResult> {
             return vec![CheckResult { verdict, ..CheckResult::works(what, in_a_line(&why)) }];
         }
     };
-    let hooks: Vec<_> = hooks.iter().map(ToString::to_string).collect();
-    let seen = format!("in {target}, netsplit would cut incoming packets by {}", hooks.join(", "));
+    let seen = format!("in {target}, netsplit would cut incoming packets by {}", listed(hooks, ", "));
     let mut findings = vec![CheckResult::works(what, seen)];
     // Another tool may use XDP there.
     if let Err(Refused { reason: RefusalReason::Rule(rule), .. }) = preview(BackendChoice::Xdp) {

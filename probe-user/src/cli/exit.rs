@@ -4,6 +4,8 @@ use std::fmt;
 
 use miette::Diagnostic;
 
+use netsplit_model::causes::Failure;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum ExitCode {
@@ -22,7 +24,7 @@ pub enum ExitCode {
 }
 
 impl ExitCode {
-    /// Returns the exit code of an error: those of [`HostCannot`] and `Interrupted` for these types, [`Self::Usage`] for all others.
+    /// Returns the exit code of an error: those of `HostCannot` and `Interrupted` for these types, [`Self::Usage`] for all others.
     pub fn of(report: &miette::Report) -> Self {
         if report.is::<Interrupted>() {
             Self::Interrupted
@@ -46,16 +48,17 @@ impl From<ExitCode> for std::process::ExitCode {
 pub(super) struct Interrupted;
 
 /// An error because this host cannot do what was asked: exit code 3.
-#[derive(Debug)]
-pub struct HostCannot {
+#[derive(Debug, Diagnostic)]
+pub(super) struct HostCannot {
     /// The failure; `source()` returns its causes.
-    pub error: Box<dyn std::error::Error + Send + Sync>,
-    pub help: Option<String>,
+    error: Failure,
+    #[help]
+    help: Option<String>,
 }
 
 impl HostCannot {
-    pub fn new(error: impl std::error::Error + Send + Sync + 'static, help: Option<String>) -> Self {
-        Self { error: Box::new(error), help }
+    pub(super) fn new(error: impl Into<Failure>, help: Option<String>) -> Self {
+        Self { error: error.into(), help }
     }
 }
 
@@ -68,11 +71,5 @@ impl fmt::Display for HostCannot {
 impl std::error::Error for HostCannot {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         self.error.source()
-    }
-}
-
-impl Diagnostic for HostCannot {
-    fn help(&self) -> Option<Box<dyn fmt::Display + '_>> {
-        self.help.as_ref().map(|help| Box::new(help) as Box<dyn fmt::Display>)
     }
 }

@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::{
     ExitCode,
     agent::{check_whereabouts, this_machine},
-    output::{Format, print, print_json, say, width},
+    output::{Format, listed, print, print_json, say, width},
     planned::{PolicyArgs, plan_table},
 };
 use netsplit_model::{
@@ -123,9 +123,8 @@ fn explain_reach(args: &Args, plan: &Plan, cluster: Option<&Inventory>) -> miett
     }
     // This command touches no other host.
     let others = parties.iter().filter_map(|party| party.target.as_ref()).filter(|target| !target.is_here());
-    let others: Vec<_> = others.map(ToString::to_string).collect();
+    let others = listed(others, ",");
     if !others.is_empty() {
-        let others = others.join(",");
         say(&format!(
             "cuts in force on other hosts are left out: `netsplit status --on {others}` lists them"
         ));
@@ -252,12 +251,7 @@ fn place(decision: &Decision, policy: &Policy, file: Option<&(String, String)>) 
         return Some(format!("    {title}"));
     }
     let lines = drawing.lines().map(str::trim_end).filter(|line| !line.is_empty());
-    Some(
-        lines
-            .map(|line| format!("    {}", line.strip_prefix("  ").unwrap_or(line)))
-            .collect::<Vec<_>>()
-            .join("\n"),
-    )
+    Some(listed(lines.map(|line| format!("    {}", line.strip_prefix("  ").unwrap_or(line))), "\n"))
 }
 
 #[cfg(test)]

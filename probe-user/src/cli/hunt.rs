@@ -12,12 +12,13 @@ use super::{
     apply::span,
     interrupt::Interrupt,
     labs::pools,
-    output::{Format, say_reports, width},
+    output::{Format, listed, say_reports, width},
     run::{ProgressOutput, RunClusterArgs, directory, reserve},
 };
 use netsplit_judge::{
     crew::{ClusterPool, about},
     hunt::{self, HuntListener, HuntNotice, HuntResult, HuntSettings, Trial, finds},
+    verdict::figures::in_a_line,
 };
 use netsplit_model::cut::BackendChoice;
 use netsplit_report::hunt::{terminal, write};
@@ -117,14 +118,11 @@ struct HuntProgress {
 
 impl HuntProgress {
     fn begin(settings: &HuntSettings, directory: &Path) -> Self {
-        let progress = Self { output: ProgressOutput::begin("{spinner} {elapsed} {wide_msg}", None) };
-        progress.output.say(&format!(
-            "hunting for {}, with seed {}",
-            about(Duration::from_secs(settings.for_s)),
-            settings.seed
-        ));
-        progress.output.say(&format!("  recorded in {}", directory.display()));
-        progress
+        let output = ProgressOutput::begin("{spinner} {elapsed} {wide_msg}", None);
+        let time = about(Duration::from_secs(settings.for_s));
+        output.say(&format!("hunting for {time}, with seed {}", settings.seed));
+        output.say(&format!("  recorded in {}", directory.display()));
+        Self { output }
     }
 }
 
@@ -133,38 +131,23 @@ impl HuntListener for HuntProgress {
         match notice {
             HuntNotice::Lab(text) => self.output.say(text),
             HuntNotice::Trial { trial, all, left } => {
-                if trial.outcome.is_some() || trial.error.is_some() {
-                    self.output.say(&line(trial));
+                if let Some(result) = result_of(trial) {
+                    self.output.say(&format!("{} {}: {result}", trial.directory(), trial.recipe.in_words()));
                 }
                 let under_way = all.iter().filter(|trial| trial.outcome.is_none() && trial.error.is_none());
-                let now: Vec<_> = under_way.map(|trial| trial.recipe.in_words()).collect();
+                let now = listed(under_way.map(|trial| trial.recipe.in_words()), " | ");
                 let worst = finds(all).first().map(|found| format!("worst: {}; ", found.harm.kind));
-                self.output.message(&format!(
-                    "{} left; {}{}",
-                    about(left),
-                    worst.unwrap_or_default(),
-                    now.join(" | ")
-                ));
+                self.output.message(&format!("{} left; {}{now}", about(left), worst.unwrap_or_default()));
             }
         }
     }
 }
 
-/// Describes a run that is over.
-fn line(trial: &Trial) -> String {
-    let result = match (&trial.outcome, &trial.error) {
-        (Some(outcome), _) => outcome.harm.as_ref().map_or_else(
-            || "no harm".to_owned(),
-            |harm| {
-                format!(
-                    "{} ({})",
-                    harm.kind.to_string().to_uppercase(),
-                    netsplit_judge::verdict::figures::in_a_line(&outcome.figures)
-                )
-            },
-        ),
-        (None, Some(error)) => format!("ERROR: {error}"),
-        (None, None) => String::new(),
-    };
-    format!("{} {}: {result}", trial.directory(), trial.recipe.in_words())
+/// Describes what came of a run; `None` while it is under way.
+fn result_of(trial: &Trial) -> Option<String> {
+    let Some(outcome) = &trial.outcome else { return Some(format!("ERROR: {}", trial.error.as_ref()?)) };
+    Some(match &outcome.harm {
+        Some(harm) => format!("{} ({})", harm.kind.to_string().to_uppercase(), in_a_line(&outcome.figures)),
+        None => "no harm".to_owned(),
+    })
 }

@@ -13,7 +13,7 @@ pub(super) use up::Preset;
 use super::{
     ExitCode,
     cluster::{LabArgs, report},
-    output::{print, say},
+    output::{print, print_lines, say},
 };
 use netsplit_lab::{Lab, LabMachine};
 
@@ -100,11 +100,6 @@ fn exec(args: &Exec) -> miette::Result<ExitCode> {
 }
 
 fn list() -> miette::Result<ExitCode> {
-    let mut text = String::new();
-    for name in netsplit_lab::list() {
-        text.push_str(name.as_str());
-        text.push('\n');
-    }
-    print(&text)?;
+    print_lines(netsplit_lab::list())?;
     Ok(ExitCode::Success)
 }

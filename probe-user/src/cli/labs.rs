@@ -192,7 +192,7 @@ fn like(options: &Options, needs: &LabNeeds) -> Options {
     let mut short = Vec::new();
     if let Some(local) = needs.local {
         like.local = local;
-        short.push(format!("{local:?}").to_lowercase());
+        short.push(local.to_string());
     }
     if let Some(patroni) = &needs.patroni {
         like.patroni.clone_from(patroni);

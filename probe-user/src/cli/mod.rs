@@ -12,7 +12,6 @@ mod discover;
 mod doctor;
 mod exit;
 mod explain;
-mod hold;
 mod hunt;
 mod interrupt;
 mod lab;
@@ -28,13 +27,15 @@ mod schema;
 mod status;
 mod watch;
 
-use std::env;
+use std::{env, io};
 
 use clap::{CommandFactory, Parser, Subcommand};
 
+use netsplit_agent::backend::datapath;
 use netsplit_model::visible::visible;
 
-pub use exit::{ExitCode, HostCannot};
+pub use exit::ExitCode;
+use exit::HostCannot;
 pub use output::say_error;
 
 /// Cuts a cluster on purpose, in the kernel, and records what the cluster does about it.
@@ -89,8 +90,9 @@ enum Verb {
     Schema(schema::Args),
     Man(man::Args),
     Completions(completions::Args),
+    /// Hold the packets of rules that delay. `netsplit apply` starts it, and tells it what to do.
     #[command(hide = true)]
-    Hold(hold::Args),
+    Hold,
 }
 
 impl Cli {
@@ -121,7 +123,11 @@ impl Cli {
             Verb::Schema(args) => schema::run(&args),
             Verb::Man(args) => man::run(&args, Self::command()),
             Verb::Completions(args) => completions::run(&args, &mut Self::command()),
-            Verb::Hold(args) => Ok(hold::run(&args)),
+            Verb::Hold => match datapath::serve(io::stdin().lock(), io::stdout().lock()) {
+                Ok(()) => Ok(ExitCode::Success),
+                // The process that started this one has already received the error.
+                Err(_) => Ok(ExitCode::HostCannot),
+            },
         }
     }
 }

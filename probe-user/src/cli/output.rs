@@ -12,7 +12,7 @@ use std::{
 };
 
 use clap::ValueEnum;
-use miette::{Diagnostic, IntoDiagnostic, MietteHandler, MietteHandlerOpts, ReportHandler, WrapErr};
+use miette::{Diagnostic, IntoDiagnostic, MietteHandlerOpts, ReportHandler, WrapErr};
 use serde::Serialize;
 
 use netsplit_model::visible::visible;
@@ -60,24 +60,25 @@ pub fn say_error(error: &dyn Diagnostic) {
     say_painted(|paint| {
         // The terminal wraps the lines, so that commands and paths in a message can be copied.
         let handler = MietteHandlerOpts::new().wrap_lines(false).color(paint == Paint::Colors);
-        Explained { error, handler: handler.build() }.to_string()
+        let handler = handler.build();
+        fmt::from_fn(|f| handler.debug(error, f)).to_string()
     });
 }
 
-struct Explained<'e> {
-    error: &'e dyn Diagnostic,
-    handler: MietteHandler,
-}
 
-impl fmt::Display for Explained<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.handler.debug(self.error, f)
-    }
-}
 
 /// Prints data. If the reader has closed the pipe, this is no error.
 pub(super) fn print(text: &str) -> miette::Result<()> {
     write_out(&visible(text))
+}
+
+pub(super) fn print_lines(lines: impl IntoIterator<Item = impl fmt::Display>) -> miette::Result<()> {
+    print(&lines.into_iter().map(|line| line.to_string() + "\n").collect::<String>())
+}
+
+/// Lists values in a line.
+pub(super) fn listed(values: impl IntoIterator<Item = impl fmt::Display>, separator: &str) -> String {
+    values.into_iter().map(|value| value.to_string()).collect::<Vec<_>>().join(separator)
 }
 
 /// Does the same as [`print()`], with colors if stdout is a terminal.

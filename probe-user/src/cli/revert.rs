@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, iter};
 use super::{
     ExitCode,
     agent::{ask_hosts, cuts_on, joined, outcome},
-    output::say,
+    output::{listed, say},
 };
 use netsplit_model::{
     agent::{Agent, OtherHosts, PutBack, RefusalReason, Refused, Removed, Request, TO_THE_END},
@@ -193,7 +193,7 @@ pub(super) fn about_other_hosts<'h>(
 }
 
 fn no_such_cut(id: &CutId, on: &[Target]) -> Refused {
-    let on = on.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+    let on = listed(on, ",");
     let said = if on == "local" {
         format!("no cut {id} is in force; `netsplit status` lists the cuts")
     } else {
@@ -208,8 +208,7 @@ pub(super) fn revert_command<'t>(cuts: &str, targets: impl Iterator<Item = &'t T
     if hosts.iter().all(Target::is_here) {
         return format!("netsplit revert {cuts}");
     }
-    let hosts: Vec<_> = hosts.iter().map(ToString::to_string).collect();
-    format!("netsplit revert {cuts} --on {}", hosts.join(","))
+    format!("netsplit revert {cuts} --on {}", listed(hosts, ","))
 }
 
 fn tell(ended: &[CutStatus]) {

@@ -9,13 +9,11 @@ mod document;
 #[cfg(test)]
 pub(super) mod tests;
 
-use std::fmt::Write;
-
 use miette::miette;
 
 use super::{
     ExitCode,
-    output::{print, print_json},
+    output::{print_json, print_lines},
 };
 use document::documents;
 use netsplit_model::document::{list_of, nearest};
@@ -37,12 +35,7 @@ pub(super) struct Args {
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let documents = documents();
     let Some(name) = &args.name else {
-        let mut list = String::new();
-        for document in documents {
-            // Writing to a string cannot fail.
-            let _ = writeln!(list, "{:18} {}", document.name, document.title);
-        }
-        print(&list)?;
+        print_lines(documents.iter().map(|document| format!("{:18} {}", document.name, document.title)))?;
         return Ok(ExitCode::Success);
     };
     let names = || documents.iter().map(|document| document.name);

@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::{
     ExitCode,
     agent::{ask_hosts, cuts_on, outcome},
-    output::{print, print_json, say, width},
+    output::{listed, print, print_json, say, width},
     revert::about_other_hosts,
 };
 use netsplit_model::{
@@ -22,11 +22,7 @@ use netsplit_model::{
     cut::{CutStatus, RuleStatus},
     proof::EdgeVerdict,
 };
-use netsplit_report::{
-    prometheus::{Dialect, Exposition},
-    status::exposition,
-    table::ruled,
-};
+use netsplit_report::{prometheus::Dialect, status::exposition, table::ruled};
 
 /// Show the cuts in force, with their counters and the time left.
 ///
@@ -106,25 +102,18 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let now = BootInstant::now();
     let none = if others.is_empty() { "no cut is in force" } else { "netsplit lists no cut" };
     let there = if failed.is_empty() { "" } else { " on the hosts that answered" };
+    let numbers = |dialect| exposition(&cuts, now, Timestamp::now()).text(dialect).into_diagnostic();
     match args.format {
         Format::Json => {
-            print_json(&Status {
-                schema: SCHEMA,
-                now,
-                cuts: &cuts,
-                other_hosts_may_have_cuts: !others.is_empty(),
-            })?;
+            let other_hosts_may_have_cuts = !others.is_empty();
+            print_json(&Status { schema: SCHEMA, now, cuts: &cuts, other_hosts_may_have_cuts })?;
         }
-        Format::OpenMetrics => print(&numbers(&cuts, now).text(Dialect::OpenMetrics).into_diagnostic()?)?,
-        Format::Prometheus => print(&numbers(&cuts, now).text(Dialect::Prometheus).into_diagnostic()?)?,
+        Format::OpenMetrics => print(&numbers(Dialect::OpenMetrics)?)?,
+        Format::Prometheus => print(&numbers(Dialect::Prometheus)?)?,
         Format::Table if cuts.is_empty() => say(&format!("{none}{there}")),
         Format::Table => print(&format!("{}\n{}", rules(&cuts, now, width()), leaks(&cuts)))?,
     }
     outcome(failed)
-}
-
-fn numbers(cuts: &[CutStatus], now: BootInstant) -> Exposition {
-    exposition(cuts, now, Timestamp::now())
 }
 
 /// Returns a table with one row for each rule.
@@ -186,8 +175,7 @@ fn leaks(cuts: &[CutStatus]) -> String {
 /// Returns the hooks that enforce a rule: those of its backend.
 fn enforced_by(cut: &CutStatus, rule: &RuleStatus) -> String {
     let hooks = cut.hooks.iter().filter(|hook| hook.enforces(rule));
-    let hooks: Vec<_> = hooks.map(|hook| format!("by {hook}")).collect();
-    hooks.join("\n")
+    listed(hooks.map(|hook| format!("by {hook}")), "\n")
 }
 
 fn seconds(span: Duration) -> String {

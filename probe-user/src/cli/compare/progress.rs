@@ -18,13 +18,11 @@ pub(super) struct ComparisonProgress {
 impl ComparisonProgress {
     pub(super) fn begin(settings: &ComparisonSettings, directory: &Path) -> Self {
         let of = settings.cells.len() as u64 * u64::from(settings.repeat);
-        let progress = Self {
-            output: ProgressOutput::begin("{spinner} {bar:20} {pos}/{len} {elapsed} {wide_msg}", Some(of)),
-        };
-        progress.output.say(&format!("{}: {}", settings.scenario, settings.title));
-        progress.output.say(&format!("  {} combinations, {}", settings.cells.len(), each(settings.repeat)));
-        progress.output.say(&format!("  recorded in {}", directory.display()));
-        progress
+        let output = ProgressOutput::begin("{spinner} {bar:20} {pos}/{len} {elapsed} {wide_msg}", Some(of));
+        output.say(&format!("{}: {}", settings.scenario, settings.title));
+        output.say(&format!("  {} combinations, {}", settings.cells.len(), each(settings.repeat)));
+        output.say(&format!("  recorded in {}", directory.display()));
+        Self { output }
     }
 }
 

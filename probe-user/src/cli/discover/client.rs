@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use crate::cli::output::listed;
 use netsplit_model::{
     agent::FoundPgbouncer,
     cluster::{Inventory, Node},
@@ -19,8 +20,7 @@ pub(super) fn path_through(
         .iter()
         .filter_map(|node| Some((node, found.iter().find(|one| one.node == node.name)?)))
         .collect();
-    let each = |part: fn(&(&Node, &FoundPgbouncer)) -> String| nodes.iter().map(part).collect::<Vec<_>>();
-    let names = each(|(node, _)| node.name.clone()).join(", ");
+    let names = listed(nodes.iter().map(|(node, _)| &node.name), ", ");
     let address = virtual_address.map(|address| format!("the virtual address {address}"));
     let pgbouncer = nodes.first().map(|_| format!("pgbouncer on {names}"));
     let path = address.into_iter().chain(pgbouncer).reduce(|one, other| format!("{one} and {other}"))?;
@@ -35,8 +35,8 @@ pub(super) fn path_through(
             nodes.first().map_or(cluster.nodes.first()?.postgres_port, |(_, pgbouncer)| pgbouncer.port);
         format!("host={address} port={port}{database}")
     } else {
-        let hosts = each(|(node, _)| node.address.to_string()).join(",");
-        let ports = each(|(_, pgbouncer)| pgbouncer.port.to_string()).join(",");
+        let hosts = listed(nodes.iter().map(|(node, _)| node.address), ",");
+        let ports = listed(nodes.iter().map(|(_, pgbouncer)| pgbouncer.port), ",");
         format!("host={hosts} port={ports}{database} target_session_attrs=read-write")
     };
     let note = format!(

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, net::IpAddr};
 
 use crate::cli::{
-    agent::{GUESS, agent_at_guess},
+    agent::{GUESS, agent_at_guess, discover},
     output::say,
 };
 use netsplit_agent::host::names_of;
@@ -30,8 +30,7 @@ pub(super) fn enter(
         let there = Node { transport: target.clone(), ..machine.clone() };
         let asked = agent_at_guess(target, &mut patience).and_then(|agent| {
             let misplaced: Option<Misplaced> = agent.call(Request::Locate(vec![there]), TO_THE_END)?;
-            let seen: Box<Discovered> = agent.call(Request::Discover(target.clone()), TO_THE_END)?;
-            Ok((misplaced, *seen))
+            Ok((misplaced, discover(&*agent, target)?))
         });
         match asked {
             Ok((None, seen)) if is_new(&seen.cluster) => return Ok((target.clone(), seen)),

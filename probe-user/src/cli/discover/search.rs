@@ -9,23 +9,15 @@ use super::{
     unlisted::{Trace, is_same, traces},
 };
 use crate::cli::{
-    agent::{GUESS, agent_at_guess},
+    agent::{GUESS, agent_at_guess, discover},
     output::say,
 };
 use netsplit_model::{
-    agent::{Agent, Discovered, FoundHaproxy, FoundPgbouncer, Refused, Request, TO_THE_END},
+    agent::{Discovered, FoundHaproxy, FoundPgbouncer},
     at_once,
     causes::in_a_line,
     cluster::{Inventory, Node, Protected, Target},
 };
-
-pub(super) fn discover(
-    target: &Target,
-    agent: Result<Box<dyn Agent>, Refused>,
-) -> Result<Discovered, Refused> {
-    let seen: Box<Discovered> = agent?.call(Request::Discover(target.clone()), TO_THE_END)?;
-    Ok(*seen)
-}
 
 /// What the nodes said so far.
 #[derive(Default)]
@@ -164,7 +156,7 @@ impl DiscoveredCluster {
         let (mut why, mut patience) = ("no target leads there".to_owned(), GUESS);
         let found = candidates.iter().find_map(|target| {
             say(&format!("asking {target}, which may be {}", node.name));
-            match discover(target, agent_at_guess(target, &mut patience)) {
+            match agent_at_guess(target, &mut patience).and_then(|agent| discover(&*agent, target)) {
                 Ok(seen) if seen.cluster.nodes.first().is_some_and(|own| own.name == node.name) => Some(seen),
                 Ok(seen) => {
                     if seen.cluster.nodes.is_empty() {

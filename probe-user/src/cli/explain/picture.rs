@@ -4,6 +4,7 @@ use std::iter::once;
 
 use comfy_table::Row;
 
+use crate::cli::output::listed;
 use netsplit_model::explain::{Cell, Matrix, Party, Reachability};
 use netsplit_report::table::columns;
 
@@ -11,8 +12,7 @@ use netsplit_report::table::columns;
 pub(super) fn picture(reached: &[Reachability], parties: &[Party], width: u16) -> String {
     let mut parts = Vec::new();
     for reach in reached {
-        let classes: Vec<_> = reach.classes.iter().map(ToString::to_string).collect();
-        let classes = classes.join(", ");
+        let classes = listed(&reach.classes, ", ");
         if reach.before.iter().flatten().all(|cell| *cell == Cell::default()) {
             parts.push(format!("{classes}, before: everyone reaches everyone"));
         } else {

@@ -3,7 +3,7 @@
 use super::{ExitCode, report};
 use crate::cli::{
     cluster::LabArgs,
-    output::{Format, print, print_json, width},
+    output::{Format, width},
 };
 use netsplit_lab::{HostStatus, Lab, LabStatus, ProxyServer};
 use netsplit_report::table::ruled;
@@ -24,10 +24,7 @@ pub(super) struct Args {
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let lab = args.lab.chosen().and_then(|name| Lab::open(&name));
     let status = lab.and_then(|lab| lab.status()).map_err(report)?;
-    match args.format {
-        Format::Table => print(&format!("{}\n", in_words(&status, width())))?,
-        Format::Json => print_json(&status)?,
-    }
+    args.format.print(&status, |_| in_words(&status, width()) + "\n")?;
     Ok(ExitCode::Success)
 }
 

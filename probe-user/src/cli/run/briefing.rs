@@ -23,7 +23,7 @@ use crate::cli::{
     agent::{refused, roles_of},
     doctor::joined,
     exit::Interrupted,
-    output::{Format, print, print_json, say, width},
+    output::{Format, say, width},
 };
 use netsplit_judge::scenario::{Briefing, PreparedScenario};
 use netsplit_model::{
@@ -70,10 +70,7 @@ pub(super) fn dry_run<'p>(
     format: Format,
 ) -> miette::Result<ExitCode> {
     let dry_run = DryRun::of(scenarios, cluster, roles_of(cluster).map_err(refused)?);
-    match format {
-        Format::Json => print_json(&dry_run)?,
-        Format::Table => print(&in_words(&dry_run, width()))?,
-    }
+    format.print(&dry_run, |_| in_words(&dry_run, width()))?;
     Ok(ExitCode::Success)
 }
 

@@ -2,17 +2,14 @@
 
 use crate::cli::{
     ExitCode,
-    output::{Format, print, print_json, width},
+    output::{Format, width},
 };
 use netsplit_judge::suite::{Outline, Suite};
 use netsplit_report::table::columns;
 
 pub(super) fn list(suite: &Suite, format: Format) -> miette::Result<ExitCode> {
     let outline = Outline::of(suite, 1, 1);
-    match format {
-        Format::Json => print_json(&outline)?,
-        Format::Table => print(&in_words(&outline, width()))?,
-    }
+    format.print(&outline, |_| in_words(&outline, width()))?;
     Ok(ExitCode::Success)
 }
 

@@ -10,11 +10,12 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::cli::output::{colors, painted, say};
 use netsplit_judge::{
+    record::Transition,
     runner::{RunListener, RunNotice},
     scenario::Scenario,
 };
 use netsplit_model::visible::visible;
-use netsplit_report::{Paint, Tone, line};
+use netsplit_report::{Line, Paint, Tone, line};
 
 /// The output on stderr.
 pub(in crate::cli) struct ProgressOutput {
@@ -51,6 +52,15 @@ impl ProgressOutput {
         }
     }
 
+    /// Prints a change in the cluster, with the time since the run began.
+    pub(super) fn say_change(&self, indent: &str, at: Duration, transition: &Transition) {
+        let Line { tone, subject, text, .. } = line(transition);
+        self.say_painted(|paint| {
+            let (symbol, text) = (paint.tone(tone.symbol(), tone), paint.tone(&text, tone));
+            format!("{indent}{} {symbol} {subject}  {text}", stamp(at))
+        });
+    }
+
     /// Sets the text of the bar, if there is one.
     pub(in crate::cli) fn message(&self, text: &str) {
         if let Some(bar) = &self.bar {
@@ -81,18 +91,17 @@ pub(super) struct RunProgress {
 impl RunProgress {
     pub(super) fn begin(scenario: &Scenario, directory: &Path) -> Self {
         let output = ProgressOutput::begin("{spinner} {elapsed:>4} {wide_msg}", None);
-        let progress = Self { begun: Instant::now(), output };
-        progress.output.say(&format!("{}: {}", scenario.id, scenario.title));
-        if let Some(description) = &scenario.description {
-            description.lines().for_each(|line| progress.output.say(&format!("  {}", line.trim())));
+        output.say(&format!("{}: {}", scenario.id, scenario.title));
+        for line in scenario.description.iter().flat_map(|description| description.lines()) {
+            output.say(&format!("  {}", line.trim()));
         }
-        progress.output.say(&format!("  recorded in {}", directory.display()));
-        progress
+        output.say(&format!("  recorded in {}", directory.display()));
+        Self { begun: Instant::now(), output }
     }
+}
 
-    fn stamp(&self) -> String {
-        format!("[{:6.1} s]", self.begun.elapsed().as_secs_f64())
-    }
+fn stamp(at: Duration) -> String {
+    format!("[{:6.1} s]", at.as_secs_f64())
 }
 
 impl RunListener for RunProgress {
@@ -102,17 +111,10 @@ impl RunListener for RunProgress {
                 if self.output.bar().is_some() {
                     self.output.message(phase);
                 } else {
-                    self.output.say(&format!("{} {phase}", self.stamp()));
+                    self.output.say(&format!("{} {phase}", stamp(self.begun.elapsed())));
                 }
             }
-            RunNotice::Change(transition) => {
-                let line = line(transition);
-                let stamp = self.stamp();
-                self.output.say_painted(|paint| {
-                    let symbol = paint.tone(line.tone.symbol(), line.tone);
-                    format!("{stamp} {symbol} {}  {}", line.subject, paint.tone(&line.text, line.tone))
-                });
-            }
+            RunNotice::Change(transition) => self.output.say_change("", self.begun.elapsed(), transition),
             RunNotice::Unknown(what) => {
                 self.output.say_painted(|paint| paint.tone(&format!("not measured: {what}"), Tone::Change));
             }

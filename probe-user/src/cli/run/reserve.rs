@@ -1,6 +1,6 @@
 //! Reserves an existing cluster for one command. Another run, or a cut that is in force already, would change what the runs measure.
 
-use std::env;
+use std::{collections::BTreeSet, env};
 
 use jiff::Timestamp;
 
@@ -10,7 +10,7 @@ use crate::cli::{
     agent::{is_in, reachable},
     doctor::unreachable,
     labs::Labs,
-    output::say,
+    output::{listed, say},
     revert::revert_command,
 };
 use netsplit_judge::crew::ClusterPool;
@@ -39,8 +39,7 @@ pub(in crate::cli) fn reserve(
     let (agent, away) = reachable(cluster);
     let away: Vec<CheckResult> = away.iter().map(|(host, why)| unreachable(host, why)).collect();
     if let Some(CheckResult { fix, .. }) = away.first() {
-        let hosts: Vec<_> = away.iter().map(|host| host.seen.as_str()).collect();
-        return Err(no_run(cluster, &hosts.join("; "), fix.clone()));
+        return Err(no_run(cluster, &listed(away.iter().map(|host| &host.seen), "; "), fix.clone()));
     }
     if !is_lab {
         let run = Reservation { by: operator(), since: Timestamp::now() };
@@ -64,8 +63,7 @@ pub(in crate::cli) fn reserve(
 
 /// Makes the error that says why no run can begin on a cluster.
 pub(super) fn no_run(cluster: &Inventory, why: &str, help: Option<String>) -> miette::Report {
-    let error = format!("no run can begin on `{}`: {why}", cluster.scope).into();
-    HostCannot { error, help }.into()
+    HostCannot::new(format!("no run can begin on `{}`: {why}", cluster.scope), help).into()
 }
 
 /// Names the operator and this machine, such as `me@laptop`.
@@ -96,15 +94,11 @@ fn in_force(cuts: &[CutStatus], cluster: &Inventory, now: BootInstant) -> (Strin
         let what = if cut.description.is_empty() { "" } else { &format!(" ({})", cut.description) };
         format!("{}{what} on {}, ends in {left}", cut.id, cut.node)
     });
-    let why = format!(
-        "cuts are in force there, and would change what a run measures: {}",
-        named.collect::<Vec<_>>().join("; ")
-    );
-    let mut ids: Vec<_> = cuts.iter().map(|cut| cut.id.to_string()).collect();
-    ids.sort_unstable();
-    ids.dedup();
+    let why =
+        format!("cuts are in force there, and would change what a run measures: {}", listed(named, "; "));
+    let ids: BTreeSet<_> = cuts.iter().map(|cut| cut.id.to_string()).collect();
     let places = cluster.machines().into_iter().map(|machine| &machine.transport);
-    (why, format!("end them with `{}`", revert_command(&ids.join(" "), places)))
+    (why, format!("end them with `{}`", revert_command(&listed(ids, " "), places)))
 }
 
 #[cfg(test)]

@@ -6,10 +6,13 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::reserve::no_run;
-use crate::cli::{agent::agent_on, output::say};
+use crate::cli::{
+    agent::{agent_on, discover},
+    output::say,
+};
 use netsplit_judge::scenario::PreparedScenario;
 use netsplit_model::{
-    agent::{Agent, Discovered, Request, TO_THE_END},
+    agent::{Agent, Discovered},
     causes::in_a_line,
     cluster::{Inventory, Node, PatroniSetup},
     document::list_of,
@@ -62,16 +65,13 @@ pub(in crate::cli) fn complete<'p>(
 /// Asks a node's Patroni for its settings, as `netsplit discover` does. If it fails, returns why.
 fn settings_of(node: &Node, reserved: Option<&dyn Agent>) -> Result<PatroniSetup, String> {
     let place = &node.transport;
-    let ask = |agent: &dyn Agent| -> Result<Box<Discovered>, _> {
-        agent.call(Request::Discover(place.clone()), TO_THE_END)
-    };
     let found = if let Some(agent) = reserved {
-        ask(agent)
+        discover(agent, place)
     } else {
         say(&format!("asking Patroni on {} for settings that the inventory lacks", node.name));
-        agent_on(&[place], None).and_then(|agent| ask(&*agent))
+        agent_on(&[place], None).and_then(|agent| discover(&*agent, place))
     };
-    let Discovered { cluster, refusal, .. } = *found.map_err(|refused| in_a_line(&refused))?;
+    let Discovered { cluster, refusal, .. } = found.map_err(|refused| in_a_line(&refused))?;
     match refusal {
         Some(why) => Err(why),
         None if cluster.patroni.version.is_none() => Err("Patroni does not tell its version".to_owned()),

@@ -7,14 +7,15 @@ use std::{
 };
 
 use super::progress::ProgressOutput;
+use crate::cli::output::listed;
 use netsplit_judge::{
     crew::{CrewListener, CrewNotice, Forecast, about},
-    runner,
+    runner::RunNotice,
     suite::{Suite, SuiteVerdict, judge},
     verdict::figures::in_a_line,
 };
 use netsplit_model::cluster::Healed;
-use netsplit_report::{Paint, Tone, line, suite::tone};
+use netsplit_report::{Paint, Tone, suite::tone};
 
 /// A line for each finished scenario. On a terminal, a bar below them shows the current step.
 pub(super) struct SuiteProgress {
@@ -37,10 +38,9 @@ struct RunningScenario {
 impl SuiteProgress {
     pub(super) fn begin(suite: &Suite, directory: &Path, verbose: bool) -> Self {
         let output = ProgressOutput::begin("{spinner} {bar:20} {pos}/{len} {wide_msg}", Some(0));
-        let progress = Self { verbose, output, present: Vec::new(), unknown: BTreeSet::new() };
-        progress.output.say(&suite.title);
-        progress.output.say(&format!("  recorded in {}", directory.display()));
-        progress
+        output.say(&suite.title);
+        output.say(&format!("  recorded in {}", directory.display()));
+        Self { verbose, output, present: Vec::new(), unknown: BTreeSet::new() }
     }
 
     fn phase(&mut self, phase: &str) {
@@ -66,10 +66,7 @@ impl SuiteProgress {
                 self.output
                     .message(&format!("{} · {} · {seconds} s · still {left}", present.id, present.phase));
             }
-            several => {
-                let ids: Vec<_> = several.iter().map(|present| present.id.as_str()).collect();
-                self.output.message(&ids.join(", "));
-            }
+            several => self.output.message(&listed(several.iter().map(|present| &present.id), ", ")),
         }
     }
 
@@ -77,26 +74,21 @@ impl SuiteProgress {
         self.output.say_painted(|paint| paint.tone(text, Tone::Bad));
     }
 
-    fn run(&mut self, notice: runner::RunNotice<'_>) {
+    fn run(&mut self, notice: RunNotice<'_>) {
         match notice {
-            runner::RunNotice::Phase(phase) | runner::RunNotice::Waiting(phase) => self.phase(phase),
-            runner::RunNotice::Change(transition) if self.verbose => {
-                let line = line(transition);
+            RunNotice::Phase(phase) | RunNotice::Waiting(phase) => self.phase(phase),
+            RunNotice::Change(transition) if self.verbose => {
                 let at = self.present.first().map(|present| present.since.elapsed()).unwrap_or_default();
-                self.output.say_painted(|paint| {
-                    let symbol = paint.tone(line.tone.symbol(), line.tone);
-                    let text = paint.tone(&line.text, line.tone);
-                    format!("  [{:6.1} s] {symbol} {}  {text}", at.as_secs_f64(), line.subject)
-                });
+                self.output.say_change("  ", at, transition);
             }
-            runner::RunNotice::Change(_) => {}
-            runner::RunNotice::Unknown(what) => {
+            RunNotice::Change(_) => {}
+            RunNotice::Unknown(what) => {
                 // The same message comes from every scenario on a cluster.
                 if self.unknown.insert(what.to_owned()) {
                     self.output.say(&format!("not measured: {what}"));
                 }
             }
-            runner::RunNotice::Tick => self.refresh(),
+            RunNotice::Tick => self.refresh(),
         }
     }
 }
@@ -185,15 +177,8 @@ mod tests {
             let repaired = repaired.iter().map(|word| (*word).to_owned()).collect();
             let healed = Healed { took: Duration::from_millis(healing), repaired };
             let took = Duration::from_millis(41_230);
-            over(
-                "standby-isolation-2",
-                verdict,
-                reason,
-                took,
-                Some(&healed),
-                Duration::from_secs(left),
-                Paint::Plain,
-            )
+            let left = Duration::from_secs(left);
+            over("standby-isolation-2", verdict, reason, took, Some(&healed), left, Paint::Plain)
         };
         for (line, expected) in [
             (

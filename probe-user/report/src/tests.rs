@@ -57,8 +57,17 @@ within = "5s"
 "#;
 
 fn judged(story: &Story) -> RunResult {
-    let scenario = Scenario::parse("s.toml", "primary-5432-drop", SCENARIO).expect("a good scenario");
+    judged_by(SCENARIO, story)
+}
+
+fn judged_by(scenario: &str, story: &Story) -> RunResult {
+    let scenario = Scenario::parse("s.toml", "primary-5432-drop", scenario).expect("a good scenario");
     RunResult::of("20261122T120000Z-primary-5432-drop", &scenario, &story.events)
+}
+
+/// Returns the scenario with only its first two expectations, which the story of a failover meets.
+fn met() -> String {
+    SCENARIO.split("[[expect]]").take(3).collect::<Vec<_>>().join("[[expect]]")
 }
 
 #[test]
@@ -187,12 +196,6 @@ fn the_verdict_of_a_record() {
 
 #[test]
 fn a_pass_needs_what_is_acceptable_as_well_as_what_was_expected() {
-    let expected = SCENARIO.split("[[expect]]").take(3).collect::<Vec<_>>().join("[[expect]]");
-    let judged = |accept: &str, story: &Story| {
-        let text = format!("{expected}\n{accept}");
-        let scenario = Scenario::parse("s.toml", "s", &text).expect("a good scenario");
-        RunResult::of("run", &scenario, &story.events)
-    };
     let any = "[accept]\nlost_writes = 'any'\nsplit_brain = 'any'\nbecause = 'It is a laboratory.'";
     let short = "[accept]\noutage = '20s'\nlost_writes = 1\nsplit_brain = 'any'\nbecause = 'x'";
     let long = "[accept]\nlost_writes = 1\nsplit_brain = '1m'\nbecause = 'x'";
@@ -226,11 +229,10 @@ fn a_pass_needs_what_is_acceptable_as_well_as_what_was_expected() {
             "acknowledged writes lost: unknown, since no client wrote",
         ),
     ] {
-        let result = judged(accept, &story);
+        let result = judged_by(&format!("{}\n{accept}", met()), &story);
         assert_eq!(result.verdict, verdict, "{accept}: {:?}", result.reason);
-        assert!(result.reason.unwrap_or_default().starts_with(reason), "{reason}");
+        assert!(result.reason.as_deref().unwrap_or_default().starts_with(reason), "{reason}");
         let passes = verdict == RunVerdict::Pass;
-        let result = judged(accept, &story);
         for report in [
             terminal(&result, Paint::Plain),
             closing(&result, Paint::Plain),
@@ -251,7 +253,6 @@ fn a_pass_needs_what_is_acceptable_as_well_as_what_was_expected() {
 #[test]
 fn a_run_that_leaves_a_patroni_stopped_does_not_pass_and_says_how_to_start_it() {
     let text = "title = 'x'\nexpect = []\n[[step]]\nstop = 'patroni'\nnode = 'db1'\n";
-    let scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
     let left = LeftBehind {
         what: "Patroni is stopped".to_owned(),
         node: Some("db1".to_owned()),
@@ -262,7 +263,7 @@ fn a_run_that_leaves_a_patroni_stopped_does_not_pass_and_says_how_to_start_it() 
         let mark = StepMark { index: 1, what, phase, left_behind, ..StepMark::default() };
         let story = Story::healthy().writing(-8.0, 20.0).acted(0.0, 1.0, "pg1");
         let story = story.rows(20.0, &[]).tell(21.0, "", Source::Scenario, mark).over(22.0, 1, None);
-        RunResult::of("run", &scenario, &story.events)
+        judged_by(text, &story)
     };
     assert_eq!(run(Vec::new()).verdict, RunVerdict::Pass);
     let result = run(vec![left]);
@@ -279,15 +280,10 @@ fn a_run_that_leaves_a_patroni_stopped_does_not_pass_and_says_how_to_start_it() 
 fn a_deviation_is_reported_in_every_report_and_only_a_pass_has_measured_it() {
     let deviation = "[[deviation]]\ninstead = 'two leaders'\nbecause = 'the old one was not told'\n\
                      [[deviation]]\nwhen = { local = 'socket' }\ninstead = 'x'\nbecause = 'y'\n";
-    let judged = |text: &str| {
-        let scenario =
-            Scenario::parse("s.toml", "s", &format!("{text}\n{deviation}")).expect("a good scenario");
-        RunResult::of("run", &scenario, &Story::failover().events)
-    };
-    let kept = SCENARIO.split("[[expect]]").take(3).collect::<Vec<_>>().join("[[expect]]");
+    let judged = |text: &str| judged_by(&format!("{text}\n{deviation}"), &Story::failover());
     for (result, sentence) in [
         (
-            judged(&kept),
+            judged(&met()),
             "document claims «Leader lost. New leader promoted.»; measured: two leaders (leader lost: after 20.0 s; \
              new leader: pg2 after 22.0 s), because the old one was not told",
         ),

@@ -10,7 +10,6 @@ use serde_json::json;
 use toml::{Table, Value};
 
 use super::{
-    super::documents,
     Validator, problems,
     samples::{Kind, shipped, small},
     unknown, validator,
@@ -112,42 +111,39 @@ fn mistakes_that_only_the_reader_finds() {
 /// One table in a valid file.
 struct FileTable {
     kind: Kind,
-    schema: Rc<serde_json::Value>,
     validator: Rc<Validator>,
-    document: Table,
+    document: Value,
     path: Vec<Step>,
 }
 
 impl FileTable {
     fn table(&self) -> &Table {
-        let mut value: Option<&Value> = None;
-        for step in &self.path {
-            value = match (step, value) {
-                (Step::Key(key), None) => self.document.get(key),
-                (Step::Key(key), Some(Value::Table(table))) => table.get(key),
-                (Step::Index(index), Some(Value::Array(entries))) => entries.get(*index),
-                _ => panic!("{:?} leads nowhere", self.path),
-            };
-        }
-        value.map_or(&self.document, |value| value.as_table().expect("a table"))
+        let value = self.path.iter().fold(&self.document, |value, step| match step {
+            Step::Key(key) => &value[key.as_str()],
+            Step::Index(index) => &value[*index],
+        });
+        value.as_table().expect("a table")
+    }
+
+    /// Returns the keys on the path to the table.
+    fn names(&self) -> Vec<String> {
+        let name = |step: &Step| if let Step::Key(key) = step { Some(key.clone()) } else { None };
+        self.path.iter().filter_map(name).collect()
     }
 
     /// Returns the keys that the schema has for such a table.
     fn keys(&self) -> Vec<String> {
-        let heading = self.path.iter().rev().find_map(|step| match step {
-            Step::Key(key) => Some(if key == "expect" { "expectation" } else { key.as_str() }),
-            Step::Index(_) => None,
-        });
-        let table = match heading {
-            None => &*self.schema,
-            Some(heading) => &self.schema["$defs"][heading],
+        let table = match self.names().last().map(String::as_str) {
+            None => &self.validator.source,
+            Some("expect") => &self.validator.source["$defs"]["expectation"],
+            Some(heading) => &self.validator.source["$defs"][heading],
         };
         table["properties"].as_object().into_iter().flatten().map(|(key, _)| key.clone()).collect()
     }
 
     /// Returns the document with another value for this key, or without the key.
     fn with(&self, key: &str, value: Option<Value>) -> Table {
-        let mut document = Value::Table(self.document.clone());
+        let mut document = self.document.clone();
         let mut here = &mut document;
         for step in &self.path {
             here = match step {
@@ -166,22 +162,16 @@ impl FileTable {
 
 /// Returns the tables of all valid files, but only one of those with the same keys and words.
 fn places() -> Vec<FileTable> {
-    let schema = |kind: Kind| documents().iter().find(|one| one.name == kind.schema()).expect("one").schema();
-    let schemas = Kind::ALL.map(|kind| (kind, (Rc::new(schema(kind)), Rc::new(validator(kind.schema())))));
-    let schemas = BTreeMap::from(schemas);
+    let validators = BTreeMap::from(Kind::ALL.map(|kind| (kind, Rc::new(validator(kind.schema())))));
     let mut seen = BTreeSet::new();
     let mut places = Vec::new();
     for (kind, text) in small() {
-        let document: Table = text.parse().expect("TOML");
+        let document = Value::Table(text.parse().expect("TOML"));
         let mut paths = Vec::new();
-        tables(&Value::Table(document.clone()), &mut Vec::new(), &mut paths);
+        tables(&document, &mut Vec::new(), &mut paths);
         for path in paths {
-            let (schema, validator) = schemas[&kind].clone();
-            let place = FileTable { kind, schema, validator, document: document.clone(), path };
-            let names = place.path.iter().filter_map(|step| match step {
-                Step::Key(key) => Some(key.clone()),
-                Step::Index(_) => None,
-            });
+            let validator = Rc::clone(&validators[&kind]);
+            let place = FileTable { kind, validator, document: document.clone(), path };
             let words = ["that", "until", "kind", "throughout", "benign"];
             let keys = place.table().iter().map(|(key, value)| {
                 let word = if words.contains(&key.as_str()) {
@@ -191,7 +181,7 @@ fn places() -> Vec<FileTable> {
                 };
                 format!("{key}={word}")
             });
-            if seen.insert((kind, names.collect::<Vec<_>>(), keys.collect::<Vec<_>>())) {
+            if seen.insert((kind, place.names(), keys.collect::<Vec<_>>())) {
                 places.push(place);
             }
         }

@@ -15,6 +15,7 @@ use super::documents;
 
 /// A compiled schema.
 struct Validator {
+    source: Value,
     schemas: Schemas,
     schema: SchemaIndex,
 }
@@ -30,9 +31,10 @@ fn validator(name: &str) -> Validator {
     let documents = documents();
     let document = documents.iter().find(|document| document.name == name).expect("a schema of this name");
     let (mut schemas, mut compiler) = (Schemas::new(), Compiler::new());
-    compiler.add_resource(name, document.schema()).expect("a new document");
+    let source = document.schema();
+    compiler.add_resource(name, source.clone()).expect("a new document");
     let schema = compiler.compile(name, &mut schemas);
-    Validator { schema: schema.unwrap_or_else(|error| panic!("{name}: {error:#}")), schemas }
+    Validator { source, schema: schema.unwrap_or_else(|error| panic!("{name}: {error:#}")), schemas }
 }
 
 /// Fails unless the value matches the schema with this name.

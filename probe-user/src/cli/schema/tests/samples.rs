@@ -33,18 +33,14 @@ impl Kind {
 
     /// Returns the messages, each with the fix.
     pub(super) fn read_with_help(self, text: &str) -> Vec<(String, String)> {
-        let messages = |rejected: Rejected| -> Vec<_> {
-            let problems = rejected.problems().iter();
-            problems
-                .map(|problem| (problem.message().to_owned(), problem.fix().unwrap_or_default().to_owned()))
-                .collect()
+        let rejected = match self {
+            Self::Policy => policy::parse("x.toml", text).err(),
+            Self::Scenario => Scenario::parse("x.toml", "x", text).err(),
+            Self::Suite => SuiteFile::parse("suite.toml", text, None).err(),
+            Self::Inventory => Inventory::parse(text, "x.toml").err(),
         };
-        match self {
-            Self::Policy => policy::parse("x.toml", text).err().map(messages).unwrap_or_default(),
-            Self::Scenario => Scenario::parse("x.toml", "x", text).err().map(messages).unwrap_or_default(),
-            Self::Suite => SuiteFile::parse("suite.toml", text, None).err().map(messages).unwrap_or_default(),
-            Self::Inventory => Inventory::parse(text, "x.toml").err().map(messages).unwrap_or_default(),
-        }
+        let problems = rejected.iter().flat_map(Rejected::problems);
+        problems.map(|one| (one.message().to_owned(), one.fix().unwrap_or_default().to_owned())).collect()
     }
 }
 

@@ -13,7 +13,7 @@ pub enum Paint {
 
 impl Paint {
     /// Returns the text in this style, if styles are used.
-    pub fn text(self, text: &str, style: Style) -> String {
+    fn text(self, text: &str, style: Style) -> String {
         match self {
             Self::Colors => text.style(style).to_string(),
             Self::Plain => text.to_owned(),

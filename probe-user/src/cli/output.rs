@@ -65,8 +65,6 @@ pub fn say_error(error: &dyn Diagnostic) {
     });
 }
 
-
-
 /// Prints data. If the reader has closed the pipe, this is no error.
 pub(super) fn print(text: &str) -> miette::Result<()> {
     write_out(&visible(text))
@@ -128,7 +126,7 @@ mod tests {
 
     #[test]
     fn colours_in_foreign_text_are_escaped() {
-        let draw = |text: &'static str| move |paint: Paint| paint.text(text, owo_colors::Style::new().red());
+        let draw = |text: &'static str| move |paint: Paint| paint.tone(text, netsplit_report::Tone::Bad);
         assert_eq!(painted(true, draw("gone")), "\u{1b}[31mgone\u{1b}[0m");
         assert_eq!(painted(false, draw("gone")), "gone");
         assert_eq!(painted(true, draw("\u{1b}[32mPASS")), "\\u001b[32mPASS");

@@ -2,7 +2,6 @@
 //!
 //! As for a single run, everything can be rebuilt from records: those of the runs, and the suite's journal.
 
-mod directory;
 mod exposition;
 mod html;
 mod junit;
@@ -12,7 +11,45 @@ mod terminal;
 #[cfg(test)]
 mod tests;
 
-pub use directory::{rebuild, write};
+use std::{collections::BTreeMap, path::Path};
+
+use crate::{
+    ReportError,
+    directory::{json, rebuild_runs, write_files},
+};
+use netsplit_judge::{
+    suite::{SuiteJournalEntry, SuiteResult, read_journal},
+    verdict::{RunResult, name},
+};
+
 pub use exposition::exposition;
 pub use table::tone;
 pub use terminal::terminal;
+
+/// Writes every report of a suite into its directory. The runs are by directory.
+pub fn write(
+    directory: &Path,
+    result: &SuiteResult,
+    runs: &BTreeMap<String, RunResult>,
+) -> Result<(), ReportError> {
+    let files = [
+        ("result.json", json(result)?),
+        ("report.md", markdown::markdown(result)),
+        ("report.html", html::html(result)),
+        ("junit.xml", junit::junit(result, runs)?),
+    ];
+    write_files(directory, files)
+}
+
+/// Judges a suite again, from its journal and the records of its runs alone, and rebuilds the reports of the runs. A run whose
+/// record cannot be read counts as a run without a record.
+pub fn rebuild(directory: &Path) -> Result<(SuiteResult, BTreeMap<String, RunResult>), ReportError> {
+    let entries = read_journal(directory)?;
+    let names = entries.iter().filter_map(|entry| match entry {
+        SuiteJournalEntry::Ran { directory: Some(run), .. }
+        | SuiteJournalEntry::Runs { directory: run, .. } => Some(run.as_str()),
+        _ => None,
+    });
+    let runs = rebuild_runs(directory, names, |_, _| {})?;
+    Ok((SuiteResult::of(&name(directory), &entries, &runs), runs))
+}

@@ -20,13 +20,15 @@ pub fn tone(verdict: SuiteVerdict) -> Tone {
 }
 
 /// Returns every run with its scenario.
-pub(super) fn runs(result: &SuiteResult) -> impl DoubleEndedIterator<Item = (&ScenarioRecord, &RunRecord)> + Clone {
+pub(super) fn runs(
+    result: &SuiteResult,
+) -> impl DoubleEndedIterator<Item = (&ScenarioRecord, &RunRecord)> + Clone {
     result.scenarios.iter().flat_map(|one| one.runs.iter().map(move |run| (one, run)))
 }
 
-/// Returns the runs that did not pass, of the scenarios that did not.
+/// Returns the runs that did not pass.
 pub(super) fn failures(result: &SuiteResult) -> Vec<(&ScenarioRecord, &RunRecord)> {
-    runs(result).filter(|(one, run)| one.verdict != SuiteVerdict::Pass && run.verdict != SuiteVerdict::Pass).collect()
+    runs(result).filter(|(_, run)| run.verdict != SuiteVerdict::Pass).collect()
 }
 
 pub(super) fn unmet(run: &RunRecord) -> impl Iterator<Item = &Judgement> {
@@ -126,7 +128,9 @@ pub(super) fn healings(result: &SuiteResult) -> Vec<String> {
     let line = |(when, healing): (String, &Healing)| match &healing.lost {
         Some(lost) => Some(format!("{when}: THE CLUSTER DID NOT COME BACK: {lost}")),
         None if healing.repaired.is_empty() => None,
-        None => Some(format!("{when}: healthy after {:.1} s: {}", healing.seconds, healing.repaired.join(", "))),
+        None => {
+            Some(format!("{when}: healthy after {:.1} s: {}", healing.seconds, healing.repaired.join(", ")))
+        }
     };
     let first = result.healing.iter().map(|healing| ("before the first".to_owned(), healing));
     let later = runs(result).filter_map(|(one, run)| {

@@ -122,7 +122,7 @@ fn seconds(out: &mut Exposition, runs: &Runs<'_>) {
     }
 }
 
-/// Adds what clients of the affected nodes met.
+/// Adds the failures that clients of the affected nodes saw.
 fn clients(out: &mut Exposition, runs: &Runs<'_>) {
     let met = runs.iter().flat_map(|(labels, run)| {
         let of = &run.metrics.clients;
@@ -209,7 +209,10 @@ fn cuts(out: &mut Exposition, runs: &Runs<'_>) {
 }
 
 /// Counts the edges with each verdict.
-pub(super) fn by_verdict<'e>(labels: &Labels, edges: &(impl Iterator<Item = &'e Edge> + Clone)) -> Vec<(Labels, f64)> {
+pub(super) fn by_verdict<'e>(
+    labels: &Labels,
+    edges: &(impl Iterator<Item = &'e Edge> + Clone),
+) -> Vec<(Labels, f64)> {
     let sample = |verdict: EdgeVerdict| {
         let found = edges.clone().filter(|edge| edge.verdict == verdict).count();
         (with(labels, [("verdict", verdict.to_string().to_lowercase())]), count(found))
@@ -221,7 +224,6 @@ pub(super) fn by_verdict<'e>(labels: &Labels, edges: &(impl Iterator<Item = &'e 
 pub(super) fn with<const N: usize>(labels: &Labels, more: [(&'static str, String); N]) -> Labels {
     labels.iter().cloned().chain(more).collect()
 }
-
 
 #[expect(clippy::cast_precision_loss, reason = "far fewer than 2^52")]
 pub(super) fn count(number: usize) -> f64 {

@@ -113,7 +113,7 @@ fn the_junit() {
 proptest! {
     /// The report must be valid for any text from a log, a server or an author.
     #[test]
-    fn continuous_integration_takes_every_junit(name in any::<String>(), said in "\\PC*|[\\x00-\\x20<>&\"']{0,20}|(?s:.*)") {
+    fn servers_accept_the_junit_of_any_text(name in any::<String>(), said in "\\PC*|[\\x00-\\x20<>&\"']{0,20}|(?s:.*)") {
         let mut result = judged(&Story::failover());
         result.scenario.clone_from(&name);
         result.title.clone_from(&said);
@@ -334,8 +334,7 @@ fn a_page_has_a_row_for_each_measure_that_comparisons_link_to() {
     let story = Story::failover();
     let page = html(&judged(&story), &story.events);
     for measure in MEASURES {
-        let row =
-            format!("<tr id=\"{}\"><th scope=\"row\">{}</th>", anchor(measure.row()), measure.row());
+        let row = format!("<tr id=\"{}\"><th scope=\"row\">{}</th>", anchor(measure.row()), measure.row());
         assert!(page.contains(&row), "{}: no {row}", measure.name);
     }
 }

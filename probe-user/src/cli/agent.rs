@@ -68,7 +68,7 @@ fn reachable_of(
     (Box::new(Fleet::new(members, Some(cluster), events.clone())), others)
 }
 
-/// Returns the other hosts that a run on the cluster needs, and a live view.
+/// Returns the other hosts that a run or a live view needs.
 pub(super) fn hosts_of(cluster: &Inventory) -> BTreeSet<SshHost> {
     let machines = cluster.machines().into_iter().map(|machine| &machine.transport);
     other_hosts(machines.chain([cluster.observed_from(), cluster.written_from()]))

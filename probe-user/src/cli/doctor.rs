@@ -114,7 +114,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     Ok(if can { ExitCode::Success } else { ExitCode::HostCannot })
 }
 
-/// Makes a finding of a host that no agent works on.
+/// Returns the finding for a host whose agent cannot be reached.
 pub(super) fn unreachable(host: &SshHost, why: &Refused) -> CheckResult {
     let fix = "start the host if it is down; otherwise repair the way to it by SSH";
     CheckResult::fails("agent", Ability::Missing, in_a_line(why), fix).of(&host.to_string())
@@ -159,7 +159,7 @@ fn servers() -> CheckResult {
 
 /// Prints the problems that prevent cuts at the end, where the operator sees them.
 fn in_words(kernel: &str, findings: &[CheckResult], of_cluster: bool, width: u16) -> String {
-    // The kernels of a cluster are given.
+    // The operator cannot choose the kernels of a cluster.
     let milestones = if of_cluster { String::new() } else { format!("{}\n\n", milestones(width)) };
     let cannot = if of_cluster { "no run can begin" } else { "no cut can be made" };
     let mut text = format!("Linux {kernel}\n{milestones}{}\n", findings_table(findings, width));
@@ -183,7 +183,7 @@ fn findings_table(findings: &[CheckResult], width: u16) -> Table {
     ruled(headings.collect::<Vec<_>>(), joined.iter().map(row), width)
 }
 
-/// Makes one finding of those that say the same of several places.
+/// Merges findings that differ only in their place.
 pub(super) fn joined<'f>(findings: impl IntoIterator<Item = &'f CheckResult>) -> Vec<CheckResult> {
     let mut joined: Vec<CheckResult> = Vec::new();
     for one in findings {

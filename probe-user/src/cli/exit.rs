@@ -1,4 +1,4 @@
-//! The exit codes, a promise to scripts.
+//! The exit codes. Scripts rely on them.
 
 use std::fmt;
 

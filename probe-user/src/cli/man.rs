@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn notes_are_no_examples() {
+    fn notes_are_separated_from_examples() {
         let command = Command::new("a").after_help("Examples:\n  a b\n  a c\n\nMore.");
         assert_eq!(parted(&command), (vec!["a b".to_owned(), "a c".to_owned()], "More.".to_owned()));
         let command = Command::new("a").after_help("Nothing to see.");

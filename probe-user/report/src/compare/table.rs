@@ -13,7 +13,7 @@ pub(super) struct Section<'c> {
     /// The levels of the other factors in words; empty if there are none.
     pub(super) heading: String,
     pub(super) cells: Vec<&'c Combination>,
-    /// One row for each measure that is not quiet.
+    /// One row for each measure that is not in `quiet`.
     pub(super) rows: Vec<Row<'c>>,
     /// The comparison of each pair of cells, for each measure that has a row.
     pub(super) differences: Vec<&'c Difference>,
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_spread_in_few_words() {
+    fn a_spread_has_its_median_and_its_range() {
         let until = Unit::SecondsUntil;
         assert_eq!(of(&[21.0, 22.04, 24.1], until), "22.0 s (21.0–24.1)");
         assert_eq!(of(&[21.0, NEVER, 24.1], until), "24.1 s (21.0–never), 2 of 3");

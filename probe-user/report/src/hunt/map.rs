@@ -1,4 +1,4 @@
-//! The map of the cuts that were tried: a row for each kind of packets, a column for what becomes of them.
+//! The map of the cuts that were tried: a row for each kind of packets, a column for each action.
 
 use netsplit_judge::hunt::{CutAction, CutSummary, DIRECTIONS, HuntResult, Ports};
 use netsplit_model::policy::Direction;

@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_environment_says_how_it_looks() {
+    fn the_environment_decides_colours_and_signs() {
         for (vars, colours, signs) in [
             (vec![("TERM", "xterm-256color"), ("LANG", "en_GB.UTF-8")], true, Signs::Unicode),
             (vec![("TERM", "xterm"), ("LANG", "C.utf8"), ("NO_COLOR", "1")], false, Signs::Unicode),
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn words_of_others_cannot_steer_the_terminal() {
+    fn foreign_text_cannot_control_the_terminal() {
         let look = |signs| ScreenLook { colours: true, signs };
         assert_eq!(look(Signs::Unicode).words("a\u{1b}[2Jb – ü"), "a [2Jb – ü");
         assert_eq!(look(Signs::Ascii).words("a\u{1b}[2Jb – ü"), "a [2Jb - ?");

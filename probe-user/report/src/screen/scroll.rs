@@ -35,7 +35,6 @@ struct Scroll {
     room: usize,
 }
 
-
 impl ScrollState {
     pub(super) fn pane(&self) -> Pane {
         self.pane
@@ -134,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn only_panes_that_hide_something_are_moved() {
+    fn only_panes_with_hidden_lines_can_be_selected() {
         let mut scroll = ScrollState::default();
         scroll.first(Pane::Nodes, 12, 5);
         scroll.first(Pane::Cuts, 2, 2);

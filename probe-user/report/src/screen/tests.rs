@@ -218,7 +218,7 @@ fn the_primary_is_cut_off_on_a_large_terminal() {
 }
 
 #[test]
-fn colours_only_stress_the_words() {
+fn colours_add_no_information() {
     let coloured = buffer(&split(), COLOURS, &mut ScrollState::default(), (80, 24), 30.0);
     let plain = buffer(&split(), PLAIN, &mut ScrollState::default(), (80, 24), 30.0);
     assert_eq!(text(&coloured), text(&plain), "nothing is said by colour alone");

@@ -41,8 +41,8 @@ pub(super) fn enter(
     Err(why)
 }
 
-/// Returns where a member may be. Its place often has its name where the first member's place has that of the first. If not, ssh may know
-/// it by one of the names that `names` returns for its address.
+/// Returns the targets that may lead to a member. The first guess is the first member's target, with this member's name in it. Otherwise,
+/// ssh may know the member by one of the names that `names` returns for its address.
 pub(super) fn candidates(
     first: &Node,
     node: &Node,

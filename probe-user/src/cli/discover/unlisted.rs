@@ -7,7 +7,7 @@ use netsplit_model::{
     cluster::{Inventory, Node, Target},
 };
 
-/// What names a node that Patroni does not list.
+/// A sign of a node that Patroni does not list.
 pub(super) struct Trace {
     /// The node, if both its name and its address are known.
     pub(super) node: Option<Node>,
@@ -15,7 +15,7 @@ pub(super) struct Trace {
     pub(super) seen: String,
 }
 
-/// Returns what names nodes that are not in the inventory. `slots` are the replication slots of members.
+/// Returns the signs of nodes that are not in the inventory. `slots` are the replication slots of members.
 pub(super) fn traces(
     cluster: &Inventory,
     haproxies: &[FoundHaproxy],

@@ -90,7 +90,6 @@ fn shown(mut lines: Vec<Line<'static>>, room: usize, look: ScreenLook, width: us
     lines
 }
 
-/// Draws lines below each other.
 fn put(frame: &mut Frame<'_>, area: Rect, lines: Vec<Line<'_>>) {
     for (row, line) in area.rows().zip(lines) {
         frame.render_widget(line, row);
@@ -202,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn the_usual_terminal_and_others() {
+    fn the_height_is_divided_among_the_panes() {
         for (height, (state, nodes, cuts), expected) in [
             (24, (1, 3, 0), (1, 3, 1, 12)),
             (24, (4, 3, 2), (4, 3, 2, 8)),

@@ -25,7 +25,7 @@ fn the_committed_schemas_are_those_of_the_code() {
     }
     let there = fs::read_dir(&folder).expect("the folder").map(|entry| entry.expect("an entry").file_name());
     let there: BTreeSet<_> = there.map(|name| name.to_string_lossy().into_owned()).collect();
-    assert_eq!(there, names, "a schema that nothing has is to be deleted, and one that is missing written");
+    assert_eq!(there, names, "delete the schemas that no document has, and write the missing ones");
 }
 
 #[test]

@@ -136,7 +136,7 @@ fn outage(ordered: &[&Event], zero: Zero) -> Figure {
     {
         return Figure::at_least(seconds, format!("the client was not seen to the end: {}", lost.in_words()));
     }
-    if longest.end.is_none() {
+    if longest.end.is_none() || super::ends_in_outage(ordered) {
         return Figure::at_least(seconds, "clients still could not write when the run ended");
     }
     let is_within = |at| longest.begin < at && at <= longest.seen_until;
@@ -367,6 +367,9 @@ mod tests {
         assert_eq!(parts(&outage), (Some(19.8), true, "clients still could not write when the run ended"));
         let outage = of(&hanging().writing(25.0, 26.0).reverted(30.0, "pg1")).outage;
         assert!(!outage.at_least, "{outage:?}");
+        // A later outage that is not over may become the longest.
+        let outage = of(&hanging().writing(25.0, 26.0).write(29.0, 3.0, "failed")).outage;
+        assert_eq!(parts(&outage), (Some(24.8), true, "clients still could not write when the run ended"));
     }
 
     #[test]

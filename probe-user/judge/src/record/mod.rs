@@ -27,6 +27,7 @@ pub use transition::{Transition, TransitionKind};
 pub use transitions::{FLAP, Follower, transitions};
 pub(crate) use view::new_leader;
 pub use view::{View, setup};
+pub(crate) use writes::ends_in_outage;
 pub(crate) use writes::longest_wait_before;
 pub use writes::{Outage, WRITE_PAUSE, outages};
 pub use zero::{Zero, ZeroFrom, hits, in_order, zero};

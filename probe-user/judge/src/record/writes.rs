@@ -44,6 +44,11 @@ pub fn outages(events: &[&Event]) -> Vec<Outage> {
     waits(events).into_iter().filter(Outage::is_stop).collect()
 }
 
+/// Returns whether the record ends during an outage. That outage may have become the longest one.
+pub(crate) fn ends_in_outage(events: &[&Event]) -> bool {
+    outages(events).last().is_some_and(|outage| outage.end.is_none())
+}
+
 /// Returns every time that the client waited for an acknowledgement, in order, however short.
 ///
 /// Counts from the first acknowledgement on. At the end of the record, a wait ends with the client's last event.

@@ -2,7 +2,7 @@
 
 use super::{Evaluation, Evidence, ExpectationVerdict, Window, uninterrupted};
 use crate::{
-    record::{TransitionKind, WRITE_PAUSE},
+    record::{TransitionKind, WRITE_PAUSE, ends_in_outage},
     scenario::Expression,
 };
 use netsplit_model::{clock::BootInstant, events::EventKind};
@@ -41,10 +41,14 @@ fn at_most_for(evidence: &Evidence<'_>, at_most: &Expression) -> Evaluation {
     match evidence.metrics.write_outage_longest_s {
         None => Evaluation::met(true, expected, "they never stopped"),
         Some(longest) => {
-            let open = evidence.metrics.writes_back_s.is_none();
-            let observed = if open { "longest outage, not over at the end:" } else { "longest outage:" };
-            Evaluation::met(longest <= at_most, expected, format!("{observed} {longest:.1} s"))
-                .at(evidence.metrics.writes_back_s.or(evidence.metrics.writes_stopped_s))
+            let observed = format!("longest outage: {longest:.1} s");
+            let open = format!("{observed}, and clients still could not write when the run ended");
+            match (ends_in_outage(&evidence.events), longest <= at_most) {
+                (false, is_short) => Evaluation::met(is_short, expected, observed),
+                (true, false) => Evaluation::met(false, expected, open),
+                (true, true) => Evaluation::unknown(expected, open),
+            }
+            .at(evidence.metrics.writes_back_s.or(evidence.metrics.writes_stopped_s))
         }
     }
 }

@@ -296,6 +296,19 @@ fn writes_may_stop_for_a_while() {
     );
 }
 
+#[test]
+fn an_outage_that_is_not_over_may_become_too_long() {
+    let again = Story::failover().write(60.5, 2.5, "failed");
+    let observed = "longest outage: 25.0 s, and clients still could not write when the run ended";
+    table(
+        &again,
+        &[
+            (r#"that = "writes-stop"; at_most = "30s""#, Error, observed),
+            (r#"that = "writes-stop"; at_most = "ttl""#, Fail, observed),
+        ],
+    );
+}
+
 /// The attempt that meets the fault began before the fault.
 #[test]
 fn writes_stop_with_the_attempt_that_was_under_way() {

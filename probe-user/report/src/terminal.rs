@@ -62,7 +62,10 @@ pub fn terminal(result: &RunResult, paint: Paint) -> String {
         lines.push(format!("  {verdict} {edge}: {}", edge.why));
     }
     if let Some(first) = result.troubles.first() {
-        let count = format!("The observers had {} problems; the first ones:", result.troubles.len());
+        let count = match result.troubles.len() {
+            1 => "The observers had a problem:".to_owned(),
+            several => format!("The observers had {several} problems; the first one:"),
+        };
         lines.push(format!("\n{}\n  {first}", paint.tone(&count, Tone::Change)));
     }
     trimmed(lines) + "\n" + &ending(result, paint)

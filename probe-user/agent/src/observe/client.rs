@@ -81,7 +81,7 @@ impl Attempt {
     fn outcome(&self) -> WriteOutcome {
         match self {
             Self::Sent(Ok(_)) => WriteOutcome::Acknowledged,
-            Self::NotSent(_) | Self::Sent(Err(StatementError::Refused(_))) => WriteOutcome::Failed,
+            Self::NotSent(_) | Self::Sent(Err(StatementError::Refused(..))) => WriteOutcome::Failed,
             Self::Sent(Err(StatementError::Lost(_))) => WriteOutcome::Unknown,
         }
     }
@@ -237,15 +237,18 @@ async fn unless_stopped<T>(mut stop: StopSignal, work: impl Future<Output = T>) 
 
 #[cfg(test)]
 mod tests {
+    use tokio_postgres::error::SqlState;
+
     use super::*;
 
     #[test]
     fn each_attempt_to_write_has_an_outcome() {
         let words = || "words".to_owned();
+        let refused = StatementError::Refused(SqlState::READ_ONLY_SQL_TRANSACTION, words());
         for (attempt, outcome) in [
             (Attempt::NotSent(words()), WriteOutcome::Failed),
             (Attempt::Sent(Ok("10.88.0.11".to_owned())), WriteOutcome::Acknowledged),
-            (Attempt::Sent(Err(StatementError::Refused(words()))), WriteOutcome::Failed),
+            (Attempt::Sent(Err(refused)), WriteOutcome::Failed),
             (Attempt::Sent(Err(StatementError::Lost(words()))), WriteOutcome::Unknown),
         ] {
             assert_eq!(attempt.outcome(), outcome, "{attempt:?}");

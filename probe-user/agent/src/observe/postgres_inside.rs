@@ -178,7 +178,7 @@ impl PostgresInside {
         match first.await {
             Ok(rows) => rows.into_iter().next().ok_or_else(no_row),
             Err(StatementError::Lost(words)) => Err(OpenError::Down(words)),
-            Err(StatementError::Refused(words)) => Err(OpenError::Refused(words)),
+            Err(StatementError::Refused(_, words)) => Err(OpenError::Refused(words)),
         }
     }
 }

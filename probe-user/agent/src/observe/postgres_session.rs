@@ -44,7 +44,7 @@ pub(crate) struct PostgresSession {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum StatementError {
     /// The server answered with an error: the statement was rolled back.
-    Refused(String),
+    Refused(SqlState, String),
     /// The session ended before an answer: the statement may have been executed.
     Lost(String),
 }
@@ -52,7 +52,7 @@ pub(crate) enum StatementError {
 impl StatementError {
     pub(crate) fn words(self) -> String {
         match self {
-            Self::Refused(words) | Self::Lost(words) => words,
+            Self::Refused(_, words) | Self::Lost(words) => words,
         }
     }
 }
@@ -174,10 +174,11 @@ impl PostgresSession {
     /// Uses the simple protocol: one round trip, no prepared statement, and the answer comes after the commit.
     pub(crate) async fn run(&self, sql: &str) -> Result<Vec<SimpleQueryRow>, StatementError> {
         let messages = self.client.simple_query(sql).await.map_err(|error| {
-            let refused =
-                error.as_db_error().is_some_and(|said| ends_the_statement_only(said.parsed_severity()));
             let words = words_of(&error);
-            if refused { StatementError::Refused(words) } else { StatementError::Lost(words) }
+            match error.as_db_error().filter(|said| ends_the_statement_only(said.parsed_severity())) {
+                Some(said) => StatementError::Refused(said.code().clone(), words),
+                None => StatementError::Lost(words),
+            }
         })?;
         let rows = messages.into_iter().filter_map(|message| match message {
             SimpleQueryMessage::Row(row) => Some(row),

@@ -11,7 +11,7 @@ use std::{
 };
 
 use tokio::time::{sleep, timeout};
-use tokio_postgres::{Config, SimpleQueryRow};
+use tokio_postgres::{Config, SimpleQueryRow, error::SqlState};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{
@@ -96,32 +96,16 @@ impl ReadBack {
 
     async fn read(&self) -> Result<(String, Vec<u64>), String> {
         let (leader, session) = self.leader.session().await?;
-        let recovery = self.answer(&session, "SELECT pg_is_in_recovery()").await?;
+        let recovery = answer(&session, "SELECT pg_is_in_recovery()").await?;
         if recovery.map_err(StatementError::words)?.iter().any(|row| row.get(0) != Some("f")) {
             return Err(format!("{leader} leads, and is still in recovery"));
         }
-        let rows = match self.answer(&session, &format!("SELECT id FROM {}", self.table)).await? {
-            Ok(rows) => rows,
-            // A leader that never received the table has lost all its rows.
-            Err(StatementError::Refused(words)) if words.contains("does not exist") => Vec::new(),
-            Err(error) => return Err(error.words()),
-        };
-        let ids = rows.iter().filter_map(|row| row.get(0));
-        let ids = ids.map(|id| id.parse::<u64>().map_err(|error| format!("row `{id}`: {error}")));
-        let ids = ids.collect::<Result<_, _>>()?;
+        let ids = ids_in(&self.table, &session).await?;
         let after = self.leader.name().await?;
         if after != leader {
             return Err(format!("the leader changed from {leader} to {after} while it answered"));
         }
         Ok((leader, ids))
-    }
-
-    async fn answer(
-        &self,
-        session: &PostgresSession,
-        sql: &str,
-    ) -> Result<Result<Vec<SimpleQueryRow>, StatementError>, String> {
-        timeout(READ_TIMEOUT, session.run(sql)).await.map_err(|_| "no answer in time".to_owned())
     }
 
     async fn remove(&self) -> Result<(), String> {
@@ -131,6 +115,25 @@ impl ReadBack {
         let _ = session.run(&format!("DROP SCHEMA IF EXISTS {SCHEMA}")).await;
         Ok(())
     }
+}
+
+async fn answer(
+    session: &PostgresSession,
+    sql: &str,
+) -> Result<Result<Vec<SimpleQueryRow>, StatementError>, String> {
+    timeout(READ_TIMEOUT, session.run(sql)).await.map_err(|_| "no answer in time".to_owned())
+}
+
+/// Returns the ids of all rows in the client's table.
+async fn ids_in(table: &str, session: &PostgresSession) -> Result<Vec<u64>, String> {
+    let rows = match answer(session, &format!("SELECT id FROM {table}")).await? {
+        Ok(rows) => rows,
+        // A leader that never received the table has lost all its rows. PostgreSQL has the same code if the schema is missing, too.
+        Err(StatementError::Refused(code, _)) if code == SqlState::UNDEFINED_TABLE => Vec::new(),
+        Err(error) => return Err(error.words()),
+    };
+    let ids = rows.iter().filter_map(|row| row.get(0));
+    ids.map(|id| id.parse().map_err(|error| format!("row `{id}`: {error}"))).collect()
 }
 
 /// The node that leads, found and reached from the place where the client runs.
@@ -202,6 +205,18 @@ fn rows_found(ledger: &Ledger, ids: &[u64]) -> RowsFound {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::observe::fakes::{self, LOGGED_IN};
+
+    #[tokio::test]
+    async fn a_missing_table_has_no_rows_in_any_language_of_the_server() {
+        const NO_TABLE: &[u8] = b"E\0\0\0\x37SFEHLER\0VERROR\0C42P01\0MRelation t existiert nicht\0\0Z\0\0\0\x05I";
+        const NO_COLUMN: &[u8] = b"E\0\0\0\x35SFEHLER\0VERROR\0C42703\0Mcolumn id does not exist\0\0Z\0\0\0\x05I";
+        let server = fakes::says_and_hangs(&[LOGGED_IN, NO_TABLE, NO_COLUMN]);
+        let config = format!("host=127.0.0.1 port={} user=app sslmode=disable", server.address.port());
+        let session = PostgresSession::open(&config.parse().unwrap(), &connector()).await.unwrap();
+        assert_eq!(ids_in("t", &session).await, Ok(Vec::new()));
+        assert_eq!(ids_in("t", &session).await, Err("column id does not exist".to_owned()));
+    }
 
     #[test]
     fn rows_are_compared_with_the_acknowledgements() {

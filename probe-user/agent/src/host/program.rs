@@ -121,12 +121,14 @@ impl Program {
 
 /// Reads a stream on a thread of its own, so that a child with much output never blocks. Its descendants may keep the
 /// pipe open, so the run does not wait for this thread either.
-fn read_all(stream: impl Read + Send + 'static) -> Receiver<String> {
+fn read_all(mut stream: impl Read + Send + 'static) -> Receiver<String> {
     let (sender, receiver) = channel();
     thread::spawn(move || {
         let mut text = Vec::new();
-        let _ = stream.take(KEPT).read_to_end(&mut text);
+        let _ = stream.by_ref().take(KEPT).read_to_end(&mut text);
         let _ = sender.send(String::from_utf8_lossy(&text).into_owned());
+        // If the pipe were closed now, SIGPIPE would kill the child.
+        let _ = io::copy(&mut stream, &mut io::sink());
     });
     receiver
 }
@@ -160,6 +162,13 @@ mod tests {
         assert_eq!(ended.status.code(), Some(3));
         assert_eq!((ended.stdout.as_str(), ended.stderr.as_str()), ("out\n", "no such leader\n"));
         assert!(matches!(run(&["/nowhere/x"], long, false), Err(ProgramError::Start { .. })));
+    }
+
+    #[test]
+    fn a_program_may_write_more_than_is_kept() {
+        let ended = run(&["seq", "200000"], Duration::from_secs(20), false).expect("it starts");
+        assert!(ended.status.success(), "{}", ended.status);
+        assert_eq!(ended.stdout.len() as u64, KEPT);
     }
 
     #[test]

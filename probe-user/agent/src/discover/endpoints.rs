@@ -11,7 +11,8 @@ pub(super) fn endpoints_of(config: &PatroniConfig) -> Vec<String> {
     let one = || config.text("etcd3.host").or_else(|| config.text("etcd3.url")).into_iter().collect();
     let hosts = Some(config.list("etcd3.hosts")).filter(|hosts| !hosts.is_empty()).unwrap_or_else(one);
     let url = |host: String| {
-        let url = if host.contains("://") { host } else { format!("{protocol}://{host}") };
+        let host = host.trim_end_matches('/');
+        let url = if host.contains("://") { host.to_owned() } else { format!("{protocol}://{host}") };
         let has_port = url.rsplit('/').next().is_some_and(|host| port_of(host).is_some());
         if has_port { url } else { format!("{url}:2379") }
     };
@@ -90,6 +91,7 @@ mod tests {
             ),
             ("etcd3: {host: 127.0.0.1}", vec!["http://127.0.0.1:2379"]),
             ("etcd3: {url: 'https://10.0.0.1:2390'}", vec!["https://10.0.0.1:2390"]),
+            ("etcd3: {url: 'https://10.0.0.1:2390/'}", vec!["https://10.0.0.1:2390"]),
             ("consul: {host: x}", vec![]),
         ] {
             assert_eq!(endpoints_of(&PatroniConfig::parsed(text, &[])), urls, "{text}");

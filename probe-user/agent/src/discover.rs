@@ -21,7 +21,7 @@ use crate::{
         NamespaceError, Process, ProcessError, address_towards, is_own, names_of, names_of_containers,
         path_on, resolve, resolve_beside, within,
     },
-    observe::{self, gateways, get, physical_slots, replication_peers},
+    observe::{self, gateways, get_within, physical_slots, replication_peers},
 };
 use endpoints::{addressed, apart, endpoints_of, port_of, store_ports};
 use netsplit_model::{
@@ -235,13 +235,12 @@ impl Discovery {
         let api = access.rest(&cluster.nodes[0]);
         let mut refusals = Vec::new();
         let mut answer = async |path| {
-            let why = match tokio::time::timeout(PATIENCE, get(&api, path)).await {
-                Ok(Ok((status, body))) => match serde_json::from_slice::<Map<String, Value>>(&body) {
+            let why = match get_within(PATIENCE, &api, path).await {
+                Ok((status, body)) => match serde_json::from_slice::<Map<String, Value>>(&body) {
                     Ok(answer) => return Some(answer),
                     Err(_) => format!("status {status}"),
                 },
-                Ok(Err(error)) => in_a_line(&error),
-                Err(_) => "no answer in time".to_owned(),
+                Err(why) => why,
             };
             refusals.push(format!("{}: {why}", api.url(path)));
             None

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use serde_json::{Map, Value};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use tokio_postgres::Config;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
@@ -13,7 +13,7 @@ use crate::{
     act::{ServiceManager, left_behind, manager_of},
     host::{NamespaceError, Process, ProcessError, is_here, path_on, within},
     observe::{
-        KeySpace, Leader, ObserveError, OpenError, PostgresSession, Roster, StatementError, gateways, get,
+        KeySpace, Leader, ObserveError, OpenError, PostgresSession, Roster, gateways, get_within,
         inspect_haproxy, journal_has,
     },
 };
@@ -122,8 +122,7 @@ async fn recovery(session: &PostgresSession) -> Result<bool, String> {
 }
 
 async fn first_value(session: &PostgresSession, sql: &str) -> Result<String, String> {
-    let rows = timeout(PATIENCE, session.run(sql)).await;
-    let rows = rows.map_err(|_| "no answer in time".to_owned())?.map_err(StatementError::words)?;
+    let rows = session.run_within(PATIENCE, sql).await?;
     Ok(rows.first().and_then(|row| row.get(0)).unwrap_or_default().to_owned())
 }
 
@@ -208,8 +207,8 @@ async fn from_outside(cluster: &Inventory, access: &Access) -> Result<Vec<CheckR
     for node in &cluster.nodes {
         let api = access.rest(node);
         let asked = format!("{} at {}", node.name, api.url("/patroni"));
-        let why = match timeout(SLOW, get(&api, "/patroni")).await {
-            Ok(Ok((200, about))) => {
+        let why = match get_within(SLOW, &api, "/patroni").await {
+            Ok((200, about)) => {
                 findings.push(CheckResult::works(WHAT, format!("{asked} answers")));
                 let about: Map<String, Value> = serde_json::from_slice(&about).unwrap_or_default();
                 versions.extend(PatroniSetup::version_in(&about).map(str::to_owned));
@@ -218,9 +217,8 @@ async fn from_outside(cluster: &Inventory, access: &Access) -> Result<Vec<CheckR
                 }
                 continue;
             }
-            Ok(Ok((status, _))) => format!("status {status}"),
-            Ok(Err(error)) => in_a_line(&error),
-            Err(_) => "no answer in time".to_owned(),
+            Ok((status, _)) => format!("status {status}"),
+            Err(why) => why,
         };
         let fix = fix(&why, NO_REST);
         findings.push(CheckResult::fails(WHAT, Ability::Missing, format!("{asked}: {why}"), fix));
@@ -232,7 +230,7 @@ async fn from_outside(cluster: &Inventory, access: &Access) -> Result<Vec<CheckR
 
 /// Returns what a Patroni answers, or `None` if it refuses or is silent.
 async fn answer(api: &RestApi, path: &str) -> Option<Map<String, Value>> {
-    let (status, body) = timeout(PATIENCE, get(api, path)).await.ok()?.ok()?;
+    let (status, body) = get_within(PATIENCE, api, path).await.ok()?;
     if status == 200 { serde_json::from_slice(&body).ok() } else { None }
 }
 

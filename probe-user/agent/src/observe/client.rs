@@ -11,12 +11,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    future::Future,
     net::IpAddr,
     time::Duration,
 };
 
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use tokio_postgres::Config;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
@@ -156,9 +155,7 @@ impl Client {
         loop {
             let made = async {
                 let session = PostgresSession::open(&self.config, &self.tls).await?;
-                let made = timeout(ANSWER_TIMEOUT, session.run(&sql)).await;
-                let rows =
-                    made.map_err(|_| "no answer in time".to_owned())?.map_err(StatementError::words)?;
+                let rows = session.run_within(ANSWER_TIMEOUT, &sql).await?;
                 let database = rows.first().and_then(|row| row.get(0)).map(str::to_owned);
                 Ok::<_, String>((session, database))
             };
@@ -185,7 +182,7 @@ impl Client {
         let pooled = matches!(&attempt, Attempt::Sent(Ok(address)) if address.is_empty());
         let (address, error) = match attempt {
             Attempt::Sent(Ok(address)) => (Some(address), None),
-            Attempt::Sent(Err(error)) => (None, Some(error.words())),
+            Attempt::Sent(Err(error)) => (None, Some(error.into())),
             Attempt::NotSent(why) => (None, Some(why)),
         };
         if outcome != WriteOutcome::Acknowledged {
@@ -213,9 +210,8 @@ impl Client {
         };
         let sql = format!("INSERT INTO {} (id) VALUES ({id}) RETURNING host(node)", self.table);
         let session = self.session.insert(session);
-        let answer = unless_stopped(stop, timeout(ANSWER_TIMEOUT, session.run(&sql))).await;
-        let lost = || Err(StatementError::Lost("no answer in time".to_owned()));
-        let answer = answer.and_then(Result::ok).unwrap_or_else(lost);
+        let answer = unless_stopped(stop, session.run_within(ANSWER_TIMEOUT, &sql)).await;
+        let answer = answer.unwrap_or_else(|| Err(StatementError::Lost("no answer in time".to_owned())));
         Attempt::Sent(answer.map(|rows| {
             let address = rows.first().and_then(|row| row.try_get(0).ok().flatten());
             address.unwrap_or_default().to_owned()

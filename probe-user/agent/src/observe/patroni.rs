@@ -25,7 +25,7 @@ use serde::Deserialize;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    reach::{get, port_state},
+    reach::{get, get_within, port_state},
     subject::{Reporter, Subject, poll},
 };
 use crate::access::{Access, RestApi};
@@ -135,7 +135,7 @@ impl Cluster {
         poll(CLUSTER_PERIOD, async || {
             for place in 0..self.nodes.len() {
                 let (name, api) = &self.nodes[place];
-                let Ok(Ok((200, body))) = timeout(PROMPT, get(api, "/cluster")).await else { continue };
+                let Ok((200, body)) = get_within(PROMPT, api, "/cluster").await else { continue };
                 match cluster_view(&body) {
                     Ok(view) => {
                         if let Some(keys) = &mut self.keys {

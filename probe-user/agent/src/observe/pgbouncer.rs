@@ -92,7 +92,7 @@ pub(crate) async fn pgbouncer_of(node: &Node) -> Option<FoundPgbouncer> {
     let port = socket.extension()?.to_str()?.parse().ok()?;
     timeout(PERIOD, TcpStream::connect((node.address, port))).await.ok()?.ok()?;
     let session = open(&node.transport, socket).await?;
-    let databases = timeout(PERIOD, session.run("SHOW DATABASES")).await.ok()?.ok()?;
+    let databases = session.run_within(PERIOD, "SHOW DATABASES").await.ok()?;
     let databases = databases.iter().filter_map(|row| row.get(0)).filter(|name| *name != "pgbouncer");
     Some(FoundPgbouncer { node: node.name.clone(), port, databases: databases.map(str::to_owned).collect() })
 }

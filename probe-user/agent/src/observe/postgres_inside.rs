@@ -85,8 +85,7 @@ async fn first_column(node: &Node, access: &Access, sql: &str) -> Result<Vec<Str
     let socket = folder.join(format!(".s.PGSQL.{}", node.postgres_port));
     let socket = path_on(&node.transport, &socket).map_err(|error| error.to_string())?;
     let session = PostgresSession::open_inside(&access.postgres(), &socket, ANSWER_TIMEOUT).await?;
-    let rows = timeout(ANSWER_TIMEOUT, session.run(sql)).await;
-    let rows = rows.map_err(|_| "no answer in time".to_owned())?.map_err(StatementError::words)?;
+    let rows = session.run_within(ANSWER_TIMEOUT, sql).await?;
     Ok(rows.iter().filter_map(|row| row.get(0)).map(str::to_owned).collect())
 }
 

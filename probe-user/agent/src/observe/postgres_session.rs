@@ -49,10 +49,10 @@ pub(crate) enum StatementError {
     Lost(String),
 }
 
-impl StatementError {
-    pub(crate) fn words(self) -> String {
-        match self {
-            Self::Refused(_, words) | Self::Lost(words) => words,
+impl From<StatementError> for String {
+    fn from(error: StatementError) -> Self {
+        match error {
+            StatementError::Refused(_, words) | StatementError::Lost(words) => words,
         }
     }
 }
@@ -185,6 +185,12 @@ impl PostgresSession {
             _ => None,
         });
         Ok(rows.collect())
+    }
+
+    /// Like [`Self::run`], but waits at most `limit` for the answer.
+    pub(crate) async fn run_within(&self, limit: Duration, sql: &str) -> Result<Vec<SimpleQueryRow>, StatementError> {
+        let late = |_| StatementError::Lost("no answer in time".to_owned());
+        timeout(limit, self.run(sql)).await.map_err(late)?
     }
 }
 

@@ -11,7 +11,7 @@ use tokio::{
 };
 
 use crate::access::RestApi;
-use netsplit_model::{cluster::Login, events::PortState};
+use netsplit_model::{causes::in_a_line, cluster::Login, events::PortState};
 
 /// While a SYN has no answer, another connection is tried after this time. The kernel repeats a SYN only after a second
 /// (RFC 6298 2.1). So the observer soon notices that a port answers again, or refuses, even if the kernel limits the
@@ -56,8 +56,13 @@ pub(super) async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     }
 }
 
+/// Like [`get`], but waits at most `limit`. An error says in words why there is no answer.
+pub(crate) async fn get_within(limit: Duration, api: &RestApi, path: &str) -> Result<(u16, Vec<u8>), String> {
+    timeout(limit, get(api, path)).await.map_err(|_| "no answer in time")?.map_err(|error| in_a_line(&error))
+}
+
 /// Sends a `GET` over a new connection, and returns the answer's status and body.
-pub(crate) async fn get(api: &RestApi, path: &str) -> io::Result<(u16, Vec<u8>)> {
+pub(super) async fn get(api: &RestApi, path: &str) -> io::Result<(u16, Vec<u8>)> {
     let stream = connect(api.address).await?;
     match &api.tls {
         Some(tls) => ask(tls.connect(api.address.ip(), stream).await?, api.address, path, None).await,

@@ -4,13 +4,12 @@ use std::{collections::BTreeSet, io, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use serde::Deserialize;
-use tokio::time::timeout;
 
 use super::{
     etcd::{Gateway, KeySpace, gateways},
     observers::ObserveError,
     patroni::{cluster_view, leader_of},
-    reach::get,
+    reach::get_within,
 };
 use crate::{
     access::{Access, RestApi},
@@ -96,7 +95,7 @@ impl Roster {
     /// Returns the cluster as the first Patroni that answers lists it.
     pub(crate) async fn view(&self) -> Option<ClusterView> {
         for api in &self.patronis {
-            if let Ok(Ok((200, body))) = timeout(PROMPT, get(api, "/cluster")).await
+            if let Ok((200, body)) = get_within(PROMPT, api, "/cluster").await
                 && let Ok(view) = cluster_view(&body)
             {
                 return Some(view);

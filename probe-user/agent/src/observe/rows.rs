@@ -11,7 +11,7 @@ use std::{
 };
 
 use tokio::time::{sleep, timeout};
-use tokio_postgres::{Config, SimpleQueryRow, error::SqlState};
+use tokio_postgres::{Config, error::SqlState};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{
@@ -96,8 +96,8 @@ impl ReadBack {
 
     async fn read(&self) -> Result<(String, Vec<u64>), String> {
         let (leader, session) = self.leader.session().await?;
-        let recovery = answer(&session, "SELECT pg_is_in_recovery()").await?;
-        if recovery.map_err(StatementError::words)?.iter().any(|row| row.get(0) != Some("f")) {
+        let recovery = session.run_within(READ_TIMEOUT, "SELECT pg_is_in_recovery()").await?;
+        if recovery.iter().any(|row| row.get(0) != Some("f")) {
             return Err(format!("{leader} leads, and is still in recovery"));
         }
         let ids = ids_in(&self.table, &session).await?;
@@ -110,27 +110,20 @@ impl ReadBack {
 
     async fn remove(&self) -> Result<(), String> {
         let (_, session) = self.leader.session().await?;
-        session.run(&format!("DROP TABLE IF EXISTS {}", self.table)).await.map_err(StatementError::words)?;
+        session.run(&format!("DROP TABLE IF EXISTS {}", self.table)).await?;
         // PostgreSQL refuses to drop the schema while it has the table of another run.
         let _ = session.run(&format!("DROP SCHEMA IF EXISTS {SCHEMA}")).await;
         Ok(())
     }
 }
 
-async fn answer(
-    session: &PostgresSession,
-    sql: &str,
-) -> Result<Result<Vec<SimpleQueryRow>, StatementError>, String> {
-    timeout(READ_TIMEOUT, session.run(sql)).await.map_err(|_| "no answer in time".to_owned())
-}
-
 /// Returns the ids of all rows in the client's table.
 async fn ids_in(table: &str, session: &PostgresSession) -> Result<Vec<u64>, String> {
-    let rows = match answer(session, &format!("SELECT id FROM {table}")).await? {
+    let rows = match session.run_within(READ_TIMEOUT, &format!("SELECT id FROM {table}")).await {
         Ok(rows) => rows,
         // A leader that never received the table has lost all its rows. PostgreSQL has the same code if the schema is missing, too.
         Err(StatementError::Refused(code, _)) if code == SqlState::UNDEFINED_TABLE => Vec::new(),
-        Err(error) => return Err(error.words()),
+        Err(error) => return Err(error.into()),
     };
     let ids = rows.iter().filter_map(|row| row.get(0));
     ids.map(|id| id.parse().map_err(|error| format!("row `{id}`: {error}"))).collect()

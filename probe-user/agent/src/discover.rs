@@ -18,7 +18,7 @@ use crate::{
     act::unit_of,
     cut::own_connections,
     host::{
-        NamespaceError, Process, ProcessError, address_towards, is_own, names_of, names_of_containers,
+        NamespaceError, Process, ProcessError, address_towards, block_on, is_own, names_of, names_of_containers,
         path_on, resolve, resolve_beside, within,
     },
     observe::{self, gateways, get_within, physical_slots, replication_peers},
@@ -59,10 +59,7 @@ pub(crate) fn discover(target: &Target) -> Result<Discovered, Refused> {
         ..Inventory::new(&scope, Timings::DEFAULT, vec![node])
     };
     let place = |error: NamespaceError| Refused::because(RefusalReason::Namespace, &error);
-    let asked = within(target, || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        runtime.map(|runtime| runtime.block_on(found.ask(&mut cluster, &config)))
-    });
+    let asked = within(target, || block_on(found.ask(&mut cluster, &config)));
     if let Err(error) = asked.map_err(place)? {
         found.refusal = Some(in_a_line(&error));
     }

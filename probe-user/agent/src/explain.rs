@@ -4,7 +4,7 @@
 //! `netsplit apply` would. Everything ends with the thread, even if it is killed: these programs are invisible to other
 //! netsplit processes, and no real packet reaches them.
 
-use std::{collections::BTreeSet, io, thread, time::Duration};
+use std::{collections::BTreeSet, io, time::Duration};
 
 use probe_ebpf::{abi::Way, decode::decode};
 use rtnetlink::LinkVeth;
@@ -20,6 +20,7 @@ use crate::{
         interfaces, link,
     },
     cut::{self, CutError, Guard},
+    host::on_own_thread,
 };
 use netsplit_model::{
     cluster::Target,
@@ -59,7 +60,7 @@ pub(crate) fn decide(
     packets: &[Packet],
     choice: BackendChoice,
 ) -> Result<Vec<Decision>, TrialError> {
-    let answers = || {
+    on_own_thread(|| {
         enter().map_err(TrialError::Namespaces)?;
         part_from_the_machines()?;
         let interfaces = make_interfaces(node, packets)?;
@@ -86,9 +87,7 @@ pub(crate) fn decide(
         let decisions = packets.iter().map(|packet| bench.decide(packet)).collect::<Result<_, _>>()?;
         guard.revert()?;
         Ok(decisions)
-    };
-    let answered = thread::scope(|scope| scope.spawn(answers).join());
-    answered.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
 }
 
 /// Leaves the namespaces that other processes see.

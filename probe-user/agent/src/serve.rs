@@ -28,7 +28,7 @@ use crate::{
     act::Systemd,
     backend::{HostId, missing_capabilities},
     cut::own_connections,
-    host::{begin_of, call_this_host, check_whereabouts, is_own},
+    host::{begin_of, block_on, call_this_host, check_whereabouts, is_own},
 };
 use netsplit_model::{
     agent::{Agent, Answer, RefusalReason, Refused, Request},
@@ -114,21 +114,18 @@ pub fn boot() -> String {
 
 /// Waits until the process is asked to end.
 fn wait_for_signal(end: &Sender<()>) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let asked = runtime.and_then(|runtime| {
-        runtime.block_on(async {
-            let mut terminate = signal(SignalKind::terminate())?;
-            let mut interrupt = signal(SignalKind::interrupt())?;
-            let mut hang_up = signal(SignalKind::hangup())?;
-            tokio::select! {
-                _ = terminate.recv() => {}
-                _ = interrupt.recv() => {}
-                _ = hang_up.recv() => {}
-            }
-            Ok(())
-        })
+    let asked = block_on(async {
+        let mut terminate = signal(SignalKind::terminate())?;
+        let mut interrupt = signal(SignalKind::interrupt())?;
+        let mut hang_up = signal(SignalKind::hangup())?;
+        tokio::select! {
+            _ = terminate.recv() => {}
+            _ = interrupt.recv() => {}
+            _ = hang_up.recv() => {}
+        }
+        Ok(())
     });
-    match asked {
+    match asked.flatten() {
         Ok(()) => drop(end.send(())),
         Err(error) => tracing::warn!(%error, "if the agent is asked to end, only the leases end its cuts"),
     }

@@ -11,7 +11,7 @@ use super::settings::settings;
 use crate::{
     access::{self, Access, RestApi},
     act::{ServiceManager, left_behind, manager_of},
-    host::{NamespaceError, Process, ProcessError, is_here, path_on, within},
+    host::{NamespaceError, Process, ProcessError, block_on, is_here, path_on, within},
     observe::{
         KeySpace, Leader, ObserveError, OpenError, PostgresSession, Roster, gateways, get_within,
         inspect_haproxy, journal_has,
@@ -41,13 +41,11 @@ pub(crate) fn inspect(
     let access = Access::of(cluster);
     // This also removes the notes of what an operator has undone by hand. Every run begins with it.
     let left = left_behind(false).failed;
-    let runtime =
-        || tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(ObserveError::Start);
     let mut findings = Vec::new();
     for machine in cluster.machines().into_iter().filter(|machine| is_here(&machine.transport)) {
         let (mut found, mut has_session) = (Vec::new(), false);
         if let Some(node) = cluster.node(&machine.name) {
-            let inside = runtime()?.block_on(from_inside(node, &access));
+            let inside = block_on(from_inside(node, &access))?;
             has_session = inside.verdict == Ability::Works;
             found.extend([inside, log(cluster, node)]);
         }
@@ -55,7 +53,7 @@ pub(crate) fn inspect(
         found.push(service_manager(machine, services));
         findings.extend(found.into_iter().map(|finding| finding.of(&machine.name)));
     }
-    findings.extend(runtime()?.block_on(inspect_haproxy(cluster)));
+    findings.extend(block_on(inspect_haproxy(cluster))?);
     // Without `[observer]`, a run watches from a node that its scenario does not touch, so each node must be able to.
     let views: Vec<_> = match &cluster.observer {
         Some(observer) => vec![(observer.transport.to_string(), &observer.transport)],
@@ -71,7 +69,7 @@ pub(crate) fn inspect(
     };
     let views = views.into_iter().filter(|(_, place)| is_here(place));
     let seen = at_once(views, |(name, place)| {
-        let seen = within(place, || runtime()?.block_on(from_outside(cluster, &access)));
+        let seen = within(place, || block_on(from_outside(cluster, &access))?);
         let seen = seen.unwrap_or_else(|error| Ok(not_entered(CheckResult::REST, "observer", error)))?;
         Ok::<Vec<_>, ObserveError>(seen.into_iter().map(|finding| finding.of(&name)).collect())
     });
@@ -79,7 +77,7 @@ pub(crate) fn inspect(
         findings.extend(seen?);
     }
     if is_here(cluster.written_from()) {
-        let client = within(cluster.written_from(), || runtime()?.block_on(client(cluster, &access)));
+        let client = within(cluster.written_from(), || block_on(client(cluster, &access))?);
         findings
             .extend(client.unwrap_or_else(|error| Ok(not_entered(CheckResult::CLIENT, "client", error)))?);
     }

@@ -11,6 +11,7 @@ mod patroni;
 mod process;
 mod program;
 mod stat;
+mod threads;
 mod versions;
 
 pub use address::names_of;
@@ -30,4 +31,5 @@ pub(crate) use program::Program;
 pub use program::ProgramError;
 pub(crate) use stat::begin_of;
 pub use stat::is_stopped;
+pub(crate) use threads::{block_on, on_own_thread};
 pub use versions::installed_servers;

@@ -7,7 +7,6 @@ use std::{
     net::IpAddr,
     os::{fd::AsFd, unix::fs::MetadataExt},
     path::{Path, PathBuf},
-    thread,
 };
 
 use rtnetlink::{
@@ -23,6 +22,7 @@ use super::{
     container::{Container, ContainerError},
     is_own,
     netlink::ask,
+    on_own_thread,
 };
 use netsplit_model::{
     agent::NamespaceId,
@@ -93,27 +93,21 @@ pub fn within_file<T: Send>(file: &Path, work: impl FnOnce() -> T + Send) -> io:
 }
 
 fn enter<T: Send>(namespace: &File, work: impl FnOnce() -> T + Send) -> io::Result<T> {
-    thread::scope(|scope| {
-        let worker = scope.spawn(|| {
-            move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?;
-            Ok(work())
-        });
-        worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    on_own_thread(|| {
+        move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?;
+        Ok(work())
     })
 }
 
 /// Runs `work` in the mount namespace of a process, given by its folder in `/proc`.
 pub fn within_mounts<T: Send>(process: &Path, work: impl FnOnce() -> T + Send) -> io::Result<T> {
     let namespace = File::open(process.join("ns/mnt"))?;
-    thread::scope(|scope| {
-        let worker = scope.spawn(|| {
-            // SAFETY: only this thread's root and working directory are separated from those of the other threads, and this thread ends
-            // here.
-            unsafe { unshare_unsafe(UnshareFlags::FS) }?;
-            move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Mount))?;
-            Ok(work())
-        });
-        worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    on_own_thread(|| {
+        // SAFETY: only this thread's root and working directory are separated from those of the other threads, and this thread ends
+        // here.
+        unsafe { unshare_unsafe(UnshareFlags::FS) }?;
+        move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Mount))?;
+        Ok(work())
     })
 }
 

@@ -13,7 +13,7 @@ pub enum ObserveError {
     #[error("the cluster cannot be watched from the place that its inventory names")]
     Namespace(#[from] NamespaceError),
     #[error("the observers cannot be started; see the limits of this process (`ulimit -a`)")]
-    Start(#[source] io::Error),
+    Start(#[from] io::Error),
     #[error("the observers' HTTP client cannot be made")]
     Http(#[from] reqwest::Error),
     #[error("{0}")]

@@ -8,7 +8,6 @@ use std::{
         unix::{fs::MetadataExt, net},
     },
     path::Path,
-    thread,
     time::Duration,
 };
 
@@ -30,7 +29,7 @@ use tokio_postgres::{
 };
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use crate::access::{CONNECT, connect, each_address, each_host};
+use crate::{access::{CONNECT, connect, each_address, each_host}, host::on_own_thread};
 use netsplit_model::causes::in_a_line;
 
 /// A session with PostgreSQL or pgbouncer. Dropping it closes the socket at once, even while a statement runs.
@@ -207,17 +206,13 @@ fn connect_as_owner(socket: &Path) -> io::Result<net::UnixStream> {
     let socket = File::from(open(socket, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?);
     let owner = Uid::from_raw(socket.metadata()?.uid());
     let path = format!("/proc/self/fd/{}", socket.as_raw_fd());
-    let connecting = thread::scope(|scope| {
-        let connecting = scope.spawn(|| {
-            // Only this thread changes, and it ends. Without root, netsplit connects as itself.
-            let _ = set_thread_res_uid(owner, owner, owner);
-            let stream = net::UnixStream::connect(path)?;
-            stream.set_nonblocking(true)?;
-            Ok(stream)
-        });
-        connecting.join()
-    });
-    connecting.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    on_own_thread(|| {
+        // Only this thread changes, and it ends. Without root, netsplit connects as itself.
+        let _ = set_thread_res_uid(owner, owner, owner);
+        let stream = net::UnixStream::connect(path)?;
+        stream.set_nonblocking(true)?;
+        Ok(stream)
+    })
 }
 
 /// Returns whether the error only rolled the statement back. FATAL and PANIC end the session, perhaps after the commit.

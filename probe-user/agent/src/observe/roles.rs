@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     access::{Access, RestApi},
-    host::within,
+    host::{block_on, within},
 };
 use netsplit_model::{
     cluster::{Inventory, is_synchronous},
@@ -27,12 +27,8 @@ const PROMPT: Duration = Duration::from_secs(2);
 /// Reads the leader key and the synchronous standbys. A cluster without a leader is an answer, not an error.
 pub(crate) fn roles_now(inventory: &Inventory) -> Result<Roles, ObserveError> {
     within(inventory.observed_from(), || {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .map_err(ObserveError::Start)?;
         let roster = Roster::new(inventory, &Access::of(inventory))?;
-        runtime.block_on(roster.roles()).map_err(|why| ObserveError::Start(io::Error::other(why)))
+        block_on(roster.roles())?.map_err(|why| ObserveError::Start(io::Error::other(why)))
     })?
 }
 

@@ -7,6 +7,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use tokio::task::LocalSet;
+
 use super::{
     client::Client,
     inside,
@@ -19,7 +21,7 @@ use super::{
 };
 use crate::{
     access::{self, Access},
-    host::{is_here, within},
+    host::{block_on, is_here, within},
 };
 use netsplit_model::{
     agent::Watching,
@@ -110,21 +112,18 @@ impl Watch {
         let (there, arrival) = mpsc::channel();
         let thread = thread::Builder::new().name("netsplit-observe".to_owned()).spawn(move || {
             let entered = within(&place, || {
-                let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-                let runtime = match runtime {
-                    Ok(runtime) => runtime,
-                    Err(error) => return there.send(Err(ObserveError::Start(error))),
-                };
-                there.send(Ok(()))?;
-                runtime.block_on(tokio::task::LocalSet::new().run_until(work(stop)));
-                Ok(())
+                block_on(async {
+                    if there.send(Ok(())).is_ok() {
+                        LocalSet::new().run_until(work(stop)).await;
+                    }
+                })
             });
             // A successful start was reported above. If the `Watch` no longer listens, it does not need the error.
-            if let Err(error) = entered {
-                let _ = there.send(Err(error.into()));
+            if let Err(error) = entered.map_err(ObserveError::from).and_then(|started| Ok(started?)) {
+                let _ = there.send(Err(error));
             }
         });
-        self.threads.push(thread.map_err(ObserveError::Start)?);
+        self.threads.push(thread?);
         let lost = || ObserveError::Start(io::Error::other("an observer's thread ended at once"));
         arrival.recv().unwrap_or_else(|_| Err(lost()))
     }

@@ -1,6 +1,6 @@
 //! Requests to Patroni's REST API from the observer's network namespace.
 
-use std::{future::Future, time::Duration};
+use std::time::Duration;
 
 use reqwest::{Client, Error, Method};
 use serde_json::Value;
@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::super::{ActError, ActionContext};
 use crate::{
     access::Access,
-    host::{ProgramError, observer, within},
+    host::{ProgramError, block_on, observer, within},
 };
 use netsplit_model::{
     causes::in_a_line,
@@ -35,12 +35,8 @@ pub(super) fn run_until_stopped<T: Send>(
 
 /// Runs work in a network namespace.
 pub(super) fn run<T: Send>(place: &Target, work: impl Future<Output = T> + Send) -> Result<T, ActError> {
-    within(place, || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let started =
-            runtime.map_err(|source| ProgramError::Start { command: "an event loop".to_owned(), source });
-        Ok(started?.block_on(work))
-    })?
+    let unstarted = |source| ProgramError::Start { command: "an event loop".to_owned(), source };
+    Ok(within(place, || block_on(work))?.map_err(unstarted)?)
 }
 
 /// Sends a request to the first node that can be reached. A request that was sent is never sent again.

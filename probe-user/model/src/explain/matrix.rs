@@ -110,14 +110,11 @@ pub struct Compiled<'r> {
 
 impl<'r> Compiled<'r> {
     pub fn new(rules: &'r [PlannedRule]) -> Result<Self, CompileError> {
-        let ranked = (0..).zip(rules).map(|(counter, rule)| RankedRule {
-            bound_to: Vec::new(),
-            ..RankedRule::in_force(counter, rule)
-        });
+        let ranked = (0..).zip(rules).map(|(counter, rule)| RankedRule::in_force(counter, rule));
         Ok(Self { rules, tables: compile(&ranked.collect::<Vec<_>>())? })
     }
 
-    /// Returns the rule that decides a packet. A rule with interfaces is treated as if it named the packet's interface.
+    /// Returns the rule that decides a packet. All interfaces except `lo` count as one.
     pub fn rule(&self, packet: &Packet, context: &PacketContext) -> Option<&'r PlannedRule> {
         let rank = self.tables.decide_packet(packet, context, BootInstant::default())?;
         self.rules.get(self.tables.ruleset.entries[rank].counter as usize)

@@ -88,6 +88,18 @@ fn cells_say_how_and_what_is_cut() {
 }
 
 #[test]
+fn a_rule_that_is_only_on_lo_cuts_no_other_node() {
+    let cluster = inventory(2);
+    for (interfaces, from_itself, from_pg2) in [("'lo'", "drop", "ok"), ("'lo', 'eth0'", "drop", "drop")] {
+        let rule = format!("[[rule]]\nnode = 'pg1'\naction = 'drop'\nloopback = true\ninterfaces = [{interfaces}]");
+        let plan = plan(&rule, Some(&cluster));
+        let reached = reach(&plan, &parties(&plan, Some(&cluster)), &BTreeMap::new()).expect("it fits");
+        let cells = [0, 1].map(|caller| reached[0].after[caller][0].to_string());
+        assert_eq!(cells, [from_itself, from_pg2], "{interfaces}");
+    }
+}
+
+#[test]
 fn traffic_is_divided_into_classes_where_rules_differ() {
     for (terms, expected) in [
         ("", "tcp"),

@@ -10,7 +10,7 @@ use netsplit_model::{
 };
 
 use crate::{
-    harness::{request, rule},
+    harness::{output_of, request, rule},
     left_behind::{plan::NFT, stream::PORT},
 };
 
@@ -20,9 +20,16 @@ const LEASE: &str = "NETSPLIT_HOLD_MS";
 
 pub(crate) fn command(target: &Target, flavour: &str, lease: Duration) -> Command {
     let mut command = Command::new(env::current_exe().unwrap());
-    command.args(["--exact", "hold::hold", "--ignored", "--nocapture"]);
+    command.args(["--exact", "left_behind::hold::hold", "--ignored", "--nocapture"]);
     command.env(ON, target.to_string()).env(BY, flavour).env(LEASE, lease.as_millis().to_string());
     command
+}
+
+/// A test program succeeds if no test has the name that it was given. Then no round would have a controller.
+#[test]
+fn the_command_runs_the_controller() {
+    let listed = output_of(command(&Target::Local, NFT, Duration::ZERO).arg("--list")).data();
+    assert!(listed.contains("::hold: test"), "{listed}");
 }
 
 /// This is not a test. `command` runs it.

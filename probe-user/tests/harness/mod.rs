@@ -4,11 +4,10 @@
 #![allow(clippy::unwrap_used, reason = "a test ends where its surroundings fail it")]
 
 use std::{
-    fs,
-    io::ErrorKind,
+    io::{self, ErrorKind},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpStream},
-    os::fd::{AsFd, AsRawFd},
-    path::Path,
+    os::fd::{AsFd, AsRawFd, OwnedFd},
+    path::{Path, PathBuf},
     process::Command,
     sync::atomic::{AtomicU32, Ordering},
     thread,
@@ -26,9 +25,9 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::Target,
     cut::{BackendChoice, CutRequest, TcFlavour},
-    policy::{NodePlan, Plan, PlannedRule},
+    policy::{NodePlan, Plan, PlannedRule, PortRange},
 };
-use rustix::process::{Pid, Signal};
+use rustix::{net::{AddressFamily, SocketType, netdevice::name_to_index}, process::{Pid, Signal}};
 
 /// Runs a test on a thread in a nameless network namespace of its own, with `lo` up.
 pub fn in_fresh_namespace<T: Send>(test: impl FnOnce() -> T + Send) -> T {
@@ -55,6 +54,17 @@ pub fn run(program: &str, arguments: &[&str]) -> String {
     out.into_owned()
 }
 
+/// Splits a command line at its spaces. Quotes have no special meaning.
+pub fn words(line: &str) -> Vec<&str> {
+    line.split_whitespace().collect()
+}
+
+/// Runs a command line like [`run`].
+pub fn run_line(line: &str) -> String {
+    let words = words(line);
+    run(words[0], &words[1..])
+}
+
 /// Two named namespaces and a cable between them: a node, and its peer.
 #[derive(Debug)]
 pub struct Pair {
@@ -77,13 +87,7 @@ impl Pair {
             run("ip", &["netns", "add", namespace]);
             run("ip", &["-n", namespace, "link", "set", "lo", "up"]);
         }
-        run(
-            "ip",
-            &[
-                "-n", &pair.node, "link", "add", "eth0", "type", "veth", "peer", "name", "eth0", "netns",
-                &pair.peer,
-            ],
-        );
+        run_line(&format!("ip -n {} link add eth0 type veth peer name eth0 netns {}", pair.node, pair.peer));
         pair.set_up_cable();
         pair
     }
@@ -113,6 +117,11 @@ impl Pair {
                 met.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
             });
         }
+    }
+
+    /// Runs a command line in the node's namespace.
+    pub fn exec(&self, line: &str) -> String {
+        run_line(&format!("ip netns exec {} {line}", self.node))
     }
 
     pub fn node_target(&self) -> Target {
@@ -156,8 +165,8 @@ pub fn traces(target: &Target) -> Vec<String> {
     traces.extend(tables.lines().filter(|line| line.contains("netsplit")).map(str::to_owned));
     let (tcx, folder) = within(target, || (tcx_programs(), pin_folder())).unwrap();
     traces.extend(tcx.into_iter().map(|(interface, name, _)| format!("tcx: {name} on {interface}")));
-    if Path::new(ROOT).join(&folder).exists() {
-        traces.push(format!("pins: {folder}"));
+    if folder.exists() {
+        traces.push(format!("pins: {}", folder.display()));
     }
     traces
 }
@@ -192,10 +201,16 @@ pub fn tcx_programs() -> Vec<(String, String, u32)> {
     found
 }
 
-const ROOT: &str = "/sys/fs/bpf/netsplit";
+/// The folder below which netsplit pins its datapaths.
+pub const PINS: &str = "/sys/fs/bpf/netsplit";
 
-/// Returns the name of the folder with the pins of the calling thread's namespace.
-pub fn pin_folder() -> String {
+/// Returns the folder for the pins of a namespace.
+pub fn pins_of(target: &Target) -> PathBuf {
+    within(target, pin_folder).unwrap()
+}
+
+/// Returns the folder for the pins of the calling thread's namespace.
+pub fn pin_folder() -> PathBuf {
     let socket = std::net::UdpSocket::bind("0.0.0.0:0").unwrap();
     let mut cookie = 0_u64;
     let mut length = libc::socklen_t::try_from(size_of_val(&cookie)).unwrap();
@@ -209,14 +224,15 @@ pub fn pin_folder() -> String {
             &raw mut length,
         )
     };
-    assert_eq!(result, 0, "{}", std::io::Error::last_os_error());
-    format!("ns-{cookie}")
+    assert_eq!(result, 0, "{}", io::Error::last_os_error());
+    Path::new(PINS).join(format!("ns-{cookie}"))
 }
 
 /// Removes a datapath in whatever state it is.
-pub fn remove_datapath(folder: &str) {
+pub fn remove_datapath(folder: &Path) {
+    let name = folder.file_name().unwrap();
     let all = Datapath::all().unwrap_or_default();
-    if let Some(datapath) = all.into_iter().find(|datapath| datapath.pins().path("").ends_with(folder)) {
+    if let Some(datapath) = all.into_iter().find(|datapath| datapath.pins().path("").ends_with(name)) {
         let _ = datapath.remove();
     }
 }
@@ -276,6 +292,22 @@ impl CommandOutput {
         self.out
     }
 
+    /// Returns the id that `netsplit apply` has printed.
+    pub fn id(self) -> String {
+        self.data().trim().to_owned()
+    }
+
+    /// Returns the command's data, which must be JSON.
+    pub fn json(self) -> serde_json::Value {
+        json(&self.data())
+    }
+
+    /// Checks the exit code, and that the command's messages contain a text.
+    #[track_caller]
+    pub fn assert_ends(&self, code: i32, text: &str) {
+        assert!(self.code == Some(code) && self.complaint().contains(text), "not {code} with `{text}`: {self:?}");
+    }
+
     /// Returns the command's messages in one line, because messages for people are wrapped.
     pub fn complaint(&self) -> String {
         let words: Vec<_> = self
@@ -290,6 +322,15 @@ impl CommandOutput {
 /// Returns a rule that drops all TCP to port 5432, also on `lo`. Each test changes it as needed.
 pub fn rule() -> PlannedRule {
     PlannedRule::sample()
+}
+
+/// Returns a list with a single port, for a rule.
+pub fn port(port: u16) -> Vec<PortRange> {
+    vec![PortRange { first: port, last: port }]
+}
+
+pub fn request_by(choice: BackendChoice, target: Target, rules: Vec<PlannedRule>) -> CutRequest {
+    CutRequest { choice, ..request(target, rules) }
 }
 
 pub fn request(target: Target, rules: Vec<PlannedRule>) -> CutRequest {
@@ -333,8 +374,21 @@ pub fn poll_until(what: &str, limit: Duration, mut done: impl FnMut() -> bool) {
     }
 }
 
-/// Returns the names of the folders with the pins of this machine's datapaths.
-pub fn pin_folders() -> Vec<String> {
-    let entries = fs::read_dir("/sys/fs/bpf/netsplit").into_iter().flatten();
-    entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()).collect()
+/// Opens a socket that sends whole frames through an interface of the calling thread's namespace (`packet(7)`). It receives the
+/// frames of this `EtherType`, or none if that is 0.
+pub fn packet_socket(interface: &str, ether_type: u16) -> io::Result<OwnedFd> {
+    let socket = rustix::net::socket(AddressFamily::PACKET, SocketType::RAW, None)?;
+    let address = libc::sockaddr_ll {
+        sll_family: u16::try_from(libc::AF_PACKET).unwrap(),
+        sll_protocol: ether_type.to_be(),
+        sll_ifindex: name_to_index(&socket, interface)?.cast_signed(),
+        sll_hatype: 0,
+        sll_pkttype: 0,
+        sll_halen: 0,
+        sll_addr: [0; 8],
+    };
+    let length = libc::socklen_t::try_from(size_of_val(&address)).unwrap();
+    // SAFETY: the address outlives the call, and its length is the one that is passed.
+    let bound = unsafe { libc::bind(socket.as_raw_fd(), (&raw const address).cast(), length) };
+    if bound == 0 { Ok(socket) } else { Err(io::Error::last_os_error()) }
 }

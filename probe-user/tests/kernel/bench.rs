@@ -4,6 +4,8 @@ use std::{collections::BTreeSet, env, fs, process::Command, thread, time::Durati
 
 use serde_json::Value;
 
+use crate::{bpf, harness::PINS};
+
 /// Returns the names in a folder. A folder that does not exist has no names.
 fn names(folder: &str) -> BTreeSet<String> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
@@ -14,11 +16,9 @@ fn names(folder: &str) -> BTreeSet<String> {
 fn present() -> BTreeSet<String> {
     let mut all = names("/run/netns");
     all.extend(names("/sys/fs/bpf"));
-    all.extend(names("/sys/fs/bpf/netsplit"));
+    all.extend(names(PINS));
     for kind in ["prog", "map", "link"] {
-        let listed = Command::new("bpftool").args(["--json", kind, "list"]).output().unwrap();
-        let listed: Value = serde_json::from_slice(&listed.stdout).unwrap();
-        all.extend(listed.as_array().unwrap().iter().map(|it| format!("{kind} {} {}", it["id"], it["name"])));
+        all.extend(bpf::list(kind).iter().map(|it| format!("{kind} {} {}", it["id"], it["name"])));
     }
     let namespaces = Command::new("lsns").args(["--type", "net", "--noheadings", "--output", "NS"]).output();
     all.extend(String::from_utf8(namespaces.unwrap().stdout).unwrap().lines().map(str::to_owned));

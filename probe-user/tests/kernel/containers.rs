@@ -23,8 +23,10 @@ use netsplit_model::{
 use serde_json::Value;
 
 use crate::{
-    cut::traffic::{Met, new_connection},
-    harness::{Pair, json, netsplit, poll_until, run},
+    command::{Files, inventory, revert},
+    cut::traffic::Met,
+    doctor,
+    harness::{Pair, netsplit, poll_until, run, words},
 };
 
 /// The first process of the container. It poses as Patroni, starts a process that poses as PostgreSQL, and listens on
@@ -126,10 +128,8 @@ impl Container {
             run("ip", &["-n", &pair.node, "link", "delete", "eth0"]);
             run("ip", &["netns", "delete", &pair.node]);
             run("ip", &["netns", "attach", &pair.node, first.trim()]);
-            let cable = ["link", "add", "eth0", "type", "veth", "peer", "name", "eth0", "netns", &pair.peer];
-            run("ip", &[&["-n", &pair.node][..], &cable].concat());
-            let ipv6 = "net.ipv6.conf.all.disable_ipv6=0";
-            run("ip", &["netns", "exec", &pair.node, "sysctl", "--quiet", "--write", ipv6]);
+            pair.exec(&format!("ip link add eth0 type veth peer name eth0 netns {}", pair.peer));
+            pair.exec("sysctl --quiet --write net.ipv6.conf.all.disable_ipv6=0");
             pair.set_up_cable();
         }
         Self { engine, name, pair, _root: root, _dockerd: dockerd }
@@ -137,14 +137,11 @@ impl Container {
 
     /// Returns an inventory with the container as its only node.
     fn inventory(&self, address: &str) -> String {
-        format!(
-            "scope = \"main\"\ntimings = {{ ttl = 30, loop_wait = 10, retry_timeout = 10 }}\n\
-             observer = {{ transport = \"local\" }}\n\
-             postgres = {{ user = \"postgres\", password = \"x\", database = \"postgres\" }}\n\
-             etcd = {{ endpoints = [] }}\n[[node]]\nname = \"pg1\"\ntransport = \"container:{}\"\n\
-             address = \"{address}\"\ndata_dir = \"/var/pgdata\"\n",
-            self.name
-        )
+        inventory(&[("pg1", self.target(), address)]) + "data_dir = \"/var/pgdata\"\n"
+    }
+
+    fn target(&self) -> String {
+        format!("container:{}", self.name)
     }
 
     fn state(&self) -> String {
@@ -173,7 +170,8 @@ fn a_container_of_docker_is_cut_and_its_servers_are_stopped_and_started() {
 fn a_container_is_cut_and_its_servers_are_stopped_and_started(engine: &'static str) {
     let container = Container::start(engine);
     is_cut(&container);
-    is_examined(&container);
+    doctor::examine(&container.target());
+    assert_eq!(container.pair.traces(), Vec::<String>::new());
     let node = Inventory::parse(&container.inventory("10.99.0.1"), "x.toml").unwrap().nodes.remove(0);
     poll_until("PostgreSQL runs", Duration::from_secs(20), || Process::of(Server::Postgres, &node).is_ok());
     is_discovered(&container);
@@ -181,7 +179,7 @@ fn a_container_is_cut_and_its_servers_are_stopped_and_started(engine: &'static s
 }
 
 fn is_discovered(container: &Container) {
-    let target = format!("container:{}", container.name);
+    let target = container.target();
     let found = netsplit(&["discover", &target, "--out", "-"]).data();
     let transport = format!("transport = \"{target}\"");
     for line in ["scope = \"main\"", "name = \"pg1\"", &transport, "data_dir = \"/var/pgdata\""] {
@@ -190,46 +188,27 @@ fn is_discovered(container: &Container) {
 }
 
 fn is_cut(container: &Container) {
-    let folder = tempfile::tempdir().unwrap();
-    let (file, policy) = (folder.path().join("inventory.toml"), folder.path().join("policy.toml"));
-    let (file_name, policy_name) = (file.to_str().unwrap(), policy.to_str().unwrap());
-    fs::write(&policy, "[[rule]]\nnode = \"pg1\"\nports = [5432]\naction = \"drop\"\n").unwrap();
-    fs::write(&file, container.inventory("10.99.0.1")).unwrap();
-    let peer = container.pair.peer_target();
-    let meets = || new_connection(&peer, (Pair::V4, 5432).into());
+    let policy = "[[rule]]\nnode = \"pg1\"\nports = [5432]\naction = \"drop\"\n";
+    let apply = |address, more| Files::new(&container.inventory(address), policy).run("apply", &words(more));
+    let meets = || container.pair.connect();
     poll_until("the server listens", Duration::from_secs(20), || meets() != Met::Refused);
 
-    let id = netsplit(&["apply", policy_name, "--cluster", file_name, "--for", "5m"]).data();
+    let id = apply("10.99.0.1", "--for 5m").id();
     assert_eq!(meets(), Met::Silence);
-    let target = format!("container:{}", container.name);
+    let target = container.target();
     let status = netsplit(&["status", "--format", "json"]).data();
     assert!(status.contains(&target), "{status}");
-    let other =
-        netsplit(&["apply", "--on", &target, "--ports", "9", "--action", "drop", "--for", "5m"]).data();
-    netsplit(&["revert", id.trim()]).data();
+    let other = netsplit(&words(&format!("apply --on {target} --ports 9 --action drop --for 5m"))).id();
+    revert(&id);
     assert_ne!(meets(), Met::Silence);
-    netsplit(&["revert", other.trim()]).data();
+    revert(&other);
     assert_eq!(container.pair.traces(), Vec::<String>::new());
 
     // TEST-NET-1 (RFC 5737): neither the container nor this machine has this address.
-    fs::write(&file, container.inventory("192.0.2.1")).unwrap();
-    let refused = netsplit(&["apply", policy_name, "--cluster", file_name]);
-    let fault = format!("has the address 192.0.2.1, which `{target}` does not have");
-    assert!(refused.code == Some(2) && refused.complaint().contains(&fault), "{refused:?}");
-    let unknown =
-        netsplit(&["apply", "--on", "container:nowhere-at-all", "--ports", "9", "--action", "drop"]);
-    assert!(unknown.complaint().contains("no such container"), "{unknown:?}");
-    assert_eq!(unknown.code, Some(3), "{unknown:?}");
-}
-
-fn is_examined(container: &Container) {
-    let target = format!("container:{}", container.name);
-    let said = json(&netsplit(&["doctor", "--on", &target, "--format", "json"]).data());
-    assert_eq!(container.pair.traces(), Vec::<String>::new());
-    let findings = said["findings"].as_array().unwrap();
-    let network = findings.iter().find(|finding| finding["what"] == "network").unwrap();
-    let seen = network["seen"].as_str().unwrap();
-    assert!(network["verdict"] == "works" && seen.contains(&target) && seen.contains("eth0"), "{network:#}");
+    apply("192.0.2.1", "")
+        .assert_ends(2, &format!("has the address 192.0.2.1, which `{target}` does not have"));
+    netsplit(&words("apply --on container:nowhere-at-all --ports 9 --action drop"))
+        .assert_ends(3, "no such container");
 }
 
 fn is_acted_on(container: &Container, node: &Node) {

@@ -1,75 +1,37 @@
 //! Tests `netsplit explain` as a person or a script uses it: what the loaded programs say, and that nothing is left behind.
 
-use std::{
-    collections::BTreeSet,
-    fmt::Write,
-    fs,
-    net::UdpSocket,
-    sync::atomic::{AtomicBool, Ordering},
-    thread,
-    time::Duration,
-};
+use std::{collections::BTreeSet, fs, time::Duration};
 
-use crate::harness::{self, Pair, netsplit, netsplit_command, output_of, poll_until, run};
-use netsplit_agent::{backend::datapath::program_names, host::within};
+use netsplit_agent::backend::datapath::program_names;
 use serde_json::Value;
 
-/// A folder with an inventory of two or three nodes, and one policy.
-struct Files {
-    folder: tempfile::TempDir,
-}
+use crate::{
+    command::{Files, as_nobody, inventory, kill_after, netsplit_for_all, revert},
+    harness::{CommandOutput, Pair, netsplit, netsplit_command, output_of, poll_until, run, words},
+};
 
 impl Files {
-    fn new(nodes: &[(&str, &str, &str)], policy: &str) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let mut inventory = r#"
-scope = "main"
-[timings]
-ttl = 30
-loop_wait = 10
-retry_timeout = 10
-[observer]
-transport = "local"
-[postgres]
-user = "postgres"
-password = "x"
-database = "postgres"
-[etcd]
-endpoints = ["http://10.88.0.20:2379"]
-"#
-        .to_owned();
-        for (name, transport, address) in nodes {
-            let _ = write!(
-                inventory,
-                "[[node]]\nname = \"{name}\"\ntransport = \"{transport}\"\naddress = \"{address}\"\n"
-            );
-        }
-        fs::write(folder.path().join("inventory.toml"), inventory).unwrap();
-        fs::write(folder.path().join("policy.toml"), policy).unwrap();
-        Self { folder }
+    /// Writes a policy, and an inventory of these nodes and a server of etcd.
+    fn of(nodes: &[(&str, &str, &str)], policy: &str) -> Self {
+        let etcd = "endpoints = [\"http://10.88.0.20:2379\"]";
+        Self::new(&inventory(nodes).replace("endpoints = []", etcd), policy)
     }
 
     /// Names three nodes that do not exist, because `explain` does not touch them.
     fn of_three(policy: &str) -> Self {
         let nowhere = ["pg1", "pg2", "pg3"].map(|name| format!("netns:nst-nowhere-{name}"));
         let [a, b, c] = &nowhere;
-        Self::new(&[("pg1", a, "10.88.0.11"), ("pg2", b, "10.88.0.12"), ("pg3", c, "10.88.0.13")], policy)
+        Self::of(&[("pg1", a, "10.88.0.11"), ("pg2", b, "10.88.0.12"), ("pg3", c, "10.88.0.13")], policy)
     }
 
-    fn path(&self, name: &str) -> String {
-        self.folder.path().join(name).to_str().unwrap().to_owned()
-    }
-
-    fn explain(&self, more: &[&str]) -> harness::CommandOutput {
-        let (policy, inventory) = (self.path("policy.toml"), self.path("inventory.toml"));
-        netsplit(&[&["explain", &policy, "--cluster", &inventory], more].concat())
+    fn explain(&self, more: &[&str]) -> CommandOutput {
+        self.run("explain", more)
     }
 
     /// Asks about packets. Returns for each packet the places that it reached, and what happened to it there.
-    fn asked(&self, packets: &[&str], more: &[&str]) -> Vec<String> {
+    fn asked(&self, packets: &[&str]) -> Vec<String> {
         let packets: Vec<&str> = packets.iter().flat_map(|packet| ["--packet", packet]).collect();
-        let output = self.explain(&[&packets[..], more, &["--format", "json"]].concat()).data();
-        let json: Value = serde_json::from_str(&output).unwrap();
+        let json = self.explain(&[&packets[..], &["--format", "json"]].concat()).json();
         assert_eq!(json["schema"], "netsplit/explain/1");
         let text = |value: &Value| value.as_str().unwrap_or("-").to_owned();
         let step = |step: &Value| {
@@ -159,7 +121,7 @@ loopback = true
         ("icmp 10.88.0.13 > 10.88.0.12", "pg3 out passes by - -, pg2 in passes by - -"),
         ("tcp 10.88.0.13:9 > 10.88.0.13:6432 syn", "pg3 out passes by - -, pg3 in dropped by tc ingress 4"),
     ];
-    let asked = files.asked(&table.map(|(packet, _)| packet), &[]);
+    let asked = files.asked(&table.map(|(packet, _)| packet));
     for ((packet, expected), met) in table.iter().zip(asked) {
         assert_eq!(met, *expected, "{packet}");
     }
@@ -183,29 +145,15 @@ fn rules_that_match_only_some_packets_are_reported() {
 #[test]
 fn packets_that_a_cut_elsewhere_hits_change_no_answer() {
     let pair = Pair::new();
-    let target = pair.node_target().to_string();
-    let elsewhere = ["apply", "--protocol", "udp", "--ports", "9", "--action", "drop", "--backend", "nft"];
-    let id = netsplit(&[&elsewhere[..], &["--on", &target, "--for", "60s"]].concat()).data();
+    let id = pair.apply("--protocol udp --ports 9 --action drop --backend nft --for 60s").id();
     let files = Files::of_three(
         "[[topology]]\nkind = \"edge\"\nbetween = [\"pg1\", \"pg2\"]\nports = [5432]\naction = \"drop\"\n",
     );
-    let over = AtomicBool::new(false);
-    thread::scope(|scope| {
-        scope.spawn(|| {
-            within(&pair.peer_target(), || {
-                let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
-                while !over.load(Ordering::Relaxed) {
-                    let _ = socket.send_to(b"x", (Pair::V4, 9));
-                    thread::sleep(Duration::from_micros(100));
-                }
-            })
-        });
-        let output = files.explain(&["--packet", "tcp 10.88.0.12:1 > 10.88.0.11:8008 syn in"]);
-        over.store(true, Ordering::Relaxed);
-        let output = output.data();
-        assert!(output.contains("passes, no rule is about it"), "{output}");
-    });
-    netsplit(&["revert", id.trim()]).data();
+    let flood = pair.flood(9, Duration::from_micros(100));
+    let output = files.explain(&["--packet", "tcp 10.88.0.12:1 > 10.88.0.11:8008 syn in"]).data();
+    drop(flood);
+    assert!(output.contains("passes, no rule is about it"), "{output}");
+    revert(&id);
 }
 
 #[test]
@@ -230,7 +178,7 @@ fn the_answer_shows_the_rule_in_its_file() {
 fn the_matrix_leaves_out_the_cuts_of_other_hosts_and_says_so() {
     let policy = "[[rule]]\nnode = \"db1\"\nports = [5432]\naction = \"drop\"\n";
     let nodes = [("db1", "ssh:db1", "10.88.0.11"), ("db2", "ssh:dba@db2", "10.88.0.12")];
-    let output = Files::new(&nodes, policy).explain(&[]);
+    let output = Files::of(&nodes, policy).explain(&[]);
     let words =
         "cuts in force on other hosts are left out: `netsplit status --on ssh:db1,ssh:dba@db2` lists them";
     assert!(output.code == Some(0) && output.complaint().contains(words), "{output:?}");
@@ -241,17 +189,16 @@ fn the_matrix_leaves_out_the_cuts_of_other_hosts_and_says_so() {
 fn the_matrix_is_before_and_after() {
     let pair = Pair::new();
     let (node, peer) = (pair.node_target().to_string(), pair.peer_target().to_string());
-    let files = Files::new(
+    let files = Files::of(
         &[("one", &node, "10.99.0.1"), ("two", &peer, "10.99.0.2")],
         "[[topology]]\nkind = \"edge\"\nbetween = [\"one\", \"two\"]\nports = [5432]\naction = \"drop\"\n",
     );
     let output = files.explain(&[]).data();
     assert!(output.contains("tcp 5432, before: everyone reaches everyone"), "{output}");
     // A cut that is already in force belongs to the state before.
-    let apply = ["apply", "--ports", "5432", "--action", "reject", "--on", &node, "--for", "60s"];
-    let id = netsplit(&apply).data();
+    let id = pair.apply("--ports 5432 --action reject --for 60s").id();
     let output = files.explain(&["--format", "json"]).data();
-    netsplit(&["revert", id.trim()]).data();
+    revert(&id);
     let json: Value = serde_json::from_str(&output).unwrap();
     let reach = &json["reach"][0];
     assert_eq!(reach["classes"], serde_json::json!(["tcp 5432"]));
@@ -276,9 +223,8 @@ fn unpinned() -> BTreeSet<u64> {
 #[test]
 fn a_killed_explain_leaves_nothing_behind() {
     let files = Files::of_three("[[rule]]\nnode = \"pg1\"\naction = \"drop\"\n");
-    let (policy, inventory) = (files.path("policy.toml"), files.path("inventory.toml"));
     let packet = ["--packet", "tcp 10.88.0.12:40000 > 10.88.0.11:5432 syn"];
-    let arguments = [&["explain", &policy, "--cluster", &inventory][..], &packet].concat();
+    let arguments = [&["explain", &files.policy, "--cluster", &files.inventory][..], &packet].concat();
     // Other tests mount namespaces meanwhile, so only mounts of bpffs are compared.
     let mounts = || {
         let all = fs::read_to_string("/proc/self/mounts").unwrap();
@@ -287,15 +233,7 @@ fn a_killed_explain_leaves_nothing_behind() {
     let before = (unpinned(), mounts());
     netsplit(&arguments).data();
     for wait_ms in [30, 100, 200, 300] {
-        let mut child = netsplit_command()
-            .args(&arguments)
-            .stdout(std::process::Stdio::null())
-            .stderr(std::process::Stdio::null())
-            .spawn()
-            .unwrap();
-        thread::sleep(Duration::from_millis(wait_ms));
-        child.kill().unwrap();
-        child.wait().unwrap();
+        kill_after(Duration::from_millis(wait_ms), netsplit_command().args(&arguments));
     }
     let after = unpinned();
     let new: BTreeSet<u64> = after.difference(&before.0).copied().collect();
@@ -315,42 +253,31 @@ fn wrong_questions_are_reported() {
         (&["--packet", "tcp 10.88.0.12:1 > 10.88.0.11:2 syn", "--backend", "nonsense"], "possible values"),
     ] {
         let output = files.explain(more);
-        assert_eq!(output.code, Some(2), "{more:?}: {output:?}");
-        assert!(output.complaint().contains(word), "{more:?}: {output:?}");
+        output.assert_ends(2, word);
         assert_eq!(output.out, "");
     }
     let three = "[[topology]]\nkind = \"ring\"\naction = \"drop\"\n";
-    let output = Files::of_three(three).explain(&[]);
-    assert_eq!(output.code, Some(2), "{output:?}");
-    assert!(output.complaint().contains("topology 1 cannot be resolved: it cuts no node off"), "{output:?}");
+    Files::of_three(three).explain(&[]).assert_ends(2, "topology 1 cannot be resolved: it cuts no node off");
 }
 
 #[test]
 fn only_questions_about_packets_need_privileges() {
-    use std::os::unix::fs::PermissionsExt;
-    let all_users = fs::Permissions::from_mode(0o755);
-    let folder = tempfile::Builder::new().permissions(all_users).tempdir().unwrap();
-    let binary = folder.path().join("netsplit");
-    fs::copy(env!("CARGO_BIN_EXE_netsplit"), &binary).unwrap();
-    let unprivileged = |more: &[&str]| {
-        let mut command = std::process::Command::new("setpriv");
-        command.args(["--reuid=nobody", "--regid=nogroup", "--clear-groups"]).arg(&binary);
-        command.args(["explain", "--ports", "5432", "--action", "drop"]).args(more).env("NO_COLOR", "1");
+    let (folder, binary) = netsplit_for_all();
+    let unprivileged = || {
+        let mut command = as_nobody(&binary);
+        command.args(words("explain --ports 5432 --action drop"));
         command
     };
-    let as_nobody = |more: &[&str]| output_of(&mut unprivileged(more));
-    let output = as_nobody(&["--packet", "tcp 10.0.0.2:1 > 10.0.0.1:5432 syn"]);
-    assert_eq!(output.code, Some(3), "{output:?}");
-    assert!(output.complaint().contains("needs root"), "{output:?}");
-    let output = as_nobody(&[]);
+    output_of(unprivileged().args(["--packet", "tcp 10.0.0.2:1 > 10.0.0.1:5432 syn"]))
+        .assert_ends(3, "needs root");
+    let output = output_of(&mut unprivileged());
     assert!(output.err.contains("cannot be read, and are left out"), "{output:?}");
     assert!(output.data().contains("anyone else"));
 
     // If both streams go to one file, the warning comes below the plan.
     let both = folder.path().join("both");
     let file = fs::File::create(&both).unwrap();
-    let mut command = unprivileged(&[]);
-    assert!(command.stdout(file.try_clone().unwrap()).stderr(file).status().unwrap().success());
+    assert!(unprivileged().stdout(file.try_clone().unwrap()).stderr(file).status().unwrap().success());
     let text = fs::read_to_string(both).unwrap();
     assert!(text.trim_end().lines().last().unwrap().contains("cannot be read, and are left out"), "{text}");
 }

@@ -7,6 +7,10 @@ mod documentation;
 #[path = "../harness/mod.rs"]
 mod harness;
 
+mod background;
+mod bpf;
+mod command;
+
 mod bench;
 mod containers;
 mod cut;

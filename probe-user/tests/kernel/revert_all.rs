@@ -6,29 +6,31 @@ use std::{
     fs,
     io::{BufRead, BufReader},
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     thread,
     time::{Duration, Instant},
 };
 
-use crate::harness::{
-    self, CommandOutput, Pair, at_once, has_tcx, holder, json, netsplit, netsplit_command, output_of,
-    pin_folder, run, signal, traces,
-};
-use netsplit_agent::host::{within, within_mounts};
+use netsplit_agent::host::within_mounts;
 use netsplit_model::cluster::Target;
 use rustix::process::Signal;
-use serde_json::Value;
 
-const ROOT: &str = "/sys/fs/bpf/netsplit";
+use crate::{
+    background::KillOnDrop,
+    bpf,
+    command::status_json,
+    harness::{
+        CommandOutput, PINS, Pair, at_once, has_tcx, holder, netsplit, output_of, pins_of, poll_until,
+        remove_datapath, run, signal, traces, words,
+    },
+};
 
 /// Returns every program, map and link of this machine, as bpftool lists them: the kind, the id and the name. Program arrays
 /// are left out: if one is listed while it disappears, Linux (6.18) loses count of its references, and keeps it.
 fn objects() -> BTreeMap<(&'static str, u64), String> {
     let mut found = BTreeMap::new();
     for kind in ["prog", "map", "link"] {
-        let list: Value = serde_json::from_str(&run("bpftool", &["--json", kind, "list"])).unwrap();
-        for object in list.as_array().unwrap().iter().filter(|object| object["type"] != "prog_array") {
+        for object in bpf::list(kind).iter().filter(|object| object["type"] != "prog_array") {
             let name = object["name"].as_str().unwrap_or_default();
             found.insert((kind, object["id"].as_u64().unwrap()), name.to_owned());
         }
@@ -41,86 +43,74 @@ fn new_objects(before: &BTreeMap<(&'static str, u64), String>) -> Vec<String> {
     new.map(|((kind, id), name)| format!("{kind} {id} {name}")).collect()
 }
 
-fn apply(target: &Target, way: &[&str]) {
-    let target = target.to_string();
-    let rule =
-        ["apply", "--ports", "5432", "--action", "reset", "--loopback", "--for", "5m", "--on", &target];
-    netsplit(&[&rule[..], way].concat()).data();
+fn apply(target: &Target, way: &str) {
+    let line = format!("apply --ports 5432 --action reset --loopback --for 5m --on {target} {way}");
+    netsplit(&words(&line)).data();
 }
 
 /// Delays a node's packets, and returns the process that holds them.
 fn delay(pair: &Pair) -> u32 {
-    let on = pair.node_target().to_string();
-    let rule = ["apply", "--ports", "5432", "--action", "delay", "--with", "delay=\"1s\"", "--for", "5m"];
-    netsplit(&[&rule[..], &["--on", &on]].concat()).data();
+    pair.apply("--ports 5432 --action delay --with delay=\"1s\" --for 5m").data();
     holder(&pair.node).unwrap().1
 }
 
 /// Kills an `apply` while its folder has no seal yet.
-fn half_made(target: &Target) {
-    let folder = Path::new(ROOT).join(within(target, pin_folder).unwrap());
-    let name = target.to_string();
+fn half_made(pair: &Pair) {
+    let folder = pins_of(&pair.node_target());
     let mut delay = Duration::from_millis(1);
     loop {
-        let mut child = netsplit_command()
-            .args(["apply", "--ports", "5432", "--action", "drop", "--for", "5m", "--on", &name])
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
+        let mut command = pair.apply_command("--ports 5432 --action drop --for 5m");
+        let child = KillOnDrop::spawn(command.stdout(Stdio::null()).stderr(Stdio::null()));
         while !folder.exists() {
             thread::sleep(Duration::from_micros(200));
         }
         thread::sleep(delay);
-        child.kill().unwrap();
-        child.wait().unwrap();
+        drop(child);
         if folder.exists() && !folder.join("sealed").exists() {
             return;
         }
         // The kill came too late, because the folder was already complete. The next apply begins without a datapath, and is
         // killed sooner.
         delay /= 2;
-        harness::remove_datapath(folder.file_name().unwrap().to_str().unwrap());
+        remove_datapath(&folder);
     }
 }
 
 #[test]
 fn revert_all_leaves_nothing_of_netsplits_on_the_machine() {
     let before = objects();
-    assert!(!Path::new(ROOT).exists(), "cuts of others are in force; this test would end them");
+    assert!(!Path::new(PINS).exists(), "cuts of others are in force; this test would end them");
 
     let pairs: Vec<_> = (0..11).map(|_| Pair::new()).collect();
     let nodes: Vec<_> = pairs.iter().map(Pair::node_target).collect();
-    let ways: [&[&str]; 5] = [
-        &["--backend", "xdp"],
-        &["--backend", "tc", "--tc", if has_tcx() { "tcx" } else { "clsact" }],
-        &["--backend", "tc", "--tc", "clsact", "--direction", "both"],
-        &["--backend", "tc", "--tc", "clsact"],
-        &["--backend", "xdp"],
+    let ways = [
+        "--backend xdp",
+        if has_tcx() { "--backend tc --tc tcx" } else { "--backend tc --tc clsact" },
+        "--backend tc --tc clsact --direction both",
+        "--backend tc --tc clsact",
+        "--backend xdp",
     ];
-    at_once(&nodes.iter().zip(ways).collect::<Vec<_>>(), |(target, way)| apply(target, way));
+    at_once(nodes.iter().zip(ways), |(target, way)| apply(target, way));
     // The pins of two cuts are deleted, so no pin refers to their filters any more. The filters of one cut are on a qdisc of
     // netsplit's. Those of the other are on a qdisc that was there before.
-    run("tc", &["-n", &pairs[8].node, "qdisc", "add", "dev", "eth0", "clsact"]);
+    pairs[8].exec("tc qdisc add dev eth0 clsact");
     for lost in [7, 8] {
-        apply(&nodes[lost], &["--backend", "tc", "--tc", "clsact", "--direction", "both"]);
-        fs::remove_dir_all(Path::new(ROOT).join(within(&nodes[lost], pin_folder).unwrap())).unwrap();
-        assert!(
-            run("tc", &["-n", &pairs[lost].node, "filter", "show", "dev", "eth0", "egress"]).contains("bpf")
-        );
+        apply(&nodes[lost], "--backend tc --tc clsact --direction both");
+        fs::remove_dir_all(pins_of(&nodes[lost])).unwrap();
+        assert!(pairs[lost].exec("tc filter show dev eth0 egress").contains("bpf"));
     }
     // Two cuts delay packets. The holder of one is stopped, and its pins are deleted, so nothing refers to it any more.
     let holders = [9, 10].map(|node| delay(&pairs[node]));
     signal(holders[1], Signal::STOP);
-    fs::remove_dir_all(Path::new(ROOT).join(within(&nodes[10], pin_folder).unwrap())).unwrap();
+    fs::remove_dir_all(pins_of(&nodes[10])).unwrap();
     // There are several cuts on one node, a half-made one, a half-removed one, and two whose namespaces are deleted.
-    apply(&nodes[0], &["--backend", "tc"]);
-    apply(&nodes[7], &["--backend", "nft", "--direction", "both"]);
-    apply(&nodes[0], &["--backend", "nft"]);
-    apply(&nodes[6], &["--backend", "tc", "--tc", "clsact"]);
+    apply(&nodes[0], "--backend tc");
+    apply(&nodes[7], "--backend nft --direction both");
+    apply(&nodes[0], "--backend nft");
+    apply(&nodes[6], "--backend tc --tc clsact");
     // The half-made cut comes last, because the next apply would remove it.
-    half_made(&nodes[5]);
-    let half_gone = Path::new(ROOT).join(within(&nodes[6], pin_folder).unwrap());
+    half_made(&pairs[5]);
+    let half_gone = pins_of(&nodes[6]);
     fs::remove_dir(half_gone.join("sealed")).unwrap();
     for gone in [3, 4] {
         run("ip", &["netns", "del", &pairs[gone].node]);
@@ -128,39 +118,39 @@ fn revert_all_leaves_nothing_of_netsplits_on_the_machine() {
     // A new namespace has the name of a deleted one, and a qdisc that is not netsplit's.
     run("ip", &["netns", "add", &pairs[3].node]);
     run("ip", &["-n", &pairs[3].node, "link", "set", "lo", "up"]);
-    run("tc", &["-n", &pairs[3].node, "qdisc", "add", "dev", "lo", "clsact"]);
-    assert_eq!(fs::read_dir(ROOT).unwrap().count(), 8);
+    pairs[3].exec("tc qdisc add dev lo clsact");
+    assert_eq!(fs::read_dir(PINS).unwrap().count(), 8);
     assert!(!new_objects(&before).is_empty());
 
     let output = netsplit(&["revert", "--all"]);
     assert_eq!(output.code, Some(0), "{output:?}");
     assert!(output.err.contains("reverted"), "{output:?}");
 
-    assert!(!Path::new(ROOT).exists());
+    assert!(!Path::new(PINS).exists());
     for target in [&nodes[0], &nodes[1], &nodes[2], &nodes[5], &nodes[6], &nodes[7], &nodes[9], &nodes[10]] {
         assert_eq!(traces(target), Vec::<String>::new(), "{target}");
     }
-    assert!(run("tc", &["-n", &pairs[3].node, "qdisc", "show", "dev", "lo"]).contains("clsact"));
-    assert!(run("tc", &["-n", &pairs[8].node, "qdisc", "show", "dev", "eth0"]).contains("clsact"));
-    assert_eq!(run("tc", &["-n", &pairs[8].node, "filter", "show", "dev", "eth0", "egress"]), "");
+    assert!(pairs[3].exec("tc qdisc show dev lo").contains("clsact"));
+    assert!(pairs[8].exec("tc qdisc show dev eth0").contains("clsact"));
+    assert_eq!(pairs[8].exec("tc filter show dev eth0 egress"), "");
     signal(holders[1], Signal::CONT);
-    harness::poll_until("the holders end", Duration::from_secs(10), || {
+    poll_until("the holders end", Duration::from_secs(10), || {
         !holders.iter().any(|pid| Path::new(&format!("/proc/{pid}")).exists())
     });
     // The kernel frees programs and maps a moment after the last reference has gone.
-    harness::poll_until("all programs, maps and links are freed", Duration::from_secs(10), || {
+    poll_until("all programs, maps and links are freed", Duration::from_secs(10), || {
         new_objects(&before).is_empty()
     });
 
     // netsplit finds its nft tables even without a bpffs.
-    apply(&nodes[7], &["--backend", "nft", "--direction", "both"]);
+    apply(&nodes[7], "--backend nft --direction both");
     let hidden = "mount -t tmpfs none /sys/fs/bpf && exec \"$0\" revert --all";
     let blind = run("unshare", &["--mount", "sh", "-c", hidden, env!("CARGO_BIN_EXE_netsplit")]);
     assert_eq!((blind.as_str(), traces(&nodes[7])), ("", Vec::new()));
 
     // Only pins show that a qdisc without a filter is netsplit's. Here, another bpffs covers the pins.
-    apply(&nodes[6], &["--backend", "tc", "--tc", "clsact"]);
-    run("tc", &["-n", &pairs[6].node, "filter", "del", "dev", "eth0", "ingress"]);
+    apply(&nodes[6], "--backend tc --tc clsact");
+    pairs[6].exec("tc filter del dev eth0 ingress");
     let hidden = "mount -t bpf bpf /sys/fs/bpf && exec \"$0\" revert --all";
     run("unshare", &["--mount", "sh", "-c", hidden, env!("CARGO_BIN_EXE_netsplit")]);
     assert_eq!(traces(&nodes[6]), Vec::<String>::new());
@@ -177,8 +167,8 @@ fn revert_all_leaves_nothing_of_netsplits_on_the_machine() {
     assert!(victim.path().join("ns-1").exists());
 
     // Without its pins, a cut cannot be listed, but it was there.
-    apply(&nodes[7], &["--backend", "tc", "--tc", "clsact"]);
-    fs::remove_dir_all(Path::new(ROOT).join(within(&nodes[7], pin_folder).unwrap())).unwrap();
+    apply(&nodes[7], "--backend tc --tc clsact");
+    fs::remove_dir_all(pins_of(&nodes[7])).unwrap();
     let unlisted = netsplit(&["revert", "--all"]);
     assert!(unlisted.err.contains("cannot list their cuts"), "{unlisted:?}");
     assert!(!unlisted.err.contains("no cut was in force"), "{unlisted:?}");
@@ -187,7 +177,7 @@ fn revert_all_leaves_nothing_of_netsplits_on_the_machine() {
     let again = netsplit(&["revert", "--all"]);
     assert_eq!(again.code, Some(0), "{again:?}");
     assert!(again.err.contains("no cut was in force"), "{again:?}");
-    assert!(!Path::new(ROOT).exists());
+    assert!(!Path::new(PINS).exists());
 }
 
 /// `/proc` shows only the mounts below a process's root folder. On Linux 7.3, it shows none for the kernel's own threads.
@@ -201,7 +191,7 @@ fn pins_are_found_outside_the_root_folder_of_a_process() {
     let mut shell = command.spawn().unwrap();
     assert_eq!(BufReader::new(shell.stdout.take().unwrap()).lines().next().unwrap().unwrap(), "up");
     let process = format!("/proc/{}", shell.id());
-    let has_folder = || within_mounts(Path::new(&process), || Path::new(ROOT).exists()).unwrap();
+    let has_folder = || within_mounts(Path::new(&process), || Path::new(PINS).exists()).unwrap();
     assert!(has_folder());
 
     let output = netsplit(&["revert", "--all"]);
@@ -210,32 +200,22 @@ fn pins_are_found_outside_the_root_folder_of_a_process() {
 }
 
 /// Another host on this kernel, like a container, with processes, mounts and a network of its own.
-struct OtherHost(Child);
+struct OtherHost(KillOnDrop);
 
 impl OtherHost {
     fn new(bpffs: &str) -> Self {
-        let words = format!("{bpffs} && ip link set lo up && echo up && exec sleep 900");
+        let script = format!("{bpffs} && ip link set lo up && echo up && exec sleep 900");
         let mut command = Command::new("unshare");
-        command.args([
-            "--pid",
-            "--mount",
-            "--net",
-            "--fork",
-            "--kill-child",
-            "--mount-proc",
-            "sh",
-            "-c",
-            &words,
-        ]);
+        command.args(words("--pid --mount --net --fork --kill-child --mount-proc sh -c")).arg(script);
         let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
         BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
         assert_eq!(line, "up\n");
-        Self(child)
+        Self(KillOnDrop(child))
     }
 
     fn netsplit(&self, arguments: &[&str]) -> CommandOutput {
-        let pid = self.0.id();
+        let pid = self.0.pid();
         let first = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap();
         let mut command = Command::new("nsenter");
         command.args(["--target", first.trim(), "--pid", "--mount", "--net", env!("CARGO_BIN_EXE_netsplit")]);
@@ -244,20 +224,8 @@ impl OtherHost {
 
     /// Cuts the host's `lo` by both backends, and returns the ids.
     fn cut(&self) -> [String; 2] {
-        ["tc", "nft"].map(|backend| {
-            let rule = ["apply", "--ports", "5432", "--action", "drop", "--loopback", "--interfaces", "lo"];
-            self.netsplit(&[&rule[..], &["--for", "5m", "--backend", backend]].concat())
-                .data()
-                .trim()
-                .to_owned()
-        })
-    }
-}
-
-impl Drop for OtherHost {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        let apply = "apply --ports 5432 --action drop --loopback --interfaces lo --for 5m --backend";
+        ["tc", "nft"].map(|backend| self.netsplit(&words(&format!("{apply} {backend}"))).id())
     }
 }
 
@@ -267,8 +235,8 @@ fn each_host_on_a_kernel_ends_its_own_cuts() {
     for bpffs in ["mount -t bpf bpf /sys/fs/bpf", "true"] {
         let pair = Pair::new();
         let cut_here = || {
-            apply(&pair.node_target(), &["--backend", "tc"]);
-            apply(&pair.peer_target(), &["--backend", "nft"]);
+            apply(&pair.node_target(), "--backend tc");
+            apply(&pair.peer_target(), "--backend nft");
         };
         let other = OtherHost::new(bpffs);
         let theirs = other.cut();
@@ -288,8 +256,8 @@ fn each_host_on_a_kernel_ends_its_own_cuts() {
                 "{bpffs}: {output:?}"
             );
         }
-        let status = netsplit(&["status", "--format", "json"]).data();
-        assert_eq!(json(&status)["other_hosts_may_have_cuts"], true, "{bpffs}: {status}");
+        let status = status_json();
+        assert_eq!(status["other_hosts_may_have_cuts"], true, "{bpffs}: {status}");
         assert_eq!(in_force(), 2, "{bpffs}");
 
         cut_here();
@@ -306,14 +274,13 @@ fn each_host_on_a_kernel_ends_its_own_cuts() {
 
         // A netsplit that is stopped here keeps its lock. The other host does not wait for it.
         cut_here();
-        let mut stopped = Command::new("flock").args(["--no-fork", ROOT, "sleep", "150"]).spawn().unwrap();
-        let is_held = || !run("lslocks", &["--noheadings", "--pid", &stopped.id().to_string()]).is_empty();
-        harness::poll_until("the lock is held", Duration::from_secs(10), is_held);
+        let stopped = KillOnDrop::spawn(Command::new("flock").args(["--no-fork", PINS, "sleep", "150"]));
+        let is_held = || !run("lslocks", &["--noheadings", "--pid", &stopped.pid().to_string()]).is_empty();
+        poll_until("the lock is held", Duration::from_secs(10), is_held);
         let begun = Instant::now();
         let again = other.cut();
         let waited = begun.elapsed();
-        stopped.kill().unwrap();
-        stopped.wait().unwrap();
+        drop(stopped);
         assert!(waited < Duration::from_mins(1), "{bpffs}: {waited:?}");
 
         let output = netsplit(&["revert", "--all", "--every-host"]);
@@ -326,7 +293,7 @@ fn each_host_on_a_kernel_ends_its_own_cuts() {
         // When the other host ends, the next cut on the machine removes what it has left.
         other.cut();
         drop(other);
-        harness::poll_until("no other host has pins", Duration::from_secs(10), || {
+        poll_until("no other host has pins", Duration::from_secs(10), || {
             cut_here();
             !run("ls", &["/sys/fs/bpf"]).contains("netsplit-")
         });

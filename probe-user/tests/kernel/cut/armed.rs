@@ -1,16 +1,8 @@
 //! Tests armed cuts. A cut starts by itself at the moment for which it is armed, on all its nodes at once.
 
-use std::{
-    net::{SocketAddr, UdpSocket},
-    sync::atomic::{AtomicBool, Ordering},
-    thread,
-    time::{Duration, Instant},
-};
+use std::{thread, time::Duration};
 
-use netsplit_agent::{
-    cut::{CutError, Guard, Ready},
-    host::within,
-};
+use netsplit_agent::cut::{CutError, Guard, Ready};
 use netsplit_model::{
     clock::BootInstant,
     cluster::Target,
@@ -19,15 +11,14 @@ use netsplit_model::{
 };
 
 use crate::{
+    command::revert,
     cut::{
         killed::with_own_bpffs,
         several::apply_joined,
-        traffic::{Met, Server, flows_again, new_connection},
+        traffic::{Met, NODE, flows_again},
     },
-    harness::{Pair, at_once, netsplit, request, rule},
+    harness::{Pair, at_once, request, rule},
 };
-
-const NODE: SocketAddr = SocketAddr::new(Pair::V4, 5432);
 
 /// How long before its start each cut here is armed.
 const AHEAD: Duration = Duration::from_secs(1);
@@ -45,7 +36,7 @@ fn prepared(choice: BackendChoice, pairs: &[Pair]) -> Ready {
 }
 
 fn met(pairs: &[Pair]) -> Vec<Met> {
-    pairs.iter().map(|pair| new_connection(&pair.peer_target(), NODE)).collect()
+    pairs.iter().map(Pair::connect).collect()
 }
 
 fn wait_until(moment: BootInstant) {
@@ -54,25 +45,10 @@ fn wait_until(moment: BootInstant) {
 
 /// Sends datagrams to the nodes while `work` runs, and a little longer.
 fn flooded<T>(pairs: &[Pair], work: impl FnOnce() -> T) -> T {
-    let over = AtomicBool::new(false);
-    let flood = |pair: &Pair| {
-        let socket = within(&pair.peer_target(), || UdpSocket::bind("0.0.0.0:0")).unwrap().unwrap();
-        let begun = Instant::now();
-        while !over.load(Ordering::Relaxed) && begun.elapsed() < Duration::from_secs(20) {
-            // Sending fails until the cut starts, because the node refuses the datagrams.
-            let _ = socket.send_to(b"x", NODE);
-            thread::sleep(Duration::from_micros(50));
-        }
-    };
-    thread::scope(|scope| {
-        for pair in pairs {
-            scope.spawn(|| flood(pair));
-        }
-        let done = work();
-        thread::sleep(Duration::from_millis(50));
-        over.store(true, Ordering::Relaxed);
-        done
-    })
+    let _floods: Vec<_> = pairs.iter().map(|pair| pair.flood(5432, Duration::from_micros(50))).collect();
+    let done = work();
+    thread::sleep(Duration::from_millis(50));
+    done
 }
 
 /// Starts a cut on all nodes at one moment. Returns that moment, when the agent measured that the cut came into force, and the
@@ -99,7 +75,7 @@ fn start_at(choice: BackendChoice, pairs: &[Pair]) -> (BootInstant, InForce, Vec
 #[test]
 fn a_cut_starts_on_all_nodes_at_its_moment() {
     let pairs = [Pair::new(), Pair::new()];
-    let _servers = pairs.each_ref().map(|pair| Server::start(&pair.node_target(), 5432));
+    let _servers = pairs.each_ref().map(Pair::serve);
     // One node alone can be armed, too.
     for nodes in [&pairs[..], &pairs[..1]] {
         let (at, InForce { after, before }, first) = start_at(BackendChoice::Tc, nodes);
@@ -120,7 +96,7 @@ fn a_cut_starts_on_all_nodes_at_its_moment() {
 #[test]
 fn nft_puts_a_cut_in_force_when_its_moment_has_come() {
     let pairs = [Pair::new(), Pair::new()];
-    let _servers = pairs.each_ref().map(|pair| Server::start(&pair.node_target(), 5432));
+    let _servers = pairs.each_ref().map(Pair::serve);
     let (at, InForce { after, before }, _) = start_at(BackendChoice::Nft, &pairs);
     assert!(after >= at && before > after);
 }
@@ -129,7 +105,7 @@ fn nft_puts_a_cut_in_force_when_its_moment_has_come() {
 fn an_abandoned_cut_does_not_start_or_ends() {
     at_once(&[BackendChoice::Tc, BackendChoice::Nft], |&choice| {
         let pairs = [Pair::new(), Pair::new()];
-        let _servers = pairs.each_ref().map(|pair| Server::start(&pair.node_target(), 5432));
+        let _servers = pairs.each_ref().map(Pair::serve);
         let mut ready = prepared(choice, &pairs);
         let at = BootInstant::now() + AHEAD;
         ready.arm(at).unwrap();
@@ -163,7 +139,7 @@ fn a_cut_whose_agent_is_killed_starts_and_ends_on_all_nodes_or_not_at_all() {
 
 fn start_without_agent(another_command: bool) {
     let pairs = [Pair::new(), Pair::new()];
-    let _servers = pairs.each_ref().map(|pair| Server::start(&pair.node_target(), 5432));
+    let _servers = pairs.each_ref().map(Pair::serve);
     // The other command must end before the cut would start. It has six seconds, because the test without one takes as long.
     let ahead = if another_command { 6 * AHEAD } else { 3 * AHEAD };
     let at = apply_joined(BackendChoice::Tc, ahead, Duration::from_secs(3), &pairs, |stamp, ready| {
@@ -173,11 +149,7 @@ fn start_without_agent(another_command: bool) {
     })
     .since;
     assert_eq!(met(&pairs), [Met::Answer; 2]);
-    let cut_and_revert = |pair: &Pair| {
-        let on = pair.node_target().to_string();
-        let id = netsplit(&["apply", "--ports", "8008", "--action", "drop", "--on", &on]).data();
-        netsplit(&["revert", id.trim()]).data();
-    };
+    let cut_and_revert = |pair: &Pair| revert(&pair.apply("--ports 8008 --action drop").id());
     if another_command {
         cut_and_revert(&pairs[0]);
     }

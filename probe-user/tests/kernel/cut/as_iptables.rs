@@ -2,19 +2,18 @@
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
-    thread,
     time::{Duration, Instant},
 };
 
 use netsplit_agent::cut::Guard;
 use netsplit_model::{
-    cut::{BackendChoice, TcFlavour},
+    cut::{BackendChoice, CutRequest, TcFlavour},
     policy::{Action, PlannedRule, Protocol},
 };
 
 use crate::{
-    cut::traffic::{Met, OpenConnection, Server, UdpServer, datagram, new_connection},
-    harness::{Pair, cut, poll_until, request, rule, run},
+    cut::traffic::{Met, OpenConnection, datagram, new_connection, udp_echo},
+    harness::{Pair, at_once, cut, poll_until, request, rule},
 };
 
 /// The program that enforces the rule.
@@ -48,9 +47,8 @@ impl By {
     fn cut(self, pair: &Pair, protocol: Protocol, action: Action) -> Option<Guard> {
         match self {
             Self::Netsplit(choice, flavour) => {
-                let mut asked = request(pair.node_target(), vec![PlannedRule { protocol, action, ..rule() }]);
-                (asked.choice, asked.flavour) = (choice, flavour);
-                Some(cut(&asked))
+                let rules = vec![PlannedRule { protocol, action, ..rule() }];
+                Some(cut(&CutRequest { choice, flavour, ..request(pair.node_target(), rules) }))
             }
             Self::Iptables => {
                 iptables(pair, "-A", protocol, action);
@@ -69,16 +67,14 @@ fn uncut(pair: &Pair, protocol: Protocol, action: Action, guard: Option<Guard>) 
 
 fn iptables(pair: &Pair, verb: &str, protocol: Protocol, action: Action) {
     let protocol = if protocol == Protocol::Udp { "udp" } else { "tcp" };
-    let target: &[&str] = match action {
-        Action::Drop => &["DROP"],
-        Action::Reject => &["REJECT"],
-        Action::Reset => &["REJECT", "--reject-with", "tcp-reset"],
+    let target = match action {
+        Action::Drop => "DROP",
+        Action::Reject => "REJECT",
+        Action::Reset => "REJECT --reject-with tcp-reset",
         Action::Duplicate | Action::Corrupt | Action::Delay => unreachable!("iptables has no such target"),
     };
     for tables in ["iptables", "ip6tables"] {
-        let rule =
-            ["netns", "exec", &pair.node, tables, verb, "INPUT", "-p", protocol, "--dport", "5432", "-j"];
-        run("ip", &[&rule, target].concat());
+        pair.exec(&format!("{tables} {verb} INPUT -p {protocol} --dport 5432 -j {target}"));
     }
 }
 
@@ -93,7 +89,7 @@ struct Story {
 
 fn tcp_stories(by: By, action: Action) -> (Vec<Story>, Vec<Duration>) {
     let pair = Pair::new();
-    let _server = Server::start(&pair.node_target(), 5432);
+    let _server = pair.serve();
     let client = |over_the_wire| if over_the_wire { pair.peer_target() } else { pair.node_target() };
     let mut open: Vec<_> = PATHS
         .iter()
@@ -101,20 +97,10 @@ fn tcp_stories(by: By, action: Action) -> (Vec<Story>, Vec<Duration>) {
         .collect();
 
     let guard = by.cut(&pair, Protocol::Tcp, action);
-    let met = thread::scope(|scope| {
-        let probes: Vec<_> = PATHS
-            .iter()
-            .zip(&mut open)
-            .map(|(&(_, wire, address), open)| {
-                let client = client(wire);
-                scope.spawn(move || {
-                    let begun = Instant::now();
-                    let new = new_connection(&client, SocketAddr::new(address, 5432));
-                    (new, begun.elapsed(), open.send())
-                })
-            })
-            .collect();
-        probes.into_iter().map(|probe| probe.join().unwrap()).collect::<Vec<_>>()
+    let met = at_once(PATHS.iter().zip(&mut open), |(&(_, wire, address), open)| {
+        let begun = Instant::now();
+        let new = new_connection(&client(wire), SocketAddr::new(address, 5432));
+        (new, begun.elapsed(), open.send())
     });
     uncut(&pair, Protocol::Tcp, action, guard);
 
@@ -140,16 +126,12 @@ fn tcp_stories(by: By, action: Action) -> (Vec<Story>, Vec<Duration>) {
 fn each_backend_beside_iptables<T: Send + PartialEq + std::fmt::Debug>(
     stories: impl Fn(By) -> T + Sync,
 ) -> T {
-    thread::scope(|scope| {
-        let stories = &stories;
-        let reference = scope.spawn(move || stories(By::Iptables));
-        let ours: Vec<_> = BACKENDS.iter().map(|&by| (by, scope.spawn(move || stories(by)))).collect();
-        let reference = reference.join().unwrap();
-        for (by, run) in ours {
-            assert_eq!(run.join().unwrap(), reference, "{by:?} on the left, iptables on the right");
-        }
-        reference
-    })
+    let mut results = at_once([By::Iptables].into_iter().chain(BACKENDS), stories);
+    let reference = results.remove(0);
+    for (by, ours) in BACKENDS.iter().zip(results) {
+        assert_eq!(ours, reference, "{by:?} on the left, iptables on the right");
+    }
+    reference
 }
 
 #[test]
@@ -186,7 +168,7 @@ fn a_reset_client_is_reset_as_under_iptables() {
 
 fn udp_stories(by: By, action: Action) -> Vec<(&'static str, Met)> {
     let pair = Pair::new();
-    let _server = UdpServer::start(&pair.node_target(), 5432);
+    let _server = udp_echo(&pair.node_target(), (Ipv6Addr::UNSPECIFIED, 5432));
     let probe = |wire, address| {
         let client = if wire { pair.peer_target() } else { pair.node_target() };
         datagram(&client, SocketAddr::new(address, 5432))

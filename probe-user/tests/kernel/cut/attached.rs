@@ -1,41 +1,30 @@
 //! Tests that a cut counts as in force only where its programs run now. It does not matter that they were attached once.
 
 use std::{
-    io,
-    mem::size_of,
-    net::{SocketAddr, UdpSocket},
     os::fd::{AsRawFd, FromRawFd, OwnedFd},
-    path::Path,
     sync::atomic::{AtomicBool, Ordering},
     thread,
     time::Duration,
 };
 
 use aya::programs::{ProgramInfo, loaded_links};
-use netsplit_agent::{cut::status, host::within};
+use netsplit_agent::cut::status;
 use netsplit_model::{
-    cut::{Backend, BackendChoice, CutRequest, CutStatus, HookKind},
-    policy::{PlannedRule, PortRange},
+    cut::{Backend, BackendChoice, CutStatus, HookKind},
+    policy::{Action, PlannedRule},
     proof::EdgeVerdict,
 };
 
 use crate::{
-    cut::traffic::{Met, Server, new_connection},
-    harness::{Pair, at_once, cut, netsplit, pin_folder, request, rule, run},
+    bpf,
+    command::{revert, status_table},
+    cut::traffic::{Met, NODE, Server, index_of_eth0, new_connection},
+    harness::{Pair, at_once, cut, pins_of, port, request_by, rule, run, run_line},
 };
-
-const NODE: SocketAddr = SocketAddr::new(Pair::V4, 5432);
 
 /// Detaches a link with the calls of `bpf(2)` that `bpftool link detach` makes: `BPF_LINK_GET_FD_BY_ID` and `BPF_LINK_DETACH`.
 fn detach(link: u32) {
-    let bpf = |command: libc::c_int, number: u32| {
-        let mut attributes = [number, 0, 0];
-        // SAFETY: the attributes are of the size given and outlive the call.
-        let result =
-            unsafe { libc::syscall(libc::SYS_bpf, command, &raw mut attributes, size_of::<[u32; 3]>()) };
-        assert!(result >= 0, "{}", io::Error::last_os_error());
-        libc::c_int::try_from(result).unwrap()
-    };
+    let bpf = |command, number: u32| bpf::call(command, &mut [number, 0, 0]);
     // SAFETY: the kernel has just made this descriptor for this process alone.
     let link = unsafe { OwnedFd::from_raw_fd(bpf(30, link)) };
     bpf(34, link.as_raw_fd().cast_unsigned());
@@ -43,7 +32,7 @@ fn detach(link: u32) {
 
 /// Detaches every program of the node's datapath, but leaves the pins.
 fn detach_all(pair: &Pair) {
-    let folder = Path::new("/sys/fs/bpf/netsplit").join(within(&pair.node_target(), pin_folder).unwrap());
+    let folder = pins_of(&pair.node_target());
     let pinned = ["netsplit_xdp", "netsplit_in", "netsplit_out"].map(|name| folder.join(name));
     let ours: Vec<_> = pinned.iter().filter_map(|pin| Some(ProgramInfo::from_pin(pin).ok()?.id())).collect();
     let links = loaded_links().filter_map(Result::ok).filter(|link| ours.contains(&link.program_id()));
@@ -52,10 +41,8 @@ fn detach_all(pair: &Pair) {
     links.into_iter().for_each(detach);
 }
 
-fn apply(pair: &Pair, port: &str, more: &[&str]) -> String {
-    let target = pair.node_target().to_string();
-    let apply = ["apply", "--ports", port, "--action", "drop", "--on", &target, "--for", "5m"];
-    netsplit(&[&apply[..], more].concat()).data().trim().to_owned()
+fn apply(pair: &Pair, options: &str) -> String {
+    pair.apply(&format!("--action drop --for 5m {options}")).id()
 }
 
 fn part(id: &str) -> CutStatus {
@@ -70,51 +57,48 @@ fn verdicts(id: &str) -> Vec<EdgeVerdict> {
 fn a_detached_program_is_reported_and_attached_again_by_the_next_apply() {
     // The next cut uses another hook than these.
     let ways = [
-        &["--backend", "xdp", "--direction", "in"][..],
-        &["--backend", "tc", "--direction", "out"],
-        &["--backend", "tc", "--direction", "out", "--tc", "clsact"],
+        "--backend xdp --direction in",
+        "--backend tc --direction out",
+        "--backend tc --direction out --tc clsact",
     ];
     at_once(&ways, |way| {
         let pair = Pair::new();
-        let _server = Server::start(&pair.node_target(), 5432);
-        let first = apply(&pair, "5432", way);
-        assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Silence);
+        let _server = pair.serve();
+        let first = apply(&pair, &format!("--ports 5432 {way}"));
+        assert_eq!(pair.connect(), Met::Silence);
         assert_eq!(verdicts(&first), [EdgeVerdict::Confirmed]);
 
-        if way.contains(&"clsact") {
+        if way.contains("clsact") {
             run("tc", &["-n", &pair.node, "qdisc", "del", "dev", "eth0", "clsact"]);
         } else {
             detach_all(&pair);
         }
-        assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Answer, "{way:?}");
+        assert_eq!(pair.connect(), Met::Answer, "{way:?}");
         assert_eq!(verdicts(&first), [EdgeVerdict::Leaked], "{way:?}");
-        let table = netsplit(&["status"]).data();
+        let table = status_table();
         let row = table.split('─').find(|row| row.contains(&first)).unwrap();
         assert!(row.contains("DETACHED"), "{table}");
         assert!(table.lines().any(|line| line.contains(&first) && line.contains("not in force")), "{table}");
 
-        let second = apply(&pair, "8008", &["--backend", "tc", "--direction", "in"]);
-        assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Silence, "{way:?}");
+        let second = apply(&pair, "--ports 8008 --backend tc --direction in");
+        assert_eq!(pair.connect(), Met::Silence, "{way:?}");
         assert_eq!(verdicts(&first), [EdgeVerdict::Confirmed], "{way:?}");
         assert!(part(&second).hooks.iter().all(|hook| !hook.detached), "{way:?}");
         for id in [first, second] {
-            netsplit(&["revert", &id]).data();
+            revert(&id);
         }
-        assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Answer, "{way:?}");
+        assert_eq!(pair.connect(), Met::Answer, "{way:?}");
         assert_eq!(pair.traces(), Vec::<String>::new(), "{way:?}");
     });
 }
 
 /// Deletes the cable and lays another one, whose end at the node has this index.
-fn make_again(pair: &Pair, index: &str) {
-    run("ip", &["-n", &pair.node, "link", "del", "eth0"]);
-    run(
-        "ip",
-        &[
-            "-n", &pair.node, "link", "add", "eth0", "index", index, "type", "veth", "peer", "name", "eth0",
-            "netns", &pair.peer,
-        ],
-    );
+fn make_again(pair: &Pair, index: u32) {
+    pair.exec("ip link del eth0");
+    run_line(&format!(
+        "ip -n {} link add eth0 index {index} type veth peer name eth0 netns {}",
+        pair.node, pair.peer
+    ));
     pair.set_up_cable();
 }
 
@@ -125,27 +109,24 @@ fn a_cut_follows_an_interface_that_was_made_again() {
     at_once(&all, |&(choice, same)| {
         let case = format!("{choice:?}, the same index: {same}");
         let pair = Pair::new();
-        let _server = Server::start(&pair.node_target(), 5432);
-        let by = |rule| CutRequest { choice, ..request(pair.node_target(), vec![rule]) };
+        let _server = pair.serve();
+        let by = |rule| request_by(choice, pair.node_target(), vec![rule]);
         let on_eth0 = PlannedRule { interfaces: vec!["eth0".to_owned()], loopback: false, ..rule() };
         let first = cut(&by(on_eth0.clone()));
-        assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Silence, "{case}");
+        assert_eq!(pair.connect(), Met::Silence, "{case}");
 
-        let index =
-            within(&pair.node_target(), || netsplit_agent::backend::interfaces(None)).unwrap().unwrap();
-        let index = index.iter().find(|interface| interface.name == "eth0").unwrap().index;
-        make_again(&pair, &(if same { index } else { index + 40 }).to_string());
+        let index = index_of_eth0(&pair.node_target());
+        make_again(&pair, if same { index } else { index + 40 });
         let first = first.cut().unwrap().id.to_string();
-        let in_force = new_connection(&pair.peer_target(), NODE) == Met::Silence;
+        let in_force = pair.connect() == Met::Silence;
         let detached = part(&first).hooks.iter().any(|hook| hook.interface == "eth0" && hook.detached);
         assert_ne!(in_force, detached, "{case}: {:?}", part(&first));
         if choice == BackendChoice::Nft {
             return;
         }
 
-        let elsewhere = vec![PortRange { first: 8008, last: 8008 }];
-        let _second = cut(&by(PlannedRule { ports: elsewhere, ..on_eth0 }));
-        assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Silence, "{case}: {:?}", part(&first));
+        let _second = cut(&by(PlannedRule { ports: port(8008), ..on_eth0 }));
+        assert_eq!(pair.connect(), Met::Silence, "{case}: {:?}", part(&first));
         assert!(part(&first).hooks.iter().all(|hook| !hook.detached), "{case}: {:?}", part(&first));
     });
 }
@@ -154,19 +135,16 @@ fn a_cut_follows_an_interface_that_was_made_again() {
 fn xdp_answers_beside_a_drop_of_the_same_policy() {
     let pair = Pair::new();
     let _servers = [5432, 8008].map(|port| Server::start(&pair.node_target(), port));
-    let answered = vec![PortRange { first: 8008, last: 8008 }];
-    let reset = PlannedRule { ports: answered, action: netsplit_model::policy::Action::Reset, ..rule() };
-    let asked = CutRequest { choice: BackendChoice::Xdp, ..request(pair.node_target(), vec![rule(), reset]) };
-    let _held = cut(&asked);
+    let reset = PlannedRule { ports: port(8008), action: Action::Reset, ..rule() };
+    let _held = cut(&request_by(BackendChoice::Xdp, pair.node_target(), vec![rule(), reset]));
     assert_eq!(new_connection(&pair.peer_target(), (Pair::V4, 8008).into()), Met::Refused);
-    assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Silence);
+    assert_eq!(pair.connect(), Met::Silence);
 }
 
 /// Sends datagrams to the node as fast as possible while `work` runs, and returns how many arrive.
 fn arrivals_during(pair: &Pair, work: impl FnOnce()) -> usize {
-    let server = within(&pair.node_target(), || UdpSocket::bind(NODE)).unwrap().unwrap();
+    let (server, client) = pair.udp_sockets();
     server.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
-    let client = within(&pair.peer_target(), || UdpSocket::bind((Pair::PEER_V4, 0))).unwrap().unwrap();
     let done = AtomicBool::new(false);
     thread::scope(|scope| {
         let sent = scope.spawn(|| {
@@ -190,29 +168,21 @@ fn arrivals_during(pair: &Pair, work: impl FnOnce()) -> usize {
 #[test]
 fn a_first_answer_takes_xdp_to_generic_mode_and_no_earlier_cut_pauses() {
     // If XDP has let a packet pass, TC must not decide again whether a narrowed rule hits it.
-    at_once(&[&[][..], &["--with", "from_packet=2"]], |narrowed| {
+    at_once([("", 0), ("--with from_packet=2", 1)], |(narrowed, passing)| {
         let pair = Pair::new();
         let _server = Server::start(&pair.node_target(), 8008);
-        let udp = ["--protocol", "udp", "--backend", "xdp"];
-        let first = apply(&pair, "5432", &[&udp[..], narrowed].concat());
+        let first = apply(&pair, &format!("--ports 5432 --protocol udp --backend xdp {narrowed}"));
         let mode = |id: &str| {
-            let hooks = part(id).hooks;
-            hooks
-                .into_iter()
-                .find(|hook| hook.interface == "eth0" && hook.hook == HookKind::Xdp)
-                .unwrap()
-                .mode
+            let mut hooks = part(id).hooks.into_iter();
+            hooks.find(|hook| hook.interface == "eth0" && hook.hook == HookKind::Xdp).unwrap().mode
         };
         assert_eq!(mode(&first), "native");
         let mut second = String::new();
         let arrived = arrivals_during(&pair, || {
             thread::sleep(Duration::from_millis(50));
-            let target = pair.node_target().to_string();
-            let apply =
-                ["apply", "--ports", "8008", "--action", "reset", "--on", &target, "--backend", "xdp"];
-            second = netsplit(&apply).data().trim().to_owned();
+            second = pair.apply("--ports 8008 --action reset --backend xdp").id();
         });
-        assert_eq!(arrived, narrowed.len() / 2, "only the first of a flow passes");
+        assert_eq!(arrived, passing, "only the first of a flow passes");
         assert_eq!(mode(&first), "generic");
         assert_eq!(
             part(&first).rules[0].backend,
@@ -220,7 +190,7 @@ fn a_first_answer_takes_xdp_to_generic_mode_and_no_earlier_cut_pauses() {
         );
         assert_eq!(new_connection(&pair.peer_target(), (Pair::V4, 8008).into()), Met::Refused);
         for id in [first, second] {
-            netsplit(&["revert", &id]).data();
+            revert(&id);
         }
         assert_eq!(pair.traces(), Vec::<String>::new());
     });

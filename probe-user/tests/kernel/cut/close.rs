@@ -7,7 +7,6 @@ use std::{
 };
 
 use netsplit_agent::{
-    backend::interfaces,
     cut::{CutError, Guard, apply},
     host::within,
 };
@@ -17,7 +16,11 @@ use netsplit_model::{
     policy::{Action, Direction, PlannedRule, PortRange},
 };
 
-use crate::harness::{Pair, at_once, cut, netsplit, poll_until, request, rule, run};
+use crate::{
+    command::revert,
+    cut::traffic::index_of_eth0,
+    harness::{Pair, at_once, cut, poll_until, request_by, rule, run},
+};
 
 const PORT: u16 = 5432;
 const OTHER_PORT: u16 = 8008;
@@ -34,7 +37,7 @@ fn closing() -> PlannedRule {
 }
 
 fn by(choice: BackendChoice, target: &Target, rule: PlannedRule) -> CutRequest {
-    CutRequest { choice, ..request(target.clone(), vec![rule]) }
+    request_by(choice, target.clone(), vec![rule])
 }
 
 fn closed(guard: &Guard, target: &Target) -> u64 {
@@ -197,8 +200,7 @@ fn a_connection_between_link_local_addresses_ends_too() {
     for (namespace, address) in [(&pair.node, "fe80::1/64"), (&pair.peer, "fe80::2/64")] {
         run("ip", &["-n", namespace, "addr", "add", address, "dev", "eth0", "nodad"]);
     }
-    let index = within(&peer, || interfaces(None)).unwrap().unwrap();
-    let index = index.iter().find(|interface| interface.name == "eth0").unwrap().index;
+    let index = index_of_eth0(&peer);
     let address = SocketAddrV6::new("fe80::1".parse().unwrap(), PORT, 0, index);
     for (interface, sockets) in [("lo", 0), ("eth0", 1)] {
         let open = Connection::open(&peer, &node, ANY, address.into());
@@ -264,22 +266,18 @@ fn the_command_line_closes_sockets_and_says_how_many() {
     let pair = Pair::new();
     let (node, peer) = (pair.node_target(), pair.peer_target());
     let on = node.to_string();
-    let rule =
-        ["apply", "--ports", "5432", "--action", "drop", "--close-sockets", "--for", "30s", "--on", &on];
+    let rule = "--ports 5432 --action drop --close-sockets --for 30s";
     let open = Connection::open(&peer, &node, ANY, (Pair::V4, PORT).into());
-    let applied = netsplit(&rule);
+    let applied = pair.apply(rule);
     assert!(applied.complaint().contains(&format!("{on}: 1 socket closed")), "{applied:?}");
     assert_eq!(open.meets(), [Met::Reset, Met::Aborted]);
-    netsplit(&["revert", applied.data().trim()]).data();
+    revert(&applied.id());
 
-    let asked = [&rule[..], &["--format", "json"]].concat();
-    let said: serde_json::Value = serde_json::from_str(&netsplit(&asked).data()).unwrap();
+    let said = pair.apply(&format!("{rule} --format json")).json();
     assert_eq!(said["closed_sockets"], serde_json::json!({ on.as_str(): 0 }), "{said:#}");
     assert_eq!(said["nodes"][0]["rules"][0]["rule"]["close_sockets"], true, "{said:#}");
-    netsplit(&["revert", said["id"].as_str().unwrap()]).data();
+    revert(said["id"].as_str().unwrap());
 
-    let refused = netsplit(&[&rule[..], &["--with", "probability=0.5"]].concat());
-    assert_eq!(refused.code, Some(2));
-    assert!(refused.complaint().contains("closes whole connections"), "{refused:?}");
+    pair.apply(&format!("{rule} --with probability=0.5")).assert_ends(2, "closes whole connections");
     assert_eq!(pair.traces(), Vec::<String>::new());
 }

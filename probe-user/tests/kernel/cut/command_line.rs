@@ -1,40 +1,36 @@
 //! Tests the commands as a person or a script uses them.
 
-use std::{fs, net::SocketAddr, os::unix::fs::PermissionsExt, process::Command, time::Duration};
+use std::{fs, process::Command, time::Duration};
 
-use netsplit_agent::cut::apply;
+use netsplit_agent::{cut::apply, host::within};
 use netsplit_model::cut::BackendChoice;
 use serde_json::Value;
 
 use crate::{
-    cut::traffic::{Met, Server, new_connection},
-    harness::{
-        Pair, at_once, json, netsplit, netsplit_command, output_of, pin_folders, poll_until, request, rule,
-        run,
-    },
+    background::KillOnDrop,
+    command::{as_nobody, netsplit_for_all, revert, status_json, status_table},
+    cut::traffic::{Met, NODE, Server, new_connection},
+    harness::{Pair, at_once, netsplit, output_of, pins_of, poll_until, request, rule, run, words},
 };
-
-const NODE: SocketAddr = SocketAddr::new(Pair::V4, 5432);
 
 #[test]
 fn a_policy_file_is_applied_shown_and_reverted() {
     let pair = Pair::new();
     let target = pair.node_target().to_string();
-    let _server = Server::start(&pair.node_target(), 5432);
+    let _server = pair.serve();
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../policies/cuts/local-5432-drop.toml");
     let output = netsplit(&["apply", file, "--on", &target, "--for", "30s"]);
     assert!(output.err.contains("in force on"), "{output:?}");
-    let id = output.data();
-    let id = id.trim();
-    assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Silence);
-    let status = netsplit(&["status"]).data();
-    for words in [id, &target, "drop", "eth0 tc ingress", "lo tc ingress"] {
+    let id = &output.id();
+    assert_eq!(pair.connect(), Met::Silence);
+    let status = status_table();
+    for words in [id.as_str(), &target, "drop", "eth0 tc ingress", "lo tc ingress"] {
         assert!(status.contains(words), "{words}: {status}");
     }
     let reverted = netsplit(&["revert", id]);
     assert!(reverted.err.contains("reverted") && reverted.err.contains("packets hit"), "{reverted:?}");
     reverted.data();
-    assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Answer);
+    assert_eq!(pair.connect(), Met::Answer);
     assert_eq!(pair.traces(), Vec::<String>::new());
 }
 
@@ -42,16 +38,15 @@ fn a_policy_file_is_applied_shown_and_reverted() {
 fn the_json_has_the_content_of_the_tables() {
     let pair = Pair::new();
     let target = pair.node_target().to_string();
-    let _server = Server::start(&pair.node_target(), 5432);
-    let apply = ["apply", "--ports", "5432", "--action", "reset", "--on", &target, "--for", "30s"];
-    let applied = json(&netsplit(&[&apply[..], &["--format", "json"]].concat()).data());
+    let _server = pair.serve();
+    let applied = pair.apply("--ports 5432 --action reset --for 30s --format json").json();
     assert_eq!(applied["schema"], "netsplit/apply/1");
     assert_eq!(applied["lease_s"], 30.0);
     assert_eq!(applied["nodes"][0]["target"], target);
     let id = applied["id"].as_str().unwrap();
 
-    assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Refused);
-    let status = json(&netsplit(&["status", "--format", "json"]).data());
+    assert_eq!(pair.connect(), Met::Refused);
+    let status = status_json();
     assert_eq!(status["schema"], "netsplit/status/1");
     let cuts = status["cuts"].as_array().unwrap();
     let cut = cuts.iter().find(|cut| cut["id"] == *id).unwrap();
@@ -61,22 +56,20 @@ fn the_json_has_the_content_of_the_tables() {
     let at = |value: &Value| value.as_u64().unwrap_or_else(|| panic!("{cut}"));
     assert!(at(&rule["first"]) <= at(&rule["last"]) && at(&rule["last"]) < at(&status["now"]), "{cut}");
     assert!(at(&status["now"]) < at(&cut["deadline"]));
-    netsplit(&["revert", id]).data();
+    revert(id);
 }
 
 #[test]
 fn a_dry_run_prints_the_plan_and_touches_nothing() {
     let pair = Pair::new();
-    let target = pair.node_target().to_string();
-    let apply = ["apply", "--ports", "5432", "--action", "reject", "--on", &target, "--dry-run"];
-    let output = netsplit(&apply);
+    let output = pair.apply("--ports 5432 --action reject --dry-run");
     assert!(output.err.contains("tc ingress on eth0"), "{output:?}");
     assert!(output.err.contains("nothing was cut"), "{output:?}");
     let plan = output.data();
     assert!(plan.contains("5432") && plan.contains("reject"), "{plan}");
     assert_eq!(pair.traces(), Vec::<String>::new());
 
-    let plan = json(&netsplit(&[&apply[..], &["--format", "json"]].concat()).data());
+    let plan = pair.apply("--ports 5432 --action reject --dry-run --format json").json();
     assert_eq!(plan["nodes"][0]["rules"][0]["action"], "reject", "{plan}");
     assert!(plan["schema"].is_string(), "{plan}");
     assert_eq!(pair.traces(), Vec::<String>::new());
@@ -90,40 +83,24 @@ fn wrong_requests_are_reported_with_exit_code_2() {
     let file = folder.path().join("bad.toml");
     fs::write(&file, "[[rule]]\nnode = \"local\"\nprots = [5432]\naction = \"drop\"\n").unwrap();
     let bad = file.to_str().unwrap();
-    for (arguments, word) in [
-        (&["apply", bad, "--on", &target][..], "prots"),
-        (&["apply", "/nowhere.toml", "--on", &target], "/nowhere.toml"),
-        (&["apply", "--ports", "5432", "--on", &target], "--action"),
-        (&["apply", "--ports", "0", "--action", "drop", "--on", &target], "0"),
-        (&["apply", "--ports", "5432", "--action", "drop", "--on", &target, "--for", "0s"], "30s"),
-        (&["apply", "--ports", "5432", "--action", "drop", "--on", "nets:x"], "netns:NAME"),
-        (&["apply", "--ports", "1", "--action", "drop", "--on", &target, "--interfaces", "eth9"], "eth0"),
-        (&["revert", "c0ffee"], "no cut c0ffee is in force"),
-        (&["revert", "nonsense!"], "nonsense!"),
-        (&["revert"], "revert <ID"),
-        (&["revert", "c0ffee", "--on", &target], "no cut c0ffee is in force on netns:"),
-        (&["revert", "--all", "--every-host", "--on", &target], "--every-host"),
-        (
-            &[
-                "apply",
-                "--ports",
-                "1",
-                "--action",
-                "drop",
-                "--on",
-                &target,
-                "--direction",
-                "out",
-                "--backend",
-                "xdp",
-            ],
-            "auto",
-        ),
+    for (line, word) in [
+        (format!("apply {bad} --on {target}"), "prots"),
+        (format!("apply /nowhere.toml --on {target}"), "/nowhere.toml"),
+        (format!("apply --ports 5432 --on {target}"), "--action"),
+        (format!("apply --ports 0 --action drop --on {target}"), "0"),
+        (format!("apply --ports 5432 --action drop --on {target} --for 0s"), "30s"),
+        ("apply --ports 5432 --action drop --on nets:x".to_owned(), "netns:NAME"),
+        (format!("apply --ports 1 --action drop --on {target} --interfaces eth9"), "eth0"),
+        ("revert c0ffee".to_owned(), "no cut c0ffee is in force"),
+        ("revert nonsense!".to_owned(), "nonsense!"),
+        ("revert".to_owned(), "revert <ID"),
+        (format!("revert c0ffee --on {target}"), "no cut c0ffee is in force on netns:"),
+        (format!("revert --all --every-host --on {target}"), "--every-host"),
+        (format!("apply --ports 1 --action drop --on {target} --direction out --backend xdp"), "auto"),
     ] {
-        let output = netsplit(arguments);
-        assert_eq!(output.code, Some(2), "{arguments:?}: {output:?}");
-        assert!(output.complaint().contains(word), "{arguments:?}: {output:?}");
-        assert_eq!(output.out, "", "what is wrong goes to stderr");
+        let output = netsplit(&words(&line));
+        output.assert_ends(2, word);
+        assert_eq!(output.out, "", "what is wrong goes to stderr: {line}");
     }
     assert_eq!(pair.traces(), Vec::<String>::new());
 }
@@ -132,11 +109,8 @@ fn wrong_requests_are_reported_with_exit_code_2() {
 fn a_target_limits_status_and_revert_to_its_own_cuts() {
     let pairs = [Pair::new(), Pair::new()];
     let [one, other] = pairs.each_ref().map(|pair| pair.node_target().to_string());
-    let apply = |on: &str| {
-        let rule = ["apply", "--ports", "5432", "--action", "drop", "--for", "60s", "--on", on];
-        netsplit(&rule).data().trim().to_owned()
-    };
-    let (first, second) = (apply(&one), apply(&other));
+    let [first, second] =
+        pairs.each_ref().map(|pair| pair.apply("--ports 5432 --action drop --for 60s").id());
     let status = netsplit(&["status", "--on", &one]).data();
     assert!(status.contains(&first) && !status.contains(&second), "{status}");
     netsplit(&["revert", "--all", "--on", &one]).data();
@@ -145,8 +119,7 @@ fn a_target_limits_status_and_revert_to_its_own_cuts() {
     netsplit(&["revert", &second, "--on", &other]).data();
     assert_eq!(pairs[1].traces(), Vec::<String>::new());
     let nowhere = netsplit(&["revert", "--all", "--on", "netns:nst-nowhere"]);
-    let said = nowhere.complaint();
-    assert!(nowhere.code == Some(3) && said.contains("netns:nst-nowhere cannot be opened"), "{nowhere:?}");
+    nowhere.assert_ends(3, "netns:nst-nowhere cannot be opened");
 }
 
 #[test]
@@ -172,7 +145,7 @@ fn a_cut_of_two_namespaces_ends_only_in_the_named_one() {
         assert!(status.contains(&id), "{backend:?} {which}: {status}");
         assert_eq!([meets_node(), meets_peer()], [Met::Silence, Met::Answer], "{backend:?} {which}");
 
-        netsplit(&["revert", &id]).data();
+        revert(&id);
         assert_eq!(meets_node(), Met::Answer, "{backend:?} {which}");
         assert_eq!(pair.traces(), Vec::<String>::new(), "{backend:?} {which}");
     });
@@ -181,65 +154,46 @@ fn a_cut_of_two_namespaces_ends_only_in_the_named_one() {
 #[test]
 fn a_namespace_that_does_not_exist_is_named() {
     let output = netsplit(&["apply", "--ports", "5432", "--action", "drop", "--on", "netns:nst-nowhere"]);
-    assert_eq!(output.code, Some(3), "{output:?}");
-    assert!(output.complaint().contains("netns:nst-nowhere cannot be opened"), "{output:?}");
+    output.assert_ends(3, "netns:nst-nowhere cannot be opened");
 }
 
 #[test]
 fn missing_privileges_are_named() {
-    // The user `nobody` cannot read a home directory, so the binary is copied.
-    let all_users = fs::Permissions::from_mode(0o755);
-    let folder = tempfile::Builder::new().permissions(all_users).tempdir().unwrap();
-    let binary = folder.path().join("netsplit");
-    fs::copy(env!("CARGO_BIN_EXE_netsplit"), &binary).unwrap();
-    for arguments in
-        [&["apply", "--ports", "5432", "--action", "drop"][..], &["status"], &["revert", "--all"]]
-    {
-        let output = output_of(
-            Command::new("setpriv")
-                .args(["--reuid=nobody", "--regid=nogroup", "--clear-groups"])
-                .arg(&binary)
-                .args(arguments)
-                .env("NO_COLOR", "1"),
-        );
-        assert_eq!(output.code, Some(3), "{arguments:?}: {output:?}");
-        let complaint = output.complaint();
-        for words in ["CAP_NET_ADMIN", "CAP_BPF", "CAP_SYS_ADMIN", "setcap"] {
-            assert!(complaint.contains(words), "{arguments:?}: {complaint}");
+    let (_folder, binary) = netsplit_for_all();
+    for line in ["apply --ports 5432 --action drop", "status", "revert --all"] {
+        let output = output_of(as_nobody(&binary).args(words(line)));
+        for text in ["CAP_NET_ADMIN", "CAP_BPF", "CAP_SYS_ADMIN", "setcap"] {
+            output.assert_ends(3, text);
         }
     }
 }
 
 #[test]
 fn a_cut_whose_namespace_is_deleted_can_be_shown_and_reverted() {
-    for backend in [&["--backend", "xdp"][..], &["--backend", "tc"], &["--backend", "tc", "--tc", "clsact"]] {
+    for backend in ["xdp", "tc", "tc --tc clsact"] {
         let pair = Pair::new();
-        let target = pair.node_target().to_string();
-        let folder = netsplit_agent::host::within(&pair.node_target(), crate::harness::pin_folder).unwrap();
-        let apply = ["apply", "--ports", "5432", "--action", "drop", "--on", &target, "--for", "60s"];
-        let id = netsplit(&[&apply[..], backend].concat()).data();
-        assert!(pin_folders().contains(&folder));
+        let folder = pins_of(&pair.node_target());
+        let id = pair.apply(&format!("--ports 5432 --action drop --for 60s --backend {backend}")).id();
+        assert!(folder.exists());
         run("ip", &["netns", "del", &pair.node]);
-        let status = netsplit(&["status"]).data();
-        assert!(status.contains(id.trim()), "{status}");
-        netsplit(&["revert", id.trim()]).data();
-        assert!(!pin_folders().contains(&folder));
+        let status = status_table();
+        assert!(status.contains(&id), "{status}");
+        revert(&id);
+        assert!(!folder.exists());
     }
 }
 
 #[test]
 fn a_cut_made_as_local_inside_a_namespace_is_reverted_from_outside() {
-    let local =
-        ["apply", "--ports", "5432", "--action", "drop", "--on", "local", "--for", "60s", "--backend"];
-    for flavour in [&["tc", "--tc", "tcx"][..], &["tc", "--tc", "clsact"], &["nft"]] {
+    for flavour in ["tc --tc tcx", "tc --tc clsact", "nft"] {
         let pair = Pair::new();
-        let arguments = [&local[..], flavour].concat();
-        let id = netsplit_agent::host::within(&pair.node_target(), || netsplit(&arguments).data()).unwrap();
-        let status = json(&netsplit(&["status", "--format", "json"]).data());
-        let ours = status["cuts"].as_array().unwrap().iter().find(|cut| cut["id"] == id.trim()).unwrap();
+        let line = format!("apply --ports 5432 --action drop --on local --for 60s --backend {flavour}");
+        let id = within(&pair.node_target(), || netsplit(&words(&line)).id()).unwrap();
+        let status = status_json();
+        let ours = status["cuts"].as_array().unwrap().iter().find(|cut| cut["id"] == id).unwrap();
         // The target is not `local`, because that is another namespace here.
         assert_eq!([&ours["target"], &ours["node"]], [&pair.node_target().to_string(); 2], "{flavour:?}");
-        netsplit(&["revert", id.trim()]).data();
+        revert(&id);
         assert_eq!(pair.traces(), Vec::<String>::new(), "{flavour:?}");
     }
 }
@@ -247,12 +201,10 @@ fn a_cut_made_as_local_inside_a_namespace_is_reverted_from_outside() {
 #[test]
 fn a_cut_inside_a_namespace_without_a_name_is_reverted_from_outside() {
     // The namespace is like that of a container: it can be reached only through its process.
-    let mut container = Command::new("unshare").args(["--net", "sleep", "60"]).spawn().unwrap();
-    let pid = container.id().to_string();
-    let inside = |command: &[&str]| [&["--target", &pid, "--net"], command].concat().join(" ");
-    let enter = |command: &[&str]| {
-        let line = inside(command);
-        output_of(Command::new("nsenter").args(line.split(' '))).data()
+    let container = KillOnDrop::spawn(Command::new("unshare").args(["--net", "sleep", "60"]));
+    let pid = container.pid().to_string();
+    let enter = |program: &str, line: &str| {
+        output_of(Command::new("nsenter").args(["--target", &pid, "--net", program]).args(words(line)))
     };
     let own = fs::read_link("/proc/self/ns/net").unwrap();
     let theirs = format!("/proc/{pid}/ns/net");
@@ -260,14 +212,11 @@ fn a_cut_inside_a_namespace_without_a_name_is_reverted_from_outside() {
         fs::read_link(&theirs).is_ok_and(|theirs| theirs != own)
     });
     let apply =
-        ["apply", "--ports", "5432", "--action", "drop", "--for", "60s", "--backend", "tc", "--tc", "clsact"];
-    let on_lo = ["--loopback", "--interfaces", "lo"];
-    let id = enter(&[&[env!("CARGO_BIN_EXE_netsplit")][..], &apply, &on_lo].concat());
-    assert!(enter(&["tc", "qdisc"]).contains("clsact"));
-    netsplit(&["revert", id.trim()]).data();
-    let left = enter(&["tc", "qdisc"]);
-    container.kill().unwrap();
-    container.wait().unwrap();
+        "apply --ports 5432 --action drop --for 60s --backend tc --tc clsact --loopback --interfaces lo";
+    let id = enter(env!("CARGO_BIN_EXE_netsplit"), apply).id();
+    assert!(enter("tc", "qdisc").data().contains("clsact"));
+    revert(&id);
+    let left = enter("tc", "qdisc").data();
     assert!(!left.contains("clsact"), "{left}");
 }
 
@@ -281,11 +230,9 @@ fn a_reader_that_goes_away_is_no_error() {
 #[test]
 fn a_cut_whose_id_cannot_be_printed_is_removed_again() {
     let pair = Pair::new();
-    let target = pair.node_target().to_string();
     for format in ["table", "json"] {
         let full = || fs::File::options().write(true).open("/dev/full").unwrap();
-        let mut command = netsplit_command();
-        command.args(["apply", "--ports", "5432", "--action", "drop", "--on", &target, "--format", format]);
+        let mut command = pair.apply_command(&format!("--ports 5432 --action drop --format {format}"));
         let ended = command.stdout(full()).stderr(full()).status().unwrap();
         // The code must not be that of a panic (101), either.
         assert!(ended.code().is_some_and(|code| code != 0 && code != 101), "{format}: {ended}");

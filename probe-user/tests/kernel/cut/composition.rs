@@ -1,28 +1,22 @@
 //! Tests several cuts at once, and cuts of several nodes.
 
-use std::{
-    net::{Ipv6Addr, SocketAddr},
-    sync::atomic::{AtomicBool, Ordering},
-    thread,
-    time::Duration,
-};
+use std::{net::Ipv6Addr, time::Duration};
 
 use netsplit_agent::cut::{Guard, apply, status};
 use netsplit_model::{
     causes::in_a_line,
     cut::{BackendChoice, CutRequest, CutStatus, TcFlavour},
-    policy::{Action, PlannedRule, PortRange},
+    policy::{Action, PlannedRule},
 };
 
 use crate::{
+    background::Repeating,
     cut::{
         foreign::ForeignXdp,
-        traffic::{Met, Server, new_connection},
+        traffic::{Met, new_connection},
     },
-    harness::{Pair, at_once, cut, request, rule, tcx},
+    harness::{Pair, at_once, cut, port, request, request_by, rule, tcx},
 };
-
-const NODE: SocketAddr = SocketAddr::new(Pair::V4, 5432);
 
 fn of(guard: &Guard) -> CutStatus {
     let id = &guard.cut().unwrap().id;
@@ -36,12 +30,11 @@ fn the_first_of_two_overlapping_cuts_decides_and_either_can_end_first() {
         .concat();
     at_once(&all, |&(choice, first_goes_first)| {
         let pair = Pair::new();
-        let _server = Server::start(&pair.node_target(), 5432);
-        let by = |rule| CutRequest { choice, ..request(pair.node_target(), vec![rule]) };
+        let _server = pair.serve();
+        let by = |rule| request_by(choice, pair.node_target(), vec![rule]);
         let dropping = cut(&by(rule()));
         let resetting = cut(&by(PlannedRule { action: Action::Reset, ..rule() }));
-        let client = pair.peer_target();
-        assert_eq!(new_connection(&client, NODE), Met::Silence);
+        assert_eq!(pair.connect(), Met::Silence);
         assert_eq!(of(&resetting).rules[0].packets, 0, "the first cut decides");
         let dropped = of(&dropping).rules[0].packets;
         assert!(dropped > 0);
@@ -49,16 +42,16 @@ fn the_first_of_two_overlapping_cuts_decides_and_either_can_end_first() {
         if first_goes_first {
             let ended = dropping.revert().unwrap();
             assert!(ended[0].rules[0].packets >= dropped);
-            assert_eq!(new_connection(&client, NODE), Met::Refused);
+            assert_eq!(pair.connect(), Met::Refused);
             let ended = resetting.revert().unwrap();
             assert_eq!(ended[0].rules[0].packets, 1);
         } else {
             let ended = resetting.revert().unwrap();
             assert_eq!(ended[0].rules[0].packets, 0);
-            assert_eq!(new_connection(&client, NODE), Met::Silence);
+            assert_eq!(pair.connect(), Met::Silence);
             assert!(dropping.revert().unwrap()[0].rules[0].packets > dropped);
         }
-        assert_eq!(new_connection(&client, NODE), Met::Answer);
+        assert_eq!(pair.connect(), Met::Answer);
         assert_eq!(pair.traces(), Vec::<String>::new());
     });
 }
@@ -67,26 +60,18 @@ fn the_first_of_two_overlapping_cuts_decides_and_either_can_end_first() {
 fn a_cut_by_xdp_and_one_by_tc_hold_side_by_side() {
     at_once(&[Action::Drop, Action::Reset], |&action| {
         let pair = Pair::new();
-        let _server = Server::start(&pair.node_target(), 5432);
-        let elsewhere = vec![PortRange { first: 8008, last: 8008 }];
-        let mut by_xdp =
-            request(pair.node_target(), vec![PlannedRule { ports: elsewhere, action, ..rule() }]);
-        by_xdp.choice = BackendChoice::Xdp;
-        let mut by_tc = request(pair.node_target(), vec![PlannedRule { action: Action::Reset, ..rule() }]);
-        by_tc.choice = BackendChoice::Tc;
-        let _xdp = cut(&by_xdp);
-        let _tc = cut(&by_tc);
+        let _server = pair.serve();
+        let by = |choice, rule| cut(&request_by(choice, pair.node_target(), vec![rule]));
+        let _xdp = by(BackendChoice::Xdp, PlannedRule { ports: port(8008), action, ..rule() });
+        let _tc = by(BackendChoice::Tc, PlannedRule { action: Action::Reset, ..rule() });
         for (client, to) in [
             (pair.peer_target(), Pair::V4),
             (pair.peer_target(), Pair::V6),
             (pair.node_target(), Pair::V4),
             (pair.node_target(), Ipv6Addr::LOCALHOST.into()),
         ] {
-            assert_eq!(
-                new_connection(&client, (to, 5432).into()),
-                Met::Refused,
-                "{action:?} {client} > {to}"
-            );
+            let met = new_connection(&client, (to, 5432).into());
+            assert_eq!(met, Met::Refused, "{action:?} {client} > {to}");
         }
     });
 }
@@ -95,12 +80,12 @@ fn a_cut_by_xdp_and_one_by_tc_hold_side_by_side() {
 fn counters_go_on_when_another_cut_comes_and_goes() {
     at_once(&[BackendChoice::Auto, BackendChoice::Nft], |&choice| {
         let pair = Pair::new();
-        let _server = Server::start(&pair.node_target(), 5432);
+        let _server = pair.serve();
         let reset = PlannedRule { action: Action::Reset, ..rule() };
-        let asked = CutRequest { choice, ..request(pair.node_target(), vec![reset]) };
+        let asked = request_by(choice, pair.node_target(), vec![reset]);
         let guard = cut(&asked);
         for round in 1..=3 {
-            assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Refused);
+            assert_eq!(pair.connect(), Met::Refused);
             assert_eq!(of(&guard).rules[0].packets, round, "{choice:?}");
             let other = cut(&asked);
             assert_eq!(of(&other).rules[0].packets, 0, "a new cut begins at zero");
@@ -111,9 +96,8 @@ fn counters_go_on_when_another_cut_comes_and_goes() {
 
 /// Requests `rule()` on the first pair's node, and `there` on the second pair's node.
 fn on_both(first: &Pair, second: &Pair, there: PlannedRule, choice: BackendChoice) -> CutRequest {
-    let mut asked = request(first.node_target(), vec![rule()]);
+    let mut asked = request_by(choice, first.node_target(), vec![rule()]);
     asked.plan.nodes.extend(request(second.node_target(), vec![there]).plan.nodes);
-    asked.choice = choice;
     asked
 }
 
@@ -121,13 +105,13 @@ fn on_both(first: &Pair, second: &Pair, there: PlannedRule, choice: BackendChoic
 fn when_one_node_cannot_be_cut_none_is() {
     for flavour in [tcx(), TcFlavour::Clsact] {
         let (first, second) = (Pair::new(), Pair::new());
-        let _server = Server::start(&first.node_target(), 5432);
+        let _server = first.serve();
         let missing = PlannedRule { interfaces: vec!["eth9".into()], ..rule() };
         let mut asked = on_both(&first, &second, missing, BackendChoice::Tc);
         asked.flavour = flavour;
         let error = in_a_line(&apply(&asked).unwrap_err());
         assert!(error.contains("eth9"), "{error}");
-        assert_eq!(new_connection(&first.peer_target(), NODE), Met::Answer);
+        assert_eq!(first.connect(), Met::Answer);
         assert_eq!([first.traces(), second.traces()].concat(), Vec::<String>::new());
     }
 }
@@ -136,11 +120,11 @@ fn when_one_node_cannot_be_cut_none_is() {
 fn when_a_foreign_program_is_in_the_way_of_one_node_none_is_cut() {
     let (first, second) = (Pair::new(), Pair::new());
     let foreign = ForeignXdp::on(&second.node_target(), "eth0");
-    let _server = Server::start(&first.node_target(), 5432);
+    let _server = first.serve();
     let asked = on_both(&first, &second, rule(), BackendChoice::Xdp);
     let error = in_a_line(&apply(&asked).unwrap_err());
     assert!(error.contains(&format!("id {}", foreign.id)) && error.contains("--backend tc"), "{error}");
-    assert_eq!(new_connection(&first.peer_target(), NODE), Met::Answer);
+    assert_eq!(first.connect(), Met::Answer);
     assert_eq!(first.traces(), Vec::<String>::new());
     assert!(foreign.is_there());
 }
@@ -149,19 +133,19 @@ fn when_a_foreign_program_is_in_the_way_of_one_node_none_is_cut() {
 fn a_cut_of_two_nodes_is_one_cut_and_ends_on_both() {
     for choice in [BackendChoice::Auto, BackendChoice::Nft] {
         let (first, second) = (Pair::new(), Pair::new());
-        let _servers = [&first, &second].map(|pair| Server::start(&pair.node_target(), 5432));
+        let _servers = [&first, &second].map(Pair::serve);
         let reset = PlannedRule { action: Action::Reset, ..rule() };
         let mut asked = on_both(&first, &second, reset.clone(), choice);
         asked.plan.nodes[0].rules = vec![reset];
         asked.lease = Duration::from_secs(30);
         let guard = cut(&asked);
         for pair in [&first, &second] {
-            assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Refused, "{choice:?}");
+            assert_eq!(pair.connect(), Met::Refused, "{choice:?}");
         }
         let ended = guard.revert().unwrap();
         assert_eq!(ended.iter().map(|cut| cut.rules[0].packets).collect::<Vec<_>>(), [1, 1]);
         for pair in [&first, &second] {
-            assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Answer);
+            assert_eq!(pair.connect(), Met::Answer);
             assert_eq!(pair.traces(), Vec::<String>::new());
         }
     }
@@ -171,22 +155,10 @@ fn a_cut_of_two_nodes_is_one_cut_and_ends_on_both() {
 #[test]
 fn a_look_at_the_cuts_does_not_disturb_a_revert() {
     let (first, second) = (Pair::new(), Pair::new());
-    let over = AtomicBool::new(false);
-    thread::scope(|scope| {
-        scope.spawn(|| {
-            while !over.load(Ordering::Relaxed) {
-                drop(status());
-            }
-        });
-        // Each of the nodes is the last to get the cut in half of the rounds.
-        let ended: Vec<_> = [(&first, &second), (&second, &first)]
-            .repeat(10)
-            .into_iter()
-            .map(|(one, other)| {
-                cut(&on_both(one, other, rule(), BackendChoice::Nft)).revert().map(|ended| ended.len())
-            })
-            .collect();
-        over.store(true, Ordering::Relaxed);
-        assert!(ended.iter().all(|nodes| matches!(nodes, Ok(2))), "{ended:?}");
-    });
+    let _looking = Repeating::start(|| drop(status()));
+    // Each of the nodes is the last to get the cut in half of the rounds.
+    for (one, other) in [(&first, &second), (&second, &first)].repeat(10) {
+        let ended = cut(&on_both(one, other, rule(), BackendChoice::Nft)).revert().unwrap();
+        assert_eq!(ended.len(), 2, "{ended:?}");
+    }
 }

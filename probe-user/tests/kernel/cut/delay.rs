@@ -3,41 +3,25 @@
 
 use std::{
     io::{Read, Write},
-    net::{IpAddr, TcpListener, TcpStream, UdpSocket},
+    net::{IpAddr, TcpStream},
     path::Path,
     thread,
     time::{Duration, Instant},
 };
 
 use netsplit_agent::host::within;
-use netsplit_model::cluster::Target;
 use rustix::process::Signal;
 
-use crate::harness::{Pair, holder, netsplit, poll_until, signal};
+use crate::{
+    command::revert,
+    cut::traffic::{NODE, listen, udp_socket},
+    harness::{Pair, holder, poll_until, signal},
+};
 
-/// A delay that the real command has applied. The process of that command has already ended.
-struct Delayed {
-    id: String,
-    node: String,
-}
-
-impl Delayed {
-    fn apply(pair: &Pair, delay: &str, more: &[&str]) -> Self {
-        let on = pair.node_target().to_string();
-        let with = format!("delay={delay}");
-        let ordinary = ["apply", "--on", &on, "--action", "delay", "--with", &with, "--ports", "5432"];
-        let lease: &[&str] = if more.contains(&"--for") { &[] } else { &["--for", "120s"] };
-        let id = netsplit(&[&ordinary[..], lease, more].concat()).data();
-        Self { id: id.trim().to_owned(), node: pair.node.clone() }
-    }
-
-    fn holder(&self) -> Option<(String, u32)> {
-        holder(&self.node)
-    }
-
-    fn revert(self) {
-        netsplit(&["revert", &self.id]).data();
-    }
+/// Applies a delay with the real command, whose process then ends. Returns the id of the cut.
+fn apply(pair: &Pair, delay: &str, more: &str) -> String {
+    let lease = if more.contains("--for") { "" } else { "--for 120s" };
+    pair.apply(&format!("--action delay --with delay={delay} --ports 5432 {lease} {more}")).id()
 }
 
 fn is_running(pid: u32) -> bool {
@@ -47,17 +31,11 @@ fn is_running(pid: u32) -> bool {
 
 /// Sends numbered datagrams to the node. Returns the number of each, and how long it took to arrive, in the order of arrival.
 fn datagrams(pair: &Pair, to: IpAddr, count: u8, gap: Duration) -> Vec<(u8, Duration)> {
-    let server = within(&pair.node_target(), || UdpSocket::bind((to, 5432))).unwrap().unwrap();
+    let server = udp_socket(&pair.node_target(), (to, 5432));
     // This is long enough for a busy machine. The test waits this long only if a datagram is lost.
     server.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
-    let client = within(&pair.peer_target(), || {
-        UdpSocket::bind(match to {
-            IpAddr::V4(_) => (Pair::PEER_V4, 0),
-            IpAddr::V6(_) => (Pair::PEER_V6, 0),
-        })
-    })
-    .unwrap()
-    .unwrap();
+    let client =
+        udp_socket(&pair.peer_target(), (if to.is_ipv4() { Pair::PEER_V4 } else { Pair::PEER_V6 }, 0));
     let begun = Instant::now();
     let sender = thread::spawn(move || {
         (0..count)
@@ -89,10 +67,6 @@ fn connect(pair: &Pair, to: IpAddr) -> Duration {
     begun.elapsed()
 }
 
-fn listen(target: &Target, at: IpAddr) -> TcpListener {
-    within(target, || TcpListener::bind((at, 5432))).unwrap().unwrap()
-}
-
 const LATE: Duration = Duration::from_millis(300);
 /// The additional time that a busy machine may need.
 const SLACK: Duration = Duration::from_millis(900);
@@ -101,7 +75,7 @@ const SLACK: Duration = Duration::from_millis(900);
 fn packets_are_late_by_what_was_asked_for_and_in_order() {
     let pair = Pair::new();
     for (to, direction) in [(Pair::V4, "in"), (Pair::V6, "in"), (Pair::V4, "both")] {
-        let delayed = Delayed::apply(&pair, "\"300ms\"", &["--protocol", "any", "--direction", direction]);
+        let delayed = apply(&pair, "\"300ms\"", &format!("--protocol any --direction {direction}"));
         let arrived = datagrams(&pair, to, 20, Duration::from_millis(5));
         assert_eq!(
             arrived.iter().map(|(number, _)| *number).collect::<Vec<_>>(),
@@ -110,12 +84,12 @@ fn packets_are_late_by_what_was_asked_for_and_in_order() {
         for (number, late) in arrived {
             assert!(late >= LATE && late < LATE + SLACK, "{to} {direction}: {number} after {late:?}");
         }
-        let _server = listen(&pair.node_target(), to);
+        let _server = listen(&pair.node_target(), (to, 5432));
         // The rule delays the SYN alone, or its answer as well.
         let ways = if direction == "both" { 2 } else { 1 };
         let took = connect(&pair, to);
         assert!(took >= LATE * ways && took < (LATE + SLACK) * ways, "{to} {direction}: {took:?}");
-        delayed.revert();
+        revert(&delayed);
         assert!(connect(&pair, to) < LATE, "once again after the revert");
         assert_eq!(pair.traces(), Vec::<String>::new());
     }
@@ -124,29 +98,27 @@ fn packets_are_late_by_what_was_asked_for_and_in_order() {
 #[test]
 fn jitter_keeps_the_order_unless_reordering_is_allowed() {
     let pair = Pair::new();
-    let any = ["--protocol", "udp", "--with", "seed=7"];
     for (reorder, delay) in
         [(false, r#"{time="100ms",jitter="100ms"}"#), (true, r#"{time="100ms",jitter="100ms",reorder=true}"#)]
     {
-        let delayed = Delayed::apply(&pair, delay, &any);
+        let delayed = apply(&pair, delay, "--protocol udp --with seed=7");
         let arrived = datagrams(&pair, Pair::V4, 60, Duration::from_millis(2));
         assert_eq!(arrived.len(), 60, "none is lost");
         assert_eq!(!arrived.is_sorted_by_key(|(number, _)| *number), reorder, "{arrived:?}");
         assert!(arrived.iter().all(|(_, late)| *late < LATE + SLACK), "{arrived:?}");
-        delayed.revert();
+        revert(&delayed);
     }
 }
 
 #[test]
 fn packets_that_are_not_delayed_overtake_the_others() {
     let pair = Pair::new();
-    let share = ["--protocol", "udp", "--with", "probability=0.3", "--with", "seed=3"];
-    let delayed = Delayed::apply(&pair, "\"100ms\"", &share);
+    let delayed = apply(&pair, "\"100ms\"", "--protocol udp --with probability=0.3 --with seed=3");
     let arrived = datagrams(&pair, Pair::V4, 60, Duration::from_millis(2));
     assert_eq!(arrived.len(), 60, "none is lost");
     let late = arrived.iter().filter(|(_, late)| *late >= Duration::from_millis(100)).count();
     assert!((8..=40).contains(&late) && !arrived.is_sorted_by_key(|(number, _)| *number), "{arrived:?}");
-    delayed.revert();
+    revert(&delayed);
 }
 
 /// The kernel hands over several segments in one piece, and fills in their checksums later. Such segments must arrive
@@ -154,9 +126,9 @@ fn packets_that_are_not_delayed_overtake_the_others() {
 #[test]
 fn a_stream_comes_through_whole_both_ways() {
     let pair = Pair::new();
-    let delayed = Delayed::apply(&pair, "\"20ms\"", &["--direction", "both"]);
+    let delayed = apply(&pair, "\"20ms\"", "--direction both");
     for to in [Pair::V4, Pair::V6] {
-        let server = listen(&pair.node_target(), to);
+        let server = listen(&pair.node_target(), (to, 5432));
         let client = within(&pair.peer_target(), || TcpStream::connect((to, 5432))).unwrap().unwrap();
         let (mut stream, _) = server.accept().unwrap();
         let bytes: Vec<u8> =
@@ -177,24 +149,24 @@ fn a_stream_comes_through_whole_both_ways() {
         sender.join().unwrap();
         echo.join().unwrap();
     }
-    delayed.revert();
+    revert(&delayed);
 }
 
 #[test]
 fn without_a_holder_packets_pass_at_once() {
     let pair = Pair::new();
-    let _server = listen(&pair.node_target(), Pair::V4);
-    for (sent, more) in [(Signal::KILL, &[][..]), (Signal::STOP, &[]), (Signal::TERM, &["--tc", "clsact"])] {
-        let delayed = Delayed::apply(&pair, "\"300ms\"", &[&["--backend", "tc"], more].concat());
+    let _server = listen(&pair.node_target(), NODE);
+    for (sent, more) in [(Signal::KILL, ""), (Signal::STOP, ""), (Signal::TERM, "--tc clsact")] {
+        let delayed = apply(&pair, "\"300ms\"", &format!("--backend tc {more}"));
         assert!(connect(&pair, Pair::V4) >= LATE, "{sent:?}");
-        let (device, pid) = delayed.holder().unwrap();
+        let (device, pid) = holder(&pair.node).unwrap();
         signal(pid, sent);
         // netsplit's program trusts the holder for a second after its last report. Packets that the program hands to the holder
         // meanwhile are lost.
         thread::sleep(Duration::from_millis(1200));
         let took = connect(&pair, Pair::V4);
         assert!(took < LATE, "{sent:?}: {took:?}");
-        delayed.revert();
+        revert(&delayed);
         assert_eq!(pair.traces(), Vec::<String>::new(), "{sent:?}");
         if sent == Signal::STOP {
             signal(pid, Signal::CONT);
@@ -208,18 +180,18 @@ fn without_a_holder_packets_pass_at_once() {
 #[test]
 fn the_holder_ends_with_the_lease_and_keeps_no_namespace() {
     let pair = Pair::new();
-    let _server = listen(&pair.node_target(), Pair::V4);
-    let delayed = Delayed::apply(&pair, "\"300ms\"", &["--for", "2s"]);
-    let (_, pid) = delayed.holder().unwrap();
+    let _server = listen(&pair.node_target(), NODE);
+    let delayed = apply(&pair, "\"300ms\"", "--for 2s");
+    let (_, pid) = holder(&pair.node).unwrap();
     assert!(connect(&pair, Pair::V4) >= LATE);
     poll_until("the holder ends", Duration::from_secs(10), || !is_running(pid));
-    assert_eq!(delayed.holder(), None, "and its device");
+    assert_eq!(holder(&pair.node), None, "and its device");
     assert!(connect(&pair, Pair::V4) < LATE);
-    delayed.revert();
+    revert(&delayed);
 
     let other = Pair::new();
-    let delayed = Delayed::apply(&other, "\"300ms\"", &[]);
-    let (_, pid) = delayed.holder().unwrap();
+    apply(&other, "\"300ms\"", "");
+    let (_, pid) = holder(&other.node).unwrap();
     drop(other);
     poll_until("the holder ends with the namespace", Duration::from_secs(10), || !is_running(pid));
 }
@@ -227,63 +199,58 @@ fn the_holder_ends_with_the_lease_and_keeps_no_namespace() {
 #[test]
 fn two_delays_on_one_node_end_each_by_itself() {
     let pair = Pair::new();
-    let long = Delayed::apply(&pair, "\"400ms\"", &["--protocol", "udp"]);
-    let short = Delayed::apply(&pair, "\"200ms\"", &["--protocol", "tcp"]);
-    let _server = listen(&pair.node_target(), Pair::V4);
+    let long = apply(&pair, "\"400ms\"", "--protocol udp");
+    let short = apply(&pair, "\"200ms\"", "--protocol tcp");
+    let _server = listen(&pair.node_target(), NODE);
     let late = |least: u64, arrived: Vec<(u8, Duration)>| {
         assert!(!arrived.is_empty());
         assert!(arrived.iter().all(|(_, late)| *late >= Duration::from_millis(least)), "{arrived:?}");
     };
     late(400, datagrams(&pair, Pair::V4, 3, Duration::ZERO));
     assert!(connect(&pair, Pair::V4) >= Duration::from_millis(200));
-    short.revert();
+    revert(&short);
     late(400, datagrams(&pair, Pair::V4, 3, Duration::ZERO));
     assert!(connect(&pair, Pair::V4) < Duration::from_millis(200));
-    long.revert();
+    revert(&long);
     assert_eq!(pair.traces(), Vec::<String>::new());
+}
+
+/// Checks that a datagram is still held after `waited`, and that it arrives when its cut is reverted.
+fn arrives_with_the_revert(pair: &Pair, id: &str, waited: Duration) {
+    let (server, client) = pair.udp_sockets();
+    client.send_to(b"held", NODE).unwrap();
+    server.set_read_timeout(Some(waited)).unwrap();
+    let mut buffer = [0; 8];
+    assert!(server.recv(&mut buffer).is_err(), "it is not due for long, even if the lease ends");
+    revert(id);
+    assert_eq!(server.recv(&mut buffer).unwrap(), 4);
 }
 
 #[test]
 fn held_packets_continue_at_once_when_a_delay_is_reverted() {
     let pair = Pair::new();
-    let delayed = Delayed::apply(&pair, "\"30s\"", &["--protocol", "udp"]);
-    let server = within(&pair.node_target(), || UdpSocket::bind((Pair::V4, 5432))).unwrap().unwrap();
-    let client = within(&pair.peer_target(), || UdpSocket::bind((Pair::PEER_V4, 0))).unwrap().unwrap();
-    client.send_to(b"held", (Pair::V4, 5432)).unwrap();
-    server.set_read_timeout(Some(Duration::from_millis(300))).unwrap();
-    let mut buffer = [0; 8];
-    assert!(server.recv(&mut buffer).is_err(), "it is not due for long");
-    delayed.revert();
-    assert_eq!(server.recv(&mut buffer).unwrap(), 4);
+    let delayed = apply(&pair, "\"30s\"", "--protocol udp");
+    arrives_with_the_revert(&pair, &delayed, Duration::from_millis(300));
 }
 
 #[test]
 fn held_packets_continue_at_once_when_an_expired_cut_is_reverted() {
     let pair = Pair::new();
-    let delayed = Delayed::apply(&pair, "\"60s\"", &["--protocol", "udp", "--for", "2s"]);
-    let server = within(&pair.node_target(), || UdpSocket::bind((Pair::V4, 5432))).unwrap().unwrap();
-    let client = within(&pair.peer_target(), || UdpSocket::bind((Pair::PEER_V4, 0))).unwrap().unwrap();
-    client.send_to(b"held", (Pair::V4, 5432)).unwrap();
-    server.set_read_timeout(Some(Duration::from_secs(3))).unwrap();
-    let mut buffer = [0; 8];
-    assert!(server.recv(&mut buffer).is_err(), "the lease ends, and what is held goes on in its time");
-    delayed.revert();
-    assert_eq!(server.recv(&mut buffer).unwrap(), 4);
+    let delayed = apply(&pair, "\"60s\"", "--protocol udp --for 2s");
+    arrives_with_the_revert(&pair, &delayed, Duration::from_secs(3));
     assert_eq!(pair.traces(), Vec::<String>::new());
 }
 
 #[test]
 fn impossible_delays_are_refused() {
     let pair = Pair::new();
-    let on = pair.node_target().to_string();
     for (more, message) in [
-        (&["--with", "delay=\"1s\"", "--loopback"][..], "packets from a node to itself cannot be delayed"),
-        (&["--with", "delay=\"1s\"", "--backend", "nft"], "copy, change or delay packets"),
-        (&["--with", "delay=\"1s\"", "--backend", "xdp"], "copy, change or delay packets"),
-        (&[], "the action `delay` needs a time"),
+        ("--with delay=\"1s\" --loopback", "packets from a node to itself cannot be delayed"),
+        ("--with delay=\"1s\" --backend nft", "copy, change or delay packets"),
+        ("--with delay=\"1s\" --backend xdp", "copy, change or delay packets"),
+        ("", "the action `delay` needs a time"),
     ] {
-        let refused =
-            netsplit(&[&["apply", "--on", &on, "--action", "delay", "--ports", "5432"], more].concat());
+        let refused = pair.apply(&format!("--action delay --ports 5432 {more}"));
         assert!(refused.code != Some(0) && refused.complaint().contains(message), "{refused:?}");
     }
     assert_eq!(pair.traces(), Vec::<String>::new());

@@ -1,6 +1,6 @@
 //! Tests that netsplit does not remove or disturb programs, qdiscs and rules of other programs.
 
-use std::{net::SocketAddr, time::Duration};
+use std::time::Duration;
 
 use aya::{
     Ebpf,
@@ -20,11 +20,10 @@ use netsplit_model::{
 };
 
 use crate::{
-    cut::traffic::{Met, Server, new_connection},
-    harness::{Pair, at_once, cut, netsplit, poll_until, request, rule, run, tcx, tcx_programs},
+    command::{revert, status_table},
+    cut::traffic::Met,
+    harness::{Pair, at_once, cut, poll_until, request_by, rule, run, tcx, tcx_programs},
 };
-
-const NODE: SocketAddr = SocketAddr::new(Pair::V4, 5432);
 
 /// An XDP program that is not netsplit's. This test loads it, and it lets everything pass.
 pub(crate) struct ForeignXdp {
@@ -55,43 +54,42 @@ impl ForeignXdp {
 #[test]
 fn a_foreign_xdp_program_stays_and_tc_lives_beside_it() {
     let pair = Pair::new();
-    let target = pair.node_target().to_string();
-    let _server = Server::start(&pair.node_target(), 5432);
+    let _server = pair.serve();
     let foreign = ForeignXdp::on(&pair.node_target(), "eth0");
 
-    let apply = ["apply", "--ports", "5432", "--action", "drop", "--on", &target, "--for", "60s"];
-    let refused = netsplit(&[&apply[..], &["--backend", "xdp"]].concat());
+    let apply = |backend| pair.apply(&format!("--ports 5432 --action drop --for 60s --backend {backend}"));
+    let refused = apply("xdp");
     assert_ne!(refused.code, Some(0));
     let complaint = refused.complaint();
     assert!(complaint.contains(&format!("(id {})", foreign.id)), "{complaint}");
     assert!(complaint.contains("--backend tc"), "{complaint}");
-    assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Answer);
+    assert_eq!(pair.connect(), Met::Answer);
 
     for backend in ["auto", "tc"] {
-        let id = netsplit(&[&apply[..], &["--backend", backend]].concat()).data();
-        let met = new_connection(&pair.peer_target(), NODE);
-        let status = netsplit(&["status"]).data();
+        let id = apply(backend).id();
+        let met = pair.connect();
+        let status = status_table();
         assert_eq!(met, Met::Silence, "{backend}: {status}");
         assert!(status.contains("eth0 tc ingress"), "{status}");
         assert!(foreign.is_there());
-        netsplit(&["revert", id.trim()]).data();
+        revert(&id);
         assert!(foreign.is_there());
-        assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Answer, "{backend}");
+        assert_eq!(pair.connect(), Met::Answer, "{backend}");
     }
     drop(foreign);
     // Another test may be starting a process. That process holds copies of this test's links until it runs its own program.
     poll_until("nothing is left", Duration::from_secs(5), || pair.traces().is_empty());
 }
 
-/// Loads a classifier that is not netsplit's.
-fn load_classifier() -> Ebpf {
+/// Attaches a classifier that is not netsplit's to the node's `eth0`. Returns what keeps it loaded, and its id.
+fn foreign_classifier(pair: &Pair, options: TcAttachOptions) -> (Ebpf, u32) {
     let mut loaded = Ebpf::load(OBJECT).unwrap();
-    classifier(&mut loaded).load().unwrap();
-    loaded
-}
-
-fn classifier(loaded: &mut Ebpf) -> &mut SchedClassifier {
-    loaded.program_mut("netsplit_out").unwrap().try_into().unwrap()
+    let program: &mut SchedClassifier = loaded.program_mut("netsplit_out").unwrap().try_into().unwrap();
+    program.load().unwrap();
+    let attach = || program.attach_with_options("eth0", TcAttachType::Ingress, options);
+    within(&pair.node_target(), attach).unwrap().unwrap();
+    let id = program.info().unwrap().id();
+    (loaded, id)
 }
 
 fn filters(pair: &Pair) -> String {
@@ -99,9 +97,8 @@ fn filters(pair: &Pair) -> String {
 }
 
 fn resetting(pair: &Pair, flavour: TcFlavour) -> CutRequest {
-    let mut asked = request(pair.node_target(), vec![PlannedRule { action: Action::Reset, ..rule() }]);
-    (asked.choice, asked.flavour) = (BackendChoice::Tc, flavour);
-    asked
+    let reset = PlannedRule { action: Action::Reset, ..rule() };
+    CutRequest { flavour, ..request_by(BackendChoice::Tc, pair.node_target(), vec![reset]) }
 }
 
 #[test]
@@ -112,18 +109,16 @@ fn a_foreign_qdisc_and_its_filters_stay() {
     let all = flavours.map(|flavour| priorities.map(|priority| (flavour, priority))).concat();
     at_once(&all, |&(flavour, priority)| {
         let pair = Pair::new();
-        let _server = Server::start(&pair.node_target(), 5432);
+        let _server = pair.serve();
         run("tc", &["-n", &pair.node, "qdisc", "add", "dev", "eth0", "clsact"]);
-        let filter = ["filter", "add", "dev", "eth0", "ingress", "prio", priority, "protocol", "all"];
-        let matching = ["u32", "match", "u32", "0", "0"];
-        run("tc", &[&["-n", &pair.node], &filter[..], &matching[..]].concat());
+        pair.exec(&format!("tc filter add dev eth0 ingress prio {priority} protocol all u32 match u32 0 0"));
         let before = filters(&pair);
         assert!(before.contains("match 00000000"), "{before}");
         let guard = cut(&resetting(&pair, flavour));
-        assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Refused, "{flavour:?} {priority}");
+        assert_eq!(pair.connect(), Met::Refused, "{flavour:?} {priority}");
         guard.revert().unwrap();
         assert_eq!(filters(&pair), before, "{flavour:?} {priority}");
-        assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Answer);
+        assert_eq!(pair.connect(), Met::Answer);
     });
 }
 
@@ -131,15 +126,9 @@ fn a_foreign_qdisc_and_its_filters_stay() {
 fn a_foreign_filter_on_a_qdisc_that_netsplit_made_stays() {
     let pair = Pair::new();
     let guard = cut(&resetting(&pair, TcFlavour::Clsact));
-    let mut loaded = load_classifier();
-    let foreign = within(&pair.node_target(), || {
-        assert!(qdisc_add_clsact("eth0").is_err(), "netsplit made it");
-        let options = TcAttachOptions::Netlink(NlOptions { priority: 50, ..NlOptions::default() });
-        let program = classifier(&mut loaded);
-        program.attach_with_options("eth0", TcAttachType::Ingress, options).unwrap();
-        program.info().unwrap().id()
-    })
-    .unwrap();
+    assert!(within(&pair.node_target(), || qdisc_add_clsact("eth0")).unwrap().is_err(), "netsplit made it");
+    let options = TcAttachOptions::Netlink(NlOptions { priority: 50, ..NlOptions::default() });
+    let (_loaded, foreign) = foreign_classifier(&pair, options);
     guard.revert().unwrap();
     let left = filters(&pair);
     assert!(left.contains(&format!("id {foreign}")), "{left}");
@@ -152,17 +141,10 @@ fn a_foreign_filter_on_a_qdisc_that_netsplit_made_stays() {
 #[test]
 fn a_foreign_tcx_program_stays() {
     let pair = Pair::new();
-    let _server = Server::start(&pair.node_target(), 5432);
-    let mut loaded = load_classifier();
-    let foreign = within(&pair.node_target(), || {
-        let program = classifier(&mut loaded);
-        let order = TcAttachOptions::TcxOrder(LinkOrder::default());
-        program.attach_with_options("eth0", TcAttachType::Ingress, order).unwrap();
-        program.info().unwrap().id()
-    })
-    .unwrap();
+    let _server = pair.serve();
+    let (_loaded, foreign) = foreign_classifier(&pair, TcAttachOptions::TcxOrder(LinkOrder::default()));
     let guard = cut(&resetting(&pair, TcFlavour::Auto));
-    assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Refused);
+    assert_eq!(pair.connect(), Met::Refused);
     guard.revert().unwrap();
     let left = within(&pair.node_target(), tcx_programs).unwrap();
     assert_eq!(
@@ -171,26 +153,22 @@ fn a_foreign_tcx_program_stays() {
     );
 }
 
+/// Adds rules that are not netsplit's to the node: one of nft, which drops this port, and one of iptables.
+pub(crate) fn add_firewall_rules(pair: &Pair, port: u16) {
+    pair.exec("nft add table inet theirs");
+    pair.exec("nft add chain inet theirs arriving { type filter hook input priority 0; }");
+    pair.exec(&format!("nft add rule inet theirs arriving tcp dport {port} drop"));
+    pair.exec("iptables -A INPUT -p tcp --dport 9 -j DROP");
+}
+
 #[test]
 fn foreign_firewall_rules_stay() {
     let pair = Pair::new();
-    let nft = |arguments: &[&str]| run("ip", &[&["netns", "exec", &pair.node, "nft"], arguments].concat());
-    nft(&["add", "table", "inet", "theirs"]);
-    nft(&["add", "chain", "inet", "theirs", "arriving", "{ type filter hook input priority 0; }"]);
-    nft(&["add", "rule", "inet", "theirs", "arriving", "tcp", "dport", "8008", "drop"]);
-    run(
-        "ip",
-        &["netns", "exec", &pair.node, "iptables", "-A", "INPUT", "-p", "tcp", "--dport", "9", "-j", "DROP"],
-    );
-    let rules = || {
-        let legacy = run("ip", &["netns", "exec", &pair.node, "iptables", "-S"]);
-        nft(&["list", "table", "inet", "theirs"]) + &legacy
-    };
+    add_firewall_rules(&pair, 8008);
+    let rules = || pair.exec("nft list table inet theirs") + &pair.exec("iptables -S");
     let before = rules();
     for choice in [BackendChoice::Xdp, BackendChoice::Tc, BackendChoice::Nft] {
-        let mut asked = request(pair.node_target(), vec![rule()]);
-        asked.choice = choice;
-        let held = cut(&asked);
+        let held = cut(&request_by(choice, pair.node_target(), vec![rule()]));
         assert_eq!(rules(), before, "{choice:?}");
         held.revert().unwrap();
         assert_eq!(rules(), before);
@@ -205,9 +183,7 @@ fn a_deleted_interface_does_not_block_a_revert() {
         (BackendChoice::Nft, TcFlavour::Auto),
     ] {
         let pair = Pair::new();
-        let mut asked = resetting(&pair, flavour);
-        asked.choice = choice;
-        let guard = cut(&asked);
+        let guard = cut(&CutRequest { choice, ..resetting(&pair, flavour) });
         assert!(within(&pair.node_target(), || interfaces(None)).unwrap().unwrap().len() >= 2);
         run("ip", &["-n", &pair.node, "link", "del", "eth0"]);
         guard.revert().unwrap();

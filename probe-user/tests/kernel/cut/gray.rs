@@ -3,26 +3,28 @@
 use std::{
     collections::BTreeMap,
     io::{Read, Write},
-    net::{TcpListener, TcpStream, UdpSocket},
+    net::TcpStream,
     time::Duration,
 };
 
 use netsplit_agent::host::within;
 use netsplit_model::{
-    cut::{BackendChoice, CutRequest},
+    cut::BackendChoice,
     policy::{
         Action, Narrowing, PlannedRule, Protocol,
         narrow::{LongerThan, TcpFlags},
     },
 };
 
-use crate::harness::{Pair, cut, request, rule};
+use crate::{
+    cut::traffic::listen,
+    harness::{Pair, cut, request, request_by, rule},
+};
 
 /// Sends ten datagrams of a hundred bytes to the node, and returns what a receiver there gets.
 fn ten_datagrams(pair: &Pair) -> Vec<Vec<u8>> {
-    let server = within(&pair.node_target(), || UdpSocket::bind((Pair::V4, 5432))).unwrap().unwrap();
+    let (server, client) = pair.udp_sockets();
     server.set_read_timeout(Some(Duration::from_millis(700))).unwrap();
-    let client = within(&pair.peer_target(), || UdpSocket::bind((Pair::PEER_V4, 0))).unwrap().unwrap();
     for number in 0..10 {
         client.send_to(&[number; 100], (Pair::V4, 5432)).unwrap();
     }
@@ -65,7 +67,7 @@ fn a_corrupted_datagram_arrives_with_one_bit_changed() {
 
 /// Connects to a server at the node that sends back what it gets.
 fn echo(pair: &Pair) -> TcpStream {
-    let server = within(&pair.node_target(), || TcpListener::bind((Pair::V4, 5432))).unwrap().unwrap();
+    let server = listen(&pair.node_target(), (Pair::V4, 5432));
     let client = within(&pair.peer_target(), || TcpStream::connect((Pair::V4, 5432))).unwrap().unwrap();
     let (mut stream, _) = server.accept().unwrap();
     std::thread::spawn(move || {
@@ -125,17 +127,17 @@ fn the_length_of_each_segment_counts() {
 #[test]
 fn a_lost_fin_leaves_the_connection_half_open() {
     let pair = Pair::new();
-    for (choice, expected) in [(BackendChoice::Tc, false), (BackendChoice::Auto, false)] {
-        let server = within(&pair.node_target(), || TcpListener::bind((Pair::V4, 5432))).unwrap().unwrap();
+    for choice in [BackendChoice::Tc, BackendChoice::Auto] {
+        let server = listen(&pair.node_target(), (Pair::V4, 5432));
         let client = within(&pair.peer_target(), || TcpStream::connect((Pair::V4, 5432))).unwrap().unwrap();
         let (mut stream, _) = server.accept().unwrap();
         stream.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
         let fins = Narrowing { tcp_flags: Some(TcpFlags { mask: 1, value: 1 }), ..Narrowing::default() };
-        let asked = request(pair.node_target(), vec![PlannedRule { narrowing: fins, ..rule() }]);
-        let guard = cut(&CutRequest { choice, ..asked });
+        let guard =
+            cut(&request_by(choice, pair.node_target(), vec![PlannedRule { narrowing: fins, ..rule() }]));
         drop(client);
         // The end of the stream would be Ok(0).
-        assert_eq!(stream.read(&mut [0]).is_ok(), expected, "the server is not told");
+        assert!(stream.read(&mut [0]).is_err(), "the server is not told");
         assert!(guard.revert().unwrap()[0].rules[0].packets > 0);
         stream.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
         assert_eq!(stream.read(&mut [0]).ok(), Some(0), "it is once the FIN is sent again");

@@ -3,7 +3,8 @@
 use std::process::Command;
 
 use crate::{
-    cut::traffic::{Met, Server, new_connection},
+    command::revert,
+    cut::traffic::Met,
     harness::{CommandOutput, Pair, netsplit, output_of},
 };
 
@@ -20,18 +21,16 @@ fn a_cut_outlives_the_command_and_is_found_from_both_sides() {
     // In the second command, another tool has mounted a bpffs that disappears when the command ends.
     for apply in [apply.to_owned(), format!("mount -t bpf bpf /sys/fs/bpf && {apply}")] {
         let pair = Pair::new();
-        let _server = Server::start(&pair.node_target(), 5432);
+        let _server = pair.serve();
         for reverted_inside in [true, false] {
-            let id = inside(&pair, &apply).data();
-            let id = id.trim();
-            let server = (Pair::V4, 5432).into();
-            assert_eq!(new_connection(&pair.peer_target(), server), Met::Refused, "{apply}");
+            let id = &inside(&pair, &apply).id();
+            assert_eq!(pair.connect(), Met::Refused, "{apply}");
             for status in [inside(&pair, "\"$0\" status"), netsplit(&["status"])] {
                 assert!(status.out.contains(id), "{apply}: {status:?}");
             }
             let revert = format!("\"$0\" revert {id}");
             if reverted_inside { inside(&pair, &revert) } else { netsplit(&["revert", id]) }.data();
-            assert_eq!(new_connection(&pair.peer_target(), server), Met::Answer, "{apply}");
+            assert_eq!(pair.connect(), Met::Answer, "{apply}");
             assert_eq!(pair.traces(), Vec::<String>::new());
         }
     }
@@ -41,12 +40,11 @@ fn a_cut_outlives_the_command_and_is_found_from_both_sides() {
 fn packets_are_delayed_and_explained_there_too() {
     let pair = Pair::new();
     let delay = "\"$0\" apply --ports 5432 --action delay --with 'delay=\"50ms\"' --for 60s";
-    let id = inside(&pair, delay).data();
-    assert!(netsplit(&["status"]).out.contains(id.trim()));
+    let id = inside(&pair, delay).id();
+    assert!(netsplit(&["status"]).out.contains(&id));
     let words = "\"$0\" explain --ports 5432 --action drop --packet 'tcp 10.99.0.2:1 > 10.99.0.1:5432 syn'";
-    let output = inside(&pair, words);
-    assert!(output.code == Some(0), "{output:?}");
-    netsplit(&["revert", id.trim()]).data();
+    inside(&pair, words).data();
+    revert(&id);
     assert_eq!(pair.traces(), Vec::<String>::new());
 }
 

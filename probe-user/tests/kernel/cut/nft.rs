@@ -3,7 +3,6 @@
 
 use std::{
     fs, io,
-    net::{SocketAddr, UdpSocket},
     os::unix::{fs::PermissionsExt, process::CommandExt},
     process::Command,
     time::Duration,
@@ -18,18 +17,20 @@ use netsplit_model::{
     causes::in_a_line,
     cut::{BackendChoice, CutRequest},
     events::{EventSink, HitSummary},
-    policy::{Action, Direction, Narrowing, PlannedRule, PortRange, Protocol},
+    policy::{Action, Direction, Narrowing, PlannedRule, Protocol},
 };
 
 use crate::{
-    cut::traffic::{Met, Server, new_connection},
-    harness::{Pair, at_once, cut, netsplit, netsplit_command, output_of, packets, request, rule},
+    command::revert,
+    cut::traffic::{Met, NODE, Server, new_connection, udp_socket},
+    harness::{
+        CommandOutput, Pair, at_once, cut, netsplit_command, output_of, packets, port, request_by, rule,
+        words,
+    },
 };
 
-const NODE: SocketAddr = SocketAddr::new(Pair::V4, 5432);
-
 fn by_nft(pair: &Pair, rules: Vec<PlannedRule>) -> CutRequest {
-    CutRequest { choice: BackendChoice::Nft, ..request(pair.node_target(), rules) }
+    request_by(BackendChoice::Nft, pair.node_target(), rules)
 }
 
 fn narrowing(json: &str) -> Narrowing {
@@ -41,7 +42,7 @@ fn a_share_of_the_packets_is_lost() {
     let pair = Pair::new();
     let narrowing = narrowing(r#"{"probability": 0.5}"#);
     let guard = cut(&by_nft(&pair, vec![PlannedRule { narrowing, protocol: Protocol::Udp, ..rule() }]));
-    let socket = within(&pair.peer_target(), || UdpSocket::bind("0.0.0.0:0")).unwrap().unwrap();
+    let socket = udp_socket(&pair.peer_target(), "0.0.0.0:0");
     for _ in 0..400 {
         socket.send_to(b"x", NODE).or_else(refused).unwrap();
     }
@@ -86,7 +87,7 @@ fn the_first_rule_decides_between_answering_and_dropping_a_departure() {
         let out = |action| PlannedRule {
             direction: Direction::Out,
             ports: vec![],
-            peer_ports: vec![PortRange { first: 5432, last: 5432 }],
+            peer_ports: port(5432),
             action,
             ..rule()
         };
@@ -104,7 +105,7 @@ fn hits_of_nft_cuts_are_reported_from_counters() {
     let (sender, events) = std::sync::mpsc::channel();
     let counting = HitCount::start(&cut.id, EventSink::new(sender)).unwrap();
     let _guard = Guard::new(cut);
-    assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Refused);
+    assert_eq!(pair.connect(), Met::Refused);
     let event = events.recv_timeout(Duration::from_secs(10)).unwrap();
     let hit: &HitSummary = event.after().unwrap();
     drop(counting);
@@ -115,62 +116,41 @@ fn hits_of_nft_cuts_are_reported_from_counters() {
 #[test]
 fn controllers_that_race_do_not_damage_each_others_cuts() {
     let pair = Pair::new();
-    let _server = Server::start(&pair.node_target(), 5432);
-    let target = pair.node_target().to_string();
+    let _server = pair.serve();
     let held = cut(&by_nft(&pair, vec![PlannedRule { action: Action::Reset, ..rule() }]));
     at_once(&[8001, 8002, 8003, 8004], |port| {
-        let port = port.to_string();
         for _ in 0..5 {
-            let apply =
-                ["apply", "--ports", &port, "--action", "drop", "--direction", "both", "--for", "60s"];
-            let id = netsplit(&[&apply[..], &["--on", &target, "--backend", "nft"]].concat()).data();
-            netsplit(&["revert", id.trim()]).data();
+            revert(
+                &pair
+                    .apply(&format!("--ports {port} --action drop --direction both --for 60s --backend nft"))
+                    .id(),
+            );
         }
     });
-    assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Refused);
+    assert_eq!(pair.connect(), Met::Refused);
     assert_eq!(held.revert().unwrap()[0].rules[0].packets, 1);
-    assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Answer);
+    assert_eq!(pair.connect(), Met::Answer);
     assert_eq!(pair.traces(), Vec::<String>::new());
 }
 
 #[test]
 fn nft_cuts_need_no_names_of_protocols() {
     let pair = Pair::new();
-    let _server = Server::start(&pair.node_target(), 5432);
+    let _server = pair.serve();
     let target = pair.node_target().to_string();
     let nameless =
         "if [ -e /etc/protocols ]; then mount --bind /dev/null /etc/protocols; fi && exec \"$0\" \"$@\"";
     let mut command = Command::new("unshare");
-    command.args([
-        "--mount",
-        "sh",
-        "-c",
-        nameless,
-        env!("CARGO_BIN_EXE_netsplit"),
-        "apply",
-        "--protocol",
-        "any",
-    ]);
-    command.args([
-        "--ports",
-        "5432",
-        "--action",
-        "reject",
-        "--direction",
-        "both",
-        "--backend",
-        "nft",
-        "--on",
-        &target,
-    ]);
-    let id = output_of(&mut command).data();
-    assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Refused);
-    netsplit(&["revert", id.trim()]).data();
+    command.args(["--mount", "sh", "-c", nameless, env!("CARGO_BIN_EXE_netsplit"), "apply", "--on", &target]);
+    command.args(words("--protocol any --ports 5432 --action reject --direction both --backend nft"));
+    let id = output_of(&mut command).id();
+    assert_eq!(pair.connect(), Met::Refused);
+    revert(&id);
     assert_eq!(pair.traces(), Vec::<String>::new());
 }
 
 /// Runs the real command where the kernel refuses `bpf(2)` and bpffs is not mounted.
-fn without_ebpf(arguments: &[&str]) -> crate::harness::CommandOutput {
+fn without_ebpf(arguments: &[&str]) -> CommandOutput {
     let hidden = "mount -t tmpfs none /sys/fs/bpf && exec \"$0\" \"$@\"";
     let mut command = Command::new("unshare");
     command.args(["--mount", "sh", "-c", hidden, env!("CARGO_BIN_EXE_netsplit")]).args(arguments);
@@ -204,7 +184,7 @@ fn refuse_bpf() -> io::Result<()> {
 #[test]
 fn auto_uses_nft_if_ebpf_cannot_be_loaded_and_says_why() {
     let pair = Pair::new();
-    let _server = Server::start(&pair.node_target(), 5432);
+    let _server = pair.serve();
     let target = pair.node_target().to_string();
     let asked = ["apply", "--ports", "5432", "--action", "reset", "--on", &target, "--for", "60s"];
 
@@ -218,12 +198,12 @@ fn auto_uses_nft_if_ebpf_cannot_be_loaded_and_says_why() {
 
     let applied = without_ebpf(&asked);
     assert!(applied.err.contains("nft enforces it: "), "{applied:?}");
-    let id = applied.data();
-    assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Refused);
+    let id = applied.id();
+    assert_eq!(pair.connect(), Met::Refused);
     let status = without_ebpf(&["status"]).data();
-    assert!(status.contains(id.trim()) && status.contains("nft ingress"), "{status}");
-    assert_eq!(without_ebpf(&["revert", id.trim()]).code, Some(0));
-    assert_eq!(new_connection(&pair.peer_target(), NODE), Met::Answer);
+    assert!(status.contains(&id) && status.contains("nft ingress"), "{status}");
+    assert_eq!(without_ebpf(&["revert", &id]).code, Some(0));
+    assert_eq!(pair.connect(), Met::Answer);
     assert_eq!(pair.traces(), Vec::<String>::new());
 
     let tc = without_ebpf(&[&asked[..], &["--backend", "tc"]].concat());
@@ -238,9 +218,7 @@ fn auto_uses_nft_if_ebpf_cannot_be_loaded_and_says_why() {
 fn nft_is_started_only_where_a_cut_is() {
     // The node's namespace has a cut, and the namespace of its peer has no cut.
     let (pair, folder) = (Pair::new(), tempfile::tempdir().unwrap());
-    let target = pair.node_target().to_string();
-    let rule = ["apply", "--ports", "5432", "--action", "drop", "--backend", "nft", "--for", "5m"];
-    let id = netsplit(&[&rule[..], &["--on", &target]].concat()).data();
+    let id = pair.apply("--ports 5432 --action drop --backend nft --for 5m").id();
     // This stand-in for nft records the namespace in which it is started.
     let (log, nft) = (folder.path().join("log"), folder.path().join("nft"));
     let path = std::env::var("PATH").unwrap() + ":/usr/sbin";
@@ -249,7 +227,7 @@ fn nft_is_started_only_where_a_cut_is() {
     fs::write(&nft, script).unwrap();
     fs::set_permissions(&nft, fs::Permissions::from_mode(0o755)).unwrap();
     let with_it = format!("{}:{path}", folder.path().display());
-    output_of(netsplit_command().args(["revert", id.trim()]).env("PATH", with_it)).data();
+    output_of(netsplit_command().args(["revert", &id]).env("PATH", with_it)).data();
     let started = fs::read_to_string(&log).unwrap();
     let node = within(&pair.node_target(), || fs::read_link("/proc/thread-self/ns/net")).unwrap().unwrap();
     let node = node.to_str().unwrap();

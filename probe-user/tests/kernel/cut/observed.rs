@@ -2,27 +2,27 @@
 
 use std::{
     io::{Read, Write},
-    net::TcpListener,
     thread,
     time::{Duration, Instant},
 };
 
-use netsplit_agent::{host::within, observe::Watch};
+use netsplit_agent::observe::Watch;
 use netsplit_judge::recorder::Recorder;
 use netsplit_model::{
     agent::Watching,
     cluster::Inventory,
+    cut::{CutRequest, DEFAULT_LEASE},
     events::{Event, EventKind, PortState},
 };
 
 use crate::{
-    cut::proof::cluster,
+    cut::{proof::cluster, traffic::listen},
     harness::{Pair, cut, poll_until, request, rule},
 };
 
 /// Starts a server that asks for no password: it answers everything with `AuthenticationOk`.
 fn postgres(pair: &Pair) {
-    let listener = within(&pair.node_target(), || TcpListener::bind("0.0.0.0:5432").unwrap()).unwrap();
+    let listener = listen(&pair.node_target(), "0.0.0.0:5432");
     thread::spawn(move || {
         for stream in listener.incoming() {
             let mut stream = stream.unwrap();
@@ -48,9 +48,7 @@ fn a_port_that_answers_again_is_seen_before_the_kernel_repeats_a_syn() {
     };
     let took = || {
         poll_until("the port accepts", Duration::from_secs(20), || port_is(PortState::Accepts));
-        let mut asked = request(pair.node_target(), vec![rule()]);
-        asked.lease = netsplit_model::cut::DEFAULT_LEASE;
-        let guard = cut(&asked);
+        let guard = cut(&CutRequest { lease: DEFAULT_LEASE, ..request(pair.node_target(), vec![rule()]) });
         poll_until("the port is silent", Duration::from_secs(20), || port_is(PortState::TimesOut));
         // During this pause, the next SYN is lost, too.
         thread::sleep(Duration::from_millis(100));

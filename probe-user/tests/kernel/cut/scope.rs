@@ -2,20 +2,20 @@
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
-    os::fd::{AsFd, AsRawFd},
     time::Duration,
 };
 
 use netsplit_agent::{cut::Guard, host::within};
 use netsplit_model::{
-    cut::{BackendChoice, TcFlavour},
-    policy::{Action, Direction, Flows, PlannedRule, PortRange},
+    cut::{BackendChoice, CutRequest, TcFlavour},
+    policy::{Action, Direction, Flows, PlannedRule},
 };
-use rustix::net::{AddressFamily, Protocol, RawProtocol, SocketType, netdevice::name_to_index};
+use probe_ebpf::{decode::tcp_flag::SYN, frames::Frame};
+use rustix::net::{SendFlags, send};
 
 use crate::{
-    cut::traffic::{Met, OpenConnection, Server, new_connection, new_connection_from},
-    harness::{Pair, at_once, cut, packets, poll_until, request, rule, run, tcx},
+    cut::traffic::{Met, NODE, OpenConnection, Server, new_connection, new_connection_from},
+    harness::{Pair, at_once, cut, packet_socket, packets, poll_until, port, request, rule, run, tcx},
 };
 
 const PORT: u16 = 5432;
@@ -23,8 +23,6 @@ const PORT: u16 = 5432;
 fn at(address: IpAddr) -> SocketAddr {
     SocketAddr::new(address, PORT)
 }
-
-const ONLY_5432: PortRange = PortRange { first: PORT, last: PORT };
 
 type By = (BackendChoice, TcFlavour);
 
@@ -37,23 +35,25 @@ fn see_departures() -> [By; 3] {
     ]
 }
 
-/// Applies the rule on the node, with this backend.
+/// Applies the rules on the node, with this backend and flavour.
+fn cut_by(pair: &Pair, rules: Vec<PlannedRule>, (choice, flavour): By) -> Guard {
+    cut(&CutRequest { choice, flavour, ..request(pair.node_target(), rules) })
+}
+
 fn on_node(pair: &Pair, rule: PlannedRule, choice: BackendChoice) -> Guard {
-    let mut asked = request(pair.node_target(), vec![rule]);
-    asked.choice = choice;
-    cut(&asked)
+    cut_by(pair, vec![rule], (choice, TcFlavour::Auto))
 }
 
 #[test]
 fn without_loopback_a_node_still_reaches_itself() {
     for choice in [BackendChoice::Xdp, BackendChoice::Tc, BackendChoice::Nft] {
         let pair = Pair::new();
-        let _server = Server::start(&pair.node_target(), PORT);
+        let _server = pair.serve();
         let _guard = on_node(&pair, PlannedRule { loopback: false, action: Action::Reset, ..rule() }, choice);
         for address in [Pair::V4, Pair::V6, Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()] {
             assert_eq!(new_connection(&pair.node_target(), at(address)), Met::Answer, "{choice:?} {address}");
         }
-        assert_eq!(new_connection(&pair.peer_target(), at(Pair::V4)), Met::Refused, "{choice:?}");
+        assert_eq!(pair.connect(), Met::Refused, "{choice:?}");
     }
 }
 
@@ -61,85 +61,40 @@ fn without_loopback_a_node_still_reaches_itself() {
 fn a_rule_with_interfaces_holds_on_those_alone() {
     for choice in [BackendChoice::Xdp, BackendChoice::Tc, BackendChoice::Nft] {
         let pair = Pair::new();
-        let second = ["link", "add", "eth1", "type", "veth", "peer", "name", "eth1", "netns", &pair.peer];
-        run("ip", &[&["-n", &pair.node], &second[..]].concat());
+        pair.exec(&format!("ip link add eth1 type veth peer name eth1 netns {}", pair.peer));
         for (namespace, last) in [(&pair.node, 1), (&pair.peer, 2)] {
             run("ip", &["-n", namespace, "addr", "add", &format!("10.98.0.{last}/24"), "dev", "eth1"]);
             run("ip", &["-n", namespace, "link", "set", "eth1", "up"]);
         }
-        let _server = Server::start(&pair.node_target(), PORT);
+        let _server = pair.serve();
         let asked = PlannedRule { interfaces: vec!["eth0".into()], action: Action::Reset, ..rule() };
         let _guard = on_node(&pair, asked.clone(), choice);
-        assert_eq!(new_connection(&pair.peer_target(), at(Pair::V4)), Met::Refused);
+        assert_eq!(pair.connect(), Met::Refused);
         let over_eth1 = at("10.98.0.1".parse().unwrap());
         assert_eq!(new_connection(&pair.peer_target(), over_eth1), Met::Answer);
-        assert_eq!(new_connection(&pair.node_target(), at(Pair::V4)), Met::Answer);
+        assert_eq!(new_connection(&pair.node_target(), NODE), Met::Answer);
 
         // Another cut attaches the program to eth1. The first cut still does not apply there.
-        let elsewhere = PlannedRule {
-            interfaces: vec!["eth1".into()],
-            ports: vec![PortRange { first: 8008, last: 8008 }],
-            ..asked
-        };
+        let elsewhere = PlannedRule { interfaces: vec!["eth1".into()], ports: port(8008), ..asked };
         let _second = on_node(&pair, elsewhere, choice);
         assert_eq!(new_connection(&pair.peer_target(), over_eth1), Met::Answer);
     }
 }
 
-/// Returns a SYN to the node's port 5432 as it goes over the wire, behind VLAN tags.
-fn tagged_syn(tags: &[u16]) -> Vec<u8> {
-    use probe_ebpf::{decode::tcp_flag::SYN, frames::Frame};
-    Frame { tags: tags.to_vec(), ..Frame::tcp(40000, PORT, SYN) }.bytes()
-}
-
 #[test]
 fn vlan_traffic_is_hit_on_the_interface_that_carries_it() {
-    for (choice, flavour) in [
-        (BackendChoice::Xdp, TcFlavour::Auto),
-        (BackendChoice::Tc, tcx()),
-        (BackendChoice::Tc, TcFlavour::Clsact),
-        (BackendChoice::Nft, TcFlavour::Auto),
-    ] {
+    for by @ (choice, _) in [(BackendChoice::Xdp, TcFlavour::Auto)].into_iter().chain(see_departures()) {
         let pair = Pair::new();
-        let mut asked = request(pair.node_target(), vec![rule()]);
-        (asked.choice, asked.flavour) = (choice, flavour);
-        let guard = cut(&asked);
+        let guard = cut_by(&pair, vec![rule()], by);
+        let socket = within(&pair.peer_target(), || packet_socket("eth0", 0)).unwrap().unwrap();
         // netfilter does not see behind a second tag.
         let double = (choice != BackendChoice::Nft).then_some((3, vec![7, 8]));
         for (sent, tags) in [(1, vec![]), (2, vec![7])].into_iter().chain(double) {
-            within(&pair.peer_target(), || send_frame(&tagged_syn(&tags))).unwrap();
+            let frame = Frame { tags, ..Frame::tcp(40000, PORT, SYN) }.bytes();
+            assert_eq!(send(&socket, &frame, SendFlags::empty()), Ok(frame.len()));
             poll_until("the frame is hit", Duration::from_secs(2), || packets(&guard) == sent);
         }
     }
-}
-
-/// Sends a frame through eth0 of the calling thread's namespace.
-fn send_frame(frame: &[u8]) {
-    // `ETH_P_ALL`, in network order.
-    let all = Protocol::from_raw(RawProtocol::new(u32::from(3_u16.to_be())).unwrap());
-    let socket = rustix::net::socket(AddressFamily::PACKET, SocketType::RAW, Some(all)).unwrap();
-    let ifindex = name_to_index(&socket, "eth0").unwrap();
-    let address = libc::sockaddr_ll {
-        sll_family: u16::try_from(libc::AF_PACKET).unwrap(),
-        sll_protocol: 0,
-        sll_ifindex: i32::try_from(ifindex).unwrap(),
-        sll_hatype: 0,
-        sll_pkttype: 0,
-        sll_halen: 6,
-        sll_addr: [0; 8],
-    };
-    // SAFETY: the frame and the address outlive the call, and their lengths are the ones that are passed.
-    let sent = unsafe {
-        libc::sendto(
-            socket.as_fd().as_raw_fd(),
-            frame.as_ptr().cast(),
-            frame.len(),
-            0,
-            (&raw const address).cast(),
-            libc::socklen_t::try_from(size_of_val(&address)).unwrap(),
-        )
-    };
-    assert_eq!(usize::try_from(sent), Ok(frame.len()), "{}", std::io::Error::last_os_error());
 }
 
 #[test]
@@ -153,19 +108,17 @@ fn a_node_cut_on_its_way_out_cannot_reach_its_peers_port() {
     at_once(&all, |&((action, new, open), by)| {
         let pair = Pair::new();
         let _there = Server::start(&pair.peer_target(), PORT);
-        let _here = Server::start(&pair.node_target(), PORT);
+        let _here = pair.serve();
         let node = pair.node_target();
         let mut before = [Pair::PEER_V4, Pair::PEER_V6].map(|to| (to, OpenConnection::open(&node, at(to))));
         let out = PlannedRule {
             direction: Direction::Out,
             ports: vec![],
-            peer_ports: vec![ONLY_5432],
+            peer_ports: port(PORT),
             action,
             ..rule()
         };
-        let mut asked = request(node.clone(), vec![out]);
-        (asked.choice, asked.flavour) = by;
-        let _guard = cut(&asked);
+        let _guard = cut_by(&pair, vec![out], by);
         for (to, before) in &mut before {
             assert_eq!(new_connection(&node, at(*to)), new, "{action:?} {by:?} {to}");
             assert_eq!(before.send(), open, "{action:?} {by:?} {to}");
@@ -180,8 +133,8 @@ fn a_node_cut_on_its_way_out_cannot_reach_its_peers_port() {
 fn a_server_whose_answers_are_cut_reaches_no_client() {
     for choice in [BackendChoice::Auto, BackendChoice::Nft] {
         let pair = Pair::new();
-        let _server = Server::start(&pair.node_target(), PORT);
-        let mut before = OpenConnection::open(&pair.peer_target(), at(Pair::V4));
+        let _server = pair.serve();
+        let mut before = OpenConnection::open(&pair.peer_target(), NODE);
         let guard = on_node(&pair, PlannedRule { direction: Direction::Out, ..rule() }, choice);
         for address in [Pair::V4, Pair::V6] {
             assert_eq!(new_connection(&pair.peer_target(), at(address)), Met::Silence, "{choice:?}");
@@ -199,10 +152,8 @@ fn both_ways(work: impl Fn(&Pair, Action, By) + Sync) {
         let pair = Pair::new();
         let _servers = [pair.node_target(), pair.peer_target()].map(|at| Server::start(&at, PORT));
         let own = PlannedRule { direction: Direction::Both, action, ..rule() };
-        let theirs = PlannedRule { ports: vec![], peer_ports: vec![ONLY_5432], ..own.clone() };
-        let mut asked = request(pair.node_target(), vec![own, theirs]);
-        (asked.choice, asked.flavour) = by;
-        let _guard = cut(&asked);
+        let theirs = PlannedRule { ports: vec![], peer_ports: port(PORT), ..own.clone() };
+        let _guard = cut_by(&pair, vec![own, theirs], by);
         work(&pair, action, by);
     });
 }
@@ -241,7 +192,7 @@ fn a_cut_from_one_peer_leaves_the_others_alone() {
         let pair = Pair::new();
         run("ip", &["-n", &pair.peer, "addr", "add", "10.99.0.20/24", "dev", "eth0"]);
         run("ip", &["-n", &pair.peer, "addr", "add", "fd99::20/64", "dev", "eth0", "nodad"]);
-        let _server = Server::start(&pair.node_target(), PORT);
+        let _server = pair.serve();
         let peers = ["10.99.0.16/28", "fd99::20/128"].map(|prefix| prefix.parse().unwrap()).to_vec();
         let _guard = on_node(&pair, PlannedRule { peers, action, ..rule() }, choice);
         for (own, to, met) in [
@@ -260,11 +211,11 @@ fn a_cut_from_one_peer_leaves_the_others_alone() {
 fn a_cut_of_new_flows_lets_open_connections_live() {
     for choice in [BackendChoice::Xdp, BackendChoice::Tc, BackendChoice::Nft] {
         let pair = Pair::new();
-        let _server = Server::start(&pair.node_target(), PORT);
-        let mut before = OpenConnection::open(&pair.peer_target(), at(Pair::V4));
+        let _server = pair.serve();
+        let mut before = OpenConnection::open(&pair.peer_target(), NODE);
         let _guard =
             on_node(&pair, PlannedRule { flows: Flows::New, action: Action::Reset, ..rule() }, choice);
-        assert_eq!(new_connection(&pair.peer_target(), at(Pair::V4)), Met::Refused);
+        assert_eq!(pair.connect(), Met::Refused);
         assert_eq!(before.send(), Met::Answer);
     }
 }
@@ -273,12 +224,12 @@ fn a_cut_of_new_flows_lets_open_connections_live() {
 fn a_cut_of_established_flows_lets_clients_connect_and_no_further() {
     for choice in [BackendChoice::Xdp, BackendChoice::Tc, BackendChoice::Nft] {
         let pair = Pair::new();
-        let _server = Server::start(&pair.node_target(), PORT);
-        let mut before = OpenConnection::open(&pair.peer_target(), at(Pair::V4));
+        let _server = pair.serve();
+        let mut before = OpenConnection::open(&pair.peer_target(), NODE);
         let flows = PlannedRule { flows: Flows::Established, action: Action::Reset, ..rule() };
         let _guard = on_node(&pair, flows, choice);
         assert_eq!(before.send(), Met::Reset);
         // The SYN passes, so the client is connected. The cut answers the first segment after it with a reset.
-        assert_eq!(new_connection(&pair.peer_target(), at(Pair::V4)), Met::Reset);
+        assert_eq!(pair.connect(), Met::Reset);
     }
 }

@@ -14,11 +14,12 @@ use netsplit_model::{
 use rustix::mount::{UnmountFlags, unmount};
 
 use crate::{
+    command::{revert, status_table},
     cut::{
         killed::with_own_bpffs,
         traffic::{Met, Server, new_connection},
     },
-    harness::{Pair, at_once, netsplit, rule, run},
+    harness::{Pair, at_once, rule, run},
 };
 
 /// Makes the steps of `apply`, and stops after this many commits, as a killed process does. Before that, `look` can check the
@@ -75,37 +76,33 @@ pub(crate) fn apply_joined(
 fn a_cut_of_several_nodes_is_in_force_on_all_or_on_none_whenever_its_apply_is_killed() {
     at_once(&[0, 1, 2], |&commits| {
         let pairs = [Pair::new(), Pair::new(), Pair::new()];
-        let _servers = pairs.each_ref().map(|pair| Server::start(&pair.node_target(), 5432));
+        let _servers = pairs.each_ref().map(Pair::serve);
         let _others = pairs.each_ref().map(|pair| Server::start(&pair.node_target(), 8008));
         let met =
             |port| pairs.each_ref().map(|pair| new_connection(&pair.peer_target(), (Pair::V4, port).into()));
         // One of the nodes already has a datapath with a cut.
-        let target = pairs[2].node_target().to_string();
-        let earlier = ["apply", "--ports", "8008", "--action", "reset", "--on", &target, "--for", "5m"];
-        let earlier = netsplit(&earlier).data();
+        let earlier = pairs[2].apply("--ports 8008 --action reset --for 5m").id();
 
         let half = apply_until(BackendChoice::Tc, commits, &pairs, |_| {});
         let expected = if commits == 0 { Met::Answer } else { Met::Silence };
         assert_eq!(met(5432), [expected; 3], "{commits}");
         assert_eq!(met(8008), [Met::Answer, Met::Answer, Met::Refused], "{commits}");
-        let parts = || netsplit(&["status"]).data().matches(&half.to_string()).count();
+        let parts = || status_table().matches(&half.to_string()).count();
         assert_eq!(parts(), if commits == 0 { 0 } else { 3 }, "{commits}");
 
         // The next cut of several nodes does not change that state, and neither does its end.
         let again = apply_until(BackendChoice::Tc, 3, &pairs[1..], |_| {});
         assert_eq!(met(5432), [expected, Met::Silence, Met::Silence], "{commits}");
-        netsplit(&["revert", &again.to_string()]).data();
+        revert(&again.to_string());
         assert_eq!(met(5432), [expected; 3], "{commits}");
         if commits > 0 {
-            netsplit(&["revert", &half.to_string()]).data();
+            revert(&half.to_string());
         }
         assert_eq!(met(5432), [Met::Answer; 3], "{commits}");
-        netsplit(&["revert", earlier.trim()]).data();
+        revert(&earlier);
         // The next cut on a node removes a cut that was prepared there and never started.
         for pair in &pairs {
-            let on = pair.node_target().to_string();
-            let next = netsplit(&["apply", "--ports", "5432", "--action", "drop", "--on", &on]).data();
-            netsplit(&["revert", next.trim()]).data();
+            revert(&pair.apply("--ports 5432 --action drop").id());
             assert_eq!(pair.traces(), Vec::<String>::new(), "{commits}");
         }
     });
@@ -115,7 +112,7 @@ fn a_cut_of_several_nodes_is_in_force_on_all_or_on_none_whenever_its_apply_is_ki
 fn a_controller_whose_bpffs_is_unmounted_leaves_the_datapaths_of_the_next_one_alone() {
     with_own_bpffs(|| {
         let pairs = [Pair::new(), Pair::new()];
-        let _servers = pairs.each_ref().map(|pair| Server::start(&pair.node_target(), 5432));
+        let _servers = pairs.each_ref().map(Pair::serve);
         apply_joined(BackendChoice::Tc, Duration::ZERO, Duration::from_mins(5), &pairs, |_, ready| {
             // The second bpffs hides the first one, until it is unmounted.
             with_own_bpffs(|| {
@@ -127,7 +124,7 @@ fn a_controller_whose_bpffs_is_unmounted_leaves_the_datapaths_of_the_next_one_al
             // One commit puts the cut in force on both nodes, because they are still joined.
             ready[0].commit().unwrap();
         });
-        let met = pairs.each_ref().map(|pair| new_connection(&pair.peer_target(), (Pair::V4, 5432).into()));
+        let met = pairs.each_ref().map(Pair::connect);
         assert_eq!(met, [Met::Silence; 2]);
     });
 }
@@ -136,33 +133,30 @@ fn a_controller_whose_bpffs_is_unmounted_leaves_the_datapaths_of_the_next_one_al
 fn the_next_command_removes_what_a_killed_apply_left_of_an_nft_cut() {
     at_once(&["status", "apply"], |&next| {
         let pairs = [Pair::new(), Pair::new()];
-        let _servers = pairs.each_ref().map(|pair| Server::start(&pair.node_target(), 5432));
-        let met =
-            || pairs.each_ref().map(|pair| new_connection(&pair.peer_target(), (Pair::V4, 5432).into()));
+        let _servers = pairs.each_ref().map(Pair::serve);
+        let met = || pairs.each_ref().map(Pair::connect);
         let half = apply_until(BackendChoice::Nft, 1, &pairs, |half| {
             // `status` does not touch the cut of an apply that is still running.
-            assert!(netsplit(&["status"]).data().contains(&half.to_string()));
+            assert!(status_table().contains(&half.to_string()));
             assert_eq!(met(), [Met::Silence, Met::Answer]);
         });
         if next == "status" {
-            assert!(!netsplit(&["status"]).data().contains(&half.to_string()));
+            assert!(!status_table().contains(&half.to_string()));
         } else {
-            let target = pairs[0].node_target().to_string();
-            let apply = ["apply", "--ports", "8008", "--action", "drop", "--backend", "nft", "--on", &target];
-            let id = netsplit(&apply).data();
+            let id = pairs[0].apply("--ports 8008 --action drop --backend nft").id();
             assert_eq!(met(), [Met::Answer; 2]);
-            netsplit(&["revert", id.trim()]).data();
+            revert(&id);
         }
         assert_eq!(met(), [Met::Answer; 2]);
         assert!(pairs.iter().all(|pair| pair.traces().is_empty()));
 
         // A complete cut is not removed, even if the node that got it last is gone.
         let whole = apply_until(BackendChoice::Nft, 2, &pairs, |_| {});
-        let part = || netsplit(&["status"]).data().matches(&whole.to_string()).count();
+        let part = || status_table().matches(&whole.to_string()).count();
         assert_eq!(part(), 2);
         run("ip", &["netns", "del", &pairs[1].node]);
-        assert_eq!(new_connection(&pairs[0].peer_target(), (Pair::V4, 5432).into()), Met::Silence);
+        assert_eq!(pairs[0].connect(), Met::Silence);
         assert!(part() > 0);
-        netsplit(&["revert", &whole.to_string()]).data();
+        revert(&whole.to_string());
     });
 }

@@ -1,39 +1,19 @@
 //! Topologies between two real nodes: who still hears whom.
 
-use std::{fs, net::SocketAddr};
+use std::net::SocketAddr;
 
 use crate::{
+    command::{Files, inventory, revert},
     cut::traffic::{Met, Server, new_connection},
-    harness::{Pair, netsplit},
+    harness::Pair,
 };
 
 /// Applies the topology to both ends of the cable, called `one` and `two`, and returns the cut's id.
 fn apply(pair: &Pair, topology: &str) -> String {
-    let folder = tempfile::tempdir().unwrap();
-    let (inventory, policy) = (folder.path().join("inventory.toml"), folder.path().join("policy.toml"));
-    let text = format!(
-        "scope = \"main\"\ntimings = {{ ttl = 30, loop_wait = 10, retry_timeout = 10 }}\n\
-         observer = {{ transport = \"local\" }}\n\
-         postgres = {{ user = \"postgres\", password = \"x\", database = \"postgres\" }}\n\
-         etcd = {{ endpoints = [] }}\n\
-         [[node]]\nname = \"one\"\ntransport = \"{}\"\naddress = \"{}\"\n\
-         [[node]]\nname = \"two\"\ntransport = \"{}\"\naddress = \"{}\"\n",
-        pair.node_target(),
-        Pair::V4,
-        pair.peer_target(),
-        Pair::PEER_V4
-    );
-    fs::write(&inventory, text).unwrap();
-    fs::write(&policy, format!("[[topology]]\n{topology}\n")).unwrap();
-    let output = netsplit(&[
-        "apply",
-        policy.to_str().unwrap(),
-        "--cluster",
-        inventory.to_str().unwrap(),
-        "--for",
-        "60s",
-    ]);
-    output.data().trim().to_owned()
+    let nodes = [("one", pair.node_target(), "10.99.0.1"), ("two", pair.peer_target(), "10.99.0.2")];
+    Files::new(&inventory(&nodes), &format!("[[topology]]\n{topology}\n"))
+        .run("apply", &["--for", "60s"])
+        .id()
 }
 
 #[test]
@@ -66,7 +46,7 @@ fn an_edge_is_cut_in_both_directions_and_a_one_way_cut_in_one() {
     ] {
         let id = apply(&pair, topology);
         assert_eq!(met(), expected, "{topology}");
-        netsplit(&["revert", &id]).data();
+        revert(&id);
         assert_eq!(met(), [open, open], "{topology}, reverted");
     }
     assert_eq!(pair.traces(), Vec::<String>::new());

@@ -2,17 +2,20 @@
 
 use std::{
     io::{ErrorKind, Read, Write},
-    net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket},
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
+    net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, ToSocketAddrs, UdpSocket},
+    sync::{Arc, Mutex},
     thread::{self, JoinHandle},
     time::{Duration, Instant},
 };
 
 use netsplit_agent::host::within;
 use netsplit_model::cluster::Target;
+use rustix::net::netdevice::name_to_index;
+
+use crate::{background::Repeating, harness::Pair};
+
+/// The port of a [`Pair`]'s node that most tests cut.
+pub(crate) const NODE: SocketAddr = SocketAddr::new(Pair::V4, 5432);
 
 /// How long a client waits before it calls the server silent. A refusal by `ICMPv6` takes a second: when the answer to the
 /// first SYN arrives, the socket is still busy with sending. So only the answer to the second SYN counts.
@@ -46,6 +49,45 @@ impl Met {
     }
 }
 
+impl Pair {
+    /// Starts an echo server for [`NODE`].
+    pub(crate) fn serve(&self) -> Server {
+        Server::start(&self.node_target(), NODE.port())
+    }
+
+    /// Opens a connection from the peer to [`NODE`], and returns what it meets.
+    pub(crate) fn connect(&self) -> Met {
+        new_connection(&self.peer_target(), NODE)
+    }
+
+    /// Returns a UDP socket at [`NODE`], and one of the peer.
+    pub(crate) fn udp_sockets(&self) -> (UdpSocket, UdpSocket) {
+        (udp_socket(&self.node_target(), NODE), udp_socket(&self.peer_target(), (Self::PEER_V4, 0)))
+    }
+
+    /// Sends datagrams from the peer to a port of the node, until the result is dropped.
+    pub(crate) fn flood(&self, port: u16, pause: Duration) -> Repeating {
+        let socket = udp_socket(&self.peer_target(), "0.0.0.0:0");
+        Repeating::start(move || {
+            // Sending may fail while the node refuses the datagrams.
+            let _ = socket.send_to(b"x", (Self::V4, port));
+            thread::sleep(pause);
+        })
+    }
+}
+
+pub(crate) fn index_of_eth0(target: &Target) -> u32 {
+    name_to_index(udp_socket(target, "0.0.0.0:0"), "eth0").unwrap()
+}
+
+pub(crate) fn udp_socket(target: &Target, at: impl ToSocketAddrs + Send) -> UdpSocket {
+    within(target, || UdpSocket::bind(at)).unwrap().unwrap()
+}
+
+pub(crate) fn listen(target: &Target, at: impl ToSocketAddrs + Send) -> TcpListener {
+    within(target, || TcpListener::bind(at)).unwrap().unwrap()
+}
+
 /// An echo server on a TCP port of every address.
 pub(crate) struct Server {
     listener: Arc<TcpListener>,
@@ -55,8 +97,7 @@ pub(crate) struct Server {
 
 impl Server {
     pub(crate) fn start(target: &Target, port: u16) -> Self {
-        let listener = within(target, || TcpListener::bind((Ipv6Addr::UNSPECIFIED, port))).unwrap().unwrap();
-        let listener = Arc::new(listener);
+        let listener = Arc::new(listen(target, (Ipv6Addr::UNSPECIFIED, port)));
         let accepted = Arc::<Mutex<Vec<TcpStream>>>::default();
         let accepting = {
             let (listener, accepted) = (Arc::clone(&listener), Arc::clone(&accepted));
@@ -89,37 +130,16 @@ impl Drop for Server {
     }
 }
 
-/// An echo server on a UDP port of every address.
-pub(crate) struct UdpServer {
-    stop: Arc<AtomicBool>,
-    serving: Option<JoinHandle<()>>,
-}
-
-impl UdpServer {
-    pub(crate) fn start(target: &Target, port: u16) -> Self {
-        let socket = within(target, || UdpSocket::bind((Ipv6Addr::UNSPECIFIED, port))).unwrap().unwrap();
-        socket.set_read_timeout(Some(Duration::from_millis(100))).unwrap();
-        let stop = Arc::<AtomicBool>::default();
-        let stopped = Arc::clone(&stop);
-        let serving = thread::spawn(move || {
-            let mut bytes = [0; 64];
-            while !stopped.load(Ordering::Relaxed) {
-                if let Ok((length, from)) = socket.recv_from(&mut bytes) {
-                    let _ = socket.send_to(&bytes[..length], from);
-                }
-            }
-        });
-        Self { stop, serving: Some(serving) }
-    }
-}
-
-impl Drop for UdpServer {
-    fn drop(&mut self) {
-        self.stop.store(true, Ordering::Relaxed);
-        if let Some(serving) = self.serving.take() {
-            let _ = serving.join();
+/// Starts an echo server on a UDP port.
+pub(crate) fn udp_echo(target: &Target, at: impl ToSocketAddrs + Send) -> Repeating {
+    let socket = udp_socket(target, at);
+    socket.set_read_timeout(Some(Duration::from_millis(100))).unwrap();
+    Repeating::start(move || {
+        let mut bytes = [0; 64];
+        if let Ok((length, from)) = socket.recv_from(&mut bytes) {
+            let _ = socket.send_to(&bytes[..length], from);
         }
-    }
+    })
 }
 
 /// Repeats a wait that a signal has interrupted. The kernel does not restart a wait with a timeout (`signal(7)`).
@@ -204,8 +224,7 @@ impl OpenConnection {
 
 /// Sends a datagram to a server, and returns what it meets.
 pub(crate) fn datagram(from: &Target, to: SocketAddr) -> Met {
-    let any: SocketAddr = if to.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }.parse().unwrap();
-    let socket = within(from, || UdpSocket::bind(any)).unwrap().unwrap();
+    let socket = udp_socket(from, if to.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" });
     socket.connect(to).unwrap();
     socket.set_read_timeout(Some(Duration::from_millis(600))).unwrap();
     match socket.send(b"x").and_then(|_| uninterrupted(|| socket.recv(&mut [0]))) {

@@ -1,12 +1,18 @@
 //! Tests that no cut blocks the way in: protected addresses and SSH sessions.
 
-use std::{fs, path::Path, process::Command};
+use std::{
+    fs,
+    path::Path,
+    process::{Command, Stdio},
+    time::Duration,
+};
 
 use netsplit_agent::cut::{CutError, apply};
 
 use crate::{
+    command::revert,
     cut::traffic::Server,
-    harness::{CommandOutput, Pair, netsplit_command, output_of, poll_until, request, rule},
+    harness::{Pair, output_of, poll_until, request, rule},
 };
 
 #[test]
@@ -20,36 +26,18 @@ fn a_protected_address_is_refused_and_nothing_is_made() {
     assert_eq!(packet, format!("tcp 10.99.0.2:40000 > {}:5432 syn", pair.node_target()));
     assert!(pair.traces().is_empty(), "{:?}", pair.traces());
 
-    let target = pair.node_target().to_string();
-    let one_rule = [
-        "apply",
-        "--ports",
-        "5432",
-        "--peers",
-        "10.99.0.2",
-        "--action",
-        "drop",
-        "--for",
-        "30s",
-        "--on",
-        &target,
-    ];
-    let with = |arguments: &[&str], variable: &str| {
-        output_of(netsplit_command().args(one_rule).args(arguments).env("NETSPLIT_PROTECT", variable))
+    let with = |more: &str, variable: &str| {
+        let options = format!("--ports 5432 --peers 10.99.0.2 --action drop --for 30s {more}");
+        output_of(pair.apply_command(&options).env("NETSPLIT_PROTECT", variable))
     };
-    for refused in [with(&["--protect", "10.99.0.0/24,192.0.2.1"], ""), with(&[], "192.0.2.1, 10.99.0.0/24")]
-    {
-        assert_eq!(refused.code, Some(2), "{refused:?}");
-        let said = refused.complaint();
-        assert!(said.contains("tcp 10.99.0.2:40000 >") && said.contains("--cut-protected"), "{said}");
+    for refused in [with("--protect 10.99.0.0/24,192.0.2.1", ""), with("", "192.0.2.1, 10.99.0.0/24")] {
+        refused.assert_ends(2, "tcp 10.99.0.2:40000 >");
+        refused.assert_ends(2, "--cut-protected");
     }
-    let wrong = with(&[], "nobody");
-    assert!(wrong.code == Some(2) && wrong.complaint().contains("NETSPLIT_PROTECT"), "{wrong:?}");
+    with("", "nobody").assert_ends(2, "NETSPLIT_PROTECT");
     assert!(pair.traces().is_empty(), "{:?}", pair.traces());
-    let id = with(&["--protect", "10.99.0.2", "--cut-protected"], "").data();
-    output_of(netsplit_command().args(["revert", id.trim()])).data();
-    let id = with(&["--protect", "10.99.0.2:22"], "").data();
-    output_of(netsplit_command().args(["revert", id.trim()])).data();
+    revert(&with("--protect 10.99.0.2 --cut-protected", "").id());
+    revert(&with("--protect 10.99.0.2:22", "").id());
 }
 
 /// Returns a command that runs as if in an SSH session. A shell with the name `sshd` holds a connection from the node to its
@@ -72,28 +60,20 @@ fn cut_of(pair: &Pair, port: u16, more: &str) -> String {
     format!("{netsplit} apply --peer-ports {port} --action drop --for 30s --on {on} {more}")
 }
 
-fn revert(applied: CommandOutput) {
-    output_of(netsplit_command().args(["revert", applied.data().trim()])).data();
-}
-
 #[test]
 fn the_session_is_found_by_its_process_whatever_the_environment_says() {
     const PORT: u16 = 7722;
     let (pair, folder) = (Pair::new(), tempfile::tempdir().unwrap());
     let _server = Server::start(&pair.peer_target(), PORT);
-    let refused = output_of(&mut under_sshd(&pair, folder.path(), PORT, &cut_of(&pair, PORT, "")));
-    assert_eq!(refused.code, Some(2), "{refused:?}");
-    let said = refused.complaint();
-    assert!(said.contains(&format!("tcp 10.99.0.2:{PORT} > 10.99.0.1:")), "{said}");
+    let in_session = |command: &str| output_of(&mut under_sshd(&pair, folder.path(), PORT, command));
+    in_session(&cut_of(&pair, PORT, "")).assert_ends(2, &format!("tcp 10.99.0.2:{PORT} > 10.99.0.1:"));
     assert!(pair.traces().is_empty(), "{:?}", pair.traces());
     // A cut of another port does not affect the session, and neither does a cut of the same port in another namespace.
-    revert(output_of(&mut under_sshd(&pair, folder.path(), PORT, &cut_of(&pair, PORT + 1, ""))));
-    let elsewhere = cut_of(&pair, PORT, "").replace(&pair.node, &pair.peer);
-    revert(output_of(&mut under_sshd(&pair, folder.path(), PORT, &elsewhere)));
-    let asked_for =
-        output_of(&mut under_sshd(&pair, folder.path(), PORT, &cut_of(&pair, PORT, "--cut-own-session")));
-    assert!(asked_for.complaint().contains("this command runs in"), "{asked_for:?}");
-    revert(asked_for);
+    revert(&in_session(&cut_of(&pair, PORT + 1, "")).id());
+    revert(&in_session(&cut_of(&pair, PORT, "").replace(&pair.node, &pair.peer)).id());
+    let asked_for = in_session(&cut_of(&pair, PORT, "--cut-own-session"));
+    asked_for.assert_ends(0, "this command runs in");
+    revert(&asked_for.id());
 }
 
 #[test]
@@ -103,17 +83,13 @@ fn the_session_of_another_user_is_reported() {
     let _server = Server::start(&pair.peer_target(), PORT);
     let ready = folder.path().join("ready");
     let wait = format!("touch {}; read -t 60", ready.display());
-    let mut other =
-        under_sshd(&pair, folder.path(), PORT, &wait).stdin(std::process::Stdio::piped()).spawn().unwrap();
-    poll_until("the other session is there", std::time::Duration::from_secs(10), || ready.exists());
+    let mut other = under_sshd(&pair, folder.path(), PORT, &wait).stdin(Stdio::piped()).spawn().unwrap();
+    poll_until("the other session is there", Duration::from_secs(10), || ready.exists());
     let applied = output_of(Command::new("sh").args(["-c", &cut_of(&pair, PORT, "")]).env("NO_COLOR", "1"));
     // The other session ends when its input ends.
     drop(other.stdin.take());
     other.wait().unwrap();
-    let said = applied.complaint();
-    assert!(
-        said.contains("another user works in") && said.contains(&format!(":{PORT} > 10.99.0.1:")),
-        "{said}"
-    );
-    revert(applied);
+    applied.assert_ends(0, "another user works in");
+    applied.assert_ends(0, &format!(":{PORT} > 10.99.0.1:"));
+    revert(&applied.id());
 }

@@ -1,75 +1,54 @@
 //! Tests that netsplit does nothing to a machine that does not have the address of its node, because it is another machine.
 
-use std::{fmt::Write, fs};
-
 use netsplit_model::cluster::Target;
 
-use crate::harness::{Pair, in_fresh_namespace, netsplit, pin_folder, pin_folders};
+use crate::{
+    command::{Files, inventory},
+    harness::{Pair, in_fresh_namespace, netsplit, pin_folder},
+};
 
-/// Returns an inventory of two nodes.
-fn inventory(one: (&Target, &str), two: (&Target, &str)) -> String {
-    let mut text = "scope = \"main\"\ntimings = { ttl = 30, loop_wait = 10, retry_timeout = 10 }\n\
-                    observer = { transport = \"local\" }\n\
-                    postgres = { user = \"postgres\", password = \"x\", database = \"postgres\" }\n\
-                    etcd = { endpoints = [] }\n"
-        .to_owned();
-    for (name, (target, address)) in [("one", one), ("two", two)] {
-        let _ =
-            writeln!(text, "[[node]]\nname = \"{name}\"\ntransport = \"{target}\"\naddress = \"{address}\"");
-    }
-    text
+/// Returns an inventory of two nodes, and a policy that cuts the first.
+fn files(one: (&Target, &str), two: (&Target, &str)) -> Files {
+    let nodes = [("one", one.0, one.1), ("two", two.0, two.1)];
+    Files::new(&inventory(&nodes), "[[rule]]\nnode = \"one\"\nports = [5432]\naction = \"drop\"\n")
+}
+
+/// Runs netsplit in a namespace of its own, so that nothing real is cut if it does not refuse.
+fn is_refused(files: &Files, verb: &[&str], fault: &str) {
+    in_fresh_namespace(|| {
+        let output = netsplit(&[verb, &["--cluster", &files.inventory]].concat());
+        assert!(!pin_folder().exists(), "{output:?}");
+        output.assert_ends(2, fault);
+    });
 }
 
 #[test]
 fn another_machine_is_not_cut_in_a_nodes_place() {
-    let pair = Pair::new();
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("inventory.toml");
-    let policy = folder.path().join("policy.toml");
-    let (file_name, policy) = (file.to_str().unwrap(), policy.to_str().unwrap());
-    fs::write(policy, "[[rule]]\nnode = \"one\"\nports = [5432]\naction = \"drop\"\n").unwrap();
-    // netsplit runs in a namespace of its own, so that nothing real is cut if it does not refuse.
-    let refused = |verb: &[&str], fault: &str| {
-        let output = in_fresh_namespace(|| {
-            let output = netsplit(&[verb, &["--cluster", file_name]].concat());
-            assert!(!pin_folders().contains(&pin_folder()), "{output:?}");
-            output
-        });
-        assert_eq!(output.code, Some(2), "{verb:?}: {output:?}");
-        assert!(output.complaint().contains(fault), "{verb:?}: {output:?}");
-    };
-
     // TEST-NET-1 (RFC 5737): an address that no machine has.
-    fs::write(&file, inventory((&Target::Local, "192.0.2.1"), (&Target::Local, "127.0.0.1"))).unwrap();
+    let elsewhere = files((&Target::Local, "192.0.2.1"), (&Target::Local, "127.0.0.1"));
     let scenario = "../policies/scenarios/primary-5432-drop.toml";
     let fault = "node `one` has the address 192.0.2.1, which this machine does not have";
     for verb in [
-        &["apply", policy, "--for", "1s"][..],
+        &["apply", &elsewhere.policy, "--for", "1s"][..],
         &["run", scenario],
         &["compare", scenario, "--vary", "backend=tc,xdp"],
         &["watch"],
     ] {
-        refused(verb, fault);
+        is_refused(&elsewhere, verb, fault);
     }
     // `explain` does not refuse, because it touches nothing.
-    let explained = netsplit(&["explain", policy, "--cluster", file_name]);
-    assert!(explained.complaint().contains(fault), "{explained:?}");
-    explained.data();
+    elsewhere.run("explain", &[]).assert_ends(0, fault);
 
     // The inventory mixes up the two namespaces.
+    let pair = Pair::new();
     let (node, peer) = (pair.node_target(), pair.peer_target());
-    let (at_node, at_peer) = (Pair::V4.to_string(), Pair::PEER_V4.to_string());
-    fs::write(&file, inventory((&peer, &at_node), (&node, &at_peer))).unwrap();
-    refused(
-        &["apply", policy, "--for", "1s"],
-        &format!("node `one` has the address {at_node}, which `{peer}` does not have"),
-    );
+    let mixed = files((&peer, "10.99.0.1"), (&node, "10.99.0.2"));
+    let fault = format!("node `one` has the address 10.99.0.1, which `{peer}` does not have");
+    is_refused(&mixed, &["apply", &mixed.policy, "--for", "1s"], &fault);
 
     // A node that is not cut needs only an address, unless the cut is to be proven.
-    fs::write(&file, inventory((&node, &at_node), (&Target::Local, "192.0.2.1"))).unwrap();
-    let apply = ["apply", policy, "--cluster", file_name];
-    netsplit(&[&apply[..], &["--dry-run"]].concat()).data();
-    let proven = netsplit(&[&apply[..], &["--prove"]].concat());
-    assert!(proven.code == Some(2) && proven.complaint().contains("`two`"), "{proven:?}");
+    let half = files((&node, "10.99.0.1"), (&Target::Local, "192.0.2.1"));
+    half.run("apply", &["--dry-run"]).data();
+    half.run("apply", &["--prove"]).assert_ends(2, "`two`");
     assert_eq!(pair.traces(), Vec::<String>::new());
 }

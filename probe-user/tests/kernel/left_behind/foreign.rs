@@ -3,12 +3,12 @@
 
 use std::{
     ffi::CString,
-    io,
-    mem::size_of,
     os::fd::{AsRawFd, FromRawFd, OwnedFd},
 };
 
 use netsplit_agent::backend::datapath::program_names;
+
+use crate::bpf;
 
 const BPF_PROG_LOAD: libc::c_int = 5;
 const BPF_OBJ_PIN: libc::c_int = 6;
@@ -40,13 +40,6 @@ struct Pin {
 /// `r0 = XDP_PASS; exit`.
 const PASS: [u64; 2] = [0x0000_0002_0000_00b7, 0x95];
 
-fn bpf<T>(command: libc::c_int, attributes: &mut T) -> libc::c_int {
-    // SAFETY: the attributes are of the size given, and every pointer in them outlives the call.
-    let result = unsafe { libc::syscall(libc::SYS_bpf, command, &raw mut *attributes, size_of::<T>()) };
-    assert!(result >= 0, "bpf({command}): {}", io::Error::last_os_error());
-    libc::c_int::try_from(result).unwrap()
-}
-
 pub(crate) fn load() -> OwnedFd {
     let mut name = [0; 16];
     let ours = program_names()[0].as_bytes();
@@ -59,7 +52,7 @@ pub(crate) fn load() -> OwnedFd {
         prog_name: name,
         ..Load::default()
     };
-    let fd = bpf(BPF_PROG_LOAD, &mut attributes);
+    let fd = bpf::call(BPF_PROG_LOAD, &mut attributes);
     // SAFETY: the kernel has just made this descriptor.
     unsafe { OwnedFd::from_raw_fd(fd) }
 }
@@ -67,5 +60,5 @@ pub(crate) fn load() -> OwnedFd {
 pub(crate) fn pin(program: &OwnedFd, path: &str) {
     let path = CString::new(path).unwrap();
     let bpf_fd = program.as_raw_fd().cast_unsigned();
-    bpf(BPF_OBJ_PIN, &mut Pin { pathname: path.as_ptr() as u64, bpf_fd, file_flags: 0 });
+    bpf::call(BPF_OBJ_PIN, &mut Pin { pathname: path.as_ptr() as u64, bpf_fd, file_flags: 0 });
 }

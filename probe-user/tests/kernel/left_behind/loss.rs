@@ -3,7 +3,6 @@
 use std::{
     env,
     fs::{self, File},
-    path::Path,
     process::{Child, Command},
     thread,
     time::Duration,
@@ -12,7 +11,10 @@ use std::{
 use fastrand::Rng;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 
-use crate::{harness::output_of, left_behind::sandbox::BPFFS};
+use crate::{
+    harness::{PINS, output_of, words},
+    left_behind::sandbox::BPFFS,
+};
 
 /// Unmounts the bpffs like an administrator who tries again until no process uses it.
 pub(crate) fn unmount_when_free(child: &mut Child) {
@@ -24,12 +26,11 @@ pub(crate) fn unmount_when_free(child: &mut Child) {
 }
 
 pub(crate) fn delete_pins(rng: &mut Rng) {
-    let root = Path::new(BPFFS).join("netsplit");
     if rng.u8(..3) == 0 {
-        let _ = fs::remove_dir_all(&root);
+        let _ = fs::remove_dir_all(PINS);
         return;
     }
-    for folder in fs::read_dir(&root).into_iter().flatten().filter_map(Result::ok) {
+    for folder in fs::read_dir(PINS).into_iter().flatten().filter_map(Result::ok) {
         for pin in fs::read_dir(folder.path()).into_iter().flatten().filter_map(Result::ok) {
             if rng.bool() {
                 let _ = fs::remove_file(pin.path());
@@ -38,21 +39,23 @@ pub(crate) fn delete_pins(rng: &mut Rng) {
     }
 }
 
+/// Runs nft in a namespace, and returns its output even if it fails.
+pub(crate) fn nft(namespace: &str, line: &str) -> String {
+    output_of(Command::new("ip").args(["netns", "exec", namespace, "nft"]).args(words(line))).out
+}
+
 /// Deletes what an administrator can delete with nft: whole tables, the rules in them, or the elements of a set.
 pub(crate) fn delete_tables(namespace: &str, rng: &mut Rng) {
-    let nft = |arguments: &[&str]| {
-        output_of(Command::new("ip").args(["netns", "exec", namespace, "nft"]).args(arguments)).out
-    };
-    let sets = nft(&["list", "sets"]);
+    let sets = nft(namespace, "list sets");
     let sets = sets.lines().filter_map(|line| line.trim().strip_prefix("set ")?.strip_suffix(" {"));
     for set in sets.filter(|set| set.contains('_')) {
         if rng.u8(..3) == 0 {
-            nft(&["flush", "set", "inet", "netsplit", set]);
+            nft(namespace, &format!("flush set inet netsplit {set}"));
         }
     }
     for (verb, family) in [("flush", "inet"), ("flush", "netdev"), ("delete", "inet"), ("delete", "netdev")] {
         if rng.u8(..4) == 0 {
-            nft(&[verb, "table", family, "netsplit"]);
+            nft(namespace, &format!("{verb} table {family} netsplit"));
         }
     }
 }

@@ -106,6 +106,13 @@ pub(crate) struct Round {
     pub(crate) rng: Rng,
 }
 
+impl Round {
+    /// Returns whether other rounds may end everything meanwhile.
+    pub(crate) fn is_disturbed(&self) -> bool {
+        place(self.number).0
+    }
+}
+
 impl fmt::Display for Round {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { number, operation, incident, flavour: (flavour, _), direction, moment, lease, .. } = self;

@@ -3,7 +3,6 @@
 use std::{
     collections::BTreeMap,
     fmt::Display,
-    path::Path,
     process::{Child, Command, Stdio},
     sync::Mutex,
     thread,
@@ -20,12 +19,13 @@ use rustix::{
 };
 
 use crate::{
-    harness::{CommandOutput, netsplit_command, output_of},
+    background::KillOnDrop,
+    harness::{netsplit_command, output_of, pins_of},
     left_behind::{
         hold,
-        loss::{FullDisk, delete_pins, delete_tables, unmount_when_free},
+        loss::{FullDisk, delete_pins, delete_tables, nft, unmount_when_free},
         plan::{FLAVOURS, Incident, Moment, NFT, Operation, Round, Sign},
-        sandbox::{BPFFS, Resident, Sandbox, exists, new_bpffs},
+        sandbox::{BPFFS, Sandbox, new_bpffs, resident},
         sign::{runs_a_transaction, shows},
         stream::PORT,
     },
@@ -78,7 +78,7 @@ pub(crate) struct RowState<'a> {
     /// Sandboxes that can no longer be used, for instance because their namespace or interface was deleted.
     pub(crate) ruins: Vec<Sandbox>,
     /// Processes that keep namespaces without a name.
-    pub(crate) residents: Vec<Resident>,
+    pub(crate) residents: Vec<KillOnDrop>,
     /// Controllers that are stopped by a signal.
     pub(crate) stopped: Vec<Child>,
     /// Whether the first bpffs was unmounted, and with it the pins of other programs.
@@ -98,17 +98,16 @@ impl<'a> RowState<'a> {
         self.sandbox.pair.node_target()
     }
 
-    fn apply(&self, ports: &str, lease: Duration, way: &[&str]) -> Command {
-        let mut command = netsplit_command();
-        let (node, lease) = (self.node().to_string(), format!("{}ms", lease.as_millis()));
-        command.args(["apply", "--protocol", "any", "--action", "drop", "--ports", ports]);
-        command.args(["--on", &node, "--for", &lease]).args(way);
+    fn apply(&self, port: u16, lease: Duration, way: &[&str]) -> Command {
+        let options = format!("--protocol any --action drop --ports {port} --for {}ms", lease.as_millis());
+        let mut command = self.sandbox.pair.apply_command(&options);
+        command.args(way);
         command
     }
 
     /// Applies a cut that is in force all the time, so that its programs are loaded.
     pub(crate) fn put_base(&self, first: &Round) {
-        let output = output_of(&mut self.apply("8008", Duration::from_mins(5), &["--backend", "tc"]));
+        let output = output_of(&mut self.apply(8008, Duration::from_mins(5), &["--backend", "tc"]));
         assert!(output.code == Some(0) || first.is_disturbed(), "{output:?}");
     }
 
@@ -124,10 +123,10 @@ impl<'a> RowState<'a> {
             self.sandbox.stream = None;
         }
         if round.incident == Incident::NamespaceUnnamed {
-            self.residents.push(Resident::within(&self.node()));
+            self.residents.push(within(&self.node(), resident).unwrap());
         }
         let mut command = match round.operation {
-            Operation::Apply | Operation::Replace => self.apply(&PORT.to_string(), round.lease, &way),
+            Operation::Apply | Operation::Replace => self.apply(PORT, round.lease, &way),
             Operation::Hold => hold::command(&self.node(), round.flavour.0, round.lease),
             Operation::Revert => revert(id.as_deref().unwrap_or_default()),
             Operation::RevertAll => revert("--all"),
@@ -171,8 +170,8 @@ impl<'a> RowState<'a> {
 
     /// Applies the cut that the operation needs, and returns its id.
     fn prepare(&mut self, round: &Round, way: &[&str]) -> String {
-        let cut = |way: &[&str]| output_of(&mut self.apply(&PORT.to_string(), round.lease, way));
-        let output: CommandOutput = match cut(way) {
+        let cut = |way: &[&str]| output_of(&mut self.apply(PORT, round.lease, way));
+        let output = match cut(way) {
             // The interface has room for only one program. A program of netsplit's may have that place, although nothing refers
             // to it any more.
             refused if refused.code != Some(0) && self.disturbed => cut(&["--backend", "tc"]),
@@ -199,9 +198,7 @@ impl<'a> RowState<'a> {
                 delay
             }
             Moment::After(sign, delay) => {
-                let target = self.node();
-                let folder = within(&target, crate::harness::pin_folder).unwrap();
-                let folder = Path::new(BPFFS).join("netsplit").join(folder);
+                let folder = pins_of(&self.node());
                 while !shows(&folder, sign) && child.try_wait().unwrap().is_none() {
                     thread::sleep(Duration::from_micros(50));
                 }
@@ -232,9 +229,7 @@ impl<'a> RowState<'a> {
             phase = Some(if over { Phase::Over } else { self.phase(round, rules) });
         }
         let partner = match round.incident {
-            Incident::RaceApply => {
-                Some(self.apply(&PORT.to_string(), round.lease, rng.choice(FLAVOURS).unwrap().1))
-            }
+            Incident::RaceApply => Some(self.apply(PORT, round.lease, rng.choice(FLAVOURS).unwrap().1)),
             Incident::RaceRevert => Some(revert(
                 self.rules(round).and_then(|ids| ids.last().cloned()).as_deref().unwrap_or("abcdef"),
             )),
@@ -274,17 +269,9 @@ impl<'a> RowState<'a> {
     /// Returns the ids of the cuts that packets meet, or `None` if there is no complete datapath or no table.
     fn rules(&self, round: &Round) -> Option<Vec<String>> {
         if round.flavour.0 == NFT {
-            let sets = output_of(Command::new("ip").args([
-                "netns",
-                "exec",
-                &self.sandbox.pair.node,
-                "nft",
-                "list",
-                "sets",
-            ]));
-            let ids: Vec<_> =
-                sets.out.split("set journal_").skip(1).map(|rest| rest[..6].to_owned()).collect();
-            return sets.out.contains("inet netsplit").then_some(ids);
+            let sets = nft(&self.sandbox.pair.node, "list sets");
+            let ids: Vec<_> = sets.split("set journal_").skip(1).map(|rest| rest[..6].to_owned()).collect();
+            return sets.contains("inet netsplit").then_some(ids);
         }
         within(&self.node(), || {
             let datapath = Datapath::of_this_namespace().ok()??;
@@ -294,9 +281,9 @@ impl<'a> RowState<'a> {
     }
 
     fn phase(&self, round: &Round, before: Option<&Vec<String>>) -> Phase {
-        let folder = within(&self.node(), crate::harness::pin_folder).unwrap();
+        let folder = pins_of(&self.node());
         match self.rules(round) {
-            None if round.flavour.0 != NFT && exists(&format!("{BPFFS}/netsplit/{folder}")) => Phase::NoSeal,
+            None if round.flavour.0 != NFT && folder.exists() => Phase::NoSeal,
             None => Phase::NoFolder,
             now if now.as_ref() == before => Phase::OldRules,
             Some(none) if none.is_empty() && before.is_none() => Phase::OldRules,

@@ -15,14 +15,13 @@ use std::{
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{
-    harness::poll_until,
+    harness::{PINS, poll_until},
     left_behind::{
         look,
-        plan::{Round, random, round},
+        plan::{random, round},
         round::{Phase, RowState, Usual, ends, revert},
         sandbox::{
-            BPFFS, FOREIGN_PIN, Resident, Sandbox, exists, layers, new_bpffs, own_mounts, traces_of_process,
-            uncover,
+            FOREIGN_PIN, Sandbox, layers, new_bpffs, own_mounts, resident, traces_of_process, uncover,
         },
     },
 };
@@ -60,7 +59,7 @@ impl Row {
         uncover(layers());
         new_bpffs();
         // netsplit cannot find the mounts of a thread, but it can find those of a process.
-        let resident = Resident::here();
+        let resident = resident();
         let mut rng = random(common.seed, usize::MAX / 2 + numbers[0]);
         let mut state = None;
         attempt(common, numbers, || {
@@ -133,7 +132,7 @@ fn revert_all() {
 fn look(state: RowState<'_>) -> Sandbox {
     let mut left: Vec<String> = Vec::new();
     left.extend(state.residents.iter().flat_map(|resident| traces_of_process(resident.pid())));
-    let folder = Path::new(BPFFS).join("netsplit");
+    let folder = Path::new(PINS);
     while layers() > 1 {
         if folder.exists() {
             left.push(format!("{} on layer {}", folder.display(), layers()));
@@ -143,18 +142,11 @@ fn look(state: RowState<'_>) -> Sandbox {
     if folder.exists() {
         left.push(format!("{} on the lowest layer", folder.display()));
     }
-    if !state.unmounted && !exists(FOREIGN_PIN) {
+    if !state.unmounted && !Path::new(FOREIGN_PIN).exists() {
         left.push("the foreign pin is gone".to_owned());
     }
     let standing = state.ruins.iter().filter(|ruin| !ruin.destroyed);
     left.extend(standing.chain([&state.sandbox]).flat_map(Sandbox::changes));
     assert!(left.is_empty(), "after `revert --all`:\n{}", left.join("\n"));
     state.sandbox
-}
-
-impl Round {
-    /// Returns whether other rounds may end everything meanwhile.
-    pub(crate) fn is_disturbed(&self) -> bool {
-        crate::left_behind::plan::kinds(true).contains(&(self.operation, self.incident))
-    }
 }

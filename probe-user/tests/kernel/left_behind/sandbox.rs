@@ -2,21 +2,20 @@
 
 use std::{
     os::fd::OwnedFd,
-    path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     time::Duration,
 };
 
 use fastrand::Rng;
-use netsplit_agent::host::within;
-use netsplit_model::cluster::Target;
 use rustix::{
     mount::{MountFlags, MountPropagationFlags, UnmountFlags, mount, mount_change, unmount},
     thread::{UnshareFlags, unshare_unsafe},
 };
 
 use crate::{
-    harness::{Pair, poll_until, run},
+    background::KillOnDrop,
+    cut::foreign::add_firewall_rules,
+    harness::{Pair, poll_until, run, run_line, words},
     left_behind::{foreign, stream::Stream},
 };
 
@@ -25,29 +24,9 @@ pub(crate) const BPFFS: &str = "/sys/fs/bpf";
 /// A pin of another program.
 pub(crate) const FOREIGN_PIN: &str = "/sys/fs/bpf/theirs";
 
-/// A process that does nothing. It only keeps the namespaces in which it was started.
-pub(crate) struct Resident(Child);
-
-impl Resident {
-    pub(crate) fn here() -> Self {
-        let mut sleep = Command::new("sleep");
-        Self(sleep.arg("900").stdin(Stdio::null()).stdout(Stdio::null()).spawn().unwrap())
-    }
-
-    pub(crate) fn within(target: &Target) -> Self {
-        within(target, Self::here).unwrap()
-    }
-
-    pub(crate) fn pid(&self) -> u32 {
-        self.0.id()
-    }
-}
-
-impl Drop for Resident {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+/// Starts a process that does nothing. It only keeps the namespaces of the calling thread.
+pub(crate) fn resident() -> KillOnDrop {
+    KillOnDrop::spawn(Command::new("sleep").arg("900").stdin(Stdio::null()).stdout(Stdio::null()))
 }
 
 /// Gives this thread and its children mounts of their own. They still share the named network namespaces.
@@ -111,26 +90,13 @@ impl Sandbox {
         // If an interface already has a qdisc, netsplit uses it, and does not remove it.
         let with_qdisc: &[&str] = if rng.bool() { &["eth0", "eth1"] } else { &["eth1"] };
         for interface in with_qdisc {
-            run("tc", &["-n", node, "qdisc", "add", "dev", interface, "clsact"]);
-            for hook in ["ingress", "egress"] {
-                let filter = ["filter", "add", "dev", interface, hook, "prio", "7", "protocol", "all"];
-                let program = ["bpf", "da", "bytecode", "1,6 0 0 0,"];
-                let matching = ["u32", "match", "u32", "0", "0"];
-                // One filter matches everything and does nothing. The other is a classic program that matches nothing.
-                let what: &[&str] =
-                    if hook == "ingress" { &matching } else { &[program[0], program[2], program[3]] };
-                run("tc", &[&["-n", node], &filter[..], what].concat());
-            }
+            pair.exec(&format!("tc qdisc add dev {interface} clsact"));
+            // One filter matches everything and does nothing. The other is a classic program that matches nothing.
+            let filter = |hook| format!("-n {node} filter add dev {interface} {hook} prio 7 protocol all");
+            run_line(&format!("tc {} u32 match u32 0 0", filter("ingress")));
+            run("tc", &[words(&filter("egress")), vec!["bpf", "bytecode", "1,6 0 0 0,"]].concat());
         }
-        for command in [
-            "nft add table inet theirs",
-            "nft add chain inet theirs arriving { type filter hook input priority 0; }",
-            "nft add rule inet theirs arriving tcp dport 8009 drop",
-            "iptables -A INPUT -p tcp --dport 9 -j DROP",
-        ] {
-            let words: Vec<_> = command.split(' ').collect();
-            run("ip", &[&["netns", "exec", node], &words[..]].concat());
-        }
+        add_firewall_rules(&pair, 8009);
         let stream = Some(Stream::start(&pair));
         let mut sandbox = Self { pair, stream, foreign_program, before: String::new(), destroyed: false };
         // The kernel reports a link's state a moment after the link has come up.
@@ -166,9 +132,7 @@ impl Sandbox {
     }
 
     fn looks(&self) -> String {
-        [&self.pair.node, &self.pair.peer]
-            .map(|namespace| looks(&["-n", namespace], &["netns", "exec", namespace]))
-            .concat()
+        looks(&self.pair.node) + &looks(&self.pair.peer)
     }
 
     /// Deletes the namespace's name. Everything in the namespace disappears, unless a process keeps it.
@@ -195,26 +159,17 @@ fn attach_foreign(program: &OwnedFd, node: &str) {
 }
 
 /// Returns the state of a namespace as independent tools show it. Counters are left out, because packets flow.
-fn looks(n: &[&str], exec: &[&str]) -> String {
-    let mut all = String::new();
-    let mut add = |program: &str, arguments: &[&str], words: &[&str]| {
-        all += program;
-        all += &words.join(" ");
-        all += "\n";
-        all += &run(program, &[arguments, words].concat());
-    };
-    add("ip", n, &["-d", "link"]);
-    add("tc", n, &["qdisc"]);
-    let interfaces = run("ip", &[n, &["-o", "link"]].concat());
-    for line in interfaces.lines() {
+fn looks(namespace: &str) -> String {
+    let mut commands = vec![format!("ip -n {namespace} -d link"), format!("tc -n {namespace} qdisc")];
+    for line in run("ip", &["-n", namespace, "-o", "link"]).lines() {
         let interface = line.split(": ").nth(1).unwrap().split('@').next().unwrap();
         for hook in ["ingress", "egress"] {
-            add("tc", n, &["filter", "show", "dev", interface, hook]);
+            commands.push(format!("tc -n {namespace} filter show dev {interface} {hook}"));
         }
     }
-    add("ip", exec, &["nft", "-s", "list", "ruleset"]);
-    add("ip", exec, &["iptables", "-S"]);
-    all
+    commands.push(format!("ip netns exec {namespace} nft -s list ruleset"));
+    commands.push(format!("ip netns exec {namespace} iptables -S"));
+    commands.iter().flat_map(|command| [format!("{command}\n"), run_line(command)]).collect()
 }
 
 /// Returns what netsplit has left in a namespace that no longer has a name.
@@ -239,8 +194,4 @@ pub(crate) fn traces_of_process(pid: u32) -> Vec<String> {
         .chain(tables.lines().filter(|line| line.contains("netsplit")))
         .map(|line| format!("process {pid}: {line}"))
         .collect()
-}
-
-pub(crate) fn exists(path: &str) -> bool {
-    Path::new(path).exists()
 }

@@ -27,7 +27,10 @@ use netsplit_model::{
     cut::{BackendChoice, CutRequest, TcFlavour},
     policy::{NodePlan, Plan, PlannedRule, PortRange},
 };
-use rustix::{net::{AddressFamily, SocketType, netdevice::name_to_index}, process::{Pid, Signal}};
+use rustix::{
+    net::{AddressFamily, SocketType, netdevice::name_to_index},
+    process::{Pid, Signal},
+};
 
 /// Runs a test on a thread in a nameless network namespace of its own, with `lo` up.
 pub fn in_fresh_namespace<T: Send>(test: impl FnOnce() -> T + Send) -> T {
@@ -305,7 +308,10 @@ impl CommandOutput {
     /// Checks the exit code, and that the command's messages contain a text.
     #[track_caller]
     pub fn assert_ends(&self, code: i32, text: &str) {
-        assert!(self.code == Some(code) && self.complaint().contains(text), "not {code} with `{text}`: {self:?}");
+        assert!(
+            self.code == Some(code) && self.complaint().contains(text),
+            "not {code} with `{text}`: {self:?}"
+        );
     }
 
     /// Returns the command's messages in one line, because messages for people are wrapped.
@@ -351,6 +357,11 @@ pub fn request(target: Target, rules: Vec<PlannedRule>) -> CutRequest {
 /// Applies a cut. It is reverted when the guard is dropped.
 pub fn cut(request: &CutRequest) -> Guard {
     Guard::new(apply(request).unwrap_or_else(|error| panic!("{}", in_a_line(&error))))
+}
+
+/// Applies a cut in the calling thread's namespace.
+pub fn cut_here(choice: BackendChoice, rules: Vec<PlannedRule>) -> Guard {
+    cut(&request_by(choice, Target::Local, rules))
 }
 
 /// Returns how many packets a cut has hit.

@@ -3,13 +3,14 @@
 
 use std::{sync::Mutex, time::Duration};
 
-use crate::{datapath::test_run, harness};
 use netsplit_agent::backend::datapath::Datapath;
-use netsplit_model::{
-    cluster::Target,
-    cut::{BackendChoice, CutRequest},
-};
+use netsplit_model::cut::BackendChoice;
 use probe_ebpf::{decode::tcp_flag::SYN, frames::Frame};
+
+use crate::{
+    datapath::test_run::Loaded,
+    harness::{cut_here, in_fresh_namespace, poll_until, rule},
+};
 
 static LINES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
@@ -33,14 +34,11 @@ fn each_hit_is_logged_when_asked_for() {
     unsafe { std::env::set_var("NETSPLIT_DATAPATH_LOG", "1") };
     log::set_logger(&Collect).unwrap();
     log::set_max_level(log::LevelFilter::Debug);
-    harness::in_fresh_namespace(|| {
-        let _guard = harness::cut(&CutRequest {
-            choice: BackendChoice::Xdp,
-            ..harness::request(Target::Local, vec![harness::rule()])
-        });
+    in_fresh_namespace(|| {
+        let _guard = cut_here(BackendChoice::Xdp, vec![rule()]);
         let mut log = Datapath::of_this_namespace().unwrap().unwrap().log().unwrap().expect("a log");
-        test_run::Loaded::open("netsplit_xdp").ask(&Frame::tcp(40000, 5432, SYN).bytes(), None);
-        harness::poll_until("a line is logged", Duration::from_secs(5), || {
+        Loaded::of(BackendChoice::Xdp).ask(&Frame::tcp(40000, 5432, SYN).bytes(), None);
+        poll_until("a line is logged", Duration::from_secs(5), || {
             log.flush();
             LINES.lock().unwrap().iter().any(|line| line.contains("ports 40000 > 5432"))
         });

@@ -2,24 +2,24 @@
 //! ruleset gives.
 
 use std::{
-    net::{SocketAddr, UdpSocket},
+    net::SocketAddr,
     sync::atomic::{AtomicBool, AtomicUsize, Ordering},
     thread,
     time::Duration,
 };
 
 use ipnet::IpNet;
-use netsplit_agent::{backend::datapath::program_names, host::within};
+use netsplit_agent::host::within;
 use netsplit_model::{
-    cluster::Target,
-    cut::BackendChoice,
-    policy::{PlannedRule, PortRange, Protocol},
+    cut::{BackendChoice, CutRequest},
+    policy::{PlannedRule, Protocol},
 };
 use probe_ebpf::{decode::tcp_flag::SYN, frames::Frame};
 
 use crate::{
-    datapath::test_run::Loaded,
-    harness::{Pair, cut, request, rule},
+    cut::traffic::udp_socket,
+    datapath::{model::Outcome, test_run::Loaded},
+    harness::{Pair, cut, port, request, rule},
 };
 
 /// The port that the base cut drops. The base cut is always in force.
@@ -29,10 +29,9 @@ const NEVER: u16 = 7777;
 /// The port that other cuts drop. These cuts come and go.
 const BETWEEN: u16 = 9000;
 
-fn from_tens(port: u16) -> PlannedRule {
-    let ports = vec![PortRange { first: port, last: port }];
+fn from_tens(number: u16) -> PlannedRule {
     let peers = ["10.0.0.0/8", "fd00::/8"].map(|peers| peers.parse().unwrap()).to_vec();
-    PlannedRule { protocol: Protocol::Any, ports, peers, ..rule() }
+    PlannedRule { protocol: Protocol::Any, ports: port(number), peers, ..rule() }
 }
 
 /// Returns this many rules with this many peers in all. The senders of the test are among the peers. So the longest prefix of
@@ -54,21 +53,19 @@ fn drops_between(turns: usize) -> bool {
 }
 
 /// Asks the program without a pause until `stop` is set, and returns how often.
-fn ask(program: &Loaded, ifindex: Option<u32>, turns: &AtomicUsize, stop: &AtomicBool) -> usize {
-    // XDP_DROP and XDP_PASS, TC_ACT_SHOT and TC_ACT_UNSPEC.
-    let (drops, passes) = if ifindex.is_none() { (1, 2) } else { (2, u32::MAX) };
-    let frame = |port| Frame::tcp(40000, port, SYN).bytes();
+fn ask(program: &Loaded, turns: &AtomicUsize, stop: &AtomicBool) -> usize {
+    let frame = |port| Frame::tcp(40000, port, SYN);
     let (always, never, between) = (frame(ALWAYS), frame(NEVER), frame(BETWEEN));
     let mut asked = 0;
     while !stop.load(Ordering::SeqCst) {
-        assert_eq!(program.ask(&always, ifindex).verdict, drops, "both rulesets drop it, ask {asked}");
-        assert_eq!(program.ask(&never, ifindex).verdict, passes, "both rulesets pass it, ask {asked}");
+        assert_eq!(program.outcome(&always), Outcome::Vanishes, "both rulesets drop it, ask {asked}");
+        assert_eq!(program.outcome(&never), Outcome::Passes, "both rulesets pass it, ask {asked}");
         let before = turns.load(Ordering::SeqCst);
-        let met = program.ask(&between, ifindex).verdict;
+        let met = program.outcome(&between);
         if before == turns.load(Ordering::SeqCst) && drops_between(before) {
-            assert_eq!(met, drops, "the old cut and the new one drop it, ask {asked}");
+            assert_eq!(met, Outcome::Vanishes, "the old cut and the new one drop it, ask {asked}");
         } else {
-            assert!([drops, passes].contains(&met));
+            assert_ne!(met, Outcome::Answered);
         }
         asked += 1;
     }
@@ -78,13 +75,12 @@ fn ask(program: &Loaded, ifindex: Option<u32>, turns: &AtomicUsize, stop: &Atomi
 /// Sends real datagrams to each port in turn until `stop` is set, and returns how often. Datagrams to `NEVER` are always
 /// answered. Datagrams to `ALWAYS` never arrive, and datagrams to `BETWEEN` do not arrive while a cut drops them.
 fn send(pair: &Pair, turns: &AtomicUsize, stop: &AtomicBool) -> usize {
-    let socket =
-        |target: Target, port: u16| within(&target, || UdpSocket::bind(("0.0.0.0", port))).unwrap().unwrap();
-    let [echo, always, between] = [NEVER, ALWAYS, BETWEEN].map(|port| socket(pair.node_target(), port));
+    let [echo, always, between] =
+        [NEVER, ALWAYS, BETWEEN].map(|port| udp_socket(&pair.node_target(), ("0.0.0.0", port)));
     for deaf in [&always, &between] {
         deaf.set_nonblocking(true).unwrap();
     }
-    let client = socket(pair.peer_target(), 0);
+    let client = udp_socket(&pair.peer_target(), "0.0.0.0:0");
     for socket in [&echo, &client] {
         socket.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
     }
@@ -107,31 +103,19 @@ fn send(pair: &Pair, turns: &AtomicUsize, stop: &AtomicBool) -> usize {
     answered
 }
 
-/// Returns the program that judges arriving packets, and the interface on which TC is asked. nft has no such program.
-fn program(pair: &Pair, choice: BackendChoice) -> Option<(Loaded, Option<u32>)> {
-    let [xdp, tc_ingress, _] = program_names();
-    let (name, ifindex) = match choice {
-        BackendChoice::Xdp => (xdp, None),
-        BackendChoice::Tc => (tc_ingress, Some(1)),
-        BackendChoice::Nft | BackendChoice::Auto => return None,
-    };
-    Some((within(&pair.node_target(), || Loaded::open(name)).unwrap(), ifindex))
-}
-
 fn no_packet_sees_a_mixture(choice: BackendChoice) {
     let pair = Pair::new();
-    let asked_for = |rules| {
-        let mut asked = request(pair.node_target(), rules);
-        (asked.choice, asked.lease) = (choice, Duration::from_mins(30));
-        asked
-    };
+    let asked_for =
+        |rules| CutRequest { choice, lease: Duration::from_mins(30), ..request(pair.node_target(), rules) };
     let _base = cut(&asked_for(vec![from_tens(ALWAYS)]));
-    let program = program(&pair, choice);
+    // nft has no program that can be asked.
+    let program =
+        (choice != BackendChoice::Nft).then(|| within(&pair.node_target(), || Loaded::of(choice)).unwrap());
     let (stop, turns) = (AtomicBool::new(false), AtomicUsize::new(0));
     thread::scope(|scope| {
-        let asking = program.as_ref().map(|(program, ifindex)| {
-            scope.spawn(|| within(&pair.node_target(), || ask(program, *ifindex, &turns, &stop)))
-        });
+        let asking = program
+            .as_ref()
+            .map(|program| scope.spawn(|| within(&pair.node_target(), || ask(program, &turns, &stop))));
         let sending = scope.spawn(|| send(&pair, &turns, &stop));
         let stopper = Stopper(&stop);
         let sizes = [(1, 1), (3, 2000), (60, 1), (127, 4000)];

@@ -27,14 +27,7 @@ pub(crate) fn frames() -> Vec<Frame> {
         for tags in [vec![], vec![7], vec![100, 7]] {
             for fragment in [Fragment::Whole, Fragment::First, Fragment::Later] {
                 for &transport in &transports {
-                    frames.push(Frame {
-                        network: network.clone(),
-                        tags: tags.clone(),
-                        fragment,
-                        transport,
-                        data: 32,
-                        ..Frame::tcp(0, 0, 0)
-                    });
+                    frames.push(frame(&network, &tags, fragment, transport, 32));
                 }
             }
         }
@@ -67,21 +60,17 @@ pub(crate) fn lengths() -> Vec<Frame> {
             for transport in transports {
                 for data in [0, 1, 512, 513, 1388] {
                     for tags in [vec![], vec![7]] {
-                        let network = network.clone();
-                        frames.push(Frame {
-                            network,
-                            tags,
-                            fragment,
-                            transport,
-                            data,
-                            ..Frame::tcp(0, 0, 0)
-                        });
+                        frames.push(frame(&network, &tags, fragment, transport, data));
                     }
                 }
             }
         }
     }
     frames
+}
+
+fn frame(network: &Network, tags: &[u16], fragment: Fragment, transport: Transport, data: usize) -> Frame {
+    Frame { network: network.clone(), tags: tags.to_vec(), fragment, transport, data, ..Frame::tcp(0, 0, 0) }
 }
 
 fn networks() -> Vec<Network> {

@@ -7,23 +7,18 @@ use netsplit_agent::cut::Guard;
 use netsplit_model::{
     clock::BootInstant,
     cluster::Target,
-    cut::{BackendChoice, CutRequest},
+    cut::BackendChoice,
     policy::{
-        Action, Narrowing, PlannedRule, PortRange,
+        Action, Narrowing, PlannedRule,
         narrow::{AboveRate, Flap, FromByte, FromPacket, LongerThan, Probability, Seed},
     },
 };
 use probe_ebpf::{abi::Chance, decode::tcp_flag::ACK, frames::Frame};
 
 use crate::{
-    datapath::test_run::Loaded,
-    harness::{cut, in_fresh_namespace, request, rule},
+    datapath::{model::Outcome, test_run::Loaded},
+    harness::{cut_here, in_fresh_namespace, port, request, rule},
 };
-
-/// Each hook, its program, the interface on which the program is asked, and its verdict for a drop (`linux/bpf.h`,
-/// `linux/pkt_cls.h`).
-const HOOKS: [(BackendChoice, &str, Option<u32>, u32); 2] =
-    [(BackendChoice::Xdp, "netsplit_xdp", None, 1), (BackendChoice::Tc, "netsplit_in", Some(1), 2)];
 
 fn narrowed(narrowing: Narrowing) -> PlannedRule {
     PlannedRule { narrowing, ..rule() }
@@ -32,11 +27,11 @@ fn narrowed(narrowing: Narrowing) -> PlannedRule {
 /// Applies the rules at each hook in turn. Calls `test` with the cut, and with a function that returns whether a frame is
 /// dropped.
 fn by_each_hook(rules: &[PlannedRule], test: impl Fn(&Guard, &dyn Fn(&Frame) -> bool) + Sync) {
-    for (choice, program, ifindex, dropped) in HOOKS {
+    for choice in [BackendChoice::Xdp, BackendChoice::Tc] {
         in_fresh_namespace(|| {
-            let guard = cut(&CutRequest { choice, ..request(Target::Local, rules.to_vec()) });
-            let program = Loaded::open(program);
-            test(&guard, &|frame| program.ask(&frame.bytes(), ifindex).verdict == dropped);
+            let guard = cut_here(choice, rules.to_vec());
+            let program = Loaded::of(choice);
+            test(&guard, &|frame| program.outcome(frame) == Outcome::Vanishes);
         });
     }
 }
@@ -76,10 +71,7 @@ fn chance_without_a_seed_gets_one_that_is_reported() {
 fn flows_are_counted_each_by_itself() {
     let from_third = Narrowing { from_packet: Some(FromPacket(3)), ..Narrowing::default() };
     by_each_hook(&[narrowed(from_third)], |_, is_dropped| {
-        let mut met = Vec::new();
-        for port in [40000, 40001, 40000, 40000, 40001, 40000, 40001] {
-            met.push(is_dropped(&segment(port)));
-        }
+        let met = [40000, 40001, 40000, 40000, 40001, 40000, 40001].map(|port| is_dropped(&segment(port)));
         assert_eq!(met, [false, false, false, true, false, true, true]);
     });
 }
@@ -99,13 +91,11 @@ fn a_new_cut_counts_flows_from_zero() {
     let from_second = Narrowing { from_packet: Some(FromPacket(2)), ..Narrowing::default() };
     in_fresh_namespace(|| {
         // This cut keeps the datapath, and with it the memory of flows.
-        let other = PlannedRule { ports: vec![PortRange { first: 1, last: 1 }], ..rule() };
-        let _other = cut(&CutRequest { choice: BackendChoice::Tc, ..request(Target::Local, vec![other]) });
+        let _other = cut_here(BackendChoice::Tc, vec![PlannedRule { ports: port(1), ..rule() }]);
         for _ in 0..2 {
-            let again = vec![narrowed(from_second.clone())];
-            let _guard = cut(&CutRequest { choice: BackendChoice::Tc, ..request(Target::Local, again) });
-            let program = Loaded::open("netsplit_in");
-            let dropped = || program.ask(&segment(40000).bytes(), Some(1)).verdict == 2;
+            let _guard = cut_here(BackendChoice::Tc, vec![narrowed(from_second.clone())]);
+            let program = Loaded::of(BackendChoice::Tc);
+            let dropped = || program.outcome(&segment(40000)) == Outcome::Vanishes;
             assert_eq!([dropped(), dropped()], [false, true]);
         }
     });
@@ -160,10 +150,10 @@ fn packets_that_a_narrowed_rule_does_not_match_reach_the_next_rule() {
     let long = Narrowing { longer_than: Some(LongerThan(100)), ..Narrowing::default() };
     let rules = [PlannedRule { narrowing: long, action: Action::Reset, ..rule() }, rule()];
     in_fresh_namespace(|| {
-        let _guard = cut(&CutRequest { choice: BackendChoice::Tc, ..request(Target::Local, rules.to_vec()) });
-        let program = Loaded::open("netsplit_in");
-        let verdict = |frame: &Frame| program.ask(&frame.bytes(), Some(1)).verdict;
-        assert_eq!(verdict(&segment(40000)), 2, "a short one is dropped by the second rule");
-        assert_eq!(verdict(&Frame { data: 100, ..segment(40000) }), 7, "a long one is answered by the first");
+        let _guard = cut_here(BackendChoice::Tc, rules.to_vec());
+        let program = Loaded::of(BackendChoice::Tc);
+        let (short, long) = (segment(40000), Frame { data: 100, ..segment(40000) });
+        assert_eq!(program.outcome(&short), Outcome::Vanishes, "by the second rule");
+        assert_eq!(program.outcome(&long), Outcome::Answered, "by the first rule");
     });
 }

@@ -2,7 +2,6 @@
 
 use etherparse::{NetHeaders, PacketHeaders, TransportHeader};
 use netsplit_model::{
-    cluster::Target,
     cut::BackendChoice,
     policy::{Action, PlannedRule},
 };
@@ -15,12 +14,9 @@ use probe_ebpf::{
 };
 
 use crate::{
-    datapath::test_run::Loaded,
-    harness::{cut, in_fresh_namespace, request, rule},
+    datapath::{model::Outcome, test_run::Loaded},
+    harness::{cut_here, in_fresh_namespace, rule},
 };
-
-const ANSWERED_BY_XDP: u32 = 3;
-const ANSWERED_BY_TC: u32 = 7;
 
 fn frames() -> Vec<Frame> {
     let mut frames = Vec::new();
@@ -45,17 +41,12 @@ fn frames() -> Vec<Frame> {
 fn answers(action: Action) -> Vec<(Frame, Vec<u8>)> {
     in_fresh_namespace(|| {
         let mut all = Vec::new();
-        for (choice, program, answered) in [
-            (BackendChoice::Xdp, "netsplit_xdp", ANSWERED_BY_XDP),
-            (BackendChoice::Tc, "netsplit_in", ANSWERED_BY_TC),
-        ] {
-            let mut asked = request(Target::Local, vec![PlannedRule { action, ..rule() }]);
-            asked.choice = choice;
-            let _guard = cut(&asked);
-            let program = Loaded::open(program);
+        for choice in [BackendChoice::Xdp, BackendChoice::Tc] {
+            let _guard = cut_here(choice, vec![PlannedRule { action, ..rule() }]);
+            let program = Loaded::of(choice);
             for frame in frames() {
                 let answer = program.ask(&frame.bytes(), None);
-                assert_eq!(answer.verdict, answered, "{frame:?}");
+                assert_eq!(program.meaning(answer.verdict), Outcome::Answered, "{frame:?}");
                 all.push((frame, answer.frame));
             }
         }

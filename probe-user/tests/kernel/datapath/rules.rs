@@ -5,9 +5,16 @@ use netsplit_model::policy::{
     Action, Direction, Flows, Narrowing, PlannedRule, PortRange, Protocol,
     narrow::{LongerThan, TcpFlags},
 };
-use proptest::prelude::*;
+use proptest::{prelude::*, test_runner::TestRunner};
 
 use crate::harness::rule;
+
+/// Returns a runner for this many cases. `PROPTEST_CASES` can only lower the number, because an emulated processor takes minutes
+/// for one case.
+pub(crate) fn runner(most: u32) -> TestRunner {
+    let cases = ProptestConfig::default().cases.min(most);
+    TestRunner::new(ProptestConfig { cases, failure_persistence: None, ..Default::default() })
+}
 
 fn ranges() -> impl Strategy<Value = Vec<PortRange>> {
     let port = prop::sample::select(vec![53_u16, 5431, 5432, 5440, 8008, 40000]);

@@ -5,46 +5,32 @@ use std::time::Duration;
 use aya::maps::{Map, MapData, PerCpuArray};
 use netsplit_agent::{
     backend::{Capabilities, datapath::Datapath, interfaces},
-    cut::Guard,
+    cut::{Guard, apply},
+    observe::HitCount,
 };
 use netsplit_model::{
+    clock::BootInstant,
     cluster::Target,
     cut::{Backend, BackendChoice, CutRequest},
-    policy::{Direction, Narrowing, PlannedRule, PortRange, Protocol, narrow::LongerThan},
+    events::{EventSink, HitSummary},
+    policy::{Direction, Narrowing, PlannedRule, Protocol, narrow::LongerThan},
 };
 use probe_ebpf::{
     abi::{DatapathEvent, Way},
     decode::tcp_flag::SYN,
     frames::Frame,
 };
-use proptest::{prelude::*, test_runner::TestRunner};
+use proptest::prelude::*;
 
 use crate::{
     datapath::{
         corpus,
         model::{Outcome, outcome},
-        rules::any_rule,
+        rules::{any_rule, runner},
         test_run::Loaded,
     },
-    harness::{cut, in_fresh_namespace, poll_until, request, rule, run},
+    harness::{cut, cut_here, in_fresh_namespace, poll_until, port, request_by, rule, run},
 };
-
-/// Returns the kernel's number for an outcome (`linux/bpf.h`, `linux/pkt_cls.h`).
-fn xdp(outcome: Outcome) -> u32 {
-    match outcome {
-        Outcome::Vanishes => 1,
-        Outcome::Passes => 2,
-        Outcome::Answered => 3,
-    }
-}
-
-fn tc(outcome: Outcome) -> u32 {
-    match outcome {
-        Outcome::Passes => u32::MAX,
-        Outcome::Vanishes => 2,
-        Outcome::Answered => 7,
-    }
-}
 
 /// Adds a veth pair to this namespace, and returns the index of one end.
 fn cable() -> u32 {
@@ -62,16 +48,13 @@ fn hold(
     choice: BackendChoice,
     cable: u32,
 ) -> Result<(), TestCaseError> {
-    let mut asked = request(Target::Local, rules.to_vec());
-    asked.choice = choice;
-    let _guard: Guard = cut(&asked);
+    let _guard = cut_here(choice, rules.to_vec());
     let decided = |frame, way, loopback| outcome(rules, frame, way, loopback);
     if choice == BackendChoice::Xdp {
-        let program = Loaded::open("netsplit_xdp");
+        let program = Loaded::of(BackendChoice::Xdp);
         for frame in corpus {
-            let met = program.ask(&frame.bytes(), None).verdict;
-            let expected = xdp(decided(frame, Way::Ingress, true));
-            prop_assert_eq!(met, expected, "xdp on lo: {:?} {:?}", frame, rules);
+            let expected = decided(frame, Way::Ingress, true);
+            prop_assert_eq!(program.outcome(frame), expected, "xdp on lo: {:?} {:?}", frame, rules);
         }
         return Ok(());
     }
@@ -80,11 +63,11 @@ fn hold(
         for (frame, (ifindex, loopback)) in
             corpus.iter().flat_map(|frame| [(cable, false), (1, true)].map(|place| (frame, place)))
         {
-            let expected = tc(decided(frame, way, loopback));
+            let expected = decided(frame, way, loopback);
             // A program that is not loaded lets every frame pass.
-            let met = program
-                .as_ref()
-                .map_or(tc(Outcome::Passes), |program| program.ask(&frame.bytes(), Some(ifindex)).verdict);
+            let met = program.as_ref().map_or(Outcome::Passes, |program| {
+                program.meaning(program.ask(&frame.bytes(), Some(ifindex)).verdict)
+            });
             prop_assert_eq!(met, expected, "{} lo {}: {:?} {:?}", name, loopback, frame, rules);
         }
     }
@@ -96,12 +79,8 @@ fn the_loaded_programs_mean_what_the_policy_says() {
     let corpus = corpus::frames();
     in_fresh_namespace(|| {
         let cable = cable();
-        // PROPTEST_CASES can only lower the number, because an emulated processor takes minutes for one case.
-        let cases = ProptestConfig::default().cases.min(40);
-        let mut runner =
-            TestRunner::new(ProptestConfig { cases, failure_persistence: None, ..Default::default() });
         let rules = prop::collection::vec(any_rule(), 1..6);
-        runner
+        runner(40)
             .run(&(rules, any::<bool>()), |(rules, by_xdp)| {
                 // XDP sees only arriving packets. TC sees both directions, and enforces the same rules.
                 let by_xdp =
@@ -131,21 +110,19 @@ fn lengths_are_distinguished_to_a_byte() {
 
 /// Returns a request that XDP enforces, also on `lo`. With `auto`, TC would enforce it there.
 fn by_xdp(rules: Vec<PlannedRule>) -> CutRequest {
-    CutRequest { choice: BackendChoice::Xdp, ..request(Target::Local, rules) }
+    request_by(BackendChoice::Xdp, Target::Local, rules)
 }
 
 #[test]
 fn each_cut_has_a_deadline_of_its_own() {
     in_fresh_namespace(|| {
-        let on = |port, lease_ms| {
-            let ports = vec![PortRange { first: port, last: port }];
-            let mut asked = by_xdp(vec![PlannedRule { ports, ..rule() }]);
-            asked.lease = Duration::from_millis(lease_ms);
-            asked
+        let on = |number, lease_ms| CutRequest {
+            lease: Duration::from_millis(lease_ms),
+            ..by_xdp(vec![PlannedRule { ports: port(number), ..rule() }])
         };
         // The cut with the short lease comes last. Its lease is long enough for a busy machine.
         let _long = cut(&on(8008, 60_000));
-        let program = Loaded::open("netsplit_xdp");
+        let program = Loaded::of(BackendChoice::Xdp);
         let _short = cut(&on(5432, 3_000));
         let verdict = |port| program.ask(&Frame::tcp(40000, port, SYN).bytes(), None).verdict;
         assert_eq!((verdict(5432), verdict(8008)), (1, 1));
@@ -163,7 +140,7 @@ fn packets_that_cannot_be_parsed_pass_and_are_counted() {
         let observed = PerCpuArray::<_, u64>::try_from(Map::PerCpuArray(map)).unwrap();
         let unparsed = || observed.get(&(DatapathEvent::Unparsed as u32), 0).unwrap().iter().sum::<u64>();
         let before = unparsed();
-        let program = Loaded::open("netsplit_xdp");
+        let program = Loaded::of(BackendChoice::Xdp);
         let mut bytes = Frame::tcp(40000, 5432, SYN).bytes();
         assert_eq!(program.ask(&bytes, None).verdict, 1);
         bytes[14] = 0x43;
@@ -176,9 +153,9 @@ fn packets_that_cannot_be_parsed_pass_and_are_counted() {
 fn counters_tell_packets_bytes_and_moments() {
     in_fresh_namespace(|| {
         let guard = cut(&by_xdp(vec![rule()]));
-        let program = Loaded::open("netsplit_xdp");
+        let program = Loaded::of(BackendChoice::Xdp);
         let frame = Frame { data: 100, ..Frame::tcp(40000, 5432, SYN) }.bytes();
-        let before = netsplit_model::clock::BootInstant::now();
+        let before = BootInstant::now();
         for _ in 0..3 {
             program.ask(&frame, None);
         }
@@ -186,7 +163,7 @@ fn counters_tell_packets_bytes_and_moments() {
         let rule = &cuts[0].rules[0];
         assert_eq!((rule.packets, rule.bytes), (3, 3 * frame.len() as u64));
         let (first, last) = (rule.first.unwrap(), rule.last.unwrap());
-        assert!(before <= first && first <= last && last <= netsplit_model::clock::BootInstant::now());
+        assert!(before <= first && first <= last && last <= BootInstant::now());
     });
 }
 
@@ -194,15 +171,13 @@ fn counters_tell_packets_bytes_and_moments() {
 fn hits_are_reported_while_a_process_records() {
     in_fresh_namespace(|| {
         let (sender, events) = std::sync::mpsc::channel();
-        let cut = netsplit_agent::cut::apply(&by_xdp(vec![rule()])).unwrap();
-        let counting =
-            netsplit_agent::observe::HitCount::start(&cut.id, netsplit_model::events::EventSink::new(sender))
-                .unwrap();
+        let cut = apply(&by_xdp(vec![rule()])).unwrap();
+        let counting = HitCount::start(&cut.id, EventSink::new(sender)).unwrap();
         let _guard = Guard::new(cut);
-        Loaded::open("netsplit_xdp").ask(&Frame::tcp(40000, 5432, SYN).bytes(), None);
+        Loaded::of(BackendChoice::Xdp).ask(&Frame::tcp(40000, 5432, SYN).bytes(), None);
         let event = events.recv_timeout(Duration::from_secs(5)).expect("a hit is reported");
         drop(counting);
-        let hit: &netsplit_model::events::HitSummary = event.after().unwrap();
+        let hit: &HitSummary = event.after().unwrap();
         assert_eq!(hit.packets, 1);
         assert_eq!(hit.example.as_deref(), Some("tcp 10.0.0.2:40000 > 10.0.0.1:5432 syn"));
     });

@@ -9,14 +9,11 @@ use std::{
 use probe_ebpf::{abi::Way, frames::Frame};
 use rustix::{
     io::Errno,
-    net::{
-        AddressFamily, Protocol, RawProtocol, RecvFlags, SendFlags, SocketType, ipproto, netdevice, recv,
-        send, sendto, sockopt,
-    },
+    net::{AddressFamily, RecvFlags, SendFlags, SocketType, ipproto, netdevice, recv, send, sendto, sockopt},
 };
 
 use super::story::Story;
-use crate::harness::{in_fresh_namespace, run};
+use crate::harness::{in_fresh_namespace, packet_socket, run, run_line};
 
 /// The offset of the IP packet in a frame without tags.
 const NETWORK: usize = 14;
@@ -119,39 +116,15 @@ struct Tap {
 
 impl Tap {
     fn on(interface: &str) -> Self {
-        // `ETH_P_ALL`, in network order.
-        let all = Protocol::from_raw(RawProtocol::new(u32::from(3_u16.to_be())).unwrap());
-        let socket = rustix::net::socket(AddressFamily::PACKET, SocketType::RAW, Some(all)).unwrap();
+        const ETH_P_ALL: u16 = 3;
+        let socket = packet_socket(interface, ETH_P_ALL).unwrap();
         // The buffer is large enough for all frames that arrive before the test reads them.
         sockopt::set_socket_recv_buffer_size_force(&socket, 16 << 20).unwrap();
-        let ifindex = netdevice::name_to_index(&socket, interface).unwrap();
-        let address = libc::sockaddr_ll {
-            sll_family: u16::try_from(libc::AF_PACKET).unwrap(),
-            sll_protocol: 3_u16.to_be(),
-            sll_ifindex: i32::try_from(ifindex).unwrap(),
-            sll_hatype: 0,
-            sll_pkttype: 0,
-            sll_halen: 6,
-            sll_addr: [0; 8],
-        };
-        let yes: libc::c_int = 1;
-        let length = |size| libc::socklen_t::try_from(size).unwrap();
-        // SAFETY: the option is an int. The option and the address outlive the calls, and their lengths are the ones that are
-        // passed. The socket ignores outgoing frames, because it would receive frames on `lo` twice.
-        let results = unsafe {
-            let fd = socket.as_raw_fd();
-            [
-                libc::setsockopt(
-                    fd,
-                    libc::SOL_PACKET,
-                    libc::PACKET_IGNORE_OUTGOING,
-                    (&raw const yes).cast(),
-                    length(size_of_val(&yes)),
-                ),
-                libc::bind(fd, (&raw const address).cast(), length(size_of_val(&address))),
-            ]
-        };
-        assert_eq!(results, [0, 0], "{}", std::io::Error::last_os_error());
+        // The socket ignores outgoing frames, because it would receive frames on `lo` twice.
+        let (fd, option, yes) = (socket.as_raw_fd(), libc::PACKET_IGNORE_OUTGOING, 1_i32);
+        // SAFETY: the option is an int, which has four bytes and outlives the call.
+        let result = unsafe { libc::setsockopt(fd, libc::SOL_PACKET, option, (&raw const yes).cast(), 4) };
+        assert_eq!(result, 0, "{}", std::io::Error::last_os_error());
         Self { socket }
     }
 
@@ -192,13 +165,9 @@ fn lay(way: Way) -> Tap {
     let mac = |address: [u8; 6]| address.map(|byte| format!("{byte:02x}")).join(":");
     let (node, peer) = (mac(node), mac(peer));
     let tap = in_fresh_namespace(|| {
-        run(
-            "ip",
-            &[
-                "link", "add", "wire", "address", &peer, "type", "veth", "peer", "name", "node", "address",
-                &node, "netns", &here,
-            ],
-        );
+        run_line(&format!(
+            "ip link add wire address {peer} type veth peer name node address {node} netns {here}"
+        ));
         run("sysctl", &["-q", "-w", "net.ipv6.conf.wire.disable_ipv6=1"]);
         run("ip", &["link", "set", "wire", "up"]);
         Tap::on("wire")
@@ -240,15 +209,14 @@ fn lay(way: Way) -> Tap {
         Way::Egress => (&["10.0.0.2/24", "192.0.2.9/32", "fd00::2/64"], &["10.0.0.1", "fd00::1"]),
     };
     for address in own {
-        let nodad: &[&str] = if address.contains(':') { &["nodad"] } else { &[] };
-        run("ip", &[&["addr", "add", address, "dev", "node"], nodad].concat());
+        let nodad = if address.contains(':') { "nodad" } else { "" };
+        run_line(&format!("ip addr add {address} dev node {nodad}"));
     }
     for beyond in ["192.0.2.0/24", "224.0.0.0/4"] {
         run("ip", &["route", "add", beyond, "dev", "node"]);
     }
     for neighbour in neighbours {
-        let to = ["neigh", "replace", neighbour, "lladdr", &peer, "dev", "node", "nud", "permanent"];
-        run("ip", &to);
+        run_line(&format!("ip neigh replace {neighbour} lladdr {peer} dev node nud permanent"));
     }
     tap
 }

@@ -16,7 +16,6 @@ use std::{
 
 use netsplit_agent::{backend::Capabilities, cut::Guard};
 use netsplit_model::{
-    cluster::Target,
     cut::{Backend, BackendChoice},
     policy::{Action, Direction, PlannedRule, Protocol},
 };
@@ -25,7 +24,7 @@ use probe_ebpf::{
     decode::tcp_flag::{FIN, SYN},
     frames::Frame,
 };
-use proptest::{prelude::*, test_runner::TestRunner};
+use proptest::prelude::*;
 use rustix::io::Errno;
 
 use self::{
@@ -34,19 +33,16 @@ use self::{
     story::{ExpectedDecision, Story, expected},
 };
 use crate::{
-    datapath::{corpus, rules::any_rule},
-    harness::{cut, in_fresh_namespace, poll_until, request, rule, run},
+    datapath::{
+        corpus,
+        rules::{any_rule, runner},
+    },
+    harness::{cut_here, in_fresh_namespace, poll_until, rule, run},
 };
 
 /// How many frames are sent before the test checks what happened to them. A cable's backlog holds more (1,000), so no frame is
 /// lost if the machine is busy.
 const BURST: usize = 500;
-
-fn by_nft(rules: &[PlannedRule]) -> Guard {
-    let mut asked = request(Target::Local, rules.to_vec());
-    asked.choice = BackendChoice::Nft;
-    cut(&asked)
-}
 
 /// Returns how many packets have arrived, and the rules' counters in the policy's order, as nft itself shows them.
 fn packets(guard: &Guard) -> (u64, Vec<u64>) {
@@ -97,7 +93,7 @@ fn try_group(
 
 /// Sends all frames under a policy. Returns the groups to which something else happened than the model expects.
 fn disagreements(cable: &Cable, corpus: &[Frame], rules: &[PlannedRule]) -> Vec<String> {
-    let guard = by_nft(rules);
+    let guard = cut_here(BackendChoice::Nft, rules.to_vec());
     // Each look at the counters starts nft, so it also counts as the look before the next group.
     let mut counted = packets(&guard);
     let mut groups: Vec<(ExpectedDecision, Vec<&Frame>)> = Vec::new();
@@ -140,13 +136,9 @@ fn generated_policies(way: Way) {
     let corpus = corpus::frames();
     in_fresh_namespace(|| {
         let cable = Cable::new(way);
-        // PROPTEST_CASES can only lower the number, because an emulated processor takes long for one case.
-        let cases = ProptestConfig::default().cases.min(16);
-        let mut runner =
-            TestRunner::new(ProptestConfig { cases, failure_persistence: None, ..Default::default() });
         let honoured = |rule: &PlannedRule| Capabilities::of(Backend::Nft).check(rule).is_ok();
         let rules = prop::collection::vec(any_rule().prop_filter("nft cannot honour it", honoured), 3..9);
-        let held = runner.run(&rules, |rules| {
+        let held = runner(16).run(&rules, |rules| {
             let wrong = disagreements(&cable, &corpus, &rules);
             prop_assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
             Ok(())
@@ -179,7 +171,10 @@ fn nft_means_what_generated_policies_say_of_departures() {
 fn malformed(way: Way, direction: Direction, unparsed_in: &[&str]) {
     in_fresh_namespace(|| {
         let cable = Cable::new(way);
-        let guard = by_nft(&[PlannedRule { direction, protocol: Protocol::Any, ports: vec![], ..rule() }]);
+        let guard = cut_here(
+            BackendChoice::Nft,
+            vec![PlannedRule { direction, protocol: Protocol::Any, ports: vec![], ..rule() }],
+        );
         let segment = Frame::tcp(40000, 5432, SYN | FIN);
         // For each family: where the TCP header begins, the low byte of the length in the IP header, and the value of that byte
         // for a packet that ends within its TCP header.
@@ -227,7 +222,10 @@ fn frames_of_packet_sockets_can_be_dropped_but_not_answered() {
         let (full, whole) = (Some(Errno::NOBUFS), vec![packet(&segment)]);
         for (action, met, hits, left) in [(Action::Drop, full, 1, vec![]), (Action::Reset, None, 0, whole)] {
             let direction = Direction::Out;
-            let guard = by_nft(&[PlannedRule { direction, action, ports: vec![], ..rule() }]);
+            let guard = cut_here(
+                BackendChoice::Nft,
+                vec![PlannedRule { direction, action, ports: vec![], ..rule() }],
+            );
             assert_eq!(Cable::send_around(&segment.bytes()), met);
             let mut story = Story::default();
             poll_until("the frame meets what it is to meet", Duration::from_secs(5), || {

@@ -1,126 +1,149 @@
 //! A Chromium that reads one page, and its complaints about the page.
 
 use std::{
-    future::Future,
-    path::{Path, PathBuf},
-    process::Stdio,
+    cell::{Cell, RefCell},
+    io::{BufRead, BufReader, Write},
+    net::Shutdown,
+    os::{fd::OwnedFd, unix::net::UnixStream},
+    path::Path,
+    process::{Child, Command},
+    thread,
     time::{Duration, Instant},
 };
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use tokio::{
-    io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
-    process::{ChildStdin, ChildStdout, Command},
-    sync::Mutex,
-    time::timeout,
-};
+use tempfile::TempDir;
 
 /// The bits of modifier keys in the protocol.
 pub(crate) const SHIFT: i64 = 8;
 pub(crate) const CONTROL: i64 = 2;
 
-/// An open page.
-pub(crate) struct Reader(Mutex<Browser>);
+/// Chromium reads the protocol from descriptor 3 and writes it to descriptor 4.
+const CHROMIUM: &str = r#"exec chromium "$@" 3<&0 4>&0 </dev/null >/dev/null 2>&1"#;
 
-/// Chromium's debugging protocol: JSON messages, each ended by a zero byte. The crates for it take a sixth of the time to build
-/// the tests.
-struct Browser {
-    to: ChildStdin,
-    from: BufReader<ChildStdout>,
+/// A browser with an empty profile of its own, and one page.
+///
+/// It speaks Chromium's debugging protocol: JSON messages, each ended by a zero byte. The crates for it take a sixth of the time
+/// to build the tests.
+pub(crate) struct Reader {
+    chromium: Child,
+    socket: RefCell<BufReader<UnixStream>>,
+    /// The test fails if it has not got all its answers by then.
+    deadline: Instant,
     /// The number of the last question.
-    asked: u64,
+    asked: Cell<u64>,
     /// The page that questions are about.
     session: Option<String>,
-    said: Vec<String>,
+    said: RefCell<Vec<String>>,
+    _profile: TempDir,
 }
 
-/// Chromium reads the protocol from descriptor 3 and writes it to descriptor 4.
-const CHROMIUM: &str = r#"exec chromium "$@" 3<&0 4>&1 </dev/null >/dev/null 2>&1"#;
-
-/// Opens a browser with an empty profile of its own, and closes it when `read` is done.
-pub(crate) async fn with_reader<F: Future<Output = ()>>(read: impl FnOnce(Reader) -> F) {
-    let profile = tempfile::tempdir().unwrap();
-    let mut chromium = Command::new("sh");
-    chromium.args(["-c", CHROMIUM, "chromium", "--headless", "--remote-debugging-pipe"]);
-    // Chromium's own sandbox needs user namespaces or a setuid helper; root has neither. It reads our own files.
-    chromium.args(["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--force-color-profile=srgb"]);
-    chromium.args([
-        "--no-first-run",
-        "--disable-background-networking",
-        "--disable-sync",
-        "--hide-scrollbars",
-    ]);
-    chromium.arg("--window-size=1250,900").arg(format!("--user-data-dir={}", profile.path().display()));
-    let mut chromium =
-        chromium.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
-    let (to, from) = (chromium.stdin.take().unwrap(), BufReader::new(chromium.stdout.take().unwrap()));
-    let mut browser = Browser { to, from, asked: 0, session: None, said: Vec::new() };
-    // The limits are long, because slow machines start and read slowly. If something never comes, the test fails.
-    timeout(Duration::from_mins(1), browser.attach()).await.expect("a Chromium that starts");
-    let reader = Reader(Mutex::new(browser));
-    // This turns off smooth scrolling, which would move what the mouse points at.
-    reader.medium("", "light").await;
-    timeout(Duration::from_mins(2), read(reader)).await.expect("a page that is read");
-    // Chromium ends when the other end of its pipe is closed.
-    timeout(Duration::from_mins(1), chromium.wait()).await.expect("a Chromium that ends").unwrap();
-}
-
-impl Browser {
-    /// Opens a page, and turns on the messages about what it loads and complains of.
-    async fn attach(&mut self) {
-        let page = self.call("Target.createTarget", json!({ "url": "about:blank" })).await.unwrap();
-        let attach = json!({ "targetId": page["targetId"], "flatten": true });
-        let session = self.call("Target.attachToTarget", attach).await.unwrap();
-        self.session = session["sessionId"].as_str().map(str::to_owned);
-        for domain in ["Page", "Runtime", "Log", "Network"] {
-            self.call(&format!("{domain}.enable"), json!({})).await.unwrap();
-        }
-        self.call("Emulation.setFocusEmulationEnabled", json!({ "enabled": true })).await.unwrap();
-    }
-
-    /// Asks, and returns the answer, or what is wrong with the question.
-    async fn call(&mut self, method: &str, params: Value) -> Result<Value, Value> {
-        self.asked += 1;
-        let mut question = json!({ "id": self.asked, "method": method, "params": params });
-        if let Some(session) = &self.session {
-            question["sessionId"] = json!(session);
-        }
-        self.to.write_all(format!("{question}\0").as_bytes()).await.unwrap();
-        loop {
-            let mut message = Vec::new();
-            self.from.read_until(0, &mut message).await.unwrap();
-            assert_eq!(message.pop(), Some(0), "Chromium ended before it answered {method}");
-            let mut message: Value = serde_json::from_slice(&message).unwrap();
-            if message["id"] == self.asked {
-                return if message["error"].is_null() { Ok(message["result"].take()) } else { Err(message) };
+impl Drop for Reader {
+    fn drop(&mut self) {
+        // Chromium ends when the other end of its socket is closed.
+        let _ = self.socket.get_mut().get_ref().shutdown(Shutdown::Both);
+        let deadline = Instant::now() + Duration::from_mins(1);
+        while self.chromium.try_wait().unwrap().is_none() {
+            if Instant::now() > deadline {
+                self.chromium.kill().unwrap();
+                assert!(thread::panicking(), "Chromium does not end");
             }
-            let about = &message["params"];
-            self.said.extend(match message["method"].as_str() {
-                Some("Network.requestWillBeSent") => {
-                    Some(format!("request {}", about["request"]["url"].as_str().unwrap()))
-                }
-                Some("Runtime.exceptionThrown") => Some(format!("exception {}", about["exceptionDetails"])),
-                Some("Runtime.consoleAPICalled") => Some(format!("console {}", about["args"])),
-                Some("Log.entryAdded") => Some(format!("log {}", about["entry"]["text"])),
-                _ => None,
-            });
+            thread::sleep(Duration::from_millis(20));
         }
     }
 }
 
 impl Reader {
-    async fn call(&self, method: &str, params: Value) -> Value {
-        let answer = self.0.lock().await.call(method, params).await;
-        answer.unwrap_or_else(|error| panic!("{method}: {error}"))
+    /// Starts a browser with a blank page.
+    pub(crate) fn start() -> Self {
+        let profile = tempfile::tempdir().unwrap();
+        let (ours, theirs) = UnixStream::pair().unwrap();
+        let chromium = Command::new("sh")
+            .args(["-c", CHROMIUM, "chromium", "--headless", "--remote-debugging-pipe"])
+            // Chromium's own sandbox needs user namespaces or a setuid helper; root has neither. It reads our own files.
+            .args(["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--force-color-profile=srgb"])
+            .args(["--no-first-run", "--disable-background-networking", "--disable-sync"])
+            .args(["--hide-scrollbars", "--window-size=1250,900"])
+            .arg(format!("--user-data-dir={}", profile.path().display()))
+            .stdin(OwnedFd::from(theirs))
+            .spawn()
+            .unwrap();
+        let mut reader = Self {
+            chromium,
+            socket: RefCell::new(BufReader::new(ours)),
+            // The limits are long, because slow machines start and read slowly.
+            deadline: Instant::now() + Duration::from_mins(1),
+            asked: Cell::new(0),
+            session: None,
+            said: RefCell::default(),
+            _profile: profile,
+        };
+        let page = reader.call("Target.createTarget", json!({ "url": "about:blank" }));
+        let attach = json!({ "targetId": page["targetId"], "flatten": true });
+        reader.session =
+            reader.call("Target.attachToTarget", attach)["sessionId"].as_str().map(str::to_owned);
+        // These domains report what the page loads and complains of.
+        for domain in ["Page", "Runtime", "Log", "Network"] {
+            reader.call(&format!("{domain}.enable"), json!({}));
+        }
+        reader.call("Emulation.setFocusEmulationEnabled", json!({ "enabled": true }));
+        // This turns off smooth scrolling, which would move what the mouse points at.
+        reader.medium("", "light");
+        reader.deadline = Instant::now() + Duration::from_mins(2);
+        reader
+    }
+
+    /// Starts a browser with this page.
+    pub(crate) fn of(file: &Path) -> Self {
+        let reader = Self::start();
+        reader.open(file, "");
+        reader
+    }
+
+    /// Asks, and returns the answer, or what is wrong with the question.
+    fn try_call(&self, method: &str, params: Value) -> Result<Value, Value> {
+        self.asked.update(|asked| asked + 1);
+        let mut question = json!({ "id": self.asked.get(), "method": method });
+        question["params"] = params;
+        if let Some(session) = &self.session {
+            question["sessionId"] = json!(session);
+        }
+        let mut socket = self.socket.borrow_mut();
+        socket.get_mut().write_all(format!("{question}\0").as_bytes()).unwrap();
+        loop {
+            let left =
+                self.deadline.checked_duration_since(Instant::now()).expect("a page that is read in time");
+            socket.get_ref().set_read_timeout(Some(left)).unwrap();
+            let mut message = Vec::new();
+            socket.read_until(0, &mut message).expect("an answer in time");
+            assert_eq!(message.pop(), Some(0), "Chromium ended before it answered {method}");
+            let mut message: Value = serde_json::from_slice(&message).unwrap();
+            if message["id"] == question["id"] {
+                return if message["error"].is_null() { Ok(message["result"].take()) } else { Err(message) };
+            }
+            let about = &message["params"];
+            self.said.borrow_mut().push(match message["method"].as_str() {
+                Some("Network.requestWillBeSent") => {
+                    format!("request {}", about["request"]["url"].as_str().unwrap())
+                }
+                Some("Runtime.exceptionThrown") => format!("exception {}", about["exceptionDetails"]),
+                Some("Runtime.consoleAPICalled") => format!("console {}", about["args"]),
+                Some("Log.entryAdded") => format!("log {}", about["entry"]["text"]),
+                _ => continue,
+            });
+        }
+    }
+
+    fn call(&self, method: &str, params: Value) -> Value {
+        self.try_call(method, params).unwrap_or_else(|error| panic!("{method}: {error}"))
     }
 
     /// Returns the value of an expression, or of what it promises.
-    async fn evaluate<T: DeserializeOwned>(&self, expression: &str) -> Result<T, String> {
+    fn evaluate<T: DeserializeOwned>(&self, expression: &str) -> Result<T, String> {
         let params = json!({ "expression": expression, "returnByValue": true, "awaitPromise": true });
-        let answer = self.0.lock().await.call("Runtime.evaluate", params).await;
-        let mut answer = answer.map_err(|error| error.to_string())?;
+        let mut answer = self.try_call("Runtime.evaluate", params).map_err(|error| error.to_string())?;
         if !answer["exceptionDetails"].is_null() {
             return Err(answer["exceptionDetails"].to_string());
         }
@@ -128,61 +151,76 @@ impl Reader {
     }
 
     /// Opens a file at a fragment.
-    pub(crate) async fn open(&self, file: &Path, fragment: &str) {
+    pub(crate) fn open(&self, file: &Path, fragment: &str) {
         // Chromium does not load an open page again for another fragment, so a blank page comes first.
         for url in ["about:blank".to_owned(), format!("file://{}{fragment}", file.display())] {
-            self.call("Page.navigate", json!({ "url": url })).await;
-            self.until(&format!("location.href === {url:?} && document.readyState === 'complete'")).await;
+            self.call("Page.navigate", json!({ "url": url }));
+            self.until(&format!("location.href === {url:?} && document.readyState === 'complete'"));
         }
     }
 
     /// Waits until this expression is true. The page may change meanwhile, for instance because of a link.
-    pub(crate) async fn until(&self, expression: &str) {
+    pub(crate) fn until(&self, expression: &str) {
         let deadline = Instant::now() + Duration::from_secs(20);
         // Between two pages there is no document to ask.
-        while self.evaluate(expression).await != Ok(true) {
+        while self.evaluate(expression) != Ok(true) {
             assert!(Instant::now() < deadline, "{expression} never becomes true");
-            tokio::time::sleep(Duration::from_millis(20)).await;
+            thread::sleep(Duration::from_millis(20));
         }
     }
 
     /// Returns what the browser was asked to load, and its complaints, since the last call.
-    pub(crate) async fn said(&self) -> Vec<String> {
-        std::mem::take(&mut self.0.lock().await.said)
+    pub(crate) fn said(&self) -> Vec<String> {
+        self.said.take()
     }
 
     /// Returns the value of an expression.
-    pub(crate) async fn ask<T: DeserializeOwned>(&self, expression: &str) -> T {
-        self.evaluate(expression).await.unwrap_or_else(|error| panic!("{expression}: {error}"))
+    pub(crate) fn ask<T: DeserializeOwned>(&self, expression: &str) -> T {
+        self.evaluate(expression).unwrap_or_else(|error| panic!("{expression}: {error}"))
+    }
+
+    /// Returns the text of the first element that a selector finds.
+    pub(crate) fn text(&self, selector: &str) -> String {
+        self.ask(&format!("document.querySelector({selector:?}).textContent"))
+    }
+
+    /// Returns a property of the computed style of the first element that a selector finds.
+    pub(crate) fn style(&self, selector: &str, property: &str) -> String {
+        self.ask(&format!("getComputedStyle(document.querySelector({selector:?})).{property}"))
+    }
+
+    /// Returns the names of the picture's lanes.
+    pub(crate) fn lanes(&self) -> Vec<String> {
+        self.ask("[...document.querySelectorAll('.lane')].map((lane) => lane.getAttribute('aria-label'))")
     }
 
     /// Sets the window's width, and waits until the page is laid out again.
-    pub(crate) async fn width(&self, width: i64) {
+    pub(crate) fn width(&self, width: i64) {
         let metrics = json!({ "width": width, "height": 900, "deviceScaleFactor": 1, "mobile": false });
-        self.call("Emulation.setDeviceMetricsOverride", metrics).await;
-        self.settle().await;
+        self.call("Emulation.setDeviceMetricsOverride", metrics);
+        self.settle();
     }
 
     /// Sets the medium (empty for the screen) and the colours that the reader prefers.
-    pub(crate) async fn medium(&self, medium: &str, scheme: &str) {
+    pub(crate) fn medium(&self, medium: &str, scheme: &str) {
         let features = json!([
             { "name": "prefers-color-scheme", "value": scheme },
             { "name": "prefers-reduced-motion", "value": "reduce" },
         ]);
-        self.call("Emulation.setEmulatedMedia", json!({ "media": medium, "features": features })).await;
-        self.settle().await;
+        self.call("Emulation.setEmulatedMedia", json!({ "media": medium, "features": features }));
+        self.settle();
     }
 
     /// Waits for two frames. Then the page has drawn everything that depends on its size.
-    pub(crate) async fn settle(&self) {
+    pub(crate) fn settle(&self) {
         let frames =
             "new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(() => done(true))))";
         // This fails after a link was followed, because the old document is gone.
-        let _ = self.evaluate::<bool>(frames).await;
+        let _ = self.evaluate::<bool>(frames);
     }
 
     /// Presses a key, wherever the focus is.
-    pub(crate) async fn press(&self, key: &str, modifiers: i64) {
+    pub(crate) fn press(&self, key: &str, modifiers: i64) {
         for kind in ["rawKeyDown", "keyUp"] {
             // The browser itself reacts to the codes of these keys.
             let code = match key {
@@ -192,58 +230,58 @@ impl Reader {
             };
             let event =
                 json!({ "type": kind, "key": key, "windowsVirtualKeyCode": code, "modifiers": modifiers });
-            self.call("Input.dispatchKeyEvent", event).await;
+            self.call("Input.dispatchKeyEvent", event);
         }
     }
 
     /// Scrolls to the first element that a selector finds, and sends a mouse event to the middle of the element.
-    pub(crate) async fn mouse(&self, selector: &str, kind: &str, change: MouseInput) {
+    pub(crate) fn mouse(&self, selector: &str, kind: &str, change: MouseInput) {
         let place = format!(
             "(() => {{ const one = document.querySelector({selector:?}); one.scrollIntoView({{ block: 'center', behavior: 'instant' }}); \
              const box = one.getBoundingClientRect(); return [box.left + box.width / 2, box.top + box.height / 2]; }})()"
         );
-        let [x, y]: [f64; 2] = self.ask(&place).await;
+        let [x, y]: [f64; 2] = self.ask(&place);
         let held = i64::from(change.held);
         let event = json!({
             "type": kind, "x": x + change.by, "y": y, "deltaX": 0, "deltaY": change.wheel,
             "button": if change.held { "left" } else { "none" }, "buttons": held, "clickCount": held,
             "modifiers": change.modifiers,
         });
-        self.call("Input.dispatchMouseEvent", event).await;
-        self.settle().await;
+        self.call("Input.dispatchMouseEvent", event);
+        self.settle();
     }
 
     /// Moves the mouse over an element.
-    pub(crate) async fn point(&self, selector: &str) {
-        self.mouse(selector, "mouseMoved", MouseInput::default()).await;
+    pub(crate) fn point(&self, selector: &str) {
+        self.mouse(selector, "mouseMoved", MouseInput::default());
     }
 
-    pub(crate) async fn click(&self, selector: &str) {
+    pub(crate) fn click(&self, selector: &str) {
         let held = MouseInput { held: true, ..MouseInput::default() };
-        self.point(selector).await;
-        self.mouse(selector, "mousePressed", held).await;
-        self.mouse(selector, "mouseReleased", held).await;
+        self.point(selector);
+        self.mouse(selector, "mousePressed", held);
+        self.mouse(selector, "mouseReleased", held);
     }
 
     /// Stores a picture of the whole page, for people to look at.
-    pub(crate) async fn screenshot(&self, name: &str) {
-        let size = self.call("Page.getLayoutMetrics", json!({})).await["cssContentSize"].take();
+    pub(crate) fn screenshot(&self, name: &str) {
+        let size = self.call("Page.getLayoutMetrics", json!({}))["cssContentSize"].take();
         let whole = json!({ "x": 0, "y": 0, "width": size["width"], "height": size["height"], "scale": 1 });
-        self.keep(name, "Page.captureScreenshot", json!({ "clip": whole, "captureBeyondViewport": true }))
-            .await;
+        self.keep(name, "Page.captureScreenshot", json!({ "clip": whole, "captureBeyondViewport": true }));
     }
 
     /// Prints the page to a PDF file, and returns the file's content.
-    pub(crate) async fn pdf(&self, name: &str) -> Vec<u8> {
+    pub(crate) fn pdf(&self, name: &str) -> Vec<u8> {
         self.keep(name, "Page.printToPDF", json!({ "preferCSSPageSize": true, "printBackground": true }))
-            .await
     }
 
-    /// Stores the file that the browser makes, and returns its content.
-    async fn keep(&self, name: &str, method: &str, params: Value) -> Vec<u8> {
-        let made = self.call(method, params).await;
+    /// Stores the file that the browser makes below `target/tmp/page`, and returns its content.
+    fn keep(&self, name: &str, method: &str, params: Value) -> Vec<u8> {
+        let made = self.call(method, params);
         let made = BASE64_STANDARD.decode(made["data"].as_str().unwrap()).unwrap();
-        std::fs::write(kept(name), &made).unwrap();
+        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("page");
+        std::fs::create_dir_all(&folder).unwrap();
+        std::fs::write(folder.join(name), &made).unwrap();
         made
     }
 }
@@ -258,11 +296,4 @@ pub(crate) struct MouseInput {
     /// Pixels that the wheel turns; negative away from the reader.
     pub(crate) wheel: f64,
     pub(crate) modifiers: i64,
-}
-
-/// Returns the path for a picture that people can look at, below `target/tmp/page`.
-fn kept(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("page");
-    std::fs::create_dir_all(&folder).unwrap();
-    folder.join(name)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{browser::with_reader, records};
+use crate::{browser::Reader, records};
 
 /// Returns the contrast of two colours, from their relative luminance, as WCAG 2.2 defines it.
 fn contrast(one: &str, other: &str) -> f64 {
@@ -23,38 +23,34 @@ fn contrast_is_calculated_as_wcag_says() {
     assert!((contrast("#777777", "#ffffff") - 4.478).abs() < 1e-3);
 }
 
-#[tokio::test]
-async fn text_has_enough_contrast_in_light_and_dark() {
+#[test]
+fn text_has_enough_contrast_in_light_and_dark() {
     let made = records::failover();
-    with_reader(|reader| async move {
-        reader.open(&made.page(), "").await;
-        let mut grounds = Vec::new();
-        for scheme in ["light", "dark"] {
-            reader.medium("", scheme).await;
-            let names = "Object.fromEntries([...document.styleSheets[0].cssRules].filter((rule) => rule.selectorText === ':root') \
-                         .flatMap((rule) => [...rule.style]).filter((name) => name.startsWith('--')) \
-                         .map((name) => [name.slice(2), getComputedStyle(document.documentElement).getPropertyValue(name).trim()]))";
-            let colours: BTreeMap<String, String> = reader.ask(names).await;
-            let pairs = colours.keys().filter_map(|name| Some((name.as_str(), name.strip_prefix("on-")?)));
-            let inks = ["on-ground", "quiet", "link", "good", "fail", "change", "cut-ink"];
-            let pairs = pairs.chain(inks.iter().flat_map(|ink| [(*ink, "ground"), (*ink, "raised")]));
-            let mut looked_at = 0;
-            for (ink, ground) in pairs {
-                let ratio = contrast(&colours[ink], &colours[ground]);
-                assert!(ratio >= 4.5, "{scheme}: {ink} on {ground} has a contrast of {ratio:.2}");
-                looked_at += 1;
-            }
-            assert!(looked_at > 20, "{colours:?}");
-            // Shapes are no text, but they must be visible, too (WCAG 1.4.11).
-            for (shape, ground) in [("lead", "ground"), ("alarm", "ground"), ("cut", "ground"), ("gone-edge", "ground"),
-                ("acknowledged", "ground"), ("failed", "ground"), ("focus", "ground"), ("focus", "well")]
-            {
-                let ratio = contrast(&colours[shape], &colours[ground]);
-                assert!(ratio >= 3.0, "{scheme}: {shape} beside {ground} has a contrast of {ratio:.2}");
-            }
-            grounds.push(reader.ask::<String>("getComputedStyle(document.body).backgroundColor").await);
+    let reader = Reader::of(&made.page());
+    let mut grounds = Vec::new();
+    for scheme in ["light", "dark"] {
+        reader.medium("", scheme);
+        let names = "Object.fromEntries([...document.styleSheets[0].cssRules].filter((rule) => rule.selectorText === ':root') \
+                     .flatMap((rule) => [...rule.style]).filter((name) => name.startsWith('--')) \
+                     .map((name) => [name.slice(2), getComputedStyle(document.documentElement).getPropertyValue(name).trim()]))";
+        let colours: BTreeMap<String, String> = reader.ask(names);
+        let pairs = colours.keys().filter_map(|name| Some((name.as_str(), name.strip_prefix("on-")?)));
+        let inks = ["on-ground", "quiet", "link", "good", "fail", "change", "cut-ink"];
+        let pairs = pairs.chain(inks.iter().flat_map(|ink| [(*ink, "ground"), (*ink, "raised")]));
+        let mut looked_at = 0;
+        for (ink, ground) in pairs {
+            let ratio = contrast(&colours[ink], &colours[ground]);
+            assert!(ratio >= 4.5, "{scheme}: {ink} on {ground} has a contrast of {ratio:.2}");
+            looked_at += 1;
         }
-        assert_ne!(grounds[0], grounds[1]);
-    })
-    .await;
+        assert!(looked_at > 20, "{colours:?}");
+        // Shapes are no text, but they must be visible, too (WCAG 1.4.11).
+        let shapes = ["lead", "alarm", "cut", "gone-edge", "acknowledged", "failed", "focus"];
+        for (shape, ground) in shapes.map(|shape| (shape, "ground")).into_iter().chain([("focus", "well")]) {
+            let ratio = contrast(&colours[shape], &colours[ground]);
+            assert!(ratio >= 3.0, "{scheme}: {shape} beside {ground} has a contrast of {ratio:.2}");
+        }
+        grounds.push(reader.style("body", "backgroundColor"));
+    }
+    assert_ne!(grounds[0], grounds[1]);
 }

@@ -7,7 +7,7 @@ mod colours;
 mod comparison;
 mod records;
 
-use browser::{CONTROL, MouseInput, Reader, SHIFT, with_reader};
+use browser::{CONTROL, MouseInput, Reader, SHIFT};
 use records::Made;
 
 /// Returns every kind of page, and the end of its heading.
@@ -80,30 +80,28 @@ const FAULTS: &str = r#"(() => {
     return faults;
 })()"#;
 
-#[tokio::test]
-async fn every_page_is_complete_and_loads_nothing() {
-    with_reader(|reader| async move {
-        for (name, made, word) in all() {
-            reader.width(1250).await;
-            reader.said().await;
-            reader.open(&made.page(), "").await;
-            let heading: String = reader.ask("document.querySelector('h1').textContent").await;
-            assert!(heading.ends_with(word), "{name}: {heading}");
-            assert_eq!(reader.ask::<Vec<String>>(FAULTS).await, [""; 0], "{name}");
-            let said = reader.said().await;
-            let loaded = [format!("request file://{}", made.page().display())];
-            let said: Vec<_> = said.into_iter().filter(|one| one != "request about:blank").collect();
-            assert_eq!(said, loaded, "{name}");
-            for width in [1250, 400] {
-                reader.width(width).await;
-                let beyond: String = reader.ask(BEYOND).await;
-                assert_eq!(beyond, "", "{name} is wider than {width} pixels");
-            }
-            let size = std::fs::metadata(made.page()).unwrap().len();
-            assert!(size < 600_000, "{name} is {size} bytes long");
+#[test]
+fn every_page_is_complete_and_loads_nothing() {
+    let reader = Reader::start();
+    for (name, made, word) in all() {
+        reader.width(1250);
+        reader.said();
+        reader.open(&made.page(), "");
+        let heading = reader.text("h1");
+        assert!(heading.ends_with(word), "{name}: {heading}");
+        assert_eq!(reader.ask::<Vec<String>>(FAULTS), [""; 0], "{name}");
+        let said = reader.said();
+        let loaded = [format!("request file://{}", made.page().display())];
+        let said: Vec<_> = said.into_iter().filter(|one| one != "request about:blank").collect();
+        assert_eq!(said, loaded, "{name}");
+        for width in [1250, 400] {
+            reader.width(width);
+            let beyond: String = reader.ask(BEYOND);
+            assert_eq!(beyond, "", "{name} is wider than {width} pixels");
         }
-    })
-    .await;
+        let size = std::fs::metadata(made.page()).unwrap().len();
+        assert!(size < 600_000, "{name} is {size} bytes long");
+    }
 }
 
 /// A script that returns what makes a page wider than its window, if anything does.
@@ -113,240 +111,203 @@ const BEYOND: &str = "(() => { const page = document.documentElement; \
         one.getBoundingClientRect().right > page.clientWidth && !one.closest('.wide, .scroll, .skip')); \
     return wide.map((one) => one.outerHTML.slice(0, 100)).join('\\n') || `something, ${page.scrollWidth} pixels`; })()";
 
-#[tokio::test]
-async fn the_picture_has_a_lane_for_everything_that_was_watched() {
+#[test]
+fn the_picture_has_a_lane_for_everything_that_was_watched() {
     let made = records::failover();
-    with_reader(|reader| async move {
-        reader.open(&made.page(), "").await;
-        let lanes: Vec<String> = reader
-            .ask("[...document.querySelectorAll('.lane')].map((lane) => lane.getAttribute('aria-label'))")
-            .await;
-        let of_node = |node: &str| {
-            ["Role in the DCS", "REST API", "PostgreSQL, outside", "PostgreSQL, inside", "HAProxy sends"]
-                .map(|name| format!("{node}, {name}"))
-        };
-        let of_all = ["What was done, Steps", "What was done, Cut of pg2", "Cluster, Accepts writes"]
-            .into_iter()
-            .chain(["Cluster, Leader key (DCS)", "Cluster, HAProxy's primary"])
-            .chain(["Cluster, etcd (DCS)", "Clients, Writes"]);
-        let expected: Vec<String> = of_all
-            .map(str::to_owned)
-            .chain(["pg1", "pg2", "pg3"].iter().flat_map(|node| of_node(node)))
-            .collect();
-        assert_eq!(lanes, expected);
-        // An alarm is visible in words and by its colour.
-        let alarm: String =
-            reader.ask("document.querySelector('.span.alarm').getAttribute('aria-label')").await;
-        assert!(alarm.contains("TWO WRITABLE PRIMARIES: pg1 and pg2, from +22.2 s to +27.6 s"), "{alarm}");
-        // The cut and the two primaries are shaded over all lanes, from the first to the last.
-        let heights: Vec<f64> = reader
-            .ask("[...document.querySelectorAll('.scroll .band')].map((band) => band.getBoundingClientRect().height)")
-            .await;
-        let picture: f64 =
-            reader.ask("document.querySelector('.scroll > svg').getBoundingClientRect().height").await;
-        assert_eq!(heights.len(), 2);
-        assert!(heights.iter().all(|height| *height > picture - 60.0), "{heights:?} of {picture}");
-    })
-    .await;
+    let reader = Reader::of(&made.page());
+    let lanes = reader.lanes();
+    let of_node = |node: &str| {
+        ["Role in the DCS", "REST API", "PostgreSQL, outside", "PostgreSQL, inside", "HAProxy sends"]
+            .map(|name| format!("{node}, {name}"))
+    };
+    let of_all = ["What was done, Steps", "What was done, Cut of pg2", "Cluster, Accepts writes"]
+        .into_iter()
+        .chain(["Cluster, Leader key (DCS)", "Cluster, HAProxy's primary"])
+        .chain(["Cluster, etcd (DCS)", "Clients, Writes"]);
+    let expected: Vec<String> = of_all
+        .map(str::to_owned)
+        .chain(["pg1", "pg2", "pg3"].iter().flat_map(|node| of_node(node)))
+        .collect();
+    assert_eq!(lanes, expected);
+    // An alarm is visible in words and by its colour.
+    let alarm: String = reader.ask("document.querySelector('.span.alarm').getAttribute('aria-label')");
+    assert!(alarm.contains("TWO WRITABLE PRIMARIES: pg1 and pg2, from +22.2 s to +27.6 s"), "{alarm}");
+    // The cut and the two primaries are shaded over all lanes, from the first to the last.
+    let heights: Vec<f64> = reader.ask(
+        "[...document.querySelectorAll('.scroll .band')].map((band) => band.getBoundingClientRect().height)",
+    );
+    let picture: f64 = reader.ask("document.querySelector('.scroll > svg').getBoundingClientRect().height");
+    assert_eq!(heights.len(), 2);
+    assert!(heights.iter().all(|height| *height > picture - 60.0), "{heights:?} of {picture}");
 }
 
-const DETAIL: &str = "document.querySelector('.detail').textContent";
-
-#[tokio::test]
-async fn pointing_and_the_keyboard_show_the_detail() {
+#[test]
+fn pointing_and_the_keyboard_show_the_detail() {
     let made = records::failover();
-    with_reader(|reader| async move {
-        reader.open(&made.page(), "").await;
-        reader.point("[aria-label^='pg2, REST API: times out']").await;
-        let detail: String = reader.ask(DETAIL).await;
-        for part in
-            ["pg2, REST API: times out, from +1.1 s to +26.9 s", "of events.jsonl", "patroni rest (pg2)"]
-        {
-            assert!(detail.contains(part), "{part}: {detail}");
-        }
-        assert!(detail.contains("200 primary running → times out"), "{detail}");
+    let reader = Reader::of(&made.page());
+    reader.point("[aria-label^='pg2, REST API: times out']");
+    let detail = reader.text(".detail");
+    for part in ["pg2, REST API: times out, from +1.1 s to +26.9 s", "of events.jsonl", "patroni rest (pg2)"]
+    {
+        assert!(detail.contains(part), "{part}: {detail}");
+    }
+    assert!(detail.contains("200 primary running → times out"), "{detail}");
 
-        // The picture is a single stop for Tab. The arrow keys lead on from there.
-        let _: bool = reader.ask("(document.querySelector('.scroll').focus(), true)").await;
-        reader.press("Tab", 0).await;
-        let first: String = reader.ask(DETAIL).await;
-        let focus: String = reader.ask("document.activeElement.outerHTML.slice(0, 300)").await;
-        assert!(first.contains("What was done, Steps: wait 2s"), "{first}, {focus}");
-        reader.press("ArrowRight", 0).await;
-        let second: String = reader.ask(DETAIL).await;
-        assert!(second.contains("What was done, Steps: apply"), "{second}");
-        reader.press("ArrowDown", 0).await;
-        let below: String = reader.ask(DETAIL).await;
-        assert!(below.contains("What was done, Cut of pg2: reject tcp to 5432, lo too"), "{below}");
-        let stops: usize = reader.ask("document.querySelectorAll('.part[tabindex=\"0\"]').length").await;
-        assert_eq!(stops, 1);
-        let ring: String = reader
-            .ask("getComputedStyle(document.activeElement.querySelector('path, rect')).strokeWidth")
-            .await;
-        assert_eq!(ring, "3px", "the focus is seen");
+    // The picture is a single stop for Tab. The arrow keys lead on from there.
+    let _: bool = reader.ask("(document.querySelector('.scroll').focus(), true)");
+    reader.press("Tab", 0);
+    let first = reader.text(".detail");
+    let focus: String = reader.ask("document.activeElement.outerHTML.slice(0, 300)");
+    assert!(first.contains("What was done, Steps: wait 2s"), "{first}, {focus}");
+    reader.press("ArrowRight", 0);
+    let second = reader.text(".detail");
+    assert!(second.contains("What was done, Steps: apply"), "{second}");
+    reader.press("ArrowDown", 0);
+    let below = reader.text(".detail");
+    assert!(below.contains("What was done, Cut of pg2: reject tcp to 5432, lo too"), "{below}");
+    let stops: usize = reader.ask("document.querySelectorAll('.part[tabindex=\"0\"]').length");
+    assert_eq!(stops, 1);
+    let ring: String =
+        reader.ask("getComputedStyle(document.activeElement.querySelector('path, rect')).strokeWidth");
+    assert_eq!(ring, "3px", "the focus is seen");
 
-        // Enter leads to the event itself.
-        reader.press("Enter", 0).await;
-        let kind: String = reader.ask("document.querySelector('tr:target [data-is=who]').textContent").await;
-        assert_eq!(kind, "cut applied (pg2)");
-    })
-    .await;
+    // Enter leads to the event itself.
+    reader.press("Enter", 0);
+    let kind = reader.text("tr:target [data-is=who]");
+    assert_eq!(kind, "cut applied (pg2)");
 }
 
 const AXIS: &str = "[...document.querySelectorAll('.axis text')].map((tick) => tick.textContent).join(' ')";
 
-#[tokio::test]
-async fn zooming_and_panning_change_the_axis_and_the_whole_run_comes_back() {
+#[test]
+fn zooming_and_panning_change_the_axis_and_the_whole_run_comes_back() {
     let made = records::failover();
-    with_reader(|reader| async move {
-        reader.open(&made.page(), "").await;
-        let whole: String = reader.ask(AXIS).await;
-        assert_eq!(whole, "0 s +5 s +10 s +15 s +20 s +25 s +30 s");
-        let apart = "(() => { const [lost, elected] = document.querySelectorAll('.mark[aria-label^=\"Cluster, Leader key\"]'); \
-                     return elected.getBoundingClientRect().left - lost.getBoundingClientRect().left; })()";
-        let before: f64 = reader.ask(apart).await;
-        let mut seen = vec![whole.clone()];
-        let mut changed = async |reader: &Reader, by: &str| {
-            let axis: String = reader.ask(AXIS).await;
-            assert_ne!(Some(&axis), seen.last(), "{by} changes nothing");
-            seen.push(axis);
-        };
-        reader.click("[data-do=in]").await;
-        changed(&reader, "a button").await;
-        let after: f64 = reader.ask(apart).await;
-        assert!((after / before - 2.0).abs() < 0.1, "what is drawn follows the axis: {before} to {after}");
-        reader.click("[data-do=later]").await;
-        changed(&reader, "panning").await;
-        let away = MouseInput { wheel: -100.0, modifiers: CONTROL, ..MouseInput::default() };
-        reader.mouse(".scroll > svg", "mouseWheel", away).await;
-        changed(&reader, "the wheel").await;
-        let _: bool = reader.ask("(document.querySelector('.scroll').focus(), true)").await;
-        reader.press("+", 0).await;
-        changed(&reader, "a key").await;
-        reader.press("ArrowLeft", SHIFT).await;
-        changed(&reader, "a key and Shift").await;
-        let held = MouseInput { held: true, ..MouseInput::default() };
-        reader.mouse(".scroll > svg", "mousePressed", held).await;
-        reader.mouse(".scroll > svg", "mouseMoved", MouseInput { by: 150.0, ..held }).await;
-        reader
-            .mouse(".scroll > svg", "mouseReleased", MouseInput { by: 150.0, ..held })
-            .await;
-        changed(&reader, "dragging").await;
-        // The wheel alone scrolls the page, not the picture.
-        let zoomed: String = reader.ask(AXIS).await;
-        let alone = MouseInput { wheel: 10.0, ..MouseInput::default() };
-        reader.mouse(".scroll > svg", "mouseWheel", alone).await;
-        assert_eq!(reader.ask::<String>(AXIS).await, zoomed);
-        reader.press("0", 0).await;
-        assert_eq!(reader.ask::<String>(AXIS).await, whole);
-        reader.click("[data-do=in]").await;
-        reader.click("[data-do=reset]").await;
-        assert_eq!(reader.ask::<String>(AXIS).await, whole);
-        // It is not possible to zoom out further than the whole run.
-        reader.click("[data-do=out]").await;
-        assert_eq!(reader.ask::<String>(AXIS).await, whole);
-    })
-    .await;
+    let reader = Reader::of(&made.page());
+    let whole: String = reader.ask(AXIS);
+    assert_eq!(whole, "0 s +5 s +10 s +15 s +20 s +25 s +30 s");
+    let apart = "(() => { const [lost, elected] = document.querySelectorAll('.mark[aria-label^=\"Cluster, Leader key\"]'); \
+                 return elected.getBoundingClientRect().left - lost.getBoundingClientRect().left; })()";
+    let before: f64 = reader.ask(apart);
+    let mut seen = vec![whole.clone()];
+    let mut changed = |by: &str| {
+        let axis: String = reader.ask(AXIS);
+        assert_ne!(Some(&axis), seen.last(), "{by} changes nothing");
+        seen.push(axis);
+    };
+    reader.click("[data-do=in]");
+    changed("a button");
+    let after: f64 = reader.ask(apart);
+    assert!((after / before - 2.0).abs() < 0.1, "what is drawn follows the axis: {before} to {after}");
+    reader.click("[data-do=later]");
+    changed("panning");
+    let away = MouseInput { wheel: -100.0, modifiers: CONTROL, ..MouseInput::default() };
+    reader.mouse(".scroll > svg", "mouseWheel", away);
+    changed("the wheel");
+    let _: bool = reader.ask("(document.querySelector('.scroll').focus(), true)");
+    reader.press("+", 0);
+    changed("a key");
+    reader.press("ArrowLeft", SHIFT);
+    changed("a key and Shift");
+    let held = MouseInput { held: true, ..MouseInput::default() };
+    reader.mouse(".scroll > svg", "mousePressed", held);
+    reader.mouse(".scroll > svg", "mouseMoved", MouseInput { by: 150.0, ..held });
+    reader.mouse(".scroll > svg", "mouseReleased", MouseInput { by: 150.0, ..held });
+    changed("dragging");
+    // The wheel alone scrolls the page, not the picture.
+    let zoomed: String = reader.ask(AXIS);
+    let alone = MouseInput { wheel: 10.0, ..MouseInput::default() };
+    reader.mouse(".scroll > svg", "mouseWheel", alone);
+    assert_eq!(reader.ask::<String>(AXIS), zoomed);
+    reader.press("0", 0);
+    assert_eq!(reader.ask::<String>(AXIS), whole);
+    reader.click("[data-do=in]");
+    reader.click("[data-do=reset]");
+    assert_eq!(reader.ask::<String>(AXIS), whole);
+    // It is not possible to zoom out further than the whole run.
+    reader.click("[data-do=out]");
+    assert_eq!(reader.ask::<String>(AXIS), whole);
 }
 
-#[tokio::test]
-async fn an_expectation_marks_its_moment_in_the_picture() {
+#[test]
+fn an_expectation_marks_its_moment_in_the_picture() {
     let made = records::failed();
-    with_reader(|reader| async move {
-        let marked = "[...document.querySelectorAll('.pin')].filter((pin) => getComputedStyle(pin).display !== 'none') \
-                      .map((pin) => pin.textContent).join()";
-        reader.open(&made.page(), "").await;
-        assert_eq!(reader.ask::<String>(marked).await, "");
-        let _: bool = reader.ask("(document.querySelector('[data-pin=decided-2]').focus(), true)").await;
-        assert_eq!(reader.ask::<String>(marked).await, "new leader");
-        reader.point("[data-pin=decided-1]").await;
-        assert_eq!(reader.ask::<String>(marked).await, "leader lost");
-        // A reader who follows the link sees the moment.
-        reader.click("[data-pin=decided-1]").await;
-        let in_sight = "(() => { const box = document.querySelector('.pin:target line').getBoundingClientRect(); \
-                        return box.bottom > 0 && box.top < innerHeight; })()";
-        assert!(reader.ask::<bool>(in_sight).await);
-        // The event of the moment is in the table at the end of the page.
-        let row = "(() => { const link = document.querySelector('#expectations tbody tr a.figure'); \
-                   return document.querySelector(link.getAttribute('href')).textContent; })()";
-        let row: String = reader.ask(row).await;
-        assert!(row.contains("etcd leader-key"), "{row}");
-    })
-    .await;
+    let reader = Reader::of(&made.page());
+    let marked = "[...document.querySelectorAll('.pin')].filter((pin) => getComputedStyle(pin).display !== 'none') \
+                  .map((pin) => pin.textContent).join()";
+    assert_eq!(reader.ask::<String>(marked), "");
+    let _: bool = reader.ask("(document.querySelector('[data-pin=decided-2]').focus(), true)");
+    assert_eq!(reader.ask::<String>(marked), "new leader");
+    reader.point("[data-pin=decided-1]");
+    assert_eq!(reader.ask::<String>(marked), "leader lost");
+    // A reader who follows the link sees the moment.
+    reader.click("[data-pin=decided-1]");
+    let in_sight = "(() => { const box = document.querySelector('.pin:target line').getBoundingClientRect(); \
+                    return box.bottom > 0 && box.top < innerHeight; })()";
+    assert!(reader.ask::<bool>(in_sight));
+    // The event of the moment is in the table at the end of the page.
+    let row = "(() => { const link = document.querySelector('#expectations tbody tr a.figure'); \
+               return document.querySelector(link.getAttribute('href')).textContent; })()";
+    let row: String = reader.ask(row);
+    assert!(row.contains("etcd leader-key"), "{row}");
 }
 
-#[tokio::test]
-async fn without_a_script_the_picture_and_the_tables_are_there() {
+#[test]
+fn without_a_script_the_picture_and_the_tables_are_there() {
     let made = records::failover();
     let page = std::fs::read_to_string(made.page()).unwrap();
     let (before, rest) = page.split_once("<script>").unwrap();
     let (_, after) = rest.split_once("</script>").unwrap();
     std::fs::write(made.page(), format!("{before}{after}")).unwrap();
-    with_reader(|reader| async move {
-        reader.open(&made.page(), "").await;
-        let shown = |selector: &str| {
-            format!("getComputedStyle(document.querySelector('{selector}')).display !== 'none'")
-        };
-        assert!(reader.ask::<bool>(&shown(".scroll > svg")).await);
-        assert!(!reader.ask::<bool>(&shown(".tools")).await && !reader.ask::<bool>(&shown(".detail")).await);
-        let title: String = reader.ask("document.querySelector('.span.alarm title').textContent").await;
-        assert!(title.contains("TWO WRITABLE PRIMARIES"), "{title}");
-        assert!(!reader.ask::<bool>(&shown("#decided-1")).await);
-        reader.open(&made.page(), "#decided-1").await;
-        assert!(reader.ask::<bool>(&shown("#decided-1")).await, "a moment that was followed is shown");
-    })
-    .await;
+    let reader = Reader::of(&made.page());
+    let shown = |selector| reader.style(selector, "display") != "none";
+    assert!(shown(".scroll > svg"));
+    assert!(!shown(".tools") && !shown(".detail"));
+    let title = reader.text(".span.alarm title");
+    assert!(title.contains("TWO WRITABLE PRIMARIES"), "{title}");
+    assert!(!shown("#decided-1"));
+    reader.open(&made.page(), "#decided-1");
+    assert!(shown("#decided-1"), "a moment that was followed is shown");
 }
 
-#[tokio::test]
-async fn a_printed_page_shows_the_whole_run_in_light_colours() {
+#[test]
+fn a_printed_page_shows_the_whole_run_in_light_colours() {
     let made = records::failover();
-    with_reader(|reader| async move {
-        reader.open(&made.page(), "").await;
-        reader.click("[data-do=in]").await;
-        let signature = "getComputedStyle(document.querySelector('.signature')).display";
-        assert_eq!(reader.ask::<String>(signature).await, "none", "a screen cannot be signed");
-        reader.medium("print", "dark").await;
-        assert_eq!(reader.ask::<String>(signature).await, "block");
-        let ground: String = reader.ask("getComputedStyle(document.body).backgroundColor").await;
-        assert_eq!(ground, "rgb(255, 255, 255)");
-        for selector in ["nav", ".tools", ".detail"] {
-            let display = format!("getComputedStyle(document.querySelector('{selector}')).display");
-            assert_eq!(reader.ask::<String>(&display).await, "none", "{selector}");
-        }
-        reader.width(1040).await;
-        reader.medium("", "light").await;
-        let pdf = reader.pdf("failover.pdf").await;
-        assert!(pdf.starts_with(b"%PDF") && pdf.len() > 20_000, "{} bytes", pdf.len());
-        // Printing has changed the picture to the whole run, and the picture still shows that.
-        let axis: String = reader.ask(AXIS).await;
-        assert!(axis.starts_with("0 s +5 s"), "{axis}");
-    })
-    .await;
+    let reader = Reader::of(&made.page());
+    reader.click("[data-do=in]");
+    assert_eq!(reader.style(".signature", "display"), "none", "a screen cannot be signed");
+    reader.medium("print", "dark");
+    assert_eq!(reader.style(".signature", "display"), "block");
+    assert_eq!(reader.style("body", "backgroundColor"), "rgb(255, 255, 255)");
+    for selector in ["nav", ".tools", ".detail"] {
+        assert_eq!(reader.style(selector, "display"), "none", "{selector}");
+    }
+    reader.width(1040);
+    reader.medium("", "light");
+    let pdf = reader.pdf("failover.pdf");
+    assert!(pdf.starts_with(b"%PDF") && pdf.len() > 20_000, "{} bytes", pdf.len());
+    // Printing has changed the picture to the whole run, and the picture still shows that.
+    let axis: String = reader.ask(AXIS);
+    assert!(axis.starts_with("0 s +5 s"), "{axis}");
 }
 
-#[tokio::test]
-async fn a_suite_leads_to_the_pages_of_its_runs() {
+#[test]
+fn a_suite_leads_to_the_pages_of_its_runs() {
     let made = records::suite();
-    with_reader(|reader| async move {
-        reader.open(&made.page(), "").await;
-        let links: Vec<String> = reader
-            .ask("[...document.querySelectorAll('a[href$=\"report.html\"]')].map((link) => link.href)")
-            .await;
-        assert!(links.len() >= 4, "{links:?}");
-        for link in &links {
-            let file = link.strip_prefix("file://").unwrap();
-            assert!(std::path::Path::new(file).is_file(), "{link}");
-        }
-        reader.click("#runs tbody a").await;
-        reader.until("document.querySelector('h1')?.textContent === 'primary-isolation-7: PASS'").await;
-    })
-    .await;
+    let reader = Reader::of(&made.page());
+    let links: Vec<String> =
+        reader.ask("[...document.querySelectorAll('a[href$=\"report.html\"]')].map((link) => link.href)");
+    assert!(links.len() >= 4, "{links:?}");
+    for link in &links {
+        let file = link.strip_prefix("file://").unwrap();
+        assert!(std::path::Path::new(file).is_file(), "{link}");
+    }
+    reader.click("#runs tbody a");
+    reader.until("document.querySelector('h1')?.textContent === 'primary-isolation-7: PASS'");
 }
 
-#[tokio::test]
+#[test]
 #[ignore = "asserts nothing; with --ignored it makes pictures of the pages, for people to look at"]
-async fn pictures_for_people() {
+fn pictures_for_people() {
     let looks = [
         (records::failover(), "failover", 1250, "light"),
         (records::failover(), "failover", 1250, "dark"),
@@ -355,14 +316,12 @@ async fn pictures_for_people() {
         (records::suite(), "suite", 1250, "light"),
         (records::comparison(), "comparison", 1250, "light"),
     ];
-    with_reader(|reader| async move {
-        for (made, name, width, scheme) in looks {
-            reader.medium("", scheme).await;
-            reader.width(width).await;
-            reader.open(&made.page(), "").await;
-            reader.settle().await;
-            reader.screenshot(&format!("{name}-{width}-{scheme}.png")).await;
-        }
-    })
-    .await;
+    let reader = Reader::start();
+    for (made, name, width, scheme) in looks {
+        reader.medium("", scheme);
+        reader.width(width);
+        reader.open(&made.page(), "");
+        reader.settle();
+        reader.screenshot(&format!("{name}-{width}-{scheme}.png"));
+    }
 }

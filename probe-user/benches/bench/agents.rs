@@ -24,7 +24,7 @@ use rustix::{
 use crate::{
     Explain, Failure, harness,
     report::{Better, Goal, Measurement, Row},
-    statistics::Summary,
+    statistics::median,
 };
 
 const METHOD: &str = "Each host is an agent in network, mount and process namespaces of its own on this machine, started by the \
@@ -57,17 +57,8 @@ pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> 
     for &hosts in sizes {
         let measured = with_own_controller(hosts, quick)?;
         goals.extend(goal(hosts, &measured));
-        for (case, samples) in measured {
-            let Some(figures) = Summary::of(&samples) else { continue };
-            rows.push(Row {
-                case,
-                contender: "netsplit".to_owned(),
-                size: format!("{hosts} hosts"),
-                figures,
-                above: None,
-                ratio: None,
-            });
-        }
+        let size = format!("{hosts} hosts");
+        rows.extend(measured.iter().filter_map(|(case, samples)| Row::of(case, "netsplit", &size, samples)));
     }
     let measurement = Measurement {
         name: "agents",
@@ -86,13 +77,13 @@ const CLOCK_CASE: &str = "largest error of a clock, µs";
 
 /// Returns whether a cut of this many hosts starts on all of them soon enough, at the median.
 fn goal(hosts: usize, measured: &[(String, Vec<f64>)]) -> Option<Goal> {
-    let median = |wanted: &str| {
-        let (_, samples) = measured.iter().find(|(case, _)| case == wanted)?;
-        Summary::of(samples).map(|figures| figures.median)
+    let median_of = |wanted: &str| median(&measured.iter().find(|(case, _)| case == wanted)?.1);
+    let spread = median_of(SPREAD_CASE)?;
+    let (most, words) = if hosts == 3 {
+        (SPREAD, "0.1 ms")
+    } else {
+        (median_of(CLOCK_CASE)?, "the largest error of a clock")
     };
-    let spread = median(SPREAD_CASE)?;
-    let (most, words) =
-        if hosts == 3 { (SPREAD, "0.1 ms") } else { (median(CLOCK_CASE)?, "the largest error of a clock") };
     Some(Goal {
         what: format!("a cut of {hosts} hosts starts on all of them within {words}"),
         figure: format!("{spread:.0} µs, of at most {most:.0} µs"),

@@ -3,7 +3,6 @@
 use std::{
     net::{IpAddr, Ipv4Addr},
     os::fd::{AsFd, BorrowedFd, OwnedFd},
-    time::Duration,
 };
 
 use aya::programs::ProgramInfo;
@@ -14,11 +13,11 @@ use netsplit_agent::{
 };
 use netsplit_model::{
     cluster::Target,
-    cut::{BackendChoice, CutId, CutRequest},
-    policy::{Action, PlannedRule, PortRange},
+    cut::{BackendChoice, CutId},
+    policy::{Action, PlannedRule},
 };
 
-use crate::{Explain, Failure, harness, kernel::Kind, report::some};
+use crate::{Explain, Failure, cuts::for_an_hour, harness, kernel::Kind, report::some};
 
 /// The number of rules, and the number of peer prefixes in all of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,14 +41,14 @@ impl Size {
         let mut rules: Vec<_> = (0..self.rules)
             .map(|number| PlannedRule {
                 origin: number,
-                ports: vec![port(6000 + u16::try_from(number).unwrap_or(0))],
+                ports: harness::port(6000 + u16::try_from(number).unwrap_or(0)),
                 peers: prefixes.by_ref().take(share.max(1)).collect(),
                 action,
                 ..harness::rule()
             })
             .collect();
         if let Some(last) = rules.last_mut() {
-            last.ports = vec![port(PORT)];
+            last.ports = harness::port(PORT);
             last.peers.pop();
             last.peers.extend(prefixes.take(self.peers.saturating_sub(share * self.rules)));
             last.peers.push(IpNet::from(IpAddr::from(PEER)));
@@ -61,10 +60,6 @@ impl Size {
 /// The port and the peer that every cut here names.
 pub(crate) const PORT: u16 = 5432;
 pub(crate) const PEER: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 2);
-
-fn port(port: u16) -> PortRange {
-    PortRange { first: port, last: port }
-}
 
 /// Returns an endless series of different prefixes. Every fourth is a network of 2 to 64 addresses. The others are single
 /// addresses.
@@ -91,8 +86,7 @@ impl Loaded {
             Kind::Xdp => (BackendChoice::Xdp, xdp),
             Kind::Tc => (BackendChoice::Tc, tc),
         };
-        let request =
-            CutRequest { choice, lease: Duration::from_hours(1), ..harness::request(Target::Local, rules) };
+        let request = for_an_hour(choice, Target::Local, rules);
         harness::in_fresh_namespace(|| {
             let cut = apply(&request).explain("apply")?.id;
             let datapath = Datapath::of_this_namespace().explain("the datapath")?;

@@ -10,14 +10,8 @@ use netsplit_model::causes::in_a_line;
 pub(crate) struct Failure(String);
 
 impl Failure {
-    /// Makes a failure without a cause.
     pub(crate) fn new(what: impl Display) -> Self {
         Self(what.to_string())
-    }
-
-    /// Makes a failure with its cause.
-    pub(crate) fn because(what: impl Display, cause: impl Error + 'static) -> Self {
-        Self(format!("{what}: {}", in_a_line(&cause)))
     }
 }
 
@@ -29,6 +23,6 @@ pub(crate) trait Explain<T> {
 
 impl<T, E: Error + 'static> Explain<T> for Result<T, E> {
     fn explain(self, what: impl Display) -> Result<T, Failure> {
-        self.map_err(|cause| Failure::because(what, cause))
+        self.map_err(|cause| Failure(format!("{what}: {}", in_a_line(&cause))))
     }
 }

@@ -5,9 +5,7 @@ mod sender;
 
 use std::time::{Duration, Instant};
 
-use clap::ValueEnum;
-use netsplit_agent::host::within;
-use netsplit_model::cut::BackendChoice;
+use netsplit_agent::{cut::Guard, host::within};
 
 use self::{
     contender::{Contender, MISSED_PORT, PORT, source},
@@ -17,7 +15,6 @@ use crate::{
     Explain, Failure,
     harness::{self, Pair},
     report::{Better, Goal, Measurement, Missing, Row, some},
-    statistics::Summary,
 };
 
 const METHOD: &str = "A flood of UDP over veth, from one namespace to another; packets are counted at the node's interface \
@@ -49,11 +46,6 @@ pub(crate) fn measure(quick: bool) -> (Measurement, Vec<Goal>) {
         missing,
     };
     (measurement, goals)
-}
-
-/// Returns every backend that a user can choose by name.
-fn backends() -> impl Iterator<Item = BackendChoice> {
-    BackendChoice::value_variants().iter().copied().filter(|&choice| choice != BackendChoice::Auto)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,21 +82,18 @@ struct Rig {
     name: String,
     pair: Pair,
     sender: Sender,
-    _contender: Contender,
+    _cut: Option<Guard>,
     samples: [Samples; 4],
 }
 
 fn of_size(entries: usize, rounds: usize) -> (Vec<Row>, Vec<Missing>) {
-    let mut contenders = vec![Contender::none()];
-    contenders.extend(backends().map(Contender::netsplit));
-    contenders.extend(Contender::others());
     let (mut rigs, mut missing) = (Vec::new(), Vec::new());
-    for contender in contenders {
-        let name = contender.name().to_owned();
+    for contender in Contender::all() {
         match Rig::new(contender, entries) {
             Ok(rig) => rigs.push(rig),
             Err(failure) => {
-                missing.push(Missing { size: size(entries), ..Missing::everywhere(name, &failure) });
+                missing
+                    .push(Missing { size: size(entries), ..Missing::everywhere(contender.name(), &failure) });
             }
         }
     }
@@ -126,20 +115,16 @@ fn of_size(entries: usize, rounds: usize) -> (Vec<Row>, Vec<Missing>) {
     }
     let mut rows = Vec::new();
     for (case, which) in Case::ALL.into_iter().zip(0..) {
-        let figures = |rig: &Rig| Summary::of(rig.samples[which].as_ref().ok()?);
-        let baseline = rigs.iter().find(|rig| rig.name == BASELINE).and_then(figures);
+        let baseline =
+            rigs.iter().find(|rig| rig.name == BASELINE).and_then(|rig| rig.samples[which].as_deref().ok());
         for rig in &rigs {
             let (case, contender, size) = (case.words().to_owned(), rig.name.clone(), size(entries));
             match &rig.samples[which] {
                 Err(failure) => missing.push(Missing { case, contender, size, reason: failure.to_string() }),
-                Ok(_) => rows.extend(figures(rig).map(|figures| Row {
-                    case,
-                    contender,
-                    size,
-                    figures,
-                    above: None,
-                    ratio: baseline.map(|baseline| figures.median / baseline.median),
-                })),
+                Ok(samples) => {
+                    let row = Row::of(&case, &contender, &size, samples);
+                    rows.extend(row.map(|row| row.against(baseline.unwrap_or_default())));
+                }
             }
         }
     }
@@ -151,14 +136,15 @@ fn size(entries: usize) -> String {
 }
 
 impl Rig {
-    fn new(mut contender: Contender, entries: usize) -> Result<Self, Failure> {
+    fn new(contender: Contender, entries: usize) -> Result<Self, Failure> {
         let pair = Pair::new();
-        harness::run("ip", &["netns", "exec", &pair.node, "ethtool", "-K", "eth0", "gro", "on"]);
-        harness::run("ip", &["-n", &pair.node, "route", "add", "default", "via", &Pair::PEER_V4.to_string()]);
-        within(&pair.node_target(), || contender.put_in_force(entries)).explain("the node's namespace")??;
+        pair.exec("ethtool -K eth0 gro on");
+        pair.exec(&format!("ip route add default via {}", Pair::PEER_V4));
+        let cut = within(&pair.node_target(), || contender.put_in_force(entries))
+            .explain("the node's namespace")??;
         let sender = Sender::new(&pair)?;
-        let (name, samples) = (contender.name().to_owned(), [const { Ok(Vec::new()) }; 4]);
-        Ok(Self { name, pair, sender, _contender: contender, samples })
+        let (name, samples) = (contender.name(), [const { Ok(Vec::new()) }; 4]);
+        Ok(Self { name, pair, sender, _cut: cut, samples })
     }
 
     /// Returns how many packets per second arrived at the node. Fails if the node did not drop or pass them as the case
@@ -182,11 +168,8 @@ impl Rig {
                 let (sent, took) = self.sender.by_frames(&templates, SLICE)?;
                 let arrived = self.arrived()? - arrived;
                 if arrived * 100 < sent * 95 {
-                    return Err(self.odd(
-                        case,
-                        entries,
-                        &format!("{sent} frames were sent and {arrived} arrived"),
-                    ));
+                    let what = format!("{sent} frames were sent and {arrived} arrived");
+                    return Err(self.odd(case, entries, &what));
                 }
                 took
             }

@@ -66,8 +66,30 @@ pub(crate) enum Kind {
     Xdp = 6,
 }
 
-/// Loads a program that only returns a verdict.
-pub(crate) fn load(kind: Kind, verdict: i32) -> io::Result<OwnedFd> {
+/// The name and the verdicts of each kind (`linux/bpf.h`, `linux/pkt_cls.h`).
+impl Kind {
+    pub(crate) fn name(self) -> &'static str {
+        if self == Self::Xdp { "xdp" } else { "tc" }
+    }
+
+    /// `XDP_PASS` or `TC_ACT_UNSPEC`.
+    pub(crate) fn passes(self) -> u32 {
+        if self == Self::Xdp { 2 } else { u32::MAX }
+    }
+
+    /// `XDP_DROP` or `TC_ACT_SHOT`.
+    pub(crate) fn drops(self) -> u32 {
+        if self == Self::Xdp { 1 } else { 2 }
+    }
+
+    /// `XDP_TX` or `TC_ACT_REDIRECT`.
+    pub(crate) fn answers(self) -> u32 {
+        if self == Self::Xdp { 3 } else { 7 }
+    }
+}
+
+/// Loads a program that only returns a verdict. No program costs less.
+pub(crate) fn load(kind: Kind, verdict: u32) -> io::Result<OwnedFd> {
     // Two of `struct bpf_insn`: `r0 = verdict`, then `exit`.
     let [a, b, c, d] = verdict.to_ne_bytes();
     let instructions = [[0xb7, 0, 0, 0, a, b, c, d], [0x95, 0, 0, 0, 0, 0, 0, 0]];
@@ -77,13 +99,6 @@ pub(crate) fn load(kind: Kind, verdict: i32) -> io::Result<OwnedFd> {
         .pointer(8, instructions.as_ptr())
         .pointer(16, c"Dual MIT/GPL".as_ptr())
         .call_for_fd(BPF_PROG_LOAD)
-}
-
-/// Loads a program that only lets packets pass. No program costs less.
-pub(crate) fn load_empty(kind: Kind) -> io::Result<OwnedFd> {
-    const XDP_PASS: i32 = 2;
-    const TC_ACT_UNSPEC: i32 = -1;
-    load(kind, if kind == Kind::Xdp { XDP_PASS } else { TC_ACT_UNSPEC })
 }
 
 /// Returns a program by the id that the kernel gave it.

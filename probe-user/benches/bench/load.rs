@@ -19,7 +19,6 @@ use crate::{
     datapaths::Size,
     harness::{self, Pair},
     report::{Better, Goal, Measurement, Row},
-    statistics::Summary,
 };
 
 const METHOD: &str = "Apply and revert inside this process, in a namespace whose datapath is not loaded yet; memory is what \
@@ -34,7 +33,7 @@ pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> 
     let sizes = if quick { &sizes[..4] } else { &sizes[..] };
     let pair = Pair::new();
     let mut rows = Vec::new();
-    for choice in [BackendChoice::Xdp, BackendChoice::Tc] {
+    for (choice, who) in [(BackendChoice::Xdp, "netsplit, xdp"), (BackendChoice::Tc, "netsplit, tc")] {
         let mut samples = vec![<[Vec<f64>; 4]>::default(); sizes.len()];
         let began = Instant::now();
         for round in 0..rounds {
@@ -49,21 +48,9 @@ pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> 
                 }
             }
         }
-        let who = if choice == BackendChoice::Xdp { "netsplit, xdp" } else { "netsplit, tc" };
         for (size, samples) in sizes.iter().zip(&samples) {
-            for (case, samples) in
-                ["apply, ms", "revert, ms", "memory, KiB", "verified, thousands"].iter().zip(samples)
-            {
-                let Some(figures) = Summary::of(samples) else { continue };
-                rows.push(Row {
-                    case: (*case).to_owned(),
-                    contender: who.to_owned(),
-                    size: size.text(),
-                    figures,
-                    above: None,
-                    ratio: None,
-                });
-            }
+            let cases = ["apply, ms", "revert, ms", "memory, KiB", "verified, thousands"].iter().zip(samples);
+            rows.extend(cases.filter_map(|(case, samples)| Row::of(case, who, &size.text(), samples)));
         }
     }
     let measurement = Measurement {
@@ -81,10 +68,7 @@ pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> 
 /// Returns the milliseconds of apply and of revert, the memory in KiB, and the instructions that the verifier checked, in
 /// thousands.
 fn once(size: Size, choice: BackendChoice) -> Result<[f64; 4], Failure> {
-    let request = netsplit_model::cut::CutRequest {
-        choice,
-        ..harness::request(Target::Local, size.rules(Action::Drop))
-    };
+    let request = harness::request_by(choice, Target::Local, size.rules(Action::Drop));
     let began = Instant::now();
     let cut = apply(&request).explain("apply")?;
     let applied = began.elapsed();

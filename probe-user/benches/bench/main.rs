@@ -1,6 +1,7 @@
 //! `cargo xtask bench` measures what netsplit costs and what other tools cost, in one run.
 
 mod agents;
+mod cuts;
 mod datapaths;
 mod failure;
 mod flood;

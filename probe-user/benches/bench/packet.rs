@@ -11,9 +11,9 @@ use probe_ebpf::{
 use crate::{
     Explain, Failure,
     datapaths::{Loaded, PORT, Size},
-    kernel::{Kind, load_empty, test_run},
+    kernel::{Kind, load, test_run},
     report::{Better, Goal, Measurement, Missing, Row},
-    statistics::Summary,
+    statistics::median,
     xdp_filter::XdpFilter,
 };
 
@@ -50,42 +50,13 @@ struct Contender<'a> {
 }
 
 /// The frames that the programs get.
-struct Frames<'a> {
+struct Frames {
     /// A frame that the cut hits.
-    hit: &'a [u8],
+    hit: Vec<u8>,
     /// The same frame from another peer.
-    near: &'a [u8],
+    near: Vec<u8>,
     /// A frame to another port.
-    missed: &'a [u8],
-}
-
-/// Returns the verdict that lets a packet pass (`linux/bpf.h`, `linux/pkt_cls.h`).
-const fn passes(kind: Kind) -> u32 {
-    match kind {
-        Kind::Xdp => 2,
-        Kind::Tc => u32::MAX,
-    }
-}
-
-const fn drops(kind: Kind) -> u32 {
-    match kind {
-        Kind::Xdp => 1,
-        Kind::Tc => 2,
-    }
-}
-
-const fn answers(kind: Kind) -> u32 {
-    match kind {
-        Kind::Xdp => 3,
-        Kind::Tc => 7,
-    }
-}
-
-const fn hook(kind: Kind) -> &'static str {
-    match kind {
-        Kind::Xdp => "xdp",
-        Kind::Tc => "tc",
-    }
+    missed: Vec<u8>,
 }
 
 /// Datapaths with one action, at both hooks.
@@ -93,22 +64,16 @@ struct Ours {
     case: &'static str,
     size: Size,
     rewrites: bool,
-    verdict: fn(Kind) -> u32,
     loaded: [(Kind, Loaded); 2],
 }
 
 impl Ours {
-    fn new(
-        case: &'static str,
-        action: Action,
-        size: Size,
-        verdict: fn(Kind) -> u32,
-    ) -> Result<Self, Failure> {
+    fn new(case: &'static str, action: Action, size: Size) -> Result<Self, Failure> {
         let loaded = [
             (Kind::Xdp, Loaded::new(Kind::Xdp, size.rules(action))?),
             (Kind::Tc, Loaded::new(Kind::Tc, size.rules(action))?),
         ];
-        Ok(Self { case, size, rewrites: action != Action::Drop, verdict, loaded })
+        Ok(Self { case, size, rewrites: action != Action::Drop, loaded })
     }
 }
 
@@ -125,23 +90,20 @@ pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> 
     };
     let mut ours = Vec::new();
     for &size in sizes {
-        ours.push(Ours::new("drop", Action::Drop, size, drops)?);
+        ours.push(Ours::new("drop", Action::Drop, size)?);
     }
-    ours.push(Ours::new("reject", Action::Reject, SMALL, answers)?);
-    ours.push(Ours::new("reset", Action::Reset, SMALL, answers)?);
+    ours.push(Ours::new("reject", Action::Reject, SMALL)?);
+    ours.push(Ours::new("reset", Action::Reset, SMALL)?);
     let filter = XdpFilter::load(PORT);
-    let empty = |kind| load_empty(kind).explain("the empty program does not load");
+    let empty = |kind| load(kind, kind.passes()).explain("the empty program does not load");
     let empties = [(Kind::Xdp, empty(Kind::Xdp)?), (Kind::Tc, empty(Kind::Tc)?)];
-    let hit = Frame::tcp(40000, PORT, ACK).bytes();
-    let missed = Frame::tcp(40000, 80, ACK).bytes();
     let near = Network::V4 { source: [10, 0, 0, 9], destination: [10, 0, 0, 1], options: 0 };
-    let near = Frame { network: near, ..Frame::tcp(40000, PORT, ACK) }.bytes();
-    let contenders = contenders(
-        &ours,
-        filter.as_ref().ok(),
-        &empties,
-        &Frames { hit: &hit, near: &near, missed: &missed },
-    );
+    let frames = Frames {
+        hit: Frame::tcp(40000, PORT, ACK).bytes(),
+        near: Frame { network: near, ..Frame::tcp(40000, PORT, ACK) }.bytes(),
+        missed: Frame::tcp(40000, 80, ACK).bytes(),
+    };
+    let contenders = contenders(&ours, filter.as_ref().ok(), &empties, &frames);
     let samples = race(quick, &contenders)?;
     let rows = rows(&contenders, &samples);
     let goals = goals(&rows, sizes);
@@ -161,45 +123,33 @@ fn contenders<'a>(
     ours: &'a [Ours],
     filter: Option<&'a XdpFilter>,
     empties: &'a [(Kind, OwnedFd)],
-    frames: &Frames<'a>,
+    Frames { hit, near, missed }: &'a Frames,
 ) -> Vec<Contender<'a>> {
-    let Frames { hit, near, missed } = *frames;
     let mut all = Vec::new();
     for (kind, empty) in empties {
-        let (case, who, size) = ("pass", format!("{EMPTY}, {}", hook(*kind)), String::new());
-        let (program, verdict) = (empty.as_fd(), passes(*kind));
-        let one = |rewrites| Contender {
-            case,
-            who: who.clone(),
-            size: size.clone(),
+        all.extend([false, true].map(|rewrites| Contender {
+            case: "pass",
+            who: format!("{EMPTY}, {}", kind.name()),
+            size: String::new(),
             kind: *kind,
-            program,
+            program: empty.as_fd(),
             frame: missed,
-            verdict,
+            verdict: kind.passes(),
             rewrites,
-        };
-        all.extend([one(false), one(true)]);
+        }));
     }
     if let Some(filter) = filter {
-        for (case, frame, verdict) in [("pass", missed, passes(Kind::Xdp)), ("drop", hit, drops(Kind::Xdp))] {
-            let (who, size, program) = (XDP_FILTER.to_owned(), "1 port".to_owned(), filter.program());
-            all.push(Contender {
-                case,
-                who,
-                size,
-                kind: Kind::Xdp,
-                program,
-                frame,
-                verdict,
-                rewrites: false,
-            });
+        let (kind, program) = (Kind::Xdp, filter.program());
+        for (case, frame, verdict) in [("pass", missed, kind.passes()), ("drop", hit, kind.drops())] {
+            let (who, size) = (XDP_FILTER.to_owned(), "1 port".to_owned());
+            all.push(Contender { case, who, size, kind, program, frame, verdict, rewrites: false });
         }
     }
-    for Ours { case, size, rewrites, verdict, loaded } in ours {
+    for Ours { case, size, rewrites, loaded } in ours {
         for (kind, loaded) in loaded {
-            let one = |case, frame, verdict| Contender {
+            let one = |case, frame: &'a [u8], verdict| Contender {
                 case,
-                who: format!("netsplit, {}", hook(*kind)),
+                who: format!("netsplit, {}", kind.name()),
                 size: size.text(),
                 kind: *kind,
                 program: loaded.program(),
@@ -208,10 +158,10 @@ fn contenders<'a>(
                 rewrites: *rewrites,
             };
             if !rewrites {
-                all.push(one("pass", missed, passes(*kind)));
-                all.push(one("near miss", near, passes(*kind)));
+                all.push(one("pass", missed, kind.passes()));
+                all.push(one("near miss", near, kind.passes()));
             }
-            all.push(one(case, hit, verdict(*kind)));
+            all.push(one(case, hit, if *rewrites { kind.answers() } else { kind.drops() }));
         }
     }
     all
@@ -224,11 +174,8 @@ fn race(quick: bool, contenders: &[Contender<'_>]) -> Result<Vec<Vec<f64>>, Fail
     for _ in 0..rounds {
         for (contender, samples) in contenders.iter().zip(&mut samples) {
             samples.push(if contender.rewrites {
-                let mut each = Vec::with_capacity(calls);
-                for _ in 0..calls {
-                    each.push(contender.run(1)?);
-                }
-                Summary::of(&each).map_or(0.0, |each| each.median)
+                let each = (0..calls).map(|_| contender.run(1)).collect::<Result<Vec<_>, _>>()?;
+                median(&each).unwrap_or(0.0)
             } else {
                 contender.run(repeats)?
             });
@@ -272,15 +219,8 @@ fn rows(contenders: &[Contender<'_>], samples: &[Vec<f64>]) -> Vec<Row> {
             samples.clone()
         };
         let above: Vec<_> = samples.iter().zip(base).map(|(ns, base)| ns - base).collect();
-        let Some((figures, base)) = Summary::of(&samples).zip(Summary::of(base)) else { continue };
-        rows.push(Row {
-            case: contender.case.to_owned(),
-            contender: contender.who.clone(),
-            size: contender.size.clone(),
-            figures,
-            above: Summary::of(&above).map(|above| above.median),
-            ratio: Some(figures.median / base.median),
-        });
+        let row = Row::of(contender.case, &contender.who, &contender.size, &samples);
+        rows.extend(row.map(|row| Row { above: median(&above), ..row.against(base) }));
     }
     rows
 }
@@ -292,7 +232,8 @@ fn goals(rows: &[Row], sizes: &[Size]) -> Vec<Goal> {
         ("drop", DROP_NS, "a drop with its counters"),
     ] {
         for kind in [Kind::Xdp, Kind::Tc] {
-            let who = format!("netsplit, {}", hook(kind));
+            let hook = kind.name();
+            let who = format!("netsplit, {hook}");
             let of = |size: &Size| {
                 let fits = |row: &&Row| row.case == case && row.contender == who && row.size == size.text();
                 rows.iter().find(fits)
@@ -301,28 +242,19 @@ fn goals(rows: &[Row], sizes: &[Size]) -> Vec<Goal> {
             let above = all.iter().filter_map(|row| row.above).fold(f64::MIN, f64::max);
             goals.push(Goal {
                 what: format!(
-                    "{}: {traffic} costs at most {limit} ns above the empty program, at any size",
-                    hook(kind)
+                    "{hook}: {traffic} costs at most {limit} ns above the empty program, at any size"
                 ),
                 figure: format!("{above:.1} ns"),
                 met: above <= limit,
             });
             if let (Some(small), Some(large)) = (all.first(), all.last()) {
-                let growth = large.figures.median / small.figures.median;
+                let (large_ns, small_ns) = (large.figures.median, small.figures.median);
+                let growth = large_ns / small_ns;
+                let [most, more] = [GROWTH, growth].map(|factor| (factor - 1.0) * 100.0);
+                let sizes = format!("with {} than with {}", large.size, small.size);
                 goals.push(Goal {
-                    what: format!(
-                        "{}: {traffic} costs at most {:.0} % more with {} than with {}",
-                        hook(kind),
-                        (GROWTH - 1.0) * 100.0,
-                        large.size,
-                        small.size
-                    ),
-                    figure: format!(
-                        "{:+.1} %, {:.1} ns against {:.1} ns",
-                        (growth - 1.0) * 100.0,
-                        large.figures.median,
-                        small.figures.median
-                    ),
+                    what: format!("{hook}: {traffic} costs at most {most:.0} % more {sizes}"),
+                    figure: format!("{more:+.1} %, {large_ns:.1} ns against {small_ns:.1} ns"),
                     met: growth <= GROWTH,
                 });
             }

@@ -57,8 +57,7 @@ pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> 
             contenders.push(Box::new(CommandLine { conditions, cut: String::new() }));
         }
     }
-    let rigs = contenders.into_iter().map(Rig::new).collect::<Result<Vec<_>, _>>();
-    let mut rigs = rigs?;
+    let mut rigs = contenders.into_iter().map(Rig::new).collect::<Result<Vec<_>, _>>()?;
     for round in 0..rounds {
         for rig in &mut rigs {
             if rig.failed.is_none() && (round < 3 || rig.spent < Duration::from_secs(patience)) {
@@ -119,47 +118,34 @@ impl Rig {
 }
 
 fn rows(rigs: &[&Rig]) -> Vec<Row> {
+    let iptables = rigs.iter().find(|rig| rig.contender.name() == IPTABLES);
     let mut rows = Vec::new();
-    for (case, words) in CASES.iter().enumerate() {
-        let all: Vec<_> =
-            rigs.iter().map(|rig| (rig.contender.name(), Summary::of(&rig.samples[case]))).collect();
-        let base = all.iter().find_map(|(name, figures)| figures.filter(|_| name == IPTABLES));
-        for (contender, figures) in all {
-            let Some(figures) = figures else { continue };
-            rows.push(Row {
-                case: (*words).to_owned(),
-                contender,
-                size: String::new(),
-                figures,
-                above: None,
-                ratio: base.map(|base| figures.median / base.median),
-            });
-        }
+    for (which, case) in CASES.iter().enumerate() {
+        let reference = iptables.map_or(&[][..], |rig| &rig.samples[which]);
+        let all = rigs.iter().filter_map(|rig| Row::of(case, &rig.contender.name(), "", &rig.samples[which]));
+        rows.extend(all.map(|row| row.against(reference)));
     }
     rows
 }
 
 fn goals(rows: &[Row]) -> Vec<Goal> {
     let mut goals = Vec::new();
-    for row in rows {
-        let by_library = row.contender.starts_with("netsplit library");
-        if by_library && row.case.contains("first") {
+    for Row { case, contender, figures: Summary { median, .. }, ratio, .. } in rows {
+        if contender.starts_with("netsplit library") && case.contains("first") {
             goals.push(Goal {
-                what: format!(
-                    "{}: {} takes less than {CONTROLLER_MS} ms at the median",
-                    row.contender, row.case
-                ),
-                figure: format!("{:.2} ms", row.figures.median),
-                met: row.figures.median < CONTROLLER_MS,
+                what: format!("{contender}: {case} takes less than {CONTROLLER_MS} ms at the median"),
+                figure: format!("{median:.2} ms"),
+                met: *median < CONTROLLER_MS,
             });
         }
-        if let (true, true, Some(ratio)) =
-            (row.contender.starts_with("netsplit command"), row.case.contains("return"), row.ratio)
+        if contender.starts_with("netsplit command")
+            && case.contains("return")
+            && let Some(ratio) = ratio
         {
             goals.push(Goal {
-                what: format!("{}: {} is no slower than one iptables call", row.contender, row.case),
-                figure: format!("{:.2} ms, {ratio:.2} times as long", row.figures.median),
-                met: ratio <= 1.0,
+                what: format!("{contender}: {case} is no slower than one iptables call"),
+                figure: format!("{median:.2} ms, {ratio:.2} times as long"),
+                met: *ratio <= 1.0,
             });
         }
     }

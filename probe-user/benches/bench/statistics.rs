@@ -32,6 +32,10 @@ impl Summary {
     }
 }
 
+pub(crate) fn median(samples: &[f64]) -> Option<f64> {
+    Summary::of(samples).map(|summary| summary.median)
+}
+
 /// Returns the smallest sample that at least `part` of `whole` samples do not exceed ("nearest rank").
 fn quantile(sorted: &[f64], part: usize, whole: usize) -> Option<f64> {
     let rank = (sorted.len() * part).div_ceil(whole).max(1);

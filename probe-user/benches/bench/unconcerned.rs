@@ -8,13 +8,14 @@ use std::{
 };
 
 use netsplit_agent::{cut::Guard, host::within};
-use netsplit_model::cut::{BackendChoice, CutRequest};
+use netsplit_model::cut::BackendChoice;
 
 use crate::{
     Explain, Failure,
+    cuts::for_an_hour,
     harness::{self, Pair},
     report::{Better, Goal, Measurement, Row},
-    statistics::Summary,
+    statistics::median,
 };
 
 const METHOD: &str = "One TCP connection over veth, each way of attaching with a pair of namespaces of its own, in turn: a \
@@ -63,25 +64,15 @@ pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> 
         for (rig, all) in rigs.iter().zip(&samples) {
             let ratios: Vec<_> =
                 all[which].iter().zip(&samples[0][which]).map(|(with, without)| with / without).collect();
-            let Some((figures, ratio)) = Summary::of(&all[which]).zip(Summary::of(&ratios)) else { continue };
-            let ratio = ratio.median;
-            rows.push(Row {
-                case: format!("{case}, {unit}"),
-                contender: rig.name.to_owned(),
-                size: String::new(),
-                figures,
-                above: None,
-                ratio: Some(ratio),
-            });
+            let row = Row::of(&format!("{case}, {unit}"), rig.name, "", &all[which]);
+            let Some((row, ratio)) = row.zip(median(&ratios)) else { continue };
+            rows.push(Row { ratio: Some(ratio), ..row });
             if rig.name.starts_with("netsplit") {
                 // It is not a failure if traffic with netsplit is faster.
                 let worse = if which == 0 { 1.0 - ratio } else { ratio - 1.0 };
+                let percent = WITHIN * 100.0;
                 goals.push(Goal {
-                    what: format!(
-                        "{}: {case} of unconcerned traffic within {:.0} %",
-                        rig.name,
-                        WITHIN * 100.0
-                    ),
+                    what: format!("{}: {case} of unconcerned traffic within {percent:.0} %", rig.name),
                     figure: format!("{:+.1} %", (ratio - 1.0) * 100.0),
                     met: worse <= WITHIN,
                 });
@@ -103,14 +94,8 @@ pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> 
 impl Rig {
     fn new(name: &'static str, choice: Option<BackendChoice>) -> Result<Self, Failure> {
         let pair = Pair::new();
-        let cut = choice.map(|choice| {
-            let lease = Duration::from_hours(1);
-            harness::cut(&CutRequest {
-                choice,
-                lease,
-                ..harness::request(pair.node_target(), vec![harness::rule()])
-            })
-        });
+        let cut = choice
+            .map(|choice| harness::cut(&for_an_hour(choice, pair.node_target(), vec![harness::rule()])));
         let listener = within(&pair.node_target(), || TcpListener::bind((Pair::V4, 7000)));
         let listener = listener.explain("the node's namespace")?.explain("a listener")?;
         let client = within(&pair.peer_target(), || TcpStream::connect((Pair::V4, 7000)));
@@ -177,7 +162,7 @@ impl Rig {
                 trips.push(sent.elapsed().as_secs_f64() * 1e6);
             }
             echo.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
-            Ok(Summary::of(&trips).map_or(0.0, |trips| trips.median))
+            Ok(median(&trips).unwrap_or(0.0))
         })
     }
 }

@@ -5,21 +5,18 @@ use std::{
     io::Write as _,
     net::Ipv4Addr,
     process::{Command, Stdio},
-    time::Duration,
 };
 
 use clap::ValueEnum;
 use ipnet::{IpNet, Ipv4Net};
 use netsplit_agent::cut::{Guard, apply};
-use netsplit_model::{
-    cluster::Target,
-    cut::{BackendChoice, CutRequest},
-    policy::{PlannedRule, PortRange, Protocol},
-};
+use netsplit_model::{cluster::Target, cut::BackendChoice, policy::PlannedRule};
 
+use super::BASELINE;
 use crate::{
     Explain, Failure,
-    harness::{self, Pair},
+    cuts::{backend_name, drop_udp, for_an_hour},
+    harness::Pair,
 };
 
 /// The port that is cut, and one that is not.
@@ -42,80 +39,56 @@ fn sources(entries: usize) -> impl Iterator<Item = Ipv4Addr> {
 }
 
 /// A filter that drops the flood, or no filter for comparison.
-pub(crate) struct Contender {
-    name: String,
-    how: How,
-    /// netsplit's cut. It is reverted when the contender is dropped.
-    cut: Option<Guard>,
-}
-
-enum How {
+#[derive(Clone, Copy)]
+pub(crate) enum Contender {
     None,
     Netsplit(BackendChoice),
-    /// A program that reads its rules from standard input, and a function that writes the rules for a number of entries.
-    Script {
-        program: &'static [&'static str],
-        text: fn(usize) -> String,
-    },
+    Iptables { table: &'static str, chain: &'static str },
+    Nft { name: &'static str, family: &'static str, hook: &'static str },
 }
 
 impl Contender {
-    /// Returns a contender that drops nothing.
-    pub(crate) fn none() -> Self {
-        Self { name: "no filter".to_owned(), how: How::None, cut: None }
+    /// Returns no filter, netsplit with each backend that a user can choose by name, and iptables and nft at two hooks each.
+    pub(crate) fn all() -> Vec<Self> {
+        let backends =
+            BackendChoice::value_variants().iter().filter(|&&choice| choice != BackendChoice::Auto);
+        let mut all = vec![Self::None];
+        all.extend(backends.copied().map(Self::Netsplit));
+        all.extend([
+            Self::Iptables { table: "filter", chain: "INPUT" },
+            Self::Iptables { table: "raw", chain: "PREROUTING" },
+            Self::Nft { name: "input", family: "inet", hook: "hook input" },
+            Self::Nft { name: "netdev ingress", family: "netdev", hook: "hook ingress device eth0" },
+        ]);
+        all
     }
 
-    /// Returns netsplit with one of its backends.
-    pub(crate) fn netsplit(choice: BackendChoice) -> Self {
-        let name = choice.to_possible_value().map_or(String::new(), |value| value.get_name().to_owned());
-        Self { name: format!("netsplit, {name}"), how: How::Netsplit(choice), cut: None }
-    }
-
-    /// Returns iptables and nft, each at two hooks.
-    pub(crate) fn others() -> Vec<Self> {
-        const RESTORE: &[&str] = &["iptables-restore", "--noflush"];
-        const NFT: &[&str] = &["nft", "-f", "-"];
-        let script = |name: &str, program, text| Self {
-            name: name.to_owned(),
-            how: How::Script { program, text },
-            cut: None,
-        };
-        vec![
-            script("iptables, filter INPUT", RESTORE, |entries| iptables(entries, "filter", "INPUT")),
-            script("iptables, raw PREROUTING", RESTORE, |entries| iptables(entries, "raw", "PREROUTING")),
-            script("nft set, input", NFT, |entries| nft(entries, "inet", "hook input")),
-            script("nft set, netdev ingress", NFT, |entries| {
-                nft(entries, "netdev", "hook ingress device eth0")
-            }),
-        ]
-    }
-
-    pub(crate) fn name(&self) -> &str {
-        &self.name
-    }
-
-    /// Drops packets from this many sources in the calling thread's namespace. The rules disappear with the namespace.
-    pub(crate) fn put_in_force(&mut self, entries: usize) -> Result<(), Failure> {
-        match self.how {
-            How::None => {}
-            How::Netsplit(choice) => {
-                let rule = PlannedRule {
-                    protocol: Protocol::Udp,
-                    ports: vec![PortRange { first: PORT, last: PORT }],
-                    peers: sources(entries).map(|address| IpNet::V4(Ipv4Net::from(address))).collect(),
-                    loopback: false,
-                    ..harness::rule()
-                };
-                let request = CutRequest {
-                    choice,
-                    lease: Duration::from_hours(1),
-                    ..harness::request(Target::Local, vec![rule])
-                };
-                self.cut = Some(Guard::new(apply(&request).explain("apply")?));
-            }
-            How::Script { program, text } => feed(program, &text(entries))?,
+    pub(crate) fn name(self) -> String {
+        match self {
+            Self::None => BASELINE.to_owned(),
+            Self::Netsplit(choice) => format!("netsplit, {}", backend_name(choice)),
+            Self::Iptables { table, chain } => format!("iptables, {table} {chain}"),
+            Self::Nft { name, .. } => format!("nft set, {name}"),
         }
-        Ok(())
+    }
+
+    /// Drops packets from this many sources in the calling thread's namespace. Returns netsplit's cut. The rules of the others
+    /// disappear with the namespace.
+    pub(crate) fn put_in_force(self, entries: usize) -> Result<Option<Guard>, Failure> {
+        match self {
+            Self::None => {}
+            Self::Netsplit(choice) => {
+                let peers = sources(entries).map(|address| IpNet::V4(Ipv4Net::from(address))).collect();
+                let request =
+                    for_an_hour(choice, Target::Local, vec![PlannedRule { peers, ..drop_udp(PORT) }]);
+                return Ok(Some(Guard::new(apply(&request).explain("apply")?)));
+            }
+            Self::Iptables { table, chain } => {
+                feed(&["iptables-restore", "--noflush"], &iptables(entries, table, chain))?;
+            }
+            Self::Nft { family, hook, .. } => feed(&["nft", "-f", "-"], &nft(entries, family, hook))?,
+        }
+        Ok(None)
     }
 }
 

@@ -4,14 +4,12 @@ use std::{
     io,
     net::{IpAddr, Ipv4Addr, UdpSocket},
     os::fd::{AsRawFd, OwnedFd},
-    thread,
     time::{Duration, Instant},
 };
 
 use netsplit_agent::host::within;
 use netsplit_model::cluster::Target;
 use probe_ebpf::frames::{Frame, Network, Transport};
-use rustix::net::{AddressFamily, SocketType};
 
 use super::contender::{MISSED_PORT, PORT};
 use crate::{
@@ -41,8 +39,7 @@ pub(crate) struct Sender {
 
 impl Sender {
     pub(crate) fn new(pair: &Pair) -> Result<Self, Failure> {
-        const XDP_TX: i32 = 3;
-        let program = load(Kind::Xdp, XDP_TX).explain("a sender")?;
+        let program = load(Kind::Xdp, Kind::Xdp.answers()).explain("a sender")?;
         let bind = |target: &Target, address: IpAddr, port: u16| {
             let bound = within(target, || UdpSocket::bind((address, port))).explain("a namespace")?;
             bound.explain("a UDP socket")
@@ -50,7 +47,7 @@ impl Sender {
         let receivers = [PORT, MISSED_PORT].map(|port| bind(&pair.node_target(), Pair::V4, port));
         let (_, to) = link(&pair.node)?;
         let (ifindex, from) = link(&pair.peer)?;
-        let open = || (0..2).map(|_| packet_socket(ifindex)).collect::<io::Result<Vec<_>>>();
+        let open = || (0..2).map(|_| harness::packet_socket("eth0", 0)).collect::<io::Result<Vec<_>>>();
         let sockets = within(&pair.peer_target(), open).explain("the peer's namespace")?;
         let sockets = sockets.explain("a packet socket")?;
         let receivers = receivers.into_iter().collect::<Result<Vec<_>, _>>()?;
@@ -94,30 +91,10 @@ impl Sender {
     /// Sends copies of the templates in turn for as long as `slice`, with a thread for each socket.
     pub(crate) fn by_sockets(&self, templates: &[Template], slice: Duration) -> Result<(), Failure> {
         let frames: Vec<_> = templates.iter().map(|template| self.frame(*template)).collect();
-        let (frames, until) = (&frames, Instant::now() + slice);
-        thread::scope(|scope| {
-            let send = |socket| scope.spawn(move || send_until(socket, frames, until));
-            let threads: Vec<_> = self.sockets.iter().map(send).collect();
-            let mut ended = threads
-                .into_iter()
-                .map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
-            ended.try_for_each(|ended| ended.explain("sendmmsg"))
-        })
+        let until = Instant::now() + slice;
+        let ended = harness::at_once(&self.sockets, |socket| send_until(socket, &frames, until));
+        ended.into_iter().try_for_each(|ended| ended.explain("sendmmsg"))
     }
-}
-
-/// Opens a socket that sends whole frames through an interface of the calling thread's namespace (`packet(7)`). It receives
-/// nothing. Every kernel allows this to root.
-fn packet_socket(ifindex: u32) -> io::Result<OwnedFd> {
-    let socket = rustix::net::socket(AddressFamily::PACKET, SocketType::RAW, None)?;
-    // SAFETY: zeros are an address without protocol and hardware.
-    let mut address: libc::sockaddr_ll = unsafe { std::mem::zeroed() };
-    address.sll_family = u16::try_from(libc::AF_PACKET).map_err(io::Error::other)?;
-    address.sll_ifindex = i32::try_from(ifindex).map_err(io::Error::other)?;
-    let length = libc::socklen_t::try_from(size_of_val(&address)).map_err(io::Error::other)?;
-    // SAFETY: the address outlives the call, and its length is the one that is passed.
-    let bound = unsafe { libc::bind(socket.as_raw_fd(), (&raw const address).cast(), length) };
-    if bound == 0 { Ok(socket) } else { Err(io::Error::last_os_error()) }
 }
 
 /// Sends the frames in turn until the given moment, many with each call (`sendmmsg(2)`).

@@ -3,20 +3,18 @@
 use std::{
     path::{Path, PathBuf},
     process::{Command, Stdio},
-    time::Duration,
 };
 
-use clap::ValueEnum;
 use netsplit_agent::cut::{Guard, apply, revert};
 use netsplit_model::{
     cluster::Target,
-    cut::{BackendChoice, CutId, CutRequest},
-    policy::{PlannedRule, PortRange, Protocol},
+    cut::{BackendChoice, CutId},
 };
 
 use super::line::PORT;
 use crate::{
     Explain, Failure,
+    cuts::{backend_name, drop_udp, for_an_hour},
     harness::{self, Pair},
 };
 
@@ -31,16 +29,6 @@ pub(super) trait Contender: Send + Sync {
     }
 }
 
-fn request(choice: BackendChoice, port: u16) -> CutRequest {
-    let rule = PlannedRule {
-        protocol: Protocol::Udp,
-        ports: vec![PortRange { first: port, last: port }],
-        loopback: false,
-        ..harness::rule()
-    };
-    CutRequest { choice, ..harness::request(Target::Local, vec![rule]) }
-}
-
 /// The conditions for netsplit: the backend, and whether another cut already holds the datapath.
 #[derive(Clone, Copy)]
 pub(super) struct Conditions {
@@ -51,13 +39,11 @@ pub(super) struct Conditions {
 impl Conditions {
     fn name(self, what: &str) -> String {
         let warm = if self.warm { "warm" } else { "cold" };
-        format!("netsplit {what}, {}, {warm}", choice_name(self.choice))
+        format!("netsplit {what}, {}, {warm}", backend_name(self.choice))
     }
 
     fn surroundings(self) -> Option<Guard> {
-        // A round of the other contenders can take minutes. This cut must not end meanwhile.
-        let lease = Duration::from_hours(1);
-        self.warm.then(|| harness::cut(&CutRequest { lease, ..request(self.choice, PORT + 1) }))
+        self.warm.then(|| harness::cut(&for_an_hour(self.choice, Target::Local, vec![drop_udp(PORT + 1)])))
     }
 }
 
@@ -73,7 +59,8 @@ impl Contender for Library {
     }
 
     fn apply(&mut self) -> Result<(), Failure> {
-        self.cut = Some(apply(&request(self.conditions.choice, PORT)).explain("apply")?.id);
+        let request = harness::request_by(self.conditions.choice, Target::Local, vec![drop_udp(PORT)]);
+        self.cut = Some(apply(&request).explain("apply")?.id);
         Ok(())
     }
 
@@ -111,7 +98,7 @@ impl Contender for CommandLine {
     }
 
     fn apply(&mut self) -> Result<(), Failure> {
-        let (port, backend) = (PORT.to_string(), choice_name(self.conditions.choice));
+        let (port, backend) = (PORT.to_string(), backend_name(self.conditions.choice));
         let rule = ["apply", "--ports", &port, "--protocol", "udp", "--action", "drop", "--for", "60s"];
         self.cut = Self::run(&[&rule[..], &["--backend", &backend]].concat())?;
         Ok(())
@@ -124,10 +111,6 @@ impl Contender for CommandLine {
     fn surroundings(&self) -> Option<Guard> {
         self.conditions.surroundings()
     }
-}
-
-fn choice_name(choice: BackendChoice) -> String {
-    choice.to_possible_value().map_or(String::new(), |value| value.get_name().to_owned())
 }
 
 /// Two commands of another program.
@@ -162,10 +145,6 @@ fn run(words: &[String]) -> Result<(), Failure> {
     if ended.success() { Ok(()) } else { Err(Failure::new(format!("{}: {ended}", words.join(" ")))) }
 }
 
-fn split(command: &str) -> Vec<String> {
-    command.split_whitespace().map(str::to_owned).collect()
-}
-
 /// The contender with which all others are compared.
 pub(super) const IPTABLES: &str = "iptables";
 
@@ -191,17 +170,15 @@ pub(super) fn others(folder: &Path) -> Result<Vec<Box<dyn Contender>>, Failure> 
         let script = format!("for peer in {peers} {peer}; do iptables {verb} {rule} || exit 1; done");
         vec!["sh".to_owned(), "-c".to_owned(), script]
     };
+    let commands = |name, apply, revert| -> Box<dyn Contender> { Box::new(Commands { name, apply, revert }) };
+    let split = |line: String| line.split_whitespace().map(str::to_owned).collect();
     Ok(vec![
-        Box::new(Commands {
-            name: IPTABLES,
-            apply: split(&format!("iptables -I {one}")),
-            revert: split(&format!("iptables -D {one}")),
-        }),
-        Box::new(Commands {
-            name: "nft -f",
-            apply: split(&format!("nft -f {}", apply.display())),
-            revert: split(&format!("nft -f {}", revert.display())),
-        }),
-        Box::new(Commands { name: "shell loop of 10 iptables", apply: looped("-I"), revert: looped("-D") }),
+        commands(IPTABLES, split(format!("iptables -I {one}")), split(format!("iptables -D {one}"))),
+        commands(
+            "nft -f",
+            split(format!("nft -f {}", apply.display())),
+            split(format!("nft -f {}", revert.display())),
+        ),
+        commands("shell loop of 10 iptables", looped("-I"), looped("-D")),
     ])
 }

@@ -15,7 +15,7 @@ use crate::{Explain, Failure};
 /// Writes `bench.json` and `bench.md` into a folder, and creates the folder if necessary. Returns the table.
 pub(crate) fn write(report: &Report, folder: &Path) -> Result<String, Failure> {
     fs::create_dir_all(folder).explain(format!("{} cannot be made", folder.display()))?;
-    let json = serde_json::to_string_pretty(report).map_err(|error| Failure::because("no JSON", error))?;
+    let json = serde_json::to_string_pretty(report).explain("no JSON")?;
     let table = table::markdown(report);
     for (name, text) in [("bench.json", json + "\n"), ("bench.md", table.clone())] {
         let path = folder.join(name);

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::statistics::Summary;
+use crate::statistics::{Summary, median};
 
 /// One run of the bench.
 #[derive(Debug, Serialize)]
@@ -11,11 +11,9 @@ pub(crate) struct Report {
     pub(crate) schema: &'static str,
     /// Whether it was a short run, whose figures are rough.
     pub(crate) quick: bool,
-    /// Where.
     pub(crate) environment: Environment,
     /// The goals, and whether each is met.
     pub(crate) goals: Vec<Goal>,
-    /// What was measured.
     pub(crate) measurements: Vec<Measurement>,
 }
 
@@ -27,13 +25,11 @@ impl Report {
 /// The machine.
 #[derive(Debug, Serialize)]
 pub(crate) struct Environment {
-    /// When the run began.
     pub(crate) began: jiff::Timestamp,
     /// `uname -r`.
     pub(crate) kernel: String,
     /// The processors' model.
     pub(crate) processor: String,
-    /// How many processors.
     pub(crate) processors: usize,
     /// How many processes wanted to run while it ran, on average over the last minute of it (`proc_loadavg(5)`).
     pub(crate) load: f64,
@@ -48,7 +44,6 @@ pub(crate) struct Goal {
     pub(crate) what: String,
     /// The figure that decides, with its unit.
     pub(crate) figure: String,
-    /// Whether it is met.
     pub(crate) met: bool,
 }
 
@@ -61,11 +56,9 @@ pub(crate) struct Measurement {
     pub(crate) title: &'static str,
     /// What the figures are in.
     pub(crate) unit: &'static str,
-    /// Which figures are good.
     pub(crate) better: Better,
     /// How it was measured.
     pub(crate) method: &'static str,
-    /// The figures.
     pub(crate) rows: Vec<Row>,
     /// The figures that this machine does not give.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -77,7 +70,6 @@ pub(crate) struct Measurement {
 pub(crate) struct Missing {
     /// The case, or empty if the contender has no figures at all.
     pub(crate) case: String,
-    /// The contender.
     pub(crate) contender: String,
     /// The number of rules, peers or entries.
     pub(crate) size: String,
@@ -97,22 +89,17 @@ impl Missing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Better {
-    /// Small ones.
     Lower,
-    /// Large ones.
     Higher,
 }
 
 /// One contender in one case.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Row {
-    /// The case that was measured.
     pub(crate) case: String,
-    /// The contender.
     pub(crate) contender: String,
     /// The number of rules, peers or entries.
     pub(crate) size: String,
-    /// The figures.
     pub(crate) figures: Summary,
     /// The difference to the reference in the same round, at the median.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -120,4 +107,17 @@ pub(crate) struct Row {
     /// This figure divided by that of the reference, at the median, if there is a reference.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ratio: Option<f64>,
+}
+
+impl Row {
+    /// Makes a row without a reference. Returns `None` if there are no samples.
+    pub(crate) fn of(case: &str, contender: &str, size: &str, samples: &[f64]) -> Option<Self> {
+        let (case, contender, size) = (case.to_owned(), contender.to_owned(), size.to_owned());
+        Some(Self { case, contender, size, figures: Summary::of(samples)?, above: None, ratio: None })
+    }
+
+    /// Adds the ratio to the samples of a reference.
+    pub(crate) fn against(self, reference: &[f64]) -> Self {
+        Self { ratio: median(reference).map(|reference| self.figures.median / reference), ..self }
+    }
 }

@@ -3,12 +3,12 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::Command,
     time::Duration,
 };
 
-use crate::terminal::Terminal;
 use unicode_width::UnicodeWidthStr;
+
+use crate::{netsplit, terminal::Terminal};
 
 const PATIENCE: Duration = Duration::from_mins(2);
 
@@ -17,12 +17,6 @@ const EVIL: [&str; 3] = ["\u{1b}]0;", "\u{1b}[2J", "\u{9b}2J"];
 
 /// The same sequences as TOML writes them, and as people must see them.
 const SHOWN: &str = r"\u001b]0;x\u0007\u001b[2J\u009b2J";
-
-fn netsplit(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_netsplit"));
-    command.args(arguments).env("TERM", "xterm-256color").env("LC_ALL", "C.UTF-8").env_remove("NO_COLOR");
-    command
-}
 
 fn policies() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../policies")

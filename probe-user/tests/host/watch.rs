@@ -10,9 +10,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::terminal::Terminal;
+use netsplit_model::at_once;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
+
+use crate::{netsplit, terminal::Terminal};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -44,18 +46,17 @@ impl Silent {
     }
 
     fn watch(&self) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_netsplit"));
-        command.arg("watch").arg("--cluster").arg(self.file());
-        command.env("TERM", "xterm-256color").env("LC_ALL", "C.UTF-8").env_remove("NO_COLOR");
+        let mut command = netsplit(&["watch", "--cluster"]);
+        command.arg(self.file());
         command
     }
+}
 
-    /// Starts a watch on a terminal, and waits until the watch has looked at everything once.
-    fn on_terminal(&self) -> Terminal {
-        let terminal = Terminal::start(self.watch(), (80, 24));
-        terminal.wait_for("the first look", PATIENCE, |text| text.contains("refused"));
-        terminal
-    }
+/// Starts a command on a terminal, and waits until its watch has looked at everything once.
+fn on_terminal(command: Command) -> Terminal {
+    let terminal = Terminal::start(command, (80, 24));
+    terminal.wait_for("the first look", PATIENCE, |text| text.contains("refused"));
+    terminal
 }
 
 /// A way to end a watch: its name, the action, and the exit code that must follow.
@@ -74,26 +75,21 @@ fn every_end_gives_the_terminal_back() {
         ("SIGTERM", Box::new(signal(Signal::TERM)), 130),
         ("SIGHUP", Box::new(signal(Signal::HUP)), 130),
     ];
-    thread::scope(|scope| {
-        for (name, end, code) in &ends {
-            let silent = &silent;
-            scope.spawn(move || {
-                let mut terminal = silent.on_terminal();
-                assert!(terminal.has_screen(), "{name}");
-                let ending = Instant::now();
-                end(&terminal);
-                assert_eq!(terminal.code(PATIENCE), Some(*code), "{name}");
-                assert!(ending.elapsed() < Duration::from_secs(5), "{name}: {:?}", ending.elapsed());
-                assert_eq!(terminal.left_behind(), Vec::<String>::new(), "{name}");
-            });
-        }
+    at_once(&ends, |(name, end, code)| {
+        let mut terminal = on_terminal(silent.watch());
+        assert!(terminal.has_screen(), "{name}");
+        let ending = Instant::now();
+        end(&terminal);
+        assert_eq!(terminal.code(PATIENCE), Some(*code), "{name}");
+        assert!(ending.elapsed() < Duration::from_secs(5), "{name}: {:?}", ending.elapsed());
+        assert_eq!(terminal.left_behind(), Vec::<String>::new(), "{name}");
     });
 }
 
 #[test]
 fn a_terminal_that_is_hung_up_ends_it() {
     let silent = Silent::new();
-    let mut terminal = silent.on_terminal();
+    let mut terminal = on_terminal(silent.watch());
     terminal.hang_up();
     assert_eq!(terminal.code(PATIENCE), Some(130));
 }
@@ -101,7 +97,7 @@ fn a_terminal_that_is_hung_up_ends_it() {
 #[test]
 fn the_screen_can_be_drawn_again_after_foreign_output() {
     let silent = Silent::new();
-    let terminal = silent.on_terminal();
+    let terminal = on_terminal(silent.watch());
     let (scribble, at_the_top) = ("wall: going down for maintenance", "\x1b[5;1H");
     terminal.scribble(&format!("{at_the_top}{scribble}"));
     terminal.wait_for("the scribble", PATIENCE, |text| text.contains(scribble));
@@ -127,8 +123,7 @@ fn a_stopped_watch_gives_the_terminal_to_the_shell() {
     for (name, stop) in [("Ctrl-Z", &key as &dyn Fn(&Terminal)), ("SIGTSTP", &signal)] {
         let mut shell = Command::new("bash");
         shell.args(["-c", &script]).env("TERM", "xterm-256color").env("LC_ALL", "C.UTF-8");
-        let mut terminal = Terminal::start(shell, (80, 24));
-        terminal.wait_for("the first look", PATIENCE, |text| text.contains("refused"));
+        let mut terminal = on_terminal(shell);
         stop(&terminal);
         terminal.wait_for("the shell", PATIENCE, |text| text.contains("stopped"));
         assert_eq!(terminal.left_behind(), Vec::<String>::new(), "{name}");
@@ -147,7 +142,7 @@ fn a_stopped_watch_gives_the_terminal_to_the_shell() {
 #[test]
 fn it_follows_the_terminals_size() {
     let silent = Silent::new();
-    let terminal = silent.on_terminal();
+    let terminal = on_terminal(silent.watch());
     let lines = |text: &str| text.lines().filter(|line| line.contains("Nodes")).count();
     for ((columns, rows), wanted, unwanted) in [
         ((40, 10), "lonely", "too small"),
@@ -184,8 +179,7 @@ fn without_colour_and_in_ascii() {
     ] {
         let mut command = silent.watch();
         command.env(variable, value);
-        let mut terminal = Terminal::start(command, (80, 24));
-        terminal.wait_for("the first look", PATIENCE, |text| text.contains("refused"));
+        let mut terminal = on_terminal(command);
         terminal.press(b"q");
         terminal.code(PATIENCE);
         let bytes = terminal.bytes();

@@ -1,8 +1,7 @@
 //! Tests how blocks are read, and how their output is compared.
 
 use crate::documentation::{
-    block::{Block, BlockContent, Class, Command},
-    parser::blocks,
+    block::{Block, BlockContent, Class, Command, blocks},
     script::{compare, with_behind},
 };
 

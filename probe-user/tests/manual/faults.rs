@@ -17,22 +17,16 @@ fn pages() -> Vec<Page> {
     page::all().into_iter().filter(|page| page.name.starts_with("probe-user/manual/faults/")).collect()
 }
 
+fn word_for<T: PartialEq>(words: &[(&str, T)], wanted: &T) -> Option<String> {
+    words.iter().find(|(_, value)| value == wanted).map(|(word, _)| (*word).to_owned())
+}
+
 /// Returns the kinds of faults in a policy, as its file names them.
 fn kinds(policy: &Policy) -> BTreeSet<String> {
     let mut kinds = BTreeSet::new();
     for rule in &policy.rules {
-        kinds.extend(
-            Action::WORDS
-                .iter()
-                .filter(|(_, action)| *action == rule.terms.action)
-                .map(|(word, _)| (*word).into()),
-        );
-        kinds.extend(
-            Flows::WORDS
-                .iter()
-                .filter(|(_, flows)| *flows == rule.terms.flows)
-                .map(|(word, _)| (*word).into()),
-        );
+        kinds.extend(word_for(Action::WORDS, &rule.terms.action));
+        kinds.extend(word_for(Flows::WORDS, &rule.terms.flows));
         kinds.extend(rule.terms.narrowing.given().into_iter().map(str::to_owned));
         if rule.terms.close_sockets {
             kinds.insert("close_sockets".to_owned());

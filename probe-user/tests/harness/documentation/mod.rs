@@ -13,6 +13,5 @@
 
 pub(crate) mod block;
 pub(crate) mod page;
-pub(crate) mod parser;
 pub(crate) mod sandbox;
 pub(crate) mod script;

@@ -5,10 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{
-    block::{Block, BlockContent, Class},
-    parser::blocks,
-};
+use super::block::{Block, BlockContent, Class, blocks};
 
 /// A Markdown file of the checkout.
 #[derive(Debug)]

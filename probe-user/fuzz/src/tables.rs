@@ -7,10 +7,11 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::Target,
     policy::{Direction, PlannedRule, Roles, Targets, parse, resolve},
-    tables::{RankedRule, Segment, compile},
+    tables::{PacketContext, RankedRule, compile},
 };
 use probe_ebpf::{
     abi::Way,
+    decode::decode,
     frames::{Frame, Network},
 };
 
@@ -40,10 +41,14 @@ fn try_check(bytes: &mut Unstructured<'_>) -> Result<()> {
         .collect();
     let tables = compile(&ranked).unwrap();
     for _ in 0..8 {
-        let (segment, now) = (segment(bytes)?, BootInstant { ns: bytes.int_in_range(0..=3)? });
-        let decided = tables.decide(&segment, now).map(|rank| entrants(rules)[rank]);
-        let expected = first_that_decides(rules, &deadlines, &segment, now);
-        assert_eq!(decided, expected, "{segment:?} at {now:?} under {rules:#?}");
+        let ((frame, context), now) = (segment(bytes)?, BootInstant { ns: bytes.int_in_range(0..=3)? });
+        let packet = decode(&frame.bytes()[..]).unwrap().unwrap();
+        let decided = tables.decide(&packet, &context, now).map(|rank| entrants(rules)[rank]);
+        let expected = (0..rules.len()).find(|&place| {
+            let alone = &rules[place..=place];
+            deadlines[place] > now && outcome(alone, &frame, context.way, context.loopback) != Outcome::Passes
+        });
+        assert_eq!(decided, expected, "{packet:?} {context:?} at {now:?} under {rules:#?}");
     }
     Ok(())
 }
@@ -54,51 +59,28 @@ fn entrants(rules: &[PlannedRule]) -> Vec<usize> {
     rules.iter().enumerate().flat_map(|(place, rule)| vec![place; ways(rule)]).collect()
 }
 
-fn first_that_decides(
-    rules: &[PlannedRule],
-    deadlines: &[BootInstant],
-    segment: &Segment,
-    now: BootInstant,
-) -> Option<usize> {
-    let frame = frame(segment);
-    (0..rules.len()).find(|&place| {
-        let alone = &rules[place..=place];
-        deadlines[place] > now && outcome(alone, &frame, segment.way, segment.loopback) != Outcome::Passes
-    })
-}
-
-fn segment(bytes: &mut Unstructured<'_>) -> Result<Segment> {
+/// Returns a TCP segment, and where it is seen.
+fn segment(bytes: &mut Unstructured<'_>) -> Result<(Frame, PacketContext)> {
     let hosts =
         ["10.0.0.1", "10.0.0.2", "10.0.0.200", "127.0.0.1", "192.0.2.1", "fd00::1", "fd00::2", "2001:db8::1"];
     let ports = [1, 5429, 5430, 5432, 5440, 5441, 8008, 40000, 65535];
-    Ok(Segment {
-        way: if bytes.arbitrary()? { Way::Ingress } else { Way::Egress },
-        peer: bytes.choose(&hosts)?.parse().unwrap(),
-        peer_port: *bytes.choose(&ports)?,
-        own_port: *bytes.choose(&ports)?,
-        flags: bytes.arbitrary()?,
-        loopback: bytes.arbitrary()?,
-    })
-}
-
-/// Returns the segment as a frame, which the model reads.
-fn frame(segment: &Segment) -> Frame {
-    let (source_port, destination_port) = match segment.way {
-        Way::Ingress => (segment.peer_port, segment.own_port),
-        Way::Egress => (segment.own_port, segment.peer_port),
-    };
-    let mut frame = Frame::tcp(source_port, destination_port, segment.flags);
-    if segment.peer.is_ipv6() {
+    let way = if bytes.arbitrary()? { Way::Ingress } else { Way::Egress };
+    let peer: IpAddr = bytes.choose(&hosts)?.parse().unwrap();
+    let (peer_port, own_port) = (*bytes.choose(&ports)?, *bytes.choose(&ports)?);
+    let (source_port, destination_port) =
+        if way == Way::Ingress { (peer_port, own_port) } else { (own_port, peer_port) };
+    let mut frame = Frame::tcp(source_port, destination_port, bytes.arbitrary()?);
+    if peer.is_ipv6() {
         frame = frame.over_ipv6();
     }
-    match (&mut frame.network, segment.peer) {
+    match (&mut frame.network, peer) {
         (Network::V4 { source, destination, .. }, IpAddr::V4(peer)) => {
-            *(if segment.way == Way::Ingress { source } else { destination }) = peer.octets();
+            *(if way == Way::Ingress { source } else { destination }) = peer.octets();
         }
         (Network::V6 { source, destination, .. }, IpAddr::V6(peer)) => {
-            *(if segment.way == Way::Ingress { source } else { destination }) = peer.octets();
+            *(if way == Way::Ingress { source } else { destination }) = peer.octets();
         }
         _ => unreachable!("the frame is of the peer's family"),
     }
-    frame
+    Ok((frame, PacketContext { way, peer, loopback: bytes.arbitrary()?, narrowed_hit: true }))
 }

@@ -6,7 +6,7 @@
 //! observers' connections to PostgreSQL, Patroni and the DCS are not protected: a run is meant to see what they can no
 //! longer reach, and a refusal would affect nearly every scenario of a lab.
 
-use probe_ebpf::{abi::Way, decode::tcp_flag::ACK};
+use probe_ebpf::abi::{Carries, Way};
 
 use super::{
     CutError,
@@ -15,9 +15,8 @@ use super::{
 };
 use crate::host::namespace_of;
 use netsplit_model::{
-    clock::BootInstant,
     policy::{NodePlan, Plan},
-    tables::{Segment, Tables},
+    tables::{PacketContext, PacketQuery, Tables},
 };
 
 /// Refuses a plan that would cut the SSH session in which this process runs, unless `cut_own_session` is set. Returns
@@ -72,15 +71,13 @@ fn would_cut(node: &NodePlan, tables: &Tables, session: &SshSession) -> Option<(
         (Way::Ingress, format!("tcp {client} > {server} ack")),
         (Way::Egress, format!("tcp {server} > {client} ack")),
     ] {
-        let segment = Segment {
-            way,
-            peer: client.ip(),
-            peer_port: client.port(),
-            own_port: server.port(),
-            flags: ACK,
-            loopback: client.ip().is_loopback() || client.ip() == server.ip(),
+        let loopback = client.ip().is_loopback() || client.ip() == server.ip();
+        let segment = PacketQuery {
+            context: PacketContext { way, peer: client.ip(), loopback, narrowed_hit: true },
+            carries: Carries::TcpEstablished,
+            ports: Some((server.port(), client.port())),
         };
-        if let Some(entry) = tables.decide(&segment, BootInstant::default()) {
+        if let Some(entry) = tables.answer(&segment) {
             let place = tables.ruleset.entries[entry].counter;
             return node.rules.get(place as usize).map(|rule| (rule.origin + 1, packet));
         }

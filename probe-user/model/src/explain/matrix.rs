@@ -1,13 +1,10 @@
 //! Computes from the compiled tables which node reaches which. Pure.
 
-use std::{collections::BTreeMap, fmt, net::IpAddr};
+use std::{collections::BTreeMap, fmt};
 
 use probe_ebpf::{
-    abi::Way,
-    decode::{
-        Family, Packet, protocol,
-        tcp_flag::{ACK, SYN},
-    },
+    abi::{Carries, Way},
+    decode::{Packet, protocol},
 };
 
 use super::Party;
@@ -15,7 +12,7 @@ use crate::{
     clock::BootInstant,
     cluster::Target,
     policy::{Action, Plan, PlannedRule, PortRange, Protocol},
-    tables::{CompileError, PacketContext, RankedRule, Tables, compile},
+    tables::{CompileError, PacketContext, PacketQuery, Tables},
 };
 
 /// What happens to packets from one caller to one peer.
@@ -110,13 +107,12 @@ pub struct Compiled<'r> {
 
 impl<'r> Compiled<'r> {
     pub fn new(rules: &'r [PlannedRule]) -> Result<Self, CompileError> {
-        let ranked = (0..).zip(rules).map(|(counter, rule)| RankedRule::in_force(counter, rule));
-        Ok(Self { rules, tables: compile(&ranked.collect::<Vec<_>>())? })
+        Ok(Self { rules, tables: Tables::in_force(rules)? })
     }
 
     /// Returns the rule that decides a packet. All interfaces except `lo` count as one.
     pub fn rule(&self, packet: &Packet, context: &PacketContext) -> Option<&'r PlannedRule> {
-        let rank = self.tables.decide_packet(packet, context, BootInstant::default())?;
+        let rank = self.tables.decide(packet, context, BootInstant::default())?;
         self.rules.get(self.tables.ruleset.entries[rank].counter as usize)
     }
 }
@@ -126,25 +122,22 @@ impl<'r> Judge<'r> {
         let places = rules.iter().map(|(target, rules)| Ok((target, Compiled::new(rules)?)));
         let places = places.collect::<Result<_, _>>()?;
         let rules: Vec<_> = rules.values().flatten().collect();
-        Ok(Self { callers_port: callers_port(&rules), rules, places })
+        Ok(Self { callers_port: unnamed(&rules, CALLERS), rules, places })
     }
 
     fn cell(&self, from: &Party, to: &Party, class: Class) -> Cell {
-        if class.protocol == protocol::TCP {
-            return Cell {
-                new: self.effect(from, to, class, [SYN, SYN | ACK]),
-                open: self.effect(from, to, class, [ACK, ACK]),
-            };
-        }
-        let effect = self.effect(from, to, class, [0, 0]);
-        Cell { new: effect.clone(), open: effect }
-    }
-
-    fn effect(&self, from: &Party, to: &Party, class: Class, flags: [u8; 2]) -> Effect {
-        let hit = self.journey(from, to, class, flags, true);
-        let narrowed = hit.as_ref().is_some_and(|hit| hit.only.is_some());
-        let otherwise = narrowed.then(|| self.journey(from, to, class, flags, false)).flatten();
-        Effect { hit, otherwise }
+        let effect = |request, answer| {
+            let hit = self.journey(from, to, class, [request, answer], true);
+            let narrowed = hit.as_ref().is_some_and(|hit| hit.only.is_some());
+            let otherwise = narrowed.then(|| self.journey(from, to, class, [request, answer], false)).flatten();
+            Effect { hit, otherwise }
+        };
+        let (first, later) = match class.protocol {
+            protocol::TCP => (Carries::TcpNew, Carries::TcpEstablished),
+            protocol::UDP => (Carries::Udp, Carries::Udp),
+            _ => (Carries::Other, Carries::Other),
+        };
+        Cell { new: effect(first, later), open: effect(later, later) }
     }
 
     /// Follows a request and its answer, and returns the first rule that matches.
@@ -153,43 +146,23 @@ impl<'r> Judge<'r> {
         from: &Party,
         to: &Party,
         class: Class,
-        flags: [u8; 2],
+        [request, answer]: [Carries; 2],
         narrowed_hit: bool,
     ) -> Option<MatchedRule> {
-        let (own_port, port) = (self.callers_port, class.port(&self.rules));
-        let call = packet(class, from.address, own_port, port, flags[0]);
-        let answer = packet(class, from.address, port, own_port, flags[1]);
-        let loopback = from == to;
-        let hop = |at: &Party, packet: &Packet, way, peer: IpAddr, answer| {
-            let context = PacketContext { way, peer, loopback, narrowed_hit };
-            let rule = self.places.get(at.target.as_ref()?)?.rule(packet, &context)?;
+        let (caller, called) = ((from, self.callers_port), (to, class.port(&self.rules)));
+        let hop = |(at, own_port): (&Party, u16), way, (peer, peer_port): (&Party, u16), is_answer: bool| {
+            let context = PacketContext { way, peer: peer.address, loopback: from == to, narrowed_hit };
+            let carries = if is_answer { answer } else { request };
+            let query = PacketQuery { context, carries, ports: Some((own_port, peer_port)) };
+            let rule = self.places.get(at.target.as_ref()?)?.rule(&query.packet(), &context)?;
             let only = rule.narrowing.to_string();
             let only = only.strip_prefix(", ").map(str::to_owned);
-            Some(MatchedRule { action: rule.action, answer, only })
+            Some(MatchedRule { action: rule.action, answer: is_answer, only })
         };
-        hop(from, &call, Way::Egress, to.address, false)
-            .or_else(|| hop(to, &call, Way::Ingress, from.address, false))
-            .or_else(|| hop(to, &answer, Way::Egress, from.address, true))
-            .or_else(|| hop(from, &answer, Way::Ingress, to.address, true))
-    }
-}
-
-/// Builds a packet with the fields that rules check. Offsets are needed only to read a real packet's bytes.
-fn packet(class: Class, address: IpAddr, source_port: u16, destination_port: u16, tcp_flags: u8) -> Packet {
-    let has_ports = matches!(class.protocol, protocol::TCP | protocol::UDP);
-    let port = |port| if has_ports { port } else { 0 };
-    Packet {
-        family: if address.is_ipv4() { Family::V4 } else { Family::V6 },
-        network: 0,
-        transport: 0,
-        data: 0,
-        end: 0,
-        protocol: class.protocol,
-        later_fragment: false,
-        source_port: port(source_port),
-        destination_port: port(destination_port),
-        tcp_flags,
-        icmp_type: 0,
+        hop(caller, Way::Egress, called, false)
+            .or_else(|| hop(called, Way::Ingress, caller, false))
+            .or_else(|| hop(called, Way::Egress, caller, true))
+            .or_else(|| hop(caller, Way::Ingress, called, true))
     }
 }
 
@@ -243,14 +216,9 @@ pub struct Class {
 const CALLERS: PortRange = PortRange { first: 32768, last: 60999 };
 
 impl Class {
-    pub(super) fn port(self, rules: &[&PlannedRule]) -> u16 {
+    fn port(self, rules: &[&PlannedRule]) -> u16 {
         self.ports.map_or_else(|| unnamed(rules, PortRange { first: 1, last: 32767 }), |ports| ports.first)
     }
-}
-
-/// Returns a port that a client may have.
-fn callers_port(rules: &[&PlannedRule]) -> u16 {
-    unnamed(rules, CALLERS)
 }
 
 /// Returns the first port of a range that no rule names, or the range's first port if rules name all of them.

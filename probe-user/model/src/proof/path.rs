@@ -69,10 +69,11 @@ pub(super) struct Rules {
     targets: BTreeMap<Target, TargetRules>,
 }
 
+#[derive(Default)]
 struct TargetRules {
-    /// The rules that may hit a probe, by the control bits of its packets, compiled on first use. `None` means that they do not
+    /// The rules that may hit a probe, for each of [`FLAGS`], compiled on first use. `None` means that they do not
     /// fit into the tables; applying them reports that.
-    tables: BTreeMap<u8, OnceCell<Option<Tables>>>,
+    tables: [OnceCell<Option<Tables>>; FLAGS.len()],
     node: String,
     /// The rules in the order of their counters, and whether each belongs to an earlier cut.
     rules: Vec<(bool, PlannedRule)>,
@@ -80,19 +81,14 @@ struct TargetRules {
 
 impl Rules {
     pub(super) fn of(plan: &Plan, earlier: &[NodePlan]) -> Self {
-        let mut rules: BTreeMap<Target, (String, Vec<(bool, PlannedRule)>)> = BTreeMap::new();
+        let mut targets: BTreeMap<Target, TargetRules> = BTreeMap::new();
         let before = earlier.iter().map(|node| (true, node));
         for (before, node) in before.chain(plan.nodes.iter().map(|node| (false, node))) {
-            let own = node.rules.iter().map(|rule| (before, rule.clone()));
-            let here = rules.entry(node.target.clone()).or_default();
-            here.0.clone_from(&node.node);
-            here.1.extend(own);
+            let here = targets.entry(node.target.clone()).or_default();
+            here.node.clone_from(&node.node);
+            here.rules.extend(node.rules.iter().map(|rule| (before, rule.clone())));
         }
-        let compiled = |(target, (node, rules)): (Target, (String, Vec<(bool, PlannedRule)>))| {
-            let tables = FLAGS.into_iter().map(|flags| (flags, OnceCell::new())).collect();
-            (target, TargetRules { tables, node, rules })
-        };
-        Self { targets: rules.into_iter().map(compiled).collect() }
+        Self { targets }
     }
 
     /// Follows the packets of a probe until a rule decides one. A delayed packet goes on, and another rule may still cut it.
@@ -165,9 +161,8 @@ impl Rules {
             },
             carries,
             ports: Some((own.1, peer.1)),
-            tcp_flags,
         };
-        let compiled = here.tables.get(&tcp_flags)?;
+        let compiled = &here.tables[FLAGS.iter().position(|flags| *flags == tcp_flags)?];
         let tables = compiled.get_or_init(|| tables(&here.rules, tcp_flags)).as_ref()?;
         let entry = tables.answer(&query)?;
         let counter = tables.ruleset.entries[entry].counter as usize;

@@ -1,30 +1,19 @@
 //! Asks compiled tables about a packet without a kernel. It calls the same functions as the eBPF programs, on the same tables,
 //! but does the look-ups in user space.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use probe_ebpf::{
     abi::{Carries, Hook, LOOPBACK_IFINDEX, RuleMask, Way},
-    decode::{Family, Packet, protocol},
+    decode::{
+        Family, Packet, protocol,
+        tcp_flag::{ACK, SYN},
+    },
     verdict::{HookPoint, RuleMatch, Surroundings, first_look, first_that_hits, judge},
 };
 
 use super::Tables;
 use crate::clock::BootInstant;
-
-/// A TCP segment, as far as rules distinguish it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Segment {
-    /// Which way it goes, seen from the node.
-    pub way: Way,
-    pub peer: IpAddr,
-    pub peer_port: u16,
-    /// The node's port.
-    pub own_port: u16,
-    /// The control bits (`probe_ebpf::decode::tcp_flag`).
-    pub flags: u8,
-    pub loopback: bool,
-}
 
 /// Where a packet is seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,19 +26,38 @@ pub struct PacketContext {
     pub narrowed_hit: bool,
 }
 
-/// Any packet, as far as rules distinguish it.
+/// A packet, as far as rules distinguish it.
 #[derive(Clone, Copy, Debug)]
 pub struct PacketQuery {
     pub context: PacketContext,
     pub carries: Carries,
     /// The node's port and the peer's; `None` where the packet shows none.
     pub ports: Option<(u16, u16)>,
-    /// Its TCP control bits; 0 for anything else.
-    pub tcp_flags: u8,
 }
 
 impl PacketQuery {
-    fn packet(&self) -> Packet {
+    /// Returns the packet in words, such as `tcp 192.0.2.10:40000 > pg1:5432 syn`. `node` is the name of the node's own end.
+    pub fn in_words(&self, node: &str) -> String {
+        let PacketContext { way, peer, .. } = self.context;
+        let (own, peer) = match self.ports {
+            Some((own_port, peer_port)) => {
+                (format!("{node}:{own_port}"), SocketAddr::new(peer, peer_port).to_string())
+            }
+            None => (node.to_owned(), peer.to_string()),
+        };
+        let (from, to) = if way == Way::Ingress { (peer, own) } else { (own, peer) };
+        match self.carries {
+            Carries::TcpNew => format!("tcp {from} > {to} syn"),
+            Carries::TcpEstablished => format!("tcp {from} > {to} ack"),
+            Carries::TcpFragment => format!("fragment of tcp {from} > {to}"),
+            Carries::Udp if self.ports.is_some() => format!("udp {from} > {to}"),
+            Carries::Udp => format!("fragment of udp {from} > {to}"),
+            Carries::Other => format!("icmp {from} > {to}"),
+        }
+    }
+
+    /// Returns the packet as the decoder would.
+    pub(crate) fn packet(&self) -> Packet {
         let (own_port, peer_port) = self.ports.unwrap_or_default();
         let (source_port, destination_port) = match self.context.way {
             Way::Ingress => (peer_port, own_port),
@@ -72,33 +80,25 @@ impl PacketQuery {
             later_fragment: self.ports.is_none() && self.carries != Carries::Other,
             source_port,
             destination_port,
-            tcp_flags: self.tcp_flags,
+            tcp_flags: match self.carries {
+                Carries::TcpNew => SYN,
+                Carries::TcpEstablished => ACK,
+                _ => 0,
+            },
             icmp_type: 0,
         }
     }
 }
 
 impl Tables {
-    /// Returns the rank of the rule that decides a segment at this moment; narrowed rules count as hitting it. Rules that name
-    /// interfaces count for a segment on `lo` if they name `lo`, and for any other segment if they name another interface.
-    pub fn decide(&self, segment: &Segment, now: BootInstant) -> Option<usize> {
-        let Segment { way, peer, loopback, .. } = *segment;
-        let query = PacketQuery {
-            context: PacketContext { way, peer, loopback, narrowed_hit: true },
-            carries: Carries::TcpEstablished,
-            ports: Some((segment.own_port, segment.peer_port)),
-            tcp_flags: segment.flags,
-        };
-        self.decide_packet(&query.packet(), &query.context, now)
-    }
-
     /// Returns the rank of the rule that decides a packet while all rules are in force.
     pub fn answer(&self, query: &PacketQuery) -> Option<usize> {
-        self.decide_packet(&query.packet(), &query.context, BootInstant::default())
+        self.decide(&query.packet(), &query.context, BootInstant::default())
     }
 
-    /// Does the same as [`Tables::decide`] for any packet.
-    pub fn decide_packet(&self, packet: &Packet, context: &PacketContext, now: BootInstant) -> Option<usize> {
+    /// Returns the rank of the rule that decides a packet at this moment. Rules that name interfaces count for a packet on `lo` if
+    /// they name `lo`, and for any other packet if they name another interface.
+    pub fn decide(&self, packet: &Packet, context: &PacketContext, now: BootInstant) -> Option<usize> {
         let candidates = first_look(&self.ruleset, packet, context.way);
         let lookups = Lookups { tables: self, context };
         // The ruleset distinguishes only `lo` from all other interfaces.

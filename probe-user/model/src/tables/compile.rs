@@ -55,6 +55,14 @@ pub struct Tables {
     pub interfaces: BTreeMap<u32, RuleMask>,
 }
 
+impl Tables {
+    /// Compiles rules that are always in force. A rule's counter is its place in the list.
+    pub fn in_force(rules: &[PlannedRule]) -> Result<Self, CompileError> {
+        let ranked = (0..).zip(rules).map(|(counter, rule)| RankedRule::in_force(counter, rule));
+        compile(&ranked.collect::<Vec<_>>())
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CompileError {
     #[error(

@@ -4,8 +4,6 @@ mod ask;
 mod compile;
 mod traffic;
 
-pub use ask::PacketQuery;
-pub use ask::{PacketContext, Segment};
-pub use compile::action as abi_action;
-pub use compile::{CompileError, RankedRule, Tables, compile};
-pub use traffic::{Example, Traffic};
+pub use ask::{PacketContext, PacketQuery};
+pub use compile::{CompileError, RankedRule, Tables, action as abi_action, compile};
+pub use traffic::Traffic;

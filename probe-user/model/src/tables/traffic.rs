@@ -6,16 +6,12 @@
 //! is.
 
 use std::{
-    fmt,
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
     ops::RangeInclusive,
 };
 
 use ipnet::{IpNet, Ipv6Net};
-use probe_ebpf::{
-    abi::{Carries, MAX_CLASSES, RuleMask, Way, situation},
-    decode::tcp_flag::{ACK, SYN},
-};
+use probe_ebpf::abi::{Carries, MAX_CLASSES, RuleMask, Way, situation};
 
 use super::{PacketContext, PacketQuery, Tables, compile::mapped};
 
@@ -32,106 +28,16 @@ pub struct Traffic {
     pub port: Option<u16>,
 }
 
-/// An example of the packets that were asked about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Example {
-    way: Way,
-    carries: Carries,
-    peer: IpAddr,
-    /// The node's port and the peer's; `None` where the packet shows none.
-    ports: Option<(u16, u16)>,
-    loopback: bool,
-}
-
 impl Tables {
     /// Returns a packet of the traffic that a rule decides, and that rule's rank; `None` if all packets pass.
-    pub fn first_of(&self, traffic: &Traffic) -> Option<(usize, Example)> {
+    pub fn first_of(&self, traffic: &Traffic) -> Option<(usize, PacketQuery)> {
         let classes = self.address_classes(traffic.peers);
-        let loopback = [false, true];
-        loopback.into_iter().filter(|&lo| !lo || is_own(traffic.peers)).find_map(|loopback| {
+        [false, true].into_iter().filter(|&lo| !lo || is_own(traffic.peers)).find_map(|loopback| {
             [Way::Ingress, Way::Egress].into_iter().find_map(|way| {
-                self.with_ports(traffic, &classes, way, loopback)
-                    .or_else(|| self.without_ports(traffic, &classes, way, loopback))
+                let search = Search { tables: self, classes: &classes, way, loopback };
+                search.with_ports(traffic.port).or_else(|| search.without_ports(traffic.port))
             })
         })
-    }
-
-    fn with_ports(
-        &self,
-        traffic: &Traffic,
-        classes: &[AddressClass],
-        way: Way,
-        loopback: bool,
-    ) -> Option<(usize, Example)> {
-        let ends = match traffic.port {
-            None => vec![(1..=u16::MAX, 1..=u16::MAX)],
-            Some(port) => vec![(port..=port, CLIENTS), (CLIENTS, port..=port)],
-        };
-        let rules = &self.ruleset;
-        for (own, peer) in ends {
-            let ports = self.own(own.clone()).and(&self.peer(peer.clone()));
-            for carries in [Carries::TcpNew, Carries::TcpEstablished, Carries::Udp] {
-                let mut left = ports.and(&rules.situations[situation(way, carries)]);
-                left = self.at(left, classes, loopback);
-                let Some(rank) = left.pop() else { continue };
-                let has =
-                    |masks: &[RuleMask; MAX_CLASSES], class: u16| masks[usize::from(class)].contains(rank);
-                let own = likely(own, |port| has(&rules.own_ports, rules.own_class[usize::from(port)]))?;
-                let peer = likely(peer, |port| has(&rules.peer_ports, rules.peer_class[usize::from(port)]))?;
-                return self.proof(classes, rank, way, carries, Some((own, peer)), loopback);
-            }
-        }
-        None
-    }
-
-    /// Looks at later fragments, and at protocols without ports. A fragment may belong to any port.
-    fn without_ports(
-        &self,
-        traffic: &Traffic,
-        classes: &[AddressClass],
-        way: Way,
-        loopback: bool,
-    ) -> Option<(usize, Example)> {
-        [Carries::TcpFragment, Carries::Udp, Carries::Other].into_iter().find_map(|carries| {
-            if traffic.port.is_some() && carries == Carries::Other {
-                return None;
-            }
-            let rules = self.ruleset.portless.and(&self.ruleset.situations[situation(way, carries)]);
-            let rank = self.at(rules, classes, loopback).pop()?;
-            self.proof(classes, rank, way, carries, None, loopback)
-        })
-    }
-
-    /// Returns those of the rules that match some of the peers, on `lo` or elsewhere.
-    fn at(&self, rules: RuleMask, classes: &[AddressClass], loopback: bool) -> RuleMask {
-        let place = if loopback { &self.ruleset.loopback } else { &self.ruleset.wire };
-        let peers = classes.iter().fold(self.ruleset.any_peer, |all, class| all.or(&class.rules));
-        let interfaces = self.interfaces_of(loopback).or(&self.ruleset.any_interface);
-        rules.and(place).and(&peers).and(&interfaces)
-    }
-
-    /// Builds the packet for which this rule was found, and asks the tables about it as the eBPF programs would.
-    fn proof(
-        &self,
-        classes: &[AddressClass],
-        rank: usize,
-        way: Way,
-        carries: Carries,
-        ports: Option<(u16, u16)>,
-        loopback: bool,
-    ) -> Option<(usize, Example)> {
-        let here = |class: &&AddressClass| self.ruleset.any_peer.contains(rank) || class.rules.contains(rank);
-        let peer = classes.iter().find(here)?.like;
-        let example = Example { way, carries, peer, ports, loopback };
-        self.answer(&example.query()).map(|rank| (rank, example))
-    }
-
-    fn own(&self, ports: RangeInclusive<u16>) -> RuleMask {
-        union(&self.ruleset.own_class, &self.ruleset.own_ports, ports)
-    }
-
-    fn peer(&self, ports: RangeInclusive<u16>) -> RuleMask {
-        union(&self.ruleset.peer_class, &self.ruleset.peer_ports, ports)
     }
 
     /// Divides addresses at the boundaries of the rules' prefixes. All addresses of a class match the same rules.
@@ -184,6 +90,64 @@ impl Tables {
     }
 }
 
+/// The search for a packet in one direction, on `lo` or elsewhere.
+struct Search<'a> {
+    tables: &'a Tables,
+    classes: &'a [AddressClass],
+    way: Way,
+    loopback: bool,
+}
+
+impl Search<'_> {
+    fn with_ports(&self, port: Option<u16>) -> Option<(usize, PacketQuery)> {
+        let ends = match port {
+            None => vec![(1..=u16::MAX, 1..=u16::MAX)],
+            Some(port) => vec![(port..=port, CLIENTS), (CLIENTS, port..=port)],
+        };
+        let rules = &self.tables.ruleset;
+        for (own, peer) in ends {
+            let of_own = union(&rules.own_class, &rules.own_ports, own.clone());
+            let of_both = of_own.and(&union(&rules.peer_class, &rules.peer_ports, peer.clone()));
+            for carries in [Carries::TcpNew, Carries::TcpEstablished, Carries::Udp] {
+                let Some(rank) = self.first_matching(&of_both, carries) else { continue };
+                let has =
+                    |masks: &[RuleMask; MAX_CLASSES], class: u16| masks[usize::from(class)].contains(rank);
+                let own = likely(own, |port| has(&rules.own_ports, rules.own_class[usize::from(port)]))?;
+                let peer = likely(peer, |port| has(&rules.peer_ports, rules.peer_class[usize::from(port)]))?;
+                return self.example(rank, carries, Some((own, peer)));
+            }
+        }
+        None
+    }
+
+    /// Looks at later fragments, and at protocols without ports. A fragment may belong to any port.
+    fn without_ports(&self, port: Option<u16>) -> Option<(usize, PacketQuery)> {
+        let other = port.is_none().then_some(Carries::Other);
+        [Carries::TcpFragment, Carries::Udp].into_iter().chain(other).find_map(|carries| {
+            let rank = self.first_matching(&self.tables.ruleset.portless, carries)?;
+            self.example(rank, carries, None)
+        })
+    }
+
+    /// Returns the rank of the first of these rules that matches such a packet from or to one of the peers.
+    fn first_matching(&self, rules: &RuleMask, carries: Carries) -> Option<usize> {
+        let ruleset = &self.tables.ruleset;
+        let place = if self.loopback { &ruleset.loopback } else { &ruleset.wire };
+        let peers = self.classes.iter().fold(ruleset.any_peer, |all, class| all.or(&class.rules));
+        let interfaces = self.tables.interfaces_of(self.loopback).or(&ruleset.any_interface);
+        rules.and(&ruleset.situations[situation(self.way, carries)]).and(place).and(&peers).and(&interfaces).pop()
+    }
+
+    /// Builds the packet for which this rule was found, and asks the tables about it as the eBPF programs would.
+    fn example(&self, rank: usize, carries: Carries, ports: Option<(u16, u16)>) -> Option<(usize, PacketQuery)> {
+        let any_peer = self.tables.ruleset.any_peer.contains(rank);
+        let peer = self.classes.iter().find(|class| any_peer || class.rules.contains(rank))?.like;
+        let context = PacketContext { way: self.way, peer, loopback: self.loopback, narrowed_hit: true };
+        let example = PacketQuery { context, carries, ports };
+        self.tables.answer(&example).map(|rank| (rank, example))
+    }
+}
+
 /// Addresses that match the same rules.
 struct AddressClass {
     /// One of them.
@@ -222,60 +186,6 @@ fn is_own(peers: IpNet) -> bool {
         Ipv6Net::new_assert(Ipv6Addr::LOCALHOST, 128).into(),
     ];
     own.iter().any(|own| own.contains(&peers) || peers.contains(own))
-}
-
-impl Example {
-    fn query(&self) -> PacketQuery {
-        let tcp_flags = match self.carries {
-            Carries::TcpNew => SYN,
-            Carries::TcpEstablished => ACK,
-            _ => 0,
-        };
-        PacketQuery {
-            context: PacketContext {
-                way: self.way,
-                peer: self.peer,
-                loopback: self.loopback,
-                narrowed_hit: true,
-            },
-            carries: self.carries,
-            ports: self.ports,
-            tcp_flags,
-        }
-    }
-
-    /// Returns the packet in words, such as `tcp 192.0.2.10:40000 > pg1:5432 syn`. `node` is the name of the node's own end.
-    pub fn in_words(&self, node: &str) -> String {
-        let peer = match (self.ports, self.peer) {
-            (Some((_, port)), peer) => std::net::SocketAddr::new(peer, port).to_string(),
-            (None, peer) => peer.to_string(),
-        };
-        let own = self.ports.map_or_else(|| node.to_owned(), |(port, _)| format!("{node}:{port}"));
-        let (from, to) = match self.way {
-            Way::Ingress => (peer, own),
-            Way::Egress => (own, peer),
-        };
-        format!(
-            "{self} {from} > {to}{}",
-            match self.carries {
-                Carries::TcpNew => " syn",
-                Carries::TcpEstablished => " ack",
-                _ => "",
-            }
-        )
-    }
-}
-
-impl fmt::Display for Example {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match (self.carries, self.ports.is_some()) {
-            (Carries::TcpFragment, _) => "fragment of tcp",
-            (Carries::Udp, true) => "udp",
-            (Carries::Udp, false) => "fragment of udp",
-            (Carries::Other, _) => "icmp",
-            (Carries::TcpNew | Carries::TcpEstablished, _) => "tcp",
-        })
-    }
 }
 
 #[cfg(test)]

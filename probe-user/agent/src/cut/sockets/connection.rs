@@ -5,10 +5,7 @@ use std::{
     net::SocketAddr,
 };
 
-use probe_ebpf::{
-    abi::{Carries, Way},
-    decode::tcp_flag::ACK,
-};
+use probe_ebpf::abi::{Carries, Way};
 
 use super::super::{CutError, protect};
 use netsplit_model::{
@@ -89,7 +86,6 @@ impl OnInterface {
                 context: PacketContext { way, peer: other.ip(), loopback, narrowed_hit: false },
                 carries: Carries::TcpEstablished,
                 ports: Some((own.port(), other.port())),
-                tcp_flags: ACK,
             };
             let rule = self.tables.answer(&segment).and_then(|rank| {
                 let place = self.tables.ruleset.entries[rank].counter;

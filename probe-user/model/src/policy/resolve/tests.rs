@@ -7,7 +7,7 @@ use crate::{
     causes::drawn,
     cluster::{Inventory, Node, Store, Target, Timings},
     policy::*,
-    tables::{RankedRule, compile},
+    tables::Tables,
 };
 
 fn node(name: &str, address: &str) -> Node {
@@ -271,8 +271,7 @@ fn a_hundred_thousand_peers_take_moments_all_the_way() {
     let began = worked();
     let policy = parse("many.toml", &text).unwrap_or_else(|_| panic!("a good policy"));
     let plan = resolve(&policy, &Targets { cluster: None, local: Target::Local }, &Roles::default()).unwrap();
-    let ranked: Vec<_> = plan.nodes[0].rules.iter().map(|rule| RankedRule::in_force(0, rule)).collect();
-    let tables = compile(&ranked).unwrap();
+    let tables = Tables::in_force(&plan.nodes[0].rules).unwrap();
     assert_eq!(tables.peers.len(), 100_001);
     assert!(
         plan.nodes[0].rules[0].to_string().contains(" more: drop")

@@ -1,7 +1,5 @@
-use probe_ebpf::decode::tcp_flag::SYN;
-
 use super::*;
-use crate::tables::Segment;
+use crate::tables::{PacketContext, PacketQuery};
 
 fn rule(ports: &[(u16, u16)], peers: &[&str]) -> PlannedRule {
     PlannedRule {
@@ -22,15 +20,10 @@ fn tables(rules: &[PlannedRule]) -> Tables {
 }
 
 fn decided(tables: &Tables, port: u16, peer: &str, now_ns: u64) -> Option<usize> {
-    let segment = Segment {
-        way: Way::Ingress,
-        peer: peer.parse().unwrap(),
-        peer_port: 40000,
-        own_port: port,
-        flags: SYN,
-        loopback: false,
-    };
-    tables.decide(&segment, BootInstant { ns: now_ns })
+    let context =
+        PacketContext { way: Way::Ingress, peer: peer.parse().unwrap(), loopback: false, narrowed_hit: true };
+    let query = PacketQuery { context, carries: Carries::TcpNew, ports: Some((port, 40000)) };
+    tables.decide(&query.packet(), &context, BootInstant { ns: now_ns })
 }
 
 /// A program passes the packet if it does not know the number of the rule's action.

@@ -3,18 +3,13 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::{
-    policy::{Direction, Flows, PlannedRule, PortRange, Protocol},
-    tables::{RankedRule, compile},
-};
+use crate::policy::{Direction, Flows, PlannedRule, PortRange, Protocol};
 
 /// The ports that are tried. The last ones stand for all ports that no rule and no question names.
 const PORTS: [u16; 8] = [1, 2, 3, 4, 5, 6, 40_000, u16::MAX];
 
 fn tables(rules: &[PlannedRule]) -> Tables {
-    let ranked: Vec<_> =
-        (0..).zip(rules).map(|(counter, rule)| RankedRule::in_force(counter, rule)).collect();
-    compile(&ranked).expect("few rules")
+    Tables::in_force(rules).expect("few rules")
 }
 
 fn concerned(traffic: &Traffic, (own, peer): (u16, u16)) -> bool {
@@ -32,9 +27,8 @@ fn any_by_force(tables: &Tables, traffic: &Traffic) -> bool {
         for (way, &loopback) in
             [Way::Ingress, Way::Egress].iter().flat_map(|way| places.iter().map(move |lo| (*way, lo)))
         {
-            let asked = |carries, ports| {
-                tables.answer(&Example { way, carries, peer, ports, loopback }.query()).is_some()
-            };
+            let context = PacketContext { way, peer, loopback, narrowed_hit: true };
+            let asked = |carries, ports| tables.answer(&PacketQuery { context, carries, ports }).is_some();
             let carrying = [Carries::TcpNew, Carries::TcpEstablished, Carries::Udp];
             if pairs.iter().any(|&pair| carrying.iter().any(|&carries| asked(carries, Some(pair))))
                 || asked(Carries::TcpFragment, None)
@@ -111,8 +105,8 @@ proptest! {
         let found = tables.first_of(&traffic);
         prop_assert_eq!(found.is_some(), any_by_force(&tables, &traffic), "{:?}", found);
         if let Some((rank, example)) = found {
-            prop_assert!(traffic.peers.contains(&example.peer), "{example:?}");
-            prop_assert_eq!(tables.answer(&example.query()), Some(rank));
+            prop_assert!(traffic.peers.contains(&example.context.peer), "{example:?}");
+            prop_assert_eq!(tables.answer(&example), Some(rank));
             prop_assert!(example.ports.is_none_or(|ports| concerned(&traffic, ports)), "{example:?}");
         }
     }

@@ -16,6 +16,7 @@ mod words;
 
 pub use delay::Delay;
 pub use file::Policy;
+pub(crate) use model::LOOPBACK;
 pub use model::{Action, Direction, Flows, Peer, Port, PortRange, Protocol};
 pub use narrow::Narrowing;
 #[cfg(feature = "clap")]

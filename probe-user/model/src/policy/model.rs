@@ -1,13 +1,19 @@
 //! The terms of rules as their author wrote them: with names and roles, not resolved yet.
 
-use std::fmt;
+use std::{fmt, net::{Ipv4Addr, Ipv6Addr}};
 
-use ipnet::IpNet;
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Role;
 use crate::cluster::{Node, Store};
+
+/// The addresses that every node has for itself on `lo` (RFC 1122 3.2.1.3, RFC 4291 2.5.3).
+pub(crate) const LOOPBACK: [IpNet; 2] = [
+    IpNet::V4(Ipv4Net::new_assert(Ipv4Addr::new(127, 0, 0, 0), 8)),
+    IpNet::V6(Ipv6Net::new_assert(Ipv6Addr::LOCALHOST, 128)),
+];
 
 /// A peer that the node is cut from: an entry of the `peers` key.
 ///

@@ -1,8 +1,6 @@
 //! From policy to plan: names and roles become targets and addresses. Pure.
 
 mod error;
-mod peers;
-mod ports;
 mod targets;
 #[cfg(test)]
 mod tests;
@@ -11,10 +9,15 @@ pub use error::ResolveError;
 pub(super) use error::Why;
 pub use targets::Targets;
 
-use std::collections::BTreeSet;
+use std::{
+    collections::{BTreeSet, HashSet},
+    net::IpAddr,
+};
 
-use super::{NodePlan, Plan, PlannedRule, Policy, Roles, Rule};
-use crate::cluster::{Inventory, Target};
+use ipnet::IpNet;
+
+use super::{LOOPBACK, NodePlan, Peer, Plan, PlannedRule, Policy, Port, PortRange, Roles, Rule, Terms};
+use crate::cluster::{Inventory, Node, Target};
 use targets::RuleTarget;
 
 /// Resolves a policy.
@@ -52,15 +55,93 @@ fn placed<'a>(
     targets: &'a Targets<'_>,
     roles: &Roles,
 ) -> Result<Vec<(RuleTarget<'a>, PlannedRule)>, Why> {
+    let nodes: Vec<_> = targets.cluster.iter().flat_map(|cluster| &cluster.nodes).collect();
     let mut placed = Vec::new();
     for target in targets.of_rule(&rule.node, roles)? {
-        if let Some(peers) = peers::of(&rule.terms, &target, targets, roles)? {
-            let ports = ports::own(&rule.terms.ports, &target, targets);
-            let peer_ports = ports::of_peers(&rule.terms.peer_ports, targets);
+        if let Some(peers) = prefixes_of(&rule.terms, &target, targets, roles)? {
+            let ports = port_numbers(&rule.terms.ports, target.node.as_slice(), targets);
+            // The peers' ports are those of all nodes. They are most often the same on each.
+            let peer_ports = port_numbers(&rule.terms.peer_ports, &nodes, targets);
             placed.push((target, rule.terms.planned(peers, ports, peer_ports)));
         }
     }
     if placed.is_empty() { Err(Why::OnlyItself { node: rule.node.clone() }) } else { Ok(placed) }
+}
+
+/// Returns the rule's peers as prefixes, in its order and without repetition: empty for everyone, `None` if the only peer is the
+/// node itself.
+fn prefixes_of(
+    rule: &Terms<Peer, Port>,
+    own: &RuleTarget<'_>,
+    targets: &Targets<'_>,
+    roles: &Roles,
+) -> Result<Option<Vec<IpNet>>, Why> {
+    if rule.peers.is_empty() {
+        return Ok(Some(Vec::new()));
+    }
+    let mut prefixes = Vec::new();
+    for peer in &rule.peers {
+        match peer {
+            Peer::Prefix(prefix) => prefixes.push(*prefix),
+            Peer::Node(named) => {
+                for node in targets.peers(named, own, roles, rule.loopback)? {
+                    if own.is(node) {
+                        prefixes.extend(own_prefixes(node));
+                    } else {
+                        prefixes.extend(node.addresses().map(IpNet::from));
+                    }
+                }
+            }
+        }
+    }
+    let mut seen = HashSet::new();
+    prefixes.retain(|prefix| seen.insert(*prefix));
+    if prefixes.is_empty() {
+        return Ok(None);
+    }
+    if rule.loopback
+        && let Some(node) = own.node
+    {
+        let own: Vec<_> = own_prefixes(node).collect();
+        if !prefixes.iter().any(|prefix| own.iter().any(|own| prefix.contains(own) || own.contains(prefix))) {
+            return Err(Why::NothingOnLoopback { node: node.name.clone(), address: node.address });
+        }
+    }
+    Ok(Some(prefixes))
+}
+
+/// Returns the addresses that a node has for itself on `lo`.
+fn own_prefixes(node: &Node) -> impl Iterator<Item = IpNet> {
+    node.addresses().map(IpNet::from).chain(LOOPBACK)
+}
+
+/// Returns the ports on these nodes, or the usual ones if there is none.
+fn port_numbers(ports: &[Port], nodes: &[&Node], targets: &Targets<'_>) -> Vec<PortRange> {
+    let usual = Node::new("", Target::Local, IpAddr::from([0; 4]));
+    let nodes: &[&Node] = if nodes.is_empty() { &[&usual] } else { nodes };
+    let store = targets.cluster.and_then(|cluster| cluster.setup().store);
+    let mut all = Vec::new();
+    for range in ports.iter().flat_map(|port| nodes.iter().flat_map(|node| port.on(node, store))) {
+        // `postgres` can be a number that the rule has, too.
+        if !all.contains(&range) {
+            all.push(range);
+        }
+    }
+    if ports.contains(&Port::Store) {
+        for range in targets.cluster.iter().flat_map(|cluster| store_ports(cluster)) {
+            if !all.iter().any(|known| known.contains(range)) {
+                all.push(range);
+            }
+        }
+    }
+    all
+}
+
+/// Returns the ports that the inventory has for the configuration store. They may not be the usual ones.
+fn store_ports(cluster: &Inventory) -> impl Iterator<Item = PortRange> {
+    let port = |url: &String| url.trim_end_matches('/').rsplit_once(':')?.1.parse().ok();
+    let ports = cluster.etcd.endpoints.iter().filter_map(port);
+    ports.chain(cluster.patroni.store_ports.iter().copied()).map(|port| PortRange { first: port, last: port })
 }
 
 impl Policy {

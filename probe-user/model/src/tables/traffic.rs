@@ -6,7 +6,7 @@
 //! is.
 
 use std::{
-    net::{IpAddr, Ipv4Addr, Ipv6Addr},
+    net::{IpAddr, Ipv6Addr},
     ops::RangeInclusive,
 };
 
@@ -14,6 +14,7 @@ use ipnet::{IpNet, Ipv6Net};
 use probe_ebpf::abi::{Carries, MAX_CLASSES, RuleMask, Way, situation};
 
 use super::{PacketContext, PacketQuery, Tables, compile::mapped};
+use crate::policy::LOOPBACK;
 
 /// The ports of clients: on Linux from 32768 on (`ip(7)`, `ip_local_port_range`), elsewhere from 49152 on (RFC 6335 6). If
 /// clients could have any port, a cut of 5432 would also hit connections from 5432 to a protected 22.
@@ -135,11 +136,21 @@ impl Search<'_> {
         let place = if self.loopback { &ruleset.loopback } else { &ruleset.wire };
         let peers = self.classes.iter().fold(ruleset.any_peer, |all, class| all.or(&class.rules));
         let interfaces = self.tables.interfaces_of(self.loopback).or(&ruleset.any_interface);
-        rules.and(&ruleset.situations[situation(self.way, carries)]).and(place).and(&peers).and(&interfaces).pop()
+        rules
+            .and(&ruleset.situations[situation(self.way, carries)])
+            .and(place)
+            .and(&peers)
+            .and(&interfaces)
+            .pop()
     }
 
     /// Builds the packet for which this rule was found, and asks the tables about it as the eBPF programs would.
-    fn example(&self, rank: usize, carries: Carries, ports: Option<(u16, u16)>) -> Option<(usize, PacketQuery)> {
+    fn example(
+        &self,
+        rank: usize,
+        carries: Carries,
+        ports: Option<(u16, u16)>,
+    ) -> Option<(usize, PacketQuery)> {
         let any_peer = self.tables.ruleset.any_peer.contains(rank);
         let peer = self.classes.iter().find(|class| any_peer || class.rules.contains(rank))?.like;
         let context = PacketContext { way: self.way, peer, loopback: self.loopback, narrowed_hit: true };
@@ -179,13 +190,9 @@ fn likely(ports: RangeInclusive<u16>, matches: impl Fn(u16) -> bool) -> Option<u
     client.or_else(|| ports.clone().find(|&port| matches(port)))
 }
 
-/// Returns whether a node may see such addresses on `lo` (RFC 1122 3.2.1.3, RFC 4291 2.5.3).
+/// Returns whether a node may see such addresses on `lo`.
 fn is_own(peers: IpNet) -> bool {
-    let own: [IpNet; 2] = [
-        ipnet::Ipv4Net::new_assert(Ipv4Addr::new(127, 0, 0, 0), 8).into(),
-        Ipv6Net::new_assert(Ipv6Addr::LOCALHOST, 128).into(),
-    ];
-    own.iter().any(|own| own.contains(&peers) || peers.contains(own))
+    LOOPBACK.iter().any(|own| own.contains(&peers) || peers.contains(own))
 }
 
 #[cfg(test)]

@@ -2,12 +2,12 @@
 
 use std::collections::HashMap;
 
-use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use ipnet::IpNet;
 
 use super::{term::ReadList, word::At};
 use crate::{
     document::{Problem, Problems, Span},
-    policy::{Action, Flows, Peer, Protocol, Role, terms::Draft},
+    policy::{Action, Flows, LOOPBACK, Peer, Protocol, Role, terms::Draft},
 };
 
 /// Reports every contradiction within one rule.
@@ -226,7 +226,9 @@ fn own_traffic(draft: &Draft, problems: &Problems) {
     for who in &peers.value {
         let why = match &who.value {
             Some(Peer::Node(peer)) if one_and_the_same(&node.value, peer) => "this is the node itself",
-            Some(Peer::Prefix(prefix)) if only_on_loopback(*prefix) => "never seen outside of `lo`",
+            Some(Peer::Prefix(prefix)) if LOOPBACK.iter().any(|own| own.contains(prefix)) => {
+                "never seen outside of `lo`"
+            }
             _ => continue,
         };
         problems.report(
@@ -312,11 +314,4 @@ fn surely_another(node: &Role, peer: Option<&Peer>) -> bool {
 /// Returns whether both always mean the same node, whatever the cluster's roles are.
 fn one_and_the_same(node: &Role, peer: &Role) -> bool {
     node == peer && matches!(node, Role::Leader | Role::Name(_))
-}
-
-/// Returns whether the prefix lies within the loopback addresses of RFC 1122 3.2.1.3 and RFC 4291 2.5.3.
-fn only_on_loopback(prefix: IpNet) -> bool {
-    let v4 = IpNet::from(Ipv4Net::new_assert([127, 0, 0, 0].into(), 8));
-    let v6 = IpNet::from(Ipv6Net::new_assert(std::net::Ipv6Addr::LOCALHOST, 128));
-    v4.contains(&prefix) || v6.contains(&prefix)
 }

@@ -25,7 +25,7 @@ pub(crate) mod tests;
 mod value;
 
 pub use miette::SourceSpan as Span;
-pub use name::{list_of, nearest, not_a_file_name, not_a_name};
+pub use name::{did_you_mean, list_of, nearest, not_a_file_name, not_a_name};
 pub use problem::{Problem, Problems, Rejected, Reported, TextPosition};
 pub use reader::{LoadError, deserialize, load, read};
 pub use source::QuotedText;

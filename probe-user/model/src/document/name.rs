@@ -39,6 +39,11 @@ pub fn nearest<'w>(written: &str, words: impl IntoIterator<Item = &'w str>) -> O
         .map(|(_, word)| word)
 }
 
+/// Suggests the word that is most similar to `written`, if one is similar enough.
+pub fn did_you_mean<'w>(written: &str, words: impl IntoIterator<Item = &'w str>) -> Option<String> {
+    nearest(written, words).map(|meant| format!("did you mean `{meant}`?"))
+}
+
 /// Lists words as in a sentence: `a`, `b` or `c`, in backticks.
 pub fn list_of<'w>(words: impl IntoIterator<Item = &'w str>, last: &str) -> String {
     let words: Vec<_> = words.into_iter().map(|word| format!("`{word}`")).collect();

@@ -27,4 +27,4 @@ pub use resolve::{ResolveError, Targets, resolve};
 pub use role::{Namer, Role, Roles};
 pub use show::{PrintedPlan, rule_in_words};
 pub use terms::{PlannedRule, Rule, Terms};
-pub use topology::{Member, Shape, ShapeKind, Topology, Unheard};
+pub use topology::{Member, Shape, ShapeKind, Topology};

@@ -1,15 +1,16 @@
 //! Why a policy cannot be resolved against the cluster as it is now.
 
-use std::{fmt::Display, net::IpAddr};
+use std::net::IpAddr;
 
 use miette::Diagnostic;
 
-use super::super::{Policy, Role, topology::TopologyError};
-use crate::document::{list_of, nearest};
+use super::super::{Policy, Role};
+use crate::document::{did_you_mean, list_of};
 
 /// Why a policy could not be resolved: which rule, why, and the fix.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Diagnostic)]
 #[error("{part} cannot be resolved: {why}")]
+#[diagnostic(help("{}", why.fix()))]
 pub struct ResolveError {
     /// The rule or the topology, counted as [`Policy::part`] does.
     pub origin: usize,
@@ -41,8 +42,24 @@ pub(in crate::policy) enum Why {
     UnknownStore,
     #[error("it names `@source`, but the standby cluster replays only an archive")]
     OnlyArchive,
-    #[error(transparent)]
-    Topology(#[from] TopologyError),
+    #[error("`{who}` is on two sides: in {first} and in {second}")]
+    TwoSides { who: String, first: String, second: String },
+    #[error("no node is in {side}")]
+    EmptySide { side: String },
+    #[error("`{named}` is {found}, but the shape takes only one there")]
+    NotOne { named: String, found: String },
+    #[error("`{who}` is in no group")]
+    LeftOut { who: String, has_bridge: bool },
+    #[error("{minority} of {nodes} nodes are not a minority")]
+    NoMinority { minority: usize, nodes: usize },
+    #[error("the ring has {found}, but a ring needs at least three")]
+    SmallRing { found: usize },
+    #[error(
+        "neither `{one}` nor `{other}` is a node of the inventory, so nothing can be enforced between them"
+    )]
+    BothOutside { one: String, other: String },
+    #[error("it cuts no node off")]
+    CutsNoNode { is_ring: bool },
 }
 
 impl ResolveError {
@@ -60,49 +77,63 @@ impl Why {
         ResolveError { origin, part: policy.part(origin), why: self }
     }
 
-    pub(super) fn fix(&self) -> String {
+    fn fix(&self) -> String {
         match self {
             Self::NoCluster { .. } => {
                 "give the cluster's inventory with --cluster FILE, or write node = \"local\" and addresses as peers, \
                  and say with --on which host or namespace `local` is"
-                    .to_owned()
             }
             Self::NoLeader { .. } => {
-                "wait until the cluster has a leader (`patronictl list`), or name the node".to_owned()
+                "wait until the cluster has a leader (`patronictl list`), or name the node"
             }
-            Self::ForeignLeader { .. } => "add it to the inventory as a [[node]]".to_owned(),
-            Self::UnknownNode { name, known } => match nearest(name, known.iter().map(String::as_str)) {
-                Some(meant) => format!("did you mean `{meant}`?"),
-                None => format!("it has {}", list_of(known.iter().map(String::as_str), "and")),
-            },
-            Self::NoNode { role: Role::Sync } => {
-                "turn synchronous_mode on in Patroni, or name another role".to_owned()
+            Self::ForeignLeader { .. } => "add it to the inventory as a [[node]]",
+            Self::UnknownNode { name, known } => {
+                let known = || known.iter().map(String::as_str);
+                return did_you_mean(name, known()).unwrap_or_else(|| format!("it has {}", list_of(known(), "and")));
             }
-            Self::NoNode { .. } => "name another role, or a node".to_owned(),
-            Self::OnlyItself { .. } => {
-                "name other peers; for what a node sends to itself, set loopback = true".to_owned()
+            Self::NoNode { role: Role::Sync } => "turn synchronous_mode on in Patroni, or name another role",
+            Self::NoNode { .. } => "name another role, or a node",
+            Self::OnlyItself { .. } => "name other peers; for what a node sends to itself, set loopback = true",
+            Self::NothingOnLoopback { address, .. } => {
+                return format!("add \"{address}\" or \"127.0.0.0/8\" to the peers, or write a separate rule without loopback");
             }
-            Self::NothingOnLoopback { address, .. } => format!(
-                "add \"{address}\" or \"127.0.0.0/8\" to the peers, or write a separate rule without loopback"
-            ),
             Self::NamedEndpoint { .. } => {
-                "write the endpoint's address in the inventory, or the addresses here instead of \"@dcs\"".to_owned()
+                "write the endpoint's address in the inventory, or the addresses here instead of \"@dcs\""
             }
             Self::UnknownStore => {
                 "write the addresses of its hosts instead of \"@dcs\"; a rule with peer_ports = [\"store\"] and \
                  loopback = true cuts a node from it wherever it runs"
-                    .to_owned()
             }
-            Self::OnlyArchive => {
-                "write the addresses of the archive's hosts instead of \"@source\"".to_owned()
+            Self::OnlyArchive => "write the addresses of the archive's hosts instead of \"@source\"",
+            Self::TwoSides { .. } => {
+                "a node can have several roles: name the nodes, or roles that exclude each other, such as \
+                 @leader and @replica"
             }
-            Self::Topology(error) => error.fix(),
+            Self::EmptySide { .. } => {
+                "name a node there that the cluster has now; `@dcs` and `@haproxy` never mean nodes, so if etcd runs on \
+                 the nodes, cut one off from it by a rule with peer_ports = [\"store\"] and loopback = true"
+            }
+            Self::NotOne { .. } => "name one node, or a role that means one, such as @leader or @any-replica",
+            Self::LeftOut { has_bridge: true, .. } => {
+                "put every node but the bridge into one of the two groups, and cut single pairs with kind = \"edge\""
+            }
+            Self::LeftOut { .. } => {
+                "put every node into a group; if one node must hear both sides, write kind = \"bridge\""
+            }
+            Self::NoMinority { .. } => {
+                "name fewer than half of the nodes; for halves, write kind = \"split\" with their groups"
+            }
+            Self::SmallRing { .. } => "name three or more, the inventory's nodes or others, such as \"@dcs\"",
+            Self::BothOutside { .. } => {
+                "put the two on the same side, or name the machine of one in the inventory, as a [[node]], in [[etcd.on]] or in \
+                 [[haproxy.on]]"
+            }
+            Self::CutsNoNode { is_ring: true } => {
+                "in a ring of three, each node is a neighbour of all others: name a fourth member, such as \"@dcs\" if etcd runs on \
+                 a host of its own"
+            }
+            Self::CutsNoNode { .. } => "name a node to be cut from",
         }
-    }
-}
-
-impl Diagnostic for ResolveError {
-    fn help(&self) -> Option<Box<dyn Display + '_>> {
-        Some(Box::new(self.why.fix()))
+        .to_owned()
     }
 }

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use super::{
     super::{Direction, Role, Roles, Rule, Targets, Terms, resolve::Why},
-    Member, Shape, ShapeKind, Topology, TopologyError, Unheard,
+    Member, Shape, Topology,
     host::{MemberResolver, ResolvedMember},
+    unheard::Unheard,
 };
 
 impl Topology {
@@ -22,7 +23,7 @@ impl Topology {
                 for other in silent {
                     let ResolvedMember::Node(node, _) = other else {
                         let (one, other) = (hearer.to_string(), other.to_string());
-                        return Err(TopologyError::BothOutside { one, other }.into());
+                        return Err(Why::BothOutside { one, other });
                     };
                     leaving.entry(node.clone()).or_default().push(hearer.clone());
                 }
@@ -50,11 +51,10 @@ impl Topology {
 
     /// Returns which members cannot hear which others; never empty.
     fn unheard(&self, resolver: &MemberResolver<'_>) -> Result<Unheard<ResolvedMember>, Why> {
-        let kind = self.shape.kind();
         let unheard = match &self.shape {
             Shape::Split { groups } => {
                 let sides = groups_of(resolver, groups)?;
-                everyone_placed(resolver, &sides, None, kind)?;
+                everyone_placed(resolver, &sides, None)?;
                 Unheard::split(&distinct(sides)?)
             }
             Shape::Isolate { node, from } => {
@@ -73,17 +73,15 @@ impl Topology {
             }
             Shape::Bridge { node, groups } => {
                 let bridge = one(resolver, &Member::Node(node.clone()))?;
-                let sides = groups_of(resolver, groups)?;
-                everyone_placed(resolver, &sides, Some(&bridge), kind)?;
-                let mut all = sides.clone();
-                all.push(("`node`".into(), vec![bridge]));
-                distinct(all)?;
-                Unheard::split(&distinct(sides)?)
+                let mut sides = groups_of(resolver, groups)?;
+                everyone_placed(resolver, &sides, Some(&bridge))?;
+                sides.push(("`node`".into(), vec![bridge]));
+                Unheard::split(&distinct(sides)?[..groups.len()])
             }
             Shape::Ring { nodes } => {
                 let order = if nodes.is_empty() { resolver.everyone()? } else { resolver.members(nodes)? };
                 if order.len() < 3 {
-                    return Err(TopologyError::SmallRing { found: order.len() }.into());
+                    return Err(Why::SmallRing { found: order.len() });
                 }
                 Unheard::ring(&order)
             }
@@ -100,7 +98,8 @@ impl Topology {
                 Unheard::split(&distinct(ends.into_iter().collect::<Result<_, _>>()?)?)
             }
         };
-        if unheard.is_empty() { Err(TopologyError::CutsNoNode { kind }.into()) } else { Ok(unheard) }
+        let is_ring = matches!(self.shape, Shape::Ring { .. });
+        if unheard.is_empty() { Err(Why::CutsNoNode { is_ring }) } else { Ok(unheard) }
     }
 }
 
@@ -114,14 +113,12 @@ fn groups_of(resolver: &MemberResolver<'_>, groups: &[Vec<Member>]) -> Result<Ve
 
 /// Returns the one node or host that a member means.
 fn one(resolver: &MemberResolver<'_>, member: &Member) -> Result<ResolvedMember, Why> {
-    let mut found = resolver.members(std::slice::from_ref(member))?;
-    match (found.pop(), found.is_empty()) {
-        (Some(host), true) => Ok(host),
-        (None, _) => Err(TopologyError::Empty { side: format!("`{member}`") }.into()),
-        (Some(last), false) => {
-            found.push(last);
-            let found: Vec<_> = found.iter().map(ToString::to_string).collect();
-            Err(TopologyError::NotOne { named: member.to_string(), found: found.join(" and ") }.into())
+    match resolver.members(std::slice::from_ref(member))?.as_slice() {
+        [only] => Ok(only.clone()),
+        [] => Err(Why::EmptySide { side: format!("`{member}`") }),
+        several => {
+            let found: Vec<_> = several.iter().map(ToString::to_string).collect();
+            Err(Why::NotOne { named: member.to_string(), found: found.join(" and ") })
         }
     }
 }
@@ -130,12 +127,12 @@ fn one(resolver: &MemberResolver<'_>, member: &Member) -> Result<ResolvedMember,
 fn distinct(sides: Vec<Side>) -> Result<Vec<Vec<ResolvedMember>>, Why> {
     for (index, (second, side)) in sides.iter().enumerate() {
         if side.is_empty() {
-            return Err(TopologyError::Empty { side: second.clone() }.into());
+            return Err(Why::EmptySide { side: second.clone() });
         }
         for (first, earlier) in &sides[..index] {
             if let Some(who) = side.iter().find(|who| earlier.iter().any(|other| other.overlaps(who))) {
                 let (first, second) = (first.clone(), second.clone());
-                return Err(TopologyError::TwoSides { who: who.to_string(), first, second }.into());
+                return Err(Why::TwoSides { who: who.to_string(), first, second });
             }
         }
     }
@@ -146,13 +143,13 @@ fn distinct(sides: Vec<Side>) -> Result<Vec<Vec<ResolvedMember>>, Why> {
 fn everyone_placed(
     resolver: &MemberResolver<'_>,
     sides: &[Side],
-    but: Option<&ResolvedMember>,
-    kind: ShapeKind,
+    bridge: Option<&ResolvedMember>,
 ) -> Result<(), Why> {
     let everyone = resolver.everyone()?;
-    let placed = |who: &ResolvedMember| sides.iter().any(|(_, side)| side.contains(who)) || but == Some(who);
+    let placed =
+        |who: &ResolvedMember| sides.iter().any(|(_, side)| side.contains(who)) || bridge == Some(who);
     match everyone.into_iter().find(|who| !placed(who)) {
-        Some(who) => Err(TopologyError::LeftOut { who: who.to_string(), kind }.into()),
+        Some(who) => Err(Why::LeftOut { who: who.to_string(), has_bridge: bridge.is_some() }),
         None => Ok(()),
     }
 }
@@ -176,7 +173,7 @@ fn majority(
     };
     let nodes = minority.iter().filter(|host| everyone.contains(host)).count();
     if 2 * nodes >= everyone.len() {
-        return Err(TopologyError::NoMinority { minority: nodes, nodes: everyone.len() }.into());
+        return Err(Why::NoMinority { minority: nodes, nodes: everyone.len() });
     }
     let others = everyone.into_iter().filter(|node| !minority.contains(node) && !keep.contains(node));
     let majority = keep.iter().cloned().chain(others).collect();

@@ -63,7 +63,7 @@ impl MemberResolver<'_> {
     }
 
     /// Returns the nodes that a role means, at least one.
-    pub(super) fn nodes(&self, role: &Role) -> Result<Vec<ResolvedMember>, Why> {
+    fn nodes(&self, role: &Role) -> Result<Vec<ResolvedMember>, Why> {
         Ok(self.targets.meant(role, self.roles)?.into_iter().map(ResolvedMember::node).collect())
     }
 

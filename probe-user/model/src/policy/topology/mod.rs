@@ -2,9 +2,8 @@
 //!
 //! In the words of NEAT (Alquraan et al., OSDI 2018): a split, an isolation and a majority are complete partitions, a bridge, a
 //! ring and an edge are partial ones, and one-way is simplex. As in Jepsen's `complete-grudge`, the first step is a pure map from
-//! each member to those that it cannot hear ([`Unheard`]). The rules follow from it.
+//! each member to those that it cannot hear (`unheard`). The rules follow from it.
 
-mod error;
 mod generate;
 mod host;
 mod model;
@@ -12,6 +11,4 @@ mod model;
 mod tests;
 mod unheard;
 
-pub(super) use error::TopologyError;
 pub use model::{Member, Shape, ShapeKind, Topology};
-pub use unheard::Unheard;

@@ -51,10 +51,8 @@ pub enum Shape {
         /// The members that do not hear.
         to: Vec<Member>,
     },
-    Edge {
-        /// The two ends.
-        between: [Member; 2],
-    },
+    /// Two members that do not hear each other.
+    Edge { between: [Member; 2] },
 }
 
 /// A member of a topology.
@@ -114,27 +112,18 @@ impl Shape {
         }
     }
 
-    /// Returns the members in its lists. The node that is isolated, or that is the bridge, is not in a list.
-    pub(super) fn members(&self) -> impl Iterator<Item = &Member> {
-        let lists: Vec<&[Member]> = match self {
-            Self::Split { groups } | Self::Bridge { groups, .. } => {
-                groups.iter().map(Vec::as_slice).collect()
-            }
-            Self::Isolate { from, .. } => vec![from],
-            Self::Majority { minority, keep } => vec![minority, keep],
-            Self::Ring { nodes } => vec![nodes],
-            Self::OneWay { from, to } => vec![from, to],
-            Self::Edge { between } => vec![between],
-        };
-        lists.into_iter().flatten()
-    }
-
+    /// Returns the roles and the nodes' names among its members.
     pub(in crate::policy) fn roles(&self) -> impl Iterator<Item = &Role> {
-        let node = match self {
-            Self::Isolate { node, .. } | Self::Bridge { node, .. } => Some(node),
-            _ => None,
+        let (node, lists): (_, Vec<&[Member]>) = match self {
+            Self::Split { groups } => (None, groups.iter().map(Vec::as_slice).collect()),
+            Self::Bridge { node, groups } => (Some(node), groups.iter().map(Vec::as_slice).collect()),
+            Self::Isolate { node, from } => (Some(node), vec![from]),
+            Self::Majority { minority, keep } => (None, vec![minority, keep]),
+            Self::Ring { nodes } => (None, vec![nodes]),
+            Self::OneWay { from, to } => (None, vec![from, to]),
+            Self::Edge { between } => (None, vec![between]),
         };
-        let members = self.members().filter_map(|member| match member {
+        let members = lists.into_iter().flatten().filter_map(|member| match member {
             Member::Node(role) => Some(role),
             Member::Dcs | Member::Haproxy | Member::Source | Member::Prefix(_) => None,
         });

@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maps each member to those that it cannot hear. A member that hears all others has no entry.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unheard<P>(BTreeMap<P, BTreeSet<P>>);
+pub(super) struct Unheard<P>(BTreeMap<P, BTreeSet<P>>);
 
 impl<P: Ord + Clone> Unheard<P> {
     /// No member hears a member of another side. The sides have no member in common.
-    pub fn split(sides: &[Vec<P>]) -> Self {
+    pub(super) fn split(sides: &[Vec<P>]) -> Self {
         let mut unheard = Self(BTreeMap::new());
         for (index, side) in sides.iter().enumerate() {
             for others in sides.iter().enumerate().filter(|(other, _)| *other != index).map(|(_, side)| side)
@@ -20,14 +19,14 @@ impl<P: Ord + Clone> Unheard<P> {
     }
 
     /// The second side does not hear the first.
-    pub fn one_way(from: &[P], to: &[P]) -> Self {
+    pub(super) fn one_way(from: &[P], to: &[P]) -> Self {
         let mut unheard = Self(BTreeMap::new());
         unheard.add(to, from);
         unheard
     }
 
     /// Every member hears its two neighbours only. In a ring of three, all are neighbours.
-    pub fn ring(order: &[P]) -> Self {
+    pub(super) fn ring(order: &[P]) -> Self {
         let mut unheard = Self(BTreeMap::new());
         for (place, one) in order.iter().enumerate() {
             let far = order.iter().enumerate().filter(|(other, _)| {
@@ -49,12 +48,12 @@ impl<P: Ord + Clone> Unheard<P> {
         }
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Returns each member that cannot hear some others, with those others.
-    pub fn iter(&self) -> impl Iterator<Item = (&P, &BTreeSet<P>)> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&P, &BTreeSet<P>)> {
         self.0.iter()
     }
 }

@@ -10,7 +10,7 @@ use miette::Diagnostic;
 use serde::de::DeserializeOwned;
 use toml::{Spanned, de::DeTable};
 
-use super::{Problem, Problems, Rejected, Reported, Span, Table, nearest, source::line_of};
+use super::{Problem, Problems, Rejected, Reported, Span, Table, did_you_mean, source::line_of};
 
 /// The most syntax errors to report. A text with more was not meant to be TOML.
 const MOST_ERRORS: usize = 10;
@@ -75,10 +75,8 @@ fn typed(error: &toml::de::Error) -> Problem {
     };
     let written = quoted(message).next().unwrap_or_default();
     let help = match expected {
-        Some(expected) => match nearest(written, quoted(expected)) {
-            Some(meant) => format!("did you mean `{meant}`?"),
-            None => format!("what is expected here: {}", expected.trim_start_matches("one of ")),
-        },
+        Some(expected) => did_you_mean(written, quoted(expected))
+            .unwrap_or_else(|| format!("what is expected here: {}", expected.trim_start_matches("one of "))),
         None if message.starts_with("missing field") => format!("add `{written}` here"),
         None => "correct it as the message says".to_owned(),
     };

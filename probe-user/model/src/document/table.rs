@@ -4,7 +4,7 @@ use std::cell::RefCell;
 
 use toml::de::DeTable;
 
-use super::{Problem, Problems, Reported, Span, Value, list_of, nearest};
+use super::{Problem, Problems, Reported, Span, Value, did_you_mean, list_of};
 
 /// A table that remembers which fields were asked for; [`Table::finish`] reports the others.
 #[must_use = "`finish` reports unknown fields"]
@@ -96,10 +96,8 @@ impl<'d> Table<'d> {
             if asked.contains(&name) {
                 continue;
             }
-            let help = match nearest(name, asked.iter().copied()) {
-                Some(meant) => format!("did you mean `{meant}`?"),
-                None => format!("{} has {}", self.what, list_of(asked.iter().copied(), "and")),
-            };
+            let help = did_you_mean(name, asked.iter().copied())
+                .unwrap_or_else(|| format!("{} has {}", self.what, list_of(asked.iter().copied(), "and")));
             self.problems.report(
                 Problem::new(format!("{} has no field `{name}`", self.what))
                     .at(key.span().into(), "unknown field")

@@ -4,7 +4,7 @@ use std::{fmt::Display, ops::RangeInclusive, str::FromStr, time::Duration};
 
 use toml::{Spanned, de::DeValue};
 
-use super::{Problem, Problems, Reported, Span, Table, list_of, nearest};
+use super::{Problem, Problems, Reported, Span, Table, did_you_mean, list_of};
 
 /// A value of a field, or an entry of its list.
 #[derive(Clone, Copy, Debug)]
@@ -85,10 +85,7 @@ impl<'d> Value<'d> {
             return Ok(*meaning);
         }
         let known = || words.iter().map(|(word, _)| *word);
-        let help = match nearest(text, known()) {
-            Some(meant) => format!("did you mean `{meant}`?"),
-            None => format!("write {}", list_of(known(), "or")),
-        };
+        let help = did_you_mean(text, known()).unwrap_or_else(|| format!("write {}", list_of(known(), "or")));
         Err(self.refuse(format!("{} cannot be `{text}`", self.subject()), "unknown word", help))
     }
 

@@ -8,7 +8,7 @@ use super::{
     Packet, PacketPayload,
     print::{FLAGS, icmp_types},
 };
-use crate::document::{Problem, Problems, Rejected, Reported, Span, list_of, nearest};
+use crate::document::{Problem, Problems, Rejected, Reported, Span, list_of, did_you_mean};
 
 /// The most data in a packet. The kernel tests programs with frames of at most one page, and needs some of the page itself.
 const LONGEST: usize = 3000;
@@ -81,10 +81,7 @@ impl<'t, 'p> Words<'t, 'p> {
             "icmp" | "icmp6" | "icmpv6" => PacketPayload::Icmp(None),
             "protocol" => PacketPayload::Other(self.number("the protocol's number", 0..=255)?),
             _ => {
-                let help = match nearest(word, PROTOCOLS) {
-                    Some(meant) => format!("did you mean `{meant}`?"),
-                    None => format!("it begins with {}; {EXAMPLE}", list_of(PROTOCOLS, "or")),
-                };
+                let help = did_you_mean(word, PROTOCOLS).unwrap_or_else(|| format!("it begins with {}; {EXAMPLE}", list_of(PROTOCOLS, "or")));
                 return Err(self.refuse(
                     span,
                     format!("there is no protocol `{word}`"),
@@ -228,10 +225,7 @@ impl<'t, 'p> Words<'t, 'p> {
             PacketPayload::Udp { .. } | PacketPayload::Other(_) => Vec::new(),
         };
         let known = || details.iter().copied().chain(OPTIONS);
-        let help = match nearest(word, known()) {
-            Some(meant) => format!("did you mean `{meant}`?"),
-            None => format!("after the addresses, this packet can have {}", list_of(known(), "or")),
-        };
+        let help = did_you_mean(word, known()).unwrap_or_else(|| format!("after the addresses, this packet can have {}", list_of(known(), "or")));
         Err(self.refuse(span, format!("`{word}` does not apply to such a packet"), "unknown word", help))
     }
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use crate::{
-    document::{Reported, Value, nearest},
+    document::{Reported, Value, did_you_mean},
     schema::named,
 };
 
@@ -98,10 +98,7 @@ impl Role {
             let roles = Self::words(namer).collect::<Vec<_>>().join(", ");
             ("not one node", format!("an action needs exactly one node: write {roles} or a node's name"))
         } else {
-            let meant = nearest(text, Self::words(namer));
-            let help =
-                meant.map_or_else(|| Self::HELP.to_owned(), |meant| format!("did you mean `{meant}`?"));
-            ("unknown role", help)
+            ("unknown role", did_you_mean(text, Self::words(namer)).unwrap_or_else(|| Self::HELP.to_owned()))
         };
         Err(value.refuse(format!("`{}` cannot be `{text}`", value.key()), label, help))
     }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Narrow;
 use crate::{
-    document::{Reported, Value, nearest},
+    document::{Reported, Value, did_you_mean},
     schema::some_of,
 };
 
@@ -42,9 +42,7 @@ impl TcpFlags {
         let Some((_, bit)) = BITS.iter().find(|(known, _)| *known == name) else {
             let known = || BITS.iter().map(|(known, _)| *known);
             let names = known().collect::<Vec<_>>().join(", ");
-            let meant = nearest(name, known())
-                .map_or(format!("the names are {names}"), |meant| format!("did you mean `{meant}`?"));
-            return Err(meant);
+            return Err(did_you_mean(name, known()).unwrap_or_else(|| format!("the names are {names}")));
         };
         if self.mask & bit != 0 {
             return Err(format!("`{name}` is named twice"));

@@ -64,7 +64,10 @@ impl Packet {
         let address = |octets: Option<[u8; 16]>| {
             octets.map(|octets| Ipv6Addr::from(octets).to_canonical()).ok_or(Malformed)
         };
-        let (source, destination) = (packet.source_port, packet.destination_port);
+        let (source, destination) = (address(packet.source(frame))?, address(packet.destination(frame))?);
+        let ports = (packet.source_port, packet.destination_port);
+        let icmp_type = (!packet.later_fragment).then_some(packet.icmp_type);
+        let carries = PacketPayload::new(packet.protocol, ports, packet.tcp_flags, icmp_type);
         // The length of the transport header. TCP's header has a field for it, in 4-byte words (RFC 9293 3.1).
         let header = match packet.protocol {
             _ if packet.later_fragment => 0,
@@ -75,21 +78,10 @@ impl Packet {
         // Each VLAN tag adds four bytes behind the Ethernet header.
         let tags = (probe_ebpf::decode::ETHERNET..packet.network).step_by(4);
         Ok(Some(Self {
-            carries: match packet.protocol {
-                protocol::TCP => PacketPayload::Tcp { source, destination, flags: packet.tcp_flags },
-                protocol::UDP => PacketPayload::Udp { source, destination },
-                protocol::ICMP | protocol::ICMPV6 => {
-                    PacketPayload::Icmp((!packet.later_fragment).then_some(packet.icmp_type))
-                }
-                other => PacketPayload::Other(other),
-            },
-            source: address(packet.source(frame))?,
-            destination: address(packet.destination(frame))?,
             length: packet.end.saturating_sub(packet.transport + header),
             fragment: if packet.later_fragment { Fragment::Later } else { Fragment::Whole },
             tags: tags.filter_map(|at| frame.u16_at(at)).map(|tag| tag & 0x0fff).collect(),
-            interface: None,
-            way: None,
+            ..Self::new(carries, source, destination)
         }))
     }
 }

@@ -64,23 +64,45 @@ pub enum PacketPayload {
     Other(u8),
 }
 
-impl From<&Hit> for Packet {
-    fn from(hit: &Hit) -> Self {
-        let (source, destination) = (hit.source_port, hit.destination_port);
+impl Packet {
+    /// Makes a whole packet without data, of which nothing else is known.
+    pub(super) fn new(carries: PacketPayload, source: IpAddr, destination: IpAddr) -> Self {
+        let fragment = Fragment::Whole;
         Self {
-            carries: match hit.protocol {
-                protocol::TCP => PacketPayload::Tcp { source, destination, flags: hit.tcp_flags },
-                protocol::UDP => PacketPayload::Udp { source, destination },
-                protocol::ICMP | protocol::ICMPV6 => PacketPayload::Icmp(None),
-                other => PacketPayload::Other(other),
-            },
-            source: Ipv6Addr::from(hit.source).to_canonical(),
-            destination: Ipv6Addr::from(hit.destination).to_canonical(),
+            carries,
+            source,
+            destination,
             length: 0,
-            fragment: Fragment::Whole,
+            fragment,
             tags: Vec::new(),
             interface: None,
             way: None,
         }
+    }
+}
+
+impl PacketPayload {
+    /// Makes it from the fields that the kernel reads. Each protocol takes only its own.
+    pub(super) fn new(
+        protocol: u8,
+        (source, destination): (u16, u16),
+        flags: u8,
+        icmp_type: Option<u8>,
+    ) -> Self {
+        match protocol {
+            protocol::TCP => Self::Tcp { source, destination, flags },
+            protocol::UDP => Self::Udp { source, destination },
+            protocol::ICMP | protocol::ICMPV6 => Self::Icmp(icmp_type),
+            other => Self::Other(other),
+        }
+    }
+}
+
+impl From<&Hit> for Packet {
+    fn from(hit: &Hit) -> Self {
+        let carries =
+            PacketPayload::new(hit.protocol, (hit.source_port, hit.destination_port), hit.tcp_flags, None);
+        let address = |octets: [u8; 16]| Ipv6Addr::from(octets).to_canonical();
+        Self::new(carries, address(hit.source), address(hit.destination))
     }
 }

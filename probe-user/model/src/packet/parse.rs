@@ -1,6 +1,9 @@
 //! Reads a packet from words, and reports every problem at its place.
 
-use std::net::{IpAddr, SocketAddr};
+use std::{
+    collections::VecDeque,
+    net::{IpAddr, SocketAddr},
+};
 
 use probe_ebpf::{abi::Way, frames::Fragment};
 
@@ -8,7 +11,7 @@ use super::{
     Packet, PacketPayload,
     print::{FLAGS, icmp_types},
 };
-use crate::document::{Problem, Problems, Rejected, Reported, Span, list_of, did_you_mean};
+use crate::document::{Problem, Problems, Rejected, Reported, Span, did_you_mean, list_of};
 
 /// The most data in a packet. The kernel tests programs with frames of at most one page, and needs some of the page itself.
 const LONGEST: usize = 3000;
@@ -27,8 +30,7 @@ pub fn parse(text: &str) -> Result<Packet, Rejected> {
 
 /// The words that are still to be read.
 struct Words<'t, 'p> {
-    all: Vec<(&'t str, Span)>,
-    next: usize,
+    rest: VecDeque<(&'t str, Span)>,
     end: Span,
     problems: &'p Problems,
 }
@@ -38,7 +40,7 @@ type PacketEnd = (IpAddr, Option<u16>, Span);
 
 impl<'t, 'p> Words<'t, 'p> {
     fn new(text: &'t str, problems: &'p Problems) -> Self {
-        let mut words = Vec::new();
+        let mut words = VecDeque::new();
         let mut rest = text;
         while let Some(start) = rest.find(|c: char| !c.is_whitespace() && c != ',') {
             rest = &rest[start..];
@@ -47,20 +49,16 @@ impl<'t, 'p> Words<'t, 'p> {
             } else {
                 rest.find(|c: char| c.is_whitespace() || c == ',' || c == '>').unwrap_or(rest.len())
             };
-            words.push((&rest[..end], (text.len() - rest.len(), end).into()));
+            words.push_back((&rest[..end], (text.len() - rest.len(), end).into()));
             rest = &rest[end..];
         }
-        Self { all: words, next: 0, end: (text.len(), 0).into(), problems }
-    }
-
-    fn take(&mut self) -> Option<(&'t str, Span)> {
-        let word = self.all.get(self.next).copied();
-        self.next += 1;
-        word
+        Self { rest: words, end: (text.len(), 0).into(), problems }
     }
 
     fn expect(&mut self, what: &str) -> Result<(&'t str, Span), Reported> {
-        self.take().ok_or_else(|| self.refuse(self.end, format!("{what} is missing"), "ends here", EXAMPLE))
+        self.rest
+            .pop_front()
+            .ok_or_else(|| self.refuse(self.end, format!("{what} is missing"), "ends here", EXAMPLE))
     }
 
     fn refuse(
@@ -75,13 +73,14 @@ impl<'t, 'p> Words<'t, 'p> {
 
     fn packet(mut self) -> Result<Packet, Reported> {
         let (word, span) = self.expect("the protocol")?;
-        let mut carries = match word {
+        let carries = match word {
             "tcp" => PacketPayload::Tcp { source: 0, destination: 0, flags: 0 },
             "udp" => PacketPayload::Udp { source: 0, destination: 0 },
             "icmp" | "icmp6" | "icmpv6" => PacketPayload::Icmp(None),
             "protocol" => PacketPayload::Other(self.number("the protocol's number", 0..=255)?),
             _ => {
-                let help = did_you_mean(word, PROTOCOLS).unwrap_or_else(|| format!("it begins with {}; {EXAMPLE}", list_of(PROTOCOLS, "or")));
+                let help = did_you_mean(word, PROTOCOLS)
+                    .unwrap_or_else(|| format!("it begins with {}; {EXAMPLE}", list_of(PROTOCOLS, "or")));
                 return Err(self.refuse(
                     span,
                     format!("there is no protocol `{word}`"),
@@ -110,21 +109,11 @@ impl<'t, 'p> Words<'t, 'p> {
                 "write two IPv4 or two IPv6 addresses",
             ));
         }
-        let mut packet = Packet {
-            carries,
-            source: source.0,
-            destination: destination.0,
-            length: 0,
-            fragment: Fragment::Whole,
-            tags: Vec::new(),
-            interface: None,
-            way: None,
-        };
-        while let Some((word, span)) = self.take() {
+        let mut packet = Packet::new(carries, source.0, destination.0);
+        while let Some((word, span)) = self.rest.pop_front() {
             self.option(&mut packet, word, span)?;
         }
-        carries = packet.carries;
-        packet.carries = self.with_ports(carries, packet.fragment, source, destination)?;
+        packet.carries = self.with_ports(packet.carries, packet.fragment, source, destination)?;
         Ok(packet)
     }
 
@@ -199,34 +188,30 @@ impl<'t, 'p> Words<'t, 'p> {
 
     /// Reads a word that only one protocol has.
     fn detail(&mut self, packet: &mut Packet, word: &str, span: Span) -> Result<(), Reported> {
-        let types = icmp_types(packet.source);
-        match &mut packet.carries {
-            PacketPayload::Tcp { flags, .. } => {
-                if let Some((_, bit)) = FLAGS.iter().find(|(flag, _)| *flag == word) {
-                    *flags |= bit;
-                    return Ok(());
-                }
-            }
-            PacketPayload::Icmp(kind) => {
-                if word == "type" {
-                    *kind = Some(self.number("ICMP's type", 0..=255)?);
-                    return Ok(());
-                }
-                if let Some((_, number)) = types.iter().find(|(name, _)| *name == word) {
-                    *kind = Some(*number);
-                    return Ok(());
-                }
-            }
-            PacketPayload::Udp { .. } | PacketPayload::Other(_) => {}
-        }
-        let details: Vec<&str> = match packet.carries {
-            PacketPayload::Tcp { .. } => FLAGS.iter().map(|(flag, _)| *flag).collect(),
-            PacketPayload::Icmp(_) => types.iter().map(|(name, _)| *name).chain(["type"]).collect(),
-            PacketPayload::Udp { .. } | PacketPayload::Other(_) => Vec::new(),
+        let is_icmp = matches!(packet.carries, PacketPayload::Icmp(_));
+        let details: &[(&str, u8)] = match packet.carries {
+            PacketPayload::Tcp { .. } => &FLAGS,
+            PacketPayload::Icmp(_) => icmp_types(packet.source),
+            PacketPayload::Udp { .. } | PacketPayload::Other(_) => &[],
         };
-        let known = || details.iter().copied().chain(OPTIONS);
-        let help = did_you_mean(word, known()).unwrap_or_else(|| format!("after the addresses, this packet can have {}", list_of(known(), "or")));
-        Err(self.refuse(span, format!("`{word}` does not apply to such a packet"), "unknown word", help))
+        let named = details.iter().find(|(name, _)| *name == word).map(|(_, number)| *number);
+        match (&mut packet.carries, named) {
+            (PacketPayload::Tcp { flags, .. }, Some(bit)) => *flags |= bit,
+            (PacketPayload::Icmp(kind), Some(number)) => *kind = Some(number),
+            (PacketPayload::Icmp(kind), None) if word == "type" => {
+                *kind = Some(self.number("ICMP's type", 0..=255)?);
+            }
+            _ => {
+                let known =
+                    || details.iter().map(|(name, _)| *name).chain(is_icmp.then_some("type")).chain(OPTIONS);
+                let help = did_you_mean(word, known()).unwrap_or_else(|| {
+                    format!("after the addresses, this packet can have {}", list_of(known(), "or"))
+                });
+                let message = format!("`{word}` does not apply to such a packet");
+                return Err(self.refuse(span, message, "unknown word", help));
+            }
+        }
+        Ok(())
     }
 
     /// Requires ports if the packet shows them, and refuses them if it does not.

@@ -22,7 +22,7 @@ use super::{
 };
 use netsplit_agent::host::within;
 use netsplit_model::cluster::{
-    EtcdEndpoints, HaproxyEndpoints, Inventory, LabFacts, Node, Observer, PatroniSetup, Postgres,
+    EtcdEndpoints, HaproxyEndpoints, Inventory, LabFacts, LogLocation, Node, Observer, PatroniSetup, Postgres,
 };
 
 /// An embedded cluster that is up.
@@ -228,7 +228,7 @@ pub(super) fn inventory_of(layout: &Layout, options: &Options) -> Inventory {
     let nodes = LabMachine::POSTGRES.into_iter().map(|host| Node {
         socket_dir: Some(layout.socket_dir(host)),
         data_dir: Some(layout.data_dir(host)),
-        patroni_log: Some(layout.log(host, "patroni").into()),
+        patroni_log: Some(LogLocation::File(layout.log(host, "patroni"))),
         ..Node::new(host.name(), layout.target(host), host.address().into())
     });
     Inventory {

@@ -3,7 +3,6 @@
 mod endpoints;
 mod haproxy;
 mod inventory;
-mod log;
 mod machine;
 mod misplaced;
 mod node;
@@ -15,9 +14,8 @@ mod written;
 pub use endpoints::{Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Login, Observer, Postgres};
 pub use haproxy::{HaproxyConfig, HaproxySection};
 pub use inventory::{Healed, Inventory, InventoryError, healing_patience};
-pub use log::LogLocation;
 pub use misplaced::Misplaced;
-pub use node::{Node, Server};
+pub use node::{LogLocation, Node, Server};
 pub use protected::{Protected, ProtectedError};
 pub use setup::{
     LabFacts, LocalConnection, PatroniSetup, Store, Timings, is_on, is_synchronous, merge, replayed_hosts,

@@ -6,7 +6,7 @@ use std::{fmt, iter, net::IpAddr, path::PathBuf};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{LogLocation, Target};
+use super::Target;
 
 /// One PostgreSQL node under Patroni.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -40,6 +40,7 @@ pub struct Node {
     pub data_dir: Option<PathBuf>,
     /// Patroni's log: the path of a file, or `journal:` and the name of Patroni's systemd unit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
     pub patroni_log: Option<LogLocation>,
     /// Patroni's configuration file, or a folder with such files. The default is the path that the running Patroni process uses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -85,6 +86,38 @@ fn default_postgres_port() -> u16 {
 
 fn default_rest_port() -> u16 {
     8008
+}
+
+/// A log file, or a unit whose output systemd keeps in its journal: `journal:patroni.service`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub enum LogLocation {
+    File(PathBuf),
+    Journal(String),
+}
+
+const JOURNAL: &str = "journal:";
+
+impl From<String> for LogLocation {
+    fn from(text: String) -> Self {
+        text.strip_prefix(JOURNAL)
+            .map_or_else(|| Self::File(text.clone().into()), |unit| Self::Journal(unit.to_owned()))
+    }
+}
+
+impl From<LogLocation> for String {
+    fn from(log: LogLocation) -> Self {
+        log.to_string()
+    }
+}
+
+impl fmt::Display for LogLocation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::File(path) => path.display().fmt(f),
+            Self::Journal(unit) => write!(f, "{JOURNAL}{unit}"),
+        }
+    }
 }
 
 /// A machine on which etcd or `HAProxy` runs. Scenarios and policies name it as they name nodes.

@@ -196,7 +196,7 @@ mod tests {
     fn a_new_inventory_reads_back_as_it_was() {
         let node = |name: &str, last| Node {
             socket_dir: Some("/run/postgresql".into()),
-            patroni_log: Some("journal:patroni.service".into()),
+            patroni_log: Some("journal:patroni.service".to_owned().into()),
             ..Node::new(name, format!("ssh:dba@{name}").parse().expect("a target"), [10, 0, 0, last].into())
         };
         let cluster = Inventory {

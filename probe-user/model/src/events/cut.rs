@@ -1,16 +1,16 @@
-//! What a cut did: where it came into force, what it hit, and how it ended.
+//! What a cut did: where it came into force, what it hit, what its probes met, and how it ended.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Payload;
+use super::{Payload, kind::as_recorded};
 use crate::{
     clock::BootInstant,
     cut::CutStatus,
     policy::{Action, PlannedRule, rule_in_words},
-    proof::PlannedEdge,
+    proof::{EdgeProbe, PlannedEdge},
 };
 
 /// A cut that came into force on a node.
@@ -124,6 +124,12 @@ pub struct HitSummary {
 impl Payload for HitSummary {
     fn in_words(&self) -> String {
         format!("{} packets, {} bytes", self.packets, self.bytes)
+    }
+}
+
+impl Payload for EdgeProbe {
+    fn in_words(&self) -> String {
+        format!("from {} to {}: {}, {} hits", self.peer, self.to, as_recorded(&self.met), self.hits)
     }
 }
 

@@ -2,6 +2,11 @@
 //!
 //! An event says that something changed: `before` is what the source saw last, `after` what it sees now.
 
+use std::{
+    fmt,
+    sync::{Arc, mpsc::Sender},
+};
+
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -66,6 +71,37 @@ impl Event {
             Observation::Unknown { kind, .. } => kind.clone(),
             known => known.kind().to_string(),
         }
+    }
+}
+
+/// A handle that any thread can send events through.
+#[derive(Clone)]
+pub struct EventSink(Arc<dyn Fn(Event) + Send + Sync>);
+
+impl EventSink {
+    /// Sends events to a channel. If its receiver has ended, events are dropped.
+    pub fn new(sender: Sender<Event>) -> Self {
+        Self::to(move |event| drop(sender.send(event)))
+    }
+
+    /// Sends events to a function, which must not block.
+    pub fn to(receiver: impl Fn(Event) + Send + Sync + 'static) -> Self {
+        Self(Arc::new(receiver))
+    }
+
+    /// Drops all events.
+    pub fn discard() -> Self {
+        Self::to(drop)
+    }
+
+    pub fn send(&self, event: Event) {
+        (self.0)(event);
+    }
+}
+
+impl fmt::Debug for EventSink {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("EventSink")
     }
 }
 

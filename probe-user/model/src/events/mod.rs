@@ -17,16 +17,15 @@ mod kind;
 mod patroni;
 mod pgbouncer;
 mod postgres;
-mod probe;
-mod sink;
 mod state;
 mod step;
 
+pub use crate::proof::{EdgeProbe, ProbeMet};
 pub use client::{ClientWrite, RowsFound, WriteOutcome};
 pub use cut::{Applied, HitSummary, Reverted, closed_in_words, within_in_words};
 pub use environment::{ClockOffset, Environment, HostSeen, LostAgent};
 pub use etcd::{EtcdState, LeaderKey, LeaderLease, MemberKey};
-pub use event::Event;
+pub use event::{Event, EventSink};
 pub use haproxy::ServerState;
 pub use kind::{Change, LaneState, Payload, Trouble};
 pub use patroni::{ClusterMember, ClusterView, LogEntry, MemberList, RestState};
@@ -35,8 +34,6 @@ pub use postgres::{
     Inside, InsideState, OpenSession, PeerPort, PortState, ServerProcess, Standbys, Streaming, WalPosition,
     inside_in_words,
 };
-pub use probe::{EdgeProbe, ProbeMet};
-pub use sink::EventSink;
 pub use state::State;
 pub use step::{Acted, Answered, LeftBehind, StepMark};
 

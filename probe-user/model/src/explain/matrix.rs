@@ -6,6 +6,8 @@ use probe_ebpf::{
     abi::{Carries, Way},
     decode::{Packet, protocol},
 };
+use schemars::JsonSchema;
+use serde::Serialize;
 
 use super::Party;
 use crate::{
@@ -78,6 +80,37 @@ pub fn reach(
     Ok(reached)
 }
 
+/// Which host reaches which, for kinds of traffic with the same result.
+#[derive(Debug, JsonSchema, Serialize)]
+pub struct ReachTable {
+    /// The kinds of traffic in words, such as `tcp 5432`.
+    classes: Vec<String>,
+    /// The result with the cuts in force on this machine, such as `ok` or `drop`: by the calling host, then by the called host.
+    before: Rows,
+    /// The result with the cuts in force and this policy, such as `ok` or `drop`: by the calling host, then by the called host.
+    after: Rows,
+}
+
+/// The result by caller and by peer.
+type Rows = BTreeMap<String, BTreeMap<String, String>>;
+
+/// Returns the matrix before and after for JSON.
+pub fn reach_tables(reached: &[Reachability], parties: &[Party]) -> Vec<ReachTable> {
+    let rows = |matrix: &Matrix| -> Rows {
+        let rows = parties.iter().zip(matrix).map(|(from, row)| {
+            let met = parties.iter().zip(row).filter(|(to, _)| from.target.is_some() || to.target.is_some());
+            (from.name.clone(), met.map(|(to, cell)| (to.name.clone(), cell.to_string())).collect())
+        });
+        rows.collect()
+    };
+    let one = |reach: &Reachability| ReachTable {
+        classes: reach.classes.iter().map(ToString::to_string).collect(),
+        before: rows(&reach.before),
+        after: rows(&reach.after),
+    };
+    reached.iter().map(one).collect()
+}
+
 /// Returns which party reaches which under these rules, for one class of traffic.
 #[cfg(test)]
 pub(super) fn matrix(
@@ -129,7 +162,8 @@ impl<'r> Judge<'r> {
         let effect = |request, answer| {
             let hit = self.journey(from, to, class, [request, answer], true);
             let narrowed = hit.as_ref().is_some_and(|hit| hit.only.is_some());
-            let otherwise = narrowed.then(|| self.journey(from, to, class, [request, answer], false)).flatten();
+            let otherwise =
+                narrowed.then(|| self.journey(from, to, class, [request, answer], false)).flatten();
             Effect { hit, otherwise }
         };
         let (first, later) = match class.protocol {
@@ -149,7 +183,7 @@ impl<'r> Judge<'r> {
         [request, answer]: [Carries; 2],
         narrowed_hit: bool,
     ) -> Option<MatchedRule> {
-        let (caller, called) = ((from, self.callers_port), (to, class.port(&self.rules)));
+        let (client, server) = ((from, self.callers_port), (to, class.port(&self.rules)));
         let hop = |(at, own_port): (&Party, u16), way, (peer, peer_port): (&Party, u16), is_answer: bool| {
             let context = PacketContext { way, peer: peer.address, loopback: from == to, narrowed_hit };
             let carries = if is_answer { answer } else { request };
@@ -159,10 +193,10 @@ impl<'r> Judge<'r> {
             let only = only.strip_prefix(", ").map(str::to_owned);
             Some(MatchedRule { action: rule.action, answer: is_answer, only })
         };
-        hop(caller, Way::Egress, called, false)
-            .or_else(|| hop(called, Way::Ingress, caller, false))
-            .or_else(|| hop(called, Way::Egress, caller, true))
-            .or_else(|| hop(caller, Way::Ingress, called, true))
+        hop(client, Way::Egress, server, false)
+            .or_else(|| hop(server, Way::Ingress, client, false))
+            .or_else(|| hop(server, Way::Egress, client, true))
+            .or_else(|| hop(client, Way::Ingress, server, true))
     }
 }
 
@@ -233,7 +267,7 @@ fn named(rule: &PlannedRule) -> impl Iterator<Item = PortRange> {
 }
 
 /// Returns the classes that a plan's rules name: TCP first, lower ports first.
-pub fn classes<'r>(rules: impl Iterator<Item = &'r PlannedRule> + Clone) -> Vec<Class> {
+pub(super) fn classes<'r>(rules: impl Iterator<Item = &'r PlannedRule> + Clone) -> Vec<Class> {
     let mut classes = Vec::new();
     for (number, word) in [(protocol::TCP, Protocol::Tcp), (protocol::UDP, Protocol::Udp)] {
         let mut relevant =

@@ -6,11 +6,11 @@
 mod checkpoint;
 mod decision;
 mod matrix;
-mod show;
 #[cfg(test)]
 mod tests;
 
 pub use checkpoint::{Checkpoint, NoCheckpoint, Party, checkpoints, over_loopback, parties};
 pub use decision::{Decision, Outcome};
-pub use matrix::{Cell, Class, Compiled, Effect, MatchedRule, Matrix, Reachability, classes, reach};
-pub use show::{ReachTable, reach_tables};
+pub use matrix::{
+    Cell, Class, Compiled, Effect, MatchedRule, Matrix, ReachTable, Reachability, reach, reach_tables,
+};

@@ -3,7 +3,7 @@ use std::{collections::BTreeMap, fmt::Write, net::IpAddr};
 use probe_ebpf::abi::Way;
 use proptest::prelude::*;
 
-use super::{matrix::matrix, *};
+use super::{matrix::{classes, matrix}, *};
 use crate::{
     cluster::{Inventory, Target},
     packet,

@@ -1,7 +1,6 @@
 //! Policies: the file, its meaning, and the plan that it becomes.
 
 mod delay;
-mod file;
 mod model;
 pub mod narrow;
 mod parse;
@@ -15,9 +14,8 @@ mod topology;
 mod words;
 
 pub use delay::Delay;
-pub use file::Policy;
 pub(crate) use model::LOOPBACK;
-pub use model::{Action, Direction, Flows, Peer, Port, PortRange, Protocol};
+pub use model::{Action, Direction, Flows, Peer, Policy, Port, PortRange, Protocol};
 pub use narrow::Narrowing;
 #[cfg(feature = "clap")]
 pub use parse::RuleOptions;

@@ -1,13 +1,36 @@
-//! The terms of rules as their author wrote them: with names and roles, not resolved yet.
+//! A policy and the terms of its rules, as their author wrote them: with names and roles, not resolved yet.
 
-use std::{fmt, net::{Ipv4Addr, Ipv6Addr}};
+use std::{
+    fmt,
+    net::{Ipv4Addr, Ipv6Addr},
+};
 
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Role;
+use super::{Role, Rule, Topology};
 use crate::cluster::{Node, Store};
+
+/// A policy file: a description, and at least one rule or topology.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Policy {
+    pub description: String,
+    /// Where two rules match a packet, the earlier one decides.
+    pub rules: Vec<Rule>,
+    /// Their rules come after all others.
+    pub topologies: Vec<Topology>,
+}
+
+impl Policy {
+    /// Returns the name of a part of the policy in messages. Parts are counted from 0, the rules first, then the topologies.
+    pub fn part(&self, origin: usize) -> String {
+        match origin.checked_sub(self.rules.len()) {
+            Some(topology) => format!("topology {}", topology + 1),
+            None => format!("rule {}", origin + 1),
+        }
+    }
+}
 
 /// The addresses that every node has for itself on `lo` (RFC 1122 3.2.1.3, RFC 4291 2.5.3).
 pub(crate) const LOOPBACK: [IpNet; 2] = [

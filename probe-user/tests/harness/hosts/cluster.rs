@@ -161,7 +161,7 @@ fn inventory() -> Inventory {
     let node = |host: &str| Node {
         socket_dir: Some("/run/postgresql".into()),
         data_dir: Some("/var/lib/postgresql/data".into()),
-        patroni_log: Some("/var/log/patroni/patroni.log".into()),
+        patroni_log: Some("/var/log/patroni/patroni.log".to_owned().into()),
         ..Node::new(host, operator(host), address(host).into())
     };
     let endpoint = |host: &str| format!("http://{}:2379", address(host));

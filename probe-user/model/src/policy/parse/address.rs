@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use ipnet::{IpNet, Ipv4Net};
 
-use super::wrong::Wrong;
+use super::word::Wrong;
 
 /// Returns whether the text must be an address or a prefix, and cannot be a node's name.
 pub(super) fn looks_like_one(text: &str) -> bool {

@@ -5,8 +5,7 @@ use std::fmt;
 use super::{
     port, rule,
     term::{ReadList, ReadValue},
-    word::{self, At},
-    wrong::Wrong,
+    word::{self, At, Wrong},
 };
 use crate::{
     document::{self, Problem, Problems, Rejected, Span},

@@ -15,7 +15,6 @@ mod term;
 mod tests;
 mod topology;
 mod word;
-mod wrong;
 
 #[cfg(feature = "clap")]
 pub use arguments::RuleOptions;

@@ -1,6 +1,6 @@
 //! Ports and their ranges.
 
-use super::wrong::Wrong;
+use super::word::Wrong;
 use crate::{
     document::nearest,
     policy::{Port, PortRange},

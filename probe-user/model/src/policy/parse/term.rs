@@ -2,8 +2,7 @@
 
 use super::{
     port,
-    word::{self, At},
-    wrong::Wrong,
+    word::{self, At, Wrong},
 };
 use crate::{
     document::{Reported, Table, Value},

@@ -3,8 +3,7 @@
 use super::{
     rule,
     term::{ReadList, ReadValue, located},
-    word::{self, At},
-    wrong::Wrong,
+    word::{self, At, Wrong},
 };
 use crate::{
     document::{Problem, Problems, Reported, Table, Value, list_of},

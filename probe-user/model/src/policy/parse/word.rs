@@ -1,8 +1,8 @@
 //! Single words: nodes, peers and interfaces.
 
-use super::{address, wrong::Wrong};
+use super::address;
 use crate::{
-    document::{Span, list_of, nearest},
+    document::{Problem, Problems, Reported, Span, list_of, nearest},
     policy::{Namer, Peer, Role},
     visible::is_hidden,
 };
@@ -12,6 +12,23 @@ use crate::{
 pub(in crate::policy) struct At<T> {
     pub(in crate::policy) value: T,
     pub(in crate::policy) span: Span,
+}
+
+/// What is wrong with a word, before its place is known.
+pub(super) struct Wrong {
+    message: String,
+    label: String,
+    help: String,
+}
+
+impl Wrong {
+    pub(super) fn new(message: impl Into<String>, label: impl Into<String>, help: impl Into<String>) -> Self {
+        Self { message: message.into(), label: label.into(), help: help.into() }
+    }
+
+    pub(super) fn report(self, span: Span, problems: &Problems) -> Reported {
+        problems.report(Problem::new(self.message).at(span, self.label).help(self.help))
+    }
 }
 
 /// Reads the `node` of a rule.

@@ -102,10 +102,9 @@ impl Accept {
     #[must_use]
     pub fn or(&self, outer: &Self) -> Self {
         let taken = Self {
-            outage: None,
             lost_writes: outer.lost_writes.filter(|_| self.lost_writes.is_none()),
             split_brain: outer.split_brain.filter(|_| self.split_brain.is_none()),
-            because: None,
+            ..Self::default()
         };
         let reasons = [self.because.clone(), outer.because.clone().filter(|_| taken.allows_more())];
         let reasons: Vec<String> = reasons.into_iter().flatten().collect();

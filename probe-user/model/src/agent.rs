@@ -237,7 +237,6 @@ pub struct HostFacts {
     /// Why [`BackendChoice::Auto`] uses nft here; `None` if it uses eBPF.
     pub why_nft: Option<String>,
     /// The hosts, if there are several.
-    #[serde(default)]
     pub hosts: BTreeMap<String, HostSeen>,
 }
 
@@ -263,7 +262,6 @@ pub struct Removed {
     /// Whether it removed rules that were in force, and could not read which cuts they belonged to.
     pub unlisted: bool,
     /// The hosts whose cuts it left alone.
-    #[serde(default)]
     pub other_hosts: OtherHosts,
 }
 

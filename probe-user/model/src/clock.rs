@@ -37,6 +37,14 @@ impl BootInstant {
             -((origin.ns - self.ns) as f64 / 1e9)
         }
     }
+
+    /// Moves an instant. Zero and the largest value are not changed, because they mean "never" and "no end".
+    fn moved(self, by: i64) -> Self {
+        match self.ns {
+            0 | u64::MAX => self,
+            ns => Self { ns: ns.saturating_add_signed(by).max(1) },
+        }
+    }
 }
 
 thread_local! {
@@ -51,16 +59,6 @@ pub fn on_clock_ahead<T>(ahead: i64, work: impl FnOnce() -> T) -> T {
     let done = work();
     AHEAD.set(before);
     done
-}
-
-impl BootInstant {
-    /// Moves an instant. Zero and the largest value are not changed, because they mean "never" and "no end".
-    fn moved(self, by: i64) -> Self {
-        match self.ns {
-            0 | u64::MAX => self,
-            ns => Self { ns: ns.saturating_add_signed(by).max(1) },
-        }
-    }
 }
 
 impl Serialize for BootInstant {

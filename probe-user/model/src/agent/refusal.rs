@@ -1,19 +1,19 @@
 //! An agent's errors, as plain data.
 
-use std::{error::Error, fmt};
+use std::error::Error;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{causes::chain, cluster::SshHost, cut::UnsupportedRule};
+use crate::{cluster::SshHost, cut::UnsupportedRule};
 
 /// Why an agent did not carry out a request, with the causes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
+#[error("{said}")]
 pub struct Refused {
-    /// The kind of reason.
     pub reason: RefusalReason,
     /// What failed, in words.
     pub said: String,
-    /// What caused it.
+    #[source]
     pub cause: Option<Box<Refused>>,
 }
 
@@ -48,13 +48,8 @@ impl Refused {
 
     /// Makes a refusal from an error and all its causes.
     pub fn because(reason: RefusalReason, error: &(dyn Error + 'static)) -> Self {
-        let mut messages: Vec<_> = chain(error).map(ToString::to_string).collect();
-        let first = messages.remove(0);
-        let cause = messages
-            .into_iter()
-            .rev()
-            .fold(None, |cause, said| Some(Box::new(Self { reason: reason.clone(), said, cause })));
-        Self { reason, said: first, cause }
+        let cause = error.source().map(|cause| Box::new(Self::because(reason.clone(), cause)));
+        Self { reason, said: error.to_string(), cause }
     }
 
     /// Adds the host that refuses to the words, unless they name it.
@@ -68,23 +63,12 @@ impl Refused {
     }
 }
 
-impl fmt::Display for Refused {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.said)
-    }
-}
-
-impl Error for Refused {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        self.cause.as_deref().map(|cause| cause as &(dyn Error + 'static))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::io;
 
     use super::*;
+    use crate::causes::chain;
 
     #[test]
     fn a_refusal_names_its_host_once() {

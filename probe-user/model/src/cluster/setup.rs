@@ -136,6 +136,17 @@ impl Timings {
     pub fn loop_wait(&self) -> Duration {
         Duration::from_secs(self.loop_wait)
     }
+
+    /// Returns the timings of Patroni's dynamic configuration. Timings that the configuration does not name are taken from `self`.
+    #[must_use]
+    pub fn configured(self, dynamic: &Map<String, Value>) -> Self {
+        let seconds = |key, usual| dynamic.get(key).and_then(Value::as_u64).unwrap_or(usual);
+        Self {
+            ttl: seconds("ttl", self.ttl),
+            loop_wait: seconds("loop_wait", self.loop_wait),
+            retry_timeout: seconds("retry_timeout", self.retry_timeout),
+        }
+    }
 }
 
 /// The options that netsplit made the lab with.
@@ -171,10 +182,7 @@ pub enum LocalConnection {
 
 impl fmt::Display for LocalConnection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Tcp => "tcp",
-            Self::Socket => "socket",
-        })
+        self.serialize(f)
     }
 }
 
@@ -227,19 +235,6 @@ impl PatroniSetup {
             watchdog: self.watchdog.or(Some(false)),
             haproxy: self.haproxy.or(Some(true)),
             ..self
-        }
-    }
-}
-
-impl Timings {
-    /// Returns the timings of Patroni's dynamic configuration. Timings that the configuration does not name are taken from `self`.
-    #[must_use]
-    pub fn configured(self, dynamic: &Map<String, Value>) -> Self {
-        let seconds = |key, usual| dynamic.get(key).and_then(Value::as_u64).unwrap_or(usual);
-        Self {
-            ttl: seconds("ttl", self.ttl),
-            loop_wait: seconds("loop_wait", self.loop_wait),
-            retry_timeout: seconds("retry_timeout", self.retry_timeout),
         }
     }
 }

@@ -49,7 +49,6 @@ impl Inventory {
             let remarks = remarks(what).join("\n");
             if remarks.is_empty() { usual.to_owned() } else { remarks }
         };
-        let protect: Vec<_> = self.protect.iter().map(ToString::to_string).collect();
         let mut add = |about: &str, heading: &str, part: String| {
             let about = if about.is_empty() { String::new() } else { comment(about) };
             // Writing to a string cannot fail.
@@ -58,11 +57,11 @@ impl Inventory {
         add(
             "Patroni's `scope` and `namespace`.",
             "",
-            part(&Names { scope: &self.scope, namespace: &self.namespace })?,
+            line("scope", &self.scope)? + &line("namespace", &self.namespace)?,
         );
-        if !protect.is_empty() {
+        if !self.protect.is_empty() {
             let about = "Operators reach the cluster this way, so no cut may touch it.";
-            add(about, "", part(&Protect { protect })?);
+            add(about, "", line("protect", &self.protect)?);
         }
         let about = remark_or("[timings]", "Patroni's dynamic configuration, in seconds.");
         add(&about, "[timings]\n", described(&self.timings)?);
@@ -76,7 +75,7 @@ impl Inventory {
             add("The configuration store.", "[etcd]\n", described(&table)?);
             for machine in &self.etcd.on {
                 let about = "A machine of etcd. Steps can stop etcd here, and rules can cut the machine.";
-                add(about, "[[etcd.on]]\n", part(&Machine::from(machine))?);
+                add(about, "[[etcd.on]]\n", toml::to_string(&Machine::from(machine))?);
             }
             for note in remarks("[etcd]") {
                 add(note, "", String::new());
@@ -87,19 +86,19 @@ impl Inventory {
             for machine in &haproxy.on {
                 let about =
                     "A machine of HAProxy. Steps can stop HAProxy here, and rules can cut the machine.";
-                add(about, "[[haproxy.on]]\n", part(&Machine::from(machine))?);
+                add(about, "[[haproxy.on]]\n", toml::to_string(&Machine::from(machine))?);
             }
         }
         if let Some(client) = &self.client {
             let about = "netsplit's client writes as your applications do. `dbname` and `user` can be added, and `from = \"ssh:HOST\"` \
                          says where they run.";
-            add(about, "[client]\n", part(client)?);
+            add(about, "[client]\n", toml::to_string(client)?);
         }
         if !self.accept.is_default() {
             add(
                 "What is acceptable, for limits that neither the scenario nor the suite sets.",
                 "[accept]\n",
-                part(&self.accept)?,
+                toml::to_string(&self.accept)?,
             );
         }
         // A key means the same in all nodes, so only its first line has an explanation.
@@ -158,24 +157,13 @@ fn explained(haproxy: &HaproxyEndpoints) -> String {
     lines.into_iter().filter_map(written).collect()
 }
 
-#[derive(Serialize)]
-struct Names<'a> {
-    scope: &'a str,
-    namespace: &'a str,
-}
-
-#[derive(Serialize)]
-struct Protect {
-    protect: Vec<String>,
-}
-
 /// Returns a comment, also for a text of several lines. TOML allows no control characters there.
 fn comment(text: &str) -> String {
     format!("# {}\n", visible(text).replace('\n', "\n# "))
 }
 
-fn part(value: &impl Serialize) -> Result<String, toml::ser::Error> {
-    toml::to_string(value)
+fn line(key: &str, value: &impl Serialize) -> Result<String, toml::ser::Error> {
+    toml::to_string(&BTreeMap::from([(key, value)]))
 }
 
 /// Returns the lines of a table, each below its description in the schema.
@@ -185,7 +173,7 @@ fn described<T: Serialize + JsonSchema>(table: &T) -> Result<String, toml::ser::
         let key = line.split(' ').next().unwrap_or_default();
         schema["properties"][key]["description"].as_str().map(comment).unwrap_or_default()
     };
-    Ok(part(table)?.lines().map(|line| about(line) + line + "\n").collect())
+    Ok(toml::to_string(table)?.lines().map(|line| about(line) + line + "\n").collect())
 }
 
 #[cfg(test)]

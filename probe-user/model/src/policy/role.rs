@@ -143,7 +143,6 @@ pub struct Roles {
     /// In a run, those when the first cut or action began.
     pub old_sync: BTreeSet<String>,
     /// The members that never take over, by Patroni's tags.
-    #[serde(default)]
     pub nofailover: BTreeSet<String>,
 }
 

@@ -135,7 +135,7 @@ fn fix(edge: &PlannedEdge, probe: &EdgeProbe) -> String {
 }
 
 /// Returns in words what a probe met.
-pub(super) fn in_words(met: &ProbeMet) -> &'static str {
+fn in_words(met: &ProbeMet) -> &'static str {
     match met {
         ProbeMet::Passes => "no fault",
         ProbeMet::Late { .. } => "an answer as late as the rule says",

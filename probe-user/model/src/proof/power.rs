@@ -38,20 +38,16 @@ impl PlannedRule {
             // `names_flags` compares these with the probe's.
             tcp_flags: _,
         } = &self.narrowing;
-        match () {
-            () if longer_than.is_some_and(|length| length.0 >= SHORTEST) => {
-                Some("the rule matches only long packets, and a probe is short")
-            }
-            () if from_packet.is_some() || from_byte.is_some() => {
-                Some("the rule matches only later packets of a flow, and a probe is the first")
-            }
-            () if above_rate.is_some() => {
-                Some("the rule matches only traffic above a rate, and one probe is below it")
-            }
-            () if self.answer(ProbeKind::Connect).is_none() => {
-                Some("a probe cannot see what the rule does to a packet")
-            }
-            () => None,
+        if longer_than.is_some_and(|length| length.0 >= SHORTEST) {
+            Some("the rule matches only long packets, and a probe is short")
+        } else if from_packet.is_some() || from_byte.is_some() {
+            Some("the rule matches only later packets of a flow, and a probe is the first")
+        } else if above_rate.is_some() {
+            Some("the rule matches only traffic above a rate, and one probe is below it")
+        } else if self.answer(ProbeKind::Connect).is_none() {
+            Some("a probe cannot see what the rule does to a packet")
+        } else {
+            None
         }
     }
 

@@ -36,7 +36,7 @@ fn of<T: JsonSchema>(settings: SchemaSettings) -> Value {
 }
 
 /// Removes links, and line breaks within a paragraph, from a schema's own description.
-pub fn tidy(schema: &mut Schema) {
+fn tidy(schema: &mut Schema) {
     if let Some(description) = schema.get("description").and_then(|text| text.as_str()) {
         let paragraphs: Vec<_> =
             description.split("\n\n").map(|text| without_links(&text.replace('\n', " "))).collect();

@@ -4,7 +4,7 @@ mod derived;
 mod table;
 mod value;
 
-pub use derived::{inline, read, tidy, written};
+pub use derived::{inline, read, written};
 pub use table::{Key, TableKind, also, has, says, table, table_of_kinds};
 pub use value::{
     between, expression, flag, integer, interface, named, node, one_of, one_or_more, only_true, party, port,

@@ -89,9 +89,13 @@ macro_rules! narrowing {
                 })+
                 sieve
             }
+        }
 
-            fn phrases(&self) -> Vec<String> {
-                [$(self.$field.as_ref().map(Narrow::phrase)),+].into_iter().flatten().collect()
+        /// The phrases, each after a comma; nothing for a rule that is not narrowed.
+        impl fmt::Display for Narrowing {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                let phrases = [$(self.$field.as_ref().map(Narrow::phrase)),+];
+                phrases.into_iter().flatten().try_for_each(|phrase| write!(f, ", {phrase}"))
             }
         }
     };
@@ -129,13 +133,6 @@ impl Narrowing {
         if (more || self.probability.is_some()) && self.seed.is_none() {
             self.seed = Some(Seed(seed()));
         }
-    }
-}
-
-/// The phrases, each after a comma; nothing for a rule that is not narrowed.
-impl fmt::Display for Narrowing {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.phrases().iter().try_for_each(|phrase| write!(f, ", {phrase}"))
     }
 }
 

@@ -25,9 +25,7 @@ pub struct AboveRate {
 const RATES: &[(&str, u64)] = &[("gbit", 1_000_000_000), ("mbit", 1_000_000), ("kbit", 1_000), ("bit", 1)];
 const SIZES: &[(&str, u64)] = &[("mb", 1_000_000), ("kb", 1_000), ("b", 1)];
 
-/// The largest rate: a byte takes at least a few picoseconds.
-const FASTEST: u64 = 1_000_000_000_000;
-
+/// Reads a number with its unit. It is at most 10^12, so that a byte takes at least a few picoseconds.
 fn amount(value: &Value<'_>, units: &[(&str, u64)], help: &str) -> Result<u64, Reported> {
     let text = value.text()?.trim().to_ascii_lowercase();
     let read = units.iter().find_map(|(unit, factor)| {
@@ -64,7 +62,7 @@ impl Narrow for AboveRate {
             .map(|value| amount(&value, SIZES, "write bytes, as in \"1500B\", \"16kB\" or \"1MB\""))
             .transpose();
         table.finish();
-        let (bits_per_second, burst) = (rate?.min(FASTEST), burst?);
+        let (bits_per_second, burst) = (rate?, burst?);
         // A tenth of a second at this rate, but at least the largest piece that the network stack passes on at once.
         let burst_bytes = burst.unwrap_or_else(|| (bits_per_second / 80).max(65_536));
         Ok(Self { bits_per_second, burst_bytes })

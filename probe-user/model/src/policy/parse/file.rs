@@ -27,14 +27,11 @@ pub fn reject_part(
     origin: usize,
     problem: impl FnOnce(&str, Span) -> Problem,
 ) -> Rejected {
-    let rejected = document::read(name, text, |file| {
+    let Err(rejected) = document::read(name, text, |file| {
         let (part, span) = place_of(&file, origin);
         Err::<Infallible, _>(file.problems().report(problem(&part, span)))
     });
-    match rejected {
-        Err(rejected) => rejected,
-        Ok(never) => match never {},
-    }
+    rejected
 }
 
 /// Returns the name and the place of a part of a valid policy.

@@ -70,14 +70,12 @@ pub enum Request {
     Roles,
     /// Say which hooks would enforce each rule of a node, without changing anything. Answer: a [`PlannedHooks`] for each.
     Preview {
-        /// The node and its rules.
         node: NodePlan,
         /// The backend that would enforce them.
         choice: BackendChoice,
     },
     /// Load a node's rules where no real packet meets them, and run the programs on these packets. Answer: a [`Decision`] for each.
     Decide {
-        /// The node and its rules.
         node: NodePlan,
         /// The packets, each with its direction.
         packets: Vec<Packet>,
@@ -95,7 +93,6 @@ pub enum Request {
     /// Make the kernel put a prepared cut in force by itself at a moment, on all nodes or none. Answered before that moment;
     /// refused if it has passed. A cut on several hosts starts on all of them at once this way.
     Arm {
-        /// The cut.
         cut: CutId,
         /// When it starts, on the host's boot clock.
         at: BootInstant,
@@ -105,35 +102,15 @@ pub enum Request {
     /// Discard a prepared cut. If it is armed, it does not start, or ends if it has started.
     Abandon(CutId),
     /// Send the cut's hits, and the results of probing its edges, as events until it is reverted.
-    Follow {
-        /// The cut.
-        cut: CutId,
-        /// Its edges.
-        edges: Vec<PlannedEdge>,
-    },
+    Follow { cut: CutId, edges: Vec<PlannedEdge> },
     /// Probe each edge of a cut once, and store the results with the cut. Answer: its status on each node.
-    Prove {
-        /// The cut.
-        cut: CutId,
-        /// Its edges.
-        edges: Vec<PlannedEdge>,
-    },
+    Prove { cut: CutId, edges: Vec<PlannedEdge> },
     /// Send these probes at the same time, each from its own place. Answer: what each met.
     Probe(Vec<proof::PlannedProbe>),
     /// Read a cut's counters, and look whether these servers have a link. Answer: [`Counted`].
-    Count {
-        /// The cut.
-        cut: CutId,
-        /// The servers.
-        servers: Vec<Target>,
-    },
+    Count { cut: CutId, servers: Vec<Target> },
     /// Store the results of probes with a cut, for `netsplit status`.
-    Note {
-        /// The cut.
-        cut: CutId,
-        /// The results.
-        probes: Vec<EdgeProbe>,
-    },
+    Note { cut: CutId, probes: Vec<EdgeProbe> },
     /// Try what this host can do. Answer: a [`CheckResult`] for each thing that was tried.
     Examine,
     /// Try what a run needs of the cluster. Answer: a [`CheckResult`] for each thing that was tried.
@@ -149,7 +126,6 @@ pub enum Request {
     Revert(CutId),
     /// End a cut on some of its nodes only. Answer: its status on each of them, with the last counters.
     RevertOn {
-        /// The cut.
         cut: CutId,
         /// The nodes' targets, as [`Request::Status`] names them.
         targets: Vec<Target>,
@@ -162,10 +138,7 @@ pub enum Request {
     /// Start the observers.
     Watch(Watching),
     /// Wait until every observer has made its first observation.
-    Seen {
-        /// How long to wait at most.
-        within: Duration,
-    },
+    Seen { within: Duration },
     /// Stop the observers, and read the client's rows back.
     EndWatch {
         /// How long that may take.
@@ -179,51 +152,30 @@ pub enum Request {
     /// ends. Does nothing if it has ended.
     KillAgent((u32, u64)),
     /// Find what the actions of killed agents have left behind on the host. Answer: [`PutBack`], with what is still left in `failed`.
-    LeftBehind {
-        /// Whether it is undone.
-        undo: bool,
-    },
+    LeftBehind { undo: bool },
 }
 
-/// What an agent answers.
+/// What an agent answers. Each [`Request`] names the type of its answer; it is `Done` if the request names none.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, TryInto)]
 #[serde(rename_all = "kebab-case")]
 pub enum Answer {
-    /// It is done.
     Done,
-    /// The description of the host.
     Host(HostFacts),
-    /// Which node has which role.
     Roles(Roles),
-    /// The hooks that would enforce each rule.
     Hooks(Vec<PlannedHooks>),
-    /// What happened to each packet.
     Decisions(Vec<Decision>),
-    /// A node that is not where the inventory says.
     Misplaced(Option<Misplaced>),
-    /// A network namespace.
     Namespace(NamespaceId),
-    /// What an inventory needs.
     Discovered(Box<Discovered>),
-    /// A cut is prepared.
     Prepared(CutId),
-    /// A cut is in force.
     Cut(Cut),
-    /// What each probe met.
     Met(Vec<ProbeMet>),
-    /// How often the rules of a cut were hit.
     Counted(Counted),
-    /// What the host can do.
     Findings(Vec<CheckResult>),
-    /// The status of each cut on each of its nodes.
     Parts(Vec<CutStatus>),
-    /// The other hosts on the same kernel that have cuts.
     OtherHosts(OtherHosts),
-    /// What was removed from the host.
     Removed(Removed),
-    /// The result of an action.
     Outcome(ActionOutcome),
-    /// What was restored.
     PutBack(PutBack),
 }
 

@@ -18,7 +18,6 @@ pub struct ActionRequest {
     pub node: Option<String>,
     /// How long it may take.
     pub timeout: Duration,
-    /// What is done.
     pub operation: Operation,
 }
 
@@ -27,12 +26,7 @@ pub struct ActionRequest {
 #[serde(rename_all = "kebab-case")]
 pub enum Operation {
     /// Send a signal to a server's first process.
-    Kill {
-        /// The server.
-        server: Server,
-        /// The signal.
-        signal: Signal,
-    },
+    Kill { server: Server, signal: Signal },
     /// Stop a server and its children (SIGSTOP) until they are resumed, at the end of the run at the latest.
     Pause(Server),
     /// Let a server and its children go on (SIGCONT).
@@ -69,13 +63,11 @@ pub enum Signal {
 /// A request to Patroni, by its REST API or by `patronictl`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PatroniRequest {
-    /// How it is sent.
     pub via: Via,
     /// The HTTP method, such as `POST`.
     pub method: String,
     /// Such as `/switchover`.
     pub path: String,
-    /// The request's body.
     pub body: Value,
     /// The members to ask: the first that can be reached decides.
     pub members: Vec<String>,

@@ -78,11 +78,9 @@ impl fmt::Display for HookKind {
 pub struct UnsupportedRule {
     /// The rule's place in the policy, from 0.
     pub rule: usize,
-    /// The backend.
     pub backend: Backend,
     /// What the backend cannot do.
     pub why: String,
-    /// The fix.
     pub fix: String,
 }
 

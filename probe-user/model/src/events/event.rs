@@ -28,8 +28,7 @@ pub struct Event {
     /// What changed.
     #[serde(flatten)]
     pub observation: Observation,
-    /// Its line in `events.jsonl`, from 1: where reports link to. `None` before it is
-    /// written.
+    /// Its line in `events.jsonl`, from 1: where reports link to. `None` before it is written.
     #[serde(skip)]
     pub line: Option<usize>,
 }

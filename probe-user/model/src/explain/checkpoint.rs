@@ -31,7 +31,7 @@ pub enum NoCheckpoint {
         "neither `{source_address}` nor `{destination}` is the address of a node that the plan has rules for ({known}); \
          name the node that handles the packet with --node"
     )]
-    NobodysPacket {
+    ForeignPacket {
         source_address: IpAddr,
         destination: IpAddr,
         /// The nodes that have rules.
@@ -77,7 +77,7 @@ pub fn checkpoints<'p>(
     let checkpoints: Vec<_> = leaving.into_iter().chain(arriving).collect();
     if checkpoints.is_empty() {
         let (source_address, destination) = (packet.source, packet.destination);
-        return Err(NoCheckpoint::NobodysPacket { source_address, destination, known: known() });
+        return Err(NoCheckpoint::ForeignPacket { source_address, destination, known: known() });
     }
     Ok(checkpoints)
 }

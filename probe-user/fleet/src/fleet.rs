@@ -1,6 +1,8 @@
 //! The agents of several hosts as one agent.
 
 mod cuts;
+#[cfg(test)]
+mod tests;
 
 use std::{
     collections::BTreeMap,
@@ -17,6 +19,7 @@ use netsplit_model::{
         ActionOutcome, ActionRequest, Agent, Answer, CheckResult, HostFacts, Operation, PatroniChange,
         PatroniRequest, PutBack, RefusalReason, Refused, Request, StopCheck, TO_THE_END, Via,
     },
+    at_once,
     causes::in_a_line,
     cluster::{Inventory, Node, Target},
     events::{EventSink, HostSeen, LeftBehind},
@@ -55,7 +58,7 @@ impl Fleet {
             member.has_machines = cluster.is_none_or(|cluster| cluster.machines().into_iter().any(is_there));
         }
         let machines = cluster.iter().flat_map(|cluster| cluster.machines());
-        let written = cluster.filter(|cluster| cluster.is_written_from(cluster.written_from()));
+        let written = cluster.filter(|cluster| cluster.why_no_client().is_none());
         let members = Arc::new(FleetMembers(members));
         Self {
             observer: cluster.map_or(Target::Local, |cluster| cluster.observed_from().clone()),
@@ -69,7 +72,7 @@ impl Fleet {
     }
 
     fn describe(&self) -> Result<HostFacts, Refused> {
-        let facts = self.members.each(|member| {
+        let facts = at_once(&self.members.0, |member| -> Result<_, Refused> {
             let facts: HostFacts = member.ask(Request::Describe, TO_THE_END)?;
             Ok((member.host.clone(), facts, member.agent.compare_clocks()?))
         });
@@ -196,12 +199,8 @@ impl Fleet {
 
     fn put_back(&self) -> PutBack {
         let mut all = PutBack::default();
-        for (member, undone) in self
-            .members
-            .0
-            .iter()
-            .zip(self.members.each(|member| member.ask::<PutBack>(Request::PutBack, TO_THE_END)))
-        {
+        let undone = self.members.ask::<PutBack>(&self.members.all(), &Request::PutBack);
+        for (member, undone) in self.members.0.iter().zip(undone) {
             match undone {
                 Ok(PutBack { done, failed, unknown }) => {
                     all.done.extend(done);
@@ -235,7 +234,7 @@ impl Fleet {
             }
         }
         // Each host removes the notes that a killed agent has left of what is undone now.
-        self.members.each(|member| member.ask::<PutBack>(Request::LeftBehind { undo: false }, TO_THE_END));
+        self.members.ask::<PutBack>(&self.members.all(), &Request::LeftBehind { undo: false });
         all
     }
 
@@ -279,10 +278,6 @@ impl Fleet {
 
 impl Agent for Fleet {
     fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
-        let all = |request: &Request| -> Result<Answer, Refused> {
-            let done = self.members.each(|member| member.ask::<()>(request.clone(), stop));
-            done.into_iter().collect::<Result<(), _>>().map(|()| Answer::Done)
-        };
         match request {
             Request::Describe => self.describe().map(Answer::Host),
             Request::Roles => self.members.of(&self.observer)?.agent.ask(request, stop),
@@ -332,262 +327,30 @@ impl Agent for Fleet {
                 let cuts = |_, member: &FleetMember| member.ask(request.clone(), stop);
                 together(self.members.these(&self.members.with_machines(), cuts)).map(Answer::Parts)
             }
-            Request::Examine | Request::Inspect => {
-                let found = |_, member: &FleetMember| {
-                    let found: Vec<CheckResult> = member.ask(request.clone(), stop)?;
+            Request::Examine => {
+                let found = self.members.these(&self.members.with_machines(), |_, member| {
+                    let found: Vec<CheckResult> = member.ask(Request::Examine, stop)?;
                     let of_host =
                         |one: CheckResult| if one.place.is_empty() { one.of(&member.name()) } else { one };
-                    Ok(if request == Request::Examine {
-                        found.into_iter().map(of_host).collect()
-                    } else {
-                        found
-                    })
-                };
-                // A cluster is also seen from hosts without a node.
-                let all: Vec<_> = (0..self.members.0.len()).collect();
-                let places = if request == Request::Examine { self.members.with_machines() } else { all };
-                let found: Result<Vec<Vec<_>>, _> = self.members.these(&places, found).into_iter().collect();
-                found.map(|found| Answer::Findings(found.concat()))
+                    Ok(found.into_iter().map(of_host).collect())
+                });
+                findings(found)
             }
-            Request::Watch(_) | Request::Seen { .. } | Request::EndWatch { .. } => all(&request),
+            // A cluster is also seen from hosts without a node.
+            Request::Inspect => {
+                findings(at_once(&self.members.0, |member| member.ask(Request::Inspect, stop)))
+            }
+            Request::Watch(_) | Request::Seen { .. } | Request::EndWatch { .. } => {
+                let done = at_once(&self.members.0, |member| member.ask::<()>(request.clone(), stop));
+                done.into_iter().collect::<Result<(), _>>().map(|()| Answer::Done)
+            }
             Request::Act(act) => self.act(act, stop),
             Request::PutBack => Ok(Answer::PutBack(self.put_back())),
         }
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use std::sync::atomic::{AtomicBool, Ordering};
-
-    use jiff::Timestamp;
-
-    use super::*;
-    use crate::members::Connected;
-    use netsplit_model::{
-        agent::Reservation,
-        clock::BootInstant,
-        cluster::{Client, HaproxyEndpoints, Timings},
-        cut::{BackendChoice, CutRequest, TcFlavour},
-        events::{Answered, ClockOffset},
-        policy::{NodePlan, Plan},
-    };
-
-    struct Idle;
-
-    impl Agent for Idle {
-        fn ask(&self, _: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
-            Ok(Answer::Done)
-        }
-    }
-
-    /// An agent whose Patroni answers requests with this status.
-    struct Patroni {
-        node: &'static str,
-        status: Option<u16>,
-        was_asked: AtomicBool,
-    }
-
-    impl Agent for Patroni {
-        fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
-            match request {
-                // The agent of pg1 had switched maintenance mode on. It says so only once.
-                Request::PutBack if self.node == "pg1" && !self.was_asked.swap(true, Ordering::Relaxed) => {
-                    let left =
-                        LeftBehind::in_maintenance("maintenance mode may still be on".to_owned(), "main");
-                    Ok(Answer::PutBack(PutBack { failed: vec![left], ..PutBack::default() }))
-                }
-                Request::PutBack | Request::LeftBehind { undo: false } => {
-                    Ok(Answer::PutBack(PutBack::default()))
-                }
-                Request::Act(ActionRequest { operation: Operation::Patroni(request), .. }) => {
-                    assert_eq!((request.members[0].as_str(), request.members.len()), (self.node, 3));
-                    let (status, said) = (self.status, format!("{:?}", self.status));
-                    let request = Some(Answered { status, ..Answered::default() });
-                    Ok(Answer::Outcome(ActionOutcome { said, request }))
-                }
-                other => panic!("{other:?}"),
-            }
-        }
-    }
-
-    #[test]
-    fn any_host_can_switch_maintenance_mode_off() {
-        let hosts = [("pg1", "db1"), ("pg2", "db2"), ("pg3", "db3")];
-        let nodes = hosts.map(|(node, host)| {
-            Node::new(
-                node,
-                format!("ssh:{host}").parse().unwrap(),
-                host.replace("db", "10.0.0.").parse().unwrap(),
-            )
-        });
-        // Its machine has no Patroni.
-        let haproxy = HaproxyEndpoints {
-            on: vec![Node::new("lb", "ssh:db4".parse().unwrap(), [10, 0, 0, 4].into())],
-            ..HaproxyEndpoints::at(([10, 0, 0, 4], 5000).into())
-        };
-        let cluster =
-            Inventory { haproxy: Some(haproxy), ..Inventory::new("main", Timings::DEFAULT, nodes.into()) };
-        let done = "maintenance mode is off again";
-        let left = "maintenance mode may still be on (db1: None; db2: Some(503); db3: None); fix it with `patronictl resume main`";
-        for (statuses, first, second) in [
-            ([Some(200), None, None], done, None),
-            ([None, Some(503), Some(200)], done, None),
-            ([None, Some(503), None], left, Some(left)),
-        ] {
-            let members = hosts.into_iter().zip(statuses).map(|((node, host), status)| FleetMember {
-                host: Some(host.parse().unwrap()),
-                ..FleetMember::here(Patroni { node, status, was_asked: false.into() })
-            });
-            let fleet = Fleet::new(members.collect(), Some(&cluster), EventSink::discard());
-            for expected in [Some(first), second] {
-                let PutBack { done, failed, .. } = fleet.put_back();
-                let messages = done.into_iter().chain(failed.iter().map(ToString::to_string));
-                assert_eq!(messages.collect::<Vec<_>>(), Vec::from_iter(expected), "{statuses:?}");
-            }
-        }
-    }
-
-    #[test]
-    fn the_host_of_the_client_cannot_reboot() {
-        let node = Node::new("pg1", "ssh:db1".parse().unwrap(), [10, 0, 0, 1].into());
-        let client = Client { connect: "host=db1".to_owned(), from: Some("ssh:app1".parse().unwrap()) };
-        let mut cluster =
-            Inventory { client: Some(client), ..Inventory::new("main", Timings::DEFAULT, vec![node]) };
-        // No client writes to a standby cluster.
-        for (standby_cluster, can_reboot) in [(None, false), (Some(Vec::new()), true)] {
-            cluster.patroni.standby_cluster = standby_cluster;
-            let hosts = ["db1", "app1"]
-                .map(|host| FleetMember { host: Some(host.parse().unwrap()), ..FleetMember::here(Idle) });
-            let fleet = Fleet::new(hosts.into(), Some(&cluster), EventSink::discard());
-            assert_eq!(fleet.check_reboot(&fleet.members.0[1], &[]).is_ok(), can_reboot);
-        }
-    }
-
-    #[test]
-    fn a_host_can_reboot_when_the_lease_of_its_cut_has_ended() {
-        let host = FleetMember { host: Some("db1".parse().unwrap()), ..FleetMember::here(Idle) };
-        let fleet = Fleet::new(vec![host], None, EventSink::discard());
-        for (lease, can_reboot) in [(Duration::from_mins(1), false), (Duration::ZERO, true)] {
-            let mut held = fleet.cuts.held();
-            let cut = held.entry("c0ffee".parse().unwrap()).or_default();
-            (cut.parts, cut.deadline) = (vec![0], Some(BootInstant::now() + lease));
-            drop(held);
-            assert_eq!(fleet.check_reboot(&fleet.members.0[0], &[]).is_ok(), can_reboot);
-        }
-    }
-
-    fn cut_of<const COUNT: usize>(hosts: [&str; COUNT]) -> CutRequest {
-        let node = |host: &str| NodePlan {
-            node: host.to_owned(),
-            target: format!("ssh:{host}").parse().unwrap(),
-            rules: Vec::new(),
-        };
-        CutRequest {
-            id: None,
-            plan: Plan { description: String::new(), nodes: hosts.map(node).into() },
-            lease: Duration::from_secs(1),
-            choice: BackendChoice::default(),
-            flavour: TcFlavour::default(),
-            cut_own_session: false,
-            protect: Vec::new(),
-            edges: Vec::new(),
-        }
-    }
-
-    /// A host that was booted in the order of its name. Only db2 cannot prepare a cut, and another run uses it.
-    struct FakeHost {
-        name: &'static str,
-        asked: Arc<Mutex<Vec<String>>>,
-    }
-
-    impl Agent for FakeHost {
-        fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
-            let (what, answer) = match request {
-                Request::Prepare(_) if self.name == "db2" => {
-                    ("prepare", Err(Refused::of(RefusalReason::Host, "no BPF".to_owned())))
-                }
-                Request::Prepare(cut) => ("prepare", Ok(Answer::Prepared(cut.id.unwrap()))),
-                Request::Abandon(_) => ("abandon", Ok(Answer::Done)),
-                Request::Reserve(_) if self.name == "db2" => {
-                    ("reserve", Err(Refused::of(RefusalReason::Host, "another run is using db2".to_owned())))
-                }
-                Request::Reserve(_) => ("reserve", Ok(Answer::Done)),
-                other => panic!("{other:?}"),
-            };
-            lock(&self.asked).push(format!("{what} {}", self.name));
-            answer
-        }
-    }
-
-    impl Connected for FakeHost {
-        fn compare_clocks(&self) -> Result<ClockOffset, Refused> {
-            Ok(ClockOffset::default())
-        }
-
-        fn boot(&self) -> String {
-            self.name.to_owned()
-        }
-    }
-
-    fn fake_hosts<const COUNT: usize>(
-        hosts: [&'static str; COUNT],
-        asked: &Arc<Mutex<Vec<String>>>,
-    ) -> Fleet {
-        let members = hosts.map(|name| FleetMember {
-            host: Some(name.parse().unwrap()),
-            agent: Arc::new(FakeHost { name, asked: Arc::clone(asked) }),
-            has_machines: true,
-        });
-        Fleet::new(members.into(), None, EventSink::discard())
-    }
-
-    #[test]
-    fn of_two_runs_that_begin_at_the_same_moment_one_gets_the_cluster() {
-        let asked = Arc::default();
-        // Each inventory has its own order of the hosts.
-        let fleet = fake_hosts(["db3", "db2", "db1"], &asked);
-        let run = Reservation { by: "me@laptop".to_owned(), since: Timestamp::UNIX_EPOCH };
-        let refused = fleet.ask(Request::Reserve(run), TO_THE_END).unwrap_err();
-        assert_eq!(refused.said, "another run is using db2");
-        assert_eq!(*lock(&asked), ["reserve db1", "reserve db2"], "the other run may still want db3");
-    }
-
-    #[test]
-    fn a_cut_that_one_host_cannot_prepare_is_abandoned_on_all() {
-        let (asked, hosts) = (Arc::default(), ["db1", "db2", "db3"]);
-        let fleet = fake_hosts(hosts, &asked);
-        assert_eq!(fleet.cuts.prepare(&cut_of(hosts)).unwrap_err().said, "db2: no BPF");
-        let mut asked = lock(&asked).clone();
-        // All hosts are asked at the same time to abandon it.
-        asked[2..].sort();
-        assert_eq!(asked, ["prepare db1", "prepare db2", "abandon db1", "abandon db2", "abandon db3"]);
-    }
-
-    #[test]
-    fn a_host_with_two_names_is_not_cut_twice() {
-        let hosts = ["db1", "dba@db1"];
-        let request = cut_of(hosts);
-        // Both agents are on this machine.
-        let members =
-            hosts.map(|host| FleetMember { host: Some(host.parse().unwrap()), ..FleetMember::here(Idle) });
-        let refused =
-            Fleet::new(members.into(), None, EventSink::discard()).cuts.prepare(&request).unwrap_err();
-        assert!(refused.said.starts_with("db1 and dba@db1 are the same host"), "{refused}");
-    }
-
-    #[test]
-    fn only_hosts_of_the_inventory_need_privileges() {
-        let member = |host: Option<&str>| FleetMember {
-            host: host.map(|host| host.parse().unwrap()),
-            ..FleetMember::here(Idle)
-        };
-        for (transport, places) in [("ssh:db1", [1]), ("ssh:app1", [2]), ("container:db1", [0])] {
-            let node = Node::new("pg1", transport.parse().unwrap(), [10, 0, 0, 1].into());
-            let cluster = Inventory::new("main", Timings::DEFAULT, vec![node]);
-            let members = vec![member(None), member(Some("db1")), member(Some("app1"))];
-            let fleet = Fleet::new(members, Some(&cluster), EventSink::discard());
-            assert_eq!(fleet.members.with_machines(), places, "{transport}");
-        }
-    }
+/// Joins the results of the checks on all hosts.
+fn findings(answers: Vec<Result<Vec<CheckResult>, Refused>>) -> Result<Answer, Refused> {
+    Ok(Answer::Findings(answers.into_iter().collect::<Result<Vec<_>, _>>()?.concat()))
 }

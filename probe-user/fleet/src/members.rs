@@ -51,32 +51,6 @@ pub(super) trait Connected: Agent + Send {
     }
 }
 
-impl Connected for Remote {
-    fn compare_clocks(&self) -> Result<ClockOffset, Refused> {
-        Self::compare_clocks(self)
-    }
-
-    fn boot(&self) -> String {
-        Self::boot(self)
-    }
-
-    fn way_in(&self) -> Vec<(SocketAddr, SocketAddr)> {
-        Self::way_in(self)
-    }
-
-    fn come_back(&self, limit: Duration, stop: &StopCheck<'_>) -> Result<Option<Duration>, Refused> {
-        Self::come_back(self, limit, stop).map(Some)
-    }
-
-    fn hang_up(&self) {
-        Self::hang_up(self);
-    }
-
-    fn reconnect(&self, limit: Duration, stop: &StopCheck<'_>) -> Result<(), Refused> {
-        Self::reconnect(self, limit, stop)
-    }
-}
-
 /// The agent of this machine, whose clock is the controller's.
 struct Here<A>(A);
 
@@ -136,9 +110,14 @@ impl FleetMembers {
         self.place_of(target).map(|place| &self.0[place])
     }
 
+    /// Returns the places of all members.
+    pub(super) fn all(&self) -> Vec<usize> {
+        (0..self.0.len()).collect()
+    }
+
     /// Returns the places of the members that have machines of the inventory.
     pub(super) fn with_machines(&self) -> Vec<usize> {
-        self.0.iter().enumerate().filter(|(_, member)| member.has_machines).map(|(place, _)| place).collect()
+        (0..self.0.len()).filter(|&place| self.0[place].has_machines).collect()
     }
 
     /// Returns the SSH servers of the hosts that are reached through this one: a cut may not end the way to them.
@@ -157,21 +136,17 @@ impl FleetMembers {
         self.0.iter().filter_map(|member| Some((member, way(member)?.1))).collect()
     }
 
-    /// Asks all members at the same time.
-    pub(super) fn each<T: Send>(
-        &self,
-        ask: impl Fn(&FleetMember) -> Result<T, Refused> + Sync,
-    ) -> Vec<Result<T, Refused>> {
-        at_once(&self.0, ask)
+    /// Asks some members at the same time.
+    pub(super) fn these<T: Send>(&self, places: &[usize], ask: impl Fn(usize, &FleetMember) -> T + Sync) -> Vec<T> {
+        at_once(places, |&place| ask(place, &self.0[place]))
     }
 
-    /// Asks some members at the same time.
-    pub(super) fn these<T: Send>(
-        &self,
-        places: &[usize],
-        ask: impl Fn(usize, &FleetMember) -> Result<T, Refused> + Sync,
-    ) -> Vec<Result<T, Refused>> {
-        at_once(places, |&place| ask(place, &self.0[place]))
+    /// Sends the same request to some members at the same time, and waits for all answers.
+    pub(super) fn ask<T: Send>(&self, places: &[usize], request: &Request) -> Vec<Result<T, Refused>>
+    where
+        Answer: TryInto<T>,
+    {
+        self.these(places, |_, member| member.ask(request.clone(), TO_THE_END))
     }
 
     /// Asks each member about its own nodes.
@@ -187,7 +162,7 @@ impl FleetMembers {
     }
 
     /// Splits a list by the members that can enter the targets. What no member can enter is left out.
-    pub(super) fn split<T: Clone>(
+    fn split<T: Clone>(
         &self,
         all: &[T],
         target: impl Fn(&T) -> &Target,
@@ -205,13 +180,13 @@ impl FleetMembers {
 impl ProbeHosts for FleetMembers {
     fn count(&self, cut: &CutId, servers: Vec<Target>) -> Counted {
         let servers = self.split(&servers, |server| server);
-        let counted = self.these(&self.with_machines(), |place, member| {
+        let counted: Vec<Result<Counted, _>> = self.these(&self.with_machines(), |place, member| {
             let servers =
                 servers.get(&place).into_iter().flatten().map(|(_, server)| server.clone()).collect();
             member.ask(Request::Count { cut: cut.clone(), servers }, TO_THE_END)
         });
         // The counters of a host that does not answer are missing, so the edges of its rules stay unknown.
-        counted.into_iter().flatten().fold(Counted::default(), |mut all, one: Counted| {
+        counted.into_iter().flatten().fold(Counted::default(), |mut all, one| {
             all.hits.extend(one.hits);
             all.without_link.extend(one.without_link);
             all
@@ -238,10 +213,8 @@ impl ProbeHosts for FleetMembers {
     }
 
     fn note(&self, cut: &CutId, probes: Vec<EdgeProbe>) {
-        let noted = self.these(&self.with_machines(), |_, member| {
-            // Each host keeps the probes of its own rules.
-            member.ask::<()>(Request::Note { cut: cut.clone(), probes: probes.clone() }, TO_THE_END)
-        });
+        // Each host keeps the probes of its own rules.
+        let noted = self.ask::<()>(&self.with_machines(), &Request::Note { cut: cut.clone(), probes });
         for refused in noted.into_iter().filter_map(Result::err) {
             tracing::debug!(
                 refused = in_a_line(&refused),

@@ -20,7 +20,7 @@ use netsplit_model::{
     proof::PlannedEdge,
 };
 
-use crate::members::{FleetMember, FleetMembers};
+use crate::members::FleetMembers;
 
 /// How far ahead the moment is at which a cut comes into force on several hosts, and how much more for each host.
 const LEAD: Duration = Duration::from_millis(400);
@@ -120,8 +120,8 @@ impl Cuts {
         let parts = self.parts(id);
         let clock_error_us = if parts.len() > 1 { Some(self.arm(id, &parts)?) } else { None };
         let (began, lease) = (Instant::now(), self.held().get(id).map(|held| held.lease).unwrap_or_default());
-        let commit = |_, member: &FleetMember| member.ask::<Cut>(Request::Commit(id.clone()), TO_THE_END);
-        let committed: Result<Vec<Cut>, _> = self.members.these(&parts, commit).into_iter().collect();
+        let committed: Result<Vec<Cut>, _> =
+            self.members.ask(&parts, &Request::Commit(id.clone())).into_iter().collect();
         let joined = committed.and_then(|cuts| {
             let first = cuts.into_iter().reduce(|mut all, part| {
                 all.deadline = all.deadline.min(part.deadline);
@@ -155,9 +155,8 @@ impl Cuts {
             clocks.into_iter().collect::<Result<_, _>>().inspect_err(|_| drop(self.abandon(id)))?;
         let clock_error = clocks.iter().map(|clock| clock.error_us).max().unwrap_or_default();
         let at = BootInstant::now() + lead(parts.len(), clock_error);
-        let arm =
-            |_, member: &FleetMember| member.ask::<()>(Request::Arm { cut: id.clone(), at }, TO_THE_END);
-        let armed: Result<(), _> = self.members.these(parts, arm).into_iter().collect();
+        let armed: Result<(), _> =
+            self.members.ask::<()>(parts, &Request::Arm { cut: id.clone(), at }).into_iter().collect();
         let late = || Refused::of(RefusalReason::Host, "a host has confirmed the cut too late".to_owned());
         let armed = armed.and_then(|()| if BootInstant::now() < at { Ok(()) } else { Err(late()) });
         let Err(refused) = armed else { return Ok(clock_error) };
@@ -178,8 +177,7 @@ impl Cuts {
     /// Discards a prepared cut on all its hosts. Returns the hosts that have not confirmed that.
     pub(super) fn abandon(&self, id: &CutId) -> Vec<String> {
         let parts = self.held().remove(id).unwrap_or_default().parts;
-        let abandon = |_, member: &FleetMember| member.ask::<()>(Request::Abandon(id.clone()), TO_THE_END);
-        let abandoned = self.members.these(&parts, abandon);
+        let abandoned = self.members.ask::<()>(&parts, &Request::Abandon(id.clone()));
         let silent = parts.iter().zip(abandoned).filter(|(_, abandoned)| abandoned.is_err());
         silent.map(|(place, _)| self.members.0[*place].name()).collect()
     }
@@ -190,16 +188,10 @@ impl Cuts {
     }
 
     pub(super) fn follow(&self, id: &CutId, edges: Vec<PlannedEdge>) -> Result<(), Refused> {
-        let count = |_, member: &FleetMember| {
-            member.ask::<()>(Request::Follow { cut: id.clone(), edges: Vec::new() }, TO_THE_END)
-        };
-        let counting: Result<(), _> = self.members.these(&self.parts(id), count).into_iter().collect();
-        let prover = Prover::start(
-            Arc::clone(&self.members) as Arc<dyn ProbeHosts>,
-            id.clone(),
-            edges,
-            self.events.clone(),
-        );
+        let count = Request::Follow { cut: id.clone(), edges: Vec::new() };
+        let counting: Result<(), _> = self.members.ask::<()>(&self.parts(id), &count).into_iter().collect();
+        let hosts = Arc::clone(&self.members) as Arc<dyn ProbeHosts>;
+        let prover = Prover::start(hosts, id.clone(), edges, self.events.clone());
         self.held().entry(id.clone()).or_default().prover = Some(prover);
         counting
     }
@@ -212,9 +204,7 @@ impl Cuts {
         if let Some(prover) = &mut prover {
             prover.stop(LONGEST_ROUND);
         }
-        let revert =
-            |_, member: &FleetMember| member.ask::<Vec<CutStatus>>(Request::Revert(id.clone()), TO_THE_END);
-        let answers = self.members.these(&parts, revert);
+        let answers = self.members.ask::<Vec<CutStatus>>(&parts, &Request::Revert(id.clone()));
         let is_known = answers.iter().any(Result::is_ok);
         let ended = together(answers)?;
         self.held().remove(id);
@@ -225,8 +215,7 @@ impl Cuts {
     pub(super) fn prove(&self, id: &CutId, edges: &[PlannedEdge]) -> Result<Vec<CutStatus>, Refused> {
         let probes = probe_edges(&*self.members, id, edges);
         self.members.note(id, probes);
-        let status = |_, member: &FleetMember| member.ask(Request::Status, TO_THE_END);
-        let mut all = together(self.members.these(&self.members.with_machines(), status))?;
+        let mut all = together(self.members.ask(&self.members.with_machines(), &Request::Status))?;
         all.retain(|part: &CutStatus| part.id == *id);
         Ok(all)
     }
@@ -242,15 +231,13 @@ fn lead(hosts: usize, clock_error_us: u64) -> Duration {
 /// Joins the cuts of all hosts. A host without the cut is no error.
 pub(super) fn together(answers: Vec<Result<Vec<CutStatus>, Refused>>) -> Result<Vec<CutStatus>, Refused> {
     let mut all = Vec::new();
-    let mut failed = None;
     for answer in answers {
         match answer {
-            Ok(cuts) => all.extend(cuts),
             Err(refused) if refused.reason == RefusalReason::NoSuchCut => {}
-            Err(refused) => failed = failed.or(Some(refused)),
+            cuts => all.extend(cuts?),
         }
     }
-    failed.map_or(Ok(all), Err)
+    Ok(all)
 }
 
 fn no_such_cut(id: &CutId) -> Refused {

@@ -37,15 +37,16 @@ pub(super) trait Connected: Agent + Send {
         Vec::new()
     }
 
-    /// Waits until the host has rebooted. Returns `None` if the agent has done so itself.
+    /// Waits until the host has rebooted, opens a new session, and watches again. Returns how long that took, or `None` if the agent has
+    /// waited itself.
     fn come_back(&self, _limit: Duration, _stop: &StopCheck<'_>) -> Result<Option<Duration>, Refused> {
         Ok(None)
     }
 
-    /// Ends the session, because its jump host reboots.
+    /// Ends the session, because its jump host reboots. The record says from when on the host is not watched.
     fn hang_up(&self) {}
 
-    /// Opens a new session after that.
+    /// Opens a new session after that, and watches again.
     fn reconnect(&self, _limit: Duration, _stop: &StopCheck<'_>) -> Result<(), Refused> {
         Ok(())
     }
@@ -137,7 +138,11 @@ impl FleetMembers {
     }
 
     /// Asks some members at the same time.
-    pub(super) fn these<T: Send>(&self, places: &[usize], ask: impl Fn(usize, &FleetMember) -> T + Sync) -> Vec<T> {
+    pub(super) fn these<T: Send>(
+        &self,
+        places: &[usize],
+        ask: impl Fn(usize, &FleetMember) -> T + Sync,
+    ) -> Vec<T> {
         at_once(places, |&place| ask(place, &self.0[place]))
     }
 
@@ -162,11 +167,7 @@ impl FleetMembers {
     }
 
     /// Splits a list by the members that can enter the targets. What no member can enter is left out.
-    fn split<T: Clone>(
-        &self,
-        all: &[T],
-        target: impl Fn(&T) -> &Target,
-    ) -> BTreeMap<usize, Vec<(usize, T)>> {
+    fn split<T: Clone>(&self, all: &[T], target: impl Fn(&T) -> &Target) -> BTreeMap<usize, Vec<(usize, T)>> {
         let mut split: BTreeMap<usize, Vec<(usize, T)>> = BTreeMap::new();
         for (index, one) in all.iter().enumerate() {
             if let Ok(place) = self.place_of(target(one)) {

@@ -13,6 +13,7 @@ use std::{
 
 use super::{
     change::UndoableChange,
+    members::Connected,
     session::{Order, Session},
 };
 use netsplit_model::{
@@ -105,36 +106,32 @@ impl Remote {
     pub fn answers(&self) -> bool {
         self.connection.session().answers()
     }
+}
 
-    /// Returns the client's and the host's end of the connections to the agent.
-    pub(crate) fn way_in(&self) -> Vec<(SocketAddr, SocketAddr)> {
-        self.connection.session().way_in().to_vec()
-    }
-
-    /// Returns what distinguishes this boot of the host from others.
-    pub(crate) fn boot(&self) -> String {
-        self.connection.session().boot().to_owned()
-    }
-
-    /// Compares the clocks carefully, and returns how far the host's wall clock is ahead.
-    pub(crate) fn compare_clocks(&self) -> Result<ClockOffset, Refused> {
+impl Connected for Remote {
+    fn compare_clocks(&self) -> Result<ClockOffset, Refused> {
         self.connection.session().compare_clocks()
     }
 
-    /// Waits until the host has rebooted, opens a new session, and watches again. Returns how long that took.
-    pub(crate) fn come_back(&self, limit: Duration, stop: &StopCheck<'_>) -> Result<Duration, Refused> {
-        let before = self.connection.session();
-        before.goes_down();
-        self.connection.open_again(limit, stop, |session| session.boot() != before.boot())
+    fn boot(&self) -> String {
+        self.connection.session().hello.boot.clone()
     }
 
-    /// Ends the session. The record says from when on the host is not watched.
-    pub(crate) fn hang_up(&self) {
+    fn way_in(&self) -> Vec<(SocketAddr, SocketAddr)> {
+        self.connection.session().hello.way_in.clone()
+    }
+
+    fn come_back(&self, limit: Duration, stop: &StopCheck<'_>) -> Result<Option<Duration>, Refused> {
+        let before = self.connection.session();
+        before.goes_down();
+        self.connection.open_again(limit, stop, |session| session.hello.boot != before.hello.boot).map(Some)
+    }
+
+    fn hang_up(&self) {
         self.connection.session().hang_up();
     }
 
-    /// Opens a new session after the old one has ended, and watches again.
-    pub(crate) fn reconnect(&self, limit: Duration, stop: &StopCheck<'_>) -> Result<(), Refused> {
+    fn reconnect(&self, limit: Duration, stop: &StopCheck<'_>) -> Result<(), Refused> {
         self.connection.open_again(limit, stop, |_| true).map(drop)
     }
 }
@@ -172,10 +169,10 @@ impl Connection {
     /// Otherwise only the agent has ended, and the host was not watched. Returns that in words.
     fn replace(&self, new: Session) -> String {
         let old = self.session();
-        let was_reset = new.boot() != old.boot();
+        let was_reset = new.hello.boot != old.hello.boot;
         if !was_reset {
             // The old agent may be alive. At the end of its connection, it would revert the run's cuts and undo its actions.
-            let _ = new.ask(Request::KillAgent(old.process()), TO_THE_END);
+            let _ = new.ask(Request::KillAgent(old.hello.process), TO_THE_END);
         }
         old.give_up();
         let since = if was_reset { old.was_reset() } else { old.stays_lost() };
@@ -291,7 +288,7 @@ impl Connection {
         }
         let new = Session::open(&self.order, Some(ATTEMPT)).map_err(|refused| self.perhaps_reset(refused))?;
         // TCP may notice only minutes after a reset that the old connection has ended.
-        let was_reset = new.boot() != old.boot();
+        let was_reset = new.hello.boot != old.hello.boot;
         if !was_reset && !old.has_ended() && !replaces_silent {
             return Ok(());
         }

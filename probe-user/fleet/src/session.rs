@@ -8,7 +8,6 @@ mod listener;
 use std::{
     collections::BTreeMap,
     io::Write,
-    net::SocketAddr,
     process::{Child, ChildStdin},
     sync::{
         Arc, Mutex, MutexGuard,
@@ -71,7 +70,7 @@ pub(crate) struct Order {
 /// A session with an agent. Dropping it waits until the agent has undone everything.
 pub(crate) struct Session {
     link: Arc<Link>,
-    hello: Hello,
+    pub(crate) hello: Hello,
     child: Child,
     threads: Vec<JoinHandle<()>>,
 }
@@ -105,6 +104,14 @@ struct Waiting {
     times: BTreeMap<u64, (BootInstant, Sender<Exchange>)>,
 }
 
+impl Waiting {
+    /// Returns the number for the next request or question for the time.
+    fn next_number(&mut self) -> u64 {
+        self.last += 1;
+        self.last
+    }
+}
+
 impl Session {
     /// Starts the agent of a host, and opens a session. `patience` limits the time in which the host must accept a connection.
     pub(crate) fn open(order: &Order, patience: Option<Duration>) -> Result<Self, Refused> {
@@ -133,13 +140,7 @@ impl Session {
     /// Receives what a started agent sends.
     fn listen_to(started: Started, order: &Order) -> Self {
         let Started { child, input, output, hello, .. } = started;
-        let Order { host, cluster, events, .. } = order;
-        let own = cluster.iter().flat_map(|cluster| &cluster.nodes);
-        let here = Target::Ssh(host.clone());
-        let own = own.filter(|node| node.transport == here);
-        let nodes = own.map(|node| node.name.clone()).collect();
-        let has_client = cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(&here));
-        let link = Arc::new(Link::new(host.to_string(), events.clone(), nodes, has_client, Some(input)));
+        let link = Arc::new(Link::new(order, Some(input)));
         let listener = Listener::new(Arc::clone(&link));
         let listening = thread::spawn(move || listener.listen(output));
         Self { link, hello, child, threads: vec![listening] }
@@ -149,21 +150,6 @@ impl Session {
     pub(crate) fn compare_clocks(&self) -> Result<ClockOffset, Refused> {
         self.link.compare_clocks(EXCHANGES)?;
         Ok((*lock(&self.link.ahead)).into())
-    }
-
-    /// Returns the client's and the host's end of the connections to the agent.
-    pub(crate) fn way_in(&self) -> &[(SocketAddr, SocketAddr)] {
-        &self.hello.way_in
-    }
-
-    /// Returns what distinguishes this boot of the host from others.
-    pub(crate) fn boot(&self) -> &str {
-        &self.hello.boot
-    }
-
-    /// Returns the agent's process: its id, and when it began.
-    pub(crate) fn process(&self) -> (u32, u64) {
-        self.hello.process
     }
 
     /// Returns whether the connection has ended.
@@ -257,13 +243,8 @@ impl Session {
     /// Sends a request to the agent, and waits for the answer.
     fn exchange(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         let (answered, answer) = mpsc::channel();
-        let number = {
-            let mut waiting = self.link.waiting();
-            waiting.last += 1;
-            let number = waiting.last;
-            waiting.answers.insert(number, answered);
-            number
-        };
+        let number = self.link.waiting().next_number();
+        self.link.waiting().answers.insert(number, answered);
         let start = if let Request::Arm { at, .. } = &request { Some(*at) } else { None };
         self.link.send(&ToAgent::Ask(number, Box::new(request)))?;
         self.link.wait_for(number, &answer, start, stop)
@@ -330,19 +311,15 @@ impl Drop for Session {
 }
 
 impl Link {
-    /// `nodes` are on the host. `has_client` says whether the client writes from there.
-    fn new(
-        host: String,
-        events: EventSink,
-        nodes: Vec<String>,
-        has_client: bool,
-        input: Option<ChildStdin>,
-    ) -> Self {
+    fn new(order: &Order, input: Option<ChildStdin>) -> Self {
+        let Order { host, cluster, events, .. } = order;
+        let here = Target::Ssh(host.clone());
+        let own = cluster.iter().flat_map(|cluster| &cluster.nodes).filter(|node| node.transport == here);
         Self {
-            host,
-            events,
-            nodes,
-            has_client,
+            host: host.to_string(),
+            events: events.clone(),
+            nodes: own.map(|node| node.name.clone()).collect(),
+            has_client: cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(&here)),
             input: Mutex::new(input),
             waiting: Mutex::default(),
             ahead: Mutex::new(Ahead::UNKNOWN),
@@ -462,18 +439,10 @@ impl Link {
         let mut all = Vec::with_capacity(exchanges);
         for _ in 0..exchanges {
             let (answered, answer) = mpsc::channel();
-            let number = {
-                let mut waiting = self.waiting();
-                waiting.last += 1;
-                let number = waiting.last;
-                waiting.times.insert(number, (BootInstant::now(), answered));
-                number
-            };
+            let number = self.waiting().next_number();
+            self.waiting().times.insert(number, (BootInstant::now(), answered));
             self.send(&ToAgent::Time(number))?;
-            match answer.recv_timeout(SILENCE) {
-                Ok(exchange) => all.push(exchange),
-                Err(_) => return Err(self.lost()),
-            }
+            all.push(answer.recv_timeout(SILENCE).map_err(|_| self.lost())?);
         }
         if let Some(newer) = best(&all) {
             let mut ahead = lock(&self.ahead);

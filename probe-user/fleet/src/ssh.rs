@@ -5,7 +5,7 @@
 
 use std::{
     collections::VecDeque,
-    io::{self, BufRead, BufReader, Read, Write},
+    io::{self, BufRead, BufReader, Write},
     os::unix::process::ExitStatusExt,
     process::{Child, ChildStderr, ChildStdin, ChildStdout, Command, Stdio},
     sync::{Arc, Mutex, mpsc},
@@ -234,7 +234,7 @@ impl Said {
         let said = Self::default();
         let lines = said.clone();
         thread::spawn(move || {
-            for line in BufReader::new(errors.take(u64::MAX)).lines().map_while(Result::ok) {
+            for line in BufReader::new(errors).lines().map_while(Result::ok) {
                 let line = line.trim().to_owned();
                 // The agent writes a log. Whatever ssh and sudo say matters only if the connection fails.
                 if line.starts_with("WARN") || line.starts_with("ERROR") {

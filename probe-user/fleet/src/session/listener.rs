@@ -87,16 +87,16 @@ impl Listener {
 
 #[cfg(test)]
 mod tests {
-    use std::{sync::mpsc, time::Duration};
+    use std::time::Duration;
 
     use super::*;
-    use netsplit_model::events::{EventSink, Source, Trouble};
+    use crate::session::tests::order;
+    use netsplit_model::events::{Source, Trouble};
 
     #[test]
     fn the_record_says_which_events_came_late_and_how_many_are_lost() {
-        let (events, recorded) = mpsc::channel();
-        let link = Link::new("db1".to_owned(), EventSink::new(events), Vec::new(), false, None);
-        let mut listener = Listener::new(Arc::new(link));
+        let (order, recorded) = order();
+        let mut listener = Listener::new(Arc::new(Link::new(&order, None)));
         let event = |number: u64, words: &str| {
             let event = Event::now(None, Source::Agent, None, Trouble(words.to_owned()));
             FromAgent::Event(number, Box::new(event))

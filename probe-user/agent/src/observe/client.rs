@@ -20,8 +20,8 @@ use tokio_postgres::Config;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{
+    observers::StopSignal,
     postgres_session::{PostgresSession, StatementError},
-    stop::StopSignal,
     subject::{Reporter, Subject},
 };
 use crate::access::without_hosts;

@@ -68,9 +68,9 @@ impl Servers {
             Ok(servers) => {
                 if self.trouble.forget() {
                     // The states are known again, so they are reported even if they have not changed.
-                    self.seen.values_mut().for_each(|server| {
+                    for server in self.seen.values_mut() {
                         server.forget();
-                    });
+                    }
                 }
                 self.tell(servers);
             }

@@ -46,7 +46,6 @@ mod process;
 mod reach;
 mod roles;
 mod rows;
-mod stop;
 mod subject;
 mod watch;
 

@@ -1,8 +1,8 @@
-//! The observers of one thread, and why they cannot start.
+//! The observers of one thread, why they cannot start, and the signal that ends them.
 
 use std::{io, time::Duration};
 
-use tokio::task::JoinSet;
+use tokio::{sync::watch, task::JoinSet};
 
 use super::subject::Reporter;
 use crate::host::NamespaceError;
@@ -64,5 +64,21 @@ impl Observers {
                 }
             }
         }
+    }
+}
+
+/// The signal with which a watch ends its observers. Its value says how long their last check may take.
+#[derive(Clone)]
+pub(super) struct StopSignal(pub(super) watch::Receiver<Option<Duration>>);
+
+impl StopSignal {
+    pub(super) async fn asked(&mut self) {
+        // An error means that the sender was dropped, which is a stop as well.
+        let _ = self.0.wait_for(Option::is_some).await;
+    }
+
+    /// Returns how long the last check may take: zero if the watch was dropped.
+    pub(super) fn last_check(&self) -> Duration {
+        self.0.borrow().unwrap_or_default()
     }
 }

@@ -7,16 +7,15 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tokio::task::LocalSet;
+use tokio::{sync::watch::Sender, task::LocalSet};
 
 use super::{
     client::Client,
     inside,
     log::{NodeLog, follow},
-    observers::{ObserveError, Observers},
+    observers::{ObserveError, StopSignal},
     outside_of,
     rows::ReadBack,
-    stop::{StopSignal, Stopper},
     subject::Reporter,
 };
 use crate::{
@@ -35,7 +34,8 @@ use netsplit_model::{
 /// uses Unix sockets and files on this machine: cuts do not affect it, and the first thread cannot delay it.
 #[derive(Debug)]
 pub struct Watch {
-    stopper: Stopper,
+    /// Sends the [`StopSignal`].
+    stopper: Sender<Option<Duration>>,
     reporter: Reporter,
     threads: Vec<JoinHandle<()>>,
     begun: Instant,
@@ -53,35 +53,26 @@ impl Watch {
             Watching::Live { writes: false } => None,
         };
         let mut watch =
-            Self { stopper: Stopper::new(), reporter, threads: Vec::new(), begun: Instant::now() };
+            Self { stopper: Sender::new(None), reporter, threads: Vec::new(), begun: Instant::now() };
         for trouble in &access.troubles {
             watch.reporter.send(None, Source::Agent, Trouble(trouble.clone()));
         }
-        let outside = is_here(inventory.observed_from());
-        if outside {
-            let observers = outside_of(&watch.reporter, inventory, &access, watching != Watching::Run)?;
-            watch.look_from_outside(inventory.observed_from(), observers)?;
+        if is_here(inventory.observed_from()) {
+            let reporter = watch.reporter.clone();
+            let observers = outside_of(&reporter, inventory, &access, watching != Watching::Run)?;
+            watch.spawn(inventory.observed_from(), async move |mut stop| {
+                observers.attend(&reporter, stop.asked()).await;
+            })?;
         }
         if let Some(client) = client {
             let read_back = ReadBack::new(&watch.reporter, inventory, &access, &client)?;
-            watch.write(inventory.written_from(), client, read_back)?;
+            watch.spawn(inventory.written_from(), async move |mut stop| {
+                let ledger = client.write(&mut stop).await;
+                read_back.check(&ledger, stop.last_check()).await;
+            })?;
         }
         watch.look_inside(inventory, &access)?;
         Ok(watch)
-    }
-
-    /// Starts the observers that use the network.
-    fn look_from_outside(&mut self, place: &Target, observers: Observers) -> Result<(), ObserveError> {
-        let reporter = self.reporter.clone();
-        self.spawn(place, async move |mut stop| observers.attend(&reporter, stop.asked()).await)
-    }
-
-    /// Starts the client that writes.
-    fn write(&mut self, place: &Target, client: Client, read_back: ReadBack) -> Result<(), ObserveError> {
-        self.spawn(place, async move |mut stop| {
-            let ledger = client.write(&mut stop).await;
-            read_back.check(&ledger, stop.last_check()).await;
-        })
     }
 
     /// Starts the observers of the nodes that this process can enter.
@@ -108,7 +99,7 @@ impl Watch {
         place: &Target,
         work: impl FnOnce(StopSignal) -> W + Send + 'static,
     ) -> Result<(), ObserveError> {
-        let (place, stop) = (place.clone(), self.stopper.handle());
+        let (place, stop) = (place.clone(), StopSignal(self.stopper.subscribe()));
         let (there, arrival) = mpsc::channel();
         let thread = thread::Builder::new().name("netsplit-observe".to_owned()).spawn(move || {
             let entered = within(&place, || {
@@ -142,7 +133,7 @@ impl Watch {
     }
 
     fn end(&mut self, last_check: Duration) {
-        self.stopper.stop(last_check);
+        self.stopper.send_replace(Some(last_check));
         for thread in self.threads.drain(..) {
             if thread.join().is_err() {
                 let words = "an observer's thread panicked; what it watched is not in the record".to_owned();

@@ -4,7 +4,6 @@
 //! default value are left out.
 
 use std::{
-    fmt,
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering::Relaxed},
@@ -66,14 +65,9 @@ pub(crate) fn gateways(inventory: &Inventory, access: &Access) -> Result<Vec<Gat
 }
 
 /// The reason why an endpoint gave no answer.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub(crate) struct Unanswered(pub(crate) String);
-
-impl fmt::Display for Unanswered {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
 
 impl Gateway {
     /// Returns the value of one key as the quorum has it, or `None` if the key does not exist.

@@ -1,7 +1,7 @@
 //! Runs the watch: chooses an endpoint, resumes after an interruption, and turns changes into events.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, btree_map::Entry as Slot},
+    collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
 
@@ -64,7 +64,7 @@ impl Keys {
         let mut silent = Vec::new();
         for gateway in gateways.iter().cycle() {
             match self.follow(gateway).await {
-                Ok(WatchEnd(why)) => {
+                Ok(why) => {
                     tracing::debug!(why, "the watch of etcd ended, and starts again");
                     silent.clear();
                 }
@@ -79,9 +79,9 @@ impl Keys {
         self.reachable.saw(EtcdState::Unreachable("the inventory names no endpoint".to_owned()));
     }
 
-    /// Reports the state and the changes from one endpoint until it stops answering. Returns an error if it never
-    /// answered.
-    async fn follow(&mut self, gateway: &Gateway) -> Result<WatchEnd, Unanswered> {
+    /// Reports the state and the changes from one endpoint until it stops answering, and returns why the watch ended.
+    /// Returns an error if the endpoint never answered.
+    async fn follow(&mut self, gateway: &Gateway) -> Result<String, Unanswered> {
         let (first, end) = self.space.bounds();
         let range = gateway.range(&first, &end).await?;
         self.reachable.saw(EtcdState::Reachable);
@@ -93,31 +93,25 @@ impl Keys {
         }
         let space = self.space.clone();
         Ok(tokio::select! {
-            ended = self.listen(gateway) => ended,
+            ended = self.listen(gateway) => ended.unwrap_or_else(|Unanswered(why)| why),
             ended = quorum_lost(gateway, &space) => ended,
         })
     }
 
-    async fn listen(&mut self, gateway: &Gateway) -> WatchEnd {
+    /// Reports changes until etcd ends the watch, and returns etcd's reason.
+    async fn listen(&mut self, gateway: &Gateway) -> Result<String, Unanswered> {
         let (first, end) = self.space.bounds();
-        let mut changes = match gateway.watch(&first, &end, self.reported.unwrap_or_default() + 1).await {
-            Ok(changes) => changes,
-            Err(Unanswered(why)) => return WatchEnd(why),
-        };
+        let mut changes = gateway.watch(&first, &end, self.reported.unwrap_or_default() + 1).await?;
         loop {
-            let frames = match changes.next().await {
-                Ok(frames) => frames,
-                Err(Unanswered(why)) => return WatchEnd(why),
-            };
-            for frame in frames {
+            for frame in changes.next().await? {
                 match frame {
                     Frame::Result(answer) => {
                         self.tell(&answer);
                         if answer.canceled {
-                            return WatchEnd(format!("cancelled: {}", answer.cancel_reason));
+                            return Ok(format!("cancelled: {}", answer.cancel_reason));
                         }
                     }
-                    Frame::Error(error) => return WatchEnd(error.message),
+                    Frame::Error(error) => return Ok(error.message),
                 }
             }
         }
@@ -185,26 +179,17 @@ impl Keys {
 
     /// Returns a member's subject, even if the inventory does not name the member.
     fn member(&mut self, name: String) -> &mut Subject<Option<MemberKey>> {
-        match self.members.entry(name) {
-            Slot::Occupied(slot) => slot.into_mut(),
-            Slot::Vacant(slot) => {
-                let subject = self.reporter.optional(Some(slot.key()), Source::Etcd);
-                slot.insert(subject)
-            }
-        }
+        self.members.entry(name).or_insert_with_key(|name| self.reporter.optional(Some(name), Source::Etcd))
     }
 }
 
-/// The reason why a running watch ended.
-struct WatchEnd(String);
-
-/// Returns when the endpoint no longer belongs to a quorum.
-async fn quorum_lost(gateway: &Gateway, space: &KeySpace) -> WatchEnd {
+/// Waits until the endpoint no longer belongs to a quorum, and returns its error.
+async fn quorum_lost(gateway: &Gateway, space: &KeySpace) -> String {
     let leader = space.leader();
     loop {
         sleep(PROOF_PERIOD).await;
         if let Err(Unanswered(why)) = gateway.value(&leader).await {
-            return WatchEnd(why);
+            return why;
         }
     }
 }

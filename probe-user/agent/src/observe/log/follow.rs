@@ -225,12 +225,11 @@ impl Followed {
     /// file has replaced this one, the rest of this one is read first.
     fn read(&mut self) -> io::Result<Vec<u8>> {
         let Some(open) = &mut self.open else {
-            self.open = match File::open(&self.path) {
-                Ok(file) => Some(Open { file, position: 0 }),
-                Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-                Err(error) => return Err(error),
+            return match File::open(&self.path) {
+                Ok(file) => self.open.insert(Open { file, position: 0 }).read(),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+                Err(error) => Err(error),
             };
-            return self.open.as_mut().map_or(Ok(Vec::new()), Open::read);
         };
         let bytes = open.read()?;
         if bytes.is_empty() && open.was_replaced(&self.path)? {

@@ -94,21 +94,17 @@ fn at_once(hosts: &dyn ProbeHosts, cut: &CutId, edges: &[(&PlannedEdge, &Planned
     servers.dedup();
     let Counted { hits: before, without_link: mut cut_off } = hosts.count(cut, servers.clone());
     let began = BootInstant::now();
-    let met = hosts.probe(edges.iter().map(|(_, planned)| (*planned).clone()).collect());
+    let mut met = hosts.probe(edges.iter().map(|(_, planned)| (*planned).clone()).collect());
     let Counted { hits: after, without_link } = hosts.count(cut, servers);
     cut_off.extend(without_link);
     let (before, after) = (by_rule(before), by_rule(after));
     let lost =
         |planned: &PlannedProbe| planned.server.as_ref().is_some_and(|server| cut_off.contains(server));
-    let met: Vec<ProbeMet> = edges
-        .iter()
-        .zip(met)
-        .map(
-            |((_, planned), met)| {
-                if met == ProbeMet::Silence && lost(planned) { ProbeMet::NoWay } else { met }
-            },
-        )
-        .collect();
+    for ((_, planned), met) in edges.iter().zip(&mut met) {
+        if *met == ProbeMet::Silence && lost(planned) {
+            *met = ProbeMet::NoWay;
+        }
+    }
     let counted =
         |planned: &PlannedProbe| Some(after.get(&planned.by)?.saturating_sub(*before.get(&planned.by)?));
     let sent_to = |rule: &RuleId| {

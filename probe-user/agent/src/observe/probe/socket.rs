@@ -25,7 +25,7 @@ use netsplit_model::{
 
 /// How long a probe waits. The kernel repeats a SYN after a second (RFC 6298 2.1). The wait is shorter, so that one
 /// probe is one packet.
-pub const PATIENCE: Duration = Duration::from_millis(600);
+const PATIENCE: Duration = Duration::from_millis(600);
 
 /// How often the state of a closing connection is checked.
 const GLANCE: Duration = Duration::from_millis(10);
@@ -89,7 +89,7 @@ fn met(planned: &PlannedProbe) -> Result<ProbeMet, Errno> {
     }
     match connect(&socket, &planned.to) {
         Ok(()) | Err(Errno::INPROGRESS) => {}
-        Err(errno) => return fault(&socket, errno).ok_or(errno),
+        Err(errno) => return fault(&socket, errno),
     }
     match planned.kind {
         ProbeKind::Datagram => datagram(&socket, deadline),
@@ -108,8 +108,8 @@ fn connection(socket: &OwnedFd, deadline: Instant) -> Result<ProbeMet, Errno> {
     }
     match sockopt::socket_error(socket)? {
         Ok(()) if icmp(socket).is_none() => Ok(ProbeMet::Passes),
-        Ok(()) => fault(socket, Errno::CONNREFUSED).ok_or(Errno::PROTO),
-        Err(errno) => fault(socket, errno).ok_or(errno),
+        Ok(()) => fault(socket, Errno::CONNREFUSED),
+        Err(errno) => fault(socket, errno),
     }
 }
 
@@ -126,7 +126,7 @@ fn farewell(socket: &OwnedFd, deadline: Instant) -> Result<ProbeMet, Errno> {
             return Ok(met);
         }
         if let Err(errno) = sockopt::socket_error(socket)? {
-            return fault(socket, errno).ok_or(errno);
+            return fault(socket, errno);
         }
         if state(socket)? != FIN_WAIT_1 {
             return Ok(ProbeMet::Passes);
@@ -140,7 +140,7 @@ fn farewell(socket: &OwnedFd, deadline: Instant) -> Result<ProbeMet, Errno> {
 
 fn datagram(socket: &OwnedFd, deadline: Instant) -> Result<ProbeMet, Errno> {
     if let Err(errno) = send(socket, &[], SendFlags::NOSIGNAL) {
-        return fault(socket, errno).ok_or(errno);
+        return fault(socket, errno);
     }
     if !ready(socket, PollFlags::IN, deadline)? {
         return Ok(ProbeMet::Silence);
@@ -150,7 +150,7 @@ fn datagram(socket: &OwnedFd, deadline: Instant) -> Result<ProbeMet, Errno> {
     }
     match recv(socket, &mut [0; 16], RecvFlags::empty()) {
         Ok(_) => Ok(ProbeMet::Passes),
-        Err(errno) => fault(socket, errno).ok_or(errno),
+        Err(errno) => fault(socket, errno),
     }
 }
 
@@ -169,16 +169,17 @@ fn ready(socket: &OwnedFd, what: PollFlags, deadline: Instant) -> Result<bool, E
 
 /// Returns the fault behind a socket's error. During the handshake, an ICMP error leaves an entry in the error queue,
 /// and a RST does not. Later neither leaves one, but the connection survives an ICMP error, and a RST ends it.
-fn fault(socket: &OwnedFd, errno: Errno) -> Option<ProbeMet> {
+fn fault(socket: &OwnedFd, errno: Errno) -> Result<ProbeMet, Errno> {
     // `TCP_CLOSE`, as Linux numbers it.
     const CLOSED: u8 = 7;
-    icmp(socket).or_else(|| match errno {
+    let met = icmp(socket).or_else(|| match errno {
         Errno::CONNREFUSED if state(socket) == Ok(CLOSED) => Some(ProbeMet::NobodyListens),
         Errno::CONNREFUSED => Some(ProbeMet::Rejected),
         Errno::CONNRESET | Errno::PIPE => Some(ProbeMet::Reset),
         Errno::TIMEDOUT => Some(ProbeMet::Silence),
         _ => None,
-    })
+    });
+    met.ok_or(errno)
 }
 
 /// Makes the kernel report ICMP errors at once and keep them in the error queue (`ip(7)`, `ipv6(7)`).

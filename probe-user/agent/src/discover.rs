@@ -18,8 +18,8 @@ use crate::{
     act::unit_of,
     cut::own_connections,
     host::{
-        NamespaceError, Process, ProcessError, address_towards, block_on, is_own, names_of, names_of_containers,
-        path_on, resolve, resolve_beside, within,
+        NamespaceError, Process, ProcessError, address_towards, block_on, ids_of, is_own, names_of,
+        names_of_containers, path_on, resolve, resolve_beside, within,
     },
     observe::{self, gateways, get_within, physical_slots, replication_peers},
 };
@@ -402,11 +402,7 @@ fn watchdog(config: &PatroniConfig) -> Option<PathBuf> {
 
 /// Returns whether a process can write to a file. On most hosts, only root can write to `/dev/watchdog`, and Patroni then works without it.
 fn can_write(pid: u32, file: &Path) -> bool {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    let ids = |field: &str| -> Vec<u32> {
-        let line = status.lines().find_map(|line| line.strip_prefix(field)).unwrap_or_default();
-        line.split_whitespace().filter_map(|id| id.parse().ok()).collect()
-    };
+    let ids = |key| ids_of(pid, key).unwrap_or_default();
     let Ok(file) = fs::metadata(file) else { return false };
     let groups = [ids("Gid:"), ids("Groups:")].concat();
     // The second one is the effective user.

@@ -12,7 +12,7 @@ use std::{
     sync::LazyLock,
 };
 
-use crate::host::{namespace_id, namespace_of_process, pids};
+use crate::host::{environment_of, namespace_id, namespace_of_process, parent_of, pids};
 use netsplit_model::{agent::NamespaceId, cluster::Target};
 
 /// The process names of SSH servers (`proc_pid_comm(5)`); OpenSSH 9.8 added `sshd-session`.
@@ -125,15 +125,15 @@ fn ssh_ancestry() -> &'static SshAncestry {
 
 /// Returns the ancestors of this process, the nearest first.
 fn ancestors() -> impl Iterator<Item = u32> {
-    std::iter::successors(parent("self"), |pid| parent(&pid.to_string())).take_while(|&pid| pid > 1)
+    std::iter::successors(parent_of("self"), |pid| parent_of(*pid)).take_while(|&pid| pid > 1)
 }
 
 /// Returns the session that the environment names. Inside a terminal multiplexer this is the only sign of the session,
 /// because sshd is no ancestor there. `sudo` drops the variable, so the ancestors' environments are read, too.
 fn named_by_environment(ancestors: &[u32]) -> Option<SshSession> {
     let own = std::env::var(VARIABLE).ok();
-    let mut others = ancestors.iter().filter_map(|&pid| environment(pid));
-    parse(&own.or_else(|| others.next())?)
+    let mut others = ancestors.iter().flat_map(|&pid| environment_of(pid).unwrap_or_default());
+    parse(&own.or_else(|| others.find(|(name, _)| name == VARIABLE)?.1.into_string().ok())?)
 }
 
 const VARIABLE: &str = "SSH_CONNECTION";
@@ -145,20 +145,6 @@ pub(super) fn parse(connection: &str) -> Option<SshSession> {
     let mut end = || Some(SocketAddr::new(words.next()?.parse().ok()?, words.next()?.parse().ok()?));
     let (client, server) = (end()?, end()?);
     Some(SshSession { client, server, namespace: namespace_id(&Target::Local.namespace_path()), own: true })
-}
-
-/// Returns the variable from a process's environment (`proc_pid_environ(5)`).
-fn environment(pid: u32) -> Option<String> {
-    let environment = fs::read(format!("/proc/{pid}/environ")).ok()?;
-    let mut variables =
-        environment.split(|&byte| byte == 0).filter_map(|entry| std::str::from_utf8(entry).ok());
-    variables.find_map(|entry| entry.strip_prefix(VARIABLE)?.strip_prefix('=').map(str::to_owned))
-}
-
-/// Returns a process's parent (`proc_pid_status(5)`).
-fn parent(pid: &str) -> Option<u32> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    status.lines().find_map(|line| line.strip_prefix("PPid:")?.trim().parse().ok())
 }
 
 fn is_server(pid: u32) -> bool {

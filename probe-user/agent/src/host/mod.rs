@@ -29,7 +29,7 @@ pub use process::{Paused, Process, ProcessError};
 pub(crate) use process::{arguments, file_name};
 pub(crate) use program::Program;
 pub use program::ProgramError;
-pub(crate) use stat::begin_of;
 pub use stat::is_stopped;
+pub(crate) use stat::{begin_of, environment_of, ids_of, parent_of};
 pub(crate) use threads::{block_on, on_own_thread};
 pub use versions::installed_servers;

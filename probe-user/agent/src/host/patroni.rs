@@ -3,12 +3,12 @@
 use std::{
     ffi::{OsStr, OsString},
     fs, io,
-    os::unix::ffi::{OsStrExt, OsStringExt},
+    os::unix::ffi::OsStrExt,
     path::{Path, PathBuf},
     process::Command,
 };
 
-use super::{Process, arguments};
+use super::{Process, arguments, environment_of, ids_of};
 
 /// The variable that names the configuration file of `patronictl`.
 pub(crate) const PATRONICTL_CONFIG: &str = "PATRONICTL_CONFIG_FILE";
@@ -39,36 +39,27 @@ pub(crate) struct PatroniProcess {
 impl PatroniProcess {
     /// Reads it from the process.
     pub(crate) fn of(patroni: &Process) -> io::Result<Self> {
-        let about = PathBuf::from(format!("/proc/{}", patroni.pid()));
-        let words = arguments(patroni.pid());
+        let pid = patroni.pid();
+        let words = arguments(pid);
         let (program, file) = programs(&words);
-        let environment = fs::read(about.join("environ"))?;
-        let variables = environment.split(|byte| *byte == 0).filter_map(|entry| {
-            let at = entry.iter().position(|byte| *byte == b'=')?;
-            Some((OsStr::from_bytes(&entry[..at]).to_owned(), OsString::from_vec(entry[at + 1..].to_vec())))
-        });
+        let variables = environment_of(pid)?.into_iter();
         let is_for_the_store =
             |name: &OsStr| FOR_THE_STORE.iter().any(|start| name.as_bytes().starts_with(start.as_bytes()));
         let for_the_store = variables.clone().filter(|(name, _)| is_for_the_store(name)).collect();
         let own = variables.filter(|(name, _)| name.as_bytes().starts_with(b"PATRONI"));
         let named = file.map(|file| (PATRONICTL_CONFIG.into(), file.into()));
-        let folder = fs::read_link(about.join("cwd"))?;
-        let status = fs::read_to_string(about.join("status"))?;
-        let ids = |key: &str| -> Vec<String> {
-            let line = status.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default();
-            line.split_whitespace().map(str::to_owned).collect()
-        };
-        // `Uid:` and `Gid:` are followed by the real, the effective, the saved and the file system's id.
-        let effective = |key: &str| ids(key).into_iter().nth(1).unwrap_or_default();
+        let folder = fs::read_link(format!("/proc/{pid}/cwd"))?;
+        let ids = |key| ids_of(pid, key).map(|ids| ids.iter().map(u32::to_string).collect::<Vec<_>>());
+        let effective = |key| ids(key).map(|ids| ids.into_iter().nth(1).unwrap_or_default());
         Ok(Self {
             program,
             environment: own.chain(named).collect(),
             file: file.map(|file| folder.join(file)),
             for_the_store,
             folder,
-            user: effective("Uid:"),
-            group: effective("Gid:"),
-            groups: ids("Groups:"),
+            user: effective("Uid:")?,
+            group: effective("Gid:")?,
+            groups: ids("Groups:")?,
         })
     }
 

@@ -17,7 +17,7 @@ use super::{
     NamespaceError,
     container::ContainerError,
     namespace_file, namespace_id, namespace_of_process, path_on, pids,
-    stat::{begin_of, is_stopped, parent_of},
+    stat::{begin_of, ids_of, is_stopped, parent_of},
 };
 use netsplit_model::{
     agent::NamespaceId,
@@ -54,13 +54,8 @@ pub enum ProcessError {
         .pids.iter().map(u32::to_string).collect::<Vec<_>>().join(", ")
     )]
     Several { server: Server, node: String, pids: Vec<u32> },
-    #[error("process {pid} cannot be {what}")]
-    Refused {
-        pid: u32,
-        /// The action that failed, such as `signalled`.
-        what: &'static str,
-        source: io::Error,
-    },
+    #[error("process {pid} cannot be signalled")]
+    Refused { pid: u32, source: io::Error },
 }
 
 impl ProcessError {
@@ -115,9 +110,7 @@ impl Process {
     pub fn signal(&self, signal: Signal) -> Result<(), ProcessError> {
         match pidfd_send_signal(&self.handle, signal) {
             Ok(()) | Err(rustix::io::Errno::SRCH) => Ok(()),
-            Err(errno) => {
-                Err(ProcessError::Refused { pid: self.pid, what: "signalled", source: errno.into() })
-            }
+            Err(errno) => Err(ProcessError::Refused { pid: self.pid, source: errno.into() }),
         }
     }
 
@@ -263,7 +256,8 @@ fn postmaster(node: &Node, home: &Home) -> Result<Option<u32>, ProcessError> {
     let file = path_on(&node.transport, &folder.join("postmaster.pid")).map_err(NamespaceError::from)?;
     let text = fs::read_to_string(file).unwrap_or_default();
     let named: Option<u32> = text.lines().next().and_then(|line| line.trim().parse().ok());
-    // A server in a container writes the id that it has there.
+    // A server in a container writes the id that it has there, which is the last one in its `NSpid`.
+    let innermost_id = |pid| ids_of(pid, "NSpid:").ok()?.pop();
     Ok(named.and_then(|named| match home.pids {
         None => Some(named),
         Some(_) => pids().find(|pid| home.has(*pid) && innermost_id(*pid) == Some(named)),
@@ -325,13 +319,6 @@ pub(crate) fn file_name(path: &str) -> &str {
 pub(crate) fn arguments(pid: u32) -> Vec<String> {
     let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
     line.split(|byte| *byte == 0).map(|word| String::from_utf8_lossy(word).into_owned()).collect()
-}
-
-/// Returns the id that a process has in its own PID namespace, the last one in its `NSpid` (`proc_pid_status(5)`).
-fn innermost_id(pid: u32) -> Option<u32> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    let ids = status.lines().find_map(|line| line.strip_prefix("NSpid:"))?;
-    ids.split_whitespace().next_back()?.parse().ok()
 }
 
 #[cfg(test)]

@@ -1,10 +1,15 @@
-//! The state of a process in `/proc/PID/stat` (`proc_pid_stat(5)`).
+//! Reads the state, the ids and the environment of a process from `/proc`.
 
-use std::fs;
+use std::{
+    ffi::{OsStr, OsString},
+    fmt::Display,
+    fs, io,
+    os::unix::ffi::OsStrExt,
+};
 
-/// Returns the parent's id, the fourth field of `/proc/PID/stat`.
-pub(super) fn parent_of(pid: u32) -> Option<u32> {
-    behind_the_name(pid)?.split_whitespace().nth(1)?.parse().ok()
+/// Returns the parent's id, the fourth field of `/proc/PID/stat` (`proc_pid_stat(5)`). `process` is an id, or `self`.
+pub(crate) fn parent_of(process: impl Display) -> Option<u32> {
+    behind_the_name(process)?.split_whitespace().nth(1)?.parse().ok()
 }
 
 /// Returns when a process began, in ticks since the machine booted, the field 22 of `/proc/PID/stat`. A zombie has ended.
@@ -22,7 +27,24 @@ pub fn is_stopped(pid: u32) -> bool {
 
 /// Returns the fields of `/proc/PID/stat` from the third on. The second is the name, which can contain anything, so it
 /// ends at the last `)`.
-fn behind_the_name(pid: u32) -> Option<String> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+fn behind_the_name(process: impl Display) -> Option<String> {
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
     Some(stat.rsplit_once(')')?.1.to_owned())
+}
+
+/// Returns the ids in a line of `/proc/PID/status`, such as `Groups:` (`proc_pid_status(5)`). `Uid:` and `Gid:` have the real, the
+/// effective, the saved and the file system's id.
+pub(crate) fn ids_of(pid: u32, key: &str) -> io::Result<Vec<u32>> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
+    let line = status.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default();
+    Ok(line.split_whitespace().filter_map(|id| id.parse().ok()).collect())
+}
+
+/// Returns the variables with which a process was started (`proc_pid_environ(5)`).
+pub(crate) fn environment_of(pid: u32) -> io::Result<Vec<(OsString, OsString)>> {
+    let variable = |entry: &[u8]| {
+        let at = entry.iter().position(|byte| *byte == b'=')?;
+        Some((OsStr::from_bytes(&entry[..at]).to_owned(), OsStr::from_bytes(&entry[at + 1..]).to_owned()))
+    };
+    Ok(fs::read(format!("/proc/{pid}/environ"))?.split(|byte| *byte == 0).filter_map(variable).collect())
 }

@@ -1,4 +1,5 @@
 //! What each backend supports. If a backend cannot enforce a rule exactly, the rule is refused, never approximated.
+//! `probe-user/manual/packets.md` lists the differences for which no rule is refused.
 
 use netsplit_model::{
     cut::{Backend, UnsupportedRule},
@@ -11,22 +12,6 @@ pub struct Capabilities {
     pub backend: Backend,
     /// Sees outgoing packets.
     pub egress: bool,
-    /// Can answer outgoing packets that do not come from the node's own stack: forwarded ones, and those from a packet
-    /// socket.
-    pub answers_forwarded: bool,
-    /// Answers every packet that may be answered, without a rate limit. The kernel limits how many ICMP errors
-    /// netfilter may send (`net.ipv4.icmp_ratelimit`, `net.ipv6.icmp.ratelimit`). It sends none for ICMP types that it
-    /// does not know, nor for an IPv6 packet without data after its headers.
-    pub answers_all: bool,
-    /// Answers without an error in the sender's system call. If a packet matches a netfilter rule with an answer, the
-    /// system call that sends it fails (EPERM), even if no answer may be sent.
-    pub answers_alone: bool,
-    /// Can read packets with two VLAN tags.
-    pub double_tags: bool,
-    /// Can read packets with an IPv6 authentication header (RFC 4302).
-    pub authenticated: bool,
-    /// Reports a rule's first and last hit, and an example packet.
-    pub tells_hits: bool,
     /// Knows the segments in a large `skb`, and so their lengths.
     pub segments: bool,
     /// Can duplicate, change or delay a packet.
@@ -43,8 +28,8 @@ pub struct Capabilities {
 
 impl Capabilities {
     pub const fn of(backend: Backend) -> Self {
-        const EBPF: Capabilities = Capabilities {
-            backend: Backend::Tc,
+        let tc = Self {
+            backend,
             egress: true,
             segments: true,
             alters: true,
@@ -52,38 +37,18 @@ impl Capabilities {
             flaps: true,
             paces: true,
             repeats_chance: true,
-            answers_forwarded: true,
-            answers_all: true,
-            answers_alone: true,
-            double_tags: true,
-            authenticated: true,
-            tells_hits: true,
         };
         match backend {
-            Backend::Xdp => Self {
-                backend,
-                egress: false,
-                segments: false,
-                alters: false,
-                answers_forwarded: false,
-                ..EBPF
-            },
-            Backend::Tc => EBPF,
+            Backend::Tc => tc,
+            Backend::Xdp => Self { egress: false, segments: false, alters: false, ..tc },
             Backend::Nft => Self {
-                backend,
                 segments: false,
                 alters: false,
                 remembers_flows: false,
                 flaps: false,
                 paces: false,
                 repeats_chance: false,
-                answers_forwarded: false,
-                answers_all: false,
-                answers_alone: false,
-                double_tags: false,
-                authenticated: false,
-                tells_hits: false,
-                ..EBPF
+                ..tc
             },
         }
     }
@@ -131,16 +96,13 @@ impl Capabilities {
                 "use `--backend tc`, or `auto`, which uses TC for packets that leave",
             );
         }
-        if !self.segments && longer_than.is_some() {
-            return refuse(
-                "it cannot see the length of each segment when the stack sends several in one piece",
-                "use `--backend tc`, or `auto`",
-            );
-        }
-        if !self.alters && !action.stops() {
-            return refuse("it cannot copy, change or delay packets", "use `--backend tc`, or `auto`");
-        }
         for (can, asked, why) in [
+            (
+                self.segments,
+                longer_than.is_some(),
+                "it cannot see the length of each segment when the stack sends several in one piece",
+            ),
+            (self.alters, !action.stops(), "it cannot copy, change or delay packets"),
             (
                 self.remembers_flows,
                 from_packet.is_some() || from_byte.is_some(),

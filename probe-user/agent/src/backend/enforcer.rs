@@ -231,14 +231,12 @@ pub trait CutNamespace {
 
 /// The counters of one cut on one node.
 pub trait Meter: Send {
-    fn node(&self) -> &str;
-
-    /// Returns the cut's rules with the numbers of their counters.
-    fn rules(&self) -> Vec<(u32, PlannedRule)>;
+    fn record(&self) -> &CutRecord;
 
     fn read(&mut self) -> Result<CounterValues, CutError>;
 
-    fn stop(&mut self);
+    /// Ends the reports of example packets, if the backend has them.
+    fn stop(&mut self) {}
 }
 
 /// The values of counters, by the counters' numbers.

@@ -18,7 +18,6 @@ use netsplit_model::{
     cut::CutId,
     events::{Event, EventSink, HitSummary, Source},
     packet::Packet,
-    policy::PlannedRule,
 };
 
 /// How often counters are read.
@@ -39,11 +38,10 @@ impl HitCount {
     pub fn start(cut: &CutId, sink: EventSink) -> Result<Self, CutError> {
         let mut nodes = Vec::new();
         for enforcer in ENFORCERS {
-            nodes.extend(enforcer.meters(cut)?.into_iter().map(|meter| NodeView::new(cut, meter)));
+            nodes.extend(enforcer.meters(cut)?.into_iter().map(NodeView::new));
         }
         let (stop, stopped) = mpsc::channel::<()>();
         let thread = thread::spawn(move || {
-            let mut nodes = nodes;
             loop {
                 let waited = stopped.recv_timeout(GLANCE);
                 let last = waited != Err(RecvTimeoutError::Timeout);
@@ -77,24 +75,21 @@ impl Drop for HitCount {
 
 /// One node of the cut.
 struct NodeView {
-    cut: CutId,
     meter: Box<dyn Meter>,
+    /// In the order of the rules in the meter's record.
     rules: Vec<RuleView>,
 }
 
-/// A rule, and the counters that were last reported.
+/// What was last reported of a rule.
+#[derive(Default)]
 struct RuleView {
-    counter: u32,
-    rule: PlannedRule,
     reported: Option<(Instant, HitSummary)>,
     example: Option<String>,
 }
 
 impl NodeView {
-    fn new(cut: &CutId, meter: Box<dyn Meter>) -> Self {
-        let view = |(counter, rule)| RuleView { counter, rule, reported: None, example: None };
-        let rules = meter.rules().into_iter().map(view).collect();
-        Self { cut: cut.clone(), meter, rules }
+    fn new(meter: Box<dyn Meter>) -> Self {
+        Self { rules: meter.record().rules.iter().map(|_| RuleView::default()).collect(), meter }
     }
 
     fn look(&mut self, sink: &EventSink, last: bool) {
@@ -105,11 +100,12 @@ impl NodeView {
                 return;
             }
         };
-        for rule in &mut self.rules {
-            if let Some(hit) = examples.get(&rule.counter) {
+        let cut = self.meter.record();
+        for (record, rule) in cut.rules.iter().zip(&mut self.rules) {
+            if let Some(hit) = examples.get(&record.counter) {
                 rule.example.get_or_insert_with(|| Packet::from(hit).to_string());
             }
-            let Some(sum) = sums.get(&rule.counter).filter(|sum| sum.packets > 0) else { continue };
+            let Some(sum) = sums.get(&record.counter).filter(|sum| sum.packets > 0) else { continue };
             let due = match &rule.reported {
                 None => true,
                 Some((when, reported)) => reported.packets != sum.packets && (last || when.elapsed() >= PACE),
@@ -118,9 +114,9 @@ impl NodeView {
                 continue;
             }
             let summary = HitSummary {
-                cut: self.cut.to_string(),
-                rule: rule.rule.origin,
-                action: rule.rule.action,
+                cut: cut.id.to_string(),
+                rule: record.rule.origin,
+                action: record.rule.action,
                 packets: sum.packets,
                 bytes: sum.bytes,
                 first: sum.first,
@@ -129,7 +125,7 @@ impl NodeView {
             };
             let before =
                 rule.reported.replace((Instant::now(), summary.clone())).map(|(_, reported)| reported);
-            sink.send(Event::now(Some(self.meter.node()), Source::Kernel, before, summary));
+            sink.send(Event::now(Some(&cut.node), Source::Kernel, before, summary));
         }
     }
 }

@@ -4,14 +4,14 @@ use jiff::Timestamp;
 use probe_ebpf::abi::MAX_COUNTERS;
 use serde::{Deserialize, Serialize};
 
-use crate::backend::Attachment;
+use crate::backend::{Attachment, CounterSum};
 use netsplit_model::{
     clock::BootInstant,
     cluster::Target,
-    cut::{CutId, RuleStatus},
+    cut::{Backend, CutId, CutStatus, HookStatus, RuleStatus},
     events::EdgeProbe,
     policy::PlannedRule,
-    proof::{Edge, PlannedEdge, edges},
+    proof::{PlannedEdge, edges},
 };
 
 /// The programs and qdiscs that are attached in a namespace. This list is written right after each change. So if
@@ -93,10 +93,39 @@ impl CutRecord {
         self.probes.len() > before
     }
 
-    /// Returns the edges of this node, with what their probes and these counters show.
-    pub fn known_edges(&self, rules: &[RuleStatus]) -> Vec<Edge> {
-        let counters: Vec<_> = rules.iter().map(|rule| rule.hits_on(&self.node)).collect();
-        edges(&self.edges, &self.probes, &counters)
+    /// Returns the cut as `netsplit status` shows it. `backend` says what enforces a rule, and `sums` has the counters of the rules in
+    /// their order.
+    pub(crate) fn status(
+        &self,
+        target: Target,
+        hooks: Vec<HookStatus>,
+        backend: impl Fn(&RuleRecord) -> Backend,
+        sums: impl IntoIterator<Item = CounterSum>,
+        now: BootInstant,
+    ) -> CutStatus {
+        let rule = |(record, CounterSum { packets, bytes, first, last }): (&RuleRecord, _)| RuleStatus {
+            rule: record.rule.clone(),
+            backend: backend(record),
+            counter: record.counter,
+            packets,
+            bytes,
+            first,
+            last,
+        };
+        let rules: Vec<_> = self.rules.iter().zip(sums).map(rule).collect();
+        let hits: Vec<_> = rules.iter().map(|rule| rule.hits_on(&self.node)).collect();
+        let status = CutStatus {
+            id: self.id.clone(),
+            node: self.node.clone(),
+            target,
+            description: self.description.clone(),
+            deadline: self.deadline,
+            expired: self.deadline <= now,
+            hooks,
+            edges: edges(&self.edges, &self.probes, &hits),
+            rules,
+        };
+        status.without_stale_proof()
     }
 }
 

@@ -6,7 +6,7 @@ use super::{
     CutList, CutRecord, Datapath, DatapathError, DatapathLog, HitReader, Lock, remove_root_if_empty,
 };
 use crate::backend::{CounterValues, CutError, Meter};
-use netsplit_model::{causes::in_a_line, cut::CutId, policy::PlannedRule};
+use netsplit_model::{causes::in_a_line, cut::CutId};
 
 /// The counters of one node of a cut. The node's programs report hits until it is stopped.
 pub(super) struct HitMeter {
@@ -39,12 +39,8 @@ impl HitMeter {
 }
 
 impl Meter for HitMeter {
-    fn node(&self) -> &str {
-        &self.record.node
-    }
-
-    fn rules(&self) -> Vec<(u32, PlannedRule)> {
-        self.record.rules.iter().map(|record| (record.counter, record.rule.clone())).collect()
+    fn record(&self) -> &CutRecord {
+        &self.record
     }
 
     fn read(&mut self) -> Result<CounterValues, CutError> {

@@ -2,12 +2,12 @@
 
 use std::cell::LazyCell;
 
-use super::{AttachMode, Attached, Datapath, DatapathError};
+use super::{AttachMode, Attached, CutRecord, Datapath, DatapathError, RuleRecord};
 use netsplit_model::{
     causes::in_a_line,
     clock::BootInstant,
     cluster::Target,
-    cut::{Backend, CutStatus, HookStatus, RuleStatus},
+    cut::{Backend, CutStatus, HookStatus},
 };
 
 /// Returns the cuts of one datapath, with its programs as the last apply recorded them.
@@ -54,40 +54,12 @@ fn cuts_of(
     let journal = datapath.journal()?;
     let now = BootInstant::now();
     let target = target.unwrap_or(Target::Local);
-    journal
-        .cuts
-        .into_iter()
-        .map(|mut cut| {
-            let rules: Vec<RuleStatus> = std::mem::take(&mut cut.rules)
-                .into_iter()
-                .map(|record| {
-                    let sum = datapath.counter(record.counter)?;
-                    Ok(RuleStatus {
-                        backend: if record.xdp { Backend::Xdp } else { Backend::Tc },
-                        counter: record.counter,
-                        rule: record.rule,
-                        packets: sum.packets,
-                        bytes: sum.bytes,
-                        first: sum.first,
-                        last: sum.last,
-                    })
-                })
-                .collect::<Result<_, DatapathError>>()?;
-            let edges = cut.known_edges(&rules);
-            let status = CutStatus {
-                id: cut.id,
-                node: cut.node,
-                target: target.clone(),
-                description: cut.description,
-                deadline: cut.deadline,
-                expired: cut.deadline <= now,
-                hooks: hooks.to_vec(),
-                rules,
-                edges,
-            };
-            Ok(status.without_stale_proof())
-        })
-        .collect()
+    let backend = |rule: &RuleRecord| if rule.xdp { Backend::Xdp } else { Backend::Tc };
+    let status = |cut: &CutRecord| {
+        let sums = cut.rules.iter().map(|rule| datapath.counter(rule.counter));
+        Ok(cut.status(target.clone(), hooks.to_vec(), backend, sums.collect::<Result<Vec<_>, _>>()?, now))
+    };
+    journal.cuts.iter().map(status).collect()
 }
 
 fn hook_status(attached: &Attached, runs: bool) -> HookStatus {

@@ -196,7 +196,7 @@ impl Enforcer for Nft {
         for file in tables() {
             let known = inside(&file, table::read).map_err(at(&Target::Local))?.unwrap_or_default();
             if let Some(record) = known.records.into_iter().find(|record| record.cut.id == *cut) {
-                meters.push(Box::new(CounterMeter::new(file, record)));
+                meters.push(Box::new(CounterMeter::new(file, record.cut)));
             }
         }
         Ok(meters)

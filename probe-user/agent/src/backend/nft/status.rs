@@ -8,12 +8,11 @@ use super::{
     script::{Known, base_chain, counter},
     table::{self, inside},
 };
-use crate::backend::{CounterSum, CounterValues, CutError, Meter, interfaces};
+use crate::backend::{CounterSum, CounterValues, CutError, Meter, datapath::CutRecord, interfaces};
 use netsplit_model::{
     clock::BootInstant,
     cluster::Target,
-    cut::{Backend, CutStatus, HookStatus, RuleStatus},
-    policy::PlannedRule,
+    cut::{Backend, CutStatus, HookStatus},
 };
 
 /// Returns the cuts of the calling thread's namespace, with their counters.
@@ -29,41 +28,12 @@ pub(super) fn cuts_of(known: &Known) -> Result<Vec<CutStatus>, NftError> {
         let hook = |point| Some(hook_status(point, is_in_force(record, point, here(point)?.index, known)));
         record.hook_points.iter().filter_map(hook).collect()
     };
-    Ok(known.records.iter().map(|record| cut_status(record, hooks(record), &counters, now)).collect())
-}
-
-fn cut_status(
-    record: &NftCutRecord,
-    hooks: Vec<HookStatus>,
-    counters: &HashMap<String, CounterSum>,
-    now: BootInstant,
-) -> CutStatus {
-    let cut = &record.cut;
-    let rules = cut.rules.iter().map(|rule| {
-        let sum = counters.get(&counter(&cut.id, rule.counter)).copied().unwrap_or_default();
-        RuleStatus {
-            rule: rule.rule.clone(),
-            backend: Backend::Nft,
-            counter: rule.counter,
-            packets: sum.packets,
-            bytes: sum.bytes,
-            first: sum.first,
-            last: sum.last,
-        }
-    });
-    let rules: Vec<_> = rules.collect();
-    CutStatus {
-        id: cut.id.clone(),
-        node: cut.node.clone(),
-        target: record.target.clone(),
-        description: cut.description.clone(),
-        deadline: cut.deadline,
-        expired: record.is_over(now),
-        hooks,
-        edges: cut.known_edges(&rules),
-        rules,
-    }
-    .without_stale_proof()
+    let status = |record: &NftCutRecord| {
+        let cut = &record.cut;
+        let sums = cut.rules.iter().map(|rule| counters.get(&counter(&cut.id, rule.counter)).copied());
+        cut.status(record.target.clone(), hooks(record), |_| Backend::Nft, sums.map(Option::unwrap_or_default), now)
+    };
+    Ok(known.records.iter().map(status).collect())
 }
 
 /// Returns whether a cut still applies at a hook. Its interface may have been created again with another index.
@@ -84,26 +54,21 @@ fn hook_status(point: &NftHookPoint, in_force: bool) -> HookStatus {
 }
 
 /// The counters of one node of a cut, read repeatedly.
-#[derive(Debug)]
 pub(super) struct CounterMeter {
     file: PathBuf,
-    record: NftCutRecord,
+    record: CutRecord,
     seen: HashMap<u32, CounterSum>,
 }
 
 impl CounterMeter {
-    pub(super) fn new(file: PathBuf, record: NftCutRecord) -> Self {
+    pub(super) fn new(file: PathBuf, record: CutRecord) -> Self {
         Self { file, record, seen: HashMap::new() }
     }
 }
 
 impl Meter for CounterMeter {
-    fn node(&self) -> &str {
-        &self.record.cut.node
-    }
-
-    fn rules(&self) -> Vec<(u32, PlannedRule)> {
-        self.record.cut.rules.iter().map(|record| (record.counter, record.rule.clone())).collect()
+    fn record(&self) -> &CutRecord {
+        &self.record
     }
 
     fn read(&mut self) -> Result<CounterValues, CutError> {
@@ -111,8 +76,8 @@ impl Meter for CounterMeter {
             .map_err(|source| CutError::Nft { target: Target::Local, source: Box::new(source) })?
             .unwrap_or_default();
         let now = BootInstant::now();
-        for rule in &self.record.cut.rules {
-            let Some(sum) = counters.get(&counter(&self.record.cut.id, rule.counter)) else { continue };
+        for rule in &self.record.rules {
+            let Some(sum) = counters.get(&counter(&self.record.id, rule.counter)) else { continue };
             let seen = self.seen.entry(rule.counter).or_default();
             if sum.packets > seen.packets {
                 let first = seen.first.or(Some(now));
@@ -121,6 +86,4 @@ impl Meter for CounterMeter {
         }
         Ok(CounterValues { sums: self.seen.clone(), examples: HashMap::new() })
     }
-
-    fn stop(&mut self) {}
 }

@@ -24,20 +24,14 @@ use super::{
 use crate::backend::{Attachment, Interface, XdpMode, XdpState, interfaces};
 use netsplit_model::{causes::in_a_line, cut::TcFlavour};
 
-#[derive(Clone, Copy, Debug)]
-pub struct Wanted<'a> {
-    pub interface: &'a Interface,
-    pub attachment: Attachment,
-    pub flavour: TcFlavour,
-}
-
-/// Attaches a program, unless it is attached already. Read `interface` after the program was loaded.
+/// Attaches a program, unless it is attached already. Call it inside the namespace, and read `interface` after the program was loaded.
 pub(super) fn attach(
     pins: &Pins,
     installed: &mut Installation,
-    wanted: &Wanted<'_>,
+    interface: &Interface,
+    attachment: Attachment,
+    flavour: TcFlavour,
 ) -> Result<(), DatapathError> {
-    let Wanted { interface, attachment, flavour } = *wanted;
     let hook = hook_of(attachment);
     let mode = if let Some(mode) = runs(pins, installed, interface, hook)? {
         mode
@@ -106,7 +100,7 @@ fn tcx_programs(interface: &str, direction: TcAttachType) -> Vec<u32> {
 
 /// Attaches the programs again that earlier cuts need and that no longer run, and forgets those of deleted interfaces.
 /// An interface that was deleted and created again is found by its name. `checked` has the hooks that [`attach`] has
-/// checked since `present` was read.
+/// checked since `present` was read. Call it inside the namespace.
 pub(super) fn repair(
     pins: &Pins,
     installed: &mut Installation,
@@ -134,7 +128,7 @@ pub(super) fn repair(
         };
         let attachment = if known.mode == AttachMode::Generic { Attachment::XdpGeneric } else { known.hook };
         let flavour = if known.mode == AttachMode::Clsact { TcFlavour::Clsact } else { TcFlavour::Auto };
-        if let Err(error) = attach(pins, installed, &Wanted { interface, attachment, flavour }) {
+        if let Err(error) = attach(pins, installed, interface, attachment, flavour) {
             // The cut that is being applied does not need this program.
             let (interface, error) = (&known.interface, in_a_line(&error));
             tracing::warn!(interface, error, "earlier cuts are not in force there");
@@ -302,7 +296,7 @@ pub(super) fn remove_all(pins: &Pins) -> Result<(), DatapathError> {
         pins.remove(name)?;
     }
     pins.remove_folder()?;
-    Ok(hold::end(pins, &held)?)
+    hold::end(pins, &held)
 }
 
 /// Removes a folder with its datapaths, and returns whether it is gone.

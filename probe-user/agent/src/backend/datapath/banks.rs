@@ -13,35 +13,33 @@ use probe_ebpf::abi::{
 use rustix::thread::{CpuSet, MembarrierCommand, membarrier, sched_getaffinity, sched_setaffinity};
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::{CutList, DatapathError, Installation, Pins};
+use super::{CutList, DatapathError, Installation, Lock, Pins};
 use crate::backend::{CounterSum, HostId, RealTimePriority};
 use netsplit_model::{clock::BootInstant, tables::Tables};
 
-fn open(pins: &Pins, name: &'static str) -> Result<MapData, DatapathError> {
-    MapData::from_pin(pins.path(name)).map_err(|source| DatapathError::Map {
-        map: name,
-        verb: "opened",
-        source,
-    })
-}
-
-fn typed<T: TryFrom<Map, Error = MapError>>(map: Map, name: &'static str) -> Result<T, DatapathError> {
-    T::try_from(map).map_err(|source| DatapathError::Map { map: name, verb: "opened", source })
+/// Opens a pinned map. `kind` is a variant of [`Map`].
+pub(super) fn open<T: TryFrom<Map, Error = MapError>>(
+    pins: &Pins,
+    name: &'static str,
+    kind: fn(MapData) -> Map,
+) -> Result<T, DatapathError> {
+    let map = MapData::from_pin(pins.path(name)).and_then(|data| T::try_from(kind(data)));
+    map.map_err(|source| DatapathError::Map { map: name, verb: "opened", source })
 }
 
 pub(super) fn array<T: Pod>(pins: &Pins, name: &'static str) -> Result<Array<MapData, T>, DatapathError> {
-    typed(Map::Array(open(pins, name)?), name)
+    open(pins, name, Map::Array)
 }
 
 fn per_cpu<T: Pod>(pins: &Pins, name: &'static str) -> Result<PerCpuArray<MapData, T>, DatapathError> {
-    typed(Map::PerCpuArray(open(pins, name)?), name)
+    open(pins, name, Map::PerCpuArray)
 }
 
 pub(super) fn hash<K: Pod, V: Pod>(
     pins: &Pins,
     name: &'static str,
 ) -> Result<HashMap<MapData, K, V>, DatapathError> {
-    typed(Map::HashMap(open(pins, name)?), name)
+    open(pins, name, Map::HashMap)
 }
 
 pub(super) fn read(map: &'static str) -> impl Fn(MapError) -> DatapathError {
@@ -74,7 +72,8 @@ pub(super) fn host_of(control: Result<MapData, MapError>) -> HostId {
     control.map_or(HostId::UNKNOWN, |control| HostId(control.host))
 }
 
-pub(super) fn set_recording(pins: &Pins, recording: bool) -> Result<(), DatapathError> {
+/// Switches the reports of hits on or off.
+pub(super) fn set_recording(_lock: &Lock, pins: &Pins, recording: bool) -> Result<(), DatapathError> {
     let control = control(pins)?;
     set_control(pins, Control { recording: u32::from(recording), ..control })
 }
@@ -109,8 +108,9 @@ pub(super) fn disarm(pins: &Pins) -> Result<(), DatapathError> {
     if starts_at(pins)? > BootInstant::now().ns { set_start(pins, NO_START) } else { Ok(()) }
 }
 
-/// Makes packets use the staged bank as soon as the joined datapaths start.
-pub(super) fn join(pins: &Pins) -> Result<(), DatapathError> {
+/// Makes packets use the staged bank as soon as the first of the joined datapaths is committed, or at the moment for which they are armed.
+pub(super) fn join(lock: &Lock, pins: &Pins) -> Result<(), DatapathError> {
+    lock.check()?;
     let control = control(pins)?;
     set_control(pins, Control { bank: control.bank | JOINED, ..control })
 }
@@ -125,7 +125,14 @@ pub(super) fn leave(pins: &Pins) -> Result<bool, DatapathError> {
     Ok(joined)
 }
 
-pub(super) fn stage(pins: &Pins, tables: &Tables, journal: &CutList) -> Result<(), DatapathError> {
+/// Writes tables and journal into the bank that packets do not use.
+pub(super) fn stage(
+    lock: &Lock,
+    pins: &Pins,
+    tables: &Tables,
+    journal: &CutList,
+) -> Result<(), DatapathError> {
+    lock.check()?;
     leave(pins)?;
     let bank = 1 - visible(pins)?;
     // A program that began before the last commit may still read this bank.
@@ -136,7 +143,9 @@ pub(super) fn stage(pins: &Pins, tables: &Tables, journal: &CutList) -> Result<(
     write_pages(pins, bank, journal)
 }
 
-pub(super) fn commit(pins: &Pins) -> Result<(), DatapathError> {
+/// Makes packets use the staged bank, here and in all other joined datapaths.
+pub(super) fn commit(lock: &Lock, pins: &Pins) -> Result<(), DatapathError> {
+    lock.check()?;
     let control = control(pins)?;
     if control.bank & JOINED != 0 {
         // The single write that all joined datapaths see.
@@ -147,7 +156,7 @@ pub(super) fn commit(pins: &Pins) -> Result<(), DatapathError> {
 
 fn stage_peers(pins: &Pins, bank: u32, tables: &Tables) -> Result<(), DatapathError> {
     const MAP: &str = "PEERS";
-    let mut peers: LpmTrie<MapData, PeerKey, RuleMask> = typed(Map::LpmTrie(open(pins, MAP)?), MAP)?;
+    let mut peers: LpmTrie<MapData, PeerKey, RuleMask> = open(pins, MAP, Map::LpmTrie)?;
     let old: Vec<_> = peers.keys().filter_map(Result::ok).filter(|key| key.data().bank == bank).collect();
     for key in old {
         peers.remove(&key).map_err(written(MAP))?;
@@ -239,6 +248,7 @@ fn read_pages<T: DeserializeOwned + Default>(pins: &Pins, place: u32) -> Result<
     serde_json::from_slice(&text).map_err(DatapathError::Journal)
 }
 
+/// Returns a rule's counters, added up over all processors.
 pub(super) fn counter(pins: &Pins, counter: u32) -> Result<CounterSum, DatapathError> {
     const MAP: &str = "COUNTERS";
     let values = per_cpu::<Counter>(pins, MAP)?.get(&counter, 0).map_err(read(MAP))?;
@@ -251,6 +261,7 @@ pub(super) fn counter(pins: &Pins, counter: u32) -> Result<CounterSum, DatapathE
     })
 }
 
+/// Sets counters that no rule uses yet to zero.
 pub(super) fn clear_counters(pins: &Pins, counters: &[u32]) -> Result<(), DatapathError> {
     const MAP: &str = "COUNTERS";
     let mut map = per_cpu::<Counter>(pins, MAP)?;

@@ -113,15 +113,11 @@ pub(super) fn detach_all(pins: &Pins, installed: &Installation) -> Result<(), Da
         tracing::debug!("the namespace is gone");
         return Ok(());
     };
-    within_file(&file, || installed.clsact.iter().try_for_each(|clsact| detach(clsact, &ours)))
-        .unwrap_or_else(|error| {
-            tracing::debug!(%error, "the namespace was removed at this moment");
-            Ok(())
-        })
-}
-
-fn detach(clsact: &Clsact, ours: &[u32]) -> Result<(), DatapathError> {
-    detach_from(clsact.ifindex, ours, clsact.made_qdisc).map(drop)
+    let detach = |clsact: &Clsact| detach_from(clsact.ifindex, &ours, clsact.made_qdisc).map(drop);
+    within_file(&file, || installed.clsact.iter().try_for_each(detach)).unwrap_or_else(|error| {
+        tracing::debug!(%error, "the namespace was removed at this moment");
+        Ok(())
+    })
 }
 
 /// Removes the filters that run one of these programs from an interface of the calling thread's namespace. Also removes

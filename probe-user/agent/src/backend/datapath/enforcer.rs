@@ -5,11 +5,10 @@ use std::collections::BTreeSet;
 use aya::{programs::ProgramType, sys::is_program_supported};
 
 use super::{
-    CutList, Datapath, DatapathError, Lock, Pins, RuleRecord,
-    hold::Holder,
+    CutList, Datapath, DatapathError, Lock, Pins, RuleRecord, banks,
+    hold::{self, Holder},
     meter::HitMeter,
     prepare::{compile_journal, prepare_rules},
-    remove_root_if_empty,
     start::Armed,
     status::{last_status, recorded_status, seen_from_here, status_now},
     sweep,
@@ -72,7 +71,7 @@ impl Enforcer for Ebpf {
     fn lock(&self, _targets: &[&Target]) -> Result<Box<dyn NamespaceLock>, CutError> {
         let lock = Lock::exclusive()?;
         Datapath::clear_remains(&lock)?;
-        Ok(Box::new(EbpfLock { lock }))
+        Ok(Box::new(lock))
     }
 
     fn status(&self) -> Result<Vec<CutStatus>, CutError> {
@@ -147,57 +146,44 @@ impl Enforcer for Ebpf {
     }
 }
 
-/// The lock on all datapaths of this host: while it is held, no other netsplit process changes them.
-struct EbpfLock {
-    lock: Lock,
-}
-
-impl NamespaceLock for EbpfLock {
+impl NamespaceLock for Lock {
     fn prepare<'lock>(
         &'lock self,
         node: &NodePlan,
         options: BackendOptions,
     ) -> Result<Box<dyn PreparedNode + 'lock>, CutError> {
-        let (datapath, mut journal) =
-            Datapath::open_or_load(&self.lock).map_err(CutError::at(&node.target))?;
-        match prepare_rules(&self.lock, &datapath, &mut journal, node, options) {
-            Ok((rules, holder)) => {
-                let node = node.clone();
-                let counters = rules.iter().map(|rule| rule.counter).collect();
-                Ok(Box::new(PreparedDatapath {
-                    lock: &self.lock,
-                    node,
-                    datapath,
-                    journal,
-                    rules,
-                    counters,
-                    holder,
-                    armed: None,
-                }))
-            }
+        let (datapath, mut journal) = Datapath::open_or_load(self).map_err(CutError::at(&node.target))?;
+        let is_new = journal.cuts.is_empty();
+        let (rules, holder) = match prepare_rules(self, &datapath, &mut journal, node, options) {
+            Ok(prepared) => prepared,
             Err(error) => {
-                abandon(datapath);
-                Err(error)
+                abandon(datapath, is_new);
+                return Err(error);
             }
-        }
+        };
+        let (node, counters) = (node.clone(), rules.iter().map(|rule| rule.counter).collect());
+        Ok(Box::new(PreparedDatapath {
+            lock: self,
+            node,
+            datapath,
+            is_new,
+            journal,
+            rules,
+            counters,
+            holder,
+            armed: None,
+        }))
     }
 
     fn separate(&self) -> Result<(), CutError> {
-        Ok(Datapath::separate_all(&self.lock)?)
+        Ok(Datapath::separate_all(self)?)
     }
 
     fn namespaces(&self) -> Result<Vec<Box<dyn CutNamespace + '_>>, CutError> {
         let namespace = |pins| {
-            let datapath = Datapath { pins, fresh: false };
-            Box::new(EbpfNamespace { lock: &self.lock, datapath }) as Box<dyn CutNamespace>
+            Box::new(EbpfNamespace { lock: self, datapath: Datapath { pins } }) as Box<dyn CutNamespace>
         };
-        Ok(self.lock.all_pins()?.into_iter().map(namespace).collect())
-    }
-}
-
-impl Drop for EbpfLock {
-    fn drop(&mut self) {
-        remove_root_if_empty(&self.lock);
+        Ok(self.all_pins()?.into_iter().map(namespace).collect())
     }
 }
 
@@ -206,6 +192,8 @@ struct PreparedDatapath<'lock> {
     lock: &'lock Lock,
     node: NodePlan,
     datapath: Datapath,
+    /// Whether the datapath was loaded for this cut.
+    is_new: bool,
     journal: CutList,
     rules: Vec<RuleRecord>,
     counters: Vec<u32>,
@@ -214,10 +202,8 @@ struct PreparedDatapath<'lock> {
 }
 
 /// Undoes a failed apply: removes the datapath if it holds no cut. Packets have never used the staged banks.
-fn abandon(datapath: Datapath) {
-    if datapath.is_fresh()
-        && let Err(error) = datapath.remove()
-    {
+fn abandon(datapath: Datapath, is_new: bool) {
+    if is_new && let Err(error) = datapath.remove() {
         tracing::warn!(%error, "a prepared datapath stays; `netsplit revert --all` removes it");
     }
 }
@@ -226,10 +212,10 @@ impl PreparedNode for PreparedDatapath<'_> {
     /// Writes the bank that packets do not use yet.
     fn stage(&mut self, stamp: &Stamp) -> Result<(), CutError> {
         let at = CutError::at(&self.node.target);
-        self.datapath.clear_counters(&self.counters).map_err(&at)?;
+        banks::clear_counters(&self.datapath.pins, &self.counters).map_err(&at)?;
         self.journal.cuts.push(stamp.record(&self.node.node, std::mem::take(&mut self.rules)));
         let tables = compile_journal(&self.node.target, &self.journal)?;
-        self.datapath.stage(self.lock, &tables, &self.journal).map_err(&at)?;
+        banks::stage(self.lock, &self.datapath.pins, &tables, &self.journal).map_err(&at)?;
         match self.holder.take() {
             Some(holder) => holder.engage(stamp.deadline).map_err(|error| at(error.into())),
             None => Ok(()),
@@ -237,7 +223,7 @@ impl PreparedNode for PreparedDatapath<'_> {
     }
 
     fn join(&mut self) -> Result<(), CutError> {
-        self.datapath.join(self.lock).map_err(CutError::at(&self.node.target))
+        banks::join(self.lock, &self.datapath.pins).map_err(CutError::at(&self.node.target))
     }
 
     fn arm(&mut self, at: BootInstant) -> Result<(), CutError> {
@@ -257,7 +243,7 @@ impl PreparedNode for PreparedDatapath<'_> {
     }
 
     fn commit(&mut self) -> Result<(), CutError> {
-        self.datapath.commit(self.lock).map_err(CutError::at(&self.node.target))
+        banks::commit(self.lock, &self.datapath.pins).map_err(CutError::at(&self.node.target))
     }
 
     fn status(&self) -> Result<Vec<CutStatus>, CutError> {
@@ -270,11 +256,12 @@ impl PreparedNode for PreparedDatapath<'_> {
         {
             tracing::warn!(%error, "a cut that was to start later cannot be cancelled; its lease ends it");
         }
-        let ended = self.datapath.stop_holding(&self.counters).and_then(|it| self.datapath.end_holding(&it));
+        let ended =
+            self.datapath.stop_holding(&self.counters).and_then(|it| hold::end(&self.datapath.pins, &it));
         if let Err(error) = ended {
             tracing::warn!(%error, "the holder of delayed packets stays until the lease would have ended");
         }
-        abandon(self.datapath);
+        abandon(self.datapath, self.is_new);
     }
 }
 
@@ -282,6 +269,16 @@ impl PreparedNode for PreparedDatapath<'_> {
 struct EbpfNamespace<'lock> {
     lock: &'lock Lock,
     datapath: Datapath,
+}
+
+impl EbpfNamespace<'_> {
+    /// Returns the cuts here. An incomplete datapath may have no journal, and then stops no packets.
+    fn journal(&self) -> Result<CutList, DatapathError> {
+        match self.datapath.journal() {
+            Err(_) if !self.datapath.is_whole() => Ok(CutList::default()),
+            other => other,
+        }
+    }
 }
 
 impl CutNamespace for EbpfNamespace<'_> {
@@ -294,40 +291,26 @@ impl CutNamespace for EbpfNamespace<'_> {
     }
 
     fn holds(&self, id: &CutId) -> Result<Held, CutError> {
-        match self.datapath.journal() {
-            Ok(journal) if journal.cuts.iter().any(|cut| cut.id == *id) => Ok(Held::Yes),
-            Ok(_) => Ok(Held::No),
-            // Incomplete: it stops no packets.
-            Err(_) if !self.datapath.is_whole() => Ok(Held::No),
-            Err(error) => Err(error.into()),
-        }
+        Ok(if self.journal()?.cuts.iter().any(|cut| cut.id == *id) { Held::Yes } else { Held::No })
     }
 
     fn note(&mut self, id: &CutId, probes: &[EdgeProbe]) -> Result<bool, CutError> {
-        let mut journal = match self.datapath.journal() {
-            // Incomplete: it stops no packets.
-            Err(_) if !self.datapath.is_whole() => return Ok(false),
-            other => other?,
-        };
+        let mut journal = self.journal()?;
         let Some(cut) = journal.cuts.iter_mut().find(|cut| cut.id == *id) else { return Ok(false) };
         if cut.note(probes) {
             // The journal and the rules switch banks together, so the same rules are written again.
             let target = self.datapath.installation()?.target.unwrap_or(Target::Local);
             let at = CutError::at(&target);
             let tables = compile_journal(&target, &journal)?;
-            self.datapath.stage(self.lock, &tables, &journal).map_err(&at)?;
-            self.datapath.commit(self.lock).map_err(&at)?;
+            banks::stage(self.lock, &self.datapath.pins, &tables, &journal).map_err(&at)?;
+            banks::commit(self.lock, &self.datapath.pins).map_err(&at)?;
         }
         Ok(true)
     }
 
     fn revert(&mut self, id: &CutId) -> Result<Option<CutStatus>, CutError> {
         let whole = self.datapath.is_whole();
-        let mut journal = match self.datapath.journal() {
-            // Incomplete: it stops no packets.
-            Err(_) if !whole => return Ok(None),
-            other => other?,
-        };
+        let mut journal = self.journal()?;
         if !journal.cuts.iter().any(|cut| cut.id == *id) {
             return Ok(None);
         }
@@ -347,9 +330,9 @@ impl CutNamespace for EbpfNamespace<'_> {
             let tables = compile_journal(&target, &journal)?;
             // Done before the cut is removed: if this process is killed here, the cut can still be reverted.
             let ending = self.datapath.stop_holding(&delayed).map_err(&at)?;
-            self.datapath.stage(self.lock, &tables, &journal).map_err(&at)?;
-            self.datapath.commit(self.lock).map_err(&at)?;
-            self.datapath.end_holding(&ending).map_err(&at)?;
+            banks::stage(self.lock, &self.datapath.pins, &tables, &journal).map_err(&at)?;
+            banks::commit(self.lock, &self.datapath.pins).map_err(&at)?;
+            hold::end(&self.datapath.pins, &ending).map_err(&at)?;
         }
         Ok(status.into_iter().find(|cut| cut.id == *id))
     }

@@ -1,10 +1,11 @@
 //! Reads the counters of a cut, with examples of the packets that it hit.
 
-use std::{collections::HashMap, fmt};
+use std::{collections::HashMap, ptr};
 
-use super::{
-    CutList, CutRecord, Datapath, DatapathError, DatapathLog, HitReader, Lock, remove_root_if_empty,
-};
+use aya::maps::{Map, MapData, RingBuf};
+use probe_ebpf::abi::Hit;
+
+use super::{CutList, CutRecord, Datapath, DatapathError, DatapathLog, Lock, banks};
 use crate::backend::{CounterValues, CutError, Meter};
 use netsplit_model::{causes::in_a_line, cut::CutId};
 
@@ -12,7 +13,8 @@ use netsplit_model::{causes::in_a_line, cut::CutId};
 pub(super) struct HitMeter {
     datapath: Datapath,
     record: CutRecord,
-    hits: HitReader,
+    /// Reading removes a hit, so a datapath must have only one meter at a time.
+    hits: RingBuf<MapData>,
     log: Option<DatapathLog>,
 }
 
@@ -28,12 +30,10 @@ impl HitMeter {
                 CutList::default()
             });
             let Some(record) = journal.cuts.into_iter().find(|record| record.id == *cut) else { continue };
-            datapath.set_recording(&lock, true)?;
-            let (hits, log) = (datapath.hits()?, datapath.log()?);
+            banks::set_recording(&lock, &datapath.pins, true)?;
+            let (hits, log) = (banks::open(&datapath.pins, "HITS", Map::RingBuf)?, datapath.log()?);
             meters.push(Box::new(Self { datapath, record, hits, log }));
         }
-        // The lock has created the folder again if the last cut was reverted just before.
-        remove_root_if_empty(&lock);
         Ok(meters)
     }
 }
@@ -49,31 +49,26 @@ impl Meter for HitMeter {
         }
         let counters = self.record.rules.iter().map(|record| record.counter);
         let sums = counters
-            .map(|counter| Ok((counter, self.datapath.counter(counter)?)))
+            .map(|counter| Ok((counter, banks::counter(&self.datapath.pins, counter)?)))
             .collect::<Result<_, DatapathError>>()?;
         // After the counters, so that a packet that was counted has its example.
         let mut examples = HashMap::new();
-        self.hits.drain(|hit| {
-            examples.entry(hit.counter).or_insert(*hit);
-        });
+        while let Some(item) = self.hits.next() {
+            if item.len() >= size_of::<Hit>() {
+                // SAFETY: the kernel wrote a `Hit`, made of integers alone, and its size was checked.
+                let hit = unsafe { ptr::read_unaligned(item.as_ptr().cast::<Hit>()) };
+                examples.entry(hit.counter).or_insert(hit);
+            }
+        }
         Ok(CounterValues { sums, examples })
     }
 
     /// Stops the reports of hits, because no process reads them any more.
     fn stop(&mut self) {
-        let stopped = Lock::exclusive().and_then(|lock| {
-            let stopped = self.datapath.set_recording(&lock, false);
-            remove_root_if_empty(&lock);
-            stopped
-        });
+        let stopped =
+            Lock::exclusive().and_then(|lock| banks::set_recording(&lock, &self.datapath.pins, false));
         if let Err(error) = stopped {
             tracing::debug!(%error, "the datapath still reports hits; this costs little and does no harm");
         }
-    }
-}
-
-impl fmt::Debug for HitMeter {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("HitMeter").field("cut", &self.record.id).finish_non_exhaustive()
     }
 }

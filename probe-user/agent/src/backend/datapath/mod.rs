@@ -4,7 +4,7 @@
 //! of cuts in a map of its own. So the list of cuts lasts exactly as long as their rules, changes at the same instant,
 //! and needs no file that could be lost or left behind.
 //!
-//! **Invariant.** A single write changes the rules for packets: [`Datapath::commit`]. If netsplit is killed before it,
+//! **Invariant.** A single write changes the rules for packets: `banks::commit`. If netsplit is killed before it,
 //! the old ruleset stays in force; if it is killed afterwards, the new one does.
 
 mod attach;
@@ -14,7 +14,6 @@ mod clsact;
 mod enforcer;
 mod error;
 mod folder;
-mod hits;
 mod hold;
 mod journal;
 mod link;
@@ -28,37 +27,31 @@ mod status;
 mod sweep;
 mod test_run;
 
-use std::collections::BTreeSet;
-
-use pins::remove_root_if_empty;
 use probe_ebpf::abi::NO_START;
 
-use super::{Attachment, CounterSum, Interface};
 use crate::host::{within, within_file};
-use netsplit_model::{causes::in_a_line, clock::BootInstant, cluster::Target, tables::Tables};
+use netsplit_model::{causes::in_a_line, clock::BootInstant, cluster::Target};
 
-pub use attach::Wanted;
 pub use bpffs::part_from_the_machines;
 pub use enforcer::Ebpf;
 pub use error::DatapathError;
-pub use hits::HitReader;
 pub use hold::{Device, HoldError, is_device, serve};
 pub use journal::{AttachMode, Attached, Clsact, CutList, CutRecord, Installation, RuleRecord};
-pub use object::{DatapathLog, OBJECT, Task, program_names};
-pub use pins::{Lock, Pins};
+pub use object::{DatapathLog, OBJECT, program_names};
+use pins::Lock;
+pub use pins::Pins;
 pub use sweep::sweep;
 pub use test_run::{Loaded, TestRunOutput};
 
 #[derive(Clone, Debug)]
 pub struct Datapath {
     pins: Pins,
-    fresh: bool,
 }
 
 impl Datapath {
-    /// Returns the datapath of the calling thread's network namespace, with the cuts in force. Loads a new one if none
-    /// there holds a cut.
-    pub fn open_or_load(lock: &Lock) -> Result<(Self, CutList), DatapathError> {
+    /// Returns the datapath of the calling thread's network namespace, with the cuts in force. If there are none, it
+    /// loads a new datapath.
+    fn open_or_load(lock: &Lock) -> Result<(Self, CutList), DatapathError> {
         lock.check()?;
         let pins = Pins::to_be_changed(lock)?;
         if pins.is_complete() {
@@ -66,7 +59,7 @@ impl Datapath {
             let mut journal = banks::read_journal(&pins)?;
             journal.forget_expired(BootInstant::now());
             if !journal.cuts.is_empty() {
-                return Ok((Self { pins, fresh: false }, journal));
+                return Ok((Self { pins }, journal));
             }
         }
         // The old datapath is not needed: a killed controller left it incomplete or without a cut, or its leases have
@@ -74,13 +67,13 @@ impl Datapath {
         attach::remove_all(&pins)?;
         // `revert --all` may remove the folder even while it is being created.
         object::create(lock, &pins).map_err(|error| lock.check().err().unwrap_or(error))?;
-        Ok((Self { pins, fresh: true }, CutList::default()))
+        Ok((Self { pins }, CutList::default()))
     }
 
     /// Returns the datapath of the calling thread's network namespace, if there is one.
     pub fn of_this_namespace() -> Result<Option<Self>, DatapathError> {
         let pins = Pins::of_this_namespace()?.filter(Pins::is_complete);
-        Ok(pins.map(|pins| Self { pins, fresh: false }))
+        Ok(pins.map(|pins| Self { pins }))
     }
 
     /// Returns whether all its parts exist.
@@ -90,7 +83,7 @@ impl Datapath {
 
     /// Returns every datapath of this host, including those whose namespace no longer exists.
     pub fn all() -> Result<Vec<Self>, DatapathError> {
-        Ok(Pins::all()?.into_iter().map(|pins| Self { pins, fresh: false }).collect())
+        Ok(Pins::all()?.into_iter().map(|pins| Self { pins }).collect())
     }
 
     /// Removes what killed controllers have left: cuts that have not started yet, and datapaths that are incomplete or hold
@@ -101,7 +94,7 @@ impl Datapath {
             if let Err(error) = banks::disarm(&pins) {
                 tracing::debug!(%error, "a datapath is incomplete, or another netsplit's");
             }
-            let datapath = Self { pins, fresh: false };
+            let datapath = Self { pins };
             let holds_no_cut = || datapath.journal().is_ok_and(|journal| journal.cuts.is_empty());
             if datapath.is_whole() && !holds_no_cut() {
                 continue;
@@ -119,16 +112,11 @@ impl Datapath {
         Ok(())
     }
 
-    pub fn is_fresh(&self) -> bool {
-        self.fresh
-    }
-
     /// Returns the id of our XDP program, to distinguish it from others, or `None` if no cut has needed it yet.
     pub fn xdp_program_id(&self) -> Result<Option<u32>, DatapathError> {
         object::program_id(&self.pins, object::XDP)
     }
 
-    /// Returns the pins, which the reader of hits needs.
     pub fn pins(&self) -> &Pins {
         &self.pins
     }
@@ -152,16 +140,6 @@ impl Datapath {
         Ok(installed)
     }
 
-    /// Attaches a program, unless it is attached already. Call it inside the namespace.
-    pub fn attach(&self, installed: &mut Installation, wanted: &Wanted<'_>) -> Result<(), DatapathError> {
-        attach::attach(&self.pins, installed, wanted)
-    }
-
-    /// Detaches the XDP program from an interface, at once.
-    fn detach_xdp(&self, interface: &Interface) -> Result<(), DatapathError> {
-        attach::detach_xdp(&self.pins, interface)
-    }
-
     /// Returns the programs that the [`Installation`] lists, and whether the kernel really runs each. Interfaces that
     /// no longer exist are left out.
     fn attached_now(&self, installed: &Installation) -> Result<Vec<(Attached, bool)>, DatapathError> {
@@ -172,22 +150,6 @@ impl Datapath {
         let found = found.or_else(|| within_file(&self.pins.home()?, look).ok());
         // The kernel has deleted the interfaces with their namespace.
         found.unwrap_or_else(|| Ok(Vec::new()))
-    }
-
-    /// Attaches the programs again that earlier cuts need, if they were detached. `checked` has the hooks that were
-    /// checked since `present` was read. Call it inside the namespace.
-    fn repair(
-        &self,
-        installed: &mut Installation,
-        present: &[Interface],
-        checked: &BTreeSet<(u32, Attachment)>,
-    ) -> Result<(), DatapathError> {
-        attach::repair(&self.pins, installed, present, checked)
-    }
-
-    /// Loads the programs that a cut's rules need for more than a drop.
-    pub fn ready(&self, tasks: &[Task]) -> Result<(), DatapathError> {
-        object::ready(&self.pins, tasks)
     }
 
     /// Starts a process that holds the packets of these orders, for the calling thread's network namespace.
@@ -207,18 +169,7 @@ impl Datapath {
         hold::take(&self.pins, |counter| counters.contains(&counter))
     }
 
-    /// Waits until these holders have ended.
-    fn end_holding(&self, ending: &hold::Ending) -> Result<(), DatapathError> {
-        Ok(hold::end(&self.pins, ending)?)
-    }
-
-    /// Writes tables and journal into the bank that packets do not use.
-    pub fn stage(&self, lock: &Lock, tables: &Tables, journal: &CutList) -> Result<(), DatapathError> {
-        lock.check()?;
-        banks::stage(&self.pins, tables, journal)
-    }
-
-    /// Makes all datapaths that the lock covers independent of each other, so that some of them can [join](Self::join).
+    /// Makes all datapaths that the lock covers independent of each other, so that some of them can [join](banks::join).
     ///
     /// If a controller is killed while it commits several datapaths, the datapaths remain joined. Then either all of them use their old
     /// banks, or all use their new ones.
@@ -237,38 +188,6 @@ impl Datapath {
         }
         let ours = all.iter().filter(|pins| banks::check_version(pins).is_ok());
         ours.into_iter().try_for_each(|pins| banks::set_start(pins, NO_START))
-    }
-
-    /// Makes packets use the staged bank as soon as the first of the joined datapaths is committed, or at the moment for
-    /// which they are [armed](Self::arm).
-    fn join(&self, lock: &Lock) -> Result<(), DatapathError> {
-        lock.check()?;
-        banks::join(&self.pins)
-    }
-
-    /// Makes packets use the staged bank, here and in all other joined datapaths.
-    pub fn commit(&self, lock: &Lock) -> Result<(), DatapathError> {
-        lock.check()?;
-        banks::commit(&self.pins)
-    }
-
-    /// Returns a rule's counters, added up over all processors.
-    pub fn counter(&self, counter: u32) -> Result<CounterSum, DatapathError> {
-        banks::counter(&self.pins, counter)
-    }
-
-    /// Sets counters that no rule uses yet to zero.
-    pub fn clear_counters(&self, counters: &[u32]) -> Result<(), DatapathError> {
-        banks::clear_counters(&self.pins, counters)
-    }
-
-    pub fn set_recording(&self, _lock: &Lock, recording: bool) -> Result<(), DatapathError> {
-        banks::set_recording(&self.pins, recording)
-    }
-
-    /// Returns a reader of the hits that the programs report while recording is on.
-    pub fn hits(&self) -> Result<HitReader, DatapathError> {
-        HitReader::open(&self.pins)
     }
 
     /// Returns the programs' log, if they were loaded with `NETSPLIT_DATAPATH_LOG` set. Each flush sends it to the

@@ -5,7 +5,6 @@
 
 use std::{
     collections::BTreeMap,
-    fmt,
     sync::{LazyLock, Mutex},
 };
 
@@ -68,7 +67,7 @@ pub fn program_names() -> [&'static str; 3] {
 
 /// Work that the attached programs pass on to other programs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Task {
+pub(super) enum Task {
     /// Perform an action.
     Act(Hook, Action),
     /// Check narrowed rules.
@@ -241,11 +240,5 @@ impl DatapathLog {
     /// Forwards every waiting line.
     pub fn flush(&mut self) {
         self.logger.flush();
-    }
-}
-
-impl fmt::Debug for DatapathLog {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("DatapathLog").finish_non_exhaustive()
     }
 }

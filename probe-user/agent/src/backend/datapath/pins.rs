@@ -34,7 +34,7 @@ const SEAL: &str = "sealed";
 
 /// The lock on all datapaths of this host. Other controllers on it wait while it is held. It ends with the process.
 #[derive(Debug)]
-pub struct Lock {
+pub(super) struct Lock {
     folder: Arc<Folder>,
     /// A file only for the lock. The folder itself is not locked, because it is open as long as its pins are in use.
     _locked: File,
@@ -43,12 +43,12 @@ pub struct Lock {
 impl Lock {
     /// Waits for the lock. Mounts bpffs and creates the folder if necessary. A stopped controller keeps its lock, so
     /// the wait has a timeout.
-    pub fn exclusive() -> Result<Self, DatapathError> {
+    pub(super) fn exclusive() -> Result<Self, DatapathError> {
         Self::within(PATIENCE)
     }
 
     /// Used by `revert --all`. Gives up after a moment, so that a stopped process cannot block it.
-    pub fn soon() -> Result<Self, DatapathError> {
+    pub(super) fn soon() -> Result<Self, DatapathError> {
         Self::within(SHORT_PATIENCE)
     }
 
@@ -93,10 +93,12 @@ impl Lock {
 }
 
 /// Removes the folder of all datapaths if it is empty.
-pub(super) fn remove_root_if_empty(lock: &Lock) {
-    // An error means that it is not empty or already gone. Both are fine.
-    if lock.check().is_ok() {
-        let _ = lock.folder.remove();
+impl Drop for Lock {
+    fn drop(&mut self) {
+        // An error means that it is not empty or already gone. Both are fine.
+        if self.check().is_ok() {
+            let _ = self.folder.remove();
+        }
     }
 }
 

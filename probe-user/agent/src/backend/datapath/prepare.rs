@@ -5,8 +5,11 @@ use std::collections::BTreeSet;
 use probe_ebpf::abi::Hook;
 
 use super::{
-    CutList, Datapath, Installation, Lock, RuleRecord, Task, Wanted,
+    CutList, Datapath, Installation, Lock, RuleRecord,
+    attach::{attach, detach_xdp, repair},
+    banks,
     hold::{Holder, delay_orders},
+    object::{Task, ready},
 };
 use crate::backend::{
     Attachment, BackendOptions, CutError, Interface, XdpMode, XdpState, choose, holds_on, interface::named,
@@ -50,7 +53,7 @@ pub(super) fn prepare_rules(
         rules.push(record);
     }
     let attachments = one_mode_each(attachments);
-    datapath.ready(&rules.iter().flat_map(tasks).collect::<Vec<_>>()).map_err(&at)?;
+    ready(&datapath.pins, &rules.iter().flat_map(tasks).collect::<Vec<_>>()).map_err(&at)?;
     let mut installed = datapath.name(&node.target).map_err(&at)?;
     let answers_natively = |interface: &&Interface| {
         interface.xdp == XdpState::Ours(XdpMode::Native)
@@ -59,16 +62,15 @@ pub(super) fn prepare_rules(
     if found.iter().any(|interface| answers_natively(&interface)) {
         enforce_by_tc(lock, datapath, &mut installed, journal, &found, options)?;
         for interface in found.iter().filter(answers_natively) {
-            datapath.detach_xdp(interface).map_err(&at)?;
+            detach_xdp(&datapath.pins, interface).map_err(&at)?;
         }
         found = present().map_err(&at)?;
     }
     for &(ifindex, attachment) in &attachments {
         let Some(interface) = found.iter().find(|interface| interface.index == ifindex) else { continue };
-        let wanted = Wanted { interface, attachment, flavour: options.flavour };
-        datapath.attach(&mut installed, &wanted).map_err(&at)?;
+        attach(&datapath.pins, &mut installed, interface, attachment, options.flavour).map_err(&at)?;
     }
-    datapath.repair(&mut installed, &found, &attachments).map_err(&at)?;
+    repair(&datapath.pins, &mut installed, &found, &attachments).map_err(&at)?;
     for record in journal.cuts.iter_mut().flat_map(|cut| &mut cut.rules) {
         let bound_to = indexes(named(&record.rule, &found));
         // With an empty list, the rule would apply everywhere.
@@ -109,14 +111,13 @@ fn enforce_by_tc(
         record.xdp = false;
         moved.extend(tasks(record));
     }
-    datapath.ready(&moved).map_err(&at)?;
+    ready(&datapath.pins, &moved).map_err(&at)?;
     for interface in present.iter().filter(|interface| matches!(interface.xdp, XdpState::Ours(_))) {
-        let wanted = Wanted { interface, attachment: Attachment::TcIngress, flavour: options.flavour };
-        datapath.attach(installed, &wanted).map_err(&at)?;
+        attach(&datapath.pins, installed, interface, Attachment::TcIngress, options.flavour).map_err(&at)?;
     }
     let tables = compile_journal(&target, &by_tc)?;
-    datapath.stage(lock, &tables, &by_tc).map_err(&at)?;
-    datapath.commit(lock).map_err(&at)
+    banks::stage(lock, &datapath.pins, &tables, &by_tc).map_err(&at)?;
+    banks::commit(lock, &datapath.pins).map_err(&at)
 }
 
 /// Returns the tasks of a rule at each hook.

@@ -2,7 +2,7 @@
 
 use std::cell::LazyCell;
 
-use super::{AttachMode, Attached, CutRecord, Datapath, DatapathError, RuleRecord};
+use super::{AttachMode, Attached, CutRecord, Datapath, DatapathError, RuleRecord, banks};
 use netsplit_model::{
     causes::in_a_line,
     clock::BootInstant,
@@ -56,7 +56,7 @@ fn cuts_of(
     let target = target.unwrap_or(Target::Local);
     let backend = |rule: &RuleRecord| if rule.xdp { Backend::Xdp } else { Backend::Tc };
     let status = |cut: &CutRecord| {
-        let sums = cut.rules.iter().map(|rule| datapath.counter(rule.counter));
+        let sums = cut.rules.iter().map(|rule| banks::counter(&datapath.pins, rule.counter));
         Ok(cut.status(target.clone(), hooks.to_vec(), backend, sums.collect::<Result<Vec<_>, _>>()?, now))
     };
     journal.cuts.iter().map(status).collect()

@@ -25,7 +25,12 @@ use rtnetlink::{
 
 use super::{DEVICE, Ending, is_device};
 use crate::{
-    backend::{Interface, InterfaceError, RevertScope, datapath::Pins, interface::change, interfaces},
+    backend::{
+        Interface, InterfaceError, RevertScope,
+        datapath::{DatapathError, Pins},
+        interface::change,
+        interfaces,
+    },
     host::{namespace_files, netlink::ask, within_file},
 };
 
@@ -148,7 +153,7 @@ fn tag(frame: &[u8]) -> u16 {
 
 /// Waits until the holders of these devices have sent on their packets and ended. Then removes the remaining devices,
 /// so that a stopped holder cannot keep them.
-pub(in super::super) fn end(pins: &Pins, devices: &Ending) -> Result<(), InterfaceError> {
+pub(in super::super) fn end(pins: &Pins, devices: &Ending) -> Result<(), DatapathError> {
     if devices.is_empty() {
         return Ok(());
     }
@@ -157,13 +162,13 @@ pub(in super::super) fn end(pins: &Pins, devices: &Ending) -> Result<(), Interfa
     within_file(&home, || {
         let there = || {
             let left = ours()?.into_iter().map(|device| device.index).filter(|index| devices.contains(index));
-            Ok(left.collect::<Vec<_>>())
+            Ok::<_, InterfaceError>(left.collect::<Vec<_>>())
         };
         let deadline = Instant::now() + FLUSHED_WITHIN;
         while !there()?.is_empty() && Instant::now() < deadline {
             thread::sleep(Duration::from_millis(10));
         }
-        there()?.into_iter().try_for_each(remove)
+        Ok(there()?.into_iter().try_for_each(remove)?)
     })
     .unwrap_or(Ok(()))
 }

@@ -5,7 +5,7 @@ use std::{
     fs,
     io::{BufRead, BufReader, Write},
     os::unix::process::CommandExt,
-    process::{Child, ChildStdin, Command, Stdio},
+    process::{ChildStdin, Command, Stdio},
     thread,
     time::Duration,
 };
@@ -50,7 +50,8 @@ impl Holder {
             .spawn()
             .map_err(HoldError::Start)?;
         let (words, answer, pid) = (child.stdin.take(), child.stdout.take(), child.id());
-        let_go(child);
+        // Reaps the holder, so that it leaves no zombie. Usually the holder lives longer than this process.
+        thread::spawn(move || child.wait());
         let (Some(mut words), Some(answer)) = (words, answer) else {
             return Err(HoldError::Failed("it has no pipes".to_owned()));
         };
@@ -72,11 +73,6 @@ impl Holder {
     pub(in super::super) fn engage(mut self, deadline: BootInstant) -> Result<(), HoldError> {
         writeln!(self.words, "{}", deadline.ns).map_err(HoldError::Start)
     }
-}
-
-/// Reaps the holder if it ends before this process, so that it leaves no zombie. Usually the holder lives longer than this process.
-fn let_go(mut child: Child) {
-    thread::spawn(move || child.wait());
 }
 
 /// How long systemd may take to answer.

@@ -134,7 +134,7 @@ pub(super) fn clear_folders(bpffs: &File, scope: RevertScope, cleared: &mut Clea
     for folder in Folder::all_on(bpffs).into_iter().filter(|folder| scope.includes(folder.host())) {
         let folder = Arc::new(folder);
         for pins in Pins::all_in(&folder).unwrap_or_default() {
-            cleared.take(last_status(&Datapath { pins, fresh: false }));
+            cleared.take(last_status(&Datapath { pins }));
         }
         any |= clear_folder(&folder);
     }

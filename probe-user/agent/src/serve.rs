@@ -5,7 +5,6 @@
 //! their leases.
 
 mod outbox;
-mod privileges;
 
 use std::{
     collections::BTreeMap,
@@ -26,7 +25,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::{
     Local, ServiceManager,
     act::Systemd,
-    backend::{HostId, missing_capabilities},
+    backend::{HostId, drop_unneeded_capabilities, missing_capabilities},
     cut::own_connections,
     host::{begin_of, block_on, call_this_host, check_whereabouts, is_own},
 };
@@ -50,7 +49,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Serves one session, and returns after everything that it did has ended.
 pub fn serve() -> io::Result<()> {
-    privileges::drop_unneeded();
+    drop_unneeded_capabilities();
     writeln!(io::stdout(), "{}", serde_json::to_string(&hello())?)?;
     let session = Arc::new(Session::default());
     let (end, ended) = mpsc::channel();

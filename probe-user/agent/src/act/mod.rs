@@ -8,13 +8,12 @@ mod notes;
 mod patroni;
 mod reboot;
 mod reserve;
-mod run;
 mod server;
 mod services;
 mod systemd;
 mod undo;
 
-use std::sync::Arc;
+use std::{process::Command, sync::Arc};
 
 pub(crate) use containers::manager_of;
 use context::ActionContext;
@@ -29,6 +28,7 @@ pub(crate) use systemd::unit_of;
 pub(crate) use undo::UntilEnd;
 use undo::{Undo, Undone};
 
+use crate::host::{Program, within};
 use netsplit_model::{
     agent::{ActionOutcome, ActionRequest, Operation, StopCheck},
     cluster::Inventory,
@@ -53,7 +53,20 @@ pub(crate) fn perform(
         Operation::Stop(server) => server::stop(*server, &context),
         Operation::Start(server) => server::start(*server, &context),
         Operation::Reboot { clean, off } => reboot::reboot(*clean, *off, &context),
-        Operation::Run(words) => run::run(words, &context),
+        Operation::Run(words) => run(words, &context),
         Operation::Patroni(request) => patroni::ask(request, &context),
     }
+}
+
+/// Runs a program of this host in a node's network namespace, and waits for its end. The program must succeed.
+fn run(words: &[String], context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
+    let [program, arguments @ ..] = words else {
+        return Err(ActError::Impossible("there is nothing to run".to_owned()));
+    };
+    let mut command = Command::new(program);
+    command.args(arguments);
+    let program = Program::new(command);
+    let said = format!("`{}` succeeded", program.words);
+    within(context.place(), || program.succeed(context.timeout, context.stop))??;
+    Ok(ActionOutcome { said, request: None })
 }

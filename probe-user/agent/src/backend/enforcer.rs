@@ -1,6 +1,6 @@
-//! The interface of all backends. The code that applies, reverts and reads cuts knows nothing of eBPF or netfilter.
+//! The interface and the list of all backends. The code that applies, reverts and reads cuts knows nothing of eBPF or netfilter.
 //!
-//! To add a backend, implement these traits and add it to [`ENFORCERS`](super::ENFORCERS).
+//! To add a backend, implement these traits and add it to [`ENFORCERS`].
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -12,7 +12,8 @@ use probe_ebpf::abi::Hit;
 
 use super::{
     CutError, HostId, Interface, RevertScope,
-    datapath::{CutRecord, RuleRecord},
+    datapath::{CutRecord, Ebpf, RuleRecord},
+    nft::Nft,
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -22,6 +23,23 @@ use netsplit_model::{
     policy::{NodePlan, PlannedRule},
     proof::PlannedEdge,
 };
+
+/// All enforcers. One of them enforces a cut on all its nodes.
+pub const ENFORCERS: [&dyn Enforcer; 2] = [&Ebpf, &Nft];
+
+/// Returns the enforcer for this choice.
+pub fn enforcer(choice: BackendChoice) -> &'static dyn Enforcer {
+    match choice {
+        BackendChoice::Nft => &Nft,
+        BackendChoice::Auto if why_nft().is_some() => &Nft,
+        BackendChoice::Xdp | BackendChoice::Tc | BackendChoice::Auto => &Ebpf,
+    }
+}
+
+/// Returns why `auto` uses nft on this host, or `None` if it does not.
+pub fn why_nft() -> Option<String> {
+    Ebpf.missing()
+}
 
 /// A backend that can enforce cuts in the network namespaces of this machine.
 pub trait Enforcer: fmt::Debug + Sync {

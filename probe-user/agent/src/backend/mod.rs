@@ -2,13 +2,12 @@
 //!
 //! The code that applies, reverts and reads cuts uses only the traits in `enforcer`. There are two backends: `datapath`
 //! loads eBPF programs into a namespace, attaches them, and switches their tables; `nft` manages a netfilter table.
-//! `enforcers` selects the backend. `choice` selects the hook, and is pure.
+//! `enforcer` also selects the backend. `choice` selects the hook, and is pure.
 
 mod capabilities;
 mod choice;
 pub mod datapath;
 mod enforcer;
-mod enforcers;
 mod error;
 mod interface;
 pub mod kernels;
@@ -21,17 +20,16 @@ mod whose;
 pub use capabilities::Capabilities;
 pub use choice::{Attachment, Enforcement, choose, holds_on, one_mode_each};
 pub use enforcer::{
-    BackendOptions, Cleared, CounterSum, CounterValues, CutNamespace, Enforcer, Held, Meter, NamespaceLock,
-    PreparedNode, Stamp, clear_namespaces,
+    BackendOptions, Cleared, CounterSum, CounterValues, CutNamespace, ENFORCERS, Enforcer, Held, Meter, NamespaceLock,
+    PreparedNode, Stamp, clear_namespaces, enforcer, why_nft,
 };
-pub use enforcers::{ENFORCERS, enforcer, why_nft};
 pub use error::CutError;
 pub(crate) use error::check_privilege;
 pub use interface::{Interface, InterfaceError, XdpMode, XdpState, bring_up, interfaces, link};
 pub use lock::Busy;
 pub(crate) use lock::lock_holder;
 pub use nft::{Nft, NftError};
-pub(crate) use privilege::needed_capabilities;
+pub(crate) use privilege::drop_unneeded_capabilities;
 pub use privilege::{PRIVILEGE_FIX, missing_capabilities};
 pub use real_time::RealTimePriority;
 pub use whose::{HostId, RevertScope};

@@ -1,6 +1,9 @@
 //! The capabilities that netsplit needs.
 
-use rustix::thread::{CapabilitySet, capabilities};
+use rustix::thread::{
+    CapabilitySet, capabilities, capability_is_in_bounding_set, remove_capability_from_bounding_set,
+    set_capabilities,
+};
 
 /// The capabilities that netsplit needs (capabilities(7)), and why. Without one of them netsplit could not see a part
 /// of the machine, and would report no cuts there.
@@ -23,10 +26,6 @@ const NEEDED: [(CapabilitySet, &str); 9] = [
     (CapabilitySet::FOWNER, "CAP_FOWNER"),
 ];
 
-pub(crate) fn needed_capabilities() -> CapabilitySet {
-    NEEDED.iter().map(|(bit, _)| *bit).collect()
-}
-
 /// Returns the capabilities that this thread lacks.
 pub fn missing_capabilities() -> Vec<&'static str> {
     let effective = capabilities(None).map_or(CapabilitySet::empty(), |sets| sets.effective);
@@ -37,6 +36,35 @@ pub fn missing_capabilities() -> Vec<&'static str> {
 pub const PRIVILEGE_FIX: &str = "run it as root, or give it all that it needs with \
     `setcap cap_net_admin,cap_bpf,cap_perfmon,cap_sys_admin,cap_sys_ptrace,cap_sys_chroot,cap_dac_override,cap_chown,\
     cap_fowner=ep $(command -v netsplit)`";
+
+/// What actions on servers need, besides the capabilities of cuts.
+const FOR_ACTIONS: CapabilitySet = CapabilitySet::KILL
+    // `pg_ctl` and `patronictl` run as the user who runs the server.
+    .union(CapabilitySet::SETUID)
+    .union(CapabilitySet::SETGID)
+    .union(CapabilitySet::SYS_BOOT)
+    // A real-time priority while packets change to new rules.
+    .union(CapabilitySet::SYS_NICE)
+    // Memory for maps, before Linux 5.11.
+    .union(CapabilitySet::SYS_RESOURCE);
+
+/// Drops the capabilities that the agent of a host never needs, for this process and for those that it starts. Call it before any thread starts.
+pub(crate) fn drop_unneeded_capabilities() {
+    let needed = NEEDED.iter().map(|(bit, _)| *bit).collect::<CapabilitySet>() | FOR_ACTIONS;
+    let unneeded = CapabilitySet::all().difference(needed);
+    for one in unneeded.iter().filter(|one| capability_is_in_bounding_set(*one).unwrap_or(false)) {
+        // Only a process with CAP_SETPCAP may do this; without it, there is little to drop.
+        let _ = remove_capability_from_bounding_set(one);
+    }
+    if let Ok(mut sets) = capabilities(None) {
+        for set in [&mut sets.effective, &mut sets.permitted, &mut sets.inheritable] {
+            *set &= needed;
+        }
+        if let Err(error) = set_capabilities(None, sets) {
+            tracing::debug!(%error, "the agent keeps capabilities that it does not need");
+        }
+    }
+}
 
 #[cfg(test)]
 mod tests {

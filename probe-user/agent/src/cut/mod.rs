@@ -1,8 +1,6 @@
 //! Applies, reads and reverts cuts.
 
 mod apply;
-mod edge;
-mod guard;
 mod protect;
 mod ready;
 mod revert;
@@ -14,10 +12,8 @@ mod status;
 
 pub use crate::backend::CutError;
 pub use apply::plan_enforcement;
-pub use edge::remember;
-pub use guard::Guard;
 pub use ready::{Ready, apply};
-pub use revert::{revert, revert_all, revert_on, revert_targets};
+pub use revert::{Guard, revert, revert_all, revert_on, revert_targets};
 pub use sockets::SocketError;
 pub(crate) use ssh::own_connections;
-pub use status::{other_hosts, parts_of, status};
+pub use status::{other_hosts, parts_of, remember, status};

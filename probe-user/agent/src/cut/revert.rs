@@ -11,7 +11,7 @@ use netsplit_model::{
     agent::Removed,
     causes::in_a_line,
     cluster::Target,
-    cut::{CutId, CutStatus},
+    cut::{Cut, CutId, CutStatus},
 };
 
 /// Removes one cut from every node, and returns its final counters.
@@ -148,4 +148,40 @@ pub fn revert_targets(targets: &[Target]) -> Result<Vec<CutStatus>, CutError> {
 /// Returns the enforcers that enforce anything on this machine.
 pub(super) fn busy() -> impl Iterator<Item = &'static dyn Enforcer> {
     ENFORCERS.into_iter().filter(|enforcer| !enforcer.is_idle())
+}
+
+/// Holds a cut and reverts it when dropped.
+#[must_use = "a dropped guard reverts its cut at once"]
+#[derive(Debug)]
+pub struct Guard {
+    cut: Option<Cut>,
+}
+
+impl Guard {
+    pub fn new(cut: Cut) -> Self {
+        Self { cut: Some(cut) }
+    }
+
+    /// Returns the cut, while it is held.
+    pub fn cut(&self) -> Option<&Cut> {
+        self.cut.as_ref()
+    }
+
+    /// Reverts the cut now, and returns its final counters.
+    pub fn revert(mut self) -> Result<Vec<CutStatus>, CutError> {
+        match self.cut.take() {
+            Some(cut) => revert(&cut.id),
+            None => Ok(Vec::new()),
+        }
+    }
+}
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        if let Some(cut) = self.cut.take()
+            && let Err(error) = revert(&cut.id)
+        {
+            tracing::error!(cut = %cut.id, %error, "a cut could not be reverted; its lease ends it");
+        }
+    }
 }

@@ -1,11 +1,13 @@
-//! The cuts in force, always read from the kernel, never from memory.
+//! The cuts in force and the results of their probes. They are always read from the kernel, never from memory.
 
 use std::collections::BTreeSet;
 
+use super::revert::busy;
 use crate::backend::{CutError, ENFORCERS, HostId, check_privilege};
 use netsplit_model::{
     agent::OtherHosts,
     cut::{CutId, CutStatus},
+    events::EdgeProbe,
 };
 
 /// Returns every cut that netsplit has in the kernel, on every node of this machine.
@@ -46,4 +48,29 @@ pub fn parts_of(id: &CutId) -> Result<Vec<CutStatus>, CutError> {
         }
     }
     Ok(Vec::new())
+}
+
+/// Stores the probes' results with the cut, for `netsplit status`. If the cut has ended meanwhile, there is nothing to
+/// store.
+pub fn remember(id: &CutId, probes: &[EdgeProbe]) -> Result<(), CutError> {
+    if probes.is_empty() {
+        return Ok(());
+    }
+    let mut failed = None;
+    for enforcer in busy() {
+        let lock = enforcer.lock(&[])?;
+        let mut here = false;
+        for mut namespace in lock.namespaces()? {
+            match namespace.note(id, probes) {
+                Ok(found) => here |= found,
+                // Another version of netsplit may have cut there. So it is unknown whether this cut is there.
+                Err(error) => failed = failed.or(Some(error)),
+            }
+        }
+        // A cut is in one enforcer only.
+        if here {
+            break;
+        }
+    }
+    failed.map_or(Ok(()), Err)
 }

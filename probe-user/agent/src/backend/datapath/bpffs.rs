@@ -20,8 +20,7 @@ use rustix::{
 use super::{
     DatapathError,
     error::pin_error,
-    folder::{self, Folder},
-    place::{PLACE, root},
+    folder::{self, Folder, PLACE, root},
 };
 use crate::{
     backend::{

@@ -14,7 +14,7 @@ use aya::{
 
 use super::{
     HoldError,
-    place::{in_words, root},
+    folder::{in_words, root},
 };
 use crate::backend::{Busy, InterfaceError};
 

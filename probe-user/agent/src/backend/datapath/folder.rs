@@ -21,12 +21,44 @@ use rustix::{
     io::Errno,
 };
 
-use super::{
-    DatapathError,
-    error::pin_error,
-    place::{OPEN_FILES, host_with, name_of, root},
-};
+use super::{DatapathError, error::pin_error};
 use crate::backend::HostId;
+
+pub(super) const PLACE: &str = "/sys/fs/bpf";
+
+/// The name of the machine's own folder. The folders of other hosts have this name followed by a number.
+const NAME: &str = "netsplit";
+
+fn name_of(host: HostId) -> String {
+    if [HostId::MACHINE, HostId::UNKNOWN].contains(&host) {
+        NAME.to_owned()
+    } else {
+        format!("{NAME}-{}", host.0)
+    }
+}
+
+/// Returns the host whose folder has this name.
+fn host_with(name: &str) -> Option<HostId> {
+    match name.strip_prefix(NAME)? {
+        "" => Some(HostId::MACHINE),
+        number => number.strip_prefix('-')?.parse().ok().map(HostId),
+    }
+}
+
+/// Returns the path of this host's folder as operators know it.
+pub(super) fn root() -> PathBuf {
+    Path::new(PLACE).join(name_of(HostId::own()))
+}
+
+const OPEN_FILES: &str = "/proc/self/fd";
+
+/// Returns a path below an open folder as operators know it.
+pub(super) fn in_words(path: &Path) -> PathBuf {
+    match path.strip_prefix(OPEN_FILES) {
+        Ok(below) => root().join(below.iter().skip(1).collect::<PathBuf>()),
+        Err(_) => path.to_owned(),
+    }
+}
 
 #[derive(Debug)]
 pub(super) struct Folder {
@@ -174,4 +206,28 @@ pub(super) fn names_in(folder: &Path) -> io::Result<Vec<String>> {
 fn id(file: &File) -> io::Result<(u64, u64)> {
     let about = file.metadata()?;
     Ok((about.dev(), about.ino()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn messages_name_the_folder_on_bpffs() {
+        let root = root();
+        assert!(root.starts_with("/sys/fs/bpf"), "{root:?}");
+        assert_eq!(in_words(Path::new("/proc/self/fd/7/ns-1/HITS")), root.join("ns-1/HITS"));
+        assert_eq!(in_words(&root), root);
+    }
+
+    #[test]
+    fn a_folder_is_named_after_its_host() {
+        assert_eq!(name_of(HostId::MACHINE), "netsplit");
+        for host in [HostId::MACHINE, HostId(4_026_532_201)] {
+            assert_eq!(host_with(&name_of(host)), Some(host));
+        }
+        for foreign in ["cilium", "netsplit2", "netsplit-", "netsplit-x"] {
+            assert_eq!(host_with(foreign), None, "{foreign}");
+        }
+    }
 }

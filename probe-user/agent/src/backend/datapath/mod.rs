@@ -20,7 +20,6 @@ mod link;
 mod meter;
 mod object;
 mod pins;
-mod place;
 mod prepare;
 mod start;
 mod status;

@@ -14,8 +14,7 @@ use rustix::net::{AddressFamily, SocketType, socket};
 use super::{
     DatapathError, bpffs,
     error::pin_error,
-    folder::{Folder, names_in},
-    place,
+    folder::{self, Folder, names_in},
 };
 use crate::{
     backend::{
@@ -54,7 +53,7 @@ impl Lock {
 
     fn within(patience: Duration) -> Result<Self, DatapathError> {
         let begun = Instant::now();
-        let failed = |source| pin_error(&place::root(), "locked", source);
+        let failed = |source| pin_error(&folder::root(), "locked", source);
         loop {
             let left = patience.saturating_sub(begun.elapsed());
             let folder = Folder::make_on(bpffs::find_or_mount(left).map_err(DatapathError::Bpffs)?)?;
@@ -87,7 +86,7 @@ impl Lock {
 
     /// Returns an error if `revert --all` did not wait for this process, which may have been stopped.
     pub(super) fn check(&self) -> Result<(), DatapathError> {
-        let is_named = self.folder.is_named().map_err(|source| pin_error(&place::root(), "read", source))?;
+        let is_named = self.folder.is_named().map_err(|source| pin_error(&folder::root(), "read", source))?;
         if is_named { Ok(()) } else { Err(DatapathError::Overtaken) }
     }
 }
@@ -158,7 +157,7 @@ impl Pins {
         let names = match root.names() {
             // The folder has just been removed.
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-            other => other.map_err(|source| pin_error(&place::root(), "read", source))?,
+            other => other.map_err(|source| pin_error(&folder::root(), "read", source))?,
         };
         let ours = names.into_iter().filter(|name| name.starts_with(PREFIX));
         Ok(ours.map(|name| Self { root: Arc::clone(root), name }).collect())

@@ -148,20 +148,13 @@ fn has_driver(interface: &Interface) -> bool {
 }
 
 fn check_xdp(rule: &PlannedRule, interface: &Interface) -> Result<(), UnsupportedRule> {
-    let refuse = |why: String| UnsupportedRule {
-        rule: rule.origin,
-        backend: Backend::Xdp,
-        why,
-        fix: "use `--backend tc`, which works beside it".to_owned(),
-    };
-    match interface.xdp {
-        XdpState::Foreign { program } => Err(refuse(format!(
-            "interface {} already has an XDP program of another tool (id {program}), which netsplit does \
-             not replace",
-            interface.name
-        ))),
-        XdpState::Free | XdpState::Ours(_) => Ok(()),
-    }
+    let XdpState::Foreign { program } = interface.xdp else { return Ok(()) };
+    let why = format!(
+        "interface {} already has an XDP program of another tool (id {program}), which netsplit does not replace",
+        interface.name
+    );
+    let fix = "use `--backend tc`, which works beside it".to_owned();
+    Err(UnsupportedRule { rule: rule.origin, backend: Backend::Xdp, why, fix })
 }
 
 #[cfg(test)]

@@ -157,6 +157,12 @@ impl From<DatapathError> for CutError {
     }
 }
 
+impl From<NftError> for CutError {
+    fn from(source: NftError) -> Self {
+        Self::Nft { target: Target::Local, source: Box::new(source) }
+    }
+}
+
 /// Returns an error if a capability is missing.
 pub(crate) fn check_privilege() -> Result<(), CutError> {
     let missing = missing_capabilities();

@@ -7,10 +7,9 @@ use rtnetlink::{
     packet_core::{NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL},
     packet_route::{
         RouteNetlinkMessage,
-        link::{InfoKind, LinkAttribute, LinkExtentMask, LinkFlags, LinkInfo, LinkMessage, LinkXdp},
+        link::{LinkAttribute, LinkExtentMask, LinkFlags, LinkInfo, LinkMessage, LinkXdp},
     },
 };
-use serde::{Deserialize, Serialize};
 
 use crate::host::netlink::ask;
 use netsplit_model::policy::PlannedRule;
@@ -36,8 +35,7 @@ pub enum XdpState {
     },
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum XdpMode {
     Native,
     /// In the stack, on an `skb`.
@@ -95,7 +93,7 @@ fn interface(message: &LinkMessage, ours: Option<u32>) -> Interface {
             LinkAttribute::IfName(name) => interface.name.clone_from(name),
             LinkAttribute::LinkInfo(infos) => {
                 interface.kind = infos.iter().find_map(|info| match info {
-                    LinkInfo::Kind(kind) => Some(kind_name(kind)),
+                    LinkInfo::Kind(kind) => Some(kind.to_string()),
                     _ => None,
                 });
             }
@@ -104,10 +102,6 @@ fn interface(message: &LinkMessage, ours: Option<u32>) -> Interface {
         }
     }
     interface
-}
-
-fn kind_name(kind: &InfoKind) -> String {
-    kind.to_string()
 }
 
 fn xdp_state(attributes: &[LinkXdp], ours: Option<u32>) -> XdpState {

@@ -3,8 +3,6 @@
 //! A rule that names peers of both IP families becomes two clauses, because nft compares the addresses of each family
 //! separately.
 
-use std::fmt::Write;
-
 use ipnet::IpNet;
 use probe_ebpf::{
     abi::LOOPBACK_IFINDEX,
@@ -25,9 +23,10 @@ pub(super) fn clauses(record: &RuleRecord, hook: Hook, counter: &str) -> Vec<Str
         return Vec::new();
     }
     let Some(verdict) = verdict(record.rule.action, hook, counter) else { return Vec::new() };
-    let (before, after) = (before_peers(record, hook), after_peers(&record.rule, hook));
+    let (interface, protocol) = (interface(record, hook), protocol(&record.rule));
+    let after = after_peers(&record.rule, hook);
     let clause = |peers: &str| {
-        let parts = [before.as_str(), peers, after.as_str(), verdict.as_str()];
+        let parts: [&str; _] = [&interface, &protocol, peers, &after, &verdict];
         parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
     };
     if record.rule.peers.is_empty() {
@@ -61,26 +60,21 @@ fn verdict(action: Action, hook: Hook, counter: &str) -> Option<String> {
     })
 }
 
-fn before_peers(record: &RuleRecord, hook: Hook) -> String {
-    let mut text = String::new();
-    let interface = hook.interface();
-    // Writing to a string cannot fail.
-    if !record.bound_to.is_empty() {
-        let _ = write!(text, "{interface} {}", list(&record.bound_to));
-    } else if !record.rule.loopback {
-        let _ = write!(text, "{interface} != {LOOPBACK_IFINDEX}");
+fn interface(record: &RuleRecord, hook: Hook) -> String {
+    match record.bound_to.as_slice() {
+        [] if record.rule.loopback => String::new(),
+        [] => format!("{} != {LOOPBACK_IFINDEX}", hook.interface()),
+        named => format!("{} {}", hook.interface(), list(named)),
     }
-    let has_ports = !record.rule.ports.is_empty() || !record.rule.peer_ports.is_empty();
-    let protocol = match record.rule.protocol {
+}
+
+fn protocol(rule: &PlannedRule) -> String {
+    match rule.protocol {
         Protocol::Tcp => format!("meta l4proto {TCP}"),
         Protocol::Udp => format!("meta l4proto {UDP}"),
-        Protocol::Any if has_ports => format!("meta l4proto {{ {TCP}, {UDP} }}"),
-        Protocol::Any => String::new(),
-    };
-    if !text.is_empty() && !protocol.is_empty() {
-        text.push(' ');
+        Protocol::Any if rule.ports.is_empty() && rule.peer_ports.is_empty() => String::new(),
+        Protocol::Any => format!("meta l4proto {{ {TCP}, {UDP} }}"),
     }
-    text + &protocol
 }
 
 /// Returns one condition for each IP family that the rule names.
@@ -89,13 +83,13 @@ fn peers(peers: &[IpNet], hook: Hook) -> Vec<String> {
     // nft refuses overlapping prefixes.
     let apart = IpNet::aggregate(&peers.to_vec());
     let (v4, v6): (Vec<_>, Vec<_>) = apart.into_iter().partition(|peer| matches!(peer, IpNet::V4(_)));
-    [("ip", "ip", v4), ("ip6", "ip6", v6)]
+    [("ip", v4), ("ip6", v6)]
         .into_iter()
-        .filter(|(.., prefixes)| !prefixes.is_empty())
-        .map(|(family, protocol, prefixes)| {
+        .filter(|(_, prefixes)| !prefixes.is_empty())
+        .map(|(family, prefixes)| {
             // nft does not accept a prefix of length 0 either.
             if prefixes.iter().any(|prefix| prefix.prefix_len() == 0) {
-                format!("meta protocol {protocol}")
+                format!("meta protocol {family}")
             } else {
                 format!("{family} {field} {}", list(&prefixes))
             }

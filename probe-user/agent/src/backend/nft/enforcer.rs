@@ -140,7 +140,7 @@ impl Enforcer for Nft {
     }
 
     fn interfaces(&self) -> Result<Vec<Interface>, CutError> {
-        interfaces(None).map_err(|error| at(&Target::Local)(error.into()))
+        Ok(interfaces(None).map_err(NftError::from)?)
     }
 
     fn repeats_chance(&self) -> bool {
@@ -154,7 +154,7 @@ impl Enforcer for Nft {
     fn lock(&self, targets: &[&Target]) -> Result<Box<dyn NamespaceLock>, CutError> {
         let files = targets.iter().map(|target| namespace_file(target)).collect::<Result<Vec<_>, _>>()?;
         let lock = Lock::exclusive(files).map_err(at(targets.first().copied().unwrap_or(&Target::Local)))?;
-        Ok(Box::new(NftLock { _lock: lock }))
+        Ok(Box::new(lock))
     }
 
     fn status(&self) -> Result<Vec<CutStatus>, CutError> {
@@ -167,7 +167,7 @@ impl Enforcer for Nft {
                 }
                 cuts_of(&known)
             };
-            let found = inside(&file, read).map_err(at(&Target::Local))?;
+            let found = inside(&file, read)?;
             cuts.extend(found.into_iter().flatten().map(|cut| cut.seen_from(|| target_of(&file))));
         }
         Ok(cuts)
@@ -188,13 +188,13 @@ impl Enforcer for Nft {
                 Err(error) => failed = failed.or(Some(error)),
             }
         }
-        failed.map_or(Ok(all), |error| Err(at(&Target::Local)(error)))
+        failed.map_or(Ok(all), |error| Err(error.into()))
     }
 
     fn meters(&self, cut: &CutId) -> Result<Vec<Box<dyn Meter>>, CutError> {
         let mut meters: Vec<Box<dyn Meter>> = Vec::new();
         for file in tables() {
-            let known = inside(&file, table::read).map_err(at(&Target::Local))?.unwrap_or_default();
+            let known = inside(&file, table::read)?.unwrap_or_default();
             if let Some(record) = known.records.into_iter().find(|record| record.cut.id == *cut) {
                 meters.push(Box::new(CounterMeter::new(file, record.cut)));
             }
@@ -203,12 +203,7 @@ impl Enforcer for Nft {
     }
 }
 
-/// The lock on some namespaces: while it is held, no other netsplit process changes them.
-struct NftLock {
-    _lock: Lock,
-}
-
-impl NamespaceLock for NftLock {
+impl NamespaceLock for Lock {
     fn prepare<'lock>(
         &'lock self,
         node: &NodePlan,
@@ -244,10 +239,8 @@ impl NamespaceLock for NftLock {
     }
 
     fn namespaces(&self) -> Result<Vec<Box<dyn CutNamespace + '_>>, CutError> {
-        Ok(tables()
-            .into_iter()
-            .map(|file| Box::new(NftNamespace { file }) as Box<dyn CutNamespace>)
-            .collect())
+        let namespace = |file| Box::new(NftNamespace { file }) as Box<dyn CutNamespace>;
+        Ok(tables().into_iter().map(namespace).collect())
     }
 }
 
@@ -332,7 +325,7 @@ impl NftNamespace {
             let _lock = Lock::exclusive([Target::Local.namespace_path()])?;
             work()
         };
-        inside(&self.file, locked).map_err(at(&Target::Local))
+        Ok(inside(&self.file, locked)?)
     }
 
     /// Changes the record of a cut if the cut is here, and returns whether it is. `change` returns whether it changed anything.
@@ -362,13 +355,13 @@ impl CutNamespace for NftNamespace {
     }
 
     fn status(&self) -> Result<Vec<CutStatus>, CutError> {
-        let cuts = inside(&self.file, || cuts_of(&table::read()?)).map_err(at(&Target::Local))?;
+        let cuts = inside(&self.file, || cuts_of(&table::read()?))?;
         let cuts = cuts.unwrap_or_default().into_iter();
         Ok(cuts.map(|cut| cut.seen_from(|| target_of(&self.file))).collect())
     }
 
     fn holds(&self, id: &CutId) -> Result<Held, CutError> {
-        let known = inside(&self.file, table::read).map_err(at(&Target::Local))?.unwrap_or_default();
+        let known = inside(&self.file, table::read)?.unwrap_or_default();
         Ok(match known.records.iter().find(|record| record.cut.id == *id) {
             None => Held::No,
             Some(record) if record.last.is_some() && record.last == namespace_id(&self.file) => Held::Last,
@@ -402,7 +395,7 @@ impl CutNamespace for NftNamespace {
             let _lock = lock_if_possible();
             table::run(&script::clear(&families()?))
         };
-        inside(&self.file, clear).map_err(at(&Target::Local))?;
+        inside(&self.file, clear)?;
         Ok(())
     }
 }

@@ -237,15 +237,12 @@ fn judges(known: &Known, all: &[&NftCutRecord]) -> String {
 fn base_chains(known: &Known, record: &NftCutRecord) -> String {
     let mut text = String::new();
     let mut add = |hook: Hook, name: String, device: &str| {
-        let (family, place) = (
-            hook.family(),
-            match hook {
-                Hook::Arriving => "ingress",
-                Hook::Sending => "output",
-                Hook::Leaving => "egress",
-            },
-        );
-        let priority = if hook == Hook::Sending { LAST } else { FIRST };
+        let family = hook.family();
+        let (place, priority) = match hook {
+            Hook::Arriving => ("ingress", FIRST),
+            Hook::Sending => ("output", LAST),
+            Hook::Leaving => ("egress", FIRST),
+        };
         // Writing to a string cannot fail.
         let _ = if known.chains.contains(&(family.to_owned(), name.clone())) {
             // nft refuses this if the chain is gone: `revert --all` ran meanwhile.

@@ -11,7 +11,6 @@ use super::{
 use crate::backend::{CounterSum, CounterValues, CutError, Meter, datapath::CutRecord, interfaces};
 use netsplit_model::{
     clock::BootInstant,
-    cluster::Target,
     cut::{Backend, CutStatus, HookStatus},
 };
 
@@ -72,9 +71,7 @@ impl Meter for CounterMeter {
     }
 
     fn read(&mut self) -> Result<CounterValues, CutError> {
-        let counters = inside(&self.file, table::counters)
-            .map_err(|source| CutError::Nft { target: Target::Local, source: Box::new(source) })?
-            .unwrap_or_default();
+        let counters = inside(&self.file, table::counters)?.unwrap_or_default();
         let now = BootInstant::now();
         for rule in &self.record.rules {
             let Some(sum) = counters.get(&counter(&self.record.id, rule.counter)) else { continue };

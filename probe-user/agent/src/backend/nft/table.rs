@@ -141,19 +141,16 @@ fn objects<T: DeserializeOwned>(what: &str, kind: &str) -> Result<Vec<T>, NftErr
 }
 
 pub(super) fn read() -> Result<Known, NftError> {
-    let chains: Vec<Chain<'_>> = objects("chains", "chain")?;
-    let chains: Vec<_> = chains
-        .into_iter()
-        .filter_map(|chain| {
-            // The crate serializes families with nft's names.
-            let family = serde_json::to_value(chain.family).ok()?.as_str()?.to_owned();
-            Some((family, chain.name.into_owned()))
-        })
-        .collect();
-    if chains.is_empty() {
-        return Ok(Known::default());
+    let named = |chain: Chain<'_>| {
+        // The crate serializes families with nft's names.
+        let family = serde_json::to_value(chain.family).ok()?.as_str()?.to_owned();
+        Some((family, chain.name.into_owned()))
+    };
+    let chains = objects("chains", "chain")?.into_iter().filter_map(named).collect();
+    let mut known = Known { chains, ..Known::default() };
+    if known.chains.is_empty() {
+        return Ok(known);
     }
-    let mut known = Known { chains: chains.into_iter().collect(), ..Known::default() };
     for (kind, set) in list("sets")? {
         let journal = set["name"].as_str().is_some_and(|name| name.starts_with(JOURNAL));
         if kind != "set" || !journal {
@@ -177,18 +174,12 @@ pub(super) fn read() -> Result<Known, NftError> {
 }
 
 fn pieces(set: &Set<'_>) -> Vec<(u32, String)> {
-    let elements = set.elem.iter().flat_map(|elements| elements.iter());
-    elements
-        .filter_map(|element| match element {
-            Expression::Named(NamedExpression::Elem(element)) => {
-                match (*element.val.clone(), &element.comment) {
-                    (Expression::Number(place), Some(comment)) => Some((place, comment.to_string())),
-                    _ => None,
-                }
-            }
-            _ => None,
-        })
-        .collect()
+    let piece = |element: &Expression<'_>| {
+        let Expression::Named(NamedExpression::Elem(element)) = element else { return None };
+        let Expression::Number(place) = *element.val else { return None };
+        Some((place, element.comment.as_ref()?.to_string()))
+    };
+    set.elem.iter().flat_map(|elements| elements.iter()).filter_map(piece).collect()
 }
 
 /// Returns the counters of a namespace by name. Adds up the counters of both tables.

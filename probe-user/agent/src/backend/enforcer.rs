@@ -101,26 +101,6 @@ impl Cleared {
     }
 }
 
-/// Removes everything from these namespaces, and returns the cuts that it removed.
-pub fn clear_namespaces<'lock>(
-    namespaces: impl IntoIterator<Item = Box<dyn CutNamespace + 'lock>>,
-) -> Result<Vec<CutStatus>, CutError> {
-    let mut ended = Vec::new();
-    let mut failed = None;
-    for namespace in namespaces {
-        match namespace.status() {
-            Ok(status) => ended.extend(status),
-            Err(error) => tracing::debug!(%error, "the cuts of a network namespace could not be read; they \
-                are removed anyway"),
-        }
-        // If one namespace cannot be cleared, the others are still cleared.
-        if let Err(error) = namespace.clear() {
-            failed = failed.or(Some(error));
-        }
-    }
-    failed.map_or(Ok(ended), Err)
-}
-
 /// The exclusive right to change namespaces, held until it is dropped.
 pub trait NamespaceLock: Sync {
     /// Prepares the calling thread's network namespace for a node's rules. All errors should occur here. After an error

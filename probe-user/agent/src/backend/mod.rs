@@ -20,8 +20,8 @@ mod whose;
 pub use capabilities::Capabilities;
 pub use choice::{Attachment, Enforcement, choose, holds_on, one_mode_each};
 pub use enforcer::{
-    BackendOptions, Cleared, CounterSum, CounterValues, CutNamespace, ENFORCERS, Enforcer, Held, Meter, NamespaceLock,
-    PreparedNode, Stamp, clear_namespaces, enforcer, why_nft,
+    BackendOptions, Cleared, CounterSum, CounterValues, CutNamespace, ENFORCERS, Enforcer, Held, Meter,
+    NamespaceLock, PreparedNode, Stamp, enforcer, why_nft,
 };
 pub use error::CutError;
 pub(crate) use error::check_privilege;

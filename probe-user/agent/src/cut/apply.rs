@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use super::{
     CutError, protect, sockets, ssh_session,
-    start::{Controller, Start, arm, commit, wait},
+    start::{Controller, arm, commit, wait},
 };
 use crate::{
     backend::{BackendOptions, NamespaceLock, PreparedNode, Stamp, check_privilege, enforcer, holds_on},
@@ -44,41 +44,16 @@ pub(super) fn apply_for(
     }
     let targets: Vec<&Target> = request.plan.nodes.iter().map(|node| &node.target).collect();
     let lock = enforcer.lock(&targets)?;
-    let options = BackendOptions { choice: request.choice, flavour: request.flavour };
-    let mut ready: Vec<Box<dyn PreparedNode + '_>> = Vec::new();
-    for node in &request.plan.nodes {
-        match within(&node.target, || lock.prepare(node, options)).map_err(CutError::from).flatten() {
-            Ok(prepared) => ready.push(prepared),
-            Err(error) => {
-                abandon(ready);
-                return Err(error);
+    let mut ready = Vec::new();
+    let stamp = match prepare(&mut ready, lock.as_ref(), controller, request, id) {
+        Ok(Some(stamp)) => stamp,
+        abandoned => {
+            for prepared in ready {
+                prepared.abandon();
             }
+            return abandoned.map(|_| None);
         }
-    }
-    controller.report();
-    let Some(start) = controller.start() else {
-        abandon(ready);
-        return Ok(None);
     };
-    // The lease starts with the cut, because the preparation may take long.
-    let since = start.unwrap_or_else(BootInstant::now);
-    let deadline = since + request.lease;
-    let stamp = Stamp {
-        id,
-        description: request.plan.description.clone(),
-        since,
-        deadline,
-        edges: request.edges.clone(),
-        last: targets.last().filter(|_| targets.len() > 1).map(|&last| last.clone()),
-    };
-    if let Err(error) = stage(&mut ready, lock.as_ref(), &stamp, start) {
-        abandon(ready);
-        return Err(error);
-    }
-    if !wait(&ready, start, controller) {
-        abandon(ready);
-        return Ok(None);
-    }
     let committed = commit(&mut ready);
     // Sockets are closed right after the commit. Otherwise the next packet that passes could open a closed connection again.
     let applied = committed.and_then(|in_force| {
@@ -90,7 +65,8 @@ pub(super) fn apply_for(
     match applied {
         Ok((in_force, closed_sockets, nodes)) => {
             ssh_session::tell_of_others(&request.plan, connections);
-            Ok(Some(Cut { id: stamp.id, deadline, in_force, clock_error_us: None, nodes, closed_sockets }))
+            let Stamp { id, deadline, .. } = stamp;
+            Ok(Some(Cut { id, deadline, in_force, clock_error_us: None, nodes, closed_sockets }))
         }
         Err(error) => {
             // Some nodes may be cut already, and the caller would not know it. So the cut is reverted on all nodes.
@@ -100,20 +76,42 @@ pub(super) fn apply_for(
     }
 }
 
-/// Does everything except the last step. Joins several nodes, so that they start together. Also joins a single node if
-/// the cut starts at a given moment.
-fn stage(
-    ready: &mut [Box<dyn PreparedNode + '_>],
-    lock: &dyn NamespaceLock,
-    stamp: &Stamp,
-    start: Start,
-) -> Result<(), CutError> {
-    ready.iter_mut().try_for_each(|prepared| prepared.stage(stamp))?;
+/// Does everything except the last step, and waits for the start. Adds each node that it has prepared to `ready`. Returns `None` if the
+/// controller abandons the cut.
+fn prepare<'lock>(
+    ready: &mut Vec<Box<dyn PreparedNode + 'lock>>,
+    lock: &'lock dyn NamespaceLock,
+    controller: &Controller,
+    request: &CutRequest,
+    id: CutId,
+) -> Result<Option<Stamp>, CutError> {
+    let nodes = &request.plan.nodes;
+    let options = BackendOptions { choice: request.choice, flavour: request.flavour };
+    for node in nodes {
+        ready.push(within(&node.target, || lock.prepare(node, options))??);
+    }
+    controller.report();
+    let Some(start) = controller.start() else { return Ok(None) };
+    // The lease starts with the cut, because the preparation may take long.
+    let since = start.unwrap_or_else(BootInstant::now);
+    let stamp = Stamp {
+        id,
+        description: request.plan.description.clone(),
+        since,
+        deadline: since + request.lease,
+        edges: request.edges.clone(),
+        last: nodes.last().filter(|_| nodes.len() > 1).map(|last| last.target.clone()),
+    };
+    ready.iter_mut().try_for_each(|prepared| prepared.stage(&stamp))?;
+    // Joined nodes start together. A single node is joined, too, if the cut starts at a given moment.
     if ready.len() > 1 || start.is_some() {
         lock.separate()?;
         ready.iter_mut().try_for_each(|prepared| prepared.join())?;
     }
-    start.map_or(Ok(()), |at| arm(ready, at))
+    if let Some(at) = start {
+        arm(ready, at)?;
+    }
+    Ok(wait(ready, start, controller).then_some(stamp))
 }
 
 /// Reads each node's part of a cut from its kernel.
@@ -123,13 +121,6 @@ fn parts_of(ready: &[Box<dyn PreparedNode + '_>], id: &CutId) -> Result<Vec<CutS
         nodes.extend(prepared.status()?.into_iter().filter(|part| part.id == *id));
     }
     Ok(nodes)
-}
-
-/// Undoes the preparation of a failed apply.
-fn abandon(ready: Vec<Box<dyn PreparedNode + '_>>) {
-    for prepared in ready {
-        prepared.abandon();
-    }
 }
 
 /// Returns how each rule of a node's plan would be enforced, and changes nothing.

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use super::status::named;
 use crate::backend::{
     CutError, CutNamespace, ENFORCERS, Enforcer, Held, NamespaceLock, RevertScope, check_privilege,
-    clear_namespaces,
 };
 use netsplit_model::{
     agent::Removed,
@@ -130,19 +129,38 @@ pub fn revert_targets(targets: &[Target]) -> Result<Vec<CutStatus>, CutError> {
     check_privilege()?;
     let mut ended = Vec::new();
     let mut failed = None;
-    // If a namespace's target cannot be read, the namespace is left alone.
-    let is_theirs =
-        |namespace: &dyn CutNamespace| namespace.target().is_some_and(|target| targets.contains(&target));
     for enforcer in busy {
-        let remove = |lock: Box<dyn NamespaceLock>| {
-            clear_namespaces(lock.namespaces()?.into_iter().filter(|namespace| is_theirs(namespace.as_ref())))
-        };
-        match enforcer.lock(&[]).and_then(remove) {
-            Ok(status) => ended.extend(status),
-            Err(error) => failed = failed.or(Some(error)),
+        if let Err(error) =
+            enforcer.lock(&[]).and_then(|lock| clear_targets(lock.as_ref(), targets, &mut ended))
+        {
+            failed = failed.or(Some(error));
         }
     }
     failed.map_or(Ok(ended), Err)
+}
+
+/// Does the same for one enforcer, and adds the cuts to `ended`.
+fn clear_targets(
+    lock: &dyn NamespaceLock,
+    targets: &[Target],
+    ended: &mut Vec<CutStatus>,
+) -> Result<(), CutError> {
+    let mut cleared = Ok(());
+    for namespace in lock.namespaces()? {
+        // If a namespace's target cannot be read, the namespace is left alone.
+        if namespace.target().is_some_and(|target| targets.contains(&target)) {
+            match namespace.status() {
+                Ok(status) => ended.extend(status),
+                Err(error) => {
+                    tracing::debug!(%error, "the cuts of a network namespace could not be read; they \
+                    are removed anyway");
+                }
+            }
+            // If one namespace cannot be cleared, the others are still cleared.
+            cleared = cleared.and(namespace.clear());
+        }
+    }
+    cleared
 }
 
 /// Returns the enforcers that enforce anything on this machine.

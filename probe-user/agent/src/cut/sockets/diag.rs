@@ -6,7 +6,7 @@ use std::{
 };
 
 use netlink_packet_core::{
-    NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkDeserializable, NetlinkMessage, NetlinkPayload,
+    NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkMessage, NetlinkPayload,
     NetlinkSerializable,
 };
 use netlink_packet_sock_diag::{
@@ -114,14 +114,10 @@ impl Diag {
         let mut sockets = Vec::new();
         for (family, any) in [(AF_INET, SocketId::new_v4()), (AF_INET6, SocketId::new_v6())] {
             let request = SockDiagMessage::InetRequest(request(family, connections(), any));
-            match self.ask(request, NLM_F_DUMP, |response: SockDiagMessage| {
-                if let SockDiagMessage::InetResponse(response) = response {
-                    sockets.extend(TcpSocket::of(&response));
-                }
-            }) {
+            match self.ask(request, NLM_F_DUMP) {
                 // The kernel was built without IPv6.
                 Err(SocketError::Diag(error)) if family == AF_INET6 && is_missing(&error) => {}
-                other => other?,
+                found => sockets.extend(found?),
             }
         }
         Ok(sockets)
@@ -132,19 +128,13 @@ impl Diag {
     pub(super) fn close(&self, socket: &TcpSocket) -> Result<(), SocketError> {
         let request = request(socket.family, StateFlags::all(), socket.id.clone());
         let request = SockDiagDestroy::new(SockDiagMessage::InetRequest(request));
-        closed(self.ask(request, NLM_F_ACK, |_: SockDiagMessage| {}))
+        closed(self.ask(request, NLM_F_ACK).map(drop))
     }
 
-    /// Sends a request and reads all answers.
-    fn ask<M: NetlinkSerializable, R: NetlinkDeserializable>(
-        &self,
-        request: M,
-        flags: u16,
-        mut take: impl FnMut(R),
-    ) -> Result<(), SocketError>
+    /// Sends a request, and returns the sockets in the answers that can be closed.
+    fn ask<M: NetlinkSerializable>(&self, request: M, flags: u16) -> Result<Vec<TcpSocket>, SocketError>
     where
         NetlinkPayload<M>: From<M>,
-        SocketError: From<netlink_packet_core::DecodeError>,
     {
         let mut message = NetlinkMessage::from(request);
         message.header.flags = NLM_F_REQUEST | flags;
@@ -152,19 +142,20 @@ impl Diag {
         let mut bytes = vec![0; message.buffer_len()];
         message.serialize(&mut bytes);
         self.0.send(&bytes, 0)?;
+        let mut sockets = Vec::new();
         loop {
             let (bytes, _) = self.0.recv_from_full()?;
             let mut rest = bytes.as_slice();
             while !rest.is_empty() {
-                let message = NetlinkMessage::<R>::deserialize(rest)?;
+                let message = NetlinkMessage::<SockDiagMessage>::deserialize(rest)?;
                 rest = rest.get((message.header.length as usize).next_multiple_of(4)..).unwrap_or_default();
                 match message.payload {
-                    NetlinkPayload::InnerMessage(response) => take(response),
-                    NetlinkPayload::Done(done) if done.code == 0 => return Ok(()),
+                    NetlinkPayload::InnerMessage(SockDiagMessage::InetResponse(response)) => sockets.extend(TcpSocket::of(&response)),
+                    NetlinkPayload::Done(done) if done.code == 0 => return Ok(sockets),
                     NetlinkPayload::Done(done) => {
                         return Err(io::Error::from_raw_os_error(done.code.saturating_neg()).into());
                     }
-                    NetlinkPayload::Error(error) if error.code.is_none() => return Ok(()),
+                    NetlinkPayload::Error(error) if error.code.is_none() => return Ok(sockets),
                     NetlinkPayload::Error(error) => return Err(error.to_io().into()),
                     _ => {}
                 }
@@ -200,7 +191,7 @@ pub(super) fn check() -> Result<(), SocketError> {
     let diag = Diag::open()?;
     // A kernel without diagnostics for TCP answers "not found" for every socket.
     let nothing = SockDiagMessage::InetRequest(request(AF_INET, StateFlags::empty(), SocketId::new_v4()));
-    match diag.ask(nothing, NLM_F_DUMP, |_: SockDiagMessage| {}) {
+    match diag.ask(nothing, NLM_F_DUMP).map(drop) {
         Err(SocketError::Diag(error)) if is_missing(&error) => return Err(SocketError::Lacking),
         other => other?,
     }

@@ -37,14 +37,11 @@ fn closer(node: &NodePlan) -> Option<&PlannedRule> {
 /// Refuses a plan whose sockets this kernel cannot close. Changes nothing.
 pub(super) fn check(node: &NodePlan) -> Result<(), CutError> {
     let Some(rule) = closer(node) else { return Ok(()) };
-    match within(&node.target, diag::check)? {
-        Ok(()) => Ok(()),
-        Err(source) => Err(CutError::CannotClose {
-            rule: rule.origin + 1,
-            target: node.target.clone(),
-            source: Box::new(source),
-        }),
-    }
+    within(&node.target, diag::check)?.map_err(|source| CutError::CannotClose {
+        rule: rule.origin + 1,
+        target: node.target.clone(),
+        source: Box::new(source),
+    })
 }
 
 /// Closes the sockets that match the nodes' rules, and returns how many, by node name. Nodes without a rule that closes

@@ -21,7 +21,7 @@ use crate::{
     },
 };
 use netsplit_model::{
-    agent::{Agent, Answer, HostFacts, PutBack, RefusalReason, Refused, Request, StopCheck, Watching},
+    agent::{Agent, Answer, HostFacts, RefusalReason, Refused, Request, StopCheck, Watching},
     clock::BootInstant,
     cluster::Inventory,
     cut::{CutId, CutStatus},
@@ -67,9 +67,7 @@ impl Local {
     pub(crate) fn end(&self) {
         lock(&self.ready).clear();
         lock(&self.own_cuts).clear();
-        for left in self.until_end.undo().1 {
-            tracing::error!(%left, "an action of the scenario cannot be undone");
-        }
+        self.until_end.end();
         drop(lock(&self.watch).take());
     }
 
@@ -222,10 +220,7 @@ impl Agent for Local {
                 let done = act::perform(&act, self.cluster()?, self.services.as_ref(), &self.until_end, stop);
                 return Ok(Answer::Outcome(done?));
             }
-            Request::PutBack => {
-                let (done, failed) = self.until_end.undo();
-                return Ok(Answer::PutBack(PutBack { done, failed, unknown: None }));
-            }
+            Request::PutBack => return Ok(Answer::PutBack(self.until_end.undo())),
             Request::KillAgent((pid, begin)) => {
                 if let Some(agent) = Process::begun_at(pid, begin) {
                     agent.kill();

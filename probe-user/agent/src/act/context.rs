@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use super::{ActError, ServiceManager, Undo, UntilEnd, manager_of};
+use super::{ActError, ServiceManager, UntilEnd, manager_of};
 use crate::host::{Process, observer};
 use netsplit_model::{
     agent::StopCheck,
@@ -12,7 +12,6 @@ use netsplit_model::{
 /// The cluster when an action begins, and the action's limits.
 #[derive(Clone, Copy)]
 pub(super) struct ActionContext<'a> {
-    /// The cluster.
     pub(super) cluster: &'a Inventory,
     /// The service manager, if netsplit can start the cluster's servers.
     pub(super) services: Option<&'a Arc<dyn ServiceManager>>,
@@ -46,24 +45,15 @@ impl<'a> ActionContext<'a> {
         self.node.ok_or_else(|| ActError::NoNode("the step names no node".to_owned()))
     }
 
-    /// Returns the PostgreSQL node that the step names.
-    pub(super) fn postgres(&self) -> Result<&'a Node, ActError> {
-        let node = self.named()?;
-        if self.cluster.node(&node.name).is_none() {
-            let why = format!("{} has no PostgreSQL and no Patroni: name another node", node.name);
-            return Err(ActError::Impossible(why));
-        }
-        Ok(node)
+    /// Returns the PostgreSQL node with this name.
+    pub(super) fn member(&self, name: &str) -> Result<&'a Node, ActError> {
+        let none = || format!("{name} has no PostgreSQL and no Patroni: name another node");
+        self.cluster.node(name).ok_or_else(|| ActError::Impossible(none()))
     }
 
     /// Returns the target that the step names, or else the observer's.
     pub(super) fn place(&self) -> &'a Target {
         self.node.map_or_else(|| observer(self.cluster), |node| &node.transport)
-    }
-
-    /// Registers something to undo at the end of the run, even if the action fails.
-    pub(super) fn until_end(&self, undo: Undo) {
-        self.until_end.push(undo);
     }
 
     /// Waits for a process to end. `what` is its name in messages.

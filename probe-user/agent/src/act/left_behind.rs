@@ -7,24 +7,18 @@ use super::{
     notes::{FOLDER, NotedChange, orphans},
     patroni::end_maintenance,
     server::recover,
+    undo::summary,
 };
 use netsplit_model::agent::PutBack;
 
 /// Finds what killed agents have changed, and is not undone yet. With `undo`, undoes it. Removes the notes of what is undone.
 pub(crate) fn left_behind(undo: bool) -> PutBack {
-    let mut all = PutBack::default();
-    for orphan in orphans(Path::new(FOLDER)) {
-        let undone = orphan.and_then(|(note, change)| {
-            let undone = put_back(change, undo);
-            note.close(undone.is_ok());
-            undone
-        });
-        match undone {
-            Ok(done) => all.done.extend(done),
-            Err(left) => all.failed.push(left),
-        }
-    }
-    all
+    summary(orphans(Path::new(FOLDER)).into_iter().map(|orphan| {
+        let (note, change) = orphan?;
+        let undone = put_back(change, undo);
+        note.close(undone.is_ok());
+        undone
+    }))
 }
 
 /// Undoes a change. Without `undo`, only says what is left to undo.

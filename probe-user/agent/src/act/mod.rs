@@ -26,7 +26,7 @@ pub use services::ServiceManager;
 pub use systemd::Systemd;
 pub(crate) use systemd::unit_of;
 pub(crate) use undo::UntilEnd;
-use undo::{Undo, Undone};
+use undo::Undone;
 
 use crate::host::{Program, within};
 use netsplit_model::{
@@ -66,7 +66,11 @@ fn run(words: &[String], context: &ActionContext<'_>) -> Result<ActionOutcome, A
     let mut command = Command::new(program);
     command.args(arguments);
     let program = Program::new(command);
-    let said = format!("`{}` succeeded", program.words);
+    let succeeded = format!("`{}` succeeded", program.words);
     within(context.place(), || program.succeed(context.timeout, context.stop))??;
-    Ok(ActionOutcome { said, request: None })
+    Ok(said(succeeded))
+}
+
+fn said(words: String) -> ActionOutcome {
+    ActionOutcome { said: words, request: None }
 }

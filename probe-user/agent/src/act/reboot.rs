@@ -1,13 +1,12 @@
 //! Switches a machine off, with or without a clean shutdown of its services, and on again after a while.
 
 use std::{
-    sync::Arc,
     thread,
     time::{Duration, Instant},
 };
 
 use super::{
-    ActError, ActionContext, ServiceManager, Undo,
+    ActError, ActionContext, said,
     server::{runs_again, shut_down, started},
     systemd::reboot_soon,
 };
@@ -17,7 +16,7 @@ use crate::{
 };
 use netsplit_model::{
     agent::ActionOutcome,
-    cluster::{Node, Server, Target},
+    cluster::{Server, Target},
     cut::CutStatus,
     events::LeftBehind,
 };
@@ -71,19 +70,16 @@ pub(super) fn reboot(
         let reboot = reboot_soon(clean);
         let name = node.name.clone();
         // The controller may ask the agent to end as soon as the agent has answered.
-        context.until_end(Undo::new(move || match reboot.join() {
+        context.until_end.push(None, move || match reboot.join() {
             Ok(Err(error)) => Err(LeftBehind {
                 what: format!("{name} did not reboot: {error}"),
                 node: Some(name),
                 command: "systemctl reboot".to_owned(),
             }),
             _ => Ok(None),
-        }));
-        let how = if clean { "" } else { " without a shutdown" };
-        return Ok(ActionOutcome {
-            said: format!("the reboot of {}{how} has begun", node.name),
-            request: None,
         });
+        let how = if clean { "" } else { " without a shutdown" };
+        return Ok(said(format!("the reboot of {}{how} has begun", node.name)));
     }
     if span >= context.timeout {
         let (off, bound) = (span.as_secs_f64(), context.timeout.as_secs_f64());
@@ -106,38 +102,17 @@ pub(super) fn reboot(
     } else {
         runs_again(first, context, node);
     }
-    let off = Off { manager: Arc::clone(&manager), node, over: false };
-    manager.switch(node, false)?;
+    if let Err(error) = manager.switch(node, false) {
+        if let Err(error) = manager.switch(node, true) {
+            tracing::error!(node = node.name, %error, "a machine cannot be switched on again");
+        }
+        return Err(error.into());
+    }
     let end = Instant::now() + span;
     while Instant::now() < end && !(context.stop)() {
         thread::sleep(GLANCE);
     }
-    off.end()?;
+    manager.switch(node, true)?;
     let pid = started(first, node, context.timeout, context.stop)?;
-    let said = format!("{} is on again, and {first} (pid {pid}) is started", node.name);
-    Ok(ActionOutcome { said, request: None })
-}
-
-/// A machine that is switched off. Dropping it switches the machine on again.
-struct Off<'a> {
-    manager: Arc<dyn ServiceManager>,
-    node: &'a Node,
-    over: bool,
-}
-
-impl Off<'_> {
-    fn end(mut self) -> Result<(), ActError> {
-        self.over = true;
-        Ok(self.manager.switch(self.node, true)?)
-    }
-}
-
-impl Drop for Off<'_> {
-    fn drop(&mut self) {
-        if !self.over
-            && let Err(error) = self.manager.switch(self.node, true)
-        {
-            tracing::error!(node = self.node.name, %error, "a machine cannot be switched on again");
-        }
-    }
+    Ok(said(format!("{} is on again, and {first} (pid {pid}) is started", node.name)))
 }

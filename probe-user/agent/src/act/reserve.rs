@@ -7,7 +7,7 @@ use std::{
 };
 
 use super::{
-    Undo, UntilEnd,
+    UntilEnd,
     notes::{FOLDER, Note, NotedChange, stopped_holder},
 };
 use crate::host::is_here;
@@ -40,7 +40,7 @@ fn reserve_in(
             let _ = fs::remove_file(&file);
         }
         match Note::write(folder, &reserved) {
-            Ok(Some(note)) => until_end.push(Undo::noted(Some(note), || Ok(None))),
+            Ok(Some(note)) => until_end.push(Some(note), || Ok(None)),
             Ok(None) => {
                 let stopped = File::open(&file).ok().and_then(|file| stopped_holder(&file));
                 let said = in_use(node, read(&file), stopped.map(|process| process.pid()));

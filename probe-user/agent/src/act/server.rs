@@ -8,8 +8,9 @@ use std::{
 use rustix::process::Signal as Number;
 
 use super::{
-    ActError, ActionContext, ServiceManager, Undo, Undone,
+    ActError, ActionContext, ServiceManager, Undone,
     notes::{Note, NotedChange},
+    said,
 };
 use crate::host::{Process, ProcessError, Program, revert_command};
 use netsplit_model::{
@@ -63,8 +64,7 @@ pub(super) fn pause(server: Server, context: &ActionContext<'_>) -> Result<Actio
         1 => format!("{what} is stopped"),
         several => format!("{what} is stopped, {several} processes in all"),
     };
-    context
-        .until_end(Undo::noted(record, move || Ok((paused.resume() > 0).then(|| format!("{what} goes on")))));
+    context.until_end.push(record, move || Ok((paused.resume() > 0).then(|| format!("{what} goes on"))));
     Ok(said(stopped))
 }
 
@@ -117,20 +117,16 @@ pub(super) fn start(server: Server, context: &ActionContext<'_>) -> Result<Actio
     Ok(said(format!("{server} on {} (pid {pid}) is started", node.name)))
 }
 
-fn said(words: String) -> ActionOutcome {
-    ActionOutcome { said: words, request: None }
-}
-
 fn named(server: Server, node: &Node, process: &Process) -> String {
     format!("{server} on {} (pid {})", node.name, process.pid())
 }
 
 /// Returns the node on which the step's server runs.
 fn home<'a>(server: Server, context: &ActionContext<'a>) -> Result<&'a Node, ActError> {
-    if matches!(server, Server::Postgres | Server::Patroni) {
-        return context.postgres();
-    }
     let node = context.named()?;
+    if matches!(server, Server::Postgres | Server::Patroni) {
+        return context.member(&node.name);
+    }
     let names = context.services.map(|services| services.machines_with(server)).unwrap_or_default();
     if names.is_empty() || names.contains(&node.name.as_str()) {
         return Ok(node);
@@ -173,9 +169,7 @@ pub(super) fn runs_again(server: Server, context: &ActionContext<'_>, node: &Nod
     let unit = manager.as_ref().and_then(|manager| manager.remember(server, node));
     let record = Note::of(&NotedChange::of_server(server, node, unit), context.cluster);
     let (node, before) = (node.clone(), Process::of(server, node).ok());
-    context.until_end(Undo::noted(record, move || {
-        start_again(server, &node, manager.as_deref(), before.as_ref())
-    }));
+    context.until_end.push(record, move || start_again(server, &node, manager.as_deref(), before.as_ref()));
 }
 
 /// Lets a server run again that another agent has left stopped or paused. Without `start`, only says that it does not run.

@@ -1,64 +1,61 @@
 //! Undoes actions at the end of a run.
 
-use std::sync::Mutex;
+use std::{iter, sync::Mutex};
 
 use super::notes::Note;
-use netsplit_model::{events::LeftBehind, lock};
+use netsplit_model::{agent::PutBack, events::LeftBehind, lock};
 
 /// The result of undoing something: what was done, `None` if there was nothing to do, or what could not be undone.
 pub(super) type Undone = Result<Option<String>, LeftBehind>;
 
 /// Undoes one action.
-pub(super) struct Undo(Box<dyn FnOnce() -> Undone + Send>);
+type Undo = Box<dyn FnOnce() -> Undone + Send>;
 
 /// What must be undone at the end of a run. Dropping it undoes everything, the last action first.
 #[derive(Default)]
-pub(crate) struct UntilEnd(Mutex<Vec<Undo>>);
+pub(crate) struct UntilEnd(Mutex<Vec<(Option<Note>, Undo)>>);
 
-impl Undo {
-    /// Creates an entry for the end of the run.
-    pub(super) fn new(undo: impl FnOnce() -> Undone + Send + 'static) -> Self {
-        Self(Box::new(undo))
+impl UntilEnd {
+    /// Adds something to undo, even if its action fails. `note` is the change's note on this host. It stays if the change cannot be undone.
+    pub(super) fn push(&self, note: Option<Note>, undo: impl FnOnce() -> Undone + Send + 'static) {
+        lock(&self.0).push((note, Box::new(undo)));
     }
 
-    /// Creates an entry for a change that is noted on this host. The note stays if the change cannot be undone.
-    pub(super) fn noted(note: Option<Note>, undo: impl FnOnce() -> Undone + Send + 'static) -> Self {
-        Self::new(move || {
+    /// Undoes everything, and returns what was done and what failed.
+    pub(crate) fn undo(&self) -> PutBack {
+        summary(iter::from_fn(|| lock(&self.0).pop()).map(|(note, undo)| {
             let undone = undo();
             if let Some(note) = note {
                 note.close(undone.is_ok());
             }
             undone
-        })
-    }
-}
-
-impl UntilEnd {
-    /// Adds an entry.
-    pub(super) fn push(&self, undo: Undo) {
-        lock(&self.0).push(undo);
+        }))
     }
 
-    /// Undoes everything, and returns what was done and what failed.
-    pub(crate) fn undo(&self) -> (Vec<String>, Vec<LeftBehind>) {
-        let (mut done, mut failed) = (Vec::new(), Vec::new());
-        loop {
-            let last = lock(&self.0).pop();
-            let Some(Undo(undo)) = last else { return (done, failed) };
-            match undo() {
-                Ok(words) => done.extend(words),
-                Err(left) => failed.push(left),
-            }
+    /// Undoes everything, and logs what failed.
+    pub(crate) fn end(&self) {
+        for left in self.undo().failed {
+            tracing::error!(%left, "an action of the scenario cannot be undone");
         }
     }
 }
 
 impl Drop for UntilEnd {
     fn drop(&mut self) {
-        for left in self.undo().1 {
-            tracing::error!(%left, "an action of the scenario cannot be undone");
+        self.end();
+    }
+}
+
+/// Separates what was done from what failed.
+pub(super) fn summary(results: impl Iterator<Item = Undone>) -> PutBack {
+    let mut all = PutBack::default();
+    for undone in results {
+        match undone {
+            Ok(done) => all.done.extend(done),
+            Err(left) => all.failed.push(left),
         }
     }
+    all
 }
 
 #[cfg(test)]
@@ -76,12 +73,15 @@ mod tests {
             [("one", Ok(Some("one".to_owned()))), ("two", Ok(None)), ("three", Err(left.clone()))]
         {
             let order = Arc::clone(&order);
-            until_end.push(Undo::new(move || {
+            until_end.push(None, move || {
                 order.lock().expect("no panic").push(name);
                 result
-            }));
+            });
         }
-        assert_eq!(until_end.undo(), (vec!["one".to_owned()], vec![left]));
+        assert_eq!(
+            until_end.undo(),
+            PutBack { done: vec!["one".to_owned()], failed: vec![left], unknown: None }
+        );
         drop(until_end);
         assert_eq!(*order.lock().expect("no panic"), ["three", "two", "one"]);
     }

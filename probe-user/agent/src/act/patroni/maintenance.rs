@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::{
     super::{
-        ActError, ActionContext, Undo, Undone,
+        ActError, ActionContext, Undone,
         notes::{Note, NotedChange},
     },
     rest,
@@ -35,7 +35,7 @@ pub(super) fn ends_with_the_run(nodes: &[&Node], context: &ActionContext<'_>) ->
     if rest::run_until_stopped(context, is_on(&Access::of(context.cluster), nodes, PATIENCE))? != Some(true) {
         let cluster = context.cluster.clone();
         let note = Note::of(&NotedChange::of_maintenance(&cluster), &cluster);
-        context.until_end(Undo::noted(note, move || end_maintenance(&cluster, true)));
+        context.until_end.push(note, move || end_maintenance(&cluster, true));
     }
     Ok(())
 }
@@ -129,7 +129,7 @@ mod tests {
 
     use super::{super::fakes::patroni, *};
     use crate::{act::UntilEnd, host::fakes::INVENTORY};
-    use netsplit_model::cluster::Target;
+    use netsplit_model::{agent::PutBack, cluster::Target};
 
     /// Starts the only Patroni of a cluster. Returns the cluster, and whether it is in maintenance mode.
     fn cluster(is_on: bool) -> (Inventory, Arc<AtomicBool>) {
@@ -188,7 +188,7 @@ mod tests {
             };
             ends_with_the_run(&[&cluster.nodes[0]], &context).expect("Patroni answers");
             paused.store(true, Ordering::Relaxed);
-            let (done, failed) = until_end.undo();
+            let PutBack { done, failed, .. } = until_end.undo();
             assert_eq!((done.is_empty(), failed), (was_on, Vec::new()), "{done:?}");
             assert_eq!(paused.load(Ordering::Relaxed), was_on);
         }

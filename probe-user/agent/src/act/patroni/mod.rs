@@ -20,12 +20,7 @@ use netsplit_model::{
 
 /// Sends a request to Patroni. Every answer is a valid outcome; the controller decides whether it is the expected one.
 pub(super) fn ask(request: &PatroniRequest, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
-    let node = |name: &String| {
-        let none =
-            || ActError::Impossible(format!("{name} has no PostgreSQL and no Patroni: name another node"));
-        context.cluster.node(name).ok_or_else(none)
-    };
-    let nodes = request.members.iter().map(node).collect::<Result<Vec<&Node>, _>>()?;
+    let nodes = request.members.iter().map(|name| context.member(name)).collect::<Result<Vec<&Node>, _>>()?;
     let maintenance = match request.change {
         Some(PatroniChange::Maintenance(on)) => Some(on),
         _ => None,

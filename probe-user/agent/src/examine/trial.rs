@@ -2,6 +2,7 @@
 //! effect. The namespace ends with its thread.
 
 use std::{
+    error::Error,
     io::{self, ErrorKind, Read},
     net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream},
     thread,
@@ -12,7 +13,7 @@ use rustix::thread::{UnshareFlags, unshare_unsafe};
 
 use crate::{
     backend::{bring_up, datapath::Device},
-    cut::{self, CutError},
+    cut,
 };
 use netsplit_model::{
     agent::{Ability, CheckResult},
@@ -25,98 +26,38 @@ use netsplit_model::{
 /// Long enough for a refusal on `lo`, which takes microseconds.
 const PATIENCE: Duration = Duration::from_millis(300);
 
-/// A cut that `netsplit doctor` tries.
-struct TrialCut {
-    what: &'static str,
-    choice: BackendChoice,
-    flavour: TcFlavour,
-    action: Action,
-    /// What a client meets.
-    met: ErrorKind,
-    lacking: Ability,
-    fix: &'static str,
-}
-
 /// The fix if a cut by TC does not work.
 const NO_TC: &str = "eBPF needs a supported kernel with CONFIG_BPF_SYSCALL and CONFIG_NET_CLS_ACT; \
     without it, use `--backend nft`";
 
+const NO_NFT: &str = "needed only without eBPF: install nftables; Linux needs CONFIG_NF_TABLES and its ingress \
+    hook (5.10)";
+const NO_NFT_ANSWER: &str = "needed only without eBPF: install nftables; Linux needs CONFIG_NFT_REJECT_INET";
+
 const DROP_BY_NFT: &str = "drop by nft";
 
-const TRIAL_CUTS: [TrialCut; 7] = [
-    TrialCut {
-        what: "drop by XDP",
-        choice: BackendChoice::Xdp,
-        flavour: TcFlavour::Auto,
-        action: Action::Drop,
-        met: ErrorKind::TimedOut,
-        lacking: Ability::Lacking,
-        fix: "use `--backend tc`; cuts by XDP need Linux 5.18",
-    },
-    TrialCut {
-        what: "answer by XDP",
-        choice: BackendChoice::Xdp,
-        flavour: TcFlavour::Auto,
-        action: Action::Reset,
-        met: ErrorKind::ConnectionRefused,
-        lacking: Ability::Lacking,
-        fix: "use `--backend tc`, or `auto`, which answers by TC",
-    },
-    TrialCut {
-        what: "drop by TC",
-        choice: BackendChoice::Tc,
-        flavour: TcFlavour::Auto,
-        action: Action::Drop,
-        met: ErrorKind::TimedOut,
-        lacking: Ability::Missing,
-        fix: NO_TC,
-    },
-    TrialCut {
-        what: "answer by TC",
-        choice: BackendChoice::Tc,
-        flavour: TcFlavour::Auto,
-        action: Action::Reset,
-        met: ErrorKind::ConnectionRefused,
-        lacking: Ability::Missing,
-        fix: NO_TC,
-    },
-    TrialCut {
-        what: "TCX",
-        choice: BackendChoice::Tc,
-        flavour: TcFlavour::Tcx,
-        action: Action::Drop,
-        met: ErrorKind::TimedOut,
-        lacking: Ability::Lacking,
-        fix: "nothing to fix: before Linux 6.6, netsplit uses a clsact qdisc",
-    },
-    TrialCut {
-        what: DROP_BY_NFT,
-        choice: BackendChoice::Nft,
-        flavour: TcFlavour::Auto,
-        action: Action::Drop,
-        met: ErrorKind::TimedOut,
-        lacking: Ability::Lacking,
-        fix: "needed only without eBPF: install nftables; Linux needs CONFIG_NF_TABLES and its ingress \
-            hook (5.10)",
-    },
-    TrialCut {
-        what: "answer by nft",
-        choice: BackendChoice::Nft,
-        flavour: TcFlavour::Auto,
-        action: Action::Reset,
-        met: ErrorKind::ConnectionRefused,
-        lacking: Ability::Lacking,
-        fix: "needed only without eBPF: install nftables; Linux needs CONFIG_NFT_REJECT_INET",
-    },
-];
-
 pub(super) fn trials() -> Vec<CheckResult> {
-    let cuts = TRIAL_CUTS.iter().map(|one| trial(one.what, one.lacking, one.fix, || attempt(one)));
+    use Ability::{Lacking, Missing};
+    use Action::{Drop, Reset};
+    use BackendChoice::{Nft, Tc, Xdp};
+    use TcFlavour::{Auto, Tcx};
+    let cuts = [
+        ("drop by XDP", Xdp, Auto, Drop, Lacking, "use `--backend tc`; cuts by XDP need Linux 5.18"),
+        ("answer by XDP", Xdp, Auto, Reset, Lacking, "use `--backend tc`, or `auto`, which answers by TC"),
+        ("drop by TC", Tc, Auto, Drop, Missing, NO_TC),
+        ("answer by TC", Tc, Auto, Reset, Missing, NO_TC),
+        ("TCX", Tc, Tcx, Drop, Lacking, "nothing to fix: before Linux 6.6, netsplit uses a clsact qdisc"),
+        (DROP_BY_NFT, Nft, Auto, Drop, Lacking, NO_NFT),
+        ("answer by nft", Nft, Auto, Reset, Lacking, NO_NFT_ANSWER),
+    ];
+    let cuts = cuts.into_iter().map(|(what, choice, flavour, action, if_not, fix)| {
+        trial(what, if_not, fix, || attempt(choice, flavour, action))
+    });
     let mut found: Vec<_> = cuts.chain([delay(), closing()]).collect();
     // If nft works, cuts can be made without eBPF.
     if found.iter().any(|one| one.what == DROP_BY_NFT && one.verdict == Ability::Works) {
-        for one in found.iter_mut().filter(|one| one.verdict == Ability::Missing) {
-            one.verdict = Ability::Lacking;
+        for one in found.iter_mut().filter(|one| one.verdict == Missing) {
+            one.verdict = Lacking;
         }
     }
     found
@@ -128,14 +69,10 @@ fn delay() -> CheckResult {
     let fix = "`modprobe tun` (CONFIG_TUN), and /dev/net/tun; only rules that delay need it";
     trial("delay by TC", Ability::Lacking, fix, || {
         // SAFETY: as in `listener`.
-        unsafe { unshare_unsafe(UnshareFlags::NEWNET) }
-            .map_err(io::Error::from)
-            .and_then(|()| Device::new())
-            .map(|_| {
-                "a TAP device takes packets to the process that holds them, and back; no qdisc is asked for"
-                    .to_owned()
-            })
-            .map_err(|error| format!("no TAP device can be made: {error}"))
+        let entered = unsafe { unshare_unsafe(UnshareFlags::NEWNET) }.map_err(io::Error::from);
+        entered.and_then(|()| Device::new()).map_err(with_cause("no TAP device can be made"))?;
+        Ok("a TAP device takes packets to the process that holds them, and back; no qdisc is asked for"
+            .to_owned())
     })
 }
 
@@ -170,31 +107,30 @@ const FORBIDDEN: &str = "a seccomp filter or a security module forbids it to thi
     netsplit outside, or allow it there";
 
 /// Describes a failure with its causes.
-fn with_cause(what: &'static str) -> impl Fn(&(dyn std::error::Error + 'static)) -> String {
-    move |error| format!("{what}: {}", in_a_line(error))
+fn with_cause<E: Error + 'static>(what: &'static str) -> impl Fn(E) -> String {
+    move |error| format!("{what}: {}", in_a_line(&error))
 }
 
 /// Returns a listener on `lo` in a new network namespace that only the calling thread uses.
 fn listener() -> Result<(TcpListener, SocketAddr), String> {
     // SAFETY: only this thread's network namespace changes, and it is this thread's alone.
     unsafe { unshare_unsafe(UnshareFlags::NEWNET) }
-        .map_err(|error| with_cause("no network namespace can be made")(&io::Error::from(error)))?;
-    bring_up("lo").map_err(|error| with_cause("`lo` cannot be brought up")(&error))?;
-    let listener =
-        TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).map_err(|error| with_cause("no listener")(&error))?;
-    let address = listener.local_addr().map_err(|error| with_cause("no listener")(&error))?;
+        .map_err(with_cause("no network namespace can be made"))?;
+    bring_up("lo").map_err(with_cause("`lo` cannot be brought up"))?;
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).map_err(with_cause("no listener"))?;
+    let address = listener.local_addr().map_err(with_cause("no listener"))?;
     Ok((listener, address))
 }
 
 fn attempt_to_close() -> Result<String, String> {
     let (listener, address) = listener()?;
-    let no_connection = |error: io::Error| with_cause("`lo` carries nothing")(&error);
-    let mut client = TcpStream::connect_timeout(&address, PATIENCE).map_err(no_connection)?;
-    let (_server, _) = listener.accept().map_err(no_connection)?;
-    client.set_read_timeout(Some(PATIENCE)).map_err(no_connection)?;
+    let no_connection = with_cause("`lo` carries nothing");
+    let mut client = TcpStream::connect_timeout(&address, PATIENCE).map_err(&no_connection)?;
+    let (_server, _) = listener.accept().map_err(&no_connection)?;
+    client.set_read_timeout(Some(PATIENCE)).map_err(&no_connection)?;
     let mut asked = request(BackendChoice::Auto, TcFlavour::Auto, Action::Drop, address.port());
     asked.plan.nodes[0].rules[0].close_sockets = true;
-    let cut = cut::apply(&asked).map_err(|error: CutError| in_a_line(&error))?;
+    let cut = cut::apply(&asked).map_err(|error| in_a_line(&error))?;
     let met = client.read(&mut [0]);
     cut::revert(&cut.id).map_err(|error| in_a_line(&error))?;
     match met {
@@ -207,21 +143,22 @@ fn attempt_to_close() -> Result<String, String> {
 }
 
 /// Tries a cut, and returns the observation or the error. Leaves nothing behind in either case.
-fn attempt(wanted: &TrialCut) -> Result<String, String> {
+fn attempt(choice: BackendChoice, flavour: TcFlavour, action: Action) -> Result<String, String> {
     let (_listener, address) = listener()?;
-    meets(address).map_err(|error| with_cause("`lo` carries nothing")(&error))?;
+    meets(address).map_err(with_cause("`lo` carries nothing"))?;
 
-    let cut = cut::apply(&request(wanted.choice, wanted.flavour, wanted.action, address.port()))
-        .map_err(|error: CutError| in_a_line(&error))?;
+    let cut =
+        cut::apply(&request(choice, flavour, action, address.port())).map_err(|error| in_a_line(&error))?;
     let met = meets(address);
     let hooks: Vec<_> = cut.nodes.iter().flat_map(|node| &node.hooks).map(ToString::to_string).collect();
     cut::revert(&cut.id).map_err(|error| in_a_line(&error))?;
+    let expected = if action == Action::Drop { ErrorKind::TimedOut } else { ErrorKind::ConnectionRefused };
     match met {
-        Err(error) if error.kind() == wanted.met => {}
+        Err(error) if error.kind() == expected => {}
         Err(error) => return Err(format!("attached ({}), and a client met: {error}", hooks.join(", "))),
         Ok(()) => return Err(format!("attached ({}), and packets passed", hooks.join(", "))),
     }
-    meets(address).map_err(|error| with_cause("reverted, and packets still do not pass")(&error))?;
+    meets(address).map_err(with_cause("reverted, and packets still do not pass"))?;
     Ok(format!("seen on {}", hooks.join(", ")))
 }
 

@@ -16,7 +16,7 @@ use rustix::{
 use crate::{
     backend::{
         Interface, InterfaceError, bring_up,
-        datapath::{Datapath, DatapathError, TestRunOutput, part_from_the_machines, program_names},
+        datapath::{Datapath, DatapathError, TestRunOutput, mount_private_bpffs, program_names},
         interfaces, link,
     },
     cut::{self, CutError, Guard},
@@ -62,7 +62,7 @@ pub(crate) fn decide(
 ) -> Result<Vec<Decision>, TrialError> {
     on_own_thread(|| {
         enter().map_err(TrialError::Namespaces)?;
-        part_from_the_machines()?;
+        mount_private_bpffs()?;
         let interfaces = make_interfaces(node, packets)?;
         let plan = Plan {
             description: "a question of netsplit explain".to_owned(),

@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn auto_leaves_what_the_stack_hands_over_to_tc() {
+    fn auto_uses_tc_on_interfaces_without_a_driver() {
         let veth = Interface { kind: Some("veth".into()), ..interface(XdpState::Free) };
         let lo = Interface { name: "lo".into(), index: LOOPBACK_IFINDEX, ..interface(XdpState::Free) };
         let eth0 = interface(XdpState::Free);
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn xdp_does_not_see_departures() {
+    fn xdp_does_not_see_outgoing_packets() {
         let refusal = choose(BackendChoice::Xdp, &rule(Direction::Out, Action::Drop), &[]).unwrap_err();
         assert!(refusal.to_string().contains("auto"), "{refusal}");
     }

@@ -8,123 +8,54 @@ use netsplit_model::{
     tables::CompileError,
 };
 
-/// What failed, where, and the fix.
+/// What failed, where, and the fix. A `rule` is a number in the policy, from 1. A `packet` is one that matches the rule.
 #[derive(Debug, thiserror::Error)]
 pub enum CutError {
-    /// The process lacks capabilities.
     #[error("netsplit lacks {}: {PRIVILEGE_FIX}", .0.join(", "))]
     Privilege(Vec<&'static str>),
-    /// A namespace could not be entered.
     #[error(transparent)]
     Namespace(#[from] NamespaceError),
-    /// The backend cannot enforce a rule.
     #[error(transparent)]
     Refused(#[from] UnsupportedRule),
-    /// A rule names an interface that does not exist.
     #[error("rule {rule} names interface `{interface}`, and {target} has {}", .present.join(", "))]
-    NoSuchInterface {
-        /// The rule's number in the policy, from 1.
-        rule: usize,
-        /// The interface's name.
-        interface: String,
-        /// The network namespace.
-        target: Target,
-        /// The interfaces that exist there.
-        present: Vec<String>,
-    },
-    /// A rule names no interface, and no interface is up.
+    NoSuchInterface { rule: usize, interface: String, target: Target, present: Vec<String> },
     #[error(
         "rule {rule} has no interface to cut on: none in {target} is up; bring one up, or name it with \
          `interfaces`"
     )]
-    NoInterfaceUp {
-        /// The rule's number in the policy, from 1.
-        rule: usize,
-        /// The network namespace.
-        target: Target,
-    },
-    /// The rules exceed what a node's tables can hold.
+    NoInterfaceUp { rule: usize, target: Target },
     #[error("the cut does not fit into {target}")]
-    Compile {
-        /// The network namespace.
-        target: Target,
-        /// The limit that they exceed.
-        source: CompileError,
-    },
-    /// All counters are in use.
+    Compile { target: Target, source: CompileError },
     #[error("{0} holds as many rules as it can; revert a cut first: `netsplit status` lists them")]
     NoCounter(Target),
-    /// The plan names two nodes in one namespace.
     #[error("the plan names {0} twice; one namespace is one node")]
     TwiceTheSame(Target),
-    /// The cut would end the SSH session in which the command runs.
     #[error(
         "rule {rule} would cut the SSH session that this command runs in, `{packet}`; leave its port or its \
          peer out, or allow it with `netsplit apply --cut-own-session`"
     )]
-    OwnSession {
-        /// The rule's number in the policy, from 1.
-        rule: usize,
-        /// A packet of the session that matches the rule.
-        packet: String,
-    },
-    /// The cut would affect a protected address.
+    OwnSession { rule: usize, packet: String },
     #[error(
         "rule {rule} would cut the protected address {address}: `{packet}`; leave its port or its peer out, \
          or add --cut-protected"
     )]
-    Protected {
-        /// The rule's number in the policy, from 1.
-        rule: usize,
-        /// The entry in the list of protected addresses.
-        address: Protected,
-        /// A packet that matches the rule.
-        packet: String,
-    },
-    /// A rule closes sockets, and the kernel cannot.
+    Protected { rule: usize, address: Protected, packet: String },
     #[error(
         "rule {rule} closes open sockets, but {target} cannot: leave `close_sockets` out, and connections \
          stay half-open instead"
     )]
-    CannotClose {
-        /// The rule's number in the policy, from 1.
-        rule: usize,
-        /// The network namespace.
-        target: Target,
-        /// The reason.
-        source: Box<dyn std::error::Error + Send + Sync>,
-    },
-    /// Sockets could not be closed.
+    CannotClose { rule: usize, target: Target, source: Box<dyn std::error::Error + Send + Sync> },
     #[error("the open sockets of {target} could not be closed, so netsplit reverted the cut")]
-    Sockets {
-        /// The network namespace.
-        target: Target,
-        /// The error.
-        source: Box<dyn std::error::Error + Send + Sync>,
-    },
-    /// The eBPF datapath failed.
+    Sockets { target: Target, source: Box<dyn std::error::Error + Send + Sync> },
     #[error("the datapath of {target} failed")]
-    Datapath {
-        /// The network namespace.
-        target: Target,
-        /// The error.
-        source: Box<DatapathError>,
-    },
-    /// nft failed.
+    Datapath { target: Target, source: Box<DatapathError> },
     #[error("the nft table of {target} failed")]
-    Nft {
-        /// The network namespace.
-        target: Target,
-        /// The error.
-        source: Box<NftError>,
-    },
-    /// The moment for which a cut was to be armed has passed, or is too far away.
+    Nft { target: Target, source: Box<NftError> },
     #[error(
         "the cut was not armed: on this host's clock, the moment at which it should start has passed or is more \
          than a minute away; try again"
     )]
     Moment,
-    /// No cut with this id is in force.
     #[error("no cut {0} is in force; `netsplit status` lists the cuts")]
     NoSuchCut(CutId),
 }

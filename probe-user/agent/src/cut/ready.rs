@@ -57,7 +57,6 @@ impl Ready {
         Ok(ready)
     }
 
-    /// Returns the cut's id.
     pub fn id(&self) -> &CutId {
         &self.id
     }

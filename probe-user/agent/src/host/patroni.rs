@@ -37,7 +37,6 @@ pub(crate) struct PatroniProcess {
 }
 
 impl PatroniProcess {
-    /// Reads it from the process.
     pub(crate) fn of(patroni: &Process) -> io::Result<Self> {
         let pid = patroni.pid();
         let words = arguments(pid);

@@ -13,7 +13,6 @@ const KEPT: u64 = 64 * 1024;
 
 /// A program, its arguments and its environment.
 pub(crate) struct Program {
-    /// The command to run.
     pub(crate) command: Command,
     /// The command's name in messages.
     pub(crate) words: String,
@@ -22,44 +21,25 @@ pub(crate) struct Program {
 /// A program's exit status and output.
 #[derive(Debug)]
 pub(crate) struct ProgramOutput {
-    /// Its exit code, or the signal that ended it.
     pub(crate) status: ExitStatus,
-    /// What it wrote to stdout.
     pub(crate) stdout: String,
-    /// What it wrote to stderr.
     pub(crate) stderr: String,
 }
 
 /// Why a program did not succeed.
 #[derive(Debug, thiserror::Error)]
 pub enum ProgramError {
-    /// It could not be started.
     #[error("`{command}` cannot be started")]
-    Start {
-        /// The command.
-        command: String,
-        /// The system's error.
-        source: io::Error,
-    },
-    /// It ended with an error.
+    Start { command: String, source: io::Error },
     #[error("`{command}` failed ({status}): {said}")]
     Failed {
-        /// The command.
         command: String,
-        /// The exit status.
         status: ExitStatus,
         /// The last line on stderr.
         said: String,
     },
-    /// It was stopped because it took too long.
     #[error("`{command}` did not end within {} s, and was killed", .limit.as_secs())]
-    TimedOut {
-        /// The command.
-        command: String,
-        /// The time limit.
-        limit: Duration,
-    },
-    /// It was stopped because its result was no longer wanted.
+    TimedOut { command: String, limit: Duration },
     #[error("the run was interrupted")]
     Interrupted,
 }

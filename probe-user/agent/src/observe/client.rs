@@ -87,7 +87,6 @@ impl Attempt {
 }
 
 impl Client {
-    /// Creates a client that connects as `config` and `tls` say.
     pub(super) fn new(
         reporter: &Reporter,
         inventory: &Inventory,
@@ -119,7 +118,6 @@ impl Client {
         (without_hosts(&self.config), self.tls.clone())
     }
 
-    /// Returns the name of its table.
     pub(super) fn table(&self) -> &str {
         &self.table
     }

@@ -216,7 +216,7 @@ fn rest_state(status: u16, body: &[u8]) -> RestState {
     match serde_json::from_slice::<PatroniAnswer>(body) {
         Ok(answer) => RestState::Answers {
             status,
-            role: answer.role.map_or_else(|| "unknown".to_owned(), |role| today(&role)),
+            role: answer.role.map_or_else(|| "unknown".to_owned(), |role| modern_role(&role)),
             state: answer.state,
             timeline: answer.timeline,
         },
@@ -227,7 +227,7 @@ fn rest_state(status: u16, body: &[u8]) -> RestState {
 }
 
 /// Translates `master`, which Patroni wrote before version 4, to `primary`.
-pub(super) fn today(role: &str) -> String {
+pub(super) fn modern_role(role: &str) -> String {
     if role == "master" { "primary" } else { role }.to_owned()
 }
 
@@ -253,7 +253,7 @@ pub(super) fn cluster_view(body: &[u8]) -> Result<ClusterView, serde_json::Error
     let member = |member: MemberAnswer| {
         // If a member cannot be reached, Patroni writes `unknown` instead of its timeline.
         let timeline = member.timeline.as_u64().and_then(|timeline| timeline.try_into().ok());
-        (member.name, ClusterMember { role: today(&member.role), state: member.state, timeline })
+        (member.name, ClusterMember { role: modern_role(&member.role), state: member.state, timeline })
     };
     Ok(ClusterView { members: answer.members.into_iter().map(member).collect(), paused: answer.pause })
 }

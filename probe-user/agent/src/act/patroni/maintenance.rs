@@ -85,7 +85,7 @@ async fn unaware(access: &Access, nodes: &[&Node], on: bool, patience: Duration)
     }
 }
 
-/// Switches maintenance mode off that a run has switched on. Without `undo`, only says that it is on.
+/// Ends the maintenance mode that a run has switched on. Without `undo`, only says that it is on.
 pub(in super::super) fn end_maintenance(cluster: &Inventory, undo: bool) -> Undone {
     let nodes: Vec<&Node> = cluster.nodes.iter().collect();
     let access = &Access::of(cluster);

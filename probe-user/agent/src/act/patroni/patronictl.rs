@@ -24,7 +24,7 @@ use netsplit_model::{
 /// How often the leader key is read.
 const GLANCE: Duration = Duration::from_millis(250);
 
-/// Runs it, and parses Patroni's answer from its output.
+/// Runs `patronictl`, and parses Patroni's answer from its output.
 pub(super) fn ask(
     request: &PatroniRequest,
     members: &[&Node],

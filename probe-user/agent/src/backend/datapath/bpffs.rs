@@ -84,11 +84,11 @@ pub(super) fn open(place: &Path) -> io::Result<Option<File>> {
 
 fn mount_bpffs(patience: Duration) -> io::Result<File> {
     // A second mount on top of the first would hide its pins.
-    let turn = lock_within(roots_file("bus/cpu/drivers_probe")?, patience)?;
+    let lock = lock_within(roots_file("bus/cpu/drivers_probe")?, patience)?;
     if let Some(there) = open(Path::new(PLACE))? {
         return Ok(there);
     }
-    if turn.is_none() {
+    if lock.is_none() {
         return Err(io::Error::new(io::ErrorKind::TimedOut, "another netsplit is about to mount it"));
     }
     mount_here()
@@ -103,7 +103,7 @@ fn mount_here() -> io::Result<File> {
 
 /// Mounts a bpffs for the calling thread alone, which must have its own mount namespace. No other process sees the pins
 /// there, and they disappear with the thread.
-pub fn part_from_the_machines() -> Result<(), DatapathError> {
+pub fn mount_private_bpffs() -> Result<(), DatapathError> {
     let own = mount_here().map_err(DatapathError::Bpffs)?;
     // netsplit uses the bpffs that has its folder.
     Folder::make_on(own).map(drop)

@@ -31,7 +31,7 @@ use probe_ebpf::abi::NO_START;
 use crate::host::{within, within_file};
 use netsplit_model::{causes::in_a_line, clock::BootInstant, cluster::Target};
 
-pub use bpffs::part_from_the_machines;
+pub use bpffs::mount_private_bpffs;
 pub use enforcer::Ebpf;
 pub use error::DatapathError;
 pub use hold::{Device, HoldError, is_device, serve};

@@ -95,7 +95,7 @@ fn clear_here(scope: RevertScope) -> Result<Cleared, NftError> {
     ended.retain(|cut| ours.iter().any(|record| record.cut.id == cut.id));
     if others.is_empty() {
         // They may be cuts of another version of netsplit.
-        unlisted |= known.strangers > 0;
+        unlisted |= known.unreadable > 0;
         table::run(&script::clear(&families()?))?;
     } else {
         // This process may not have the lock, so it does not change what all cuts share.

@@ -35,5 +35,5 @@ pub enum NftError {
         "another version of netsplit has cuts in this namespace, and a change would end them; end them with \
          that version, or with `netsplit revert --all`"
     )]
-    Strangers,
+    OtherVersion,
 }

@@ -38,13 +38,13 @@ pub(super) struct Known {
     /// The chains by family and name.
     pub(super) chains: BTreeSet<(String, String)>,
     /// The number of cuts whose journal cannot be read, because another version of netsplit wrote it.
-    pub(super) strangers: usize,
+    pub(super) unreadable: usize,
 }
 
 impl Known {
     /// Returns an error if some cuts cannot be read, because a change would damage them.
     pub(super) fn whole(self) -> Result<Self, NftError> {
-        if self.strangers == 0 { Ok(self) } else { Err(NftError::Strangers) }
+        if self.unreadable == 0 { Ok(self) } else { Err(NftError::OtherVersion) }
     }
 }
 

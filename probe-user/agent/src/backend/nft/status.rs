@@ -30,7 +30,13 @@ pub(super) fn cuts_of(known: &Known) -> Result<Vec<CutStatus>, NftError> {
     let status = |record: &NftCutRecord| {
         let cut = &record.cut;
         let sums = cut.rules.iter().map(|rule| counters.get(&counter(&cut.id, rule.counter)).copied());
-        cut.status(record.target.clone(), hooks(record), |_| Backend::Nft, sums.map(Option::unwrap_or_default), now)
+        cut.status(
+            record.target.clone(),
+            hooks(record),
+            |_| Backend::Nft,
+            sums.map(Option::unwrap_or_default),
+            now,
+        )
     };
     Ok(known.records.iter().map(status).collect())
 }
@@ -38,9 +44,9 @@ pub(super) fn cuts_of(known: &Known) -> Result<Vec<CutStatus>, NftError> {
 /// Returns whether a cut still applies at a hook. Its interface may have been created again with another index.
 fn is_in_force(record: &NftCutRecord, point: &NftHookPoint, ifindex: u32, known: &Known) -> bool {
     // Older kernels delete a chain with its interface, and do not restore it.
-    let hangs = known.chains.contains(&(point.hook.family().to_owned(), base_chain(point)));
+    let has_chain = known.chains.contains(&(point.hook.family().to_owned(), base_chain(point)));
     // Rules with interfaces refer to them by index.
-    hangs && (ifindex == point.ifindex || record.cut.rules.iter().all(|rule| rule.bound_to.is_empty()))
+    has_chain && (ifindex == point.ifindex || record.cut.rules.iter().all(|rule| rule.bound_to.is_empty()))
 }
 
 fn hook_status(point: &NftHookPoint, in_force: bool) -> HookStatus {

@@ -75,7 +75,7 @@ fn nft(doing: &'static str, arguments: &[&str], input: &str) -> Result<String, N
         nft.env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin");
     }
     // SAFETY: between fork and exec these make system calls, and allocate nothing.
-    unsafe { nft.pre_exec(end_with_this_thread).pre_exec(hand_on_the_privilege) };
+    unsafe { nft.pre_exec(end_with_this_thread).pre_exec(pass_on_net_admin) };
     let output = nft.output().map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => NftError::NotThere(error),
         _ => NftError::Run(error),
@@ -105,7 +105,7 @@ fn end_with_this_thread() -> io::Result<()> {
 
 /// Lets nft change rules if netsplit is not root but has the capability from its file. Such capabilities are not
 /// inherited otherwise (capabilities(7)).
-fn hand_on_the_privilege() -> io::Result<()> {
+fn pass_on_net_admin() -> io::Result<()> {
     let needed = CapabilitySet::NET_ADMIN;
     let own = capabilities(None)?;
     if !geteuid().is_root() && own.permitted.contains(needed) {
@@ -165,7 +165,7 @@ pub(super) fn read() -> Result<Known, NftError> {
                     error = in_a_line(&error),
                     "the journal of a cut cannot be read; `netsplit revert --all` ends every cut and clears it"
                 );
-                known.strangers += 1;
+                known.unreadable += 1;
             }
         }
     }

@@ -18,7 +18,6 @@ use netsplit_model::{
 pub(super) struct Connection {
     /// The node's end.
     pub(super) local: SocketAddr,
-    /// The peer's end.
     pub(super) peer: SocketAddr,
     /// The interface that its packets use, or `None` if there is no route to the peer any more.
     pub(super) interface: Option<String>,

@@ -6,8 +6,7 @@ use std::{
 };
 
 use netlink_packet_core::{
-    NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkMessage, NetlinkPayload,
-    NetlinkSerializable,
+    NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkMessage, NetlinkPayload, NetlinkSerializable,
 };
 use netlink_packet_sock_diag::{
     AF_INET, AF_INET6, IPPROTO_TCP, SockDiagDestroy, SockDiagMessage, TCP_CLOSE_WAIT, TCP_ESTABLISHED,
@@ -22,19 +21,15 @@ use crate::backend::InterfaceError;
 /// Why sockets could not be closed.
 #[derive(Debug, thiserror::Error)]
 pub enum SocketError {
-    /// The kernel was built without support for it.
     #[error(
         "this kernel cannot close the sockets of other processes: it needs CONFIG_INET_DIAG, \
          CONFIG_INET_TCP_DIAG and CONFIG_INET_DIAG_DESTROY"
     )]
     Lacking,
-    /// The kernel returned an error.
     #[error("the kernel's socket diagnostics failed (sock_diag(7))")]
     Diag(#[from] io::Error),
-    /// The kernel's answer cannot be decoded.
     #[error("the answer of the kernel's socket diagnostics cannot be read")]
     Nonsense(#[from] netlink_packet_core::DecodeError),
-    /// The routes could not be read.
     #[error("the routes of the open sockets could not be read")]
     Route(#[from] InterfaceError),
 }
@@ -150,7 +145,9 @@ impl Diag {
                 let message = NetlinkMessage::<SockDiagMessage>::deserialize(rest)?;
                 rest = rest.get((message.header.length as usize).next_multiple_of(4)..).unwrap_or_default();
                 match message.payload {
-                    NetlinkPayload::InnerMessage(SockDiagMessage::InetResponse(response)) => sockets.extend(TcpSocket::of(&response)),
+                    NetlinkPayload::InnerMessage(SockDiagMessage::InetResponse(response)) => {
+                        sockets.extend(TcpSocket::of(&response));
+                    }
                     NetlinkPayload::Done(done) if done.code == 0 => return Ok(sockets),
                     NetlinkPayload::Done(done) => {
                         return Err(io::Error::from_raw_os_error(done.code.saturating_neg()).into());

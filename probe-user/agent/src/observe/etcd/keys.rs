@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::gateway::KeyValue;
-use crate::observe::patroni::today;
+use crate::observe::patroni::modern_role;
 use netsplit_model::{
     cluster::Inventory,
     events::{LeaderKey, MemberKey},
@@ -92,7 +92,7 @@ fn member_key(value: &str) -> Result<MemberKey, serde_json::Error> {
     }
     let value: Value = serde_json::from_str(value)?;
     Ok(MemberKey {
-        role: today(&value.role),
+        role: modern_role(&value.role),
         state: value.state,
         timeline: value.timeline,
         replication_state: value.replication_state,

@@ -35,7 +35,6 @@ pub struct Prover {
 }
 
 impl Prover {
-    /// Starts the thread.
     pub fn start(hosts: Arc<dyn ProbeHosts>, cut: CutId, edges: Vec<PlannedEdge>, sink: EventSink) -> Self {
         let (stop, stopped) = mpsc::channel::<()>();
         let thread = thread::spawn(move || {

@@ -95,7 +95,7 @@ fn met(planned: &PlannedProbe) -> Result<ProbeMet, Errno> {
         ProbeKind::Datagram => datagram(&socket, deadline),
         ProbeKind::Connect => connection(&socket, deadline),
         ProbeKind::Farewell => match connection(&socket, deadline)? {
-            ProbeMet::Passes => farewell(&socket, deadline),
+            ProbeMet::Passes => close(&socket, deadline),
             other => Ok(other),
         },
     }
@@ -117,7 +117,7 @@ fn connection(socket: &OwnedFd, deadline: Instant) -> Result<ProbeMet, Errno> {
 const FIN_WAIT_1: u8 = 4;
 
 /// Closes an open connection, and returns the result.
-fn farewell(socket: &OwnedFd, deadline: Instant) -> Result<ProbeMet, Errno> {
+fn close(socket: &OwnedFd, deadline: Instant) -> Result<ProbeMet, Errno> {
     // With this option, nothing is sent again after the socket is closed, whatever the result.
     sockopt::set_socket_linger(socket, Some(Duration::ZERO))?;
     shutdown(socket, Shutdown::Write)?;

@@ -104,7 +104,7 @@ const GOOD_FOR: Duration = Duration::from_secs(1);
 
 /// A holder's entries in the maps.
 pub(super) struct DelayRoutes {
-    ways_out: HashMap<MapData, DelayRouteKey, DelayRoute>,
+    lanes: HashMap<MapData, DelayRouteKey, DelayRoute>,
     origins: HashMap<MapData, Return, Origin>,
     held_until: Array<MapData, u64>,
     ours: Vec<(DelayRouteKey, DelayRoute)>,
@@ -113,7 +113,7 @@ pub(super) struct DelayRoutes {
 impl DelayRoutes {
     /// Writes into the programs' maps where to send the packets of these orders, and where the packets continue.
     pub(super) fn lay(pins: &Pins, orders: &Orders, device: u32) -> Result<Self, DatapathError> {
-        let mut ways_out = banks::hash::<DelayRouteKey, DelayRoute>(pins, LANES)?;
+        let mut lanes = banks::hash::<DelayRouteKey, DelayRoute>(pins, LANES)?;
         let mut origins = banks::hash::<Return, Origin>(pins, ORIGINS)?;
         let held_until = banks::array::<u64>(pins, HELD_UNTIL)?;
         let mut ours = Vec::new();
@@ -121,14 +121,14 @@ impl DelayRoutes {
             let (key, route) = (order.key(), DelayRoute { device, tag });
             let origin = Origin { ifindex: order.ifindex, way: order.way() as u32 };
             origins.insert(route, origin, 0).map_err(banks::written(ORIGINS))?;
-            ways_out.insert(key, route, 0).map_err(banks::written(LANES))?;
+            lanes.insert(key, route, 0).map_err(banks::written(LANES))?;
             ours.push((key, route));
         }
-        Ok(Self { ways_out, origins, held_until, ours })
+        Ok(Self { lanes, origins, held_until, ours })
     }
 
     /// Reports that the holder is running. The report is valid for a short time.
-    pub(super) fn vouch(&mut self) -> Result<(), DatapathError> {
+    pub(super) fn report_alive(&mut self) -> Result<(), DatapathError> {
         let until_ns = (BootInstant::now() + GOOD_FOR).ns;
         let counters: BTreeSet<u32> = self.ours.iter().map(|(key, _)| key.counter).collect();
         counters.into_iter().try_for_each(|counter| {
@@ -137,14 +137,14 @@ impl DelayRoutes {
     }
 
     pub(super) fn are_there(&self) -> bool {
-        self.ours.iter().all(|(key, route)| self.ways_out.get(key, 0).is_ok_and(|found| found == *route))
+        self.ours.iter().all(|(key, route)| self.lanes.get(key, 0).is_ok_and(|found| found == *route))
     }
 
     pub(super) fn clear(&mut self) {
         for (key, route) in &self.ours {
             // The entry is gone, or belongs to another cut.
-            if self.ways_out.get(key, 0).is_ok_and(|found| found == *route) {
-                let _ = self.ways_out.remove(key);
+            if self.lanes.get(key, 0).is_ok_and(|found| found == *route) {
+                let _ = self.lanes.remove(key);
             }
             let _ = self.origins.remove(route);
         }

@@ -87,7 +87,7 @@ fn prepare<R: BufRead + AsFd>(mut words: R) -> Result<Serving<R>, DatapathError>
     .map_err(HoldError::namespace)??;
     drop(home);
     let mut routes = DelayRoutes::lay(&pins, &orders, index)?;
-    routes.vouch()?;
+    routes.report_alive()?;
     Ok(Serving {
         orders: words,
         pins,
@@ -145,13 +145,13 @@ impl<R: BufRead + AsFd> Serving<R> {
                 // The time is read for each frame, because no frame may continue early.
                 self.queue.push(BootInstant::now(), tag, frame);
             }
-            self.hand_in(BootInstant::now());
+            self.send_due(BootInstant::now());
         }
-        self.hand_in(BootInstant { ns: u64::MAX });
+        self.send_due(BootInstant { ns: u64::MAX });
         Ok(())
     }
 
-    fn hand_in(&mut self, now: BootInstant) {
+    fn send_due(&mut self, now: BootInstant) {
         while let Some(frame) = self.queue.pop(now) {
             // If the kernel does not accept a frame, it is lost, as packets can be.
             let _ = self.device.write(&frame);
@@ -160,10 +160,15 @@ impl<R: BufRead + AsFd> Serving<R> {
 
     /// Returns whether the holder is still needed. If so, reports that it is running.
     fn is_wanted(&mut self, now: BootInstant) -> bool {
-        let Some(deadline) = self.deadline else { return self.routes.vouch().is_ok() };
+        let Some(deadline) = self.deadline else { return self.routes.report_alive().is_ok() };
         let is_ours = self.pins.is_complete() && self.routes.are_there();
         // After the deadline the kernel sends no more packets here, but those that are held still wait for their time.
-        is_ours && if now < deadline { self.routes.vouch().is_ok() } else { self.queue.next_due().is_some() }
+        is_ours
+            && if now < deadline {
+                self.routes.report_alive().is_ok()
+            } else {
+                self.queue.next_due().is_some()
+            }
     }
 
     /// Waits for frames and for the deadline, at most for `limit`. Returns whether to continue.
@@ -296,7 +301,7 @@ mod tests {
     }
 
     /// Returns when each frame is sent, and its number. One frame arrives every `gap_ns`.
-    fn going_on(order: DelayOrder, frames: u32, gap_ns: u64) -> Vec<(u64, u32)> {
+    fn sent(order: DelayOrder, frames: u32, gap_ns: u64) -> Vec<(u64, u32)> {
         let mut queue = Queue::new(&[order]);
         for number in 0..frames {
             queue.push(at(u64::from(number) * gap_ns), 1, &number.to_ne_bytes());
@@ -313,7 +318,7 @@ mod tests {
 
     #[test]
     fn packets_are_equally_late_and_stay_in_order() {
-        assert_eq!(going_on(order(100, 0, false, 0), 3, 10), [(100, 0), (110, 1), (120, 2)]);
+        assert_eq!(sent(order(100, 0, false, 0), 3, 10), [(100, 0), (110, 1), (120, 2)]);
     }
 
     #[test]
@@ -338,7 +343,7 @@ mod tests {
 
     #[test]
     fn the_seed_decides_the_jitter() {
-        let gone = |seed| going_on(order(1000, 1000, true, seed), 64, 1);
+        let gone = |seed| sent(order(1000, 1000, true, seed), 64, 1);
         assert_eq!(gone(1), gone(1));
         assert_ne!(gone(1), gone(2));
         let numbers: Vec<_> = gone(1).iter().map(|(_, number)| *number).collect();
@@ -349,11 +354,11 @@ mod tests {
         #[test]
         fn the_jitter_has_bounds(time in 1..10_000_u64, share in 0..=100_u64, seed: u64, gap in 0..2_000_u64) {
             let jitter = time * share / 100;
-            for (due, number) in going_on(order(time, jitter, true, seed), 40, gap) {
+            for (due, number) in sent(order(time, jitter, true, seed), 40, gap) {
                 let late = due - u64::from(number) * gap;
                 prop_assert!((time - jitter..=time + jitter).contains(&late), "{late}");
             }
-            let in_order = going_on(order(time, jitter, false, seed), 40, gap);
+            let in_order = sent(order(time, jitter, false, seed), 40, gap);
             prop_assert!(in_order.iter().map(|(_, number)| number).is_sorted());
         }
     }

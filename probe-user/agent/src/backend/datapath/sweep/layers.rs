@@ -27,7 +27,7 @@ use crate::{
 /// Removes netsplit's folder from every hidden bpffs of this machine, and adds the cuts there to `cleared`. Returns the places
 /// where there was one.
 pub(super) fn clear(scope: RevertScope, cleared: &mut Cleared) -> Vec<PathBuf> {
-    let mut seen: HashSet<_> = in_sight().into_iter().collect();
+    let mut seen: HashSet<_> = visible_bpffs().into_iter().collect();
     let mut places = Vec::new();
     for process in processes() {
         let Ok(mounts) = mounts_of(&process) else { continue };
@@ -47,7 +47,7 @@ pub(super) fn clear(scope: RevertScope, cleared: &mut Cleared) -> Vec<PathBuf> {
 }
 
 /// Returns the device of the machine's bpffs.
-fn in_sight() -> Option<String> {
+fn visible_bpffs() -> Option<String> {
     let device = bpffs::find().ok()??.metadata().ok()?.dev();
     Some(format!("{}:{}", major(device), minor(device)))
 }

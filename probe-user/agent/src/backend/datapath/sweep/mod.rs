@@ -140,7 +140,7 @@ fn is_control(map: &MapInfo) -> bool {
 }
 
 fn has_our_name(name: &str) -> bool {
-    object::program_names().iter().any(|ours| kept(ours) == name)
+    object::program_names().iter().any(|ours| kernel_name(ours) == name)
 }
 
 fn are_our_maps(maps: &[MapInfo]) -> bool {
@@ -148,12 +148,13 @@ fn are_our_maps(maps: &[MapInfo]) -> bool {
 }
 
 fn are_our_names<'a>(names: impl Iterator<Item = &'a str>) -> bool {
-    let ours: BTreeSet<_> = names.filter(|name| object::MAPS.iter().any(|map| kept(map) == *name)).collect();
+    let ours: BTreeSet<_> =
+        names.filter(|name| object::MAPS.iter().any(|map| kernel_name(map) == *name)).collect();
     ours.len() >= ENOUGH
 }
 
 /// Returns a name as the kernel stores it.
-fn kept(name: &str) -> &str {
+fn kernel_name(name: &str) -> &str {
     name.get(..NAME_BYTES).unwrap_or(name)
 }
 
@@ -169,7 +170,7 @@ const FREED_WITHIN: Duration = Duration::from_millis(300);
 /// It cannot find a filter in a network namespace that has neither a name nor a process, nor programs that are no
 /// longer attached but that a process keeps open.
 pub fn sweep(scope: RevertScope) -> Result<Cleared, DatapathError> {
-    let_them_go();
+    wait_until_freed();
     let (programs, others): (Vec<_>, Vec<_>) =
         our_programs(|_| true)?.into_iter().partition(|program| scope.includes(program.host));
     let links = detach_all(&programs).map(|met| {
@@ -225,13 +226,13 @@ fn sweep_filters(programs: &[u32]) -> Result<bool, DatapathError> {
 }
 
 /// Waits until the kernel has freed unreferenced objects.
-fn let_them_go() {
+fn wait_until_freed() {
     let _ = gone_soon(|| Ok(!named_programs()?.is_empty()));
 }
 
 /// Returns whether nothing of ours is left. The kernel frees programs and maps shortly after their last reference.
 fn all_freed(scope: RevertScope) -> Result<bool, DatapathError> {
-    let_them_go();
+    wait_until_freed();
     gone_soon(|| any_left(scope))
 }
 
@@ -267,8 +268,8 @@ mod tests {
 
     #[test]
     fn names_are_compared_as_the_kernel_keeps_them() {
-        assert_eq!(kept("a_name_of_twenty_two_by"), "a_name_of_twent");
-        assert!(object::program_names().iter().all(|name| has_our_name(kept(name))));
+        assert_eq!(kernel_name("a_name_of_twenty_two_by"), "a_name_of_twent");
+        assert!(object::program_names().iter().all(|name| has_our_name(kernel_name(name))));
         assert!(!has_our_name("xdp_filter"));
     }
 }

@@ -19,14 +19,12 @@ pub(crate) use containers::manager_of;
 use context::ActionContext;
 use error::ActError;
 pub(crate) use left_behind::left_behind;
-#[cfg(test)]
-pub(crate) use patroni::fakes::patroni as made_up_patroni;
 pub(crate) use reserve::reserve;
 pub use services::ServiceManager;
 pub use systemd::Systemd;
 pub(crate) use systemd::unit_of;
-pub(crate) use undo::UntilEnd;
 use undo::Undone;
+pub(crate) use undo::UntilEnd;
 
 use crate::host::{Program, within};
 use netsplit_model::{

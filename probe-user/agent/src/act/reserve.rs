@@ -88,19 +88,22 @@ mod tests {
     use super::*;
     use netsplit_model::cluster::{Target, Timings};
 
+    /// Reserves a cluster for an operator's run. It has a node at each of these places.
+    fn reserve_for(by: &str, places: &[&str], folder: &Path) -> Result<UntilEnd, Refused> {
+        let node = |(last, place): (u8, &&str)| {
+            Node::new(&format!("pg{last}"), place.parse().expect("a target"), [10, 0, 0, last].into())
+        };
+        let cluster = Inventory::new("main", Timings::DEFAULT, (1..).zip(places).map(node).collect());
+        let run = Reservation { by: by.to_owned(), since: "2026-12-22T14:03:05Z".parse().expect("a time") };
+        let until_end = UntilEnd::default();
+        reserve_in(folder, &run, &cluster, &until_end).map(|()| until_end)
+    }
+
     #[test]
     fn a_cluster_is_reserved_for_one_run_until_its_agent_ends() {
         let parent = tempfile::tempdir().expect("a folder");
         let folder = parent.path().join("notes");
-        let cluster = |place: &str| {
-            let place: Target = place.parse().expect("a target");
-            Inventory::new("main", Timings::DEFAULT, vec![Node::new("pg1", place, [10, 0, 0, 1].into())])
-        };
-        let reserve = |by: &str, place: &str| {
-            let since = "2026-12-22T14:03:05Z".parse().expect("a time");
-            let (run, until_end) = (Reservation { by: by.to_owned(), since }, UntilEnd::default());
-            reserve_in(&folder, &run, &cluster(place), &until_end).map(|()| until_end)
-        };
+        let reserve = |by: &str, place: &str| reserve_for(by, &[place], &folder);
         let first = reserve("me@laptop", "container:a").expect("no other run");
         let refused = reserve("you@desk", "container:a").err().expect("another run");
         let words = "me@laptop has been using pg1 for another run since 2026-12-22 14:03:05 UTC, and";
@@ -122,14 +125,7 @@ mod tests {
         let parent = tempfile::tempdir().expect("a folder");
         let folder = parent.path().join("notes");
         // Both nodes are at one place.
-        let nodes =
-            [1, 2].map(|last| Node::new(&format!("pg{last}"), Target::Local, [10, 0, 0, last].into()));
-        let cluster = Inventory::new("main", Timings::DEFAULT, nodes.to_vec());
-        let reserve = |by: &str| {
-            let since = "2026-12-22T14:03:05Z".parse().expect("a time");
-            let (run, until_end) = (Reservation { by: by.to_owned(), since }, UntilEnd::default());
-            reserve_in(&folder, &run, &cluster, &until_end).map(|()| until_end)
-        };
+        let reserve = |by: &str| reserve_for(by, &["local", "local"], &folder);
         let earlier = reserve("me@laptop").expect("no other run");
         let agent = reserve("me@laptop").expect("the same run, after its connection was lost");
         assert!(reserve("you@desk").is_err(), "another run");
@@ -145,16 +141,8 @@ mod tests {
         // On some file systems, the device in /proc/locks is not that of stat(2). On tmpfs, as in /run, it is.
         let parent = tempfile::tempdir_in("/dev/shm").expect("a folder");
         let folder = parent.path().join("notes");
-        let node = Node::new("pg1", Target::Local, [10, 0, 0, 1].into());
-        let cluster = Inventory::new("main", Timings::DEFAULT, vec![node]);
-        let run = Reservation {
-            by: "me@laptop".to_owned(),
-            since: "2026-12-22T14:03:05Z".parse().expect("a time"),
-        };
-        let reserve = || {
-            let until_end = UntilEnd::default();
-            reserve_in(&folder, &run, &cluster, &until_end).map_err(|refused| refused.said)
-        };
+        let reserve =
+            || reserve_for("me@laptop", &["local"], &folder).map(drop).map_err(|refused| refused.said);
         for (program, is_agent) in [("/tmp/netsplit-agent-1.0", true), ("netsplit", false)] {
             fs::create_dir_all(&folder).expect("a folder");
             let mut command = Command::new("flock");

@@ -424,7 +424,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{act::made_up_patroni, host::fakes::Postmaster};
+    use crate::{host::fakes::Postmaster, observe::fakes};
     use netsplit_model::cluster::{HaproxyEndpoints, Timings};
 
     #[test]
@@ -479,7 +479,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_silent_patroni_a_changed_setting_and_maintenance_mode_prevent_a_run() {
-        let at = made_up_patroni(|request| {
+        let at = fakes::patroni(|request| {
             let answer = match request.trim_end() {
                 "GET /patroni" => {
                     json!({"state": "running", "patroni": {"version": "4.1.5", "scope": "main"}})

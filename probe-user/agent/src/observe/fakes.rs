@@ -1,4 +1,4 @@
-//! Servers on loopback, each with one fault.
+//! Servers on loopback for tests, most of them with one fault, and a reporter whose events a test reads.
 
 use std::{
     io::{BufRead, BufReader, Read, Write},
@@ -8,11 +8,35 @@ use std::{
     time::Duration,
 };
 
+use tokio_postgres::Config;
+
+use super::{OpenError, PostgresSession, subject::Reporter};
+use crate::access::connector;
+use netsplit_model::events::{Event, EventSink};
+
 /// How long a test waits for a server that does not answer.
 pub(super) const PATIENCE: Duration = Duration::from_millis(300);
 
 /// PostgreSQL's `AuthenticationOk` and `ReadyForQuery`.
 pub(super) const LOGGED_IN: &[u8] = b"R\0\0\0\x08\0\0\0\0Z\0\0\0\x05I";
+
+/// PostgreSQL's answer while it starts.
+pub(super) const STARTING_UP: &[u8] =
+    b"E\0\0\0\x3eSFATAL\0VFATAL\0C57P03\0Mthe database system is starting up\0\0";
+
+pub(super) fn reporter() -> (Reporter, mpsc::Receiver<Event>) {
+    let (sender, events) = mpsc::channel();
+    (Reporter::new(EventSink::new(sender)), events)
+}
+
+/// Logs in to the first of these servers that lets it. `settings` are added to the connection string.
+pub(super) async fn session(servers: &[&Fake], settings: &str) -> Result<PostgresSession, OpenError> {
+    let mut config: Config = format!("user=app sslmode=disable {settings}").parse().unwrap();
+    for server in servers {
+        config.host("127.0.0.1").port(server.address.port());
+    }
+    PostgresSession::open(&config, &connector()).await
+}
 
 /// A server. If it holds the listener itself, it never accepts connections.
 pub(super) struct Fake {
@@ -179,7 +203,22 @@ pub(super) fn gateway(answer: impl Fn(&str, &str) -> (u16, String) + Send + Sync
     format!("http://{address}")
 }
 
+/// A Patroni. `answer` gets the method, the path and the body of each request. It returns a status, such as `200 OK`, and a body.
+pub(crate) fn patroni(mut answer: impl FnMut(&str) -> (&'static str, String) + Send + 'static) -> SocketAddr {
+    let (listener, address) = listener();
+    thread::spawn(move || {
+        for stream in listener.incoming() {
+            let mut stream = stream.unwrap();
+            let Request { method, path, body, .. } = request(&mut stream);
+            let (status, words) = answer(&format!("{method} {path} {}", String::from_utf8(body).unwrap()));
+            write!(stream, "HTTP/1.0 {status}\r\n\r\n{words}").unwrap();
+        }
+    });
+    address
+}
+
 struct Request {
+    method: String,
     path: String,
     /// Empty if there is no header `authorization`.
     token: String,
@@ -203,5 +242,6 @@ fn request(stream: &mut TcpStream) -> Request {
     }
     let mut body = vec![0; length];
     lines.read_exact(&mut body).unwrap();
-    Request { path: first.split(' ').nth(1).unwrap().to_owned(), token, body }
+    let [method, path] = [0, 1].map(|word| first.split(' ').nth(word).unwrap().to_owned());
+    Request { method, path, token, body }
 }

@@ -29,7 +29,7 @@
 mod client;
 mod etcd;
 #[cfg(test)]
-mod fakes;
+pub(crate) mod fakes;
 mod haproxy;
 mod kernel;
 mod log;

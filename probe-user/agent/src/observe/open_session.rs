@@ -120,18 +120,12 @@ fn why(error: &tokio_postgres::Error) -> Option<PortState> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc;
-
     use super::*;
-    use crate::observe::fakes::{self, LOGGED_IN};
-    use netsplit_model::events::EventSink;
-
-    const STARTING_UP: &[u8] = b"E\0\0\0\x3eSFATAL\0VFATAL\0C57P03\0Mthe database system is starting up\0\0";
+    use crate::observe::fakes::{self, LOGGED_IN, STARTING_UP};
 
     /// Returns the states reported for this server, in the time after which a hanging session must be reported.
     async fn reported(server: &fakes::Fake) -> Vec<OpenSession> {
-        let (sender, events) = mpsc::channel();
-        let reporter = Reporter::new(EventSink::new(sender));
+        let (reporter, events) = fakes::reporter();
         let mut config = Config::new();
         config.host("127.0.0.1").port(server.address.port()).user("postgres").password("secret");
         config.ssl_mode(tokio_postgres::config::SslMode::Disable);

@@ -260,16 +260,14 @@ pub(super) fn cluster_view(body: &[u8]) -> Result<ClusterView, serde_json::Error
 
 #[cfg(test)]
 mod tests {
-    use std::{net::SocketAddr, sync::mpsc};
+    use std::net::SocketAddr;
 
     use super::*;
     use crate::observe::fakes;
-    use netsplit_model::events::EventSink;
 
     /// Returns the states reported within 4 s for an API at this address.
     async fn reported(address: SocketAddr, slow_until: Instant) -> Vec<RestState> {
-        let (sender, events) = mpsc::channel();
-        let reporter = Reporter::new(EventSink::new(sender));
+        let (reporter, events) = fakes::reporter();
         let state = reporter.subject(Some("pg1"), Source::Patroni);
         let trouble = reporter.trouble(Some("pg1"), Source::Patroni);
         let rest = RestObserver { api: RestApi { address, tls: None }, slow_until, state, trouble };

@@ -99,14 +99,8 @@ pub(crate) async fn pgbouncer_of(node: &Node) -> Option<FoundPgbouncer> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc;
-
     use super::*;
-    use crate::{
-        access::connector,
-        observe::fakes::{self, LOGGED_IN},
-    };
-    use netsplit_model::events::EventSink;
+    use crate::observe::fakes::{self, LOGGED_IN};
 
     /// The answer to `SHOW POOLS`, with two of its columns: 2 clients of `shop` wait, 1 of `jobs`, and none of `pgbouncer`.
     const POOLS: &[u8] = b"T\0\0\0\x3e\0\x02\
@@ -120,11 +114,9 @@ mod tests {
     #[tokio::test]
     async fn the_waiting_clients_of_all_pools_count() {
         let server = fakes::says_and_hangs(&[LOGGED_IN, POOLS]);
-        let config = format!("host=127.0.0.1 port={} user=pgbouncer sslmode=disable", server.address.port());
-        let session = PostgresSession::open(&config.parse().unwrap(), &connector()).await.unwrap();
-        let reporter = Reporter::new(EventSink::new(mpsc::channel().0));
+        let session = fakes::session(&[&server], "").await.unwrap();
         let node = Node::new("pg1", Target::Local, server.address.ip());
-        let pooler = Pooler::new(&reporter, &node, Path::new("/nowhere"));
+        let pooler = Pooler::new(&fakes::reporter().0, &node, Path::new("/nowhere"));
         let mut pooler = Pooler { session: Some(session), ..pooler };
         assert_eq!(pooler.waiting().await, Some(3));
     }

@@ -148,9 +148,7 @@ fn field(mut fields: ErrorFields<'_>, kind: u8) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::observe::fakes;
-
-    const STARTING_UP: &[u8] = b"E\0\0\0\x3eSFATAL\0VFATAL\0C57P03\0Mthe database system is starting up\0\0";
+    use crate::observe::fakes::{self, STARTING_UP};
 
     /// The refusal of a server that lets clients in only with TLS.
     const ONLY_WITH_TLS: &[u8] = b"E\0\0\0\x30SFATAL\0VFATAL\0C28000\0Mno pg_hba.conf entry\0\0";

@@ -29,7 +29,10 @@ use tokio_postgres::{
 };
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use crate::{access::{CONNECT, connect, each_address, each_host}, host::on_own_thread};
+use crate::{
+    access::{CONNECT, connect, each_address, each_host},
+    host::on_own_thread,
+};
 use netsplit_model::causes::in_a_line;
 
 /// A session with PostgreSQL or pgbouncer. Dropping it closes the socket at once, even while a statement runs.
@@ -187,7 +190,11 @@ impl PostgresSession {
     }
 
     /// Like [`Self::run`], but waits at most `limit` for the answer.
-    pub(crate) async fn run_within(&self, limit: Duration, sql: &str) -> Result<Vec<SimpleQueryRow>, StatementError> {
+    pub(crate) async fn run_within(
+        &self,
+        limit: Duration,
+        sql: &str,
+    ) -> Result<Vec<SimpleQueryRow>, StatementError> {
         let late = |_| StatementError::Lost("no answer in time".to_owned());
         timeout(limit, self.run(sql)).await.map_err(late)?
     }
@@ -227,18 +234,12 @@ fn words_of(error: &Error) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        access::connector,
-        observe::fakes::{self, LOGGED_IN},
-    };
+    use crate::observe::fakes::{self, LOGGED_IN};
 
     #[tokio::test]
     async fn a_silent_host_takes_no_time_from_the_next() {
         let (silent, works) = (fakes::hangs(), fakes::says(LOGGED_IN));
-        let ports = format!("{},{}", silent.address.port(), works.address.port());
-        let text =
-            format!("host=127.0.0.1,127.0.0.1 port={ports} connect_timeout=1 user=app sslmode=disable");
-        let opened = PostgresSession::open(&text.parse().unwrap(), &connector()).await;
+        let opened = fakes::session(&[&silent, &works], "connect_timeout=1").await;
         assert!(opened.is_ok(), "{opened:?}");
     }
 
@@ -246,8 +247,7 @@ mod tests {
     async fn a_server_whose_tls_fails_is_reached_without_it() {
         for (mode, reached) in [("prefer", true), ("require", false)] {
             let server = fakes::says_in_turn(&[b"S", LOGGED_IN]);
-            let text = format!("host=127.0.0.1 port={} user=app sslmode={mode}", server.address.port());
-            let opened = PostgresSession::open(&text.parse().unwrap(), &connector()).await;
+            let opened = fakes::session(&[&server], &format!("sslmode={mode}")).await;
             assert_eq!(opened.is_ok(), reached, "{mode}: {opened:?}");
         }
     }
@@ -265,9 +265,7 @@ mod tests {
             // The server asks for a password.
             (WRONG_PASSWORD, b"R\0\0\0\x08\0\0\0\x03", OpenError::NoLogin),
         ] {
-            let [one, other] = [first, last].map(|answer| fakes::says(answer).address.port());
-            let text = format!("host=127.0.0.1,127.0.0.1 port={one},{other} user=app sslmode=disable");
-            let error = PostgresSession::open(&text.parse().unwrap(), &connector()).await.unwrap_err();
+            let error = fakes::session(&[&fakes::says(first), &fakes::says(last)], "").await.unwrap_err();
             assert_eq!(error, expected(error.clone().into()), "{first:?} {last:?}");
         }
     }

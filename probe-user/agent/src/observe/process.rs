@@ -60,18 +60,14 @@ impl Processes {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc;
-
     use rustix::process::Signal;
 
     use super::*;
-    use crate::host::fakes::Postmaster;
-    use netsplit_model::events::EventSink;
+    use crate::{host::fakes::Postmaster, observe::fakes};
 
     #[test]
     fn a_process_is_seen_to_run_to_end_and_to_be_another() {
-        let (sender, events) = mpsc::channel();
-        let reporter = Reporter::new(EventSink::new(sender));
+        let (reporter, events) = fakes::reporter();
         let (first, second) = (Postmaster::start(), Postmaster::start());
         let mut processes = Processes::all(&reporter, &first.node());
         let mut postgres = processes.pop().expect("PostgreSQL is the last");

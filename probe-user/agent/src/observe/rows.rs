@@ -202,11 +202,12 @@ mod tests {
 
     #[tokio::test]
     async fn a_missing_table_has_no_rows_in_any_language_of_the_server() {
-        const NO_TABLE: &[u8] = b"E\0\0\0\x37SFEHLER\0VERROR\0C42P01\0MRelation t existiert nicht\0\0Z\0\0\0\x05I";
-        const NO_COLUMN: &[u8] = b"E\0\0\0\x35SFEHLER\0VERROR\0C42703\0Mcolumn id does not exist\0\0Z\0\0\0\x05I";
+        const NO_TABLE: &[u8] =
+            b"E\0\0\0\x37SFEHLER\0VERROR\0C42P01\0MRelation t existiert nicht\0\0Z\0\0\0\x05I";
+        const NO_COLUMN: &[u8] =
+            b"E\0\0\0\x35SFEHLER\0VERROR\0C42703\0Mcolumn id does not exist\0\0Z\0\0\0\x05I";
         let server = fakes::says_and_hangs(&[LOGGED_IN, NO_TABLE, NO_COLUMN]);
-        let config = format!("host=127.0.0.1 port={} user=app sslmode=disable", server.address.port());
-        let session = PostgresSession::open(&config.parse().unwrap(), &connector()).await.unwrap();
+        let session = fakes::session(&[&server], "").await.unwrap();
         assert_eq!(ids_in("t", &session).await, Ok(Vec::new()));
         assert_eq!(ids_in("t", &session).await, Err("column id does not exist".to_owned()));
     }

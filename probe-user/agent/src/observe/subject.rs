@@ -137,16 +137,14 @@ pub(super) async fn poll(period: Duration, mut look: impl AsyncFnMut()) {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc;
-
     use super::*;
+    use crate::observe::fakes;
     use netsplit_model::events::{Change, LeaderKey, PortState};
 
     #[test]
     fn only_changes_become_events_and_each_says_what_was_before() {
         use PortState::{Accepts, Refused};
-        let (sender, events) = mpsc::channel();
-        let reporter = Reporter::new(EventSink::new(sender));
+        let (reporter, events) = fakes::reporter();
         let mut port = reporter.subject::<PortState>(Some("pg1"), Source::Postgres);
         assert_eq!(
             reporter.awaited().wait(Duration::ZERO),
@@ -168,8 +166,7 @@ mod tests {
 
     #[test]
     fn the_first_observation_is_an_event_even_if_it_is_empty() {
-        let (sender, events) = mpsc::channel();
-        let reporter = Reporter::new(EventSink::new(sender));
+        let (reporter, events) = fakes::reporter();
         let mut leader = reporter.subject::<Option<LeaderKey>>(None, Source::Etcd);
         leader.saw(None);
         leader.saw(None);

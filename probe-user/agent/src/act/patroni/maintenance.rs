@@ -127,8 +127,8 @@ mod tests {
         atomic::{AtomicBool, Ordering},
     };
 
-    use super::{super::fakes::patroni, *};
-    use crate::{act::UntilEnd, host::fakes::INVENTORY};
+    use super::*;
+    use crate::{act::UntilEnd, host::fakes::INVENTORY, observe::fakes::patroni};
     use netsplit_model::{agent::PutBack, cluster::Target};
 
     /// Starts the only Patroni of a cluster. Returns the cluster, and whether it is in maintenance mode.

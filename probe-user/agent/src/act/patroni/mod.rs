@@ -1,7 +1,5 @@
 //! Requests to Patroni: by its REST API ([`rest`]) or by its command ([`patronictl`]).
 
-#[cfg(test)]
-pub(super) mod fakes;
 mod maintenance;
 mod output;
 mod patronictl;

@@ -105,7 +105,8 @@ mod tests {
 
     use serde_json::json;
 
-    use super::{super::fakes::patroni, *};
+    use super::*;
+    use crate::observe::fakes::patroni;
 
     fn node(name: &str, at: SocketAddr) -> Node {
         Node { rest_port: at.port(), ..Node::new(name, Target::Local, at.ip()) }

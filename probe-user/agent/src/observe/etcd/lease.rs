@@ -64,13 +64,10 @@ async fn ask(gateway: &Gateway, key: &str) -> Result<Option<LeaderLease>, Unansw
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc;
-
     use reqwest::Client;
 
     use super::*;
     use crate::observe::fakes;
-    use netsplit_model::events::EventSink;
 
     // The leader key of the scope `lab` with `pg1` in it, bound to a lease.
     const PG1_LEADS: &str = concat!(
@@ -99,8 +96,7 @@ mod tests {
     #[tokio::test]
     async fn an_endpoint_that_answers_is_enough() {
         let etcd = fakes::etcd(&[PG1_LEADS, LEFT_17_OF_20], &[""]);
-        let (sender, events) = mpsc::channel();
-        let reporter = Reporter::new(EventSink::new(sender));
+        let (reporter, events) = fakes::reporter();
         let http = Client::builder().no_proxy().pool_max_idle_per_host(0).build().unwrap();
         let refuses = format!("http://{}", fakes::refuses().address);
         let lease = Lease {

@@ -196,13 +196,14 @@ async fn quorum_lost(gateway: &Gateway, space: &KeySpace) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc;
-
     use serde_json::json;
 
     use super::{super::gateways, *};
     use crate::{access::Access, observe::fakes};
-    use netsplit_model::events::{Event, EventSink};
+    use netsplit_model::{
+        cluster::{EtcdEndpoints, Timings},
+        events::Event,
+    };
 
     // The leader key of the scope `lab`, and `pg1`, `pg2` in base64.
     const EMPTY_AT_4: &str = r#"{"header":{"revision":"4"}}"#;
@@ -223,21 +224,13 @@ mod tests {
     const COMPACTED: &str =
         r#"{"result":{"header":{"revision":"20"},"canceled":true,"compact_revision":"15"}}"#;
 
-    fn inventory(endpoints: &[String]) -> Inventory {
-        let inventory = format!(
-            "scope = 'lab'\nobserver = {{ transport = 'local' }}\nnode = []\n\
-             timings = {{ ttl = 30, loop_wait = 10, retry_timeout = 10 }}\n\
-             postgres = {{ user = 'u', password = 'p', database = 'd' }}\netcd = {{ endpoints = {endpoints:?} }}\n"
-        );
-        toml::from_str(&inventory).unwrap()
-    }
-
     /// Returns what is reported, up to and including the first entry that `until` accepts.
     async fn reported(endpoints: &[String], until: impl Fn(&str) -> bool) -> Vec<String> {
-        let (sender, events) = mpsc::channel();
-        let inventory = inventory(endpoints);
+        let (sender, events) = fakes::reporter();
+        let etcd = EtcdEndpoints::at(endpoints.to_vec());
+        let inventory = Inventory { etcd, ..Inventory::new("lab", Timings::DEFAULT, Vec::new()) };
         let gateways = gateways(&inventory, &Access::default()).unwrap();
-        let keys = Keys::new(&Reporter::new(EventSink::new(sender)), &inventory, gateways);
+        let keys = Keys::new(&sender, &inventory, gateways);
         let mut reported = Vec::<String>::new();
         let listening = async {
             while reported.last().is_none_or(|last| !until(last)) {

@@ -264,10 +264,10 @@ impl Open {
 
 #[cfg(test)]
 mod tests {
-    use std::{fs::OpenOptions, io::Write, sync::mpsc};
+    use std::{fs::OpenOptions, io::Write};
 
     use super::*;
-    use netsplit_model::events::EventSink;
+    use crate::observe::fakes;
 
     fn append(path: &Path, text: &str) {
         let mut file = OpenOptions::new().append(true).create(true).open(path).unwrap();
@@ -285,8 +285,8 @@ mod tests {
         let mut node = Node::new("pg1", Target::Local, [10, 0, 0, 1].into());
         node.patroni_log = Some(cluster::LogLocation::File(path.clone()));
         let new_entries = || {
-            let (sender, events) = mpsc::channel();
-            assert!(NodeLog::new(&Reporter::new(EventSink::new(sender)), &node).is_some());
+            let (reporter, events) = fakes::reporter();
+            assert!(NodeLog::new(&reporter, &node).is_some());
             events.try_iter().filter_map(|event| event.after::<LogEntry>().cloned()).collect::<Vec<_>>()
         };
         assert!(new_entries().is_empty(), "it is not there");

@@ -180,6 +180,10 @@ fn described<T: Serialize + JsonSchema>(table: &T) -> Result<String, toml::ser::
 mod tests {
     use super::super::*;
 
+    fn node(name: &str, last: u8) -> Node {
+        Node::new(name, format!("ssh:{name}").parse().expect("a target"), [10, 0, 0, last].into())
+    }
+
     #[test]
     fn a_new_inventory_reads_back_as_it_was() {
         let node = |name: &str, last| Node {
@@ -208,9 +212,6 @@ mod tests {
 
     #[test]
     fn a_key_is_explained_where_it_first_appears() {
-        let node = |name: &str, last| {
-            Node::new(name, format!("ssh:{name}").parse().expect("a target"), [10, 0, 0, last].into())
-        };
         // db1 could not be asked.
         let asked = |name: &str, last| Node { data_dir: Some("/data".into()), ..node(name, last) };
         let nodes = vec![node("db1", 1), asked("db2", 2), asked("db3", 3)];
@@ -223,23 +224,20 @@ mod tests {
 
     #[test]
     fn machines_without_postgresql_are_explained() {
-        let machine = |name: &str, last| {
-            Node::new(name, format!("ssh:{name}").parse().expect("a target"), [10, 0, 0, last].into())
-        };
         let haproxy = HaproxyEndpoints {
             stats_url: Some("http://127.0.0.1:7000/".to_owned()),
             proxies: [("primary".to_owned(), "pg writes".to_owned())].into(),
-            on: vec![machine("ha1", 9)],
+            on: vec![node("ha1", 9)],
             ..HaproxyEndpoints::at(([10, 0, 0, 100], 5000).into())
         };
         let cluster = Inventory {
             etcd: EtcdEndpoints {
-                on: vec![machine("etcd1", 4)],
+                on: vec![node("etcd1", 4)],
                 ..EtcdEndpoints::at(vec!["http://10.0.0.4:2379".to_owned()])
             },
             haproxy: Some(haproxy),
             client: Some(Client { connect: "host=10.0.0.100 port=5000".to_owned(), from: None }),
-            ..Inventory::new("main", Timings::DEFAULT, vec![machine("db1", 1)])
+            ..Inventory::new("main", Timings::DEFAULT, vec![node("db1", 1)])
         };
         let notes = [("[haproxy]".to_owned(), "As /etc/haproxy/haproxy.cfg says.".to_owned())];
         let text = cluster.written("Found.", &notes).expect("TOML");

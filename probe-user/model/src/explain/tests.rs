@@ -1,46 +1,23 @@
-use std::{collections::BTreeMap, fmt::Write, net::IpAddr};
+use std::{collections::BTreeMap, net::IpAddr};
 
 use probe_ebpf::abi::Way;
 use proptest::prelude::*;
 
-use super::{matrix::{classes, matrix}, *};
+use super::{
+    matrix::{classes, matrix},
+    *,
+};
 use crate::{
     cluster::{Inventory, Target},
     packet,
-    policy::{NodePlan, Plan, PlannedRule, Policy, Roles, Targets, parse, resolve},
+    policy::{
+        NodePlan, Plan, PlannedRule, Policy,
+        tests::{cluster, plan_of, policy},
+    },
 };
 
-fn inventory(nodes: u8) -> Inventory {
-    let mut text = r#"
-scope = "main"
-[timings]
-ttl = 30
-loop_wait = 10
-retry_timeout = 10
-[observer]
-transport = "local"
-[postgres]
-user = "postgres"
-password = "x"
-database = "postgres"
-[etcd]
-endpoints = ["http://10.88.0.20:2379"]
-"#
-    .to_owned();
-    for number in 1..=nodes {
-        let _ = write!(
-            text,
-            "[[node]]\nname = \"pg{number}\"\ntransport = \"netns:pg{number}\"\naddress = \"10.88.0.{}\"\n",
-            10 + number
-        );
-    }
-    Inventory::parse(&text, "x.toml").expect("a good inventory")
-}
-
-fn plan(policy: &str, cluster: Option<&Inventory>) -> Plan {
-    let policy = parse("x.toml", policy).expect("a good policy");
-    let roles = Roles { leader: Some("pg1".into()), ..Roles::default() };
-    resolve(&policy, &Targets { cluster, local: Target::Local }, &roles).expect("a plan")
+fn plan(text: &str, cluster: Option<&Inventory>) -> Plan {
+    plan_of(&policy(text), cluster).expect("a plan")
 }
 
 /// The result for a caller at port 5432 of `pg1`, with the rules of `pg1`.
@@ -75,7 +52,7 @@ fn cells_say_how_and_what_is_cut() {
             "drop (new), reset (established)",
         ),
     ] {
-        let cluster = inventory(3);
+        let cluster = cluster(3);
         let plan = plan(&format!("[[rule]]\nnode = \"pg1\"\n{terms}"), Some(&cluster));
         let parties = parties(&plan, Some(&cluster));
         let rules = plan.nodes.iter().map(|node| (node.target.clone(), node.rules.clone())).collect();
@@ -89,9 +66,10 @@ fn cells_say_how_and_what_is_cut() {
 
 #[test]
 fn a_rule_that_is_only_on_lo_cuts_no_other_node() {
-    let cluster = inventory(2);
+    let cluster = cluster(2);
     for (interfaces, from_itself, from_pg2) in [("'lo'", "drop", "ok"), ("'lo', 'eth0'", "drop", "drop")] {
-        let rule = format!("[[rule]]\nnode = 'pg1'\naction = 'drop'\nloopback = true\ninterfaces = [{interfaces}]");
+        let rule =
+            format!("[[rule]]\nnode = 'pg1'\naction = 'drop'\nloopback = true\ninterfaces = [{interfaces}]");
         let plan = plan(&rule, Some(&cluster));
         let reached = reach(&plan, &parties(&plan, Some(&cluster)), &BTreeMap::new()).expect("it fits");
         let cells = [0, 1].map(|caller| reached[0].after[caller][0].to_string());
@@ -119,7 +97,7 @@ fn traffic_is_divided_into_classes_where_rules_differ() {
 
 #[test]
 fn a_packet_is_judged_where_it_leaves_and_where_it_arrives() {
-    let cluster = inventory(3);
+    let cluster = cluster(3);
     let two = plan(
         "[[rule]]\nnode = \"pg1\"\naction = \"drop\"\n[[rule]]\nnode = \"pg2\"\naction = \"drop\"",
         Some(&cluster),
@@ -165,7 +143,7 @@ proptest! {
         let groups: Vec<String> =
             (0..3).map(names).filter(|group| !group.is_empty()).map(|group| format!("[{group}]")).collect();
         prop_assume!(groups.len() > 1);
-        let cluster = inventory(u8::try_from(sides.len()).expect("a few"));
+        let cluster = cluster(u8::try_from(sides.len()).expect("a few"));
         let policy =
             format!("[[topology]]\nkind = \"split\"\ngroups = [{}]\naction = \"reset\"", groups.join(", "));
         let plan = plan(&policy, Some(&cluster));
@@ -183,7 +161,7 @@ proptest! {
 
 #[test]
 fn programs_get_the_same_matrix() {
-    let cluster = inventory(2);
+    let cluster = cluster(2);
     let plan = plan(
         "[[topology]]\nkind = \"edge\"\nbetween = [\"pg1\", \"pg2\"]\naction = \"drop\"",
         Some(&cluster),

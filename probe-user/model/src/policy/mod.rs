@@ -10,6 +10,8 @@ mod role;
 mod show;
 mod span;
 mod terms;
+#[cfg(test)]
+pub(crate) mod tests;
 mod topology;
 mod words;
 

@@ -1,5 +1,8 @@
 use super::parse;
-use crate::{causes::drawn, policy::*};
+use crate::{
+    causes::drawn,
+    policy::{tests::policy, *},
+};
 
 /// Returns a valid rule with these lines in it.
 fn with(lines: &str) -> String {
@@ -107,10 +110,7 @@ fn good_rules_are_not_refused() {
         "interfaces = [\"fifteen-letters\"]",
         "node = \"*\"\npeers = [\"@leader\"]",
     ] {
-        let text = with(lines);
-        if let Err(rejected) = parse("good.toml", &text) {
-            panic!("{}", drawn(&rejected));
-        }
+        policy(&with(lines));
     }
 }
 
@@ -214,10 +214,7 @@ fn a_rule_behind_one_that_covers_it_is_reported() {
         ("protocol = \"any\"\nports = [53]", "protocol = \"any\""),
     ];
     for (earlier, later) in needed {
-        let text = with(earlier) + &with(later);
-        if let Err(rejected) = parse("needed.toml", &text) {
-            panic!("{}", drawn(&rejected));
-        }
+        policy(&(with(earlier) + &with(later)));
     }
     insta::assert_snapshot!(rejected("two.toml", &(with("") + &with("ports = [5432]"))));
 }

@@ -6,7 +6,10 @@ use super::{ResolveError, Targets, resolve};
 use crate::{
     causes::drawn,
     cluster::{Inventory, Node, Store, Target, Timings},
-    policy::*,
+    policy::{
+        tests::{plan_of, policy},
+        *,
+    },
     tables::Tables,
 };
 
@@ -25,10 +28,9 @@ fn roles() -> Roles {
 }
 
 fn in_cluster(rules: &str) -> Result<Plan, ResolveError> {
-    let policy = parse("test.toml", rules).unwrap_or_else(|rejected| panic!("{}", drawn(&rejected)));
     let cluster = cluster();
     let place = Targets { cluster: Some(&cluster), local: Target::Netns("elsewhere".into()) };
-    resolve(&policy, &place, &roles())
+    resolve(&policy(rules), &place, &roles())
 }
 
 #[test]
@@ -48,8 +50,7 @@ fn the_store_s_ports_depend_on_the_store() {
         cluster.patroni.store = store;
         cluster.patroni.store_ports = ports.iter().copied().collect();
         cluster.etcd.endpoints = endpoints.iter().map(|url| (*url).to_owned()).collect();
-        let place = Targets { cluster: Some(&cluster), local: Target::Local };
-        let plan = resolve(&parse("x", text).expect("a policy"), &place, &roles()).expect("a plan");
+        let plan = plan_of(&policy(text), Some(&cluster)).expect("a plan");
         let rule = &plan.nodes[0].rules[0];
         let numbers: Vec<_> = rule.peer_ports.iter().map(ToString::to_string).collect();
         assert_eq!((numbers.join(" ").as_str(), rule.ports.len()), (expected, 1), "{store:?}");
@@ -110,8 +111,7 @@ fn roles_mean_nodes_and_their_addresses() {
 fn a_node_with_a_rest_address_is_cut_off_at_both_addresses() {
     let mut cluster = cluster();
     cluster.nodes[1].rest_address = Some([10, 99, 0, 11].into());
-    let place = Targets { cluster: Some(&cluster), local: Target::Local };
-    for (policy, expected) in [
+    for (text, expected) in [
         ("[[rule]]\nnode = 'pg2'\npeers = ['pg1']", &["pg2: 10.88.0.11 10.99.0.11"][..]),
         (
             "[[rule]]\nnode = 'pg1'\npeers = ['pg1']\nloopback = true",
@@ -123,8 +123,8 @@ fn a_node_with_a_rest_address_is_cut_off_at_both_addresses() {
             &["pg2: 10.88.0.11 10.99.0.11", "pg1: 10.88.0.12"],
         ),
     ] {
-        let policy = parse("x", &format!("{policy}\naction = 'drop'")).expect("a policy");
-        assert_eq!(outline(&resolve(&policy, &place, &roles()).expect("a plan")), expected);
+        let policy = policy(&format!("{text}\naction = 'drop'"));
+        assert_eq!(outline(&plan_of(&policy, Some(&cluster)).expect("a plan")), expected);
     }
 }
 
@@ -139,8 +139,8 @@ fn a_replica_that_was_settled_stays_the_same_when_the_leader_changes() {
         ("@leader", vec!["pg2: *"]),
         ("@replica", vec!["pg1: *", "pg3: *"]),
     ] {
-        let policy = parse("test.toml", &format!("[[rule]]\nnode = \"{node}\"\naction = \"drop\""));
-        let plan = resolve(&policy.expect("a policy"), &place, &roles).expect("a plan");
+        let policy = policy(&format!("[[rule]]\nnode = \"{node}\"\naction = \"drop\""));
+        let plan = resolve(&policy, &place, &roles).expect("a plan");
         assert_eq!(outline(&plan), expected, "{node}");
     }
 }
@@ -198,7 +198,7 @@ fn rules_of_one_node_stand_together_in_the_policys_order() {
 fn a_local_place_that_is_a_node_is_that_node() {
     let text = "[[rule]]\nnode = \"local\"\naction = \"drop\"\npeers = [\"@leader\", \"pg2\"]\nports = [1]\n\
                 [[rule]]\nnode = \"pg1\"\naction = \"drop\"\nports = [2]";
-    let policy = parse("test.toml", text).expect("a policy");
+    let policy = policy(text);
     let cluster = cluster();
     let place = Targets { cluster: Some(&cluster), local: Target::Netns("lab-pg1".into()) };
     let plan = resolve(&policy, &place, &roles()).expect("a plan");
@@ -227,7 +227,7 @@ fn rules_that_cannot_be_resolved_are_reported_with_a_fix() {
         (&whole, &known, "node = \"pg1\"\npeers = [\"@replica\", \"10.1.0.0/16\"]\nloopback = true"),
     ];
     let messages = table.map(|(place, roles, lines)| {
-        let policy = parse("test.toml", &format!("[[rule]]\naction = \"drop\"\n{lines}")).expect("a policy");
+        let policy = policy(&format!("[[rule]]\naction = \"drop\"\n{lines}"));
         match resolve(&policy, place, roles) {
             Ok(plan) => panic!("{lines} should not be resolved: {plan:?}"),
             Err(error) => drawn(&error),
@@ -247,7 +247,7 @@ fn a_policy_says_what_it_needs() {
         ("node = \"@any-replica\"", true, true),
         ("node = \"@other-replica\"", true, true),
     ] {
-        let policy = parse("test.toml", &format!("[[rule]]\naction = \"drop\"\n{lines}")).expect("a policy");
+        let policy = policy(&format!("[[rule]]\naction = \"drop\"\n{lines}"));
         assert_eq!((policy.needs_cluster(), policy.needs_roles()), (cluster, roles), "{lines}");
     }
 }

@@ -5,42 +5,16 @@ use proptest::prelude::*;
 use super::*;
 use crate::{
     causes::drawn,
-    cluster::{EtcdEndpoints, HaproxyEndpoints, Inventory, Node, PatroniSetup, Target, Timings},
-    policy::*,
+    cluster::{EtcdEndpoints, HaproxyEndpoints, Inventory, Node, Target},
+    policy::{
+        tests::{DCS, cluster, plan_of, policy},
+        *,
+    },
 };
 
-const DCS: &str = "10.88.0.20";
-
-/// A standby cluster of `pg1` and so on. Its DCS, its load balancer and the server that it replays are on hosts of their own.
-fn cluster(nodes: u8) -> Inventory {
-    let node = |number: u8| {
-        let name = format!("pg{number}");
-        let target = Target::Netns(format!("lab-{name}"));
-        Node::new(&name, target, Ipv4Addr::new(10, 88, 0, 10 + number).into())
-    };
-    Inventory {
-        etcd: EtcdEndpoints::at(vec![format!("http://{DCS}:2379")]),
-        haproxy: Some(HaproxyEndpoints::at((Ipv4Addr::new(10, 88, 0, 30), 5000).into())),
-        patroni: PatroniSetup {
-            standby_cluster: Some(vec![Ipv4Addr::new(10, 99, 0, 1).into()]),
-            ..PatroniSetup::default()
-        },
-        ..Inventory::new("demo", Timings::DEFAULT, (1..=nodes).map(node).collect())
-    }
-}
-
-fn roles() -> Roles {
-    Roles { leader: Some("pg1".into()), ..Roles::default() }
-}
-
-fn plan_of(policy: &Policy, cluster: &Inventory) -> Result<Plan, ResolveError> {
-    resolve(policy, &Targets { cluster: Some(cluster), local: Target::Local }, &roles())
-}
-
-fn plan(topology: &str, nodes: u8) -> Result<Plan, ResolveError> {
-    let text = format!("[[topology]]\n{topology}\naction = \"drop\"\n");
-    let policy = parse("test.toml", &text).unwrap_or_else(|rejected| panic!("{}", drawn(&rejected)));
-    plan_of(&policy, &cluster(nodes))
+/// Resolves a topology that drops packets.
+fn plan(topology: &str, cluster: &Inventory) -> Result<Plan, ResolveError> {
+    plan_of(&policy(&format!("[[topology]]\n{topology}\naction = \"drop\"\n")), Some(cluster))
 }
 
 /// Prints a plan. `pg1 < pg2 dcs`: pg1 does not hear pg2 and the DCS. `pg1 > dcs`: pg1 does not send to the DCS.
@@ -125,7 +99,7 @@ fn shapes_decide_who_no_longer_hears_whom() {
         ("kind = \"one-way\"\nfrom = \"192.0.2.0/24\"\nto = \"@leader\"", 3, "pg1 < 192.0.2.0/24"),
         ("kind = \"edge\"\nbetween = [\"pg1\", \"10.88.0.12\"]", 3, "pg1 < pg2; pg2 < pg1"),
     ] {
-        let plan = plan(topology, nodes).unwrap_or_else(|error| panic!("{topology}: {error}"));
+        let plan = plan(topology, &cluster(nodes)).unwrap_or_else(|error| panic!("{topology}: {error}"));
         assert_eq!(outline(&plan), expected, "{topology}");
     }
 }
@@ -146,7 +120,7 @@ fn a_topology_is_cut_as_its_terms_say() {
         interfaces = ["eth0"]
         action = "reset"
     "#;
-    let plan = plan_of(&parse("x", text).expect("a good policy"), &cluster(3)).expect("a plan");
+    let plan = plan_of(&policy(text), Some(&cluster(3))).expect("a plan");
     let lines: Vec<_> = plan.nodes[0].rules.iter().map(|rule| format!("{} {rule}", rule.origin)).collect();
     insta::assert_snapshot!(lines.join("\n"), @"
     0 in tcp 22 from everyone: reset
@@ -160,6 +134,10 @@ fn a_topology_is_cut_as_its_terms_say() {
 #[test]
 fn topologies_that_do_not_fit_are_reported_with_a_fix() {
     let mut messages = String::new();
+    let mut report = |topology: &str, cluster: &Inventory| {
+        let error = plan(topology, cluster).expect_err(topology);
+        let _ = write!(messages, "{error}\n    {}\n", error.fix());
+    };
     for (topology, nodes) in [
         ("kind = \"split\"\ngroups = [\"@leader\", [\"pg1\", \"@replica\"]]", 3),
         ("kind = \"split\"\ngroups = [\"@leader\", \"pg2\"]", 3),
@@ -177,23 +155,17 @@ fn topologies_that_do_not_fit_are_reported_with_a_fix() {
         ("kind = \"edge\"\nbetween = [\"pg1\", \"@replica\"]", 3),
         ("kind = \"one-way\"\nfrom = \"pg9\"\nto = \"pg1\"", 3),
     ] {
-        let error = plan(topology, nodes).expect_err(topology);
-        let _ = write!(messages, "{error}\n    {}\n", error.fix());
+        report(topology, &cluster(nodes));
     }
-    let named = parse("x", "[[topology]]\nkind = \"edge\"\nbetween = [\"pg1\", \"@dcs\"]\naction = \"drop\"");
+    let from_dcs = "kind = \"edge\"\nbetween = [\"pg1\", \"@dcs\"]";
     let mut cluster = cluster(3);
     cluster.etcd.endpoints = vec!["http://etcd:2379".into()];
-    let named = named.expect("a good policy");
-    let error = plan_of(&named, &cluster).expect_err("a name");
-    let _ = write!(messages, "{error}\n    {}\n", error.fix());
+    report(from_dcs, &cluster);
+    // A store such as Consul.
     cluster.etcd.endpoints.clear();
-    let error = plan_of(&named, &cluster).expect_err("a store such as Consul");
-    let _ = write!(messages, "{error}\n    {}\n", error.fix());
-    let source =
-        parse("x", "[[topology]]\nkind = \"edge\"\nbetween = [\"pg1\", \"@source\"]\naction = \"drop\"");
+    report(from_dcs, &cluster);
     cluster.patroni.standby_cluster = Some(Vec::new());
-    let error = plan_of(&source.expect("a good policy"), &cluster).expect_err("an archive");
-    let _ = write!(messages, "{error}\n    {}\n", error.fix());
+    report("kind = \"edge\"\nbetween = [\"pg1\", \"@source\"]", &cluster);
     insta::assert_snapshot!(messages);
 }
 
@@ -201,8 +173,7 @@ fn topologies_that_do_not_fit_are_reported_with_a_fix() {
 fn etcd_on_the_nodes_is_the_nodes() {
     let mut cluster = cluster(3);
     cluster.etcd.endpoints = (11..14).map(|last| format!("http://10.88.0.{last}:2379")).collect();
-    let text = "[[topology]]\nkind = \"majority\"\nkeep = [\"pg1\", \"@dcs\"]\naction = \"drop\"";
-    let plan = plan_of(&parse("x", text).expect("a good policy"), &cluster).expect("a plan");
+    let plan = plan("kind = \"majority\"\nkeep = [\"pg1\", \"@dcs\"]", &cluster).expect("a plan");
     assert_eq!(outline(&plan), "pg1 < pg2; pg2 < pg1 pg3; pg3 < pg2");
 }
 
@@ -226,14 +197,12 @@ fn machines_without_postgresql_are_cut_as_nodes_are() {
             "pg1 < pg2 pg3; pg2 < dcs pg1; pg3 < dcs pg1; etcd1 < pg2 pg3",
         ),
     ] {
-        let text = format!("[[topology]]\n{topology}\naction = \"drop\"\n");
-        let plan = plan_of(&parse("x", &text).expect("a good policy"), &cluster).expect(topology);
+        let plan = plan(topology, &cluster).expect(topology);
         assert_eq!(outline(&plan), expected, "{topology}");
     }
     // netsplit may know etcd's machines without watching etcd.
     cluster.etcd.endpoints.clear();
-    let text = "[[topology]]\nkind = \"edge\"\nbetween = [\"pg2\", \"@dcs\"]\naction = \"drop\"";
-    let plan = plan_of(&parse("x", text).expect("a good policy"), &cluster).expect("a plan");
+    let plan = plan("kind = \"edge\"\nbetween = [\"pg2\", \"@dcs\"]", &cluster).expect("a plan");
     assert_eq!(outline(&plan), "pg2 < dcs; etcd1 < pg2");
 }
 
@@ -262,14 +231,13 @@ fn roles_that_no_node_can_have_are_reported_before_a_run() {
         ),
         ("[[topology]]\nkind = \"ring\"", Some("the ring has 2")),
     ] {
-        let policy = parse("x", &format!("{rules}\naction = \"drop\"")).expect("a good policy");
-        let found = policy.impossible_on(&cluster);
+        let found = policy(&format!("{rules}\naction = \"drop\"")).impossible_on(&cluster);
         assert_eq!(found.is_some(), why.is_some(), "{rules}: {found:?}");
         assert!(found.is_none_or(|found| found.starts_with(why.unwrap_or_default())), "{rules}");
     }
     cluster.etcd = EtcdEndpoints::at(vec!["http://10.88.0.11:2379".to_owned()]);
     let text = "[[topology]]\nkind = \"edge\"\nbetween = [\"@leader\", \"@dcs\"]\naction = \"drop\"";
-    let why = parse("x", text).expect("a good policy").impossible_on(&cluster);
+    let why = policy(text).impossible_on(&cluster);
     assert!(why.is_some_and(|why| why.starts_with("no node is in `@dcs`")), "etcd runs on the nodes");
 }
 
@@ -353,7 +321,7 @@ fn the_shipped_topologies_do_what_they_say() {
         let policy = Policy::load(&folder.join(name).with_extension("toml")).expect("a good policy");
         assert!(policy.needs_cluster() && policy.needs_roles(), "{name}");
         assert!(policy.rules.iter().all(|rule| rule.node != Role::Local), "{name}");
-        let plan = plan_of(&policy, &cluster(3)).unwrap_or_else(|error| panic!("{name}: {error}"));
+        let plan = plan_of(&policy, Some(&cluster(3))).unwrap_or_else(|error| panic!("{name}: {error}"));
         assert_eq!(outline(&plan), edges, "{name}");
     }
 }
@@ -370,7 +338,7 @@ fn members(groups: &[usize], group: usize) -> Vec<Member> {
 
 fn with(shape: Shape, loopback: bool) -> Policy {
     let text = format!("[[rule]]\nnode = \"*\"\naction = \"drop\"\nloopback = {loopback}");
-    let terms = parse("x", &text).expect("a good policy").rules.remove(0).terms;
+    let terms = policy(&text).rules.remove(0).terms;
     Policy { topologies: vec![Topology { shape, terms }], ..Policy::default() }
 }
 
@@ -393,7 +361,7 @@ proptest! {
         prop_assume!(sides.len() > 1);
         let cluster = cluster(u8::try_from(groups.len()).expect("a few"));
         let policy = with(Shape::Split { groups: sides }, loopback);
-        let plan = plan_of(&policy, &cluster).expect("a plan");
+        let plan = plan_of(&policy, Some(&cluster)).expect("a plan");
         for a in 0..groups.len() {
             for b in 0..groups.len() {
                 let cut = if a == b { loopback } else { groups[a] != groups[b] };
@@ -408,7 +376,7 @@ proptest! {
         let cluster = cluster(u8::try_from(nodes).expect("a few"));
         let kept = kept % nodes;
         let keep = vec![Member::Node(Role::Name(cluster.nodes[kept].name.clone()))];
-        let plan = plan_of(&with(Shape::Majority { minority: vec![], keep }, false), &cluster);
+        let plan = plan_of(&with(Shape::Majority { minority: vec![], keep }, false), Some(&cluster));
         let Ok(plan) = plan else {
             prop_assert_eq!(nodes, 2, "of two nodes, none is a minority");
             return Ok(());
@@ -424,7 +392,7 @@ proptest! {
         prop_assume!(sides.iter().all(|side| !side.is_empty()));
         let cluster = cluster(u8::try_from(bridge + 1).expect("a few"));
         let node = Role::Name(cluster.nodes[bridge].name.clone());
-        let plan = plan_of(&with(Shape::Bridge { node, groups: sides }, false), &cluster).expect("a plan");
+        let plan = plan_of(&with(Shape::Bridge { node, groups: sides }, false), Some(&cluster)).expect("a plan");
         for a in 0..bridge {
             prop_assert!(!deaf(&plan, &cluster, bridge, a) && !deaf(&plan, &cluster, a, bridge));
             for b in 0..bridge {

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use super::*;
 use crate::{
     cluster::Target,
-    policy::{Policy, Roles, Targets, resolve},
+    policy::{Roles, Targets, resolve, tests::policy},
     proof::RuleId,
 };
 
@@ -20,9 +20,8 @@ fn cluster() -> Inventory {
 }
 
 fn plan(rules: &str, cluster: Option<&Inventory>) -> Plan {
-    let read: Policy = crate::policy::parse("p.toml", &format!("description = 'x'\n{rules}")).unwrap();
     let leader = Roles { leader: Some("pg1".to_owned()), ..Roles::default() };
-    resolve(&read, &Targets { cluster, local: Target::Netns("db1".to_owned()) }, &leader).unwrap()
+    resolve(&policy(rules), &Targets { cluster, local: Target::Netns("db1".to_owned()) }, &leader).unwrap()
 }
 
 /// Returns a line for each edge: its ends, and its probe or why there is none.

@@ -141,7 +141,7 @@ fn recovered(
     agent: &dyn Agent,
     stop: &StopCheck<'_>,
 ) -> miette::Result<(Vec<CheckResult>, Option<CheckResult>)> {
-    let (began, patience, mut is_told) = (Instant::now(), cluster.timings.ttl(), false);
+    let (began, patience, mut told) = (Instant::now(), cluster.timings.ttl(), None);
     while !stop() {
         let findings: Vec<CheckResult> = agent.call(Request::Inspect, TO_THE_END).map_err(refused)?;
         let missing = joined(findings.iter().filter(|finding| finding.verdict == Ability::Missing));
@@ -159,17 +159,23 @@ fn recovered(
         // The client reaches a new leader only when PostgreSQL is promoted and a load balancer has noticed it.
         let may_recover = |one: &&CheckResult| match &*one.what {
             CheckResult::PROCESSES | CheckResult::LEADER_KEY | CheckResult::REST => true,
-            CheckResult::CLIENT => is_told,
+            CheckResult::CLIENT => told.is_some(),
             _ => false,
         };
         let goes_on = began.elapsed() < patience;
         let Some(lacks) = missing.as_ref().filter(may_recover).filter(|_| goes_on) else {
             return Ok((findings, missing));
         };
-        if !is_told {
-            let (seconds, lacks) = (patience.as_secs(), with_fix(lacks));
-            say(&format!("waiting up to {seconds} s for the cluster to recover: {lacks}"));
-            is_told = true;
+        // The cause can change, for example when a node that restarts is back, and another one is still down.
+        let cause = Some((lacks.place.clone(), lacks.what.clone()));
+        if told != cause {
+            let left = if told.is_none() { patience } else { patience.saturating_sub(began.elapsed()) };
+            say(&format!(
+                "waiting up to {} s for the cluster to recover: {}",
+                left.as_secs(),
+                with_fix(lacks)
+            ));
+            told = cause;
         }
         thread::sleep(Duration::from_millis(500));
     }

@@ -1,6 +1,6 @@
 //! Tests the actions of a scenario on a real cluster, one after another.
 
-use std::{path::Path, thread, time::Duration};
+use std::{fs, path::Path, thread, time::Duration};
 
 use netsplit_judge::{
     record::ZeroFrom,
@@ -12,8 +12,8 @@ use netsplit_model::cluster::Inventory;
 use rustix::process::Signal;
 
 use crate::{
-    fixture::{TestLab, result, shipped, wait_for_words, write},
-    harness::{netsplit_command, signal},
+    fixture::{TestLab, result, shipped, write},
+    harness::{netsplit_command, poll_until, signal},
 };
 
 /// No failover is expected. Patroni restarts the PostgreSQL that was killed, and the paused one continues.
@@ -336,7 +336,10 @@ fn what_an_interrupted_run_left_is_put_back(cluster: &TestLab, folder: &Path) {
     assert!(before.iter().all(Option::is_some), "{before:?}");
     let out = folder.join("interrupted");
     let mut run = cluster.start(&write(folder, "interrupted", INTERRUPTED), &out);
-    wait_for_words(&out.join("events.jsonl"), "\"wait 300s\"", Duration::from_mins(2));
+    poll_until("the last step", Duration::from_mins(2), || {
+        assert!(run.try_wait().unwrap().is_none(), "it never waits");
+        fs::read_to_string(out.join("events.jsonl")).unwrap_or_default().contains("\"wait 300s\"")
+    });
     signal(run.id(), Signal::INT);
     assert_eq!(run.wait().unwrap().code(), Some(130));
     let result: RunResult = result(&out);

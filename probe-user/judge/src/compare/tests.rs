@@ -110,7 +110,7 @@ fn a_cluster_that_does_not_come_back_is_made_again() {
 
 #[test]
 fn an_interrupted_comparison_reports_the_finished_runs() {
-    let mut lab = MadeUp::default().with(4, Fault::Interrupted);
+    let mut lab = MadeUp::default().with(4, Fault::Interrupted(RunVerdict::Pass));
     let comparison = go(&mut lab, &["action=drop,reset"], 3);
     assert!(comparison.interrupted);
     assert_eq!(comparison.counted(), (3, 4), "the run that was interrupted does not count");

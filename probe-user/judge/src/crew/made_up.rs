@@ -21,7 +21,7 @@ use crate::{
 };
 use netsplit_model::{
     causes::Failure,
-    cluster::{Healed, Inventory},
+    cluster::{Healed, Inventory, LocalConnection},
 };
 
 /// What goes wrong in a run.
@@ -29,8 +29,8 @@ use netsplit_model::{
 pub(crate) enum Fault {
     /// An expectation is not met.
     Fails,
-    /// The operator presses Ctrl-C.
-    Interrupted,
+    /// The operator presses Ctrl-C, and the run has this verdict.
+    Interrupted(RunVerdict),
     /// The cluster does not become healthy, so no step begins.
     NotHealthy,
     /// The disk is full.
@@ -87,7 +87,12 @@ impl ClusterPool for MadeUp {
     }
 
     fn name(&self, cluster: &LabNeeds) -> String {
-        if *cluster == LabNeeds::default() { "main" } else { "side" }.to_owned()
+        match cluster.local {
+            _ if *cluster == LabNeeds::default() => "main",
+            Some(LocalConnection::Socket) => "side",
+            _ => "other",
+        }
+        .to_owned()
     }
 
     fn make(&mut self, cluster: &LabNeeds) -> Result<(), Failure> {
@@ -132,9 +137,9 @@ impl ClusterPool for MadeUp {
         match self.faults.get(&self.ran) {
             None => Ok(result),
             Some(Fault::Fails) => Ok(RunResult { verdict: RunVerdict::Fail, ..result }),
-            Some(Fault::Interrupted) => {
+            Some(&Fault::Interrupted(verdict)) => {
                 self.pressed.store(true, Ordering::Relaxed);
-                Ok(RunResult { interrupted: true, ..result })
+                Ok(RunResult { interrupted: true, verdict, ..result })
             }
             Some(Fault::NotHealthy) => {
                 let reason = Some("not healthy".to_owned());

@@ -319,6 +319,7 @@ fn no_run_begins_on_a_cluster_that_is_not_healthy() {
     let result = go_on(&inventory, &world, CUT_AND_REVERT);
     let why = "not healthy within 1 s, so the run did not start: pg2: not seen yet";
     assert_ends(&result, RunVerdict::Error, why);
+    assert!(!result.has_begun());
     assert!(lock(&world.leases).is_empty(), "nothing was cut");
 
     let world = MadeUp { boots: 2.into(), ..MadeUp::default() };

@@ -9,6 +9,7 @@ use crate::{
         made_up::{Fault, MadeUp, well},
     },
     suite::{Suite, SuiteOptions, SuiteResult, SuiteVerdict, judge, read_journal, run},
+    verdict::RunVerdict,
 };
 use netsplit_model::cluster::Healed;
 
@@ -244,7 +245,7 @@ fn labs_side_by_side_share_the_scenarios() {
 
 #[test]
 fn an_interrupted_suite_reports_the_finished_scenarios() {
-    let mut pool = MadeUp::default().with(2, Fault::Interrupted);
+    let mut pool = MadeUp::default().with(2, Fault::Interrupted(RunVerdict::Error));
     let result = go(false, ONCE, &mut pool);
     assert_eq!((result.verdict, result.reason.as_deref()), (SuiteVerdict::Interrupted, Some("interrupted")));
 

@@ -266,6 +266,7 @@ impl Authority {
     }
 }
 
+/// Returns etcd's variables. All hosts share one machine's processors, so etcd hashes passwords cheaply, and collects garbage less often.
 fn etcd(host: &str, book: &Playbook) -> String {
     let (own, for_clients, for_members) = (address(host), book.etcd_port(), book.etcd_port() + 1);
     let peer = |host: &str| format!("{host}=https://{}:{for_members}", address(host));
@@ -283,6 +284,8 @@ ETCD_ADVERTISE_CLIENT_URLS=https://{own}:{for_clients}
 ETCD_LISTEN_PEER_URLS=https://{own}:{for_members}
 ETCD_INITIAL_ADVERTISE_PEER_URLS=https://{own}:{for_members}
 ETCD_INITIAL_CLUSTER={}
+ETCD_BCRYPT_COST=4
+GOGC=400
 {}{}",
         book.etcd_hosts().iter().map(|host| peer(host)).collect::<Vec<_>>().join(","),
         files(""),

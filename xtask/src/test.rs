@@ -144,8 +144,10 @@ impl Phases {
         self.phase("building the tests", build)?;
         let long = "package(netsplit-fuzz) | (package(probe-user) & test(/^(bench|left_behind|manual|revert_all)::/)) | \
             test(/^datapath::(atomic|wire|verdicts::the_loaded)/) | test(/^cut::.*(a_look_at|apply_and_status)|planted_faults/)";
+        // The default suits the clusters' tests. With only four threads, these would take half a minute longer on
+        // two processors.
         let filter = format!("not ({CLUSTER} | {BROWSER} | {long})");
-        self.tests("host and kernel tests", &filter)
+        self.tests_by("host and kernel tests", &filter, &["--test-threads", "7"])
     }
 
     fn phase(&mut self, name: &str, work: impl FnOnce() -> Result<(), Failure>) -> Result<(), Failure> {
@@ -155,9 +157,13 @@ impl Phases {
     }
 
     fn tests(&mut self, name: &str, filter: &str) -> Result<(), Failure> {
+        self.tests_by(name, filter, &[])
+    }
+
+    fn tests_by(&mut self, name: &str, filter: &str, options: &[&str]) -> Result<(), Failure> {
         let done = self.phase(name, || {
             let mut nextest = tool("cargo-nextest")?;
-            command::run(nextest.args(["nextest", "run"]).args(ALL_TESTS).args(["-E", filter]))
+            command::run(nextest.args(["nextest", "run"]).args(ALL_TESTS).args(["-E", filter]).args(options))
         });
         let report = crate::root().join("target/nextest/default/junit.xml");
         let report = fs::read_to_string(report).unwrap_or_default();

@@ -22,6 +22,7 @@ use crate::{
 };
 use netsplit_model::{
     agent::{Agent, Answer, HostFacts, RefusalReason, Refused, Request, StopCheck, Watching},
+    clients::ClientsOrder,
     clock::BootInstant,
     cluster::Inventory,
     cut::{CutId, CutStatus},
@@ -142,6 +143,12 @@ impl Local {
         *lock(&self.watch) = Some(Watch::start(self.cluster()?, self.events.clone(), whom)?);
         Ok(())
     }
+
+    fn start_clients(&self, order: &ClientsOrder) -> Result<(), Refused> {
+        let no_watch =
+            || Refused::of(RefusalReason::Request, "clients start only after the observers".to_owned());
+        Ok(lock(&self.watch).as_mut().ok_or_else(no_watch)?.start_clients(self.cluster()?, order)?)
+    }
 }
 
 impl Agent for Local {
@@ -210,6 +217,8 @@ impl Agent for Local {
                     watch.ready(within)?;
                 }
             }
+            Request::StartClients(order) => self.start_clients(&order)?,
+            Request::EndClients => lock(&self.watch).iter_mut().for_each(Watch::end_clients),
             Request::EndWatch { last_check } => {
                 let watch = lock(&self.watch).take();
                 if let Some(watch) = watch {

@@ -21,6 +21,7 @@ use netsplit_model::{
     },
     at_once,
     causes::in_a_line,
+    clients::{ClientOrder, ClientsOrder},
     cluster::{Inventory, Node, Target},
     events::{EventSink, HostSeen, LeftBehind},
     lock,
@@ -102,6 +103,25 @@ impl Fleet {
         kernels.dedup();
         all.kernel = kernels.join(", ");
         Ok(all)
+    }
+
+    /// Sends a request without an answer to all hosts.
+    fn tell_all(&self, request: &Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
+        let done = at_once(&self.members.0, |member| member.ask::<()>(request.clone(), stop));
+        done.into_iter().collect::<Result<(), _>>().map(|()| Answer::Done)
+    }
+
+    /// Gives each host the clients that run there.
+    fn start_clients(&self, order: &ClientsOrder, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
+        let mut by_host: BTreeMap<usize, Vec<ClientOrder>> = BTreeMap::new();
+        for client in &order.clients {
+            by_host.entry(self.members.place_of(&client.plan.from)?).or_default().push(client.clone());
+        }
+        let done = at_once(by_host, |(place, clients)| {
+            let own = ClientsOrder { clients, app: order.app.clone(), restarts: order.restarts };
+            self.members.0[place].ask::<()>(Request::StartClients(own), stop)
+        });
+        done.into_iter().collect::<Result<(), _>>().map(|()| Answer::Done)
     }
 
     /// Carries out an action on the host that it is about.
@@ -340,9 +360,12 @@ impl Agent for Fleet {
             Request::Inspect => {
                 findings(at_once(&self.members.0, |member| member.ask(Request::Inspect, stop)))
             }
-            Request::Watch(_) | Request::Seen { .. } | Request::EndWatch { .. } => {
-                let done = at_once(&self.members.0, |member| member.ask::<()>(request.clone(), stop));
-                done.into_iter().collect::<Result<(), _>>().map(|()| Answer::Done)
+            Request::Watch(_) | Request::Seen { .. } | Request::EndClients => self.tell_all(&request, stop),
+            Request::StartClients(order) => self.start_clients(&order, stop),
+            Request::EndWatch { .. } => {
+                // A host that does not answer refuses the next request, too.
+                let _ = self.tell_all(&Request::EndClients, stop);
+                self.tell_all(&request, stop)
             }
             Request::Act(act) => self.act(act, stop),
             Request::PutBack => Ok(Answer::PutBack(self.put_back())),

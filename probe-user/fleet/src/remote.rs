@@ -22,6 +22,7 @@ use netsplit_model::{
         Reservation, StopCheck, TO_THE_END, Watching,
     },
     causes::in_a_line,
+    clients::ClientsOrder,
     clock::BootInstant,
     cluster::{Inventory, Server, SshHost, Target},
     cut::{CutId, CutStatus},
@@ -55,6 +56,8 @@ struct Connection {
     opening: Mutex<()>,
     /// The purpose of the agent's watch, if it watches.
     watching: Mutex<Option<Watching>>,
+    /// The clients that run on the host beside `app`, if any do.
+    clients: Mutex<Option<ClientsOrder>>,
     /// The run for which the host is reserved, if it is.
     reserved: Mutex<Option<Reservation>>,
     /// Whether the controller watches for a live view, not for the record of a run.
@@ -153,6 +156,7 @@ impl Connection {
             session: Mutex::new(Arc::new(session)),
             opening: Mutex::default(),
             watching: Mutex::default(),
+            clients: Mutex::default(),
             reserved: Mutex::default(),
             is_live_view: AtomicBool::new(false),
             cuts: Mutex::default(),
@@ -250,7 +254,12 @@ impl Connection {
             tracing::debug!(refused = in_a_line(&refused), "{} is no longer reserved", self.order.host);
         }
         let whom = *lock(&self.watching);
-        whom.map_or(Ok(()), |whom| self.session().ask(Request::Watch(whom), TO_THE_END).map(drop))
+        let clients = lock(&self.clients).as_mut().map(|order| {
+            order.restarts += 1;
+            order.clone()
+        });
+        let mut requests = whom.map(Request::Watch).into_iter().chain(clients.map(Request::StartClients));
+        requests.try_for_each(|request| self.session().ask(request, TO_THE_END).map(drop))
     }
 
     /// Connects again whenever the connection has ended by itself, until the run is over. For example, a watchdog may have reset the host.
@@ -324,6 +333,7 @@ impl Connection {
             && self.order.cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(&here))
         {
             *watching = Some(Watching::Live { writes: false });
+            *lock(&self.clients) = None;
             let left =
                 "the client's table may still be in the database; `DROP SCHEMA netsplit CASCADE` removes it";
             self.order.events.send(Event::now(None, Source::Client, None, Trouble(left.to_owned())));
@@ -440,6 +450,8 @@ impl Agent for Remote {
                 connection.is_live_view.store(matches!(whom, Watching::Live { .. }), Ordering::Relaxed);
                 *lock(&connection.watching) = Some(*whom);
             }
+            Request::StartClients(order) => *lock(&connection.clients) = Some(order.clone()),
+            Request::EndClients => *lock(&connection.clients) = None,
             Request::EndWatch { .. } => *lock(&connection.watching) = None,
             Request::Reserve(run) => *lock(&connection.reserved) = Some(run.clone()),
             Request::PutBack => return Ok(Answer::PutBack(connection.put_back())),

@@ -6,7 +6,7 @@
 mod listener;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io::Write,
     process::{Child, ChildStdin},
     sync::{
@@ -30,7 +30,9 @@ use netsplit_model::{
     agent::{Agent, Answer, RefusalReason, Refused, Request, StopCheck},
     clock::{BootInstant, on_clock_ahead},
     cluster::{Inventory, SshHost, Target},
-    events::{ClockOffset, Event, EventSink, InsideState, LostAgent, Payload, Source, Trouble},
+    events::{
+        ClockOffset, Event, EventSink, HeldAddresses, InsideState, LostAgent, Payload, Source, Trouble,
+    },
     lock,
     wire::{Hello, ToAgent},
 };
@@ -83,6 +85,8 @@ struct Link {
     nodes: Vec<String>,
     /// Whether the client writes from the host.
     has_client: bool,
+    /// The machines of which the agent watches the virtual addresses.
+    with_addresses: Mutex<BTreeSet<String>>,
     input: Mutex<Option<ChildStdin>>,
     waiting: Mutex<Waiting>,
     ahead: Mutex<Ahead>,
@@ -320,6 +324,7 @@ impl Link {
             events: events.clone(),
             nodes: own.map(|node| node.name.clone()).collect(),
             has_client: cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(&here)),
+            with_addresses: Mutex::default(),
             input: Mutex::new(input),
             waiting: Mutex::default(),
             ahead: Mutex::new(Ahead::UNKNOWN),
@@ -359,6 +364,14 @@ impl Link {
         for node in &self.nodes {
             self.events.send(Event::now(Some(node), Source::Agent, None, InsideState::Silent).seen_at(since));
         }
+        self.tell_addresses(since, Some(&HeldAddresses::default()));
+    }
+
+    /// Records which virtual addresses the host's machines hold, when its agent cannot say so.
+    fn tell_addresses(&self, since: BootInstant, held: Option<&HeldAddresses>) {
+        for machine in lock(&self.with_addresses).iter() {
+            self.events.send(Event::now(Some(machine), Source::Agent, None, held.cloned()).seen_at(since));
+        }
     }
 
     /// Records that the agent sends nothing more. Returns the description of that event.
@@ -376,6 +389,7 @@ impl Link {
             let unseen = InsideState::Unseen { unseen: why.clone() };
             self.events.send(Event::now(Some(node), Source::Postgres, None, unseen).seen_at(since));
         }
+        self.tell_addresses(since, None);
     }
 
     fn trouble(&self, words: String) {

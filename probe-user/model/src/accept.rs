@@ -22,10 +22,17 @@ pub struct Accept {
     /// The largest acceptable number of lost acknowledged writes (RPO), or `any`. The default is 0, if no table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_writes: Option<CountLimit>,
-    /// The longest acceptable time with two writable nodes (split brain), such as `10s`, or `any`. The default is `0s`, if no
+    /// The longest acceptable time with two writable nodes (split brain) or two holders of a virtual address, such as `10s`, or `any`. The default is `0s`, if no
     /// table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub split_brain: Option<TimeLimit>,
+    /// The largest acceptable number of lost acknowledged writes of all clients, those beside the nodes included, or `any`. The default is
+    /// `any`, if no table sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_writes_anywhere: Option<CountLimit>,
+    /// The largest acceptable age of what a client reads, such as `5s`, or `any`. The default is `any`, if no table sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stale_reads: Option<TimeLimit>,
     /// The reason for the limits. Required if they accept lost writes or two writable nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub because: Option<String>,
@@ -72,12 +79,21 @@ impl Accept {
         let table = value.table("`[accept]`")?;
         let span = |key| table.optional(key).map(|value| value.parse(TIME)).transpose();
         let (outage, split_brain) = (span("outage"), span("split_brain"));
-        let lost_writes = table.optional("lost_writes").map(|value| count(&value)).transpose();
+        let number = |key| table.optional(key).map(|value| count(&value)).transpose();
+        let (lost_writes, anywhere) = (number("lost_writes"), number("lost_writes_anywhere"));
+        let stale_reads = span("stale_reads");
         let because = table.optional("because").map(|value| value.text()).transpose();
         let (place, problems) = (table.span(), table.problems());
         table.finish();
         let because = because?.map(|text| text.trim().to_owned());
-        let read = Self { outage: outage?, lost_writes: lost_writes?, split_brain: split_brain?, because };
+        let read = Self {
+            outage: outage?,
+            lost_writes: lost_writes?,
+            split_brain: split_brain?,
+            lost_writes_anywhere: anywhere?,
+            stale_reads: stale_reads?,
+            because,
+        };
         match read.mistake() {
             None => Ok(read),
             Some((message, help)) => {
@@ -112,6 +128,8 @@ impl Accept {
             outage: self.outage.or(outer.outage),
             lost_writes: self.lost_writes.or(outer.lost_writes),
             split_brain: self.split_brain.or(outer.split_brain),
+            lost_writes_anywhere: self.lost_writes_anywhere.or(outer.lost_writes_anywhere),
+            stale_reads: self.stale_reads.or(outer.stale_reads),
             because: (!reasons.is_empty()).then(|| reasons.join(" ")),
         }
     }
@@ -127,13 +145,18 @@ impl Accept {
     }
 
     /// Returns the largest acceptable number of lost writes; `None` for any.
-    #[expect(clippy::cast_precision_loss, reason = "no limit is as large as 2^53")]
     pub fn lost_writes(&self) -> Option<f64> {
-        match self.lost_writes {
-            None => Some(0.0),
-            Some(CountLimit::AtMost(most)) => Some(most as f64),
-            Some(CountLimit::Any(_)) => None,
-        }
+        self.lost_writes.unwrap_or(CountLimit::AtMost(0)).number()
+    }
+
+    /// Returns the largest acceptable number of lost writes of all clients; `None` for any.
+    pub fn lost_writes_anywhere(&self) -> Option<f64> {
+        self.lost_writes_anywhere?.number()
+    }
+
+    /// Returns the largest acceptable age of a read in seconds; `None` for any.
+    pub fn stale_reads_s(&self) -> Option<f64> {
+        self.stale_reads?.seconds()
     }
 
     /// Returns the longest acceptable split brain in seconds; `None` for any.
@@ -148,6 +171,16 @@ fn count(value: &Value<'_>) -> Result<CountLimit, Reported> {
     match value.as_text() {
         Some(_) => value.keyword(&[("any", CountLimit::Any(Any::Any))]),
         None => value.integer(0..=i64::MAX).map(CountLimit::AtMost),
+    }
+}
+
+impl CountLimit {
+    #[expect(clippy::cast_precision_loss, reason = "no limit is as large as 2^53")]
+    fn number(self) -> Option<f64> {
+        match self {
+            Self::AtMost(most) => Some(most as f64),
+            Self::Any(_) => None,
+        }
     }
 }
 

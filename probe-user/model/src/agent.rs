@@ -25,6 +25,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    clients::ClientsOrder,
     clock::BootInstant,
     cluster::{Misplaced, Node, Target},
     cut::{self, BackendChoice, Cut, CutId, CutStatus, PlannedHooks},
@@ -139,6 +140,10 @@ pub enum Request {
     Watch(Watching),
     /// Wait until every observer has made its first observation.
     Seen { within: Duration },
+    /// Start the clients that join `app`. They end with the observers.
+    StartClients(ClientsOrder),
+    /// Stop these clients. On several hosts, they must all have stopped before one host reads the rows back.
+    EndClients,
     /// Stop the observers, and read the client's rows back.
     EndWatch {
         /// How long that may take.

@@ -6,6 +6,7 @@
 pub mod accept;
 pub mod agent;
 pub mod causes;
+pub mod clients;
 pub mod clock;
 pub mod cluster;
 pub mod cut;

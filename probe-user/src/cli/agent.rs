@@ -11,6 +11,7 @@ use netsplit_model::{
     agent::{Agent, Discovered, HostFacts, NamespaceId, RefusalReason, Refused, Request, TO_THE_END},
     at_once,
     causes::in_a_line,
+    clients::DeclaredClient,
     cluster::{Inventory, Misplaced, Node, Observer, SshHost, Target},
     cut::{BackendChoice, CutStatus},
     events::EventSink,
@@ -71,7 +72,9 @@ fn reachable_of(
 /// Returns the other hosts that a run or a live view needs.
 pub(super) fn hosts_of(cluster: &Inventory) -> BTreeSet<SshHost> {
     let machines = cluster.machines().into_iter().map(|machine| &machine.transport);
-    other_hosts(machines.chain([cluster.observed_from(), cluster.written_from()]))
+    let clients = cluster.clients.iter().filter(|_| cluster.why_no_client().is_none());
+    let clients: Vec<Target> = clients.filter_map(DeclaredClient::target).collect();
+    other_hosts(machines.chain([cluster.observed_from(), cluster.written_from()]).chain(&clients))
 }
 
 /// Returns an agent that can cut on these targets, and neither watches nor acts. If a cluster is given, its nodes have to be at their

@@ -179,7 +179,7 @@ impl DiscoveredCluster {
         let Some(cluster) = &mut self.cluster else { return };
         let is_known = |node: &Node| old.nodes.iter().any(|known| is_same_machine(known, node));
         if old.scope != cluster.scope || !cluster.nodes.iter().any(is_known) {
-            if old.client.is_some() || !old.accept.is_default() {
+            if old.client.is_some() || !old.clients.is_empty() || !old.accept.is_default() {
                 say(
                     "not keeping [accept] and [client], because the old inventory is about a cluster with another scope or other nodes",
                 );
@@ -187,6 +187,8 @@ impl DiscoveredCluster {
             return;
         }
         cluster.accept = old.accept;
+        cluster.virtual_address = old.virtual_address;
+        cluster.clients = old.clients;
         let found = cluster.client.take();
         if let (Some(old), Some(found)) = (&old.client, &found)
             && old != found
@@ -216,6 +218,7 @@ impl DiscoveredCluster {
 
     fn written(&mut self, args: &Args) -> miette::Result<String> {
         let Some(cluster) = &mut self.cluster else { return Ok(String::new()) };
+        cluster.virtual_address = self.virtual_address.or(cluster.virtual_address);
         for node in &mut cluster.nodes {
             node.rest_address.take_if(|address| *address == node.address);
         }

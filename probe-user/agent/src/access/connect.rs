@@ -21,14 +21,13 @@ pub(crate) const CONNECT: Duration = Duration::from_secs(2);
 ///
 /// Some of them let an application refuse a server that is not its own, such as `require_auth`, `requirepeer` and `sslcrl`. The client of
 /// a run does not need that: a cut does not replace the server. So it does not verify the certificate either.
-const IGNORED: [&str; 24] = [
+const IGNORED: [&str; 23] = [
     "channel_binding",
     "client_encoding",
     "fallback_application_name",
     "gssdelegation",
     "gssencmode",
     "gsslib",
-    "keepalives_count",
     "krbsrvname",
     "load_balance_hosts",
     "max_protocol_version",
@@ -106,6 +105,21 @@ pub(crate) fn client(
 /// Returns whether an application's connection string names the user.
 pub(crate) fn names_user(text: &str) -> bool {
     understood(text).parse::<Config>().is_ok_and(|config| config.get_user().is_some())
+}
+
+/// Returns whether an application's connection string limits the time for a connection.
+pub(crate) fn names_timeout(text: &str) -> bool {
+    understood(text).parse::<Config>().is_ok_and(|config| config.get_connect_timeout().is_some())
+}
+
+/// Returns the address or name of the host in an application's connection string, if it has exactly one.
+pub(crate) fn only_host(text: &str) -> Option<String> {
+    let config: Config = understood(text).parse().ok()?;
+    match (config.get_hostaddrs(), config.get_hosts()) {
+        ([address], _) => Some(address.to_string()),
+        ([], [Host::Tcp(name)]) => Some(name.clone()),
+        _ => None,
+    }
 }
 
 /// Returns the connector to PostgreSQL. It uses TLS if the settings ask for it. It accepts every certificate, as libpq does with
@@ -191,6 +205,13 @@ pub(crate) fn without_hosts(from: &Config) -> Config {
     if let Some(name) = from.get_application_name() {
         to.application_name(name);
     }
+    to.keepalives(from.get_keepalives()).keepalives_idle(from.get_keepalives_idle());
+    if let Some(interval) = from.get_keepalives_interval() {
+        to.keepalives_interval(interval);
+    }
+    if let Some(retries) = from.get_keepalives_retries() {
+        to.keepalives_retries(retries);
+    }
     if let Some(limit) = from.get_tcp_user_timeout() {
         to.tcp_user_timeout(*limit);
     }
@@ -258,6 +279,7 @@ fn understood(text: &str) -> String {
             ("sslmode", "allow") => "prefer",
             _ => value,
         };
+        let name = if name == "keepalives_count" { "keepalives_retries" } else { name };
         format!("{name}={value}")
     });
     let separator = if base.is_empty() { " " } else { "&" };

@@ -17,7 +17,8 @@ use tokio_postgres::{Config, config::SslMode};
 use config::ConfigError;
 pub(crate) use config::PatroniConfig;
 pub(crate) use connect::{
-    CONNECT, client, connect, connector, each_address, each_host, names_user, without_hosts,
+    CONNECT, client, connect, connector, each_address, each_host, names_timeout, names_user, only_host,
+    without_hosts,
 };
 pub(crate) use haproxy::haproxy_config;
 pub(crate) use tls::{Tls, TlsError};

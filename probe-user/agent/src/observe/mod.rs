@@ -8,25 +8,27 @@
 //! | | the remaining lifetime of the leader key, only for a live view | outside | 1 s | 1 s |
 //! | `postgres_port` | each node's PostgreSQL port | outside | 1 s; 250 ms while it serves no client | 1 s |
 //! | `open_session` | a session with each PostgreSQL that is kept open | outside | 1 s | never |
-//! | `postgres_inside` | each PostgreSQL's own state, and the standbys that stream from it | Unix socket | 200 ms | 1 s |
+//! | `postgres_inside` | each PostgreSQL's own state, whether it streams, and the standbys that stream from it | Unix socket | 200 ms | 1 s |
 //! | `process` | the first process of PostgreSQL and of Patroni on each node | the kernel | 500 ms | – |
 //! | `peers` | the ports of the nodes on other hosts | each host of a cluster of several | 1 s | 1 s |
 //! | `haproxy` | `HAProxy`'s view of its servers | Unix socket, or its statistics page | 200 ms | 1 s |
 //! | `pgbouncer` | the clients of each pgbouncer that wait | Unix socket | 1 s | 1 s |
 //! | `log` | what Patroni writes to its log on each node | the file | 250 ms | – |
 //! | `kernel` | the hits of a cut's rules | the datapath's maps | 50 ms | – |
-//! | `client` | numbered writes, as an application sends them | where the inventory says | 100 ms | 2 s; for a new session, 2 s a host |
+//! | `address` | the virtual addresses that each machine holds | the kernel | 500 ms | – |
+//! | `clients` | numbered writes and reads, as applications send them | each client's place | 100 ms to 2 s | each client's own |
 //!
 //! "Outside" is the place that the inventory names as observer. Cuts do not affect Unix sockets. An event has the time
 //! at which the answer, or the lack of one, was certain: it is late by at most the period and the timeout. Repeated
-//! states are no events, except the client's writes and log entries. An answer that makes no sense becomes a
+//! states are no events, except the clients' operations and log entries. An answer that makes no sense becomes a
 //! [`Trouble`](netsplit_model::events::Trouble) event, never a panic.
 //!
 //! **Invariant: observers do not disturb the cluster.** Sessions and requests are few, short and idle in between. No
-//! observer takes a lock, and only the client writes. `probe-user/tests/cluster/observer_cost.rs` measures what they
+//! observer takes a lock, and only the clients write. `probe-user/tests/cluster/observer_cost.rs` measures what they
 //! cost.
 
-mod client;
+mod address;
+mod clients;
 mod etcd;
 #[cfg(test)]
 pub(crate) mod fakes;
@@ -45,10 +47,10 @@ pub mod probe;
 mod process;
 mod reach;
 mod roles;
-mod rows;
 mod subject;
 mod watch;
 
+pub(crate) use clients::Leader;
 pub(crate) use etcd::{EtcdMember, KeySpace, gateways};
 pub(crate) use haproxy::inspect_haproxy;
 pub use kernel::HitCount;
@@ -59,7 +61,6 @@ pub(crate) use postgres_inside::{physical_slots, replication_peers};
 pub(crate) use postgres_session::{OpenError, PostgresSession};
 pub(crate) use reach::get_within;
 pub(crate) use roles::{Roster, roles_now};
-pub(crate) use rows::Leader;
 pub use watch::Watch;
 
 use netsplit_model::cluster::{Inventory, Node};
@@ -105,8 +106,8 @@ fn outside_of(
 fn inside(reporter: &Reporter, inventory: &Inventory, access: &Access) -> Observers {
     let mut observers = Observers::default();
     for node in inventory.nodes.iter().filter(|node| is_here(&node.transport)) {
-        if let Some(socket_dir) = &node.socket_dir {
-            let inside = postgres_inside::PostgresInside::new(reporter, node, access, socket_dir);
+        if let Some(socket) = postgres_session::socket_of(node) {
+            let inside = postgres_inside::PostgresInside::new(reporter, node, access, socket);
             observers.add(inside, postgres_inside::PostgresInside::run);
         }
         if let Some(socket) = &node.pgbouncer {
@@ -123,6 +124,9 @@ fn inside(reporter: &Reporter, inventory: &Inventory, access: &Access) -> Observ
                 }
             }
         }
+    }
+    for addresses in address::Addresses::all(reporter, inventory) {
+        observers.add(addresses, address::Addresses::run);
     }
     if let Some(servers) = haproxy::Servers::new(reporter, inventory) {
         observers.add(servers, haproxy::Servers::run);

@@ -7,29 +7,26 @@
 //! LSN is reported at most once a second.
 //!
 //! The same query returns the standbys that stream from this server, whatever its role: a standby may have standbys of
-//! its own.
+//! its own. It also returns whether this server streams itself, because a primary can list a dead standby for a minute.
 //!
 //! The query is prepared once for each session, because planning it costs more than running it. It is one statement, so
 //! all its values are from the same moment.
 //!
 //! Between queries the session is idle outside a transaction: it holds no lock and no snapshot, and delays nothing.
 
-use std::{
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{path::PathBuf, time::Duration};
 
 use tokio::time::{Instant, timeout};
 use tokio_postgres::{Config, SimpleQueryRow};
 
 use super::{
-    postgres_session::{OpenError, PostgresSession, StatementError},
+    postgres_session::{OpenError, PostgresSession, StatementError, socket_of},
     subject::{Reporter, Subject, poll},
 };
 use crate::{access::Access, host::path_on};
 use netsplit_model::{
     cluster::{Node, Target},
-    events::{Inside, InsideState, Source, Standbys, Trouble, WalPosition},
+    events::{Inside, InsideState, Source, Standbys, Streaming, Trouble, WalPosition, WalReceiver},
 };
 
 const PERIOD: Duration = Duration::from_millis(200);
@@ -58,7 +55,8 @@ SELECT pg_is_in_recovery(),
                    'state', coalesce(state, 'unknown'), 'sync_state', coalesce(sync_state, 'unknown'))
                    ORDER BY state IS NOT DISTINCT FROM 'streaming', backend_start)
           FROM pg_stat_replication
-         WHERE application_name <> 'pg_basebackup')";
+         WHERE application_name <> 'pg_basebackup'),
+       (SELECT coalesce(status, 'unknown') FROM pg_stat_wal_receiver)";
 
 const LOOK: &str = "EXECUTE netsplit_look";
 
@@ -81,8 +79,7 @@ pub(crate) async fn replication_peers(node: &Node, access: &Access) -> Result<Ve
 }
 
 async fn first_column(node: &Node, access: &Access, sql: &str) -> Result<Vec<String>, String> {
-    let Some(folder) = &node.socket_dir else { return Ok(Vec::new()) };
-    let socket = folder.join(format!(".s.PGSQL.{}", node.postgres_port));
+    let Some(socket) = socket_of(node) else { return Ok(Vec::new()) };
     let socket = path_on(&node.transport, &socket).map_err(|error| error.to_string())?;
     let session = PostgresSession::open_inside(&access.postgres(), &socket, ANSWER_TIMEOUT).await?;
     let rows = session.run_within(ANSWER_TIMEOUT, sql).await?;
@@ -100,20 +97,22 @@ pub(super) struct PostgresInside {
     followed: u32,
     inside: Subject<InsideState>,
     replication: Subject<Option<Standbys>>,
+    receiver: Subject<Option<WalReceiver>>,
     lsn: Subject<WalPosition>,
     lsn_due: Instant,
     trouble: Subject<Trouble>,
 }
 
 impl PostgresInside {
-    pub(super) fn new(reporter: &Reporter, node: &Node, access: &Access, socket_dir: &Path) -> Self {
+    pub(super) fn new(reporter: &Reporter, node: &Node, access: &Access, socket: PathBuf) -> Self {
         Self {
             config: access.postgres(),
-            socket: (node.transport.clone(), socket_dir.join(format!(".s.PGSQL.{}", node.postgres_port))),
+            socket: (node.transport.clone(), socket),
             session: None,
             followed: 0,
             inside: reporter.subject(Some(&node.name), Source::Postgres),
             replication: reporter.subject(Some(&node.name), Source::Postgres),
+            receiver: reporter.subject(Some(&node.name), Source::Postgres),
             lsn: reporter.optional(Some(&node.name), Source::Postgres),
             lsn_due: Instant::now(),
             trouble: reporter.trouble(Some(&node.name), Source::Postgres),
@@ -132,6 +131,7 @@ impl PostgresInside {
                         refused => InsideState::Refuses(refused.into()),
                     });
                     self.replication.saw(None);
+                    self.receiver.saw(None);
                     return;
                 }
             };
@@ -143,6 +143,7 @@ impl PostgresInside {
                     }
                     self.inside.saw(InsideState::Answers(inside));
                     self.replication.saw(standbys);
+                    self.receiver.saw(receiver(row.try_get(5).ok().flatten()));
                     if Instant::now() >= self.lsn_due {
                         self.lsn.saw(WalPosition(lsn));
                         self.lsn_due = Instant::now() + LSN_PERIOD;
@@ -188,6 +189,15 @@ fn read(row: &SimpleQueryRow) -> Option<(Inside, String, Standbys)> {
     Some((parse(recovery?, read_only?, timeline?)?, lsn?.to_owned(), of_standbys(standbys)?))
 }
 
+/// Parses the state of the process that receives WAL. `NULL` means that there is no such process.
+fn receiver(status: Option<&str>) -> WalReceiver {
+    match status {
+        Some("streaming") => WalReceiver::Streaming,
+        Some(Streaming::HIDDEN) => WalReceiver::Hidden,
+        _ => WalReceiver::NotStreaming,
+    }
+}
+
 /// Parses the standbys. `NULL` means none. If a name occurs twice, the last one counts.
 fn of_standbys(json: Option<&str>) -> Option<Standbys> {
     json.map_or_else(|| Some(Standbys::new()), |json| serde_json::from_str(json).ok())
@@ -204,7 +214,6 @@ fn parse(recovery: &str, read_only: &str, timeline: &str) -> Option<Inside> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::events::Streaming;
 
     #[test]
     fn the_standbys_are_read_from_json() {

@@ -7,7 +7,7 @@ use std::{
         fd::AsRawFd,
         unix::{fs::MetadataExt, net},
     },
-    path::Path,
+    path::{Path, PathBuf},
     time::Duration,
 };
 
@@ -20,11 +20,11 @@ use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::UnixStream,
     task::JoinHandle,
-    time::timeout,
+    time::{Instant, timeout},
 };
 use tokio_postgres::{
-    Config, Connection, Error, NoTls, SimpleQueryMessage, SimpleQueryRow,
-    config::SslMode,
+    CancelToken, Config, Connection, Error, NoTls, SimpleQueryMessage, SimpleQueryRow,
+    config::{SslMode, TargetSessionAttrs},
     error::{Severity, SqlState},
 };
 use tokio_postgres_rustls::MakeRustlsConnect;
@@ -33,14 +33,21 @@ use crate::{
     access::{CONNECT, connect, each_address, each_host},
     host::on_own_thread,
 };
-use netsplit_model::causes::in_a_line;
+use netsplit_model::{causes::in_a_line, cluster::Node};
+
+/// How long the end of a session may take.
+const FAREWELL: Duration = Duration::from_secs(1);
 
 /// A session with PostgreSQL or pgbouncer. Dropping it closes the socket at once, even while a statement runs.
 #[derive(Debug)]
 pub(crate) struct PostgresSession {
     client: tokio_postgres::Client,
-    connection: JoinHandle<()>,
+    connection: Driver,
 }
+
+/// The task that drives a connection. Dropping it ends the task.
+#[derive(Debug)]
+struct Driver(JoinHandle<()>);
 
 /// Why a statement has no result. Shows whether it may have been executed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,6 +56,12 @@ pub(crate) enum StatementError {
     Refused(SqlState, String),
     /// The session ended before an answer: the statement may have been executed.
     Lost(String),
+}
+
+impl StatementError {
+    pub(crate) fn late() -> Self {
+        Self::Lost("no answer in time".to_owned())
+    }
 }
 
 impl From<StatementError> for String {
@@ -113,7 +126,7 @@ impl PostgresSession {
             match found.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
                 Ok(servers) => {
                     for server in servers {
-                        match Self::within(limit, connect(&server, tls.clone())).await {
+                        match Self::open_one(server, tls, limit).await {
                             Ok(session) => return Ok(session),
                             Err(error) => failed(error),
                         }
@@ -129,14 +142,37 @@ impl PostgresSession {
         })
     }
 
+    /// Connects to one server. The library would leave a server of the wrong kind without a word, and a server with TLS logs that as an
+    /// error. So this function checks `target_session_attrs` itself.
+    async fn open_one(
+        mut server: Config,
+        tls: &MakeRustlsConnect,
+        limit: Duration,
+    ) -> Result<Self, OpenError> {
+        let (began, wanted) = (Instant::now(), server.get_target_session_attrs());
+        server.target_session_attrs(TargetSessionAttrs::Any);
+        let session = Self::within(limit, connect(&server, tls.clone())).await?;
+        if wanted == TargetSessionAttrs::Any {
+            return Ok(session);
+        }
+        let is_writable = timeout(limit.saturating_sub(began.elapsed()), session.is_writable()).await;
+        let is_writable = is_writable.map_err(|_| OpenError::Down("no session in time".to_owned()))?;
+        let is_writable = is_writable.map_err(|error| OpenError::Down(error.into()))?;
+        if is_writable == (wanted == TargetSessionAttrs::ReadWrite) {
+            return Ok(session);
+        }
+        session.close();
+        let why = if is_writable { "database is not read only" } else { "database does not allow writes" };
+        Err(OpenError::Down(why.to_owned()))
+    }
+
     /// Connects to a server's Unix socket and logs in.
     pub(crate) async fn open_inside(
         config: &Config,
         socket: &Path,
         limit: Duration,
     ) -> Result<Self, OpenError> {
-        let stream = connect_as_owner(socket).and_then(UnixStream::from_std);
-        let stream = stream.map_err(|error| OpenError::Down(error.to_string()))?;
+        let stream = stream_to(socket).map_err(|error| OpenError::Down(error.to_string()))?;
         // PostgreSQL has no TLS there, even if the login over the network requires it.
         let mut config = config.clone();
         config.ssl_mode(SslMode::Disable);
@@ -163,7 +199,27 @@ impl PostgresSession {
         let connection = tokio::spawn(async {
             let _ = connection.await;
         });
-        Ok(Self { client, connection })
+        Ok(Self { client, connection: Driver(connection) })
+    }
+
+    /// Tells the server that the session ends, and closes the socket after that. The caller does not wait for it.
+    pub(crate) fn close(self) {
+        let Self { client, mut connection } = self;
+        drop(client);
+        tokio::spawn(async move {
+            let _ = timeout(FAREWELL, &mut connection.0).await;
+            drop(connection);
+        });
+    }
+
+    pub(crate) fn cancel_token(&self) -> CancelToken {
+        self.client.cancel_token()
+    }
+
+    /// Returns whether the server would accept a write in this session.
+    pub(crate) async fn is_writable(&self) -> Result<bool, StatementError> {
+        let rows = self.run("SHOW transaction_read_only").await?;
+        Ok(rows.first().and_then(|row| row.get(0)) == Some("off"))
     }
 
     /// Returns whether the other side is known to have ended the session.
@@ -195,15 +251,23 @@ impl PostgresSession {
         limit: Duration,
         sql: &str,
     ) -> Result<Vec<SimpleQueryRow>, StatementError> {
-        let late = |_| StatementError::Lost("no answer in time".to_owned());
-        timeout(limit, self.run(sql)).await.map_err(late)?
+        timeout(limit, self.run(sql)).await.map_err(|_| StatementError::late())?
     }
 }
 
-impl Drop for PostgresSession {
+impl Drop for Driver {
     fn drop(&mut self) {
-        self.connection.abort();
+        self.0.abort();
     }
+}
+
+/// Returns the Unix socket of a node's PostgreSQL, as the node's own processes see it.
+pub(super) fn socket_of(node: &Node) -> Option<PathBuf> {
+    Some(node.socket_dir.as_ref()?.join(format!(".s.PGSQL.{}", node.postgres_port)))
+}
+
+pub(super) fn stream_to(socket: &Path) -> io::Result<UnixStream> {
+    connect_as_owner(socket).and_then(UnixStream::from_std)
 }
 
 /// Connects as the user that the server runs as. PostgreSQL's `peer` authentication asks the kernel who the client is, and lets the

@@ -10,20 +10,20 @@ use std::{
 use tokio::{sync::watch::Sender, task::LocalSet};
 
 use super::{
-    client::Client,
+    clients::{App, Neighbours},
     inside,
     log::{NodeLog, follow},
     observers::{ObserveError, StopSignal},
     outside_of,
-    rows::ReadBack,
     subject::Reporter,
 };
 use crate::{
-    access::{self, Access},
+    access::Access,
     host::{block_on, is_here, within},
 };
 use netsplit_model::{
     agent::Watching,
+    clients::ClientsOrder,
     cluster::{Inventory, Target},
     events::{EventSink, Source, Trouble},
 };
@@ -31,11 +31,16 @@ use netsplit_model::{
 /// The running observers of a cluster. They end with [`Watch::stop`], or when this is dropped.
 ///
 /// They use two threads. One is in the observer's network namespace, for everything that uses the network. The other
-/// uses Unix sockets and files on this machine: cuts do not affect it, and the first thread cannot delay it.
+/// uses Unix sockets and files on this machine: cuts do not affect it, and the first thread cannot delay it. The client `app` has a thread
+/// of its own, and the other clients have one for each namespace.
 #[derive(Debug)]
 pub struct Watch {
     /// Sends the [`StopSignal`].
     stopper: Sender<Option<Duration>>,
+    /// Sends the [`StopSignal`] to the clients that joined `app`.
+    clients_stopper: Sender<Option<Duration>>,
+    /// One channel for each thread of these clients. It closes when they have stopped.
+    clients: Vec<mpsc::Receiver<()>>,
     reporter: Reporter,
     threads: Vec<JoinHandle<()>>,
     begun: Instant,
@@ -45,15 +50,18 @@ impl Watch {
     /// Starts every observer for which the inventory has data, and the client if it is to write.
     pub fn start(inventory: &Inventory, sink: EventSink, watching: Watching) -> Result<Self, ObserveError> {
         let (reporter, access) = (Reporter::new(sink), Access::of(inventory));
-        let client = match watching {
-            Watching::Run => client_here(&reporter, inventory, &access)?,
-            Watching::Live { writes: true } => {
-                client_here(&reporter, inventory, &access)?.map(Client::without_memory)
-            }
-            Watching::Live { writes: false } => None,
+        let writes = watching != Watching::Live { writes: false }
+            && is_here(inventory.written_from())
+            && inventory.why_no_client().is_none();
+        let app = writes.then(|| App::new(&reporter, inventory, &access, watching)).transpose()?;
+        let mut watch = Self {
+            stopper: Sender::new(None),
+            clients_stopper: Sender::new(None),
+            clients: Vec::new(),
+            reporter,
+            threads: Vec::new(),
+            begun: Instant::now(),
         };
-        let mut watch =
-            Self { stopper: Sender::new(None), reporter, threads: Vec::new(), begun: Instant::now() };
         for trouble in &access.troubles {
             watch.reporter.send(None, Source::Agent, Trouble(trouble.clone()));
         }
@@ -64,15 +72,30 @@ impl Watch {
                 observers.attend(&reporter, stop.asked()).await;
             })?;
         }
-        if let Some(client) = client {
-            let read_back = ReadBack::new(&watch.reporter, inventory, &access, &client)?;
-            watch.spawn(inventory.written_from(), async move |mut stop| {
-                let ledger = client.write(&mut stop).await;
-                read_back.check(&ledger, stop.last_check()).await;
-            })?;
+        if let Some(app) = app {
+            watch.spawn(inventory.written_from(), |stop| app.run(stop))?;
         }
         watch.look_inside(inventory, &access)?;
         Ok(watch)
+    }
+
+    /// Starts the clients that join `app`. This process must be able to enter their places.
+    pub fn start_clients(&mut self, inventory: &Inventory, order: &ClientsOrder) -> Result<(), ObserveError> {
+        for (place, neighbours) in Neighbours::of(order, &self.reporter, inventory, &Access::of(inventory))? {
+            let stop = StopSignal(self.clients_stopper.subscribe());
+            let (runs, has_stopped) = mpsc::channel();
+            self.clients.push(has_stopped);
+            self.spawn(&place, |end| neighbours.run(stop, || drop(runs), end))?;
+        }
+        Ok(())
+    }
+
+    /// Stops these clients in less than a second.
+    pub fn end_clients(&mut self) {
+        self.clients_stopper.send_replace(Some(Duration::ZERO));
+        for has_stopped in self.clients.drain(..) {
+            let _ = has_stopped.recv();
+        }
     }
 
     /// Starts the observers of the nodes that this process can enter.
@@ -133,6 +156,8 @@ impl Watch {
     }
 
     fn end(&mut self, last_check: Duration) {
+        // A write after the rows were read back would count as lost.
+        self.end_clients();
         self.stopper.send_replace(Some(last_check));
         for thread in self.threads.drain(..) {
             if thread.join().is_err() {
@@ -147,21 +172,4 @@ impl Drop for Watch {
     fn drop(&mut self) {
         self.end(Duration::ZERO);
     }
-}
-
-/// Returns the client, if the cluster has one, and if it writes from a place that this process can enter.
-fn client_here(
-    reporter: &Reporter,
-    inventory: &Inventory,
-    access: &Access,
-) -> Result<Option<Client>, ObserveError> {
-    if !is_here(inventory.written_from()) || inventory.why_no_client().is_some() {
-        return Ok(None);
-    }
-    let to = access::client(&inventory.written_to(), &access.postgres());
-    let (config, tls, no_password) = to.map_err(ObserveError::Client)?;
-    if let Some(why) = no_password {
-        reporter.send(None, Source::Client, Trouble(why));
-    }
-    Ok(Some(Client::new(reporter, inventory, config, tls)))
 }

@@ -12,7 +12,7 @@ use super::Link;
 use crate::{arrivals::Arrivals, clock::Exchange};
 use netsplit_model::{
     clock::{BootInstant, on_clock_ahead},
-    events::Event,
+    events::{Event, EventKind},
     lock,
     wire::FromAgent,
 };
@@ -68,6 +68,9 @@ impl Listener {
                 }
             }
             FromAgent::Event(number, event) => {
+                if event.kind() == EventKind::Addresses {
+                    lock(&self.link.with_addresses).extend(event.node.clone());
+                }
                 let delay = received.since(event.boot_ns);
                 if let Some(said) = self.arrivals.add(number, delay) {
                     self.tell(said);

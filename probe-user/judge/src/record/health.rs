@@ -1,12 +1,29 @@
 //! Decides whether a cluster is healthy, and lists what it lacks.
 
-use super::View;
-use netsplit_model::events::{PortState, Streaming};
+use super::{View, writing};
+use netsplit_model::events::{Event, EventKind, LostAgent, PortState, Streaming, WalReceiver};
 
 /// How Patroni lists a PostgreSQL that replays another one. Before version 3.0.4, it lists it as `running`.
 const REPLAYING: [&str; 2] = ["streaming", "in archive recovery"];
 
+/// Returns what the cluster of these nodes lacks to be healthy after these events: what [its view lacks](View::lacks), and a fresh
+/// acknowledged write if a client writes. Commits can wait for a standby while everything else looks well. `ordered` must be in order.
+pub(crate) fn lacks_now(ordered: &[&Event], nodes: &[&str]) -> Vec<String> {
+    let mut lacks = View::after(ordered.iter().copied()).lacks(nodes);
+    let is_gone = ordered.iter().any(|event| event.after::<LostAgent>().is_some_and(|lost| lost.observer));
+    let writes = !is_gone && ordered.iter().any(|event| event.kind() == EventKind::Write);
+    if writes && writing(ordered).is_none() {
+        lacks.push("the client's writes are not acknowledged".to_owned());
+    }
+    lacks
+}
+
 impl View {
+    /// Returns whether the node itself says that it receives no WAL.
+    pub(crate) fn denies_streaming(&self, node: &str) -> bool {
+        self.inside_now(node).is_some() && self.receivers.get(node) == Some(&Some(WalReceiver::NotStreaming))
+    }
+
     /// Returns whether the cluster of these nodes is healthy: it lacks [nothing](Self::lacks).
     pub fn healthy(&self, nodes: &[&str]) -> bool {
         self.lacks(nodes).is_empty()
@@ -86,8 +103,10 @@ impl View {
         // A standby that runs and does not stream yet would lose writes if it were promoted now. PostgreSQL shows the state only to some logins.
         let mut standbys = self.replication.values().flatten();
         let may_stream = |state: &str| ["streaming", Streaming::HIDDEN].contains(&state);
+        // A primary can list a standby for a minute after its end, so the standby must say so, too.
+        let says_so = !self.denies_streaming(node) && self.inside_now(node) != Some(&None);
         let streams = self.nostream.contains(node)
-            || standbys.any(|from| from.get(node).is_some_and(|it| may_stream(&it.state)));
+            || says_so && standbys.any(|from| from.get(node).is_some_and(|it| may_stream(&it.state)));
         if !self.replication.is_empty() && leader.is_some_and(|leader| leader != node) && !streams {
             lacks.push("it does not stream".to_owned());
         }

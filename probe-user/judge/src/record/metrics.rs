@@ -1,14 +1,15 @@
 //! Calculates the numbers of a run from its events.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, net::IpAddr};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ClientsMet, Outage, Transition, TransitionKind, View, Zero, ZeroFrom,
+    ClientResult, ClientsMet, Figures, Outage, Transition, TransitionKind, TwoPrimaries, View, Zero,
+    ZeroFrom,
     clients::clients_met,
-    outages, transitions, two_primaries,
+    outages, transitions, two_holders, two_primaries,
     zero::{in_order, milliseconds, zero},
 };
 use netsplit_model::{
@@ -17,7 +18,7 @@ use netsplit_model::{
 };
 
 /// The measurements of a run. Times count from the event in `zero`. `null` means that something did not happen, or that netsplit could not
-/// see it.
+/// see it. Numbers about writes are those of the client `app`, except in `all_clients`.
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema, Serialize, Deserialize)]
 pub struct Metrics {
     /// The event that the times count from. It is the first packet hit, if a cut hit a packet.
@@ -66,6 +67,12 @@ pub struct Metrics {
     /// Each time in which two or more nodes were writable. The list is empty if there was none. `null` if netsplit watched no PostgreSQL
     /// over its Unix socket.
     pub two_writable_primaries: Option<Vec<TwoWritable>>,
+    /// Each time in which two or more machines held a virtual address.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub two_holders: Vec<TwoHolders>,
+    /// What all clients met together. Missing if the run had only the client `app`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub all_clients: Option<AllClients>,
     /// The WAL timeline of the primary at the run's zero.
     pub timeline_before: Option<u32>,
     /// The highest WAL timeline of a primary at the end of the run.
@@ -84,6 +91,51 @@ pub struct TwoWritable {
     pub to_s: f64,
     /// Whether these nodes were still writable when the run ended.
     pub open: bool,
+}
+
+impl TwoWritable {
+    fn of(window: TwoPrimaries, zero: Zero) -> Self {
+        let (from_s, to_s) = (zero.seconds(window.begin), zero.seconds(window.seen_until));
+        Self { from_s, to_s, open: window.end.is_none(), nodes: window.nodes }
+    }
+}
+
+/// A time in which two or more machines held a virtual address.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+pub struct TwoHolders {
+    /// The virtual address.
+    pub address: IpAddr,
+    /// The machines, and when they held it.
+    pub held: TwoWritable,
+}
+
+/// What all clients of a run met together. `null` means that netsplit could not see it.
+#[derive(Clone, Debug, Default, PartialEq, JsonSchema, Serialize, Deserialize)]
+pub struct AllClients {
+    /// The longest outage of the clients that count, in seconds (RTO).
+    pub outage_s: Option<f64>,
+    /// The lost acknowledged writes of the clients that count (RPO).
+    pub lost_writes: Option<f64>,
+    /// The longest outage of any client, in seconds.
+    pub outage_anywhere_s: Option<f64>,
+    /// The lost acknowledged writes of all clients.
+    pub lost_writes_anywhere: Option<u64>,
+    /// The age of the stalest read, in seconds.
+    pub stalest_read_s: Option<f64>,
+}
+
+impl AllClients {
+    /// Returns `None` for a run with a single client.
+    pub(crate) fn of(clients: &[ClientResult], figures: &Figures) -> Option<Self> {
+        let writers = clients.iter().filter(|client| client.acknowledged.is_some());
+        (clients.len() > 1).then(|| Self {
+            outage_s: figures.outage.value,
+            lost_writes: figures.lost_writes.value,
+            outage_anywhere_s: clients.iter().filter_map(|client| client.outage).reduce(f64::max),
+            lost_writes_anywhere: writers.map(|client| client.lost_writes).sum(),
+            stalest_read_s: figures.stale_reads.as_ref().and_then(|figure| figure.value),
+        })
+    }
 }
 
 pub fn metrics(events: &[Event]) -> Metrics {
@@ -110,6 +162,9 @@ pub fn metrics(events: &[Event]) -> Metrics {
     };
     metrics.take_writes(&ordered, zero);
     metrics.take_primaries(&ordered, zero);
+    let holders = two_holders(&ordered).into_iter().flatten();
+    metrics.two_holders =
+        holders.map(|(address, it)| TwoHolders { address, held: TwoWritable::of(it, zero) }).collect();
     metrics.clients = clients_met(&ordered, zero, &touched);
     metrics.member_lost_s = member_lost(&ordered, zero).map(|lost| zero.seconds(lost));
     if let Some((revert, back)) = member_back(&ordered) {
@@ -147,12 +202,7 @@ impl Metrics {
 
     fn take_primaries(&mut self, ordered: &[&Event], zero: Zero) {
         let Some(windows) = two_primaries(ordered) else { return };
-        let windows = windows.into_iter().map(|window| TwoWritable {
-            from_s: zero.seconds(window.begin),
-            to_s: zero.seconds(window.seen_until),
-            open: window.end.is_none(),
-            nodes: window.nodes,
-        });
+        let windows = windows.into_iter().map(|window| TwoWritable::of(window, zero));
         let windows = self.two_writable_primaries.insert(windows.collect());
         let lengths = windows.iter().map(|window| window.to_s - window.from_s);
         self.two_writable_primaries_s = (!windows.is_empty()).then(|| milliseconds(lengths.sum()));

@@ -3,6 +3,8 @@
 mod clients;
 mod figures;
 mod health;
+mod history;
+mod holders;
 mod metrics;
 mod primaries;
 #[cfg(any(test, feature = "made-up"))]
@@ -17,9 +19,12 @@ mod writes;
 mod zero;
 
 pub use clients::ClientsMet;
-pub use figures::{Accepted, Figure, Figures};
-pub(crate) use figures::{blind_spots, unseen};
-pub use metrics::{Metrics, TwoWritable, metrics};
+pub use figures::{Accepted, ClientResult, CutOff, Figure, Figures, Uncounted, stale_reads};
+pub(crate) use health::lacks_now;
+pub use history::{ClientHistory, History, Read, RoleHistory, Write};
+pub(crate) use history::{as_app, blind_spots, unseen};
+pub use holders::{AddressHolders, HANDOVER, two_holders};
+pub use metrics::{AllClients, Metrics, TwoHolders, TwoWritable, metrics};
 pub(crate) use metrics::{before, member_back};
 pub use primaries::{TwoPrimaries, two_primaries};
 pub use traceback::{Traceback, traceback};
@@ -28,7 +33,7 @@ pub use transitions::{FLAP, Follower, transitions};
 pub(crate) use view::new_leader;
 pub use view::{View, setup};
 pub(crate) use writes::ends_in_outage;
-pub(crate) use writes::longest_wait_before;
 pub use writes::{Outage, WRITE_PAUSE, outages};
+pub(crate) use writes::{longest_wait_before, writing};
 pub use zero::{Zero, ZeroFrom, hits, in_order, zero};
 pub(crate) use zero::{cut_ends, first_action, milliseconds, own_probes};

@@ -1,12 +1,11 @@
 //! Finds the times in which more than one node would have accepted a write.
 
-use super::View;
-use netsplit_model::{
-    clock::BootInstant,
-    events::{Event, InsideState},
-};
+use std::collections::BTreeSet;
 
-/// A time in which the same two or more nodes were writable.
+use super::history::writable_now;
+use netsplit_model::{clock::BootInstant, events::Event};
+
+/// A time in which the same two or more nodes were writable, or held an address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TwoPrimaries {
     pub nodes: Vec<String>,
@@ -24,11 +23,10 @@ pub struct TwoPrimaries {
 /// reach the node does not matter.
 /// `events` must be in order.
 pub fn two_primaries(events: &[&Event]) -> Option<Vec<TwoPrimaries>> {
-    let mut writable = Writable::default();
-    let mut windows: Vec<TwoPrimaries> = events.iter().filter_map(|event| writable.take(event)).collect();
-    if writable.view.inside.is_empty() {
-        return None;
-    }
+    let mut writable = Holders::default();
+    let mut windows: Vec<TwoPrimaries> =
+        events.iter().filter_map(|event| writable.take_role(event)).collect();
+    events.iter().find(|event| writable_now(event).is_some())?;
     windows.extend(writable.together.map(|window| TwoPrimaries {
         seen_until: events.last().map_or(window.seen_until, |last| last.boot_ns),
         ..window
@@ -36,20 +34,29 @@ pub fn two_primaries(events: &[&Event]) -> Option<Vec<TwoPrimaries>> {
     Some(windows)
 }
 
-/// The writable nodes, followed event by event.
+/// The nodes that have what only one may have, such as the right to write.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Writable {
-    view: View,
-    /// The current time with two or more writable nodes.
+pub(super) struct Holders {
+    pub(super) now: BTreeSet<String>,
+    /// The current time with two or more of them.
     pub(super) together: Option<TwoPrimaries>,
 }
 
-impl Writable {
-    /// Processes an event, and returns the time that it ends. Only [`InsideState`] events have an effect.
-    pub(super) fn take(&mut self, event: &Event) -> Option<TwoPrimaries> {
-        event.after::<InsideState>()?;
-        self.view.take(event);
-        let (at, nodes) = (event.boot_ns, self.view.writable());
+impl Holders {
+    /// Follows the writable nodes. Returns the time that the event ends.
+    pub(super) fn take_role(&mut self, event: &Event) -> Option<TwoPrimaries> {
+        let (node, is_writable) = writable_now(event)?;
+        self.set(event.boot_ns, node, is_writable)
+    }
+
+    /// Notes whether a node has it from now on. Returns the time that this ends.
+    pub(super) fn set(&mut self, at: BootInstant, node: &str, holds: bool) -> Option<TwoPrimaries> {
+        if holds {
+            self.now.insert(node.to_owned());
+        } else {
+            self.now.remove(node);
+        }
+        let nodes: Vec<String> = self.now.iter().cloned().collect();
         if self.together.as_ref().is_some_and(|window| window.nodes == nodes) {
             return None;
         }

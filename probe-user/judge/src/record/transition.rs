@@ -105,6 +105,14 @@ pub enum TransitionKind {
     TwoPrimariesBegin,
     /// At most one node accepts writes again.
     TwoPrimariesEnd,
+    /// The machine holds a virtual address now. `to` is the address.
+    AddressTaken,
+    /// The machine no longer holds a virtual address. `to` is the address.
+    AddressGivenUp,
+    /// Two or more machines hold a virtual address. `from` is the address, and `to` names them.
+    TwoHoldersBegin,
+    /// These machines no longer hold the virtual address together. `from` is the address, and `to` says how long they did.
+    TwoHoldersEnd,
     /// etcd no longer answers netsplit.
     EtcdUnreachable,
     /// etcd answers netsplit again.

@@ -14,16 +14,18 @@
 //!
 //! Events are sorted by the boot clock, so their order in the file does not matter.
 
+mod addresses;
 mod changes;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
     time::Duration,
 };
 
 use super::{
-    Outage, Transition, TransitionKind, View,
-    primaries::Writable,
+    AddressHolders, Outage, Transition, TransitionKind, View,
+    primaries::Holders,
     traceback,
     writes::Pace,
     zero::{hits, in_order, milliseconds, zero},
@@ -73,7 +75,10 @@ pub struct Follower {
     pace: Pace,
     /// Whether the current outage was reported.
     outage_reported: bool,
-    writable: Writable,
+    writable: Holders,
+    addresses: AddressHolders,
+    /// The times with several holders of an address that were reported and go on, by the address.
+    two_holders: BTreeSet<IpAddr>,
 }
 
 impl Follower {
@@ -93,6 +98,7 @@ impl Follower {
         self.cluster(event);
         self.writes(event);
         self.primaries(event);
+        self.addresses(event);
     }
 
     /// Returns the new transitions that will not be taken back, sorted by time. Those that [may flap](FLAP) are held back until
@@ -199,7 +205,7 @@ impl Follower {
 
     fn primaries(&mut self, event: &Event) {
         let known = self.writable.together.as_ref().map(|window| window.begin);
-        if let Some(window) = self.writable.take(event)
+        if let Some(window) = self.writable.take_role(event)
             && let Some(end) = window.end
             // A node that is no longer seen may still be writable.
             && !matches!(event.after(), Some(InsideState::Unseen { .. }))

@@ -7,7 +7,7 @@ use netsplit_model::{
     cluster::{PatroniSetup, Server},
     events::{
         ClientWrite, ClusterView, Environment, EtcdState, Event, EventKind, Inside, InsideState, LeaderKey,
-        MemberKey, Observation, PortState, RestState, ServerState, Standbys,
+        MemberKey, Observation, PortState, RestState, ServerState, Standbys, WalReceiver,
     },
 };
 
@@ -34,6 +34,8 @@ pub struct View {
     pub list: Option<ClusterView>,
     /// The standbys that stream from each PostgreSQL; `None` if it does not answer.
     pub replication: BTreeMap<String, Option<Standbys>>,
+    /// Whether each PostgreSQL says that it receives WAL; `None` if it does not answer.
+    pub receivers: BTreeMap<String, Option<WalReceiver>>,
     /// Whether etcd answers the observer.
     pub etcd: Option<bool>,
     /// The members that never take over, by Patroni's tags.
@@ -58,6 +60,7 @@ impl View {
                 | EventKind::EtcdReachable
                 | EventKind::List
                 | EventKind::Replication
+                | EventKind::Receiver
                 | EventKind::MemberKey
                 | EventKind::Rest
                 | EventKind::Port
@@ -107,6 +110,7 @@ impl View {
             Observation::Rest(rest) => drop(self.rest.insert(node, rest.after.clone())),
             Observation::Port(port) => drop(self.ports.insert(node, port.after.clone())),
             Observation::Replication(from) => drop(self.replication.insert(node, from.after.clone())),
+            Observation::Receiver(own) => drop(self.receivers.insert(node, own.after)),
             Observation::Process(process) => {
                 self.processes.insert((node, process.after.server), process.after.pid);
             }

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use super::milliseconds;
+use super::{ClientHistory, Write, milliseconds};
 use netsplit_model::{
+    clients::Session,
     clock::BootInstant,
-    events::{ClientWrite, Event, WriteOutcome},
+    events::{ClientWrite, Event, StepMark, WriteOutcome},
 };
 
 /// Writes have stopped when none was acknowledged for this long. Shorter pauses (a slow disk, a reconnect) are normal, and are
@@ -34,12 +35,12 @@ impl Outage {
     }
 
     /// Returns whether writes had stopped, and not just paused.
-    pub(super) fn is_stop(&self) -> bool {
+    pub fn is_stop(&self) -> bool {
         self.length() >= WRITE_PAUSE
     }
 }
 
-/// Returns every outage of at least [`WRITE_PAUSE`], in order.
+/// Returns every outage of the client `app` of at least [`WRITE_PAUSE`], in order.
 pub fn outages(events: &[&Event]) -> Vec<Outage> {
     waits(events).into_iter().filter(Outage::is_stop).collect()
 }
@@ -60,6 +61,31 @@ pub(super) fn waits(events: &[&Event]) -> Vec<Outage> {
     waits
 }
 
+impl ClientHistory {
+    /// Returns every time that a session of the client waited for an acknowledgement, however short.
+    pub fn waits(&self) -> Vec<(Session, Outage)> {
+        let of = |session| {
+            let mut pace = Pace::default();
+            let mut waits: Vec<Outage> =
+                self.writes_of(session).filter_map(|write| pace.add(write)).collect();
+            waits.extend(pace.wait());
+            waits.into_iter().map(move |wait| (session, wait))
+        };
+        of(Session::Kept).chain(of(Session::New)).collect()
+    }
+}
+
+/// Returns the last write of the client `app`, if it shows that clients can write now: it was acknowledged a moment ago, and sent after
+/// the last step began. `events` must be in order.
+pub(crate) fn writing(events: &[&Event]) -> Option<Write> {
+    let last = events.iter().rev().find_map(|event| Some(Write::of(event, event.after()?, Session::Kept)))?;
+    let step =
+        events.iter().rfind(|event| event.after::<StepMark>().is_some_and(|mark| mark.phase == "begin"));
+    let is_fresh = step.is_none_or(|step| last.begin > step.boot_ns)
+        && events.last()?.boot_ns.since(last.end) < WRITE_PAUSE;
+    (is_fresh && last.outcome == WriteOutcome::Acknowledged).then_some(last)
+}
+
 /// Returns the longest wait for an acknowledgement that was over at this moment.
 pub(crate) fn longest_wait_before(events: &[&Event], at: BootInstant) -> Duration {
     let waits = waits(events).into_iter().filter(|wait| wait.seen_until <= at);
@@ -78,9 +104,11 @@ pub(super) struct Pace {
 impl Pace {
     /// Processes a write, and returns the wait that it ends. Other kinds of event change nothing.
     pub(super) fn take(&mut self, event: &Event) -> Option<Outage> {
-        let write: &ClientWrite = event.after()?;
-        let end = event.boot_ns;
-        let attempt = BootInstant { ns: end.ns.saturating_sub(write.took_ms.saturating_mul(1_000_000)) };
+        self.add(&Write::of(event, event.after::<ClientWrite>()?, Session::Kept))
+    }
+
+    fn add(&mut self, write: &Write) -> Option<Outage> {
+        let (attempt, end) = (write.begin, write.end);
         self.last = Some(end);
         if write.outcome == WriteOutcome::Acknowledged {
             let begin = self.begin.take().unwrap_or(attempt);

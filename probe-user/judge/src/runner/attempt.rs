@@ -6,14 +6,14 @@ use std::{
 };
 
 use super::{
-    PAUSE,
+    PAUSE, clients,
     cluster::Cluster,
     cuts::Cuts,
     live::{LiveEvents, RunListener, RunNotice},
     roles::{RolesAtStart, roles_now},
 };
 use crate::{
-    record::{View, blind_spots, in_order, setup},
+    record::{View, blind_spots, in_order, lacks_now, setup},
     recorder::Recorder,
     scenario::{
         ActionStep, ApplyStep, Condition, Evidence, Expression, PreparedScenario, Scope, Step, StepContext,
@@ -27,7 +27,7 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{Inventory, PatroniSetup, Target},
     cut::DEFAULT_LEASE,
-    events::{Acted, Event, EventSink, LeftBehind, OfKind, Source, StepMark},
+    events::{Acted, Event, EventKind, EventSink, LeftBehind, OfKind, Source, StepMark, Trouble},
     policy::{Targets, resolve},
 };
 
@@ -126,6 +126,7 @@ impl<'run> Attempt<'run> {
             )));
         }
         self.baseline(until)?;
+        self.start_clients()?;
         let setup = self.setup();
         let mut first = true;
         for (index, step) in self.prepared.scenario().steps.iter().enumerate() {
@@ -220,7 +221,7 @@ impl<'run> Attempt<'run> {
         if self.wait_for(&Condition::Healthy, until.saturating_duration_since(Instant::now()))? {
             return Ok(());
         }
-        let lacks = View::after(in_order(&self.live.events)).lacks(&self.inventory.names()).join("; ");
+        let lacks = lacks_now(&in_order(&self.live.events), &self.inventory.names()).join("; ");
         let fix = match self.inventory.lab {
             Some(_) => "Repair it first; with `--only` or a folder, `netsplit run` repairs a lab itself",
             None => "Repair it first; netsplit repairs only labs itself",
@@ -229,6 +230,30 @@ impl<'run> Attempt<'run> {
             "the cluster was not healthy within {} s, so the run did not start: {lacks}. {fix}",
             patience(self.inventory).as_secs()
         )))
+    }
+
+    /// Starts the clients that join `app`, and waits until each of them works.
+    fn start_clients(&mut self) -> Result<(), EarlyEnd> {
+        let roles = roles_now(&self.live.events, &mut None);
+        let all = self.inventory.clients_of_run(&roles).map_err(EarlyEnd::Failed)?;
+        let Some(order) = clients::order(&all, &self.live.events) else { return Ok(()) };
+        for client in all {
+            self.sink.send(event(client.plan));
+        }
+        self.agent.call::<()>(Request::StartClients(order), self.stop)?;
+        self.wait_for_arrival(|events| events.iter().any(|event| event.kind() == EventKind::Client));
+        let writable = View::after(in_order(&self.live.events)).writable();
+        self.wait(clients::FIRST_OPERATION, |events| clients::not_working(events, &writable).is_empty())?;
+        let missing = clients::not_working(&self.live.events, &writable);
+        if let Some(why) = clients::refusal(&missing, self.inventory, &self.live.events) {
+            return Err(EarlyEnd::Failed(why));
+        }
+        for name in missing {
+            let what = format!("what the client `{name}` meets: it does not work on the healthy cluster");
+            self.progress.notice(RunNotice::Unknown(&what));
+            self.sink.send(event(Trouble(format!("the client `{name}` did not work before the first step"))));
+        }
+        Ok(())
     }
 
     /// Refuses a cluster in maintenance mode, because Patroni would not repair there what the scenario breaks.

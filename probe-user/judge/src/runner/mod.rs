@@ -1,6 +1,6 @@
 //! The runner: executes a scenario, and always reverts its cuts.
 //!
-//! 1. The cluster must have what the scenario needs, be watched, be healthy, and not be in maintenance mode.
+//! 1. The cluster must have what the scenario needs, be watched, be healthy, and not be in maintenance mode. Then all clients start.
 //! 2. The steps run in order. If a step waits for an event that does not come, the run goes on and the expectations judge it,
 //!    unless the step is `required`.
 //! 3. Every cut is reverted, and the effects of actions are undone (paused processes continue, stopped ones are started,
@@ -9,6 +9,7 @@
 //! 5. The record is judged and the caller writes the reports, even if the run failed.
 
 mod attempt;
+mod clients;
 mod cluster;
 mod cuts;
 mod live;
@@ -36,7 +37,7 @@ use crate::{
 use netsplit_model::{
     agent::{Agent, HostFacts, RefusalReason, Refused, Request, StopCheck, TO_THE_END},
     causes::{Failure, in_a_line},
-    cluster::{Inventory, InventoryError, Observer},
+    cluster::{Inventory, InventoryError, Observer, without_password},
     events::{Environment, Event, EventSink, StepMark},
     policy::Roles,
 };
@@ -81,7 +82,8 @@ pub fn run(
     let until = Instant::now() + patience(cluster.inventory);
     let mut connector = Connector { until, stop, progress, said: String::new() };
     let placed = place_observer(prepared, cluster, &mut connector);
-    let cluster = &Cluster { inventory: placed.as_ref().unwrap_or(cluster.inventory), ..*cluster };
+    let inventory = &placed.as_ref().unwrap_or(cluster.inventory).with_clients(&scenario.clients);
+    let cluster = &Cluster { inventory, ..*cluster };
     let recorder = Recorder::create(directory)?;
     keep(directory, scenario, cluster.inventory)?;
     let sink = recorder.sink();
@@ -186,6 +188,9 @@ fn keep(directory: &Path, scenario: &Scenario, inventory: &Inventory) -> Result<
     let mut inventory = inventory.clone();
     if let Some(client) = &mut inventory.client {
         client.connect = client.without_password();
+    }
+    for connect in inventory.clients.iter_mut().filter_map(|client| client.connect.as_mut()) {
+        *connect = without_password(connect);
     }
     if let Some(login) = &mut inventory.postgres {
         "(not kept)".clone_into(&mut login.password);

@@ -18,8 +18,8 @@ mod when;
 pub use act::{ActionStep, ClusterAction, StepContext};
 pub use briefing::{BriefAction, BriefStep, Briefing};
 pub use expectation::{
-    Benign, Check, Evaluation, Evidence, Expectation, ExpectationVerdict, Judgement, Stretch, StretchEnd,
-    TimeOrigin, Timing, Window, uninterrupted,
+    Amount, Benign, Check, Evaluation, Evidence, Expectation, ExpectationVerdict, Judgement, Stretch,
+    StretchEnd, TimeOrigin, Timing, Window, uninterrupted,
 };
 pub use expression::{Expression, NotYetKnown, Scope};
 pub use lexer::ExpressionError;

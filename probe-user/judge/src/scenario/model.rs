@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{Expectation, Step, StepKind, When};
 use netsplit_model::{
     accept::Accept,
+    clients::{BESIDE, DeclaredClient},
     cluster::{Inventory, LocalConnection, PatroniSetup, Server, Store},
     policy::Role,
 };
@@ -35,6 +36,8 @@ pub struct Scenario {
     /// The properties that the cluster must have for this question.
     pub lab: LabNeeds,
     pub accept: Accept,
+    /// More clients, beside those of every run and of the inventory.
+    pub clients: Vec<DeclaredClient>,
     /// The steps in order; at least one.
     pub steps: Vec<Step>,
     /// The conditions that the record must meet.
@@ -62,6 +65,18 @@ impl Scenario {
         let standbys = inventory.nodes.len().saturating_sub(1);
         if standbys < 2 && self.roles(&setup).contains(&&Role::OtherReplica) {
             unmet.push(format!("it must have two standbys, but has {standbys}"));
+        }
+        unmet.extend(self.clients.iter().filter_map(|client| client.unmet(inventory)));
+        let clients = inventory.with_clients(&self.clients).client_names();
+        let named =
+            self.expectations.iter().filter(|it| it.when.holds(&setup)).filter_map(|it| it.client.as_ref());
+        let is_known = |name: &String| clients.contains(name) || name.starts_with(&format!("{BESIDE}@"));
+        // Without any client, expectations about writes are unknown.
+        for name in named.filter(|name| !clients.is_empty() && !is_known(name)) {
+            unmet.push(format!(
+                "an expectation is about the client `{name}`, but the run has only {}",
+                clients.join(", ")
+            ));
         }
         // If PostgreSQL's port is cut, a Patroni that uses TCP hangs, and does not renew its keys.
         let tcp = Some(LocalConnection::Tcp);

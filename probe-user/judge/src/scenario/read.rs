@@ -10,6 +10,7 @@ use super::{
 };
 use netsplit_model::{
     accept::Accept,
+    clients::DeclaredClient,
     document::{
         self, LoadError, Problem, Rejected, Reported, Table, Value, list_of, nearest, not_a_file_name,
     },
@@ -50,6 +51,10 @@ pub fn schema() -> Json {
             Key::optional("lab", inline::<LabNeeds>()),
             Key::optional("row", inline::<Row>()),
             Key::optional("accept", inline::<Accept>()),
+            Key::optional(
+                "clients",
+                list("More clients, beside those of every run and of the inventory.", "client"),
+            ),
             Key::required(
                 "step",
                 some_of(
@@ -71,6 +76,7 @@ pub fn schema() -> Json {
     for (name, definition) in [
         ("step", Step::schema()),
         ("expectation", Expectation::schema()),
+        ("client", inline::<DeclaredClient>()),
         ("deviation", inline::<Deviation>()),
         ("when", inline::<When>()),
     ] {
@@ -101,6 +107,7 @@ fn scenario(id: &str, text: &str, file: Table<'_>) -> Result<Scenario, Reported>
     let lab = file.optional("lab").map_or(Ok(LabNeeds::default()), |value| lab(value.table("`[lab]`")?));
     let row = file.optional("row").map(|value| row(value.table("`[row]`")?)).transpose();
     let accept = file.optional("accept").map_or(Ok(Accept::default()), |value| Accept::read(&value));
+    let clients = file.optional("clients").map_or(Ok(Vec::new()), |value| DeclaredClient::read_all(&value));
     let steps = steps(&file);
     // The names of the steps are known only after all steps were read.
     let named: Option<Vec<&Step>> =
@@ -117,6 +124,7 @@ fn scenario(id: &str, text: &str, file: Table<'_>) -> Result<Scenario, Reported>
         deviations: deviations?,
         lab: lab?,
         accept: accept?,
+        clients: clients?,
         steps: steps?,
         expectations: expectations?,
         text: text.to_owned(),

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use super::RunResult;
-use crate::record::{Accepted, Figure, Figures};
+use crate::record::{Accepted, Figure, Figures, Uncounted, WRITE_PAUSE};
 
 /// A figure with its names.
 pub struct InWords<'f> {
@@ -23,6 +23,7 @@ enum Unit {
 }
 
 const RTO: &str = "RTO";
+const STALE: &str = "stale reads";
 
 /// Returns all three, in the same order for every report.
 pub fn rows(figures: &Figures) -> [InWords<'_>; 3] {
@@ -32,6 +33,64 @@ pub fn rows(figures: &Figures) -> [InWords<'_>; 3] {
         row("acknowledged writes lost", "RPO", &figures.lost_writes, Unit::Writes),
         row("two writable primaries", "split brain", &figures.split_brain, Unit::Seconds),
     ]
+}
+
+/// Returns the three figures, and the others that a reader has to know: those that are too large or unknown under a limit, and those that
+/// show an effect of the run.
+pub fn all_rows(figures: &Figures) -> impl Iterator<Item = InWords<'_>> {
+    let more = [
+        ("age of the stalest read", STALE, &figures.stale_reads, WRITE_PAUSE.as_secs_f64()),
+        ("two holders of an address", "virtual address", &figures.two_holders, 0.0),
+    ];
+    let more = more.into_iter().filter_map(|(name, term, figure, usual)| {
+        let figure = figure.as_ref()?;
+        let matters = figure.accepted != Accepted::Yes || figure.value.is_some_and(|value| value > usual);
+        matters.then_some(InWords { name, term, figure, unit: Unit::Seconds })
+    });
+    rows(figures).into_iter().chain(more)
+}
+
+/// Lists the clients that have a number, each with that number.
+fn each(figures: &Figures, number: impl Fn(&Uncounted) -> Option<String>) -> Option<String> {
+    let all: Vec<_> =
+        figures.uncounted.iter().filter_map(|met| Some(format!("{} {}", met.client, number(met)?))).collect();
+    (!all.is_empty()).then(|| all.join(", and "))
+}
+
+fn counted(count: u64, one: &str) -> String {
+    format!("{count} {one}{}", if count == 1 { "" } else { "s" })
+}
+
+/// Says which clients waited clearly longer than the RTO.
+pub fn waited_longer(figures: &Figures) -> Option<String> {
+    let waited = each(figures, |met| {
+        let at_least = if met.outage_at_least { "at least " } else { "" };
+        Some(format!("could not write for {at_least}{:.1} s", met.outage?))
+    })?;
+    Some(format!("{waited}, which does not count"))
+}
+
+/// Says what clients lost that the RPO does not contain, and how to make it count.
+pub fn lost_elsewhere(figures: &Figures) -> Option<String> {
+    let lost = each(figures, |met| {
+        (met.lost_writes > 0).then(|| format!("LOST {}", counted(met.lost_writes, "acknowledged write")))
+    });
+    let lost =
+        lost.map(|lost| format!("{lost}, which counts only with `lost_writes_anywhere = 0` in [accept]"));
+    let seen = each(figures, |met| {
+        (met.seen_then_lost > 0)
+            .then(|| format!("read {} that the cluster then lost", counted(met.seen_then_lost, "row")))
+    });
+    lost.into_iter().chain(seen).reduce(|lost, seen| format!("{lost}; {seen}"))
+}
+
+/// Returns the same for a narrow column, such as `+35 uncounted`.
+pub fn lost_elsewhere_in_short(figures: &Figures) -> Option<String> {
+    let sum = |of: fn(&Uncounted) -> u64| {
+        Some(figures.uncounted.iter().map(of).sum::<u64>()).filter(|sum| *sum > 0)
+    };
+    let lost = sum(|met| met.lost_writes).map(|lost| format!("+{lost} uncounted"));
+    lost.or_else(|| sum(|met| met.seen_then_lost).map(|seen| format!("{seen} read, then lost")))
 }
 
 impl InWords<'_> {
@@ -59,7 +118,7 @@ impl InWords<'_> {
 
     /// Returns whether it is more than the default allows: a lost write, or two writable nodes.
     pub fn needs_reason(&self) -> bool {
-        self.term != RTO && self.figure.value.is_some_and(|value| value > 0.0)
+        ![RTO, STALE].contains(&self.term) && self.figure.value.is_some_and(|value| value > 0.0)
     }
 
     /// Explains why it is not acceptable, or not known to be.
@@ -80,19 +139,17 @@ impl InWords<'_> {
 
 /// Returns the figures that every line must show: the outage always, the others unless they are 0.
 pub fn in_a_line(figures: &Figures) -> String {
-    let [outage, others @ ..] = rows(figures);
-    let mentioned = others.iter().filter(|row| row.needs_reason() || row.figure.value.is_none());
-    let words: Vec<String> = std::iter::once(&outage)
-        .chain(mentioned)
-        .map(|row| format!("{} {}", row.name, row.value()))
-        .collect();
-    words.join(", ")
+    let is_mentioned = |row: &InWords<'_>| {
+        [RTO, STALE].contains(&row.term) || row.needs_reason() || row.figure.value.is_none()
+    };
+    let words = all_rows(figures).filter(is_mentioned).map(|row| format!("{} {}", row.name, row.value()));
+    words.chain(lost_elsewhere(figures)).collect::<Vec<_>>().join(", ")
 }
 
 /// Returns why lost writes or two writable nodes are acceptable, if there were any.
 pub fn accepted_because(result: &RunResult) -> Option<&str> {
     let more =
-        rows(&result.figures).iter().any(|row| row.figure.accepted == Accepted::Yes && row.needs_reason());
+        all_rows(&result.figures).any(|row| row.figure.accepted == Accepted::Yes && row.needs_reason());
     result.because.as_deref().filter(|_| more)
 }
 

@@ -7,7 +7,10 @@ use super::{
     proof, result::INTERRUPTED,
 };
 use crate::{
-    record::{Accepted, Figures, Zero, hits, in_order, own_probes, setup, zero},
+    record::{
+        Accepted, AllClients, ClientResult, Figures, History, Metrics, Zero, hits, in_order, own_probes,
+        setup, zero,
+    },
     scenario::{Evidence, ExpectationVerdict, Judgement, Scenario, StepKind},
 };
 use netsplit_model::{
@@ -32,7 +35,12 @@ impl RunResult {
         expectations.extend(answers::judged(scenario, &record.steps));
         let recorded = environment.and_then(|environment| environment.accept.as_ref());
         let accept = recorded.unwrap_or(&scenario.accept);
-        let figures = Figures::of(&ordered, evidence.zero, &evidence.metrics, accept);
+        let history = evidence.zero.map(|zero| (History::of(&ordered, zero), zero));
+        let history = history.as_ref().map(|(history, zero)| (history, *zero));
+        let clients =
+            history.map(|(history, zero)| ClientResult::all(history, zero, accept)).unwrap_or_default();
+        let figures = Figures::of(history, &clients, accept);
+        let all_clients = AllClients::of(&clients, &figures);
         let judged = verdict(scenario, &record, environment.map(|_| &setup), &expectations)
             .unwrap_or_else(|| acceptance(&figures));
         let marks = ordered.iter().filter_map(|event| event.after::<StepMark>());
@@ -52,12 +60,13 @@ impl RunResult {
             reason,
             accepted: figures.accepted(),
             figures,
+            clients,
             because: accept.because.clone(),
             left_behind,
             interrupted: matches!(&record.end, EndMark::Failed(error) if error == INTERRUPTED),
             expectations,
             transitions: evidence.transitions,
-            metrics: evidence.metrics,
+            metrics: Metrics { all_clients, ..evidence.metrics },
             cuts: record.cuts,
             steps: record.steps,
             troubles: ordered.iter().filter_map(|event| trouble_in_words(event)).collect(),
@@ -175,7 +184,7 @@ fn acceptance(figures: &Figures) -> Judged {
         Accepted::Unknown => RunVerdict::Unknown,
         Accepted::No => RunVerdict::NotAcceptable,
     };
-    let decided = figures::rows(figures).into_iter().filter(|row| row.figure.accepted == figures.accepted());
+    let decided = figures::all_rows(figures).filter(|row| row.figure.accepted == figures.accepted());
     let reasons: Vec<String> = decided.map(|row| row.reason()).collect();
     (verdict, Some(reasons.join("; ")))
 }

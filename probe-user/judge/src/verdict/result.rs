@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    record::{Accepted, Figures, Metrics, Transition},
+    record::{Accepted, ClientResult, Figures, Metrics, Transition},
     scenario::{Judgement, Row},
 };
 use netsplit_model::{
@@ -46,6 +46,9 @@ pub struct RunResult {
     pub accepted: Accepted,
     /// The three figures that decide whether the run is acceptable: RTO, RPO and split brain.
     pub figures: Figures,
+    /// Each client of the run, and what it met.
+    #[serde(default)]
+    pub clients: Vec<ClientResult>,
     /// The reason why lost writes or two writable nodes are acceptable, if the limits allow them.
     pub because: Option<String>,
     /// The changes that the run made in the cluster and that netsplit could not undo.

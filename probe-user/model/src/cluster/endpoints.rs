@@ -46,14 +46,15 @@ pub struct Client {
 impl Client {
     /// Returns the connection string, or only a remark if it contains a password.
     pub fn without_password(&self) -> String {
-        let login = self
-            .connect
-            .split_once("://")
-            .and_then(|(_, rest)| rest.rsplit_once('@'))
-            .map(|(login, _)| login);
-        let contains = self.connect.contains("password") || login.is_some_and(|login| login.contains(':'));
-        if contains { "(not kept, because it contains a password)".to_owned() } else { self.connect.clone() }
+        without_password(&self.connect)
     }
+}
+
+/// Returns a connection string, or only a remark if it contains a password.
+pub fn without_password(connect: &str) -> String {
+    let login = connect.split_once("://").and_then(|(_, rest)| rest.rsplit_once('@')).map(|(login, _)| login);
+    let contains = connect.contains("password") || login.is_some_and(|login| login.contains(':'));
+    if contains { "(not kept, because it contains a password)".to_owned() } else { connect.to_owned() }
 }
 
 /// Files in PEM format for TLS connections.

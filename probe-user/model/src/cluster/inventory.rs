@@ -3,6 +3,7 @@
 use std::{
     collections::BTreeSet,
     fs, io,
+    net::IpAddr,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -17,6 +18,7 @@ use super::{
 };
 use crate::{
     accept::Accept,
+    clients::DeclaredClient,
     document::{self, Problem, Problems, Rejected, not_a_file_name},
     visible::is_hidden,
 };
@@ -33,6 +35,10 @@ pub struct Inventory {
     /// Addresses that no cut may touch, such as `10.0.0.0/24:22`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub protect: Vec<Protected>,
+    /// An address that moves between the machines, such as that of keepalived or vip-manager. netsplit watches which machines hold it. It
+    /// also watches the addresses of `[client]` and `[haproxy]` that belong to no machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub virtual_address: Option<IpAddr>,
     /// The acceptable outage (RTO), lost writes (RPO) and split brain, for limits that neither the scenario nor the suite sets.
     #[serde(default, skip_serializing_if = "Accept::is_default")]
     pub accept: Accept,
@@ -49,6 +55,9 @@ pub struct Inventory {
     /// `HAProxy`, the client tries every node until it finds the leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client: Option<Client>,
+    /// More clients for every run, beside those that netsplit always has.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub clients: Vec<DeclaredClient>,
     /// The login for PostgreSQL. The default is Patroni's own login, which each agent reads from Patroni's configuration on its host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub postgres: Option<Postgres>,
@@ -101,6 +110,8 @@ impl Inventory {
             patroni: PatroniSetup::default(),
             observer: None,
             client: None,
+            clients: Vec::new(),
+            virtual_address: None,
             postgres: None,
             tls: None,
             etcd: EtcdEndpoints::default(),
@@ -133,7 +144,8 @@ impl Inventory {
     #[must_use]
     pub fn as_seen_elsewhere(&self) -> Self {
         let controller = SshHost { user: None, host: "the-controller".to_owned(), port: None };
-        let mut seen = self.clone();
+        // An agent gets only its own clients, when they start. Their connection strings can have passwords.
+        let mut seen = Self { clients: Vec::new(), ..self.clone() };
         let on_haproxy = seen.haproxy.iter_mut().flat_map(|haproxy| &mut haproxy.on);
         let machines = seen.nodes.iter_mut().chain(&mut seen.etcd.on).chain(on_haproxy);
         let places = machines.map(|machine| &mut machine.transport);
@@ -265,6 +277,13 @@ impl Inventory {
         }
         if let Some((message, help)) = self.accept.mistake() {
             report(message.to_owned(), help, "[accept]");
+        }
+        for (index, client) in self.clients.iter().enumerate() {
+            if let Some(mistake) = client.mistake(&self.clients[..index]) {
+                report(mistake.message, mistake.help, mistake.value);
+            } else if let Some(why) = client.unmet(self) {
+                report(why, "correct `from`", client.from.as_deref().unwrap_or_default());
+            }
         }
         let is_url = |url: &&String| url.starts_with("http://") || url.starts_with("https://");
         for url in self.etcd.endpoints.iter().filter(|url| !is_url(url)) {

@@ -11,7 +11,9 @@ mod setup;
 mod target;
 mod written;
 
-pub use endpoints::{Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Login, Observer, Postgres};
+pub use endpoints::{
+    Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Login, Observer, Postgres, without_password,
+};
 pub use haproxy::{HaproxyConfig, HaproxySection};
 pub use inventory::{Healed, Inventory, InventoryError, healing_patience};
 pub use misplaced::Misplaced;

@@ -63,6 +63,9 @@ impl Inventory {
             let about = "Operators reach the cluster this way, so no cut may touch it.";
             add(about, "", line("protect", &self.protect)?);
         }
+        if let Some(address) = &self.virtual_address {
+            add("Runs show which machines hold this address.", "", line("virtual_address", address)?);
+        }
         let about = remark_or("[timings]", "Patroni's dynamic configuration, in seconds.");
         add(&about, "[timings]\n", described(&self.timings)?);
         add(
@@ -93,6 +96,13 @@ impl Inventory {
             let about = "netsplit's client writes as your applications do. `dbname` and `user` can be added, and `from = \"ssh:HOST\"` \
                          says where they run.";
             add(about, "[client]\n", toml::to_string(client)?);
+        }
+        for client in &self.clients {
+            add(
+                "A client that behaves as one of your applications.",
+                "[[clients]]\n",
+                toml::to_string(client)?,
+            );
         }
         if !self.accept.is_default() {
             add(

@@ -1,9 +1,12 @@
-//! Events of netsplit's own client, which writes numbered rows as an application would.
+//! Events of netsplit's clients, which write and read numbered rows as applications would.
+
+use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Payload, kind::as_recorded};
+use crate::clients::{ClientPlan, Session};
 
 /// One write of netsplit's client, from its beginning to its end.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -56,3 +59,102 @@ pub struct RowsFound {
 }
 
 impl Payload for RowsFound {}
+
+impl Payload for ClientPlan {
+    fn in_words(&self) -> String {
+        format!("{} from {}: {}", self.name, self.from, self.route)
+    }
+}
+
+/// A client has found its table, or has made it.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct ClientReady {
+    /// The client's name.
+    pub client: String,
+    /// The database with the table. Behind a pooler, its name can differ from that in the connection string.
+    pub database: String,
+    /// The table, with its schema. All clients of a run use the same name.
+    pub table: String,
+}
+
+impl Payload for ClientReady {}
+
+/// One write of another client than `app`.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct NamedWrite {
+    /// The client's name.
+    pub client: String,
+    /// The session of the client that wrote.
+    pub session: Session,
+    /// The write itself.
+    pub write: ClientWrite,
+}
+
+impl Payload for NamedWrite {
+    fn in_words(&self) -> String {
+        format!("{}: {}", self.client, self.write.in_words())
+    }
+}
+
+/// One read of a client, from its beginning to its end.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct ClientRead {
+    /// The client's name.
+    pub client: String,
+    /// The time from the beginning of the read to its end, in milliseconds.
+    pub took_ms: u64,
+    /// The rows that the client saw. A reader asks for the newest 200 rows, and a writer for the row whose
+    /// commit it has cancelled. `null` if the read failed.
+    pub rows: Option<Rows>,
+    /// The error message. Missing if the read succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+impl Payload for ClientRead {}
+
+/// The rows of all clients that a table has on the leader after the run.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct RowsKept {
+    /// The database with the table.
+    pub database: String,
+    /// The rows in the table.
+    pub rows: Rows,
+}
+
+impl Payload for RowsKept {}
+
+/// The numbers of rows, by the name of the client that wrote them. Each pair has the first and the last number of a range, in rising order.
+#[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Rows(pub BTreeMap<String, Vec<[u64; 2]>>);
+
+impl Rows {
+    pub fn has(&self, client: &str, id: u64) -> bool {
+        self.0
+            .get(client)
+            .is_some_and(|ranges| ranges.iter().any(|[first, last]| (*first..=*last).contains(&id)))
+    }
+
+    /// Returns each range with its client.
+    pub fn ranges(&self) -> impl Iterator<Item = (&str, [u64; 2])> {
+        self.0.iter().flat_map(|(client, ranges)| ranges.iter().map(move |range| (client.as_str(), *range)))
+    }
+}
+
+/// Collects ranges in any order, and joins those that touch.
+impl<'n> FromIterator<(&'n str, [u64; 2])> for Rows {
+    fn from_iter<I: IntoIterator<Item = (&'n str, [u64; 2])>>(ranges: I) -> Self {
+        let mut sorted: Vec<_> = ranges.into_iter().collect();
+        sorted.sort_unstable();
+        let mut rows = Self::default();
+        for (client, [first, last]) in sorted {
+            let ranges = rows.0.entry(client.to_owned()).or_default();
+            match ranges.last_mut() {
+                Some([_, end]) if first <= end.saturating_add(1) => *end = last.max(*end),
+                _ => ranges.push([first, last]),
+            }
+        }
+        rows
+    }
+}

@@ -7,6 +7,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+mod address;
 mod client;
 mod cut;
 mod environment;
@@ -21,7 +22,8 @@ mod state;
 mod step;
 
 pub use crate::proof::{EdgeProbe, ProbeMet};
-pub use client::{ClientWrite, RowsFound, WriteOutcome};
+pub use address::HeldAddresses;
+pub use client::{ClientRead, ClientReady, ClientWrite, NamedWrite, Rows, RowsFound, RowsKept, WriteOutcome};
 pub use cut::{Applied, HitSummary, Reverted, closed_in_words, within_in_words};
 pub use environment::{ClockOffset, Environment, HostSeen, LostAgent};
 pub use etcd::{EtcdState, LeaderKey, LeaderLease, MemberKey};
@@ -32,11 +34,12 @@ pub use patroni::{ClusterMember, ClusterView, LogEntry, MemberList, RestState};
 pub use pgbouncer::PoolerState;
 pub use postgres::{
     Inside, InsideState, OpenSession, PeerPort, PortState, ServerProcess, Standbys, Streaming, WalPosition,
-    inside_in_words,
+    WalReceiver, inside_in_words,
 };
 pub use state::State;
 pub use step::{Acted, Answered, LeftBehind, StepMark};
 
+use crate::clients::ClientPlan;
 use kind::{NOTHING, as_recorded, kinds};
 
 // The order here is the order of the lanes in the picture of a run.
@@ -69,6 +72,10 @@ kinds! {
     Lsn(WalPosition),
     /// The standbys that stream from `node`, from its `pg_stat_replication`. `null` while PostgreSQL does not answer.
     Replication(Option<Standbys>),
+    /// Whether PostgreSQL on `node` receives WAL, from its own `pg_stat_wal_receiver`. `null` while PostgreSQL does not answer.
+    Receiver(Option<WalReceiver>),
+    /// The virtual addresses that the machine `node` holds. `null` while netsplit does not see the machine.
+    Addresses(Option<HeldAddresses>),
     /// The first process of PostgreSQL or of Patroni on `node`. `before` is about the same program.
     Process(ServerProcess),
     /// The leader key in the DCS. `null` while no node holds it.
@@ -88,10 +95,20 @@ kinds! {
     Cluster(ClusterView),
     /// A new entry in Patroni's log on `node`. An entry without a level and a text means that netsplit can read the log.
     Log(LogEntry),
-    /// A write of netsplit's client ended. `node` is the node that acknowledged it.
+    /// A client of the run. There is one such event for each client, before the first step.
+    Client(ClientPlan),
+    /// A client has found or made its table.
+    ClientReady(ClientReady),
+    /// A write of the client `app` ended. `node` is the node that acknowledged it.
     Write(ClientWrite),
-    /// The result of the check for lost rows after the run. `node` is the leader, where netsplit read the rows.
+    /// A write of another client ended. `node` is the node that acknowledged it.
+    ClientWrite(NamedWrite),
+    /// A read of a client ended. `node` is the node that answered.
+    ClientRead(ClientRead),
+    /// The result of the check for lost rows of the client `app` after the run. `node` is the leader, where netsplit read the rows.
     RowsFound(RowsFound),
+    /// The rows of all clients after the run. `node` is the leader, where netsplit read the rows.
+    RowsKept(RowsKept),
     /// netsplit lost the connection to its agent on a host.
     LostAgent(LostAgent),
     /// netsplit met a problem while it watched the cluster. The problem says nothing about the state of the cluster.
@@ -117,7 +134,7 @@ pub enum Source {
     Scenario,
     /// netsplit, when it applies or reverts a cut.
     Cut,
-    /// The kernel, when a rule hits packets.
+    /// The kernel: the packets that a rule hits, and the addresses of a machine.
     Kernel,
     /// netsplit's probes, which test whether a cut works.
     Prober,
@@ -133,7 +150,7 @@ pub enum Source {
     Haproxy,
     /// The console of pgbouncer.
     Pgbouncer,
-    /// netsplit's client, which writes numbered rows as an application does.
+    /// netsplit's clients, which write and read numbered rows as applications do.
     Client,
     /// netsplit's agent on a host, or the connection to the agent.
     Agent,

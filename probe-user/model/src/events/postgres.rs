@@ -200,6 +200,20 @@ impl Streaming {
     pub const HIDDEN: &'static str = "unknown";
 }
 
+/// What a server says about the WAL that it receives.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum WalReceiver {
+    /// The server streams from another one.
+    Streaming,
+    /// The server does not stream. It is a primary, or a standby without a working connection.
+    NotStreaming,
+    /// The server has a process that receives WAL. netsplit's login has no right to see its state (`pg_read_all_stats`).
+    Hidden,
+}
+
+impl Payload for Option<WalReceiver> {}
+
 /// The first process of PostgreSQL or of Patroni on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct ServerProcess {

@@ -15,4 +15,5 @@ mod round;
 mod socket;
 
 pub use prover::Prover;
+pub(super) use round::lacks_link;
 pub use round::{ProbeHosts, ThisMachine, probe_edges};

@@ -70,7 +70,7 @@ impl ProbeHosts for ThisMachine {
 }
 
 /// Returns whether a host has no link up or no longer exists.
-fn lacks_link(server: &Target) -> bool {
+pub(crate) fn lacks_link(server: &Target) -> bool {
     match within(server, || interfaces(None)) {
         Ok(Ok(interfaces)) => !interfaces.iter().any(|one| one.up && one.index != LOOPBACK_IFINDEX),
         Ok(Err(_)) => false,

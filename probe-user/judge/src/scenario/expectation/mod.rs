@@ -4,6 +4,7 @@
 //! [`Check`] with its fields, an entry in `table`, and a pure function from [`Evidence`] to an evaluation in its family's file.
 
 mod evidence;
+mod freshness;
 mod leader;
 mod log;
 mod origin;
@@ -18,13 +19,18 @@ mod writes;
 
 use evidence::FirstTime;
 pub use evidence::{Evaluation, Evidence, ExpectationVerdict, Judgement, uninterrupted};
+pub use freshness::Amount;
 pub use log::Benign;
 pub use origin::TimeOrigin;
 pub use timing::{Stretch, StretchEnd, Timing};
 pub use window::Window;
 
 use super::{ExpectedState, Expression, Logged, NodeCondition, When};
-use netsplit_model::{cluster::PatroniSetup, policy::Role};
+use netsplit_model::{
+    clients::{APP, READER},
+    cluster::PatroniSetup,
+    policy::Role,
+};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Expectation {
@@ -34,6 +40,8 @@ pub struct Expectation {
     pub when: When,
     /// The field `table`: whether a suite's table shows it.
     pub in_table: bool,
+    /// The field `client`: the client that it is about. The default is `app`, and `reader` for reads.
+    pub client: Option<String>,
     pub check: Check,
 }
 
@@ -68,6 +76,10 @@ pub enum Check {
     WritesBack(Window),
     /// `no-acknowledged-write-lost`, `acknowledged-writes-lost`: the client's rows, read back after the run.
     WritesLost { at_least: u64, at_most: Option<u64> },
+    /// `lag`: how far the nodes fall behind the leader at most.
+    Lag { node: Role, at_least: Option<Amount>, at_most: Option<Amount> },
+    /// `stale-reads`: the age of a client's stalest read.
+    StaleReads { at_least: Option<Expression>, at_most: Option<Expression> },
     /// `two-writable-primaries`: how long in total more than one node would have accepted writes.
     TwoWritablePrimaries { at_least: Option<Expression>, at_most: Option<Expression> },
     /// `timeline-grows`, `timeline-unchanged`: whether a primary begins a new WAL timeline by the end of the run.
@@ -91,7 +103,7 @@ impl Check {
     /// Returns the role of the nodes that the condition is about, if it names one.
     pub(super) fn node(&self) -> Option<&Role> {
         match self {
-            Self::LeaderIs(node) | Self::Tracebacks { node, .. } => Some(node),
+            Self::LeaderIs(node) | Self::Tracebacks { node, .. } | Self::Lag { node, .. } => Some(node),
             Self::Seen(condition, _) => Some(&condition.node),
             Self::LogContains(logged, _) | Self::LogLacks(logged) => Some(&logged.node),
             _ => None,
@@ -111,7 +123,17 @@ impl Expectation {
     }
 
     pub fn judge(&self, evidence: &Evidence<'_>) -> Judgement {
-        let Evaluation { verdict, expected, observed, at_s } = match &self.check {
+        let Evaluation { verdict, expected, observed, at_s } = match self.client.as_deref() {
+            Some(name) if name != APP && !matches!(self.check, Check::StaleReads { .. }) => {
+                writes::of_client(evidence, name, |evidence| self.evaluate(evidence))
+            }
+            _ => self.evaluate(evidence),
+        };
+        Judgement { name: self.name.clone(), verdict, expected, observed, at_s, in_table: self.in_table }
+    }
+
+    fn evaluate(&self, evidence: &Evidence<'_>) -> Evaluation {
+        match &self.check {
             Check::LeaderLost(window) => leader::lost(evidence, window),
             Check::NewLeader(window) => leader::elected(evidence, window),
             Check::LeaderUnchanged { length } => leader::unchanged(evidence, length.as_ref()),
@@ -127,13 +149,19 @@ impl Expectation {
             Check::TwoWritablePrimaries { at_least, at_most } => {
                 postgres::two_writable(evidence, at_least.as_ref(), at_most.as_ref())
             }
+            Check::Lag { node, at_least, at_most } => {
+                freshness::lag(evidence, node, at_least.as_ref(), at_most.as_ref())
+            }
+            Check::StaleReads { at_least, at_most } => {
+                let name = self.client.as_deref().unwrap_or(READER);
+                freshness::stale(evidence, name, at_least.as_ref(), at_most.as_ref())
+            }
             Check::Timeline { grows } => postgres::timeline(evidence, *grows),
             Check::LogContains(logged, window) => log::contains(evidence, logged, window.as_ref()),
             Check::LogLacks(logged) => log::lacks(evidence, logged),
             Check::Tracebacks { node, benign, others, window } => {
                 log::tracebacks(evidence, node, *benign, *others, window.as_ref())
             }
-        };
-        Judgement { name: self.name.clone(), verdict, expected, observed, at_s, in_table: self.in_table }
+        }
     }
 }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{
-    Benign, Check, Expectation, Timing, Window,
+    Amount, Benign, Check, Expectation, Timing, Window,
     log::{BENIGN, OTHER},
     origin::Named,
 };
@@ -26,7 +26,7 @@ type Reader = fn(&Table<'_>, Named<'_>) -> Result<Check, Reported>;
 type Kinds = fn(Value) -> Vec<TableKind>;
 
 /// Every expectation except the conditions on a node: the word in `that`, its reader and its keys.
-const EXPECTATIONS: [(&str, Reader, Kinds); 15] = [
+const EXPECTATIONS: [(&str, Reader, Kinds); 17] = [
     ("leader-lost", |table, steps| Ok(Check::LeaderLost(Window::read(table, steps)?)), in_window),
     ("new-leader", |table, steps| Ok(Check::NewLeader(Window::read(table, steps)?)), in_window),
     (
@@ -72,6 +72,27 @@ const EXPECTATIONS: [(&str, Reader, Kinds); 15] = [
             vec![Key::optional("at_least", expression(least)), Key::optional("at_most", expression(most))];
         kind(when, keys)
     }),
+    ("lag", lag, |when| {
+        let node = "The nodes to check. The default is `@replica`.";
+        let bound = |about: &str| {
+            let size = json!({"type": "string", "pattern": "^ *[0-9]+ *[kMG]?B *$"});
+            let about = format!("{about}: a time span, or a size such as `1MB`.");
+            json!({"anyOf": [expression("A time span."), size], "description": about})
+        };
+        let keys = vec![
+            Key::optional("node", Role::schema(node, Namer::Expectation)),
+            Key::optional("at_least", bound("How far one of the nodes must fall behind the leader")),
+            Key::optional("at_most", bound("How far each of the nodes may fall behind the leader")),
+        ];
+        kind(when, keys)
+    }),
+    ("stale-reads", stale_reads, |when| {
+        let keys = vec![
+            Key::optional("at_least", expression("How stale one read of the client must be.")),
+            Key::optional("at_most", expression("How stale each read of the client may be.")),
+        ];
+        kind(when, keys)
+    }),
     ("timeline-grows", |_, _| Ok(Check::Timeline { grows: true }), no_keys),
     ("timeline-unchanged", |_, _| Ok(Check::Timeline { grows: false }), no_keys),
     ("log", log, |when| {
@@ -97,6 +118,16 @@ const EXPECTATIONS: [(&str, Reader, Kinds); 15] = [
     }),
 ];
 
+/// The expectations that are about one client.
+const OF_A_CLIENT: [&str; 6] = [
+    "writes-stop",
+    "writes-continue",
+    "writes-back",
+    "no-acknowledged-write-lost",
+    "acknowledged-writes-lost",
+    "stale-reads",
+];
+
 /// What reads the fields of an expectation.
 #[derive(Clone, Copy)]
 enum Word {
@@ -113,12 +144,14 @@ impl Expectation {
         let name = table.optional("name").map_or_else(|| that.text(), |value| value.name(not_a_name));
         let in_table = table.optional("table").map_or(Ok(true), |value| value.boolean());
         let when = When::read(&table);
+        let client = OF_A_CLIENT.contains(&that.text()?).then(|| table.optional("client")).flatten();
+        let client = client.map(|value| value.name(not_a_name).map(str::to_owned)).transpose();
         let check = match word {
             Word::Own(read) => read(&table, steps),
             Word::Node(spec) => seen(spec, &table, steps),
         };
         table.finish();
-        Ok(Self { name: name?.to_owned(), when: when?, in_table: in_table?, check: check? })
+        Ok(Self { name: name?.to_owned(), when: when?, in_table: in_table?, client: client?, check: check? })
     }
 
     /// Returns the schema of the tables that [`Self::read`] reads.
@@ -139,8 +172,16 @@ impl Expectation {
             ),
             When::key(),
         ];
-        let mut kinds: Vec<_> =
-            EXPECTATIONS.iter().flat_map(|(word, _, kinds)| kinds(says("that", &[word]))).collect();
+        let client = "The client that the condition is about, such as `new-connections` or `beside-@leader`. The default is `app`, \
+            and `reader` for reads.";
+        let own = EXPECTATIONS.iter().flat_map(|(word, _, kinds)| {
+            kinds(says("that", &[word])).into_iter().map(move |mut kind| {
+                kind.keys
+                    .extend(OF_A_CLIENT.contains(word).then(|| Key::optional("client", some_text(client))));
+                kind
+            })
+        });
+        let mut kinds: Vec<_> = own.collect();
         kinds.extend(NodeCondition::words().map(|(text, own)| {
             let keys = own.into_iter().chain(time()).collect();
             TableKind { when: says("that", &[text]), keys }
@@ -237,6 +278,23 @@ fn two_writable(table: &Table<'_>, _: Named<'_>) -> Result<Check, Reported> {
     Ok(Check::TwoWritablePrimaries { at_least, at_most })
 }
 
+fn lag(table: &Table<'_>, _: Named<'_>) -> Result<Check, Reported> {
+    let node = if table.has("node") { node(table) } else { node_or_every(table).map(|_| Role::Replica) };
+    let [at_least, at_most] =
+        ["at_least", "at_most"].map(|key| table.optional(key).map(Amount::read).transpose());
+    let (node, at_least, at_most) = (node?, at_least?, at_most?);
+    bounded(table, "lag", "at_most = \"5s\", or at_most = \"1MB\"")?;
+    Ok(Check::Lag { node, at_least, at_most })
+}
+
+fn stale_reads(table: &Table<'_>, _: Named<'_>) -> Result<Check, Reported> {
+    let [at_least, at_most] =
+        ["at_least", "at_most"].map(|key| table.optional(key).map(Expression::read).transpose());
+    let (at_least, at_most) = (at_least?, at_most?);
+    bounded(table, "stale-reads", "at_most = \"5s\"")?;
+    Ok(Check::StaleReads { at_least, at_most })
+}
+
 /// Refuses a table that has neither `at_least` nor `at_most`.
 fn bounded(table: &Table<'_>, that: &str, example: &str) -> Result<(), Reported> {
     if table.has("at_least") || table.has("at_most") {
@@ -310,7 +368,7 @@ fn conditions() -> [Value; 6] {
             "then": {"dependentRequired": {"not_before": ["within"], "after": ["within"]}},
         }),
         json!({"if": says("that", &["writes-stop"]), "then": {"anyOf": [has("within"), has("at_most")]}}),
-        json!({"if": says("that", &["two-writable-primaries", "acknowledged-writes-lost"]), "then": {"anyOf": [has("at_least"), has("at_most")]}}),
+        json!({"if": says("that", &["two-writable-primaries", "acknowledged-writes-lost", "lag", "stale-reads"]), "then": {"anyOf": [has("at_least"), has("at_most")]}}),
         json!({"if": says("that", &["log"]), "then": {"oneOf": [has("contains"), has("lacks")]}}),
         json!({"if": says("that", &["listed"]), "then": {"anyOf": [has("state"), has("role")]}}),
     ]

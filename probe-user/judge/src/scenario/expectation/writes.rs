@@ -1,11 +1,39 @@
-//! Expectations about the client's writes.
+//! Expectations about a client's writes.
 
 use super::{Evaluation, Evidence, ExpectationVerdict, Window, uninterrupted};
 use crate::{
-    record::{TransitionKind, WRITE_PAUSE, ends_in_outage},
+    record::{History, TransitionKind, WRITE_PAUSE, as_app, ends_in_outage},
     scenario::Expression,
 };
-use netsplit_model::{clock::BootInstant, events::EventKind};
+use netsplit_model::{
+    clients::BESIDE,
+    clock::BootInstant,
+    events::EventKind,
+    policy::{Namer, Role},
+};
+
+/// Evaluates an expectation about writes for another client than `app`. In the name of a client beside a node, a role can stand for the node.
+pub(super) fn of_client(
+    evidence: &Evidence<'_>,
+    name: &str,
+    evaluate: impl Fn(&Evidence<'_>) -> Evaluation,
+) -> Evaluation {
+    let role = name.strip_prefix(BESIDE).and_then(|word| Role::known(word, Namer::Action));
+    let node = role.and_then(|role| evidence.nodes_of(&role).pop());
+    let name = node.map_or_else(|| name.to_owned(), |node| format!("{BESIDE}{node}"));
+    let history = evidence.zero.map(|zero| History::of(&evidence.events, zero)).unwrap_or_default();
+    let found = match history.client(&name).filter(|client| !client.writes.is_empty()) {
+        Some(client) => {
+            let events = as_app(&evidence.events, &history, client);
+            let mut own = Evidence::new(&events, evidence.scope.timings);
+            // The events are those of one session.
+            own.metrics.writes_acknowledged = Some(client.acknowledged().count() as u64);
+            evaluate(&own)
+        }
+        None => Evaluation::unknown(evaluate(evidence).expected, "this client did not write"),
+    };
+    Evaluation { expected: format!("{name}: {}", found.expected), ..found }
+}
 
 /// Checks that writes stopped within the window, and for at most this long. Each of the two conditions is optional.
 pub(super) fn stop(

@@ -7,7 +7,10 @@ use crate::{
     record::{FLAP, View},
     scenario::Evidence,
 };
-use netsplit_model::events::{Inside, Streaming, inside_in_words};
+use netsplit_model::{
+    cluster::Server,
+    events::{Inside, PortState, Streaming, inside_in_words},
+};
 
 impl NodeCondition {
     /// Returns whether the condition is true of the node; `None` if it is not seen. `start` is the view at the run's zero.
@@ -109,8 +112,15 @@ impl NodeCondition {
     }
 }
 
-/// Returns whether the holder of the leader key reports that the node streams from it. If no node holds the key, no node streams.
+/// Returns whether the node streams from the holder of the leader key. If no node holds the key, no node streams. The leader can list a
+/// standby for a minute after its end, so the standby's own state comes first.
 fn streams(view: &View, node: &str) -> Option<bool> {
+    // A busy PostgreSQL can be silent for a moment, and still stream.
+    let is_gone = view.processes.get(&(node.to_owned(), Server::Postgres)) == Some(&None)
+        || view.ports.get(node).is_some_and(|port| *port != PortState::Accepts);
+    if view.denies_streaming(node) || view.inside_now(node) == Some(&None) && is_gone {
+        return Some(false);
+    }
     let Some(leader) = view.leader.as_ref()? else { return Some(false) };
     let standbys = view.replication.get(leader).filter(|_| !view.unseen.contains(leader))?;
     match standbys.as_ref().and_then(|standbys| standbys.get(node)).map(|standby| standby.state.as_str()) {

@@ -33,7 +33,7 @@ pub enum ExpectedState {
     MemberKey { present: bool },
     /// `listed`: its row in `patronictl list`, or that it has none.
     Listed(Listed),
-    /// `replication`: whether it streams from the node that holds the leader key, as the leader's PostgreSQL reports.
+    /// `replication`: whether it streams from the node that holds the leader key, as both of them report.
     Replication { streaming: bool },
     /// `inside`: whether its own PostgreSQL, seen over its Unix socket, would accept a write.
     Inside { writable: bool },

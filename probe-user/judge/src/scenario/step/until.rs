@@ -3,7 +3,7 @@
 use std::{fmt, time::Duration};
 
 use crate::{
-    record::{Metrics, View, in_order, member_back, metrics},
+    record::{Metrics, View, in_order, lacks_now, member_back, metrics, writing},
     scenario::{
         Evidence, Expression, Logged, NodeCondition,
         node_condition::{ConditionSpec, words},
@@ -13,11 +13,11 @@ use crate::{
 use netsplit_model::{
     cluster::Timings,
     document::{Reported, Table},
-    events::{ClientWrite, Event, StepMark, WriteOutcome},
+    events::{Event, EventKind, StepMark},
     policy::Role,
 };
 
-/// How long writes must continue before the step no longer waits for an outage.
+/// How long writes must continue on a healthy cluster without a cut before the step no longer waits for an outage.
 const UNDISTURBED: Duration = Duration::from_secs(10);
 
 /// A condition to wait for, with a time limit.
@@ -44,7 +44,7 @@ pub enum Condition {
     Writing,
     /// The nodes that were cut or acted on take part again, after the last revert or action.
     MemberBack,
-    /// The cluster is [healthy](View::healthy).
+    /// The cluster is [healthy](View::healthy), and acknowledges writes.
     Healthy,
     /// A condition is true at this moment.
     Node(NodeCondition),
@@ -102,13 +102,10 @@ impl Condition {
             Self::LeaderLost => metrics(events).leader_lost_s.is_some(),
             Self::NewLeader => metrics(events).new_leader_s.is_some(),
             Self::WritesStopped => metrics(events).writes_stopped_s.is_some(),
-            Self::WritesBack => {
-                let metrics = metrics(events);
-                metrics.writes_back_s.is_some() || undisturbed(&in_order(events), &metrics)
-            }
-            Self::Writing => writing(&in_order(events)),
+            Self::WritesBack => writes_back(&in_order(events), &metrics(events), nodes, timings),
+            Self::Writing => writing(&in_order(events)).is_some(),
             Self::MemberBack => member_back(&in_order(events)).is_some(),
-            Self::Healthy => View::after(in_order(events)).healthy(nodes),
+            Self::Healthy => lacks_now(&in_order(events), nodes).is_empty(),
             Self::Node(condition) => condition.now(&Evidence::new(events, timings)),
             Self::Logged(logged) => {
                 let evidence = Evidence::new(events, timings);
@@ -123,19 +120,25 @@ fn last_step<'e>(events: &[&'e Event]) -> Option<&'e Event> {
     events.iter().rfind(begins).copied()
 }
 
-/// Returns whether the last write was acknowledged, and was sent after this step began. An older write does not show that clients can write now.
-fn writing(events: &[&Event]) -> bool {
-    let last = events.iter().rev().find_map(|event| Some((event, event.after::<ClientWrite>()?)));
-    last.zip(last_step(events)).is_some_and(|((event, write), step)| {
-        let took = Duration::from_millis(write.took_ms);
-        write.outcome == WriteOutcome::Acknowledged && event.boot_ns.since(step.boot_ns) > took
-    })
-}
-
-/// Returns whether this step has waited long enough for an outage that did not come.
-fn undisturbed(events: &[&Event], metrics: &Metrics) -> bool {
+/// Returns whether clients write again after an outage, or the step has waited long enough for an outage that did not come. Writes to a
+/// node that has lost the leader key do not count.
+fn writes_back(events: &[&Event], metrics: &Metrics, nodes: &[&str], timings: Timings) -> bool {
+    let view = View::after(events.iter().copied());
+    let by = events.iter().rfind(|event| event.kind() == EventKind::Write).and_then(|it| it.node.as_deref());
+    if view.holder().zip(by).is_some_and(|(leader, by)| leader != by) {
+        return false;
+    }
+    if metrics.writes_back_s.is_some() {
+        return true;
+    }
+    let goes_on = uninterrupted(events, metrics) && view.holder().is_some() && view.writable().len() < 2;
+    let count = |kind| events.iter().filter(|event| event.kind() == kind).count();
+    let is_calm = count(EventKind::Applied) <= count(EventKind::Reverted) && view.healthy(nodes);
+    // A primary that cannot renew its key accepts writes until it notices that, or until the key expires.
+    let failover = timings.ttl() + Duration::from_secs(timings.loop_wait + 2);
+    let patience = if is_calm || metrics.new_leader_s.is_some() { UNDISTURBED } else { failover };
     let waited = last_step(events).zip(events.last()).map(|(step, last)| last.boot_ns.since(step.boot_ns));
-    waited.is_some_and(|waited| waited >= UNDISTURBED) && uninterrupted(events, metrics)
+    goes_on && writing(events).is_some() && waited.is_some_and(|waited| waited >= patience)
 }
 
 impl fmt::Display for Condition {

@@ -11,19 +11,19 @@ use std::{
 };
 
 use tokio::time::{sleep, timeout};
-use tokio_postgres::{Config, error::SqlState};
+use tokio_postgres::Config;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{
-    client::{Client, Ledger, SCHEMA},
-    postgres_session::{PostgresSession, StatementError},
-    roles::Roster,
-    subject::Reporter,
+    super::{postgres_session::PostgresSession, roles::Roster, subject::Reporter},
+    table::{SCHEMA, Table},
+    way::Way,
 };
 use crate::access::{Access, connector};
 use netsplit_model::{
+    clients::APP,
     cluster::Inventory,
-    events::{RowsFound, Source, Trouble},
+    events::{RowsFound, RowsKept, Source, Trouble},
 };
 
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
@@ -34,7 +34,9 @@ const REMOVAL: Duration = Duration::from_secs(2);
 
 pub(super) struct ReadBack {
     leader: Leader,
-    table: String,
+    table: Table,
+    /// The database that has the table. Behind pgbouncer, its name can differ from that in the connection string.
+    database: String,
     reporter: Reporter,
 }
 
@@ -43,34 +45,26 @@ impl ReadBack {
         reporter: &Reporter,
         inventory: &Inventory,
         access: &Access,
-        client: &Client,
+        way: &Way,
+        table: &Table,
     ) -> Result<Self, reqwest::Error> {
-        Ok(Self {
-            leader: Leader::new(inventory, access, client.login())?,
-            table: client.table().to_owned(),
-            reporter: reporter.clone(),
-        })
+        let login = way.login();
+        let database = login.0.get_dbname().unwrap_or_default().to_owned();
+        let leader = Leader::new(inventory, access, login)?;
+        let mut read_back =
+            Self { leader, table: table.clone(), database: String::new(), reporter: reporter.clone() };
+        read_back.use_database(&database);
+        Ok(read_back)
     }
 
-    /// Asks until the leader answers or `limit` has passed, if there is something to compare with. Then removes the table.
-    pub(super) async fn check(mut self, ledger: &Ledger, limit: Duration) {
-        self.leader.use_database(&ledger.database);
-        if ledger.remembers && ledger.tried > 0 {
-            self.compare(ledger, limit).await;
-        }
-        let removed =
-            timeout(REMOVAL, self.remove()).await.unwrap_or_else(|_| Err("no answer in time".to_owned()));
-        if let Err(why) = removed {
-            let fix = format!("`DROP SCHEMA {SCHEMA} CASCADE` removes it");
-            let (table, database) = (&self.table, &ledger.database);
-            let words = format!(
-                "the client's table {table} may still be in the database `{database}` ({why}); {fix}"
-            );
-            self.reporter.send(None, Source::Client, Trouble(words));
-        }
+    pub(super) fn use_database(&mut self, database: &str) {
+        database.clone_into(&mut self.database);
+        self.leader.use_database(database);
     }
 
-    async fn compare(&self, ledger: &Ledger, limit: Duration) {
+    /// Asks for the rows until the leader answers or `limit` has passed. `of_app` are the rows that the client `app` has had acknowledged, if
+    /// this is its table.
+    pub(super) async fn compare(&self, of_app: Option<&BTreeSet<u64>>, limit: Duration) {
         let mut why = "there was no time to ask".to_owned();
         let asking = async {
             loop {
@@ -82,51 +76,57 @@ impl ReadBack {
             }
         };
         let found = timeout(limit, asking).await;
-        if let Ok((node, ids)) = found {
-            self.reporter.send(Some(&node), Source::Client, rows_found(ledger, &ids));
-        } else {
+        let Ok((node, rows)) = found else {
             let words = format!(
                 "whether acknowledged rows were lost is unknown: the leader's rows could not be read back \
                  within {} s: {why}",
                 limit.as_secs_f64()
             );
-            self.reporter.send(None, Source::Client, Trouble(words));
+            return self.reporter.send(None, Source::Client, Trouble(words));
+        };
+        if let Some(acknowledged) = of_app {
+            let ids: Vec<u64> = rows.iter().filter(|(client, _)| client == APP).map(|(_, id)| *id).collect();
+            self.reporter.send(Some(&node), Source::Client, rows_found(acknowledged, &ids));
         }
+        let rows = rows.iter().map(|(client, id)| (client.as_str(), [*id, *id])).collect();
+        self.reporter.send(Some(&node), Source::Client, RowsKept { database: self.database.clone(), rows });
     }
 
-    async fn read(&self) -> Result<(String, Vec<u64>), String> {
+    async fn read(&self) -> Result<(String, Vec<(String, u64)>), String> {
         let (leader, session) = self.leader.session().await?;
         let recovery = session.run_within(READ_TIMEOUT, "SELECT pg_is_in_recovery()").await?;
         if recovery.iter().any(|row| row.get(0) != Some("f")) {
             return Err(format!("{leader} leads, and is still in recovery"));
         }
-        let ids = ids_in(&self.table, &session).await?;
+        let rows = timeout(READ_TIMEOUT, self.table.all(&session)).await;
+        let rows = rows.map_err(|_| "no answer in time".to_owned())??;
         let after = self.leader.name().await?;
         if after != leader {
             return Err(format!("the leader changed from {leader} to {after} while it answered"));
         }
-        Ok((leader, ids))
+        Ok((leader, rows))
     }
 
-    async fn remove(&self) -> Result<(), String> {
-        let (_, session) = self.leader.session().await?;
-        session.run(&format!("DROP TABLE IF EXISTS {}", self.table)).await?;
-        // PostgreSQL refuses to drop the schema while it has the table of another run.
-        let _ = session.run(&format!("DROP SCHEMA IF EXISTS {SCHEMA}")).await;
-        Ok(())
+    /// Removes the table, or says that it may still be there.
+    pub(super) async fn remove(&self) {
+        let (table, database) = (self.table.name(), &self.database);
+        let removal = async {
+            let (_, session) = self.leader.session().await?;
+            session.run(&format!("DROP TABLE IF EXISTS {table}")).await?;
+            // PostgreSQL refuses to drop the schema while it has the table of another run.
+            let _ = session.run(&format!("DROP SCHEMA IF EXISTS {SCHEMA}")).await;
+            Ok(())
+        };
+        if let Err(why) =
+            timeout(REMOVAL, removal).await.unwrap_or_else(|_| Err("no answer in time".to_owned()))
+        {
+            let fix = format!("`DROP SCHEMA {SCHEMA} CASCADE` removes it");
+            let words = format!(
+                "the client's table {table} may still be in the database `{database}` ({why}); {fix}"
+            );
+            self.reporter.send(None, Source::Client, Trouble(words));
+        }
     }
-}
-
-/// Returns the ids of all rows in the client's table.
-async fn ids_in(table: &str, session: &PostgresSession) -> Result<Vec<u64>, String> {
-    let rows = match session.run_within(READ_TIMEOUT, &format!("SELECT id FROM {table}")).await {
-        Ok(rows) => rows,
-        // A leader that never received the table has lost all its rows. PostgreSQL has the same code if the schema is missing, too.
-        Err(StatementError::Refused(code, _)) if code == SqlState::UNDEFINED_TABLE => Vec::new(),
-        Err(error) => return Err(error.into()),
-    };
-    let ids = rows.iter().filter_map(|row| row.get(0));
-    ids.map(|id| id.parse().map_err(|error| format!("row `{id}`: {error}"))).collect()
 }
 
 /// The node that leads, found and reached from the place where the client runs.
@@ -181,7 +181,7 @@ impl Leader {
     }
 }
 
-fn rows_found(ledger: &Ledger, ids: &[u64]) -> RowsFound {
+fn rows_found(acknowledged: &BTreeSet<u64>, ids: &[u64]) -> RowsFound {
     let mut times = BTreeMap::<u64, u64>::new();
     for id in ids {
         *times.entry(*id).or_default() += 1;
@@ -189,28 +189,15 @@ fn rows_found(ledger: &Ledger, ids: &[u64]) -> RowsFound {
     let found: BTreeSet<u64> = times.keys().copied().collect();
     RowsFound {
         found: ids.len() as u64,
-        lost: ledger.acknowledged.difference(&found).copied().collect(),
+        lost: acknowledged.difference(&found).copied().collect(),
         duplicated: times.iter().filter(|(_, times)| **times > 1).map(|(id, _)| *id).collect(),
-        unacknowledged: found.difference(&ledger.acknowledged).copied().collect(),
+        unacknowledged: found.difference(acknowledged).copied().collect(),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::observe::fakes::{self, LOGGED_IN};
-
-    #[tokio::test]
-    async fn a_missing_table_has_no_rows_in_any_language_of_the_server() {
-        const NO_TABLE: &[u8] =
-            b"E\0\0\0\x37SFEHLER\0VERROR\0C42P01\0MRelation t existiert nicht\0\0Z\0\0\0\x05I";
-        const NO_COLUMN: &[u8] =
-            b"E\0\0\0\x35SFEHLER\0VERROR\0C42703\0Mcolumn id does not exist\0\0Z\0\0\0\x05I";
-        let server = fakes::says_and_hangs(&[LOGGED_IN, NO_TABLE, NO_COLUMN]);
-        let session = fakes::session(&[&server], "").await.unwrap();
-        assert_eq!(ids_in("t", &session).await, Ok(Vec::new()));
-        assert_eq!(ids_in("t", &session).await, Err("column id does not exist".to_owned()));
-    }
 
     #[test]
     fn rows_are_compared_with_the_acknowledgements() {
@@ -222,10 +209,9 @@ mod tests {
             (vec![1, 2], vec![2, 1, 2, 4, 4], vec![], vec![2, 4], vec![4]),
         ] {
             let acknowledged: BTreeSet<_> = acknowledged.into_iter().collect();
-            let ledger = Ledger { tried: 4, acknowledged: acknowledged.clone(), ..Ledger::default() };
             let found = ids.len() as u64;
             let expected = RowsFound { found, lost, duplicated, unacknowledged };
-            assert_eq!(rows_found(&ledger, &ids), expected, "{acknowledged:?} {ids:?}");
+            assert_eq!(rows_found(&acknowledged, &ids), expected, "{acknowledged:?} {ids:?}");
         }
     }
 }

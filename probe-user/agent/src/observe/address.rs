@@ -1,0 +1,95 @@
+//! Watches which machines hold a virtual address.
+//!
+//! The observer asks the machine's kernel twice a second. A machine without a link holds no address, because it cannot answer for one.
+
+use std::{
+    collections::BTreeSet,
+    net::{IpAddr, ToSocketAddrs},
+    time::Duration,
+};
+
+use super::{
+    probe::lacks_link,
+    subject::{Reporter, Subject, poll},
+};
+use crate::{
+    access::only_host,
+    host::{has_address, is_here, within},
+};
+use netsplit_model::{
+    cluster::{Inventory, Node, Target},
+    events::{HeldAddresses, Source},
+};
+
+const PERIOD: Duration = Duration::from_millis(500);
+
+pub(super) struct Addresses {
+    place: Target,
+    watched: BTreeSet<IpAddr>,
+    held: Subject<Option<HeldAddresses>>,
+}
+
+impl Addresses {
+    /// Returns an observer for each machine that this process can enter. There are none if the cluster has no virtual address.
+    pub(super) fn all(reporter: &Reporter, inventory: &Inventory) -> Vec<Self> {
+        let watched = virtual_addresses(inventory);
+        let here = inventory.machines().into_iter().filter(|machine| is_here(&machine.transport));
+        let observer = |machine: &Node| Self {
+            place: machine.transport.clone(),
+            watched: watched.clone(),
+            held: reporter.subject(Some(&machine.name), Source::Kernel),
+        };
+        here.filter(|_| !watched.is_empty()).map(observer).collect()
+    }
+
+    pub(super) async fn run(mut self) {
+        poll(PERIOD, async || self.held.saw(look(&self.place, &self.watched))).await;
+    }
+}
+
+/// Returns `None` if the kernel does not answer.
+fn look(place: &Target, watched: &BTreeSet<IpAddr>) -> Option<HeldAddresses> {
+    if lacks_link(place) {
+        return Some(HeldAddresses::default());
+    }
+    let held = |&address: &IpAddr| has_address(address).map(|has| has.then_some(address)).transpose();
+    let held = within(place, || watched.iter().filter_map(held).collect::<Result<_, _>>());
+    Some(HeldAddresses(held.ok()?.ok()?))
+}
+
+/// Returns the address that the inventory names, and the single addresses of the applications' route and of `HAProxy`, unless they are a
+/// machine's own.
+fn virtual_addresses(inventory: &Inventory) -> BTreeSet<IpAddr> {
+    let host = only_host(&inventory.written_to());
+    let of_route = host.into_iter().flat_map(|host| (host, 0).to_socket_addrs().into_iter().flatten());
+    let of_haproxy = inventory.haproxy.iter().map(|haproxy| haproxy.primary);
+    let own: BTreeSet<IpAddr> = inventory.machines().into_iter().flat_map(Node::addresses).collect();
+    let all = of_route.chain(of_haproxy).map(|address| address.ip()).chain(inventory.virtual_address);
+    all.filter(|address| !own.contains(address) && !address.is_loopback() && !address.is_unspecified())
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::cluster::{Client, Timings};
+
+    #[test]
+    fn only_an_address_that_is_no_machines_own_can_be_virtual() {
+        let node = Node::new("pg1", Target::Local, "10.0.0.1".parse().unwrap());
+        for (connect, named, expected) in [
+            ("host=10.0.0.9 port=5432", None, vec!["10.0.0.9"]),
+            ("postgres://10.0.0.9/shop", Some("10.0.0.8"), vec!["10.0.0.8", "10.0.0.9"]),
+            ("host=10.0.0.1", None, vec![]),
+            ("host=127.0.0.1", None, vec![]),
+            ("host=10.1.0.1,10.1.0.2", None, vec![]),
+            ("", Some("10.0.0.8"), vec!["10.0.0.8"]),
+        ] {
+            let mut cluster = Inventory::new("main", Timings::FAST, vec![node.clone()]);
+            cluster.client = Some(Client { connect: connect.to_owned(), from: None });
+            cluster.virtual_address = named.map(|address| address.parse().unwrap());
+            let found: Vec<_> = virtual_addresses(&cluster).iter().map(ToString::to_string).collect();
+            assert_eq!(found, expected, "{connect}");
+        }
+    }
+}

@@ -1,0 +1,300 @@
+//! The clients: they write and read numbered rows as applications do, and record every operation.
+//!
+//! `app` starts with the observers, and makes the run's table. The others join it when the cluster is healthy, and use the same table. The
+//! client that has made a table reads it back after the run, and removes it.
+
+mod reader;
+mod rows;
+mod table;
+mod way;
+mod writer;
+
+pub(crate) use rows::Leader;
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::AtomicU64},
+    time::Duration,
+};
+
+use futures_util::future::{LocalBoxFuture, join_all};
+use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
+
+use super::{
+    observers::{ObserveError, StopSignal},
+    subject::Reporter,
+};
+use crate::access::{self, Access};
+use netsplit_model::{
+    agent::Watching,
+    clients::{
+        APP, ClientOrder, ClientsOrder, Counts, Does, NEW_CONNECTIONS, OnTimeout, PATIENT, Route, Session,
+    },
+    cluster::{Inventory, Target},
+    events::{ClientReady, Source, Trouble},
+};
+use reader::Reader;
+use rows::ReadBack;
+use table::Table;
+use way::Way;
+use writer::{Late, Writer};
+
+/// The watch is ready when this was seen: a table, and one completed write of `app`.
+const WRITES: &str = "client write";
+
+/// How long a running operation may continue after its client is stopped.
+const LAST_GRACE: Duration = Duration::from_millis(400);
+
+/// How many rows a client can write before its numbers meet those of the next agent on its host.
+const ROWS_OF_AN_AGENT: u64 = 1_000_000_000;
+
+/// The client `app`, before it starts.
+pub(super) struct App {
+    writer: Writer,
+    read_back: ReadBack,
+    reporter: Reporter,
+}
+
+impl App {
+    pub(super) fn new(
+        reporter: &Reporter,
+        inventory: &Inventory,
+        access: &Access,
+        watching: Watching,
+    ) -> Result<Self, ObserveError> {
+        let way = Way::by_string(&inventory.written_to(), access, reporter).map_err(ObserveError::Client)?;
+        let table = Table::new();
+        let read_back = ReadBack::new(reporter, inventory, access, &way, &table)?;
+        let mut writer = Writer::new(APP, reporter, inventory, way, table);
+        // A live view can write for days, and does not search for the rows at its end.
+        writer.acknowledged = (watching == Watching::Run).then(Default::default);
+        reporter.awaited().expect(WRITES);
+        Ok(Self { writer, read_back, reporter: reporter.clone() })
+    }
+
+    /// Makes the table, writes until the watch is stopped, and reads the rows back.
+    pub(super) async fn run(mut self, mut stop: StopSignal) {
+        let found = tokio::select! {
+            (database, _) = self.writer.find_table() => Some(database),
+            () = stop.asked() => None,
+        };
+        if let Some(database) = &found {
+            self.read_back.use_database(database);
+            self.writer.write(stop.clone(), || self.reporter.awaited().seen(WRITES)).await;
+        }
+        if let Some(acknowledged) = self.writer.acknowledged.as_ref().filter(|_| found.is_some()) {
+            self.read_back.compare(Some(acknowledged), stop.last_check()).await;
+        }
+        self.read_back.remove().await;
+    }
+}
+
+/// The work of one session of a client until it is stopped. Returns what is left to do if the client has made a table.
+type Work = Box<dyn FnOnce(StopSignal) -> LocalBoxFuture<'static, Option<ReadBack>> + Send>;
+
+/// The clients that run in one network namespace, before they start.
+#[derive(Default)]
+pub(super) struct Neighbours(Vec<Work>);
+
+impl Neighbours {
+    /// Prepares the clients of an order, by the namespace in which they run.
+    pub(super) fn of(
+        order: &ClientsOrder,
+        reporter: &Reporter,
+        inventory: &Inventory,
+        access: &Access,
+    ) -> Result<BTreeMap<Target, Self>, ObserveError> {
+        let setting = Setting { order, reporter, inventory, access };
+        let mut all: BTreeMap<Target, Self> = BTreeMap::new();
+        for client in &order.clients {
+            // A Unix socket needs no network namespace, and a container that restarts gets a new one.
+            let place =
+                if matches!(client.route, Route::Beside(_)) { &Target::Local } else { &client.plan.from };
+            let work = match client.plan.does {
+                Does::Write => setting.writers(client),
+                Does::Read => setting.readers(client),
+            };
+            let named =
+                |why| ObserveError::Client(format!("the client `{}` cannot start: {why}", client.plan.name));
+            all.entry(place.clone()).or_default().0.extend(work.map_err(named)?);
+        }
+        Ok(all)
+    }
+
+    /// Runs the clients until `stop`, then calls `stopped`. Their own tables are read back and removed when the watch ends (`end`).
+    pub(super) async fn run(self, stop: StopSignal, stopped: impl FnOnce(), mut end: StopSignal) {
+        let tables = join_all(self.0.into_iter().map(|work| work(stop.clone()))).await;
+        stopped();
+        end.asked().await;
+        let last_check = end.last_check();
+        join_all(tables.into_iter().flatten().map(async |table| {
+            table.compare(None, last_check).await;
+            table.remove().await;
+        }))
+        .await;
+    }
+}
+
+/// What all clients of an order share.
+struct Setting<'a> {
+    order: &'a ClientsOrder,
+    reporter: &'a Reporter,
+    inventory: &'a Inventory,
+    access: &'a Access,
+}
+
+impl Setting<'_> {
+    /// Returns the client's ways to the cluster: one for each node if it reads from the standbys, and else one.
+    fn ways(&self, client: &ClientOrder) -> Result<Vec<Way>, String> {
+        let Self { order, reporter, inventory, access } = self;
+        let own = || access.postgres().dbname(&order.app.database).clone();
+        let by_string = |connect: &str| {
+            let way = Way::by_string(connect, access, reporter)?;
+            Ok::<_, String>(if access::names_timeout(connect) {
+                way
+            } else {
+                way.waiting(client.plan.timeout)
+            })
+        };
+        Ok(match &client.route {
+            Route::Connect(connect) => vec![by_string(connect)?],
+            Route::Reads(address, login) => vec![by_string(login)?.to(*address)],
+            Route::Standbys => inventory.nodes.iter().map(|node| Way::to_node(own(), node)).collect(),
+            Route::Beside(name) => {
+                let way = inventory.node(name).and_then(|node| Way::by_socket(own(), node));
+                vec![way.ok_or_else(|| format!("the inventory has no `socket_dir` for {name}"))?]
+            }
+        })
+    }
+
+    fn writers(&self, client: &ClientOrder) -> Result<Vec<Work>, String> {
+        let plan = &client.plan;
+        let table = Table::named(&self.order.app.table);
+        let last_id = Arc::new(AtomicU64::new(self.order.restarts * ROWS_OF_AN_AGENT));
+        let is_beside = plan.counts == Counts::WithLostWritesAnywhere;
+        let is_built_in = is_beside || [NEW_CONNECTIONS, PATIENT].contains(&&*plan.name);
+        if is_built_in {
+            let ready = ClientReady { client: plan.name.clone(), ..self.order.app.clone() };
+            self.reporter.send(None, Source::Client, ready);
+        }
+        let mut all: Vec<Work> = Vec::new();
+        for way in self.ways(client)? {
+            for &session in &plan.sessions {
+                let own_table = (!is_built_in)
+                    .then(|| ReadBack::new(self.reporter, self.inventory, self.access, &way, &table));
+                let own_table = own_table.transpose().map_err(|error| error.to_string())?;
+                let mut writer =
+                    Writer::new(&plan.name, self.reporter, self.inventory, way.clone(), table.clone());
+                writer.last_id = Arc::clone(&last_id);
+                writer.kind = session;
+                writer.period = period(&plan.name, plan.does, session);
+                writer.patience = plan.timeout;
+                writer.waits_for_its_node = is_beside;
+                writer.late = match plan.on_timeout {
+                    OnTimeout::Cancel if is_beside => Late::CancelAndDoubt,
+                    OnTimeout::Cancel => Late::Cancel,
+                    OnTimeout::Close if is_built_in => Late::CloseAndCancel,
+                    OnTimeout::Close => Late::Close,
+                };
+                all.push(Box::new(move |stop| Box::pin(write(writer, own_table, stop))));
+            }
+        }
+        Ok(all)
+    }
+
+    fn readers(&self, client: &ClientOrder) -> Result<Vec<Work>, String> {
+        let plan = &client.plan;
+        let session = plan.sessions.first().copied().unwrap_or_default();
+        let work = |way| -> Work {
+            let table = Table::named(&self.order.app.table);
+            let mut reader = Reader::new(plan, self.reporter, self.inventory, way, table);
+            reader.only_standbys = client.route == Route::Standbys;
+            let period = period(&plan.name, plan.does, session);
+            Box::new(move |stop| {
+                Box::pin(async move {
+                    reader.read(period, stop).await;
+                    None
+                })
+            })
+        };
+        Ok(self.ways(client)?.into_iter().map(work).collect())
+    }
+}
+
+/// Lets a writer work until it is stopped. With `own_table`, its database may lack the table: it then makes one, and returns the way to
+/// read it back.
+async fn write(
+    mut writer: Writer,
+    mut own_table: Option<ReadBack>,
+    mut stop: StopSignal,
+) -> Option<ReadBack> {
+    if let Some(read_back) = &mut own_table {
+        let (database, is_made) = tokio::select! {
+            found = writer.find_table() => found,
+            () = stop.asked() => return None,
+        };
+        read_back.use_database(&database);
+        own_table.take_if(|_| !is_made);
+    }
+    writer.write(stop, || ()).await;
+    own_table
+}
+
+/// Returns the time between the beginnings of two operations. A new connection starts a process of PostgreSQL, and so costs as much as
+/// many writes.
+fn period(name: &str, does: Does, session: Session) -> Duration {
+    Duration::from_millis(match (does, session) {
+        (Does::Write, Session::New) if name == PATIENT => 2000,
+        (Does::Write, Session::Kept) if name == PATIENT => 500,
+        (Does::Write, Session::Kept) => 100,
+        (Does::Write, Session::New) | (Does::Read, Session::Kept) => 500,
+        (Does::Read, Session::New) => 1000,
+    })
+}
+
+/// The pace of a client's operations.
+struct Pace(Interval);
+
+impl Pace {
+    fn new(period: Duration) -> Self {
+        let mut ticks = interval(period);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        ticks.reset();
+        Self(ticks)
+    }
+
+    /// Waits for the next period, or for `pause` after a failure. Returns `false` if the client is stopped.
+    async fn next(&mut self, pause: Option<Duration>, stop: &mut StopSignal) -> bool {
+        let due = async {
+            match pause {
+                Some(pause) => {
+                    sleep(pause).await;
+                    self.0.reset();
+                }
+                None => drop(self.0.tick().await),
+            }
+        };
+        tokio::select! {
+            biased;
+            () = stop.asked() => false,
+            () = due => true,
+        }
+    }
+}
+
+/// Waits for `work`, and only a little longer after the client is stopped.
+async fn unless_stopped<T>(mut stop: StopSignal, work: impl Future<Output = T>) -> Option<T> {
+    let stopped = async {
+        stop.asked().await;
+        sleep(LAST_GRACE).await;
+    };
+    tokio::select! {
+        done = work => Some(done),
+        () = stopped => None,
+    }
+}
+
+/// Reports a problem of a client that says nothing about the cluster.
+fn trouble(client: &str, what: &str) -> Trouble {
+    Trouble(format!("the client `{client}` {what}"))
+}

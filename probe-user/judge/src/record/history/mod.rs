@@ -1,0 +1,151 @@
+//! What the clients did and met, and which node had which role: all that the figures rest on.
+//!
+//! Only `read` knows the events of a product. The types here, and the code that uses them, are the same for every system.
+
+mod read;
+
+pub(super) use read::writable_now;
+pub(crate) use read::{as_app, blind_spots, unseen};
+
+use std::{collections::BTreeMap, net::IpAddr};
+
+use super::TwoPrimaries;
+use netsplit_model::{
+    clients::{ClientPlan, Counts, Session},
+    clock::BootInstant,
+    events::{Rows, WriteOutcome},
+};
+
+/// The operations of all clients of a run, and the roles of its nodes.
+#[derive(Clone, Debug, Default)]
+pub struct History {
+    /// The clients, `app` first.
+    pub clients: Vec<ClientHistory>,
+    /// Why there are no clients, if there are none.
+    pub no_client: &'static str,
+    /// The rows that each store had after the run. A store that was not read is missing.
+    pub kept: BTreeMap<String, Rows>,
+    pub roles: RoleHistory,
+    /// The times in which a cut was in force.
+    pub cuts: Vec<(BootInstant, BootInstant)>,
+    /// When cuts were ended by the run or by their leases.
+    pub reverts: Vec<BootInstant>,
+}
+
+/// The operations of one client.
+#[derive(Clone, Debug)]
+pub struct ClientHistory {
+    pub name: String,
+    /// Where it ran, and how it behaved. A record of a single client may not say that.
+    pub plan: Option<ClientPlan>,
+    /// The store that it used, such as a database. Clients see each other's rows only in the same store.
+    pub store: Option<String>,
+    /// Its writes, by their ends.
+    pub writes: Vec<Write>,
+    /// Its reads, by their ends.
+    pub reads: Vec<Read>,
+    /// The acknowledged rows that were lost, if the client has counted them itself.
+    pub found_lost: Option<Vec<u64>>,
+    /// Why netsplit did not see the client all the time, if it did not.
+    pub unseen: Option<String>,
+}
+
+/// One attempt to write a numbered row.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Write {
+    pub id: u64,
+    pub session: Session,
+    pub begin: BootInstant,
+    pub end: BootInstant,
+    pub outcome: WriteOutcome,
+    /// The node that executed it, if that is known.
+    pub node: Option<String>,
+    /// The line of its event.
+    pub line: Option<usize>,
+}
+
+/// One read that had an answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Read {
+    pub begin: BootInstant,
+    pub end: BootInstant,
+    /// The rows that it saw.
+    pub rows: Rows,
+    /// The node that answered, if that is known.
+    pub node: Option<String>,
+    /// The line of its event.
+    pub line: Option<usize>,
+}
+
+/// Which nodes were writable, and which machines held an address that leads to the writable one.
+#[derive(Clone, Debug, Default)]
+pub struct RoleHistory {
+    /// How many members the cluster has.
+    pub members: usize,
+    /// The members whose role was not seen all the time, each with the reason.
+    pub unseen: Vec<String>,
+    /// The times in which several nodes were writable.
+    pub two_writable: Vec<TwoPrimaries>,
+    /// A node that does not lead, and was writable when netsplit last saw it.
+    pub last_seen_writable: Option<String>,
+    /// A node that was writable, although the cluster only replays another one.
+    pub writable_in_a_copy: Option<String>,
+    /// The times in which several machines held a virtual address. `None` if no machine was seen to hold one.
+    pub two_holders: Option<Vec<(IpAddr, TwoPrimaries)>>,
+    /// The machines whose addresses were not seen all the time.
+    pub unseen_holders: Vec<String>,
+}
+
+impl History {
+    pub fn client(&self, name: &str) -> Option<&ClientHistory> {
+        self.clients.iter().find(|client| client.name == name)
+    }
+
+    /// Returns the rows that the client's store had after the run.
+    fn kept_for(&self, client: &ClientHistory) -> Option<&Rows> {
+        self.kept.get(client.store.as_ref()?)
+    }
+
+    /// Returns the client's acknowledged rows that were lost. `None` if that is unknown.
+    pub fn lost_by(&self, client: &ClientHistory) -> Option<Vec<u64>> {
+        client.found_lost.clone().or_else(|| {
+            let kept = self.kept_for(client)?;
+            Some(
+                client
+                    .acknowledged()
+                    .map(|write| write.id)
+                    .filter(|id| !kept.has(&client.name, *id))
+                    .collect(),
+            )
+        })
+    }
+
+    /// Returns how many of these rows, which the client saw, were gone after the run. `None` if that is unknown.
+    pub fn gone_of(&self, client: &ClientHistory, seen: &Rows) -> Option<usize> {
+        let kept = self.kept_for(client)?;
+        let gone = |(writer, [first, last]): (&str, [u64; 2])| {
+            (first..=last).filter(|id| !kept.has(writer, *id)).count()
+        };
+        Some(seen.ranges().map(gone).sum())
+    }
+}
+
+impl ClientHistory {
+    pub fn counts(&self) -> Counts {
+        self.plan.as_ref().map_or(Counts::Always, |plan| plan.counts)
+    }
+
+    /// Returns whether it wrote to one node alone, on a way that no cut touches.
+    pub fn is_beside(&self) -> bool {
+        self.counts() == Counts::WithLostWritesAnywhere
+    }
+
+    pub fn acknowledged(&self) -> impl Iterator<Item = &Write> {
+        self.writes.iter().filter(|write| write.outcome == WriteOutcome::Acknowledged)
+    }
+
+    /// Returns the writes of one of its sessions.
+    pub fn writes_of(&self, session: Session) -> impl Iterator<Item = &Write> {
+        self.writes.iter().filter(move |write| write.session == session)
+    }
+}

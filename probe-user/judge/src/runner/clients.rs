@@ -1,0 +1,72 @@
+//! The start of the clients that join `app`.
+
+use std::time::Duration;
+
+use crate::record::{ClientHistory, History, in_order, zero};
+use netsplit_model::{
+    clients::{APP, ClientOrder, ClientsOrder, Does, READER},
+    cluster::Inventory,
+    events::{ClientRead, ClientReady, Event, NamedWrite, Trouble},
+};
+
+/// How long the clients may take for their first operations. A client of `[[clients]]` may have to make a table first.
+pub(super) const FIRST_OPERATION: Duration = Duration::from_secs(10);
+
+/// Returns the order for all clients except `app`. There is none before `app` has made its table.
+pub(super) fn order(clients: &[ClientOrder], events: &[Event]) -> Option<ClientsOrder> {
+    let app = events.iter().filter_map(Event::after::<ClientReady>).find(|ready| ready.client == APP)?;
+    let clients = clients.iter().filter(|client| client.plan.name != APP).cloned().collect();
+    Some(ClientsOrder { clients, app: app.clone(), restarts: 0 })
+}
+
+/// Returns the clients that have not written or read yet. A client beside a node has to do so only if the node is one of `writable`.
+///
+/// A cut must not meet a client before that: a client without a session is another one than a client with a session.
+pub(super) fn not_working(events: &[Event], writable: &[String]) -> Vec<String> {
+    let Some(zero) = zero(events) else { return Vec::new() };
+    let history = History::of(&in_order(events), zero);
+    let works = |client: &ClientHistory| {
+        let Some(plan) = &client.plan else { return true };
+        match plan.does {
+            Does::Read if client.name == READER => has_tried(events, READER),
+            Does::Read => client.store.is_some() && !client.reads.is_empty(),
+            Does::Write
+                if client.is_beside() && plan.machine.as_ref().is_none_or(|it| !writable.contains(it)) =>
+            {
+                true
+            }
+            Does::Write => plan
+                .sessions
+                .iter()
+                .all(|session| client.acknowledged().any(|write| write.session == *session)),
+        }
+    };
+    history.clients.iter().filter(|client| !works(client)).map(|client| client.name.clone()).collect()
+}
+
+fn has_tried(events: &[Event], reader: &str) -> bool {
+    events.iter().filter_map(Event::after::<ClientRead>).any(|read| read.client == reader)
+}
+
+/// Returns why the run cannot begin, if one of these clients is one of `[[clients]]`. The run goes on without the others.
+pub(super) fn refusal(not_working: &[String], inventory: &Inventory, events: &[Event]) -> Option<String> {
+    let client = inventory.clients.iter().find(|client| not_working.contains(&client.name))?;
+    let name = &client.name;
+    let why = events.iter().rev().find_map(|event| {
+        let write =
+            event.after::<NamedWrite>().filter(|it| it.client == *name).and_then(|it| it.write.error.clone());
+        let read =
+            event.after::<ClientRead>().filter(|it| it.client == *name).and_then(|it| it.error.clone());
+        let trouble =
+            event.after::<Trouble>().filter(|it| it.0.contains(&format!("`{name}`"))).map(|it| it.0.clone());
+        write.or(read).or(trouble)
+    });
+    let why = why.unwrap_or_else(|| match client.does {
+        Does::Write => "it got no answer".to_owned(),
+        Does::Read => "it got no answer, or no client writes to its database".to_owned(),
+    });
+    Some(format!(
+        "the client `{name}` does not work on the healthy cluster, so the run did not start: {why}. Correct its `connect` or `from` in \
+         [[clients]]"
+    ))
+}

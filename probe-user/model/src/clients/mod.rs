@@ -1,0 +1,11 @@
+//! The clients of a run: those that every run has, and those of `[[clients]]`.
+
+mod declared;
+mod plan;
+#[cfg(test)]
+mod tests;
+
+pub use declared::{DeclaredClient, Does, OnTimeout, Patience, Session};
+pub use plan::{
+    APP, BESIDE, ClientOrder, ClientPlan, ClientsOrder, Counts, NEW_CONNECTIONS, PATIENT, READER, Route,
+};

@@ -165,6 +165,9 @@ pub(super) fn etcd(ranges: &'static [&'static str], watches: &'static [&'static 
                 let answer = watches.next().copied().unwrap_or_default();
                 last = watches.peek().is_none();
                 answer
+            } else if path == "/v3/cluster/member/list" {
+                last = false;
+                "{}"
             } else {
                 let answer = *ranges.peek().unwrap();
                 if ranges.len() > 1 {

@@ -5,6 +5,7 @@
 //! | `patroni` | each node's `GET /patroni` | outside | 400 ms | 1 s; 5 s if it is slow |
 //! | | `GET /cluster` of any node; without etcd 3, also the leader and the members | outside | 1 s | 1 s |
 //! | `etcd` | the leader key, the members' keys, and `patronictl list`, which is computed from them | outside | watch | 1 s |
+//! | | the same by `GET /cluster` of every node, while no member of etcd answers | outside | 500 ms | 10 s |
 //! | | the remaining lifetime of the leader key, only for a live view | outside | 1 s | 1 s |
 //! | `postgres_port` | each node's PostgreSQL port | outside | 1 s; 250 ms while it serves no client | 1 s |
 //! | `open_session` | a session with each PostgreSQL that is kept open | outside | 1 s | never |
@@ -97,7 +98,7 @@ fn outside_of(
         if with_lease {
             observers.add(etcd::Lease::new(reporter, inventory, gateways.clone()), etcd::Lease::run);
         }
-        observers.add(etcd::Keys::new(reporter, inventory, gateways), etcd::Keys::run);
+        observers.add(etcd::Keys::new(reporter, inventory, access, gateways), etcd::Keys::run);
     }
     Ok(observers)
 }

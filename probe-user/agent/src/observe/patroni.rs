@@ -34,6 +34,7 @@ use netsplit_model::{
     cluster::{Inventory, Node},
     events::{
         ClusterMember, ClusterView, LeaderKey, MemberKey, MemberList, PortState, RestState, Source, Trouble,
+        UNSEEN_LEADER,
     },
 };
 
@@ -149,7 +150,7 @@ impl Cluster {
                 }
             }
             if let Some(keys) = &mut self.keys {
-                keys.silence.saw("no Patroni answers `GET /cluster`, so it is unknown who leads".to_owned());
+                keys.saw_nothing();
             }
         })
         .await;
@@ -157,7 +158,7 @@ impl Cluster {
 }
 
 /// What Patroni keeps in its configuration store, as `GET /cluster` shows it. Patroni reads the store for each answer.
-struct Keys {
+pub(super) struct Keys {
     leader: Subject<Option<LeaderKey>>,
     members: BTreeMap<String, Subject<Option<MemberKey>>>,
     list: Subject<MemberList>,
@@ -176,9 +177,47 @@ impl Keys {
         }
     }
 
-    fn saw(&mut self, view: &ClusterView) {
-        self.silence.forget();
+    /// Returns keys that a watch does not wait for.
+    pub(super) fn optional(reporter: &Reporter, inventory: &Inventory) -> Self {
+        let member = |name: &String| (name.clone(), reporter.optional(Some(name.as_str()), Source::Patroni));
+        Self {
+            leader: reporter.optional(None, Source::Patroni),
+            members: inventory.nodes.iter().map(|node| member(&node.name)).collect(),
+            list: reporter.optional(None, Source::Patroni),
+            silence: reporter.trouble(None, Source::Patroni),
+        }
+    }
+
+    /// Reports that no Patroni answers.
+    pub(super) fn saw_nothing(&mut self) {
+        self.silence.saw(UNSEEN_LEADER.to_owned());
+    }
+
+    /// Ends a silence. The leader is then reported again, so that the record shows the end.
+    pub(super) fn saw_no_change(&mut self, view: &ClusterView) {
+        if self.silence.forget() {
+            self.leader.forget();
+            self.saw_leader(view);
+        }
+    }
+
+    fn saw_leader(&mut self, view: &ClusterView) {
         self.leader.saw(leader_of(view).map(|holder| LeaderKey { holder: holder.to_owned() }));
+    }
+
+    /// Forgets what was reported, because another observer has reported the keys since.
+    pub(super) fn forget(&mut self) {
+        self.silence.forget();
+        self.leader.forget();
+        self.list.forget();
+        for member in self.members.values_mut() {
+            member.forget();
+        }
+    }
+
+    pub(super) fn saw(&mut self, view: &ClusterView) {
+        self.saw_no_change(view);
+        self.saw_leader(view);
         for (name, subject) in &mut self.members {
             subject.saw(view.members.get(name).map(member_key));
         }

@@ -11,13 +11,14 @@ use super::{
     cuts::Cuts,
     live::{LiveEvents, RunListener, RunNotice},
     roles::{RolesAtStart, roles_now},
+    undecided::{Undecided, cuts_have_ended, undecided},
 };
 use crate::{
     record::{View, blind_spots, in_order, lacks_now, setup},
     recorder::Recorder,
     scenario::{
-        ActionStep, ApplyStep, Condition, Evidence, Expression, PreparedScenario, Scope, Step, StepContext,
-        StepKind, UntilStep,
+        ActionStep, ApplyStep, Check, Condition, Evidence, Expectation, Expression, PreparedScenario, Scope,
+        Step, StepContext, StepKind, UntilStep,
     },
     verdict::INTERRUPTED,
 };
@@ -27,7 +28,7 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{Inventory, PatroniSetup, Target},
     cut::DEFAULT_LEASE,
-    events::{Acted, Event, EventKind, EventSink, LeftBehind, OfKind, Source, StepMark, Trouble},
+    events::{Acted, Answered, Event, EventKind, EventSink, LeftBehind, OfKind, Source, StepMark, Trouble},
     policy::{Targets, resolve},
 };
 
@@ -150,12 +151,43 @@ impl<'run> Attempt<'run> {
                 EarlyEnd::Interrupted => EarlyEnd::Interrupted,
             })?;
         }
-        Ok(())
+        // Undoing a fault would change what these expectations are about. Nodes can come back only when it is undone.
+        let is_cut = !self.cuts.is_empty();
+        self.watch_until_decided(|one| {
+            !(matches!(one.check, Check::MemberBack(_)) || is_cut && one.check.follows_the_revert())
+        })
+    }
+
+    /// Watches until the `wanted` expectations are decided. If that takes any time, the record has an extra step for it.
+    fn watch_until_decided(&mut self, wanted: impl Fn(&Expectation) -> bool) -> Result<(), EarlyEnd> {
+        let is_cut = !self.cuts.is_empty();
+        self.wait_for_arrival(|events| is_cut || cuts_have_ended(events));
+        let (scenario, timings) = (self.prepared.scenario(), self.inventory.timings);
+        let open = |events: &[Event]| undecided(scenario, events, timings, BootInstant::now(), &wanted);
+        let Some(Undecided { names, left }) = open(&self.live.events) else { return Ok(()) };
+        let (names, left) = (names.join(", "), left.as_secs_f64().ceil());
+        let cut = if is_cut { ", with the cut in force" } else { "" };
+        let what = format!("watch for at most {left} s more{cut}, to decide {names}");
+        self.progress.notice(RunNotice::Waiting(&what));
+        let (index, phase) = (scenario.steps.len(), "begin".to_owned());
+        let mark = StepMark { index, what, phase, ..StepMark::default() };
+        self.mark(mark.clone());
+        // Each window ends by itself. The first hit can move their beginning, so the time above is no limit.
+        let mut watched = Ok(false);
+        while matches!(watched, Ok(false)) {
+            watched = self.wait(MARGIN, |events| open(events).is_none());
+        }
+        let error = watched.as_ref().err().map(ToString::to_string);
+        self.mark(StepMark { phase: "end".to_owned(), error, ..mark });
+        watched.map(drop)
     }
 
     /// Restores the cluster, and ends the observers, even if the attempt failed. Only a complete attempt waits for hosts that boot.
     pub(super) fn end(&mut self, is_complete: bool) -> Result<(), EarlyEnd> {
-        let restored = self.restore(if is_complete { LONGEST_BOOT } else { Duration::ZERO });
+        let mut restored = self.restore(if is_complete { LONGEST_BOOT } else { Duration::ZERO });
+        if is_complete && restored.is_ok() {
+            restored = self.watch_until_decided(|_| true);
+        }
         let last_check = if is_complete && restored.is_ok() { LAST_CHECK } else { HASTY_CHECK };
         let watched = if std::mem::take(&mut self.is_watched) {
             self.progress.notice(RunNotice::Phase("reading the rows back"));
@@ -304,13 +336,19 @@ impl<'run> Attempt<'run> {
     fn rest_of_scenario(&self, index: usize, name: &str) -> Duration {
         let setup = self.setup();
         let rest = self.prepared.scenario().steps[index + 1..].iter().filter(|step| step.is_for(&setup));
-        let in_force = rest.take_while(|step| match &step.kind {
+        let keeps_it = |step: &&Step| match &step.kind {
             StepKind::Revert(reverted) => reverted.as_deref().is_some_and(|reverted| reverted != name),
             _ => true,
-        });
-        let bounds = in_force.filter_map(Step::bound);
+        };
+        let bounds = rest.clone().take_while(keeps_it).filter_map(Step::bound);
+        // If no step reverts the cut, it stays in force while the run watches for the expectations.
+        let stays = rest.clone().all(|step| keeps_it(&step));
+        let checks = self.prepared.scenario().expectations.iter().map(|one| &one.check);
+        let windows =
+            checks.filter(|check| stays && !check.follows_the_revert()).filter_map(Check::watched_for);
+        let watched = windows.filter_map(|(_, span)| self.span(span).ok()).max().unwrap_or_default();
         // A span that is not known yet depends on the length of an earlier cut.
-        bounds.map(|bound| self.span(bound).unwrap_or(DEFAULT_LEASE)).sum::<Duration>() + MARGIN
+        bounds.map(|bound| self.span(bound).unwrap_or(DEFAULT_LEASE)).sum::<Duration>() + watched + MARGIN
     }
 
     /// Calls `ask` until nothing fails. It returns what failed, each with the reason. Gives up after `patience`, or if something fails for
@@ -375,7 +413,8 @@ impl<'run> Attempt<'run> {
             Ok(ActionOutcome { said, request }) => {
                 acted.outcome = Some(said);
                 acted.request = request;
-                Ok(())
+                let crash = acted.request.as_ref().and_then(Answered::crash);
+                crash.map_or(Ok(()), |crash| Err(EarlyEnd::Failed(crash)))
             }
             Err(refused) => {
                 // Without such a node, nothing was done.

@@ -142,6 +142,11 @@ impl<'run> Cuts<'run> {
         held.nodes.iter().map(|node| &*node.node).filter(|node| !ended.contains(node)).collect()
     }
 
+    /// Returns whether every cut was reverted.
+    pub(super) fn is_empty(&self) -> bool {
+        self.held.is_empty()
+    }
+
     /// Returns the rules of all cuts in force, the earliest first.
     pub(super) fn in_force(&self) -> Vec<NodePlan> {
         let now = BootInstant::now();

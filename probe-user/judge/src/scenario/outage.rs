@@ -31,7 +31,8 @@ pub(super) fn latest_moments<'s>(
 /// - `writes-back`, if no step disturbs the cluster after the moment from which it counts. The outage may have begun with the first step
 ///   that disturbs the cluster. Reverts and restarted servers are not expected to stop writes.
 ///
-/// Without such an expectation, clients may be unable to write until the last step ends.
+/// Without such an expectation, clients may be unable to write until the last step ends. If no step reverts a cut, they may be unable to
+/// write until the last expectation is decided.
 pub(super) fn longest_outage(scenario: &Scenario, timings: Timings, setup: &PatroniSetup) -> Duration {
     let steps = scenario.steps.iter().filter(|step| step.is_for(setup));
     let steps: Vec<&Step> = steps.skip_while(|step| !step.disturbs()).collect();
@@ -50,6 +51,15 @@ pub(super) fn longest_outage(scenario: &Scenario, timings: Timings, setup: &Patr
         }
     };
     let expectations = scenario.expectations.iter().filter(|expectation| expectation.when.holds(setup));
+    let last_cut = steps.iter().rposition(|step| matches!(step.kind, StepKind::Apply(_)));
+    let last_revert = steps.iter().rposition(|step| matches!(step.kind, StepKind::Revert(_)));
+    let checks = expectations.clone().map(|expectation| &expectation.check);
+    let while_cut = checks.filter(|check| last_cut > last_revert && !check.follows_the_revert());
+    let decided = while_cut.filter_map(|check| {
+        let (origin, span) = check.watched_for()?;
+        Some(moments[moment(origin)?].saturating_add(span.evaluate(&scope).ok()?))
+    });
+    let end = decided.fold(moments[steps.len()], Duration::max);
     let limits = expectations.filter_map(|expectation| {
         let (from, span) = match &expectation.check {
             Check::WritesContinue => return Some(WRITE_PAUSE),
@@ -61,7 +71,7 @@ pub(super) fn longest_outage(scenario: &Scenario, timings: Timings, setup: &Patr
         };
         Some(moments[from].saturating_add(span.evaluate(&scope).ok()?))
     });
-    limits.min().unwrap_or(moments[steps.len()])
+    limits.min().unwrap_or(end)
 }
 
 #[cfg(test)]
@@ -105,6 +115,9 @@ timeout = '30s'
             ([CUT, STOP], "that = 'writes-back'\nwithin = 'ttl + 20s'", 60 + 20 + 30),
             ([CUT, STOP], "that = 'writes-back'\nafter = 'stop'\nwithin = '15s'", 60 + 15),
             ([CUT, ""], "that = 'leader-unchanged'", 60),
+            ([CUT, ""], "that = 'new-leader'\nwithin = '90s'", 60),
+            // The cut stays in force until the expectation is decided.
+            ([&CUT.replace("revert = true", "wait = '1s'"), ""], "that = 'new-leader'\nwithin = '90s'", 90),
         ] {
             let text = format!("title = 'x'\n{}[[expect]]\n{expected}\n", steps.concat());
             let scenario = Scenario::parse("s.toml", "s", &text).expect("a good scenario");

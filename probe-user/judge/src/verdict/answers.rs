@@ -16,13 +16,21 @@ pub(super) fn judged(scenario: &Scenario, steps: &[StepRecord]) -> Vec<Judgement
     let requests = steps.iter().filter_map(|step| Some((step, step.action.as_ref()?.request.as_ref()?)));
     let judge = |(step, answer): (&StepRecord, &Answered)| Judgement {
         name: format!("{}-answer", name(step.index).unwrap_or_else(|| format!("step-{}", step.index + 1))),
-        verdict: if is_expected(answer) { ExpectationVerdict::Pass } else { ExpectationVerdict::Fail },
+        verdict: verdict(answer),
         expected: format!("{} to {}", expected(answer), answer.request),
         observed: observed(answer),
         at_s: step.to_s,
         in_table: true,
     };
     requests.filter(|(_, answer)| !answer.any).map(judge).collect()
+}
+
+fn verdict(answer: &Answered) -> ExpectationVerdict {
+    match answer.crash() {
+        Some(_) => ExpectationVerdict::Error,
+        None if is_expected(answer) => ExpectationVerdict::Pass,
+        None => ExpectationVerdict::Fail,
+    }
 }
 
 fn is_expected(answer: &Answered) -> bool {
@@ -51,6 +59,9 @@ fn expected(answer: &Answered) -> String {
 }
 
 fn observed(answer: &Answered) -> String {
+    if let Some(crash) = answer.crash() {
+        return in_short(&crash, LONGEST);
+    }
     let exit = answer.exit.map(|exit| format!("exit code {exit}"));
     let body = in_short(&answer.body, LONGEST);
     if let Some(leader) = &answer.new_leader {
@@ -67,6 +78,29 @@ fn observed(answer: &Answered) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_crash_of_patronictl_says_nothing_about_the_cluster() {
+        use ExpectationVerdict::{Error, Fail, Pass};
+        let traceback = |last| format!("Traceback (most recent call last):\n  File \"ctl.py\"\n{last}");
+        let broken = traceback("ModuleNotFoundError: No module named 'ydiff'");
+        let unreached = traceback("urllib3.exceptions.MaxRetryError: Max retries exceeded");
+        let refusal = "Error: This cluster has no leader".to_owned();
+        for (body, exit, expected_exit, judged) in [
+            (&broken, 1, None, Error),
+            (&broken, 1, Some(1), Error),
+            (&unreached, 1, None, Error),
+            (&unreached, 1, Some(1), Pass),
+            (&String::new(), 139, None, Error),
+            (&refusal, 1, None, Fail),
+            (&refusal, 1, Some(1), Pass),
+        ] {
+            let answer =
+                Answered { body: body.clone(), exit: Some(exit), expected_exit, ..Answered::default() };
+            assert_eq!(verdict(&answer), judged, "{answer:?}");
+            assert_eq!(observed(&answer).starts_with("patronictl crashed"), judged == Error, "{answer:?}");
+        }
+    }
 
     #[test]
     fn an_answer_is_judged_by_all_that_its_step_names() {

@@ -5,6 +5,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{LaneState, Payload, State, kind::NOTHING};
 
+/// The words of the [`Trouble`](super::Trouble) with which a time begins in which netsplit does not see the leader key. That time ends
+/// with the next event about the leader key, or when etcd answers.
+pub const UNSEEN_LEADER: &str =
+    "neither the configuration store nor any Patroni answers netsplit, so it is unknown who leads";
+
 /// The leader key in the DCS.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct LeaderKey {

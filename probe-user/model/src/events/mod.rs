@@ -26,7 +26,7 @@ pub use address::HeldAddresses;
 pub use client::{ClientRead, ClientReady, ClientWrite, NamedWrite, Rows, RowsFound, RowsKept, WriteOutcome};
 pub use cut::{Applied, HitSummary, Reverted, closed_in_words, within_in_words};
 pub use environment::{ClockOffset, Environment, HostSeen, LostAgent};
-pub use etcd::{EtcdState, LeaderKey, LeaderLease, MemberKey};
+pub use etcd::{EtcdState, LeaderKey, LeaderLease, MemberKey, UNSEEN_LEADER};
 pub use event::{Event, EventSink};
 pub use haproxy::ServerState;
 pub use kind::{Change, LaneState, Payload, Trouble};

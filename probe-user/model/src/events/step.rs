@@ -133,3 +133,19 @@ pub struct Answered {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit: Option<i32>,
 }
+
+impl Answered {
+    /// Returns how `patronictl` crashed before it printed an answer. A crash says nothing about the cluster.
+    ///
+    /// `patronictl` also ends with a traceback if it cannot reach Patroni. That is no crash if the step accepts it.
+    pub fn crash(&self) -> Option<String> {
+        let exit =
+            self.exit.filter(|exit| *exit != 0 && self.status.is_none() && self.new_leader.is_none())?;
+        let last = self.body.lines().next_back().unwrap_or("it printed nothing");
+        let is_accepted = self.any || self.expected_exit == Some(exit);
+        // A shell ends with 126 or more if it cannot start a program, or if a signal ends the program.
+        let has_crashed = exit >= 126 || self.body.contains("Traceback (most recent call last):");
+        (has_crashed && !(is_accepted && last.starts_with("urllib3.exceptions.")))
+            .then(|| format!("patronictl crashed with exit code {exit}: {last}"))
+    }
+}

@@ -36,6 +36,9 @@ pub(super) fn ask(
     let answer = Answered { request: words.clone(), ..Answered::default() };
     let program = Program { command, words };
     match within(context.place(), || program.run(context.timeout, context.stop))? {
+        Ok(ended) if ended.status.code().is_none() => {
+            Err(ActError::Impossible(format!("patronictl crashed: {}", ended.status)))
+        }
         Ok(ended) => {
             let (status, body) = match parse_answer(&ended.stdout) {
                 Some((status, body)) => (Some(status), body),

@@ -4,6 +4,7 @@
 //! default value are left out.
 
 use std::{
+    net::IpAddr,
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering::Relaxed},
@@ -12,7 +13,7 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use reqwest::{Client, RequestBuilder, Response, StatusCode};
+use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
 use serde::{
     Deserialize, Deserializer,
     de::{DeserializeOwned, Error as _},
@@ -85,6 +86,18 @@ impl Gateway {
     pub(crate) async fn members(&self) -> Result<Vec<EtcdMember>, Unanswered> {
         let MemberList { members } = self.ask("/cluster/member/list", &json!({})).await?;
         Ok(members)
+    }
+
+    /// Returns an endpoint for each member of which `known` has none. They have this endpoint's login.
+    pub(super) async fn others(&self, known: &[Self]) -> Result<Vec<Self>, Unanswered> {
+        let is_known = |url: &String| known.iter().any(|known| known.endpoint == url.trim_end_matches('/'));
+        let members = self.members().await?;
+        let unknown = members.iter().filter(|member| !member.urls.iter().any(is_known));
+        let urls = unknown.filter_map(|member| member.urls.iter().find(|url| is_beside(&self.endpoint, url)));
+        let (login, token) = (&self.login, &self.token);
+        Ok(urls
+            .map(|url| Self { login: login.clone(), token: token.clone(), ..Self::new(&self.http, url) })
+            .collect())
     }
 
     /// Returns the remaining time of a lease. The request does not renew it.
@@ -205,6 +218,17 @@ impl Gateway {
     fn unanswered(&self, why: &str) -> Unanswered {
         Unanswered(format!("{}: {why}", self.endpoint))
     }
+}
+
+/// Returns whether a URL that the member at `endpoint` names can be used in its place. The login must not leave TLS. A loopback address
+/// in the answer of another host does not lead to that host.
+fn is_beside(endpoint: &str, url: &str) -> bool {
+    let (Ok(endpoint), Ok(url)) = (Url::parse(endpoint), Url::parse(url)) else { return false };
+    let is_local = |url: &Url| {
+        let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+        host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified())
+    };
+    url.scheme() == endpoint.scheme() && (!is_local(&url) || is_local(&endpoint))
 }
 
 /// Returns whether etcd answers so if the token is missing, unknown, or older than the last change of a user. Some versions answer 500 to
@@ -406,6 +430,21 @@ mod tests {
         r#"{"error":{"grpc_code":14,"http_code":503,"message":"transport is closing"}}"#,
         "\n",
     );
+
+    #[test]
+    fn only_urls_that_lead_to_another_member_safely_are_used() {
+        for (endpoint, url, is_used) in [
+            ("https://db1:2379", "https://db2:2379", true),
+            ("http://127.0.0.1:2379", "http://127.0.0.1:22379", true),
+            ("https://db1:2379", "http://db2:2379", false),
+            ("http://db1:2379", "http://localhost:2379", false),
+            ("http://db1:2379", "http://[::1]:2379", false),
+            ("http://db1:2379", "http://0.0.0.0:2379", false),
+            ("http://db1:2379", "db2", false),
+        ] {
+            assert_eq!(is_beside(endpoint, url), is_used, "{endpoint} {url}");
+        }
+    }
 
     fn in_short(frames: &[Frame]) -> Vec<String> {
         let event = |event: &WatchEvent| {

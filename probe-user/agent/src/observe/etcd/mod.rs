@@ -10,11 +10,15 @@
 //! not be reached, when it could be reached again. Every second a small linearizable read, within 1 s, proves that the
 //! endpoint still belongs to a quorum: [`EtcdState`](netsplit_model::events::EtcdState).
 //!
+//! The inventory may name only some members. So the observer asks etcd once for the others, and uses them, too. While no member
+//! answers, `fallback` asks Patroni.
+//!
 //! For a live view, `lease` also reads the leader key's remaining lifetime every second
 //! ([`LeaderLease`](netsplit_model::events::LeaderLease)).
 //!
 //! Patroni uses the same gateway. The observer shows etcd the certificate and the login that this host's Patroni has.
 
+mod fallback;
 mod gateway;
 mod keys;
 mod lease;

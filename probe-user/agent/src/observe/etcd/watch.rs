@@ -5,14 +5,19 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::select_all;
 use tokio::time::sleep;
 
 use super::{
+    fallback::Fallback,
     gateway::{Frame, Gateway, KeyValue, Range, Unanswered, WatchAnswer, WatchEventType},
     keys::{Entry, KeySpace, Name},
     list::{is_listed_from, list},
 };
-use crate::observe::subject::{Reporter, Subject};
+use crate::{
+    access::Access,
+    observe::subject::{Reporter, Subject},
+};
 use netsplit_model::{
     cluster::Inventory,
     events::{EtcdState, LeaderKey, MemberKey, MemberList, Source, Trouble},
@@ -24,6 +29,9 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// The observer of Patroni's keys.
 pub(in crate::observe) struct Keys {
     gateways: Vec<Gateway>,
+    /// Whether `gateways` has the members that the inventory does not name.
+    has_all_members: bool,
+    fallback: Fallback,
     space: KeySpace,
     /// The last revision whose changes were reported. Without one, the state must be read again.
     reported: Option<i64>,
@@ -41,11 +49,14 @@ impl Keys {
     pub(in crate::observe) fn new(
         reporter: &Reporter,
         inventory: &Inventory,
+        access: &Access,
         gateways: Vec<Gateway>,
     ) -> Self {
         let member = |name: &String| (name.clone(), reporter.subject(Some(name.as_str()), Source::Etcd));
         Self {
             gateways,
+            has_all_members: false,
+            fallback: Fallback::new(reporter, inventory, access),
             space: KeySpace::new(inventory),
             reported: None,
             values: BTreeMap::new(),
@@ -60,23 +71,53 @@ impl Keys {
 
     /// Uses one endpoint after the other. etcd is unreachable if no endpoint has answered in a whole round.
     pub(in crate::observe) async fn run(mut self) {
-        let gateways = std::mem::take(&mut self.gateways);
-        let mut silent = Vec::new();
-        for gateway in gateways.iter().cycle() {
-            match self.follow(gateway).await {
+        let (mut silent, mut place) = (Vec::new(), 0);
+        while let Some(gateway) = self.gateways.get(place).cloned() {
+            match self.follow(&gateway).await {
                 Ok(why) => {
                     tracing::debug!(why, "the watch of etcd ended, and starts again");
                     silent.clear();
                 }
                 Err(Unanswered(why)) => silent.push(why),
             }
-            if silent.len() >= gateways.len() {
+            place = (place + 1) % self.gateways.len();
+            if silent.len() >= self.gateways.len() {
                 self.reachable.saw(EtcdState::Unreachable(silent.join("; ")));
                 silent.clear();
+                // An etcd that never answered is a mistake in the inventory, which Patroni must not hide.
+                if self.reported.is_some() {
+                    place = self.ask_patroni().await;
+                    continue;
+                }
             }
             sleep(RETRY_PAUSE).await;
         }
         self.reachable.saw(EtcdState::Unreachable("the inventory names no endpoint".to_owned()));
+    }
+
+    /// Lets Patroni report the keys until an endpoint answers again, and returns the place of that endpoint.
+    async fn ask_patroni(&mut self) -> usize {
+        let leader = self.space.leader();
+        let answers = async |gateway: &Gateway| {
+            while gateway.value(&leader).await.is_err() {
+                sleep(RETRY_PAUSE).await;
+            }
+        };
+        let place = tokio::select! {
+            ((), place, _) = select_all(self.gateways.iter().map(|gateway| Box::pin(answers(gateway)))) => place,
+            never = self.fallback.run(list(&self.values)) => match never {},
+        };
+        self.reachable.saw(EtcdState::Reachable);
+        // The watch would repeat the changes that Patroni has reported. So the state is read again instead.
+        if self.fallback.end() {
+            self.reported = None;
+            self.leader.forget();
+            self.list.forget();
+            for member in self.members.values_mut() {
+                member.forget();
+            }
+        }
+        place
     }
 
     /// Reports the state and the changes from one endpoint until it stops answering, and returns why the watch ended.
@@ -84,6 +125,12 @@ impl Keys {
     async fn follow(&mut self, gateway: &Gateway) -> Result<String, Unanswered> {
         let (first, end) = self.space.bounds();
         let range = gateway.range(&first, &end).await?;
+        if !self.has_all_members
+            && let Ok(others) = gateway.others(&self.gateways).await
+        {
+            self.gateways.extend(others);
+            self.has_all_members = true;
+        }
         self.reachable.saw(EtcdState::Reachable);
         // Revisions only rise, unless the etcd cluster was replaced.
         let reported = self.reported.filter(|reported| *reported <= range.header.revision);
@@ -196,13 +243,21 @@ async fn quorum_lost(gateway: &Gateway, space: &KeySpace) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::{
+        net::SocketAddr,
+        sync::{
+            Arc,
+            atomic::{AtomicBool, Ordering::SeqCst},
+        },
+    };
+
     use serde_json::json;
 
     use super::{super::gateways, *};
-    use crate::{access::Access, observe::fakes};
+    use crate::observe::fakes;
     use netsplit_model::{
-        cluster::{EtcdEndpoints, Timings},
-        events::Event,
+        cluster::{EtcdEndpoints, Node, Target, Timings},
+        events::{Event, UNSEEN_LEADER},
     };
 
     // The leader key of the scope `lab`, and `pg1`, `pg2` in base64.
@@ -226,15 +281,31 @@ mod tests {
 
     /// Returns what is reported, up to and including the first entry that `until` accepts.
     async fn reported(endpoints: &[String], until: impl Fn(&str) -> bool) -> Vec<String> {
+        reported_beside(endpoints, &[], until).await
+    }
+
+    /// Does the same for a cluster whose nodes have these REST APIs.
+    async fn reported_beside(
+        endpoints: &[String],
+        apis: &[SocketAddr],
+        until: impl Fn(&str) -> bool,
+    ) -> Vec<String> {
         let (sender, events) = fakes::reporter();
         let etcd = EtcdEndpoints::at(endpoints.to_vec());
-        let inventory = Inventory { etcd, ..Inventory::new("lab", Timings::DEFAULT, Vec::new()) };
-        let gateways = gateways(&inventory, &Access::default()).unwrap();
-        let keys = Keys::new(&sender, &inventory, gateways);
+        let node = |(number, api): (u8, &SocketAddr)| Node {
+            rest_port: api.port(),
+            ..Node::new(&format!("pg{number}"), Target::Local, api.ip())
+        };
+        let nodes = (1..).zip(apis).map(node).collect();
+        let inventory = Inventory { etcd, ..Inventory::new("lab", Timings::DEFAULT, nodes) };
+        let access = Access::default();
+        let keys = Keys::new(&sender, &inventory, &access, gateways(&inventory, &access).unwrap());
         let mut reported = Vec::<String>::new();
         let listening = async {
             while reported.last().is_none_or(|last| !until(last)) {
-                let events = events.try_iter().filter(|event: &Event| event.after::<MemberList>().is_none());
+                let events = events
+                    .try_iter()
+                    .filter(|event: &Event| event.after::<MemberList>().is_none() && event.node.is_none());
                 reported.extend(events.map(|event| match event.after() {
                     Some(Some(LeaderKey { holder })) => holder.clone(),
                     _ => json!(event)["after"].to_string(),
@@ -266,6 +337,64 @@ mod tests {
         assert!(reported[3].contains("compacted up to revision 15"), "{reported:?}");
         assert_eq!(reported[4..], ["pg2"]);
         assert_eq!(etcd.watched_from.iter().take(3).collect::<Vec<_>>(), ["5", "8", "21"]);
+    }
+
+    /// Returns a member of etcd at which pg2 leads, and the switch that takes its quorum away. It names this other member.
+    fn member(other: &str) -> (String, Arc<AtomicBool>) {
+        let members = json!({"members": [{"name": "other", "clientURLs": [other]}]}).to_string();
+        let is_cut = Arc::new(AtomicBool::new(false));
+        let switch = is_cut.clone();
+        let endpoint = fakes::gateway(move |path, _| match path {
+            _ if is_cut.load(SeqCst) => (503, "{}".to_owned()),
+            "/v3/cluster/member/list" => (200, members.clone()),
+            "/v3/watch" => (200, String::new()),
+            _ => (200, PG2_LEADS_AT_20.to_owned()),
+        });
+        (endpoint, switch)
+    }
+
+    fn patroni_with_leader(leader: &'static str) -> SocketAddr {
+        let members = json!({"members": [{"name": leader, "role": "leader", "state": "running"}]});
+        fakes::patroni(move |_| ("200 OK", members.to_string()))
+    }
+
+    #[tokio::test]
+    async fn a_member_that_the_inventory_does_not_name_takes_over() {
+        let other = fakes::etcd(&[PG2_LEADS_AT_20], &[PG1_LEADS_AT_7]);
+        let (named, is_cut) = member(&other.endpoint);
+        let reported = reported(&[named], |last| {
+            is_cut.store(true, SeqCst);
+            last == "pg1"
+        });
+        assert_eq!(reported.await, [r#""reachable""#, "pg2", "pg1"]);
+    }
+
+    #[tokio::test]
+    async fn without_etcd_patroni_says_who_leads_and_an_old_answer_does_not_take_it_back() {
+        let (named, is_cut) = member("");
+        // The list of the fake etcd is empty, because it has no member keys.
+        let stale = fakes::patroni(|_| ("200 OK", r#"{"members": []}"#.to_owned()));
+        let has_failed_over = AtomicBool::new(false);
+        let until = |last: &str| {
+            has_failed_over.fetch_or(last == "pg3", SeqCst);
+            is_cut.store(!has_failed_over.load(SeqCst), SeqCst);
+            has_failed_over.load(SeqCst) && last == "pg2"
+        };
+        let reported = reported_beside(&[named], &[patroni_with_leader("pg3"), stale], until).await;
+        assert!(reported[2].contains("unreachable"), "{reported:?}");
+        // When etcd is back, it decides again.
+        assert_eq!(reported[3..], ["pg3", r#""reachable""#, "pg2"]);
+    }
+
+    #[tokio::test]
+    async fn without_etcd_and_patroni_the_record_says_that_the_leader_is_unknown() {
+        let (named, is_cut) = member("");
+        let until = |last: &str| {
+            is_cut.store(true, SeqCst);
+            last.contains(UNSEEN_LEADER)
+        };
+        let reported = reported_beside(&[named], &[fakes::refuses().address], until).await;
+        assert!(reported.len() == 4 && reported[3].contains(UNSEEN_LEADER), "{reported:?}");
     }
 
     #[tokio::test]

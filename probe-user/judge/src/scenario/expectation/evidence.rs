@@ -5,6 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::store::StoreGaps;
 use crate::{
     record::{
         Metrics, Transition, View, Zero, before, cut_ends, first_action, in_order, metrics, new_leader,
@@ -44,6 +45,7 @@ pub struct Evidence<'run> {
     /// Every node of the inventory, and every other one with a member key or a REST API, by name.
     pub nodes: Vec<String>,
     pub scope: Scope,
+    pub(super) store_gaps: StoreGaps,
 }
 
 impl<'run> Evidence<'run> {
@@ -66,8 +68,16 @@ impl<'run> Evidence<'run> {
         let mut nodes: Vec<String> = named.chain(seen).collect();
         nodes.sort_unstable();
         nodes.dedup();
+        let store_gaps = StoreGaps::of(&ordered);
+        let mut metrics = metrics(events);
+        // The time of a change that was seen late is unknown.
+        for at_s in [&mut metrics.leader_lost_s, &mut metrics.new_leader_s] {
+            let change = transitions.iter().find(|change| Some(change.at_s) == *at_s);
+            at_s.take_if(|_| change.is_some_and(|change| store_gaps.earliest(change.at).is_some()));
+        }
         Self {
-            metrics: metrics(events),
+            metrics,
+            store_gaps,
             transitions,
             zero,
             first_cut,
@@ -189,12 +199,14 @@ pub struct Evaluation {
     pub observed: String,
     /// The moment that decided, in seconds on the run's clock.
     pub at_s: Option<f64>,
+    /// The latest moment until which more watching can decide the expectation. `None` if more watching does not help.
+    pub open_until: Option<BootInstant>,
 }
 
 impl Evaluation {
     pub(super) fn met(met: bool, expected: impl Into<String>, observed: impl Into<String>) -> Self {
         let verdict = if met { ExpectationVerdict::Pass } else { ExpectationVerdict::Fail };
-        Self { verdict, expected: expected.into(), observed: observed.into(), at_s: None }
+        Self { verdict, expected: expected.into(), observed: observed.into(), at_s: None, open_until: None }
     }
 
     /// Returns the evaluation for a record that does not show whether the expectation was met.
@@ -203,8 +215,14 @@ impl Evaluation {
     }
 
     /// Returns the evaluation for a run that ended before the time that the expectation is about.
-    pub(super) fn too_early(expected: String, missing: Duration) -> Self {
-        Self::unknown(expected, format!("the run ended {:.1} s too early to tell", missing.as_secs_f64()))
+    pub(super) fn too_early(evidence: &Evidence<'_>, expected: String, to: BootInstant) -> Self {
+        let missing = to.since(evidence.end).as_secs_f64();
+        Self::unknown(expected, format!("the run ended {missing:.1} s too early to tell")).open(evidence, to)
+    }
+
+    /// Adds that watching until this moment can decide the expectation, unless the record reaches that far.
+    pub(super) fn open(self, evidence: &Evidence<'_>, until: BootInstant) -> Self {
+        Self { open_until: Some(until).filter(|until| *until > evidence.end), ..self }
     }
 
     pub(super) fn at(self, at_s: Option<f64>) -> Self {

@@ -1,22 +1,37 @@
 //! Expectations about the leader key.
 
-use super::{Evaluation, Evidence, Window};
-use crate::{record::TransitionKind, scenario::Expression};
+use super::{Evaluation, Evidence, Window, store};
+use crate::{
+    record::{Transition, TransitionKind},
+    scenario::Expression,
+};
 use netsplit_model::policy::Role;
 
 pub(super) fn lost(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let Some(leader) = &evidence.roles.leader else { return no_leader("leader lost") };
     let what = format!("{leader} loses the leader key");
-    window.judge_first(&what, evidence, |from| {
-        evidence.first_change(from, |change| change.what.ends_a_leadership()).map(|lost| lost.at)
-    })
+    first(evidence, window, &what, |change| change.what.ends_a_leadership())
+}
+
+/// Judges the first such change of the leader key.
+fn first(
+    evidence: &Evidence<'_>,
+    window: &Window,
+    what: &str,
+    wanted: impl Fn(&Transition) -> bool,
+) -> Evaluation {
+    let bounds = match window.bounds(what, evidence) {
+        Ok(bounds) => bounds,
+        Err(evaluation) => return evaluation,
+    };
+    let change = evidence.first_change(evidence.first_effect(bounds.from), wanted);
+    store::judge(window, what, evidence, bounds, change.map(|change| change.at))
 }
 
 pub(super) fn elected(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let Some(leader) = &evidence.roles.leader else { return no_leader("new leader") };
     let what = format!("another leader than {leader}");
-    let found = |from| evidence.first_change(from, |change| change.elects_another_than(Some(leader)));
-    let mut evaluation = window.judge_first(&what, evidence, |from| found(from).map(|elected| elected.at));
+    let mut evaluation = first(evidence, window, &what, |change| change.elects_another_than(Some(leader)));
     if let (Some(at_s), Some(holder)) = (evaluation.at_s, &evidence.roles.new_leader) {
         let same = evidence
             .transitions
@@ -41,13 +56,24 @@ pub(super) fn unchanged(evidence: &Evidence<'_>, length: Option<&Expression>) ->
         _ => (format!("{leader} holds the leader key throughout"), evidence.end),
     };
     let from = evidence.first_cut.unwrap_or_default();
-    match evidence.first_change(from, |change| change.at <= to && change.what.ends_a_leadership()) {
-        None if to > evidence.end => Evaluation::too_early(expected, to.since(evidence.end)),
-        None => Evaluation::met(true, expected, "it did"),
-        Some(change) => {
-            let now = change.to.as_ref().map_or("no node held it".to_owned(), |to| format!("{to} held it"));
-            evidence.seen_at(false, expected, &now, change.at)
-        }
+    let earliest = |change: &Transition| evidence.store_gaps.earliest(change.at);
+    let may_be_in_time = |change: &Transition| earliest(change).unwrap_or(change.at) <= to;
+    let Some(change) =
+        evidence.first_change(from, |change| change.what.ends_a_leadership() && may_be_in_time(change))
+    else {
+        return match evidence.store_gaps.unseen(evidence, &expected, to) {
+            Some(unseen) => unseen,
+            None if to > evidence.end => Evaluation::too_early(evidence, expected, to),
+            None => Evaluation::met(true, expected, format!("{leader} kept the leader key")),
+        };
+    };
+    let now = format!("{} held the leader key", change.to.as_deref().unwrap_or("no node"));
+    let Some(earliest) = earliest(change) else { return evidence.seen_at(false, expected, &now, change.at) };
+    let observed = format!("{leader} lost the leader key {}", store::between(evidence, earliest, change.at));
+    if change.at <= to {
+        Evaluation::met(false, expected, observed)
+    } else {
+        Evaluation::unknown(expected, format!("unknown: {observed}"))
     }
 }
 
@@ -62,12 +88,13 @@ pub(super) fn is(evidence: &Evidence<'_>, node: &Role) -> Evaluation {
     let Some(holder) = &evidence.last.leader else {
         return Evaluation::unknown(expected, "the leader key was never seen");
     };
+    if let Some(unseen) = evidence.store_gaps.unseen(evidence, &expected, evidence.end) {
+        return unseen;
+    }
     let mut changes = evidence.transitions.iter();
     let since = changes.rfind(|it| it.what.ends_a_leadership() || it.what == TransitionKind::LeaderElected);
-    let (met, observed) = match holder {
-        Some(holder) => (nodes.contains(holder), format!("{holder} did")),
-        None => (false, "no node did".to_owned()),
-    };
+    let met = holder.as_ref().is_some_and(|holder| nodes.contains(holder));
+    let observed = format!("{} held the leader key at the end", holder.as_deref().unwrap_or("no node"));
     Evaluation::met(met, expected, observed).at(since.map(|since| since.at_s))
 }
 

@@ -10,6 +10,7 @@ mod log;
 mod origin;
 mod postgres;
 mod seen;
+mod store;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -109,6 +110,34 @@ impl Check {
             _ => None,
         }
     }
+
+    /// Returns how long a run may have to watch for the condition, and from which moment. `None` if the condition sets no such time.
+    pub(crate) fn watched_for(&self) -> Option<(&TimeOrigin, &Expression)> {
+        let window = match self {
+            Self::LeaderLost(window)
+            | Self::NewLeader(window)
+            | Self::MemberBack(window)
+            | Self::WritesBack(window)
+            | Self::Seen(_, Timing::Within(window)) => window,
+            Self::WritesStop { window, at_most: Some(span) } => {
+                return Some((window.as_ref().map_or(&TimeOrigin::Hit, |window| &window.after), span));
+            }
+            Self::WritesStop { window, .. }
+            | Self::LogContains(_, window)
+            | Self::Tracebacks { window, .. } => window.as_ref()?,
+            Self::LeaderUnchanged { length } => return Some((&TimeOrigin::Hit, length.as_ref()?)),
+            Self::Seen(_, Timing::Throughout(Stretch { after, end: Some(StretchEnd::For(span)), .. })) => {
+                return Some((after, span));
+            }
+            _ => return None,
+        };
+        Some((&window.after, &window.within))
+    }
+
+    /// Returns whether the condition is about the time after the last revert.
+    pub(crate) fn follows_the_revert(&self) -> bool {
+        matches!(self, Self::MemberBack(_)) || matches!(self.watched_for(), Some((TimeOrigin::Revert, _)))
+    }
 }
 
 impl Expectation {
@@ -123,16 +152,20 @@ impl Expectation {
     }
 
     pub fn judge(&self, evidence: &Evidence<'_>) -> Judgement {
-        let Evaluation { verdict, expected, observed, at_s } = match self.client.as_deref() {
-            Some(name) if name != APP && !matches!(self.check, Check::StaleReads { .. }) => {
-                writes::of_client(evidence, name, |evidence| self.evaluate(evidence))
-            }
-            _ => self.evaluate(evidence),
-        };
+        let Evaluation { verdict, expected, observed, at_s, .. } = self.evaluate(evidence);
         Judgement { name: self.name.clone(), verdict, expected, observed, at_s, in_table: self.in_table }
     }
 
-    fn evaluate(&self, evidence: &Evidence<'_>) -> Evaluation {
+    pub(crate) fn evaluate(&self, evidence: &Evidence<'_>) -> Evaluation {
+        match self.client.as_deref() {
+            Some(name) if name != APP && !matches!(self.check, Check::StaleReads { .. }) => {
+                writes::of_client(evidence, name, |evidence| self.check(evidence))
+            }
+            _ => self.check(evidence),
+        }
+    }
+
+    fn check(&self, evidence: &Evidence<'_>) -> Evaluation {
         match &self.check {
             Check::LeaderLost(window) => leader::lost(evidence, window),
             Check::NewLeader(window) => leader::elected(evidence, window),

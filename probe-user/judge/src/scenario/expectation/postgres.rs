@@ -33,7 +33,7 @@ pub(super) fn two_writable(
         && at_most.is_none_or(|most| seconds.is_none_or(|seconds| seconds <= most.as_secs_f64()));
     let observed = match (seconds, windows.first()) {
         (Some(seconds), Some(window)) => format!("{} for {seconds:.1} s", window.nodes.join(" and ")),
-        _ => "never".to_owned(),
+        _ => "two nodes were never writable at once".to_owned(),
     };
     let unseen = evidence.zero.map(|zero| unseen(&evidence.events, zero)).unwrap_or_default();
     // The real time can only be longer than what was seen.
@@ -53,6 +53,10 @@ pub(super) fn timeline(evidence: &Evidence<'_>, grows: bool) -> Evaluation {
         return Evaluation::unknown(expected, "no primary's timeline was seen");
     };
     let grew = evidence.transitions.iter().find(|transition| transition.what == TransitionKind::TimelineGrew);
-    Evaluation::met((after > before) == grows, expected, format!("from {before} to {after}"))
-        .at(grew.map(|grew| grew.at_s))
+    let observed = if after == before {
+        format!("the WAL timeline stayed {before}")
+    } else {
+        format!("the WAL timeline went from {before} to {after}")
+    };
+    Evaluation::met((after > before) == grows, expected, observed).at(grew.map(|grew| grew.at_s))
 }

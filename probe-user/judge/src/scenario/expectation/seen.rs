@@ -1,17 +1,24 @@
 //! Expectations about nodes: that a condition comes true or stays true, and that they take part again.
 
-use super::{Evaluation, Evidence, FirstTime, Stretch, Timing, Window, timing::Extent};
+use super::{Evaluation, Evidence, FirstTime, Stretch, Timing, Window, store, timing::Extent};
 use crate::{
     record::{View, member_back},
-    scenario::NodeCondition,
+    scenario::{ExpectedState, NodeCondition},
 };
-use netsplit_model::clock::BootInstant;
+use netsplit_model::{clock::BootInstant, policy::Role};
 
 pub(super) fn seen(evidence: &Evidence<'_>, condition: &NodeCondition, timing: &Timing) -> Evaluation {
     let nodes = evidence.nodes_of(&condition.node);
     if nodes.is_empty() {
         let observed = format!("no node was {} in this run", condition.node);
-        return Evaluation::unknown(condition.to_string(), observed);
+        let unknown = Evaluation::unknown(condition.to_string(), observed);
+        // A node can still become the new leader.
+        return match (timing, &condition.node) {
+            (Timing::Within(window), Role::NewLeader) if let Ok(bounds) = window.bounds("", evidence) => {
+                unknown.open(evidence, bounds.to())
+            }
+            _ => unknown,
+        };
     }
     match timing {
         Timing::Within(window) => within(evidence, condition, &nodes, window),
@@ -50,15 +57,25 @@ fn within(
     if moment.is_none_or(|moment| moment > bounds.to()) {
         let in_window = evidence.events.iter().copied().take_while(|event| event.boot_ns <= bounds.to());
         if condition.all(&evidence.start, &View::after(in_window), nodes).is_none() {
-            return not_seen(condition, nodes, what, "was not seen to the end");
+            // A host that boots can still be seen in time.
+            return not_seen(condition, nodes, what, "was not seen to the end").open(evidence, bounds.to());
         }
     }
-    let mut evaluation = window.judge(&what, evidence, bounds, moment);
+    let mut evaluation = if is_stored(condition) {
+        store::judge(window, &what, evidence, bounds, moment)
+    } else {
+        window.judge(&what, evidence, bounds, moment)
+    };
     if moment.is_none() {
         let last = condition.shown_of(&evidence.last, nodes);
         evaluation.observed = format!("{} ({last} at the end)", evaluation.observed);
     }
     evaluation
+}
+
+/// Returns whether netsplit reads the condition in the configuration store.
+fn is_stored(condition: &NodeCondition) -> bool {
+    matches!(condition.state, ExpectedState::MemberKey { .. } | ExpectedState::Listed(_))
 }
 
 /// Checks that the condition was true of all selected nodes all the time.
@@ -78,8 +95,14 @@ fn throughout(
     match stay(evidence, condition, nodes, Extent { to, ..extent }) {
         Stay::NotSeen => not_seen(condition, nodes, expected, "was never seen"),
         Stay::SeenInPart => not_seen(condition, nodes, expected, "was not seen all the time"),
-        Stay::Whole if !extent.missing.is_zero() => Evaluation::too_early(expected, extent.missing),
-        Stay::Whole => Evaluation::met(true, expected, "it was so").at(evidence.seconds(extent.to)),
+        Stay::Whole
+            if is_stored(condition)
+                && let Some(unseen) = evidence.store_gaps.unseen(evidence, &expected, to) =>
+        {
+            unseen
+        }
+        Stay::Whole if extent.to > evidence.end => Evaluation::too_early(evidence, expected, extent.to),
+        Stay::Whole => Evaluation::met(true, expected, "true the whole time").at(evidence.seconds(extent.to)),
         Stay::Broken { at, shown } => evidence.seen_at(false, expected, &shown, at),
     }
 }

@@ -47,8 +47,6 @@ pub(super) struct Extent {
     pub(super) to: BootInstant,
     /// The delay between the origin and the beginning.
     pub(super) not_before: Duration,
-    /// The part that is missing because the run ended earlier.
-    pub(super) missing: Duration,
 }
 
 const HELP: &str =
@@ -113,7 +111,7 @@ impl Stretch {
         if to < from {
             return Err("it would end before it begins".to_owned());
         }
-        Ok(Extent { from, to, not_before, missing: to.since(evidence.end) })
+        Ok(Extent { from, to, not_before })
     }
 
     /// Describes the stretch.

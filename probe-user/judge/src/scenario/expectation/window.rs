@@ -29,6 +29,11 @@ pub(super) struct Bounds {
 }
 
 impl Bounds {
+    /// Returns the earliest moment that is in time.
+    pub(super) fn earliest(self) -> BootInstant {
+        self.from + self.not_before
+    }
+
     /// Returns the end of the window.
     pub(super) fn to(self) -> BootInstant {
         self.from + self.within
@@ -57,7 +62,7 @@ impl Window {
         Ok(Bounds { from, not_before, within: span(&self.within)? })
     }
 
-    /// Judges a moment; `None` is a moment that never came.
+    /// Judges a moment; `None` is a moment that did not come; it fails only if the window was watched to its end.
     pub(super) fn judge(
         &self,
         what: &str,
@@ -78,6 +83,10 @@ impl Window {
         };
         let Some(moment) = moment else {
             let watched = evidence.end.since(bounds.from).as_secs_f64();
+            if evidence.end < bounds.to() {
+                let why = format!("unknown: not in the first {watched:.1} s, and the run ended then");
+                return Evaluation::unknown(expected, why).open(evidence, bounds.to());
+            }
             let observed = format!("never, in the {watched:.1} s that were watched");
             return Evaluation::met(false, expected, observed);
         };

@@ -1,5 +1,7 @@
 //! Expectations about a client's writes.
 
+use std::time::Duration;
+
 use super::{Evaluation, Evidence, ExpectationVerdict, Window, uninterrupted};
 use crate::{
     record::{History, TransitionKind, WRITE_PAUSE, as_app, ends_in_outage},
@@ -35,6 +37,9 @@ pub(super) fn of_client(
     Evaluation { expected: format!("{name}: {}", found.expected), ..found }
 }
 
+/// How long the client can take to give up a write, if it tries several hosts.
+const LAST_ATTEMPT: Duration = Duration::from_secs(10);
+
 /// Checks that writes stopped within the window, and for at most this long. Each of the two conditions is optional.
 pub(super) fn stop(
     evidence: &Evidence<'_>,
@@ -58,23 +63,29 @@ pub(super) fn stop(
 /// Checks that the longest outage is no longer than this.
 fn at_most_for(evidence: &Evidence<'_>, at_most: &Expression) -> Evaluation {
     let what = "writes stop for at most";
-    let at_most = match evidence.span(at_most) {
-        Ok(span) => span.as_secs_f64(),
+    let limit = match evidence.span(at_most) {
+        Ok(span) => span,
         Err(why) => return Evaluation::unknown(format!("{what} {at_most}"), why),
     };
+    let at_most = limit.as_secs_f64();
     let expected = format!("{what} {at_most:.1} s");
     if evidence.metrics.writes_acknowledged.is_none() {
         return no_writes(&expected);
     }
     match evidence.metrics.write_outage_longest_s {
-        None => Evaluation::met(true, expected, "they never stopped"),
+        None => Evaluation::met(true, expected, never_stopped()),
         Some(longest) => {
             let observed = format!("longest outage: {longest:.1} s");
             let open = format!("{observed}, and clients still could not write when the run ended");
             match (ends_in_outage(&evidence.events), longest <= at_most) {
                 (false, is_short) => Evaluation::met(is_short, expected, observed),
                 (true, false) => Evaluation::met(false, expected, open),
-                (true, true) => Evaluation::unknown(expected, open),
+                (true, true) => {
+                    let stop =
+                        evidence.transitions.iter().rfind(|it| it.what == TransitionKind::WritesStopped);
+                    let began = stop.map(|stop| stop.at).unwrap_or_default();
+                    Evaluation::unknown(expected, open).open(evidence, began + limit + LAST_ATTEMPT)
+                }
             }
             .at(evidence.metrics.writes_back_s.or(evidence.metrics.writes_stopped_s))
         }
@@ -84,12 +95,18 @@ fn at_most_for(evidence: &Evidence<'_>, at_most: &Expression) -> Evaluation {
 /// Checks that writes came back after they had stopped, or were never away.
 pub(super) fn back(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let found = timed(evidence, window, "writes are back", TransitionKind::WritesBack);
-    if found.verdict == ExpectationVerdict::Fail
+    if (found.verdict == ExpectationVerdict::Fail || found.open_until.is_some())
         && window.not_before.is_none()
         && uninterrupted(&evidence.events, &evidence.metrics)
     {
-        let observed = format!("they never stopped for {} s", WRITE_PAUSE.as_secs());
-        return Evaluation { verdict: ExpectationVerdict::Pass, observed, ..found };
+        // A cut that was not reverted can still stop them.
+        let open_until = found.open_until.filter(|_| evidence.first_cut > evidence.revert);
+        return Evaluation {
+            verdict: ExpectationVerdict::Pass,
+            observed: never_stopped(),
+            open_until,
+            ..found
+        };
     }
     found
 }
@@ -101,7 +118,7 @@ pub(super) fn go_on(evidence: &Evidence<'_>) -> Evaluation {
         return no_writes(expected);
     }
     match evidence.metrics.writes_stopped_s {
-        None => Evaluation::met(true, expected, "they did"),
+        None => Evaluation::met(true, expected, never_stopped()),
         Some(at_s) => {
             let longest = evidence.metrics.write_outage_longest_s.unwrap_or_default();
             Evaluation::met(false, expected, format!("none was acknowledged for {longest:.1} s"))
@@ -159,6 +176,11 @@ fn under_way(evidence: &Evidence<'_>, at: BootInstant) -> bool {
     let mut before = evidence.transitions.iter().filter(|t| t.at < at);
     let last = before.rfind(|t| matches!(t.what, TransitionKind::WritesStopped | TransitionKind::WritesBack));
     last.is_some_and(|last| last.what == TransitionKind::WritesStopped && at.since(last.at) < WRITE_PAUSE)
+}
+
+/// Describes writes without an outage. It names the shortest outage, because the RTO also counts shorter pauses.
+fn never_stopped() -> String {
+    format!("no pause of writes reached {} s", WRITE_PAUSE.as_secs())
 }
 
 fn no_writes(expected: &str) -> Evaluation {

@@ -2,13 +2,12 @@
 
 use crate::{
     figures,
-    html::{host_in_words, lab_in_words, timings_in_words},
+    html::{facts_of_run, numbers},
     table::plain,
-    timeline::{Line, rows, signed, timeline, warning},
+    timeline::{Line, signed, timeline, warning},
     verdict::{expectation_sign, left_behind, verdict_sentence, verdict_word},
 };
 use netsplit_judge::verdict::{RunResult, deviations, proof};
-use netsplit_model::events::Environment;
 
 pub(super) fn markdown(result: &RunResult) -> String {
     let mut lines = summary(result);
@@ -23,7 +22,7 @@ pub(super) fn markdown(result: &RunResult) -> String {
         lines.push(row(&[&signed(at_s), tone.symbol(), &subject, &text]));
     }
     lines.push("\n## Numbers\n\n| | |\n|---|---:|".to_owned());
-    lines.extend(rows(result).iter().map(|(name, value)| row(&[name, value])));
+    lines.extend(numbers(result).iter().map(|(name, value)| row(&[name, value])));
     lines.push("\n## Cuts\n\n| Node | Rule | Hook | Packets | Bytes | First hit | Last hit |".to_owned());
     lines.push("|---|---|---|---:|---:|---:|---:|".to_owned());
     for cut in &result.cuts {
@@ -35,14 +34,14 @@ pub(super) fn markdown(result: &RunResult) -> String {
     if proof::rows(result).next().is_some() {
         lines.push("\n## Proof\n\n| | Edge | Rule | Why |\n|---|---|---|---|".to_owned());
     }
-    for (rule, edge) in proof::rows(result) {
-        lines.push(row(&[&edge.verdict.to_string(), &edge.to_string(), rule, &edge.why]));
+    for line in proof::lines(result) {
+        lines.push(row(&[&line.proven.to_string(), &line.edge, &line.rules, &line.why]));
     }
     if !result.troubles.is_empty() {
         lines.push("\n## Problems of the observers\n".to_owned());
     }
     lines.extend(result.troubles.iter().map(|trouble| format!("- {}", plain(trouble))));
-    lines.extend(result.environment.iter().map(|on| format!("\n## Environment\n\n{}", in_markdown(on))));
+    lines.extend(result.environment.iter().map(|on| environment(&facts_of_run(on))));
     lines.join("\n") + "\n"
 }
 
@@ -70,17 +69,10 @@ fn summary(result: &RunResult) -> Vec<String> {
     lines
 }
 
-/// Returns the environment as a table without its last line break.
-pub(super) fn in_markdown(environment: &Environment) -> String {
-    let mut lines = vec!["| | |\n|---|---|".to_owned(), row(&["kernel", &environment.kernel])];
-    lines.extend(environment.versions.iter().map(|(program, version)| row(&[program, version])));
-    lines.push(row(&["timings", &timings_in_words(environment.timings)]));
-    if !environment.store.is_empty() {
-        lines.push(row(&["store", &environment.store]));
-    }
-    lines.extend(environment.hosts.iter().map(|(host, seen)| row(&[host, &host_in_words(seen)])));
-    lines.extend(environment.lab.iter().map(|lab| row(&["lab", &lab_in_words(lab)])));
-    lines.join("\n")
+/// Returns the section on the environment without its last line break.
+pub(super) fn environment(facts: &[(String, String)]) -> String {
+    let rows: Vec<_> = facts.iter().map(|(name, value)| row(&[name, value])).collect();
+    format!("\n## Environment\n\n| | |\n|---|---|\n{}", rows.join("\n"))
 }
 
 /// Returns a row of a table, with its cells escaped.

@@ -2,8 +2,9 @@
 
 use super::{
     Paint, Tone, figures,
+    html::numbers,
     text::trimmed,
-    timeline::{Line, rows, signed, timeline, warning},
+    timeline::{Line, signed, timeline, warning},
     verdict::{edge_tone, expectation_sign, left_behind, verdict_sentence, verdict_word},
 };
 use netsplit_judge::{
@@ -46,7 +47,7 @@ pub fn terminal(result: &RunResult, paint: Paint) -> String {
     }
     lines.extend(result.expectations.iter().map(|one| expectation(one, paint)));
     lines.push(heading("Numbers"));
-    lines.extend(rows(result).iter().map(|(name, value)| format!("  {name:29} {value:>10}")));
+    lines.extend(numbers(result).iter().map(|(name, value)| format!("  {name:29} {value:>10}")));
     for cut in &result.cuts {
         let hook = if cut.hook.is_empty() { &cut.backend } else { &cut.hook };
         lines.push(format!(
@@ -57,9 +58,9 @@ pub fn terminal(result: &RunResult, paint: Paint) -> String {
     if proof::rows(result).next().is_some() {
         lines.push(heading("Proof"));
     }
-    for (_, edge) in proof::rows(result) {
-        let verdict = paint.tone(&format!("{:10}", edge.verdict), edge_tone(edge.verdict));
-        lines.push(format!("  {verdict} {edge}: {}", edge.why));
+    for line in proof::lines(result) {
+        let verdict = paint.tone(&format!("{:10}", line.proven), edge_tone(line.proven));
+        lines.push(format!("  {verdict} {}: {}", line.edge, line.why));
     }
     if let Some(first) = result.troubles.first() {
         let count = match result.troubles.len() {

@@ -1,5 +1,7 @@
 //! Tests every format with a hand-written run.
 
+mod plain;
+
 use proptest::prelude::*;
 
 use crate::{

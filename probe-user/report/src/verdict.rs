@@ -2,10 +2,14 @@
 
 use crate::Tone;
 use netsplit_judge::{
+    record::Figures,
     scenario::ExpectationVerdict,
-    verdict::{NOT_AS_EXPECTED, RunResult, RunVerdict, figures::accepted_because},
+    verdict::{
+        NOT_AS_EXPECTED, RunResult, RunVerdict,
+        figures::{accepted_because, rows},
+        proof::Proven,
+    },
 };
-use netsplit_model::proof::EdgeVerdict;
 
 pub(super) fn verdict_word(verdict: RunVerdict) -> (&'static str, Tone) {
     match verdict {
@@ -18,10 +22,18 @@ pub(super) fn verdict_word(verdict: RunVerdict) -> (&'static str, Tone) {
     }
 }
 
+/// What is said of an outage that is not judged.
+pub(super) const NO_LIMIT: &str = "No limit was set for it (`outage` in `[accept]`)";
+
+/// Returns whether the outage can be longer than what was seen, and has no limit. Nothing then says that it is acceptable.
+pub(super) fn has_open_outage(figures: &Figures) -> bool {
+    figures.outage.at_least && figures.outage.limit.is_none()
+}
+
 /// Explains the verdict for this run.
 pub(super) fn verdict_sentence(result: &RunResult) -> String {
     let all = result.expectations.len();
-    let failed = result.expectations.iter().filter(|one| one.verdict != ExpectationVerdict::Pass).count();
+    let failed = result.expectations.iter().filter(|one| one.verdict == ExpectationVerdict::Fail).count();
     let reason = result.reason.as_deref().unwrap_or("no reason was recorded");
     let expected = match all {
         0 => "Nothing was expected of the cluster".to_owned(),
@@ -29,6 +41,17 @@ pub(super) fn verdict_sentence(result: &RunResult) -> String {
         all => format!("The cluster did all {all} things that were expected of it"),
     };
     match result.verdict {
+        RunVerdict::Pass if has_open_outage(&result.figures) => {
+            let [outage, ..] = rows(&result.figures);
+            let because = accepted_because(result)
+                .map(|because| format!(" The rest is acceptable, because: {because}"));
+            format!(
+                "{expected}. The outage lasted {}: {}. {NO_LIMIT}.{}",
+                outage.value(),
+                outage.figure.rests_on,
+                because.unwrap_or_default()
+            )
+        }
         RunVerdict::Pass => match accepted_because(result) {
             Some(because) => format!("{expected}. What happened is acceptable, because: {because}"),
             None => format!("{expected}, and what happened is acceptable."),
@@ -57,10 +80,10 @@ pub(super) fn expectation_sign(verdict: ExpectationVerdict) -> (&'static str, To
     }
 }
 
-pub(super) fn edge_tone(verdict: EdgeVerdict) -> Tone {
-    match verdict {
-        EdgeVerdict::Confirmed => Tone::Good,
-        EdgeVerdict::NoTraffic => Tone::Change,
-        EdgeVerdict::Leaked => Tone::Bad,
+pub(super) fn edge_tone(proven: Proven) -> Tone {
+    match proven {
+        Proven::Confirmed => Tone::Good,
+        Proven::Partly | Proven::Unproven | Proven::NoTraffic => Tone::Change,
+        Proven::Leaked => Tone::Bad,
     }
 }

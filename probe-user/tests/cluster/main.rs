@@ -23,5 +23,6 @@ mod observe;
 mod observer_cost;
 mod procedure;
 mod scenario;
+mod store_behind_the_cut;
 mod suite;
 mod watch_lab;

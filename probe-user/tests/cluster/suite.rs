@@ -149,6 +149,7 @@ fn a_lab_is_repaired_after_a_scenario_and_the_repair_is_reported() {
     for said in ["First", "Nothing happens.", "writes continue:", "2 of 3 rows passed"] {
         assert!(table.contains(said), "{said}\n{table}");
     }
+    assert!(table.contains("Left out: long, late (not selected by `--only`)"), "{table}");
     for said in ["PASS quiet", "PASS stopped", "FAIL fails", "healthy again after"] {
         assert!(talk.contains(said), "{said}\n{talk}");
     }

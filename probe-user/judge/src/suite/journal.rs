@@ -110,6 +110,22 @@ pub struct Outline {
     pub labs: u32,
     /// The suite's sections.
     pub sections: Vec<SectionOutline>,
+    /// The scenarios that netsplit left out before the suite began. The sections do not have them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<LeftOut>,
+}
+
+/// A scenario of a suite that netsplit left out before the suite began.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct LeftOut {
+    /// The scenario's id.
+    pub id: String,
+    /// The question that the scenario answers, in one line.
+    pub title: String,
+    /// The row of the written procedure that the scenario tests.
+    pub row: Option<Row>,
+    /// Why netsplit left the scenario out: it is for another cluster, or `--only` did not select it.
+    pub reason: String,
 }
 
 /// A section of a suite.
@@ -158,6 +174,7 @@ impl Outline {
             repeat,
             labs,
             sections: sections.collect(),
+            left_out: suite.left_out.clone(),
         }
     }
 }

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{SUITE_FILE, SectionFile, SuiteFile, scenario_names};
+use super::{LeftOut, SUITE_FILE, SectionFile, SuiteFile, scenario_names};
 use crate::{
     scenario::{PreparedScenario, Scenario, UnusablePolicy},
     verdict::name,
@@ -27,6 +27,8 @@ pub struct Suite {
     pub source: Option<String>,
     /// Its sections; none is empty.
     pub sections: Vec<Section>,
+    /// The scenarios that were read, but will not run.
+    pub left_out: Vec<LeftOut>,
 }
 
 #[derive(Clone, Debug)]
@@ -89,7 +91,7 @@ impl Suite {
             let title = folder.display().to_string();
             let scenarios = read(folder, &names)?;
             let sections = vec![Section { title: None, scenarios }];
-            return Ok(Self { id, title, description: None, source: None, sections });
+            return Ok(Self { id, title, description: None, source: None, sections, left_out: Vec::new() });
         }
         let text = document::load(&path)?;
         let file =
@@ -100,7 +102,8 @@ impl Suite {
             Ok(Section { title: Some(title), scenarios })
         };
         let sections = file.sections.iter().cloned().map(section).collect::<Result<_, SuiteError>>()?;
-        Ok(Self { id, title: file.title, description: file.description, source: file.source, sections })
+        let SuiteFile { title, description, source, .. } = file;
+        Ok(Self { id, title, description, source, sections, left_out: Vec::new() })
     }
 
     /// Reads several paths: each folder with its own sections, and each file by itself.
@@ -119,7 +122,14 @@ impl Suite {
         }
         let named: Vec<_> = paths.iter().map(|path| path.display().to_string()).collect();
         let title = named.join(", ");
-        Ok(Self { id: "suite".to_owned(), title, description: None, source: None, sections })
+        Ok(Self {
+            id: "suite".to_owned(),
+            title,
+            description: None,
+            source: None,
+            sections,
+            left_out: Vec::new(),
+        })
     }
 }
 
@@ -149,16 +159,12 @@ pub struct UnknownScenario {
 impl Suite {
     /// Leaves out the scenarios that need another cluster than this one, and returns for each what it needs.
     pub fn fitting(&mut self, cluster: &Inventory) -> Vec<String> {
-        let mut left_out = Vec::new();
-        self.retain(|prepared| {
+        let before = self.left_out.len();
+        self.leave_out(|prepared| {
             let unmet = prepared.unmet(cluster);
-            if !unmet.is_empty() {
-                let id = &prepared.scenario().id;
-                left_out.push(format!("`{id}` is for another cluster: {}", unmet.join("; ")));
-            }
-            unmet.is_empty()
+            (!unmet.is_empty()).then(|| format!("for another cluster: {}", unmet.join("; ")))
         });
-        left_out
+        self.left_out[before..].iter().map(|one| format!("`{}` is {}", one.id, one.reason)).collect()
     }
 
     /// Keeps only the scenarios whose ids match one of the patterns, in the suite's order; all if there is no pattern. `*` in a
@@ -176,13 +182,22 @@ impl Suite {
             };
             return Err(UnknownScenario { written: written.clone(), help });
         }
-        self.retain(|prepared| patterns.iter().any(|pattern| fits(pattern, &prepared.scenario().id)));
+        self.leave_out(|prepared| {
+            let is_wanted = patterns.iter().any(|pattern| fits(pattern, &prepared.scenario().id));
+            (!is_wanted).then(|| "not selected by `--only`".to_owned())
+        });
         Ok(self)
     }
 
-    fn retain(&mut self, mut wanted: impl FnMut(&PreparedScenario) -> bool) {
+    /// Leaves out the scenarios for which there is a reason.
+    fn leave_out(&mut self, reason: impl Fn(&PreparedScenario) -> Option<String>) {
         for section in &mut self.sections {
-            section.scenarios.retain(&mut wanted);
+            section.scenarios.retain(|prepared| {
+                let Some(reason) = reason(prepared) else { return true };
+                let Scenario { id, title, row, .. } = prepared.scenario().clone();
+                self.left_out.push(LeftOut { id, title, row, reason });
+                false
+            });
         }
         self.sections.retain(|section| !section.scenarios.is_empty());
     }

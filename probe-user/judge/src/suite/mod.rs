@@ -3,6 +3,7 @@
 //! Reading and selecting are pure. A [crew](crate::crew) makes the runs. A journal ([`JOURNAL`]) has what the records of the runs
 //! do not contain; every report of the suite can be rebuilt from it and the runs.
 
+mod environments;
 mod file;
 mod journal;
 mod load;
@@ -14,7 +15,9 @@ mod tests;
 mod time;
 
 pub use file::{SUITE_FILE, SectionFile, SuiteFile, scenario_names};
-pub use journal::{JOURNAL, Outline, ScenarioOutline, SectionOutline, SuiteJournalEntry, read_journal};
+pub use journal::{
+    JOURNAL, LeftOut, Outline, ScenarioOutline, SectionOutline, SuiteJournalEntry, read_journal,
+};
 pub use load::{Section, Suite, SuiteError, UnknownScenario};
 pub use result::{
     Healing, LabRecord, RunRecord, SUITE_SCHEMA, ScenarioRecord, SuiteResult, SuiteVerdict, Totals, judge,

@@ -7,7 +7,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Outline, ScenarioOutline, SectionOutline, SuiteJournalEntry,
+    LeftOut, Outline, ScenarioOutline, SectionOutline, SuiteJournalEntry,
+    environments::environments,
     journal::{is_one, killed_in_words, one, unended},
     time::{TimeSplit, waited_s},
 };
@@ -50,7 +51,8 @@ pub struct SuiteResult {
     pub totals: Totals,
     /// How the suite spent its time.
     pub time: TimeSplit,
-    /// The clusters that the suite ran on, with their versions and settings. Identical ones have one entry.
+    /// The clusters that the suite ran on, with their versions and settings. Clusters that differ only in the clocks of their hosts or
+    /// in the names of their labs have one entry. It is that of the first run.
     pub environments: Vec<Environment>,
     /// How netsplit made the cluster healthy before the first scenario.
     pub healing: Option<Healing>,
@@ -58,6 +60,9 @@ pub struct SuiteResult {
     pub labs: Vec<LabRecord>,
     /// All scenarios in order, including those that were not run.
     pub scenarios: Vec<ScenarioRecord>,
+    /// The scenarios that netsplit left out before the suite began. `scenarios` and `totals` do not have them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<LeftOut>,
 }
 
 /// The verdict of a run, a scenario or a suite, from best to worst. Each verdict proves less than the one before it.
@@ -132,6 +137,9 @@ pub struct ScenarioRecord {
     pub measured: Vec<String>,
     /// The differences between the cluster and the written procedure, in one sentence each.
     pub deviations: Vec<String>,
+    /// Whether the run that decided the verdict has shown these differences. The cluster then contradicts the written procedure.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub differs: bool,
     /// Why lost writes or two writable nodes are acceptable, if there were any.
     pub because: Option<String>,
     /// The number of the scenario's runs that passed.
@@ -163,6 +171,9 @@ pub struct RunRecord {
     pub metrics: Option<Metrics>,
     /// The name of the lab, if the run used one.
     pub lab: Option<String>,
+    /// The place of the run's cluster in the suite's `environments`, from 0. Missing if the run has no record.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub environment: Option<usize>,
     /// How netsplit made the cluster healthy again after the run.
     pub healing: Option<Healing>,
 }
@@ -247,7 +258,8 @@ impl SuiteResult {
         let scenarios = suite.sections.iter().flat_map(|section| {
             section.scenarios.iter().map(move |outline| scenario(section, outline, entries, runs))
         });
-        let scenarios: Vec<_> = scenarios.collect();
+        let mut scenarios: Vec<_> = scenarios.collect();
+        let environments = environments(&mut scenarios, runs);
         let (ended, interrupted, stopped) = entries
             .iter()
             .find_map(|entry| match entry {
@@ -282,10 +294,11 @@ impl SuiteResult {
             side_by_side: suite.labs,
             totals: totals(&scenarios),
             time: time(entries, &scenarios, ended, suite.labs),
-            environments: environments(&scenarios, runs),
+            environments,
             healing: healing(entries, None, 1),
             labs: labs(entries),
             scenarios,
+            left_out: suite.left_out,
         }
     }
 
@@ -326,6 +339,7 @@ fn scenario(
             figures: result.map(|result| result.figures.clone()),
             metrics: result.map(|result| result.metrics.clone()),
             lab: environment.and_then(|environment| environment.lab.as_ref()).map(|lab| lab.name.clone()),
+            environment: None,
             healing,
         });
     }
@@ -343,6 +357,8 @@ fn scenario(
         reason: decided.and_then(|run| run.reason.clone()),
         measured: result.map(measured).unwrap_or_default(),
         deviations: result.map(deviations).unwrap_or_default(),
+        differs: result
+            .is_some_and(|result| result.verdict.is_as_expected() && !result.deviations.is_empty()),
         because: result.and_then(|result| accepted_because(result).map(str::to_owned)),
         passed: runs.iter().filter(|run| run.verdict == SuiteVerdict::Pass).count(),
         runs,
@@ -413,19 +429,4 @@ fn time(
         return TimeSplit::side_by_side(wall, waiting, labs, own);
     }
     TimeSplit::new(wall, waiting, labs)
-}
-
-/// Returns the environments that differ, each as its first run found it.
-fn environments(scenarios: &[ScenarioRecord], runs: &BTreeMap<String, RunResult>) -> Vec<Environment> {
-    let mut found: Vec<Environment> = Vec::new();
-    let directories = scenarios.iter().flat_map(|one| &one.runs).filter_map(|run| run.directory.as_ref());
-    for environment in directories.filter_map(|name| runs.get(name)?.environment.as_ref()) {
-        let same = |known: &Environment| {
-            Environment { scenario: known.scenario.clone(), ..environment.clone() } == *known
-        };
-        if !found.iter().any(same) {
-            found.push(environment.clone());
-        }
-    }
-    found
 }

@@ -1,5 +1,7 @@
 //! Proves the cuts from the record, and describes the proof for reports.
 
+use std::{collections::BTreeSet, fmt};
+
 use super::{RuleResult, RunResult};
 use netsplit_model::{
     events::EdgeProbe,
@@ -42,7 +44,100 @@ pub(super) fn leak(records: &[RuleResult], name: &str) -> Option<String> {
     Some(format!("`{name}` leaked on {first}{more}: {}", first.why))
 }
 
-/// Returns all edges of a run, each with the description of its rule.
+/// Returns the edges of all rules of a run, each with the description of its rule.
 pub fn rows(result: &RunResult) -> impl Iterator<Item = (&str, &Edge)> {
     result.cuts.iter().flat_map(|cut| cut.edges.iter().map(|edge| (cut.rule.as_str(), edge)))
+}
+
+/// The proof for two hosts that a cut separates, over all its rules, ports and directions.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProofLine {
+    pub proven: Proven,
+    /// The two hosts, and the ports of the probes, such as `pg2 ↔ pg1 (probed at port 5432)`.
+    pub edge: String,
+    /// The rules in words.
+    pub rules: String,
+    pub why: String,
+}
+
+/// What is proven of an edge.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Proven {
+    Confirmed,
+    /// Some of its rules or ports are confirmed, and nothing is known of the others.
+    Partly,
+    /// Its rules were hit, but nothing shows their effect on this edge.
+    Unproven,
+    /// Its rules were not hit, and no probe proves anything.
+    NoTraffic,
+    Leaked,
+}
+
+impl fmt::Display for Proven {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Confirmed => EdgeVerdict::Confirmed.fmt(f),
+            Self::Partly => f.pad("PARTLY"),
+            Self::Unproven => f.pad("UNPROVEN"),
+            Self::NoTraffic => EdgeVerdict::NoTraffic.fmt(f),
+            Self::Leaked => EdgeVerdict::Leaked.fmt(f),
+        }
+    }
+}
+
+/// An edge of one rule and port, with its rule.
+type Part<'run> = (&'run RuleResult, &'run Edge);
+
+/// Returns one line for each pair of hosts that a cut separates.
+pub fn lines(result: &RunResult) -> Vec<ProofLine> {
+    let is_same = |(one_rule, one): Part<'_>, (other_rule, other): Part<'_>| {
+        let ends = (&one.node, &one.peer);
+        one_rule.cut == other_rule.cut
+            && (ends == (&other.node, &other.peer) || ends == (&other.peer, &other.node))
+    };
+    let mut pairs: Vec<Vec<Part<'_>>> = Vec::new();
+    for part in result.cuts.iter().flat_map(|rule| rule.edges.iter().map(move |edge| (rule, edge))) {
+        match pairs.iter_mut().find(|pair| is_same(pair[0], part)) {
+            Some(pair) => pair.push(part),
+            None => pairs.push(vec![part]),
+        }
+    }
+    let has_several_cuts = result.cuts.iter().any(|rule| rule.cut != result.cuts[0].cut);
+    pairs.iter().map(|parts| line(parts, has_several_cuts)).collect()
+}
+
+/// Sums up the parts of one edge; there is at least one.
+fn line(parts: &[Part<'_>], names_its_cut: bool) -> ProofLine {
+    let with = |verdict| parts.iter().filter(move |(_, edge)| edge.verdict == verdict);
+    let at =
+        |(_, edge): &Part<'_>| edge.to.map_or_else(|| edge.why.clone(), |to| format!("{to}: {}", edge.why));
+    let confirmed = distinct(with(EdgeVerdict::Confirmed).map(|(_, edge)| edge.why.as_str()));
+    // The reason of a rule that was hit says more.
+    let open = with(EdgeVerdict::NoTraffic).rev().max_by_key(|(rule, _)| rule.packets);
+    let (proven, why) = match (with(EdgeVerdict::Leaked).next(), open) {
+        (Some(leaked), _) => (Proven::Leaked, at(leaked)),
+        (None, None) => (Proven::Confirmed, confirmed),
+        (None, Some(open)) if !confirmed.is_empty() => {
+            (Proven::Partly, format!("{confirmed}; not proven: {}", at(open)))
+        }
+        (None, Some((rule, edge))) if rule.packets > 0 => (Proven::Unproven, edge.why.clone()),
+        (None, Some((_, edge))) => (Proven::NoTraffic, edge.why.clone()),
+    };
+    let (first_rule, first) = parts[0];
+    let probed: BTreeSet<u16> = parts.iter().filter_map(|(_, edge)| Some(edge.to?.port())).collect();
+    let listed = probed.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let where_probed = match probed.len() {
+        0 => String::new(),
+        1 => format!(" (probed at port {listed})"),
+        _ => format!(" (probed at ports {listed})"),
+    };
+    let cut = if names_its_cut { format!(" in `{}`", first_rule.name) } else { String::new() };
+    let rules = distinct(parts.iter().map(|(rule, _)| rule.rule.as_str()));
+    ProofLine { proven, edge: format!("{} ↔ {}{cut}{where_probed}", first.peer, first.node), rules, why }
+}
+
+/// Joins texts, and leaves out repetitions.
+fn distinct<'t>(texts: impl Iterator<Item = &'t str>) -> String {
+    let mut seen = BTreeSet::new();
+    texts.filter(|text| seen.insert(*text)).collect::<Vec<_>>().join("; ")
 }

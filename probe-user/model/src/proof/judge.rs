@@ -51,7 +51,7 @@ fn unprobed(edge: &PlannedEdge, packets: u64, alone: bool) -> (EdgeVerdict, Stri
             EdgeVerdict::NoTraffic,
             format!("{packets} packets were hit, but the effect on their senders is unknown: {why_not}"),
         ),
-        _ => (EdgeVerdict::NoTraffic, format!("the rule was hit, but perhaps not on this edge; {why_not}")),
+        _ => (EdgeVerdict::NoTraffic, format!("the rule has one counter for several edges, and {why_not}")),
     }
 }
 

@@ -9,10 +9,13 @@ use crate::{
     timeline::warning,
     verdict::{left_behind, verdict_sentence, verdict_word},
 };
-use netsplit_judge::{record::ZeroFrom, verdict::deviations};
+use netsplit_judge::{
+    record::{TransitionKind, ZeroFrom},
+    verdict::deviations,
+};
 use netsplit_model::{
     clock::in_seconds,
-    events::{Applied, State},
+    events::{Applied, State, UNSEEN_LEADER},
 };
 
 pub(super) fn header(run: &RunData<'_>) -> Markup {
@@ -24,7 +27,7 @@ pub(super) fn header(run: &RunData<'_>) -> Markup {
         p.asked { (prose(&result.title)) }
         (figures::in_html(&figures::of_run(&result.figures, NUMBERS.map(|number| format!("#{}", anchor(number))))))
         div class={ "verdict " (tone.class()) } {
-            p { strong { (word) } span.told { (verdict_sentence(result)) } }
+            p { strong { (word) } span.told { (prose(&verdict_sentence(result))) } }
             @for line in left_behind(result) { p { strong { (prose(&line)) } } }
             p.told { (story(run)) }
         }
@@ -78,6 +81,12 @@ fn story(run: &RunData<'_>) -> Markup {
     let cut = run.result.cuts.first();
     let more = run.result.cuts.len().saturating_sub(1);
     let outage = metrics.write_outage_longest_s;
+    // A change that was seen late has no time among the metrics.
+    let changes = || run.result.transitions.iter().filter(|change| change.at_s >= 0.0);
+    let has_lost_key =
+        changes().any(|it| matches!(it.what, TransitionKind::LeaderLost | TransitionKind::LeaderMoved));
+    let has_new_leader = changes().any(|it| it.what == TransitionKind::LeaderElected && it.from != it.to);
+    let is_unseen = run.result.troubles.iter().any(|trouble| trouble == UNSEEN_LEADER);
     html! {
         @if let Some(cut) = cut {
             "netsplit cut " (cut.node) " off: " (cut.rule)
@@ -93,7 +102,10 @@ fn story(run: &RunData<'_>) -> Markup {
         @match (metrics.leader_lost_s, metrics.new_leader_s) {
             (Some(lost), Some(new)) if (lost - new).abs() < 1e-9 => { "Leadership moved to another node after " (seconds(new)) ". " }
             (Some(lost), Some(new)) => { "The leader lost its key after " (seconds(lost)) ", another node led after " (seconds(new)) ". " }
+            (Some(lost), None) if has_new_leader => { "The leader lost its key after " (seconds(lost)) ", and another node took over at an unknown time. " }
             (Some(lost), None) => { "The leader lost its key after " (seconds(lost)) ", and no other node took over. " }
+            (None, _) if has_lost_key => "The leader lost its key while netsplit did not see the configuration store, so the time is unknown. ",
+            (None, _) if is_unseen => "For some time netsplit did not see who leads; it saw no other leader. ",
             (None, _) => "The leader stayed the leader. ",
         }
         @match (metrics.writes_stopped_s, outage, metrics.writes_back_s) {

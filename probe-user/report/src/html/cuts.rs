@@ -33,12 +33,12 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
         }
     };
     let edges = html! {
-        @for (rule, edge) in proof::rows(run.result) {
+        @for line in proof::lines(run.result) {
             tr {
-                th scope="row" { (edge) }
-                td class={ "nowrap " (edge_tone(edge.verdict).class()) } { (edge.verdict) }
-                td { (rule) }
-                td { (edge.why) }
+                th scope="row" { (line.edge) }
+                td class={ "nowrap " (edge_tone(line.proven).class()) } { (line.proven) }
+                td { (line.rules) }
+                td { (line.why) }
             }
         }
     };
@@ -47,8 +47,9 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
         @if proof::rows(run.result).next().is_some() {
             h3 { "Proof of each edge" }
             p.quiet {
-                "An edge is a pair of hosts that a rule separates. CONFIRMED: a probe met exactly this fault, and the rule "
-                "counted it; NO-TRAFFIC: nothing proves it; LEAKED: something got through."
+                "An edge is a pair of hosts that a cut separates. CONFIRMED: a probe met exactly this fault, and the rule "
+                "counted it; PARTLY: so it was for some of its rules or ports; UNPROVEN: its rule was hit, but nothing shows the effect on "
+                "this edge; NO-TRAFFIC: its rule was not hit; LEAKED: something got through."
                 @let probes = probes(run);
                 @if let (Some(first), Some(last)) = (probes.first(), probes.last()) {
                     " Probes: " (figure(format!("line {first}"), Some(*first)))

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 
-use crate::page::table;
+use crate::{page::table, text::grouped};
 use netsplit_judge::verdict::RunResult;
 use netsplit_model::{
-    cluster::{LabFacts, Timings},
+    cluster::{LabFacts, LocalConnection, PatroniSetup, Timings},
     events::{Environment, HostSeen},
 };
 
@@ -24,7 +24,7 @@ pub(super) fn section(result: &RunResult) -> Markup {
 }
 
 /// Returns the kernel of a host, how far its clock was ahead of the controller's, and the way to it.
-pub(crate) fn host_in_words(HostSeen { kernel, clock, through }: &HostSeen) -> String {
+fn host_in_words(HostSeen { kernel, clock, through }: &HostSeen) -> String {
     let ms = |us| Duration::from_micros(us).as_secs_f64() * 1000.0;
     let (ahead, error) = (ms(clock.ahead_us.unsigned_abs()), ms(clock.error_us));
     let sign = if clock.ahead_us < 0 { '-' } else { '+' };
@@ -32,28 +32,70 @@ pub(crate) fn host_in_words(HostSeen { kernel, clock, through }: &HostSeen) -> S
     format!("Linux {kernel}, clock {sign}{ahead:.3} ms (± {error:.3} ms){way}")
 }
 
-pub(crate) fn timings_in_words(Timings { ttl, loop_wait, retry_timeout }: Timings) -> String {
+fn timings_in_words(Timings { ttl, loop_wait, retry_timeout }: Timings) -> String {
     format!("ttl {ttl} s, loop_wait {loop_wait} s, retry_timeout {retry_timeout} s")
 }
 
-pub(crate) fn lab_in_words(lab: &LabFacts) -> String {
-    format!("local connection by {}, {} etcd", lab.local, lab.etcd_members)
+fn lab_in_words(lab: &LabFacts) -> String {
+    let changes = lab.set.iter().chain(&lab.tags).cloned();
+    std::iter::once(format!("{} etcd", lab.etcd_members)).chain(changes).collect::<Vec<_>>().join(", ")
 }
 
-/// Returns the environment as a table.
-pub(crate) fn facts(environment: &Environment) -> Markup {
-    let row = |name: &str, value: &str| html! { tr { th scope="row" { (name) } td { (value) } } };
-    let rows = html! {
-        (row("kernel", &environment.kernel))
-        @for (program, version) in &environment.versions { (row(program, version)) }
-        (row("timings", &timings_in_words(environment.timings)))
-        (row("cluster", &format!("{}: {}", environment.cluster, environment.nodes.join(", "))))
-        @if !environment.store.is_empty() { (row("store", &environment.store)) }
-        @for (host, seen) in &environment.hosts { (row(host, &host_in_words(seen))) }
-        @if let Some(lab) = &environment.lab {
-            (row("lab", &format!("{}: {}", lab.name, lab_in_words(lab))))
-        }
+/// Returns the facts of a cluster that are the same in each run, as rows of a name and a value.
+pub(crate) fn facts_of(environment: &Environment) -> Vec<(String, String)> {
+    let row = |name: &str, value: String| (name.to_owned(), value);
+    let cluster = format!("{}: {}", environment.cluster, environment.nodes.join(", "));
+    let mut rows = vec![row("cluster", cluster), row("kernel", environment.kernel.clone())];
+    rows.extend(environment.versions.clone());
+    rows.push(row("timings", timings_in_words(environment.timings)));
+    rows.extend(Some(row("store", environment.store.clone())).filter(|(_, store)| !store.is_empty()));
+    rows.extend(settings(&environment.setup()).into_iter().map(|(name, value)| row(name, value)));
+    rows.extend(environment.lab.iter().map(|lab| row("lab", lab_in_words(lab))));
+    rows
+}
+
+/// Returns the facts of a cluster, and those of its hosts in this run.
+pub(crate) fn facts_of_run(environment: &Environment) -> Vec<(String, String)> {
+    let mut rows = facts_of(environment);
+    rows.extend(environment.hosts.iter().map(|(host, seen)| (host.clone(), host_in_words(seen))));
+    rows.extend(environment.lab.iter().map(|lab| ("name of the lab".to_owned(), lab.name.clone())));
+    rows
+}
+
+/// Returns the settings that decide how the cluster reacts to a fault. Rare ones are left out unless they are set.
+fn settings(setup: &PatroniSetup) -> Vec<(&'static str, String)> {
+    let either = |is: Option<bool>, yes: &str, no: &str| {
+        is.map_or("unknown", |is| if is { yes } else { no }).to_owned()
     };
+    let is_socket = setup.local.map(|local| local == LocalConnection::Socket);
+    let synchronous = if setup.synchronous_strict == Some(true) { "on, strict" } else { "on" };
+    let mut rows = vec![
+        ("Patroni reaches PostgreSQL by", either(is_socket, "Unix socket", "TCP")),
+        ("failsafe_mode", either(setup.failsafe, "on", "off")),
+        ("synchronous_mode", either(setup.synchronous, synchronous, "off")),
+        ("watchdog", either(setup.watchdog, "on", "off")),
+        ("clients use HAProxy", either(setup.haproxy, "yes", "no")),
+    ];
+    rows.extend(setup.primary_start_timeout.map(|seconds| ("primary_start_timeout", format!("{seconds} s"))));
+    rows.extend(setup.standby_cluster.as_ref().map(|_| ("standby cluster", "yes".to_owned())));
+    let tags = [
+        ("nofailover", &setup.nofailover),
+        ("noloadbalance", &setup.noloadbalance),
+        ("nostream", &setup.nostream),
+    ];
+    for (tag, members) in tags.into_iter().filter(|(_, members)| !members.is_empty()) {
+        rows.push((tag, members.iter().cloned().collect::<Vec<_>>().join(", ")));
+    }
+    rows
+}
+
+/// Returns the environment of a run as a table.
+pub(crate) fn facts(environment: &Environment) -> Markup {
+    table_of_facts(&facts_of_run(environment))
+}
+
+pub(crate) fn table_of_facts(rows: &[(String, String)]) -> Markup {
+    let rows = html! { @for (name, value) in rows { tr { th scope="row" { (name) } td { (value) } } } };
     table("What it ran on", &["", ""], &rows)
 }
 
@@ -63,9 +105,10 @@ pub(crate) fn signature(environments: &[Environment]) -> Markup {
         let each = on.versions.iter().map(|(program, version)| format!("{program} {version}"));
         each.collect::<Vec<_>>().join(", ")
     };
+    let tested = grouped(environments.iter().map(|on| ((&on.cluster, versions(on)), ())));
     html! {
         div.signature {
-            @for on in environments { p { "Tested: the cluster " code { (on.cluster) } " (" (versions(on)) ")." } }
+            @for ((cluster, versions), _) in tested { p { "Tested: the cluster " code { (cluster) } " (" (versions) ")." } }
             p.lines { @for line in ["Date", "Name", "Signature"] { span { (line) } } }
         }
     }

@@ -1,15 +1,38 @@
 //! The metrics, each with the events behind it.
 
+use std::collections::BTreeSet;
+
 use maud::{Markup, html};
 
 use super::{RunData, line_link};
 use crate::{
     page::{figure, table},
-    timeline::rows,
-    trace,
+    timeline, trace,
 };
-use netsplit_judge::record::{Transition, TransitionKind};
+use netsplit_judge::{
+    record::{Transition, TransitionKind},
+    verdict::RunResult,
+};
 use netsplit_model::events::{ClientWrite, Event, EventKind, WriteOutcome};
+
+/// The numbers that are sums over the nodes that had a cut or an action. Such a time can be longer than the run.
+const SUMS: [&str; 3] = ["open sessions ended", "new connections met", "REST API requests met"];
+
+/// Returns the metrics as rows of a name and a value. A sum over several nodes names them.
+pub(crate) fn rows(result: &RunResult) -> Vec<(&'static str, String)> {
+    let acted_on = result.steps.iter().filter_map(|step| step.action.as_ref()?.node.as_deref());
+    let mut nodes: BTreeSet<&str> = result.cuts.iter().map(|cut| cut.node.as_str()).chain(acted_on).collect();
+    // Machines without PostgreSQL add nothing.
+    nodes.retain(|node| result.environment.as_ref().is_none_or(|on| on.nodes.iter().any(|own| own == node)));
+    let nodes = Vec::from_iter(nodes);
+    let mut rows = timeline::rows(result);
+    for (name, value) in &mut rows {
+        if nodes.len() > 1 && SUMS.contains(name) && value.contains(|letter| ('1'..='9').contains(&letter)) {
+            *value = format!("{value} (sum over {})", nodes.join(", "));
+        }
+    }
+    rows
+}
 
 pub(super) fn section(run: &RunData<'_>) -> Markup {
     let rows = html! {

@@ -29,6 +29,15 @@ pub fn exposition(result: &SuiteResult, runs: &BTreeMap<String, RunResult>) -> E
     ];
     let scenarios = scenarios.map(|(word, number)| (and("came_to", word), count(number)));
     out.gauge("suite_scenarios", None, "Scenarios, by their worst verdict.", scenarios);
+    let left_out = result.left_out.iter();
+    let left_out =
+        left_out.map(|one| (with(&and("scenario", &one.id), [("reason", one.reason.clone())]), 1.0));
+    out.gauge(
+        "suite_left_out",
+        None,
+        "1 for each scenario that was left out before the suite began.",
+        left_out,
+    );
     let time =
         [("waiting", result.time.waiting_s), ("labs", result.time.labs_s), ("netsplit", result.time.own_s)];
     let time = time.map(|(word, seconds)| (and("spent_on", word), seconds));

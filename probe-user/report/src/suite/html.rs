@@ -2,14 +2,17 @@
 
 use maud::{Markup, html};
 
-use super::table::{
-    HEADER, cells, decided_by, failures, healings, notes, reasons, repetition, runs, sections, summary, tone,
-    unmet, worst,
+use super::{
+    environment,
+    table::{
+        DIFFERS, HEADER, cells, decided_by, failures, healings, left_out, notes, reasons, repetition, runs,
+        sections, summary, tone, unmet, worst,
+    },
 };
 use crate::{
     directory::link as address,
     figures::in_html,
-    html::{facts, signature},
+    html::{signature, table_of_facts},
     page::{Section, page, paragraphs, prose, table},
 };
 use netsplit_judge::{
@@ -21,8 +24,15 @@ use netsplit_judge::{
 pub(super) fn html(result: &SuiteResult) -> String {
     let healings = healings(result);
     let mut parts = vec![Section::new("table", "The table", tables(result))];
+    if !result.left_out.is_empty() {
+        parts.push(Section::new("left-out", "What was left out", not_tested(result)));
+    }
     if !failures(result).is_empty() {
         parts.push(Section::new("failed", "What did not pass", not_passed(result)));
+    }
+    let environment = environment::rows(result);
+    if !environment.is_empty() {
+        parts.push(Section::new("environment", "What it ran on", table_of_facts(&environment)));
     }
     parts.push(Section::new("runs", "Runs", all_runs(result)));
     if !healings.is_empty() {
@@ -31,9 +41,6 @@ pub(super) fn html(result: &SuiteResult) -> String {
     }
     if !result.labs.is_empty() {
         parts.push(Section::new("labs", "Labs", labs(result)));
-    }
-    if !result.environments.is_empty() {
-        parts.push(Section::new("environment", "What it ran on", environments(result)));
     }
     page(&format!("{}: {}", result.title, result.verdict), &header(result), &parts)
 }
@@ -48,6 +55,7 @@ fn header(result: &SuiteResult) -> Markup {
             @for (index, line) in summary(result).iter().enumerate() {
                 p.told { @if index == 0 { strong class=(class(result.verdict)) { (result.verdict) } } (line) "." }
             }
+            @for line in left_out(result) { p.told { (prose(&line)) "." } }
         }
         @if let Some(description) = &result.description { (paragraphs(description)) }
         @if let Some(begun) = result.begun { p.quiet { "Suite " code { (result.id) } ", begun " (format!("{begun:.0}")) "." } }
@@ -66,13 +74,17 @@ fn tables(result: &SuiteResult) -> Markup {
 }
 
 fn row(one: &ScenarioRecord) -> Markup {
-    let [id, test, commands, claim, measured, figures @ .., verdict] = cells(one);
+    let [id, test, commands, claim, measured, figures @ .., mut verdict] = cells(one);
+    verdict.retain(|word| word != DIFFERS);
     html! {
         tr {
             th scope="row" { (broken(&id)) }
             @for lines in [test, commands, claim, measured] { td { (broken(&lines)) } }
             @for lines in &figures { td.nowrap { (broken(lines)) } }
-            td class={ "nowrap " (class(one.verdict)) } { (link(decided_by(one), &verdict.join(", "))) }
+            td class={ "nowrap " (class(one.verdict)) } {
+                (link(decided_by(one), &verdict.join(", ")))
+                @if one.differs { br; strong.change { (DIFFERS) } }
+            }
         }
     }
 }
@@ -128,13 +140,17 @@ fn labs(result: &SuiteResult) -> Markup {
     table("Labs", &["Lab", "What for", ">Seconds", "Error"], &rows)
 }
 
-fn environments(result: &SuiteResult) -> Markup {
-    html! {
-        @for environment in &result.environments {
-            h3 { (environment.lab.as_ref().map_or(&environment.cluster, |lab| &lab.name)) }
-            (facts(environment))
+fn not_tested(result: &SuiteResult) -> Markup {
+    let rows = html! {
+        @for one in &result.left_out {
+            tr {
+                th scope="row" { (one.row.as_ref().map_or("–", |row| &row.id)) }
+                td { (prose(one.row.as_ref().map_or(&one.title, |row| &row.test))) " (" (one.id) ")" }
+                td { (prose(&one.reason)) }
+            }
         }
-    }
+    };
+    table("What was left out", &["ID", "Test scenario", "Why"], &rows)
 }
 
 fn broken(lines: &[String]) -> Markup {

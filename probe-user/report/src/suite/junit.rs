@@ -1,4 +1,4 @@
-//! A suite's `junit.xml`: one `JUnit` suite a run, and one for each scenario that was not run.
+//! A suite's `junit.xml`: one `JUnit` suite a run, and one for each scenario that was not run or was left out.
 
 use std::collections::BTreeMap;
 
@@ -19,17 +19,22 @@ pub(super) fn junit(result: &SuiteResult, runs: &BTreeMap<String, RunResult>) ->
     report.time = duration(result.time.wall_s);
     for one in &result.scenarios {
         if one.runs.is_empty() {
-            let mut suite = TestSuite::new(one.id.as_str());
-            let why = result.reason.as_deref().unwrap_or("not run");
-            let status = explained(TestCaseStatus::skipped(), why);
-            suite.add_test_case(case(&one.id, "run", status, None));
-            report.add_test_suite(suite);
+            report.add_test_suite(skipped(&one.id, result.reason.as_deref().unwrap_or("not run")));
         }
         for run in &one.runs {
             report.add_test_suite(suite(one, run, runs));
         }
     }
+    for one in &result.left_out {
+        report.add_test_suite(skipped(&one.id, &format!("left out: {}", one.reason)));
+    }
     finish(report)
+}
+
+fn skipped(id: &str, why: &str) -> TestSuite {
+    let mut suite = TestSuite::new(id);
+    suite.add_test_case(case(id, "run", explained(TestCaseStatus::skipped(), why), None));
+    suite
 }
 
 fn suite(one: &ScenarioRecord, run: &RunRecord, runs: &BTreeMap<String, RunResult>) -> TestSuite {

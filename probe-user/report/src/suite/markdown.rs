@@ -1,13 +1,16 @@
 //! A suite's `report.md`.
 
-use super::table::{
-    HEADER, cells, decided_by, failures, healings, notes, reasons, repetition, runs, sections, summary,
-    unmet, worst,
+use super::{
+    environment,
+    table::{
+        HEADER, cells, decided_by, failures, healings, left_out, notes, reasons, repetition, runs, sections,
+        summary, unmet, worst,
+    },
 };
 use crate::{
     directory::link,
     figures,
-    markdown::{in_markdown, row},
+    markdown::{self, row},
     table::plain,
 };
 use netsplit_judge::suite::{ScenarioRecord, SuiteResult};
@@ -17,7 +20,8 @@ pub(super) fn markdown(result: &SuiteResult) -> String {
     let item = |text: &String| format!("- {}", plain(text));
     let mut lines = vec![format!("# {}: {}\n", plain(&result.title), result.verdict)];
     lines.push(format!("{}\n", figures::in_markdown(&worst(result))));
-    lines.extend(reasons(result).iter().chain(&summary(result)).map(|line| format!("{}  ", plain(line))));
+    let sentences = [reasons(result), summary(result), left_out(result)].concat();
+    lines.extend(sentences.iter().map(|line| format!("{}  ", plain(line))));
     lines.push(String::new());
     lines.extend(result.description.iter().map(|description| format!("{description}\n")));
     lines.extend(result.source.iter().map(|source| format!("Source: *{}*\n", plain(source))));
@@ -66,11 +70,8 @@ pub(super) fn markdown(result: &SuiteResult) -> String {
         let error = lab.error.as_deref().unwrap_or_default();
         lines.push(row(&[&lab.lab, &lab.why, &format!("{:.1}", lab.seconds), error]));
     }
-    for environment in &result.environments {
-        let lab = environment.lab.as_ref().map(|lab| format!("lab {}", lab.name));
-        let name = lab.as_ref().unwrap_or(&environment.cluster);
-        lines.push(format!("\n## Environment: {}\n\n{}", plain(name), in_markdown(environment)));
-    }
+    let facts = environment::rows(result);
+    lines.extend((!facts.is_empty()).then(|| markdown::environment(&facts)));
     lines.join("\n") + "\n"
 }
 

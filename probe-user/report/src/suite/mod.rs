@@ -2,6 +2,7 @@
 //!
 //! As for a single run, everything can be rebuilt from records: those of the runs, and the suite's journal.
 
+mod environment;
 mod exposition;
 mod html;
 mod junit;

@@ -1,7 +1,12 @@
 //! The table of the written procedure: its rows, and the text of their cells.
 
-use crate::{Tone, figures, text::grouped};
+use crate::{
+    Tone, figures,
+    text::grouped,
+    verdict::{NO_LIMIT, has_open_outage},
+};
 use netsplit_judge::{
+    record::Accepted,
     scenario::{ExpectationVerdict, Judgement},
     suite::{Healing, RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
     verdict::figures::{compare, rows},
@@ -9,6 +14,9 @@ use netsplit_judge::{
 
 pub(super) const HEADER: [&str; 9] =
     ["ID", "Test scenario", "Commands", "Observations", "Measured", "RTO", "RPO", "Split brain", "Verdict"];
+
+/// The word beside the verdict of a row in which the cluster contradicts the procedure's observation.
+pub(super) const DIFFERS: &str = "DIFFERS";
 
 pub fn tone(verdict: SuiteVerdict) -> Tone {
     match verdict {
@@ -88,6 +96,7 @@ pub(super) fn cells(one: &ScenarioRecord) -> [Vec<String>; 9] {
     if one.runs.len() > 1 {
         verdict.push(format!("{} of {}", one.passed, one.runs.len()));
     }
+    verdict.extend(one.differs.then(|| DIFFERS.to_owned()));
     let claim = vec![one.document.clone().unwrap_or_else(dash)];
     let [outage, lost, split] = of_scenario(one);
     [vec![id], test, vec![commands], claim, measured, outage, lost, split, verdict]
@@ -105,12 +114,37 @@ fn needs_reason(one: &ScenarioRecord) -> bool {
     }
 }
 
-/// Returns why lost writes or two writable nodes are acceptable: a sentence for each reason, with its scenarios.
+/// Returns the sentences below the figures: the outages that have no limit, and each reason for which lost writes or two writable nodes
+/// are acceptable.
 pub(super) fn reasons(result: &SuiteResult) -> Vec<String> {
-    let reasons = result.scenarios.iter().filter_map(|one| Some((one.because.as_deref()?, one.id.as_str())));
-    let sentence = |(because, scenarios): (&str, Vec<&str>)| {
-        format!("What happened in {} is acceptable, because: {because}", scenarios.join(", "))
-    };
+    let outages = runs(result).filter_map(|(one, run)| {
+        let figures = run.figures.as_ref().filter(|figures| has_open_outage(figures))?;
+        Some((figures.outage.rests_on.as_str(), one.id.as_str()))
+    });
+    let outages = grouped(outages).into_iter().map(|(why, mut scenarios)| {
+        scenarios.dedup();
+        format!("In {}, the outage is only a lower bound: {why}. {NO_LIMIT}.", scenarios.join(", "))
+    });
+    let reasons = result.scenarios.iter().filter_map(|one| {
+        let figures = one.runs.iter().find(|run| run.verdict == one.verdict)?.figures.as_ref()?;
+        let more = rows(figures)
+            .into_iter()
+            .filter(|row| row.figure.accepted == Accepted::Yes && row.needs_reason());
+        let what: Vec<_> = more.map(|row| format!("the {}", row.term)).collect();
+        Some(((what, one.because.as_deref()?), one.id.as_str()))
+    });
+    let reasons = grouped(reasons).into_iter().map(|((what, because), scenarios)| {
+        let verb = if what.len() > 1 { "are" } else { "is" };
+        format!("In {}, {} {verb} acceptable, because: {because}", scenarios.join(", "), what.join(" and "))
+    });
+    outages.chain(reasons).collect()
+}
+
+/// Returns a sentence for each reason for which scenarios were left out, with their ids.
+pub(super) fn left_out(result: &SuiteResult) -> Vec<String> {
+    let reasons = result.left_out.iter().map(|one| (one.reason.as_str(), one.id.as_str()));
+    let sentence =
+        |(reason, scenarios): (&str, Vec<&str>)| format!("Left out: {} ({reason})", scenarios.join(", "));
     grouped(reasons).into_iter().map(sentence).collect()
 }
 
@@ -154,6 +188,18 @@ pub(super) fn summary(result: &SuiteResult) -> Vec<String> {
     let mut rows = vec![format!("{} of {} rows passed", totals.passed, totals.scenarios)];
     rows.extend(others.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{count} {word}")));
     let mut lines = vec![rows.join(", ")];
+    match result.left_out.len() {
+        0 => {}
+        1 => lines[0] += "; 1 more was left out and not tested",
+        many => lines[0] = format!("{}; {many} more were left out and not tested", lines[0]),
+    }
+    let differing = result.scenarios.iter().filter(|one| one.differs).count();
+    if differing > 0 {
+        lines.push(format!(
+            "{differing} of the rows {} marked {DIFFERS}: the cluster contradicts the procedure's observation there",
+            if differing == 1 { "is" } else { "are" }
+        ));
+    }
     if result.repeat > 1 {
         lines.push(format!(
             "{} of {} runs passed, each scenario to be run {} times",

@@ -3,7 +3,8 @@
 use comfy_table::{Attribute, Cell, Color, ColumnConstraint, ContentArrangement, Table, Width, presets};
 
 use super::table::{
-    HEADER, cells, failures, healings, notes, reasons, repetition, sections, summary, tone, unmet, worst,
+    HEADER, cells, failures, healings, left_out, notes, reasons, repetition, sections, summary, tone, unmet,
+    worst,
 };
 use crate::{Paint, Tone, figures::in_terminal, terminal::expectation, text::trimmed};
 use netsplit_judge::suite::{ScenarioRecord, SuiteResult, SuiteVerdict};
@@ -36,6 +37,7 @@ pub fn terminal(result: &SuiteResult, paint: Paint, width: u16) -> String {
     lines.push(String::new());
     lines.extend(in_terminal(&worst(result), paint));
     lines.extend(reasons(result));
+    lines.extend(left_out(result).iter().map(|line| paint.tone(line, Tone::Change)));
     lines.push(format!("\n{}  {}", painted(result.verdict), summary(result).join("\n  ")));
     trimmed(lines)
 }

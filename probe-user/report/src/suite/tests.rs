@@ -1,5 +1,7 @@
 //! Tests every format with a hand-written suite.
 
+mod signed;
+
 use std::{collections::BTreeMap, fs};
 
 use jiff::Timestamp;
@@ -111,6 +113,7 @@ fn interrupted() -> (Vec<SuiteJournalEntry>, BTreeMap<String, RunResult>) {
         source: Some("HA Behavior Test Cases".to_owned()),
         repeat: 1,
         labs: 1,
+        left_out: Vec::new(),
         sections: vec![section("Primary", primary), section("The rest", others)],
     };
     let entries = vec![

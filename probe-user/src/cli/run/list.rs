@@ -57,6 +57,7 @@ mod tests {
             source: None,
             repeat: 1,
             labs: 1,
+            left_out: Vec::new(),
             sections: vec![
                 section(
                     Some("Standby"),

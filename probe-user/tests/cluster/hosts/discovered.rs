@@ -297,7 +297,10 @@ fn the_whole_procedure_passes_on_a_hardened_cluster() {
     assert_eq!((run.code, result.verdict), (Some(0), SuiteVerdict::Pass), "{run:?}");
     for other in ["log-1", "log-1-quiet", "primary-process-3-power"] {
         assert!(run.err.contains(&format!("`{other}` is for another cluster")), "{}", run.err);
+        assert!(result.left_out.iter().any(|one| one.id == other), "{:?}", result.left_out);
     }
+    assert!(result.scenario("primary-isolation-complete").is_some(), "one row forces a failover");
+    assert_eq!(result.environments.len(), 1, "{:#?}", result.environments);
 }
 
 /// The agent ends with its host, and so does the cut there. Neither is an error, and all figures are known. The scenario reverts the cut

@@ -362,7 +362,8 @@ mod tests {
     async fn a_member_that_the_inventory_does_not_name_takes_over() {
         let other = fakes::etcd(&[PG2_LEADS_AT_20], &[PG1_LEADS_AT_7]);
         let (named, is_cut) = member(&other.endpoint);
-        let reported = reported(&[named], |last| {
+        let named = [named];
+        let reported = reported(&named, |last| {
             is_cut.store(true, SeqCst);
             last == "pg1"
         });

@@ -14,13 +14,13 @@ use std::{
 use super::super::Connect;
 use netsplit_agent::Local;
 use netsplit_model::{
-    agent::{Agent, Answer, HostFacts, PutBack, RefusalReason, Refused, Request, StopCheck},
+    agent::{ActionOutcome, Agent, Answer, HostFacts, PutBack, RefusalReason, Refused, Request, StopCheck},
     clock::BootInstant,
     cluster::{Inventory, Target},
     cut::{self, Backend, Cut, CutId, CutStatus, RuleStatus},
     events::{
-        ClientWrite, ClusterView, EdgeProbe, Event, EventSink, HitSummary, Inside, InsideState, LeaderKey,
-        MemberList, OfKind, ProbeMet, Reverted, RowsFound, Source, WriteOutcome,
+        Answered, ClientWrite, ClusterView, EdgeProbe, Event, EventSink, HitSummary, Inside, InsideState,
+        LeaderKey, MemberList, OfKind, ProbeMet, Reverted, RowsFound, Source, WriteOutcome,
     },
     lock,
     policy::{Action, NodePlan, PlannedRule},
@@ -51,6 +51,10 @@ pub(super) struct MadeUp {
     pub(super) boots: AtomicUsize,
     /// The node that no observer sees.
     pub(super) unseen: Option<&'static str>,
+    /// How long pg2 needs to take over after the cut, and pg1 to become a standby after the revert. Without it, pg2 takes over at once.
+    pub(super) slowness: Option<Duration>,
+    /// The answer to every action, in place of the real agent's.
+    pub(super) patronictl: Option<Answered>,
 }
 
 impl Default for MadeUp {
@@ -69,6 +73,8 @@ impl Default for MadeUp {
             list: ClusterView { members: BTreeMap::new(), paused: false },
             boots: 0.into(),
             unseen: None,
+            slowness: None,
+            patronictl: None,
         }
     }
 }
@@ -138,6 +144,8 @@ impl MadeUpAgent<'_> {
                 for last in &ended {
                     self.tell(Some(&last.node), Reverted::of(last));
                 }
+                let standby = Inside { in_recovery: true, read_only: true, timeline: 2 };
+                self.tell_slowly(Some("pg1"), InsideState::Answers(standby));
                 if counts_down(&self.world.resets) {
                     thread::sleep(Duration::from_millis(10));
                     return Err(reset());
@@ -164,6 +172,9 @@ impl MadeUpAgent<'_> {
                 };
                 self.tell(Some("pg1"), rows);
             }
+            Request::Act(_) if let Some(request) = self.world.patronictl.clone() => {
+                return Ok(Answer::Outcome(ActionOutcome { said: String::new(), request: Some(request) }));
+            }
             Request::Act(_) | Request::PutBack => return self.real.ask(request, stop),
             Request::Seen { .. } => {}
             other => panic!("a run has no use for {other:?}"),
@@ -173,6 +184,16 @@ impl MadeUpAgent<'_> {
 
     fn tell(&self, node: Option<&str>, seen: impl OfKind) {
         self.events.send(Event::now(node, Source::Etcd, None, seen));
+    }
+
+    /// Reports a state after the time that a slow cluster needs. Other clusters never report it.
+    fn tell_slowly(&self, node: Option<&'static str>, seen: impl OfKind + Send + 'static) {
+        let Some(slowness) = self.world.slowness else { return };
+        let events = self.events.clone();
+        thread::spawn(move || {
+            thread::sleep(slowness);
+            events.send(Event::now(node, Source::Etcd, None, seen));
+        });
     }
 
     fn tell_leader(&self, holder: &str) {
@@ -227,7 +248,10 @@ impl MadeUpAgent<'_> {
                 example: None,
             };
             self.tell(Some("pg1"), hit);
-            self.tell_leader("pg2");
+            self.tell_slowly(None, Some(LeaderKey { holder: "pg2".to_owned() }));
+            if self.world.slowness.is_none() {
+                self.tell_leader("pg2");
+            }
         }
     }
 

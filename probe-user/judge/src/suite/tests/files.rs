@@ -2,8 +2,11 @@
 
 use std::{fs, path::Path};
 
-use crate::suite::{Suite, SuiteFile};
-use netsplit_model::causes::drawn;
+use crate::suite::{Outline, Suite, SuiteFile};
+use netsplit_model::{
+    causes::drawn,
+    cluster::{Inventory, Timings},
+};
 
 pub(super) fn scenario(title: &str, more: &str) -> String {
     format!("title = '{title}'\nexpect = []\n{more}\n[[step]]\nwait = '1s'\n")
@@ -134,4 +137,19 @@ fn some_of_a_suite_can_be_chosen() {
         let error = only(&patterns).expect_err("unknown");
         assert!(error.help.starts_with(help), "{error:?}");
     }
+}
+
+#[test]
+fn the_outline_names_what_was_left_out_and_why() {
+    let (any, off) = (scenario("x", ""), scenario("y", "lab = { stays_off = true }"));
+    let files = folder(&[("a.toml", &any), ("b.toml", &off), ("c.toml", &any)]);
+    let only = ["a", "b"].map(str::to_owned);
+    let mut suite = load(files.path()).expect("a good suite").only(&only).expect("known ids");
+    let said = suite.fitting(&Inventory::new("main", Timings::DEFAULT, Vec::new()));
+    assert!(said.len() == 1 && said[0].starts_with("`b` is for another cluster: a machine must"), "{said:?}");
+    assert_eq!(ids(&suite), [["a"]]);
+    let outline = Outline::of(&suite, 1, 1);
+    let [unselected, unfit] = &outline.left_out[..] else { panic!("{outline:?}") };
+    assert_eq!((unselected.id.as_str(), unselected.reason.as_str()), ("c", "not selected by `--only`"));
+    assert_eq!(format!("`{}` is {}", unfit.id, unfit.reason), said[0]);
 }

@@ -140,7 +140,8 @@ fn an_edge_without_probes_is_known_by_its_counter_or_not_at_all() {
     let other = PlannedEdge { peer: "pg3".to_owned(), ..alone.clone() };
     let both = edges(&[alone, other], &[], &[RuleHits { rule: by(), packets: 7 }]);
     assert!(
-        both.iter().all(|edge| edge.verdict == NoTraffic && edge.why.contains("perhaps not on this edge")),
+        both.iter()
+            .all(|edge| edge.verdict == NoTraffic && edge.why.contains("one counter for several edges")),
         "{both:?}"
     );
 }

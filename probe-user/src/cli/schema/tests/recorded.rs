@@ -106,6 +106,7 @@ fn a_hunts_journal_and_result_fit() {
 fn a_suites_journal_and_result_fit() {
     let outline = ScenarioOutline { id: "s".to_owned(), title: "x".to_owned(), row: None, document: None };
     let suite = Outline {
+        left_out: Vec::new(),
         id: "suite".to_owned(),
         title: "x".to_owned(),
         description: None,

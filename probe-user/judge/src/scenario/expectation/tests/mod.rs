@@ -1,6 +1,7 @@
 //! Tests expectations on hand-written records.
 
 mod seen;
+mod unwatched;
 
 use super::{Evidence, Expectation, ExpectationVerdict};
 use crate::{
@@ -60,7 +61,7 @@ fn a_failover() {
             (r#"that = "leader-lost"; within = "15s""#, Fail, "after 20.0 s"),
             (r#"that = "leader-lost"; within = "60s"; not_before = "25s""#, Fail, "after 20.0 s"),
             (r#"that = "new-leader"; within = "ttl + 5s""#, Pass, "pg2 after 22.0 s"),
-            (r#"that = "leader-unchanged""#, Fail, "no node held it after 20.0 s"),
+            (r#"that = "leader-unchanged""#, Fail, "no node held the leader key after 20.0 s"),
             (
                 r#"that = "server"; node = "@leader"; proxy = "primary"; status = "DOWN"; within = "15s""#,
                 Pass,
@@ -84,7 +85,7 @@ fn a_failover() {
             ),
             (r#"that = "rest"; node = "@replica"; answers = 200; within = "1s""#, Pass, "after 0.0 s"),
             (
-                r#"that = "rest"; node = "pg2"; answers = 503; within = "90s""#,
+                r#"that = "rest"; node = "pg2"; answers = 503; within = "60s""#,
                 Fail,
                 "never, in the 60.8 s that were watched (pg2: 200 primary running at the end)",
             ),
@@ -103,7 +104,7 @@ fn a_failover() {
             (r#"that = "writes-continue""#, Fail, "none was acknowledged for 25.0 s"),
             (r#"that = "writes-back"; within = "30s""#, Pass, "after 25.0 s"),
             (
-                r#"that = "writes-back"; after = "revert"; within = "30s""#,
+                r#"that = "writes-back"; after = "revert"; within = "20s""#,
                 Fail,
                 "never, in the 20.8 s that were watched",
             ),
@@ -112,7 +113,7 @@ fn a_failover() {
             (r#"that = "acknowledged-writes-lost"; at_least = 2"#, Fail, "1 of 83 lost"),
             (r#"that = "two-writable-primaries"; at_least = "ttl""#, Pass, "pg1 and pg2 for 22.0 s"),
             (r#"that = "two-writable-primaries"; at_most = "ttl""#, Fail, "pg1 and pg2 for 22.0 s"),
-            (r#"that = "timeline-grows""#, Pass, "from 1 to 2"),
+            (r#"that = "timeline-grows""#, Pass, "the WAL timeline went from 1 to 2"),
             (
                 r#"that = "inside"; node = "@leader"; writable = false; after = "revert"; within = "10s""#,
                 Pass,
@@ -140,11 +141,11 @@ fn nothing_happened() {
         &[
             (r#"that = "leader-lost"; within = "ttl""#, Fail, "never, in the 41.0 s that were watched"),
             (r#"that = "new-leader"; within = "ttl""#, Fail, "never, in the 41.0 s that were watched"),
-            (r#"that = "leader-unchanged""#, Pass, "it did"),
+            (r#"that = "leader-unchanged""#, Pass, "pg1 kept the leader key"),
             (r#"that = "writes-stop"; within = "ttl""#, Fail, "never, in the 41.0 s that were watched"),
-            (r#"that = "writes-continue""#, Pass, "they did"),
+            (r#"that = "writes-continue""#, Pass, "no pause of writes reached 2 s"),
             (
-                r#"that = "member-back"; after = "revert"; within = "60s""#,
+                r#"that = "member-back"; after = "revert"; within = "10s""#,
                 Fail,
                 "never, in the 11.0 s that were watched (or they had never stopped taking part)",
             ),
@@ -154,9 +155,17 @@ fn nothing_happened() {
                 "no node was @new-leader in this run",
             ),
             (r#"that = "no-acknowledged-write-lost""#, Pass, "0 of 90 lost"),
-            (r#"that = "two-writable-primaries"; at_least = "1s""#, Fail, "never"),
-            (r#"that = "two-writable-primaries"; at_most = "0s""#, Pass, "never"),
-            (r#"that = "timeline-grows""#, Fail, "from 1 to 1"),
+            (
+                r#"that = "two-writable-primaries"; at_least = "1s""#,
+                Fail,
+                "two nodes were never writable at once",
+            ),
+            (
+                r#"that = "two-writable-primaries"; at_most = "0s""#,
+                Pass,
+                "two nodes were never writable at once",
+            ),
+            (r#"that = "timeline-grows""#, Fail, "the WAL timeline stayed 1"),
         ],
     );
 }
@@ -168,7 +177,7 @@ fn a_failover_without_haproxy_can_be_too_quick_for_an_outage() {
     let story = Story::healthy().writing(-5.0, 40.0).applied(0.0, "pg1");
     let story_with = |haproxy| story.clone().set_up(|it| it.haproxy = Some(haproxy));
     let never = "never, in the 39.5 s that were watched";
-    table(&story_with(false), &[(row, Pass, "they never stopped for 2 s"), (late, Fail, never)]);
+    table(&story_with(false), &[(row, Pass, "no pause of writes reached 2 s"), (late, Fail, never)]);
     table(&story_with(true), &[(row, Fail, never)]);
 }
 

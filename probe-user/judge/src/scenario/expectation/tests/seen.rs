@@ -110,9 +110,9 @@ fn conditions_come_true_within_a_window() {
                 Pass,
                 "after 48.5 s",
             ),
-            (r#"that = "leader-is"; node = "@any-replica""#, Pass, "pg2 did"),
-            (r#"that = "leader-is"; node = "@leader""#, Fail, "pg2 did"),
-            (r#"that = "timeline-unchanged""#, Fail, "from 1 to 2"),
+            (r#"that = "leader-is"; node = "@any-replica""#, Pass, "pg2 held the leader key at the end"),
+            (r#"that = "leader-is"; node = "@leader""#, Fail, "pg2 held the leader key at the end"),
+            (r#"that = "timeline-unchanged""#, Fail, "the WAL timeline went from 1 to 2"),
         ],
     );
 }
@@ -122,8 +122,8 @@ fn conditions_stay_true() {
     table(
         &watched_failover(),
         &[
-            (r#"that = "process"; node = "*"; server = "patroni""#, Pass, "it was so"),
-            (r#"that = "process"; node = "@leader"; server = "postgres""#, Pass, "it was so"),
+            (r#"that = "process"; node = "*"; server = "patroni""#, Pass, "true the whole time"),
+            (r#"that = "process"; node = "@leader"; server = "postgres""#, Pass, "true the whole time"),
             (
                 r#"that = "process"; node = "@leader"; server = "postgres"; throughout = true; until = "end""#,
                 Fail,
@@ -132,12 +132,12 @@ fn conditions_stay_true() {
             (
                 r#"that = "listed"; node = "@any-replica"; state = "present"; throughout = true"#,
                 Pass,
-                "it was so",
+                "true the whole time",
             ),
             (
                 r#"that = "listed"; node = "@leader"; state = "present"; throughout = true; for = "20s""#,
                 Pass,
-                "it was so",
+                "true the whole time",
             ),
             (
                 r#"that = "listed"; node = "@leader"; state = "present"; throughout = true; for = "22s""#,
@@ -152,12 +152,12 @@ fn conditions_stay_true() {
             (
                 r#"that = "server"; node = "@leader"; proxy = "primary"; status = "DOWN"; throughout = true; not_before = "15s"; until = "revert""#,
                 Pass,
-                "it was so",
+                "true the whole time",
             ),
             (
                 r#"that = "rest"; node = "@leader"; answers = "silent"; throughout = true; not_before = "3s""#,
                 Pass,
-                "it was so",
+                "true the whole time",
             ),
             (
                 r#"that = "inside"; node = "@leader"; writable = true; throughout = true; until = "end""#,
@@ -174,14 +174,18 @@ fn conditions_stay_true() {
                 Error,
                 "the PostgreSQL port of pg9 was never seen",
             ),
-            (r#"that = "leader-unchanged"; for = "ttl - 1s""#, Pass, "it did"),
-            (r#"that = "leader-unchanged"; for = "ttl + 1s""#, Fail, "no node held it after 20.0 s"),
+            (r#"that = "leader-unchanged"; for = "ttl - 1s""#, Pass, "pg1 kept the leader key"),
+            (
+                r#"that = "leader-unchanged"; for = "ttl + 1s""#,
+                Fail,
+                "no node held the leader key after 20.0 s",
+            ),
             (
                 r#"that = "listed"; node = "@leader"; state = "present"; throughout = true; for = "5m""#,
                 Fail,
                 "pg1: not listed after 21.0 s",
             ),
-            (r#"that = "leader-unchanged"; for = "5m""#, Fail, "no node held it after 20.0 s"),
+            (r#"that = "leader-unchanged"; for = "5m""#, Fail, "no node held the leader key after 20.0 s"),
         ],
     );
 }
@@ -276,7 +280,7 @@ fn log_entries_are_found() {
 #[test]
 fn writes_may_stop_for_a_while() {
     let never = Story::healthy().writing(-5.0, 40.0).applied(0.0, "pg1").hit(0.5, "pg1", 0.0, 9);
-    table(&never, &[(r#"that = "writes-stop"; at_most = "5s""#, Pass, "they never stopped")]);
+    table(&never, &[(r#"that = "writes-stop"; at_most = "5s""#, Pass, "no pause of writes reached 2 s")]);
     table(
         &Story::failover(),
         &[
@@ -359,7 +363,7 @@ fn a_short_failure_of_a_probe_breaks_no_condition() {
     table(
         &story,
         &[
-            (r#"that = "rest"; node = "pg2"; answers = 200; throughout = true"#, Pass, "it was so"),
+            (r#"that = "rest"; node = "pg2"; answers = 200; throughout = true"#, Pass, "true the whole time"),
             (
                 r#"that = "rest"; node = "pg3"; answers = 200; throughout = true"#,
                 Fail,

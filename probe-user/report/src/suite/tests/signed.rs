@@ -1,0 +1,108 @@
+//! Tests that the reports of a suite do not mislead the person who signs them.
+
+use std::collections::BTreeMap;
+
+use super::{exposition, html, interrupted, junit, markdown, outline, ran, run, terminal};
+use crate::{Paint, closing, directory::json, prometheus::tests::assert_exposition};
+use netsplit_judge::{
+    record::story::Story,
+    scenario::Scenario,
+    suite::{LeftOut, Outline, SectionOutline, SuiteJournalEntry, SuiteResult},
+    verdict::{RunResult, RunVerdict},
+};
+use netsplit_model::{
+    accept::Accept,
+    cluster::LocalConnection,
+    events::{ClockOffset, HostSeen},
+};
+
+/// Returns a complete suite of these runs.
+fn suite(results: Vec<RunResult>, left_out: Vec<LeftOut>) -> (SuiteResult, BTreeMap<String, RunResult>) {
+    let scenarios = results.iter().map(|run| outline(&run.id, "1", "Isolate", "It works.")).collect();
+    let sections = vec![SectionOutline { title: None, scenarios }];
+    let suite = Outline { repeat: 1, labs: 1, sections, left_out, ..Outline::default() };
+    let mut entries = vec![SuiteJournalEntry::Begun { at: jiff::Timestamp::UNIX_EPOCH, suite }];
+    entries.extend(results.iter().map(|run| ran(&run.id, 1, Some(&run.id), None)));
+    entries.push(SuiteJournalEntry::Ended { took_s: 240.0, interrupted: false, stopped: None });
+    let runs = results.into_iter().map(|run| (run.id.clone(), run)).collect();
+    (SuiteResult::of("x", &entries, &runs), runs)
+}
+
+fn for_people(result: &SuiteResult) -> [String; 3] {
+    [terminal(result, Paint::Plain, 150), markdown(result), html(result)]
+}
+
+#[test]
+fn every_format_names_what_was_left_out_and_why() {
+    let reason = "for another cluster: Patroni must be 3.0.2, but is 4.1.5";
+    let left_out =
+        LeftOut { id: "log-1".to_owned(), title: String::new(), row: None, reason: reason.to_owned() };
+    let (result, runs) = suite(vec![run("a", "", &Story::failover())], vec![left_out]);
+    for report in for_people(&result) {
+        assert!(report.contains("1 of 1 rows passed; 1 more was left out and not tested"), "{report}");
+    }
+    let for_programs = [
+        json(&result).expect("plain data"),
+        junit(&result, &runs).expect("plain text"),
+        assert_exposition(|| exposition(&result, &runs)),
+    ];
+    for report in for_people(&result).into_iter().chain(for_programs) {
+        assert!(report.contains("log-1") && report.contains(reason), "{report}");
+    }
+}
+
+#[test]
+fn a_row_that_contradicts_the_procedure_says_so_beside_its_verdict() {
+    let (entries, runs) = interrupted();
+    let result = SuiteResult::of("x", &entries, &runs);
+    // The second scenario has the same deviation, but its run failed and has not shown it.
+    let differs: Vec<_> = result.scenarios.iter().map(|one| one.differs).collect();
+    assert_eq!(differs, [true, false, false, false]);
+    assert!(markdown(&result).contains("[PASS<br>DIFFERS]"));
+    assert!(html(&result).contains("PASS</a><br><strong class=\"change\">DIFFERS</strong>"));
+    let shown = terminal(&result, Paint::Plain, 150);
+    assert!(shown.contains("┆ DIFFERS") && shown.contains("1 of the rows is marked DIFFERS"), "{shown}");
+}
+
+#[test]
+fn an_outage_until_the_revert_is_not_called_acceptable_without_a_limit() {
+    let cut = Story::healthy().writing(-8.0, 0.1).step(-0.1, 0, "apply", "begin").applied(0.0, "pg1");
+    let stopped = cut.hit(1.0, "pg1", 0.2, 9).write(2.2, 2.0, "unknown").reverted(30.0, "pg1");
+    let story = stopped.writing(31.0, 32.0).rows(33.0, &[]).over(34.0, 1, None);
+    let text = "title = 'x'\nexpect = []\n[[step]]\napply = 'cut.toml'\n";
+    let scenario = Scenario::parse("s.toml", "a", text).expect("a good scenario");
+    let result = RunResult::of("a", &scenario, &story.events);
+    assert_eq!(result.verdict, RunVerdict::Pass, "{:?}", result.reason);
+    let of_run = closing(&result, Paint::Plain);
+    assert!(!of_run.contains("acceptable"), "{of_run}");
+    for report in for_people(&suite(vec![result], Vec::new()).0).into_iter().chain([of_run]) {
+        assert!(report.contains("only after the cut was reverted. No limit was set"), "{report}");
+    }
+}
+
+#[test]
+fn the_environment_stands_once_with_its_settings_and_its_differences() {
+    let on_hosts = |(ahead_us, id): (i64, &str)| {
+        let mut result = run(id, "", &Story::failover());
+        let on = result.environment.as_mut().expect("an environment");
+        let clock = ClockOffset { ahead_us, error_us: 5 };
+        on.hosts.insert("ssh:db1".to_owned(), HostSeen { kernel: "6.1.7".to_owned(), clock, through: None });
+        on.accept = Some(Accept { because: Some(id.to_owned()), ..Accept::default() });
+        (on.patroni.failsafe, on.patroni.local) = (Some(id != "a"), Some(LocalConnection::Socket));
+        result
+    };
+    let (result, _) = suite((1..).zip(["a", "b", "c", "d"]).map(on_hosts).collect(), Vec::new());
+    assert_eq!(result.environments.len(), 2);
+    let page = html(&result);
+    for once in ["Tested: the cluster", "6.1.0-test", "Linux 6.1.7", "Unix socket", "failsafe_mode: off"] {
+        assert_eq!(page.matches(once).count(), 1, "{once}: {page}");
+    }
+    let text = markdown(&result).replace('\\', "");
+    for row in [
+        "| failsafe_mode | on |",
+        "| different for a | failsafe_mode: off |",
+        "| acceptable | RTO without a limit, RPO at most 1, split brain without a limit |",
+    ] {
+        assert_eq!(text.matches(row).count(), 1, "{row}: {text}");
+    }
+}

@@ -3,6 +3,7 @@
 //!
 //! It uses `netsplit-model` alone, and reaches hosts by messages to an agent. It writes no reports; its callers do.
 
+pub mod causes;
 pub mod compare;
 pub mod crew;
 // Shared with the agent's tests by path, because a crate does not export its test code.

@@ -163,7 +163,8 @@ impl Startup<'_> {
             self.write_json(&patroni::config_file(layout, host), &config)?;
         }
         self.write_json(&layout.patronictl_config(), &patroni::CtlConfig::new(self.options.etcd))?;
-        let config = haproxy::config(layout, self.options.is_fast());
+        let config =
+            haproxy::config(layout, self.options.is_fast(), self.options.settings.shuts_sessions_down());
         self.write(&layout.home(LabMachine::Ha).join("haproxy.cfg"), &config)
     }
 

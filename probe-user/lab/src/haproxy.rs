@@ -44,7 +44,8 @@ impl ProxyServer {
 ///
 /// Between hosts on one kernel, an ICMP refusal arrives while `connect` still runs. Linux then reports an error on the socket, but
 /// goes on connecting for a second. Without edge-triggered polling, `HAProxy` asks again all that time, and takes a whole processor.
-pub(super) fn config(layout: &Layout, fast: bool) -> String {
+pub(super) fn config(layout: &Layout, fast: bool, shuts_sessions_down: bool) -> String {
+    let on_down = if shuts_sessions_down { " on-marked-down shutdown-sessions" } else { "" };
     let (inter, check, connect) = if fast { ("500ms", "1s", "1s") } else { ("3s", "5s", "4s") };
     let socket = layout.haproxy_socket();
     let mut text = format!(
@@ -64,7 +65,7 @@ defaults
     timeout server 30m
     timeout connect {connect}
     timeout check {check}
-    default-server inter {inter} fall 3 rise 2 on-marked-down shutdown-sessions
+    default-server inter {inter} fall 3 rise 2{on_down}
 ",
         socket.display()
     );
@@ -151,9 +152,9 @@ mod tests {
     #[test]
     fn checks_follow_the_timings() {
         let layout = Layout::of(&super::super::LabName::default());
-        insta::assert_snapshot!(config(&layout, false));
-        let fast = config(&layout, true);
-        assert!(fast.contains("default-server inter 500ms fall 3 rise 2"), "{fast}");
+        insta::assert_snapshot!(config(&layout, false, true));
+        let fast = config(&layout, true, false);
+        assert!(fast.contains("default-server inter 500ms fall 3 rise 2\n"), "{fast}");
         assert!(fast.contains("timeout check 1s"), "{fast}");
     }
 

@@ -240,6 +240,7 @@ pub(super) fn inventory_of(layout: &Layout, options: &Options) -> Inventory {
             database: "postgres".to_owned(),
         }),
         patroni: PatroniSetup { watchdog: options.watchdog.then_some(true), ..options.settings.setup() },
+        client: options.settings.client(),
         etcd: EtcdEndpoints::at(options.etcd.endpoints()),
         haproxy: Some(HaproxyEndpoints {
             replica: Some(at(haproxy::REPLICA_PORT)),

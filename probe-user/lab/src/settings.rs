@@ -1,19 +1,22 @@
-//! A user's changes to Patroni's configuration, for settings that have no option of their own.
+//! A user's changes to a lab's configuration, for settings that have no option of their own.
 
 use std::{fmt, str::FromStr};
 
 use serde_json::{Map, Value, json};
 
-use super::LabMachine;
-use netsplit_model::cluster::{LabFacts, PatroniSetup, Timings, merge};
+use super::{LabMachine, haproxy::PRIMARY_PORT};
+use netsplit_model::cluster::{Client, LabFacts, PatroniSetup, Timings, lab_setting, merge};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Settings {
     /// Change Patroni's dynamic configuration, as `patronictl edit-config --set` does, for example `synchronous_mode=true`.
+    ///
+    /// A lab in network namespaces has three more: `haproxy.shutdown_sessions=false` lets `HAProxy` keep its sessions to a server that is
+    /// down, `client.route=hosts` gives clients a list of all hosts instead of `HAProxy`, and `client.connect_timeout=SECONDS` is libpq's.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub dynamic: Vec<Setting>,
     /// Give a node one of Patroni's tags, for example `pg3.nofailover=true`.
-    #[arg(long = "tag", value_name = "NODE.TAG=VALUE", value_parser = tag)]
+    #[arg(long = "tag", value_name = "NODE.TAG=VALUE", value_parser = Setting::tag)]
     pub tags: Vec<Setting>,
 }
 
@@ -25,23 +28,7 @@ impl FromStr for Setting {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let is_setting = text
-            .split_once('=')
-            .is_some_and(|(key, value)| !value.is_empty() && key.split('.').all(|part| !part.is_empty()));
-        if is_setting {
-            Ok(Self(text.to_owned()))
-        } else {
-            Err(format!("`{text}` is no setting: write KEY=VALUE, such as `synchronous_mode=true`"))
-        }
-    }
-}
-
-fn tag(text: &str) -> Result<Setting, String> {
-    let node = text.split_once('.').and_then(|(node, _)| LabMachine::named(node));
-    if node.is_some_and(|node| LabMachine::POSTGRES.contains(&node)) {
-        text.parse()
-    } else {
-        Err(format!("`{text}` is no tag of a node: write NODE.TAG=VALUE, such as `pg3.nofailover=true`"))
+        lab_setting::check(text).map(|()| Self(text.to_owned()))
     }
 }
 
@@ -52,6 +39,16 @@ impl fmt::Display for Setting {
 }
 
 impl Setting {
+    /// Reads a node's tag.
+    pub fn tag(text: &str) -> Result<Self, String> {
+        let node = text.split_once('.').and_then(|(node, _)| LabMachine::named(node));
+        if node.is_some_and(|node| LabMachine::POSTGRES.contains(&node)) {
+            text.parse()
+        } else {
+            Err(format!("`{text}` is no tag of a node: write NODE.TAG=VALUE, such as `pg3.nofailover=true`"))
+        }
+    }
+
     /// Returns the value inside the tables that the key names. Only the names of PostgreSQL's parameters have dots of their own.
     fn nested(&self) -> Value {
         let (key, value) = self.0.split_once('=').unwrap_or((&self.0, ""));
@@ -73,9 +70,37 @@ impl Settings {
 
     /// Changes the dynamic configuration of a new cluster.
     pub(super) fn change(&self, dynamic: &mut Value) {
-        for setting in &self.dynamic {
+        for setting in self.dynamic.iter().filter(|setting| !lab_setting::is_own(&setting.0)) {
             merge(dynamic, setting.nested());
         }
+    }
+
+    /// Returns the first setting that is about `HAProxy` or the clients, and not about Patroni.
+    pub fn beyond_patroni(&self) -> Option<&Setting> {
+        self.dynamic.iter().find(|setting| lab_setting::is_own(&setting.0))
+    }
+
+    /// Returns whether `HAProxy` ends its sessions to a server that it marks as down.
+    pub(super) fn shuts_sessions_down(&self) -> bool {
+        self.value(lab_setting::SHUTDOWN_SESSIONS) != Some("false")
+    }
+
+    /// Returns how clients connect, if that is not the default.
+    pub(super) fn client(&self) -> Option<Client> {
+        let timeout = self.value(lab_setting::CONNECT_TIMEOUT).filter(|seconds| seconds.parse() != Ok(0_u16));
+        let timeout = timeout.map(|seconds| format!(" connect_timeout={seconds}"));
+        let route = if self.value(lab_setting::ROUTE) == Some("hosts") {
+            let hosts = LabMachine::POSTGRES.map(|host| host.address().to_string()).join(",");
+            format!("host={hosts} port=5432,5432,5432 target_session_attrs=read-write")
+        } else {
+            timeout.as_ref()?;
+            format!("host={} port={PRIMARY_PORT}", LabMachine::Ha.address())
+        };
+        Some(Client { connect: route + &timeout.unwrap_or_default(), from: None })
+    }
+
+    fn value(&self, key: &str) -> Option<&str> {
+        lab_setting::value(self.dynamic.iter().map(|setting| &setting.0), key)
     }
 
     /// Returns the tags of all nodes that have some.
@@ -115,7 +140,7 @@ mod tests {
     fn settings(dynamic: &[&str], tags: &[&str]) -> Settings {
         Settings {
             dynamic: dynamic.iter().map(|text| text.parse().expect("a setting")).collect(),
-            tags: tags.iter().map(|text| tag(text).expect("a tag")).collect(),
+            tags: tags.iter().map(|text| Setting::tag(text).expect("a tag")).collect(),
         }
     }
 
@@ -143,12 +168,28 @@ mod tests {
     }
 
     #[test]
+    fn settings_for_haproxy_and_clients_do_not_reach_patroni() {
+        let own = settings(&["haproxy.shutdown_sessions=false", "client.route=hosts"], &[]);
+        assert!(own.changes().is_empty());
+        assert!(!own.shuts_sessions_down() && Settings::default().shuts_sessions_down());
+        let connect = |dynamic: &[&str]| settings(dynamic, &[]).client().map(|client| client.connect);
+        let hosts =
+            "host=10.88.0.11,10.88.0.12,10.88.0.13 port=5432,5432,5432 target_session_attrs=read-write";
+        assert_eq!(connect(&["client.connect_timeout=0"]), None);
+        assert_eq!(connect(&["client.route=hosts", "client.connect_timeout=0"]).as_deref(), Some(hosts));
+        assert_eq!(
+            connect(&["client.connect_timeout=2"]).as_deref(),
+            Some("host=10.88.0.30 port=5000 connect_timeout=2")
+        );
+    }
+
+    #[test]
     fn invalid_settings_are_refused() {
         for bad in ["", "=", "a", "a=", "=1", "a..b=1", ".a=1"] {
             assert!(bad.parse::<Setting>().is_err(), "{bad}");
         }
         for bad in ["nofailover=true", "pg4.nofailover=true", "ha.nofailover=true", "pg1=true", "pg1.x"] {
-            assert!(tag(bad).is_err(), "{bad}");
+            assert!(Setting::tag(bad).is_err(), "{bad}");
         }
     }
 }

@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
-use super::{ReportError, verdict::left_behind};
+use super::{Paint, ReportError, causes, verdict::left_behind};
 use netsplit_judge::{
     record::Accepted,
     scenario::ExpectationVerdict,
@@ -65,7 +65,11 @@ pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
             TestCaseStatus::success()
         }
     };
-    suite.add_test_case(case(name, "run", status, None));
+    let mut run = case(name, "run", status, None);
+    if !result.causes.is_empty() {
+        run.set_system_out(causes::in_terminal(result, Paint::Plain).join("\n").trim_start());
+    }
+    suite.add_test_case(run);
     for row in rows(&result.figures) {
         let said = format!("{}: {}", row.value(), row.figure.rests_on);
         let status = match row.figure.accepted {

@@ -3,6 +3,7 @@
 //! Each format is a pure function of a [`RunResult`](netsplit_judge::verdict::RunResult). This crate builds on `netsplit-model`
 //! and `netsplit-judge`, and accesses no host.
 
+pub mod causes;
 pub mod compare;
 mod directory;
 mod exposition;

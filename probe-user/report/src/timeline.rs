@@ -115,6 +115,13 @@ pub fn line(transition: &Transition) -> Line {
         TransitionKind::StreamingEnds => (Tone::Bad, format!("streams no longer from {from}")),
         TransitionKind::Traceback => (Tone::Bad, format!("traceback in Patroni's log: {to}")),
         TransitionKind::BenignTraceback => (Tone::Change, format!("benign traceback in Patroni's log: {to}")),
+        TransitionKind::Demoted => (Tone::Bad, format!("Patroni demotes the primary: {to}")),
+        TransitionKind::NotPromoted => (Tone::Change, format!("Patroni does not promote this standby: {to}")),
+        TransitionKind::FailsafeHolds => {
+            (Tone::Change, "Patroni keeps the primary without the store, by failsafe mode".to_owned())
+        }
+        TransitionKind::SynchronousChanged => (Tone::Change, synchronous(to)),
+        TransitionKind::RewindFailed => (Tone::Bad, format!("pg_rewind from {to} failed")),
         TransitionKind::RestAnswers => (Tone::Good, format!("REST API answers: {to}")),
         TransitionKind::RestSilent => (Tone::Bad, format!("REST API: {to}")),
         TransitionKind::RestRole => (Tone::Change, format!("REST API says {to}, was {from}")),
@@ -140,7 +147,16 @@ pub fn line(transition: &Transition) -> Line {
         TransitionKind::EtcdUnreachable => (Tone::Bad, to.to_owned()),
         TransitionKind::EtcdReachable => (Tone::Good, "reachable".to_owned()),
     };
+    let text = if transition.times > 1 { format!("{text} ({} times)", transition.times) } else { text };
     Line { at_s: transition.at_s, tone, subject: transition.subject.clone(), text }
+}
+
+fn synchronous(standbys: &str) -> String {
+    match standbys {
+        "" => "Patroni has no synchronous standby: commits wait for none".to_owned(),
+        "*" => "Patroni has no synchronous standby: commits wait until there is one".to_owned(),
+        _ => format!("Patroni makes {standbys} synchronous"),
+    }
 }
 
 /// Returns a member's state for display; Patroni's can be empty.

@@ -39,7 +39,13 @@ fn kinds(what: TransitionKind) -> &'static [EventKind] {
             &[EventKind::List]
         }
         TransitionKind::StreamingBegins | TransitionKind::StreamingEnds => &[EventKind::Replication],
-        TransitionKind::Traceback | TransitionKind::BenignTraceback => &[EventKind::Log],
+        TransitionKind::Traceback
+        | TransitionKind::BenignTraceback
+        | TransitionKind::Demoted
+        | TransitionKind::NotPromoted
+        | TransitionKind::FailsafeHolds
+        | TransitionKind::SynchronousChanged
+        | TransitionKind::RewindFailed => &[EventKind::Log],
         TransitionKind::RestAnswers
         | TransitionKind::RestSilent
         | TransitionKind::RestRole

@@ -24,12 +24,14 @@ use netsplit_report::compare::{each, markdown, runs_csv, terminal, write};
 ///
 /// A KEY is `action`, `ports`, `node` or any other field of the scenario's rules; `ttl`, `loop_wait`, `retry_timeout`,
 /// `local`, `patroni`, `watchdog` or `etcd_members` of the cluster, with `timings` for the first three at once (fast, default);
+/// any setting that `netsplit lab up --set` takes, such as `failsafe_mode`, with `set.` before it if netsplit does not know it;
 /// `backend`; or the path of a field, such as `step.2.wait`, counted from 1. The tables show the values of the first KEY side by
 /// side. An expectation that fails is reported, and the comparison still succeeds.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     netsplit compare policies/comparisons/one-port.toml --vary action=drop,reject,reset --lab fast\n  \
     netsplit compare policies/scenarios/primary-5432-drop.toml --vary timings=fast,default --lab fast --labs 2\n  \
+    netsplit compare policies/scenarios/primary-5432-drop.toml --vary synchronous_mode=false,true --lab fast\n  \
     netsplit compare policies/scenarios/primary-5432-drop.toml --vary step.4.wait=5s,30s --repeat 8\n\n\
     Exit codes: 0 all runs count, 3 some could not be made, 4 some are invalid (their cut hit nothing, or leaked), \
     130 interrupted")]

@@ -1,6 +1,11 @@
 //! The labs that a suite or a comparison runs on.
 
-use std::{ops::ControlFlow, path::Path, time::Duration};
+use std::{
+    hash::{DefaultHasher, Hash, Hasher},
+    ops::ControlFlow,
+    path::Path,
+    time::Duration,
+};
 
 use super::agent::HostConnector;
 use netsplit_judge::{
@@ -9,7 +14,7 @@ use netsplit_judge::{
     scenario::LabNeeds,
     verdict::RunResult,
 };
-use netsplit_lab::{EtcdMembers, Lab, LabError, LabName, Options};
+use netsplit_lab::{EtcdMembers, Lab, LabError, LabName, Options, Settings};
 use netsplit_model::{
     causes::Failure,
     cluster::{Healed, Inventory},
@@ -206,6 +211,16 @@ fn like(options: &Options, needs: &LabNeeds) -> Options {
         like.etcd = if members == 3 { EtcdMembers::Three } else { EtcdMembers::One };
         short.push(format!("etcd{members}"));
     }
+    if !needs.set.is_empty() {
+        // The scenario's reader has checked them.
+        let dynamic = needs.set.iter().filter_map(|setting| setting.parse().ok()).collect();
+        let more = Settings { dynamic, tags: Vec::new() };
+        like.timings = more.timings(like.timings);
+        like.settings.dynamic.extend(more.dynamic);
+        let mut hasher = DefaultHasher::new();
+        needs.set.hash(&mut hasher);
+        short.push(format!("{:06x}", hasher.finish() >> 40));
+    }
     for (letter, wanted, is) in [
         ("t", needs.ttl, &mut like.timings.ttl),
         ("l", needs.loop_wait, &mut like.timings.loop_wait),
@@ -245,5 +260,13 @@ mod tests {
             (side.name.as_str(), side.patroni.as_str(), side.timings.ttl),
             ("two-302-t30", "3.0.2", 30)
         );
+
+        let with = |setting: &str| {
+            like(&main("two"), &LabNeeds { set: vec![setting.to_owned()], ..LabNeeds::default() })
+        };
+        let (on, off) = (with("failsafe_mode=true"), with("failsafe_mode=false"));
+        assert_eq!(on.settings.dynamic, ["failsafe_mode=true".parse().expect("a setting")]);
+        assert_ne!(on.name, off.name);
+        assert_eq!(with("ttl=45").timings.ttl, 45);
     }
 }

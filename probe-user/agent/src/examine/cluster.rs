@@ -7,21 +7,21 @@ use tokio::time::{Instant, sleep};
 use tokio_postgres::Config;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::settings::settings;
+use super::{log::log, settings::settings};
 use crate::{
     access::{self, Access, RestApi},
     act::{ServiceManager, left_behind, manager_of},
     host::{NamespaceError, Process, ProcessError, block_on, is_here, path_on, within},
     observe::{
         KeySpace, Leader, ObserveError, OpenError, PostgresSession, Roster, gateways, get_within,
-        inspect_haproxy, journal_has,
+        inspect_haproxy,
     },
 };
 use netsplit_model::{
     agent::{Ability, CheckResult},
     at_once,
     causes::in_a_line,
-    cluster::{Client, Inventory, LogLocation, Node, PatroniSetup, Server, Store, Target},
+    cluster::{Client, Inventory, Node, PatroniSetup, Server, Store, Target},
     events::LeftBehind,
 };
 
@@ -152,32 +152,6 @@ fn processes(machine: &Node, servers: &[Server], left: &[LeftBehind], has_sessio
         |left| format!("a killed run had stopped them: `{}` lets them run again", left.command),
     );
     CheckResult::fails(WHAT, verdict, missing.join("; "), &fix)
-}
-
-fn log(cluster: &Inventory, node: &Node) -> CheckResult {
-    const WHAT: &str = "Patroni's log";
-    let fix = "correct `patroni_log`; without it, expectations about the log are not judged";
-    let lacks = |why: String| CheckResult::fails(WHAT, Ability::Lacking, why, fix);
-    let source = match &node.patroni_log {
-        None => return lacks("the inventory names none".to_owned()),
-        Some(LogLocation::File(file)) => match path_on(&node.transport, file) {
-            Ok(there) if there.exists() => file.display().to_string(),
-            Ok(_) => return lacks(format!("{} is not there", file.display())),
-            Err(error) => return lacks(error.to_string()),
-        },
-        Some(LogLocation::Journal(unit)) => match journal_has(unit) {
-            Ok(true) => format!("{unit} in the journal"),
-            Ok(false) => return lacks(format!("the journal has nothing of {unit}")),
-            Err(error) => return lacks(format!("journalctl cannot be started: {error}")),
-        },
-    };
-    match cluster.patroni.log_level.as_deref() {
-        None | Some("INFO" | "DEBUG" | "NOTSET") => CheckResult::works(WHAT, source),
-        Some(level) => CheckResult::works(
-            WHAT,
-            format!("{source}, from {level} on: what only INFO lines show stays unknown"),
-        ),
-    }
 }
 
 fn service_manager(node: &Node, services: Option<&Arc<dyn ServiceManager>>) -> CheckResult {

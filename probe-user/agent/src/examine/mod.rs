@@ -1,6 +1,7 @@
 //! Tries what this host can do, and what a run needs of a cluster: the part of `netsplit doctor` that runs on each host.
 
 mod cluster;
+mod log;
 mod settings;
 mod trial;
 

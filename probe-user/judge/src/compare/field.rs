@@ -8,6 +8,38 @@ use super::VariantError;
 pub(super) const LAB: [&str; 7] =
     ["local", "patroni", "watchdog", "etcd_members", "ttl", "loop_wait", "retry_timeout"];
 
+/// The first words of the keys that are settings of a lab: Patroni's dynamic configuration, and the lab's own.
+pub(super) const SETTINGS: [&str; 22] = [
+    "check_timeline",
+    "client",
+    "failsafe_mode",
+    "haproxy",
+    "ignore_slots",
+    "master_start_timeout",
+    "master_stop_timeout",
+    "max_timelines_history",
+    "maximum_lag_on_failover",
+    "maximum_lag_on_syncnode",
+    "member_slots_ttl",
+    "pause",
+    "permanent_replication_slots",
+    "permanent_slots",
+    "postgresql",
+    "primary_start_timeout",
+    "primary_stop_timeout",
+    "slots",
+    "standby_cluster",
+    "synchronous_mode",
+    "synchronous_mode_strict",
+    "synchronous_node_count",
+];
+
+/// Returns the lab's setting that a key names. With `set.` before it, any word is a setting.
+pub(super) fn setting_of(key: &str) -> Option<&str> {
+    let first = key.split('.').next().unwrap_or_default();
+    key.strip_prefix("set.").or(SETTINGS.contains(&first).then_some(key))
+}
+
 /// The fields that a key names.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum FieldPath {

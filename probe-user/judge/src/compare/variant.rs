@@ -13,11 +13,11 @@ use toml_edit::{Array, DocumentMut, Value};
 use super::{
     Factor,
     design::combinations,
-    field::{FieldPath, LAB, Segment, put, value_of},
+    field::{FieldPath, LAB, SETTINGS, Segment, put, setting_of, value_of},
 };
 use crate::scenario::{CutSource, PreparedScenario, Scenario, StepKind};
 use netsplit_model::{
-    cluster::Timings,
+    cluster::{Timings, lab_setting},
     cut::BackendChoice,
     document::{self, LoadError, list_of, nearest},
     policy::{self, Policy},
@@ -151,6 +151,9 @@ impl Texts {
         if key == "timings" {
             return self.timings(level);
         }
+        if let Some(setting) = setting_of(key) {
+            return self.setting(setting, level);
+        }
         let field = FieldPath::of(key)?;
         // A version such as 3.0 is no number.
         let value = if key.ends_with("patroni") { Value::from(level) } else { value_of(level) };
@@ -160,9 +163,28 @@ impl Texts {
         };
         let list = Value::Array(Array::from_iter([value.clone()]));
         let in_list = if value.is_array() { None } else { self.set(key, &field, &list)?.ok() };
+        let is_bare = matches!(field, FieldPath::Cuts(_)) && !key.contains('.');
+        // No field of a rule resembles the long names of settings.
+        let meant = nearest(key, SETTINGS).filter(|meant| meant.contains('_'));
+        if let Some(meant) = meant.filter(|_| is_bare && in_list.is_none()) {
+            let help =
+                format!("did you mean `{meant}`? `set.{key}` gives Patroni the setting as it is written");
+            return Err(VariantError::nowhere(key, "netsplit knows no such setting", &help));
+        }
         in_list.ok_or_else(|| VariantError::Level {
             set: format!("`{key}` cannot be `{level}`").into(),
             source: rejected,
+        })
+    }
+
+    /// Returns the texts with this setting in `[lab]`, instead of the value that the scenario gives it.
+    fn setting(&self, key: &str, level: &str) -> Result<Self, VariantError> {
+        let known = self.prepare()?.scenario().lab.set.clone();
+        let others = known.into_iter().filter(|setting| lab_setting::key(setting) != key);
+        let all = Value::Array(others.chain([format!("{key}={level}")]).collect());
+        self.set(key, &FieldPath::of("lab.set")?, &all)?.map_err(|source| VariantError::Level {
+            set: format!("`{key}` cannot be `{level}`").into(),
+            source,
         })
     }
 
@@ -225,13 +247,16 @@ impl Texts {
 
 fn no_such_place(key: &str) -> VariantError {
     let words = || LAB.into_iter().chain(["backend", "timings"]);
-    let help = match nearest(key, words()) {
+    let help = match nearest(key, words().chain(SETTINGS)) {
         Some(meant) => format!("did you mean `{meant}`?"),
         None if key.contains('.') => {
             "count steps, rules and expectations from 1, as in step.2.wait, rule.1.action or expect.1.within"
                 .to_owned()
         }
-        None => format!("vary {}, or a path such as step.2.wait", list_of(words(), "or")),
+        None => format!(
+            "vary {}, a setting such as failsafe_mode, or a path such as step.2.wait",
+            list_of(words(), "or")
+        ),
     };
     let why =
         if key.contains('.') { "the scenario has no such field" } else { "no cut of the scenario has rules" };
@@ -311,6 +336,31 @@ mod tests {
             backends.iter().map(|one| one.backend).collect::<Vec<_>>(),
             [Some(BackendChoice::Xdp), Some(BackendChoice::Nft)]
         );
+    }
+
+    #[test]
+    fn every_setting_of_a_lab_can_be_varied() {
+        let factors = [
+            "failsafe_mode=false,true",
+            "postgresql.parameters.wal_sender_timeout=60s,5s",
+            "haproxy.shutdown_sessions=false,true",
+            "set.brand_new=1,[2,3]",
+        ];
+        let variants = varied(&factors).expect("good factors");
+        assert_eq!(
+            variants[15].prepared.scenario().lab.set,
+            [
+                "failsafe_mode=true",
+                "postgresql.parameters.wal_sender_timeout=5s",
+                "haproxy.shutdown_sessions=true",
+                "brand_new=[2,3]"
+            ]
+        );
+        let replaced = varied(&["lab.set=a=1,a=2", "set.a=3,4"]).expect("good factors");
+        assert_eq!(replaced[0].prepared.scenario().lab.set, ["a=3"]);
+        assert!(matches!(varied(&["client.route=hosts,dns"]), Err(VariantError::Level { .. })));
+        let typo = varied(&["failsave_mode=false,true"]);
+        assert!(matches!(typo, Err(VariantError::Nowhere { help, .. }) if help.contains("`failsafe_mode`")));
     }
 
     #[test]

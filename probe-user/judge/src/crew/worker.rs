@@ -323,6 +323,7 @@ impl<'w, 's> Worker<'w, 's> {
         {
             return Err(why.clone());
         }
+        self.remove_unneeded();
         let asks = self.pool.inventory(&main).map(|main| needs.unmet(main)).unwrap_or_default();
         // Each text ends with a proposed fix. This lab is that fix, so the text is cut off there.
         let asks: Vec<_> = asks.iter().map(|asked| asked.split(": `").next().unwrap_or(asked)).collect();
@@ -341,6 +342,19 @@ impl<'w, 's> Worker<'w, 's> {
         let lab = self.pool.name(cluster);
         self.timed(LabWork { lab: &lab, why, makes: true }, |pool| pool.make(cluster))
             .map_err(|error| format!("the lab `{lab}` cannot be made: {error}"))
+    }
+
+    /// Removes the extra labs that no later job can use.
+    fn remove_unneeded(&mut self) {
+        let later = &self.crew.jobs[self.shared().begun..];
+        for cluster in mem::take(&mut self.beside) {
+            let fits = |there| later.iter().any(|job| job.prepared.scenario().lab.unmet(there).is_empty());
+            if self.pool.inventory(&cluster).is_some_and(fits) {
+                self.beside.push(cluster);
+            } else {
+                self.remove(&cluster, "nothing needs it any more");
+            }
+        }
     }
 
     fn remove_beside(&mut self) {

@@ -6,6 +6,7 @@ mod health;
 mod history;
 mod holders;
 mod metrics;
+pub(crate) mod patroni;
 mod primaries;
 #[cfg(any(test, feature = "made-up"))]
 pub mod story;

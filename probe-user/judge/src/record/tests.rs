@@ -377,7 +377,7 @@ fn the_beginning_and_the_end_of_streaming_are_reported() {
 }
 
 #[test]
-fn repeated_tracebacks_are_reported_less_often() {
+fn each_traceback_of_a_node_is_reported_once() {
     let text = |exception: &str| {
         let frame = "File \"socketserver.py\", line 691, in process_request_thread";
         format!("Traceback (most recent call last):\n  {frame}\n    x()\n{exception}")
@@ -398,12 +398,7 @@ fn repeated_tracebacks_are_reported_less_often() {
         entries.into_iter().fold(story, |story, (at, node, level, text)| story.log(at, node, level, &text));
     assert_eq!(
         reported(&story.events)[1..],
-        [
-            "2.0 pg2 benign-traceback",
-            "4.0 pg3 benign-traceback",
-            "5.0 pg2 traceback",
-            "12.0 pg2 benign-traceback"
-        ]
+        ["2.0 pg2 benign-traceback", "4.0 pg3 benign-traceback", "5.0 pg2 traceback",]
     );
 }
 

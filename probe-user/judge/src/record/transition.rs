@@ -21,6 +21,18 @@ pub struct Transition {
     pub from: Option<String>,
     /// The state after the change, in a few words. For some kinds of change, it is another detail.
     pub to: Option<String>,
+    /// How often Patroni's log has this decision or traceback. Missing if it has it once.
+    #[serde(default = "once", skip_serializing_if = "is_once")]
+    pub times: u32,
+}
+
+fn once() -> u32 {
+    1
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_once(times: &u32) -> bool {
+    *times == 1
 }
 
 impl Transition {
@@ -69,6 +81,16 @@ pub enum TransitionKind {
     Traceback,
     /// Patroni's log has a harmless traceback: a client of the REST API closed its connection too early. `to` is the exception.
     BenignTraceback,
+    /// Patroni decided to demote its primary. `to` is the reason.
+    Demoted,
+    /// No node leads, and Patroni decided not to promote its standby. `to` is the reason.
+    NotPromoted,
+    /// Patroni cannot reach the configuration store, but keeps its primary because of failsafe mode.
+    FailsafeHolds,
+    /// Patroni on the primary chose other synchronous standbys. `to` names them. It is `*` if commits wait for any standby.
+    SynchronousChanged,
+    /// Patroni ran `pg_rewind`, which failed. `to` is the node to rewind from.
+    RewindFailed,
     /// Patroni's REST API answers again.
     RestAnswers,
     /// Patroni's REST API no longer answers.

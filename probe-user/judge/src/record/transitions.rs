@@ -10,23 +10,19 @@
 //! - `patronictl list` gives only changes of state: the member keys show who is on it, and the leader key shows who leads.
 //! - Replication gives the beginning and the end of each stream. If a PostgreSQL stops answering, that is reported, but not also
 //!   that no standby streams from it.
-//! - Patroni's log gives only tracebacks, the same one of the same node at most once in [`REPEAT`].
+//! - Patroni's log gives its decisions and its tracebacks. Repetitions are counted.
 //!
 //! Events are sorted by the boot clock, so their order in the file does not matter.
 
 mod addresses;
 mod changes;
+mod log;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-    time::Duration,
-};
+use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use super::{
     AddressHolders, Outage, Transition, TransitionKind, View,
     primaries::Holders,
-    traceback,
     writes::Pace,
     zero::{hits, in_order, milliseconds, zero},
 };
@@ -40,9 +36,6 @@ use netsplit_model::{
 /// A probe's change that is taken back within this time is no change.
 pub const FLAP: Duration = Duration::from_secs(1);
 
-/// The same traceback of the same node is reported again only after this time.
-const REPEAT: Duration = Duration::from_secs(10);
-
 pub fn transitions(events: &[Event]) -> Vec<Transition> {
     let Some(zero) = zero(events) else { return Vec::new() };
     let mut follower = Follower::new(zero.at);
@@ -55,7 +48,8 @@ pub fn transitions(events: &[Event]) -> Vec<Transition> {
 
 /// A search for transitions, event by event. It forgets the transitions that it has returned, so it can run for hours.
 ///
-/// All events together give the same result as [`transitions`]. Events must come nearly in order.
+/// All events together give the same result as [`transitions`]. Events must come nearly in order. A transition that was
+/// returned no longer counts its repetitions.
 #[derive(Clone, Debug, Default)]
 pub struct Follower {
     zero: BootInstant,
@@ -70,8 +64,8 @@ pub struct Follower {
     timeline: Option<u32>,
     /// Cuts that have hit a packet, by id and node.
     hit: BTreeSet<(String, String)>,
-    /// When each traceback was last reported, by node and exception.
-    tracebacks: BTreeMap<(String, String), BootInstant>,
+    /// The decisions and tracebacks that were reported, and that Patroni may repeat.
+    repeatable: Vec<log::Repeatable>,
     pace: Pace,
     /// Whether the current outage was reported.
     outage_reported: bool,
@@ -94,7 +88,7 @@ impl Follower {
 
     pub fn take(&mut self, event: &Event) {
         self.cut(event);
-        self.traceback(event);
+        self.log(event);
         self.cluster(event);
         self.writes(event);
         self.primaries(event);
@@ -140,7 +134,7 @@ impl Follower {
             return;
         }
         let at_s = milliseconds(at.seconds_after(self.zero));
-        self.transitions.push(Transition { at, at_s, subject: subject.to_owned(), what, from, to });
+        self.transitions.push(Transition { at, at_s, subject: subject.to_owned(), what, from, to, times: 1 });
     }
 
     fn cut(&mut self, event: &Event) {
@@ -161,19 +155,6 @@ impl Follower {
         if let Some(Reverted { cut, why, .. }) = event.after() {
             self.push(event.boot_ns, node, TransitionKind::CutReverted, Some(cut.clone()), Some(why.clone()));
         }
-    }
-
-    fn traceback(&mut self, event: &Event) {
-        let Some(found) = event.after().and_then(traceback) else { return };
-        let (at, node) = (event.boot_ns, event.node.as_deref().unwrap_or("cluster"));
-        let key = (node.to_owned(), found.exception.clone());
-        self.tracebacks.retain(|_, last| at.since(*last) < REPEAT);
-        if self.tracebacks.contains_key(&key) {
-            return;
-        }
-        self.tracebacks.insert(key, at);
-        let what = if found.benign { TransitionKind::BenignTraceback } else { TransitionKind::Traceback };
-        self.push(at, node, what, None, Some(found.exception));
     }
 
     fn cluster(&mut self, event: &Event) {

@@ -9,7 +9,7 @@ use super::{Expectation, Step, StepKind, When};
 use netsplit_model::{
     accept::Accept,
     clients::{BESIDE, DeclaredClient},
-    cluster::{Inventory, LocalConnection, PatroniSetup, Server, Store},
+    cluster::{Inventory, LocalConnection, PatroniSetup, Server, Store, lab_setting},
     policy::Role,
 };
 
@@ -171,6 +171,10 @@ pub struct LabNeeds {
     /// The time in seconds for which Patroni retries failed requests to the DCS and PostgreSQL.
     #[schemars(range(min = *SECONDS.start(), max = *SECONDS.end()))]
     pub retry_timeout: Option<u64>,
+    /// Settings as `netsplit lab up --set` takes them, such as `synchronous_mode=true`. Only a lab can have them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(default)]
+    pub set: Vec<String>,
 }
 
 impl LabNeeds {
@@ -258,5 +262,18 @@ impl LabNeeds {
             }
         }
         unmet
+            .extend(self.not_set(inventory).map(|setting| {
+                format!("it must be a lab with {setting}{}", fix(format!("--set {setting}")))
+            }));
+        unmet
+    }
+
+    /// Returns the settings that the cluster was not made with.
+    fn not_set(&self, inventory: &Inventory) -> impl Iterator<Item = &String> {
+        self.set.iter().filter(|setting| {
+            let key = lab_setting::key(setting);
+            let is = inventory.lab.as_ref().and_then(|lab| lab_setting::value(&lab.set, key));
+            is != lab_setting::value(&self.set, key)
+        })
     }
 }

@@ -11,6 +11,7 @@ use super::{
 use netsplit_model::{
     accept::Accept,
     clients::DeclaredClient,
+    cluster::lab_setting,
     document::{
         self, LoadError, Problem, Rejected, Reported, Table, Value, list_of, nearest, not_a_file_name,
     },
@@ -141,6 +142,8 @@ fn lab(table: Table<'_>) -> Result<LabNeeds, Reported> {
     let haproxy = table.optional("haproxy").map_or(Ok(false), |value| value.boolean());
     let standby_cluster = table.optional("standby_cluster").map_or(Ok(false), |value| value.boolean());
     let (ttl, loop_wait, retry_timeout) = (seconds("ttl"), seconds("loop_wait"), seconds("retry_timeout"));
+    let set =
+        table.optional("set").map_or(Ok(Vec::new()), |value| value.list()?.iter().map(setting).collect());
     table.finish();
     Ok(LabNeeds {
         local: local?,
@@ -153,7 +156,15 @@ fn lab(table: Table<'_>) -> Result<LabNeeds, Reported> {
         ttl: ttl?,
         loop_wait: loop_wait?,
         retry_timeout: retry_timeout?,
+        set: set?,
     })
+}
+
+fn setting(value: &Value<'_>) -> Result<String, Reported> {
+    let text = value.text()?;
+    let help = "write it as for `netsplit lab up --set`";
+    lab_setting::check(text).map_err(|why| value.refuse(why, "no setting", help))?;
+    Ok(text.to_owned())
 }
 
 fn row(table: Table<'_>) -> Result<Row, Reported> {

@@ -7,6 +7,7 @@ use super::{
     proof, result::INTERRUPTED,
 };
 use crate::{
+    causes::{Run, causes},
     record::{
         Accepted, AllClients, ClientResult, Figures, History, Metrics, Zero, hits, in_order, own_probes,
         setup, zero,
@@ -46,6 +47,9 @@ impl RunResult {
         let marks = ordered.iter().filter_map(|event| event.after::<StepMark>());
         let left_behind: Vec<_> = marks.flat_map(|mark| mark.left_behind.clone()).collect();
         let (verdict, reason) = with_left_behind(&left_behind, judged);
+        let has_failed = expectations.iter().any(|one| one.verdict == ExpectationVerdict::Fail)
+            || record.steps.iter().any(|step| step.error.as_ref().is_some_and(|error| error != INTERRUPTED));
+        let causes = Run::new(scenario, &evidence, has_failed).map(|run| causes(&run)).unwrap_or_default();
         Self {
             schema: SCHEMA,
             scenario: scenario.id.clone(),
@@ -62,6 +66,7 @@ impl RunResult {
             figures,
             clients,
             because: accept.because.clone(),
+            causes,
             left_behind,
             interrupted: matches!(&record.end, EndMark::Failed(error) if error == INTERRUPTED),
             expectations,

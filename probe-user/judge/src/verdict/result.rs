@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    causes::Cause,
     record::{Accepted, ClientResult, Figures, Metrics, Transition},
     scenario::{Judgement, Row},
 };
@@ -51,6 +52,9 @@ pub struct RunResult {
     pub clients: Vec<ClientResult>,
     /// The reason why lost writes or two writable nodes are acceptable, if the limits allow them.
     pub because: Option<String>,
+    /// Why the figures are as they are, or why an expectation failed. It has only the causes that the run's events show.
+    #[serde(default)]
+    pub causes: Vec<Cause>,
     /// The changes that the run made in the cluster and that netsplit could not undo.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_behind: Vec<LeftBehind>,

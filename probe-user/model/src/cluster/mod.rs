@@ -3,6 +3,7 @@
 mod endpoints;
 mod haproxy;
 mod inventory;
+pub mod lab_setting;
 mod machine;
 mod misplaced;
 mod node;

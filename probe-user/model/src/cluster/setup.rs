@@ -161,7 +161,7 @@ pub struct LabFacts {
     pub patroni: String,
     /// The number of etcd members.
     pub etcd_members: u8,
-    /// Changes to Patroni's dynamic configuration, such as `synchronous_mode=true`.
+    /// Changes to Patroni's dynamic configuration, to `HAProxy` and to the clients, such as `synchronous_mode=true`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub set: Vec<String>,
     /// Patroni's tags on single nodes, such as `pg3.nofailover=true`.

@@ -1,5 +1,7 @@
 //! What Patroni says: its REST API, `patronictl list`, and its log.
 
+mod line;
+
 use std::{collections::BTreeMap, fmt};
 
 use jiff::civil::DateTime;
@@ -113,7 +115,8 @@ impl Payload for MemberList {
 /// An entry of Patroni's log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct LogEntry {
-    /// The level: `INFO`, `WARNING`, `ERROR`, …. Empty for a line that Patroni's logger did not write.
+    /// The level: `INFO`, `WARNING`, `ERROR`, …. Empty for a line that Patroni's logger did not write, or whose format netsplit
+    /// does not understand.
     pub level: String,
     /// The text of the entry, without its time and level. A traceback keeps its line breaks.
     pub text: String,

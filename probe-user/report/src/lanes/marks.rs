@@ -61,9 +61,14 @@ fn lane_of(transition: &Transition) -> (String, String) {
             (CLUSTER.to_owned(), MemberList::LANE)
         }
         TransitionKind::WritesStopped | TransitionKind::WritesBack => (CLIENTS.to_owned(), Some(WRITES)),
-        TransitionKind::MemberLost | TransitionKind::MemberBack | TransitionKind::ListState => {
-            (node(), Some(ROLE))
-        }
+        TransitionKind::MemberLost
+        | TransitionKind::MemberBack
+        | TransitionKind::ListState
+        | TransitionKind::Demoted
+        | TransitionKind::NotPromoted
+        | TransitionKind::FailsafeHolds
+        | TransitionKind::SynchronousChanged
+        | TransitionKind::RewindFailed => (node(), Some(ROLE)),
         TransitionKind::RestAnswers
         | TransitionKind::RestSilent
         | TransitionKind::RestRole

@@ -52,6 +52,9 @@ pub(super) struct Args {
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
+    if let Some(setting) = args.settings.beyond_patroni() {
+        miette::bail!(help = "`netsplit lab up` takes it", "`{setting}` is no setting of Patroni");
+    }
     let mut book = Playbook::new(&args.patroni).map_err(report)?;
     book.settings = args.settings.clone();
     (book.watchdog, book.etcd_apart, book.standby) = (args.watchdog, args.etcd_apart, args.standby);

@@ -11,7 +11,7 @@ use crate::cli::{
     protect::ProtectArgs,
 };
 use netsplit_judge::scenario::PreparedScenario;
-use netsplit_lab::{Lab, LabName, Occupied, Options};
+use netsplit_lab::{EtcdMembers, Lab, LabName, Occupied, Options, Setting, Settings};
 use netsplit_model::{
     agent::Agent,
     cluster::{Inventory, LocalConnection},
@@ -35,6 +35,15 @@ pub(in crate::cli) struct RunClusterArgs {
     /// With --lab: reset a node whose leading Patroni hangs, as a hardware watchdog does.
     #[arg(long, requires = "lab")]
     watchdog: bool,
+    /// With --lab: the number of etcd members.
+    #[arg(long, value_enum, requires = "lab")]
+    etcd: Option<EtcdMembers>,
+    /// With --lab: a setting, as `netsplit lab up --set` takes it, for example `synchronous_mode=true`.
+    #[arg(long, value_name = "KEY=VALUE", requires = "lab")]
+    set: Vec<Setting>,
+    /// With --lab: give a node one of Patroni's tags, for example `pg3.nofailover=true`.
+    #[arg(long, value_name = "NODE.TAG=VALUE", value_parser = Setting::tag, requires = "lab")]
+    tag: Vec<Setting>,
     /// Begin without a question on a cluster that netsplit did not make.
     #[arg(long)]
     yes: bool,
@@ -93,6 +102,7 @@ impl RunClusterArgs {
     fn options(&self, purpose: &str) -> miette::Result<Option<Options>> {
         let Some(preset) = self.lab else { return Ok(None) };
         let defaults = Options::default();
+        let settings = Settings { dynamic: self.set.clone(), tags: self.tag.clone() };
         Ok(Some(Options {
             name: match &self.standing.lab.name {
                 Some(name) => name.clone(),
@@ -100,7 +110,9 @@ impl RunClusterArgs {
                     .parse()
                     .map_err(|error: String| miette!(error))?,
             },
-            timings: preset.into(),
+            timings: settings.timings(preset.into()),
+            settings,
+            etcd: self.etcd.unwrap_or(defaults.etcd),
             local: self.local.unwrap_or(defaults.local),
             watchdog: self.watchdog,
             patroni: self.patroni.clone().unwrap_or_else(|| defaults.patroni.clone()),

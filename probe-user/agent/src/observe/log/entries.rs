@@ -1,15 +1,11 @@
 //! Splits a log's bytes into entries.
 
-use jiff::civil::DateTime;
-
 use netsplit_model::events::LogEntry;
 
 /// The most bytes of one line or entry that are kept. A long traceback has some ten thousand.
 const LONGEST: usize = 64 * 1024;
 
-/// The lengths of `2026-01-26 14:02:35` and of `,835`.
-const SECONDS: usize = 19;
-const MILLISECONDS: usize = 4;
+const TRACEBACK: &str = LogEntry::TRACEBACK;
 
 /// The part of a log that was read but not reported yet.
 #[derive(Debug, Default)]
@@ -18,6 +14,8 @@ pub(super) struct Entries {
     line: Vec<u8>,
     /// An entry that may continue.
     open: Option<LogEntry>,
+    /// Whether that entry was JSON, which is always one line.
+    is_json: bool,
 }
 
 impl Entries {
@@ -41,8 +39,12 @@ impl Entries {
 
     /// Takes one line, and returns the entry that it completes.
     fn take_line(&mut self, line: &str) -> Option<LogEntry> {
+        let json = LogEntry::json(line);
+        let was_json = std::mem::replace(&mut self.is_json, json.is_some());
+        let begun = json.or_else(|| LogEntry::plain(line));
         if let Some(open) = &mut self.open
-            && header(line).is_none()
+            && begun.is_none()
+            && !was_json
             && continues(open, line)
         {
             if open.text.len() + line.len() < LONGEST {
@@ -51,7 +53,7 @@ impl Entries {
             }
             return None;
         }
-        let next = header(line).or_else(|| (!line.is_empty()).then(|| foreign(line)));
+        let next = begun.or_else(|| (!line.is_empty()).then(|| LogEntry::foreign(line)));
         std::mem::replace(&mut self.open, next).map(trimmed)
     }
 }
@@ -63,29 +65,6 @@ fn continues(open: &LogEntry, line: &str) -> bool {
     let of_patroni = !open.level.is_empty() && (open.text.contains(TRACEBACK) || line.starts_with(TRACEBACK));
     let with_date = line.get(..10).is_some_and(|date| date.parse::<jiff::civil::Date>().is_ok());
     indented || of_patroni && !with_date
-}
-
-const TRACEBACK: &str = "Traceback (most recent call last)";
-
-/// Parses an entry's first line. Some playbooks write the time zone instead of the milliseconds.
-fn header(line: &str) -> Option<LogEntry> {
-    let has_milliseconds = line.as_bytes().get(SECONDS) == Some(&b',');
-    let (written, rest) =
-        line.split_at_checked(if has_milliseconds { SECONDS + MILLISECONDS } else { SECONDS })?;
-    let written: DateTime = written.parse().ok()?;
-    let rest = rest.strip_prefix(' ')?;
-    let zone = rest.split_once(' ').filter(|(zone, _)| !has_milliseconds && zone.starts_with(['+', '-']));
-    let (level, text) = zone.map_or(rest, |(_, rest)| rest).split_once(':')?;
-    // PostgreSQL writes two spaces before its messages.
-    let of_postgres = !has_milliseconds && text.starts_with("  ");
-    let is_level = !of_postgres && !level.is_empty() && level.bytes().all(|byte| byte.is_ascii_uppercase());
-    let text = text.strip_prefix(' ').unwrap_or(text).to_owned();
-    is_level.then(|| LogEntry { level: level.to_owned(), text, written: Some(written) })
-}
-
-/// Returns an entry for a line that Patroni's logger did not write.
-fn foreign(line: &str) -> LogEntry {
-    LogEntry { level: String::new(), text: line.to_owned(), written: None }
 }
 
 fn trimmed(mut entry: LogEntry) -> LogEntry {
@@ -155,10 +134,23 @@ server promoting
             ("ääääääääääääääääääääää", None),
             ("", None),
         ] {
-            let header = header(line);
+            let header = LogEntry::plain(line);
             let seen = header.as_ref().map(|entry| (entry.level.as_str(), entry.text.as_str()));
             assert_eq!(seen, expected, "{line}");
         }
+    }
+
+    #[test]
+    fn a_json_log_has_the_same_entries_as_a_plain_one() {
+        let log = r#"{"asctime": "2026-11-23 00:07:10,071", "levelname": "ERROR", "message": "get_cluster", "exc_info": "Traceback (most recent call last):\n  File \"x.py\"\nKeyError: 'role'"}
+server promoting
+{"asctime": "2026-11-23 00:07:12,540", "levelname": "INFO", "message": "postmaster pid=9489"}
+"#;
+        let plain = "2026-11-23 00:07:10,071 ERROR: get_cluster\nTraceback (most recent call last):\n  File \"x.py\"\n\
+            KeyError: 'role'\n2026-11-23 00:07:12,540 INFO: postmaster pid=9489\n";
+        let mut expected = entries(plain.as_bytes(), 4096);
+        expected.insert(1, LogEntry::foreign("server promoting"));
+        assert_eq!(entries(log.as_bytes(), 7), expected);
     }
 
     #[test]

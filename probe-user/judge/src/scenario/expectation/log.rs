@@ -39,7 +39,7 @@ pub(super) const OTHER: [(&str, bool); 2] = [("none", false), ("allowed", true)]
 /// Checks that one of the nodes logged such an entry, in the window or at any time after the zero.
 pub(super) fn contains(evidence: &Evidence<'_>, logged: &Logged, window: Option<&Window>) -> Evaluation {
     let evaluation = search(evidence, logged, window);
-    match hidden(evidence, logged.level) {
+    match hidden(evidence, logged.level).or_else(|| unread(evidence, &logged.node, &logged.text)) {
         Some(why) if evaluation.verdict == ExpectationVerdict::Fail => {
             Evaluation::unknown(evaluation.expected, why)
         }
@@ -86,6 +86,29 @@ fn hidden(evidence: &Evidence<'_>, level: Option<&str>) -> Option<String> {
     Some(format!("unknown: Patroni's log has only entries from {lowest} on"))
 }
 
+/// Returns why it is unknown whether Patroni wrote an entry with this text: a line has the text, but netsplit does not know its level.
+fn unread(evidence: &Evidence<'_>, node: &Role, text: &str) -> Option<String> {
+    let mut all = entries(evidence, node, evidence.zero?.at);
+    let (event, _) = all.find(|(event, entry)| {
+        let has_levels = || own(evidence, event.node.as_deref()).any(|entry| !entry.level.is_empty());
+        entry.level.is_empty() && entry.text.contains(text) && (entry.has_unknown_format() || !has_levels())
+    })?;
+    Some(unknown_format(event.node.as_deref()?))
+}
+
+fn unknown_format(logs: &str) -> String {
+    format!("unknown: netsplit does not understand the format of the log of {logs}")
+}
+
+/// Returns all entries of a node.
+fn own<'e>(evidence: &'e Evidence<'_>, node: Option<&'e str>) -> impl Iterator<Item = &'e LogEntry> {
+    evidence
+        .events
+        .iter()
+        .filter(move |event| event.node.as_deref() == node)
+        .filter_map(|event| event.after())
+}
+
 /// Returns the lowest level that Patroni logs, if it is above this one and above INFO.
 fn lowest_above(evidence: &Evidence<'_>, level: &str) -> Option<String> {
     let environment = evidence.events.iter().find_map(|event| event.after::<Environment>())?;
@@ -102,7 +125,8 @@ pub(super) fn lacks(evidence: &Evidence<'_>, logged: &Logged) -> Evaluation {
     };
     let expected = format!("the log of {} never has {}", nodes.join(" or "), logged.entry());
     match logged.first(evidence, from) {
-        None => match hidden(evidence, logged.level) {
+        None => match hidden(evidence, logged.level).or_else(|| unread(evidence, &logged.node, &logged.text))
+        {
             Some(why) => Evaluation::unknown(expected, why),
             None => Evaluation::met(true, expected, "it has none"),
         },
@@ -123,7 +147,9 @@ pub(super) fn tracebacks(
         Err(why) => return Evaluation::unknown("tracebacks", why),
     };
     // The shortest tracebacks are warnings.
-    if let Some(why) = hidden(evidence, Some("WARNING")) {
+    if let Some(why) =
+        hidden(evidence, Some("WARNING")).or_else(|| unread(evidence, node, LogEntry::TRACEBACK))
+    {
         return Evaluation::unknown("tracebacks", why);
     }
     let logs = nodes.join(" or ");
@@ -172,13 +198,16 @@ fn watched(evidence: &Evidence<'_>, node: &Role) -> Result<(Vec<String>, BootIns
     if nodes.is_empty() {
         return Err(format!("no node was {node} in this run"));
     }
-    // An empty entry shows only that the log can be read. Usually, a healthy Patroni soon writes more. If no entry has a level, netsplit does
-    // not understand the log's format.
+    let has_levels = |name: &str| own(evidence, Some(name)).any(|entry| !entry.level.is_empty());
+    let is_foreign =
+        |name: &&str| !has_levels(name) && own(evidence, Some(name)).any(LogEntry::has_unknown_format);
+    let foreign: Vec<&str> = nodes.iter().map(String::as_str).filter(is_foreign).collect();
+    if !foreign.is_empty() {
+        return Err(unknown_format(&foreign.join(" and ")));
+    }
+    // An empty entry shows only that the log can be read. That is enough if a healthy Patroni writes nothing.
     let is_quiet = lowest_above(evidence, INFO).is_some();
-    let logs = |name: &String| {
-        let mut own = evidence.events.iter().filter(|event| event.node.as_ref() == Some(name));
-        own.any(|event| event.after::<LogEntry>().is_some_and(|entry| is_quiet || !entry.level.is_empty()))
-    };
+    let logs = |name: &str| has_levels(name) || is_quiet && own(evidence, Some(name)).next().is_some();
     let unseen: Vec<&str> = nodes.iter().filter(|name| !logs(name)).map(String::as_str).collect();
     match evidence.zero {
         Some(zero) if unseen.is_empty() => Ok((nodes, zero.at)),
@@ -191,5 +220,60 @@ fn watched(evidence: &Evidence<'_>, node: &Role) -> Result<(Vec<String>, BootIns
                 None => format!("the log of {logs} was never seen, or has an unknown format"),
             })
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        record::story::{FAST, NODES, Story},
+        scenario::Scenario,
+    };
+    use netsplit_model::events::Source;
+
+    const EXPECTS: &str = "title = 't'\n[[step]]\nwait = '1s'\n\
+        [[expect]]\nthat = 'log'\nlacks = 'Error communicating with DCS'\nlevel = 'ERROR'\n\
+        [[expect]]\nthat = 'tracebacks'\nbenign = 'none'\nother = 'none'";
+
+    /// Judges a log at level WARNING, in which each node has these lines.
+    fn verdicts(lines: &[&str]) -> Vec<ExpectationVerdict> {
+        let mut story =
+            Story::healthy().set_up(|it| it.log_level = Some("WARNING".to_owned())).applied(0.0, "pg1");
+        for node in NODES {
+            story = story.tell(-9.0, node, Source::Log, LogEntry::default());
+            for line in lines {
+                story = story.tell(
+                    5.0,
+                    node,
+                    Source::Log,
+                    LogEntry::json(line).unwrap_or_else(|| LogEntry::foreign(line)),
+                );
+            }
+        }
+        let scenario = Scenario::parse("s.toml", "s", EXPECTS).expect("a good scenario");
+        let evidence = Evidence::new(&story.events, FAST);
+        scenario.expectations.iter().map(|one| one.judge(&evidence).verdict).collect()
+    }
+
+    #[test]
+    fn errors_in_a_json_log_fail_the_expectations() {
+        let lines = [
+            r#"{"levelname": "ERROR", "message": "Error communicating with DCS"}"#,
+            r#"{"levelname": "ERROR", "message": "x", "exc_info": "Traceback (most recent call last):\nKeyError: 1"}"#,
+        ];
+        assert_eq!(verdicts(&lines), [ExpectationVerdict::Fail; 2]);
+    }
+
+    #[test]
+    fn a_log_that_is_not_understood_passes_nothing() {
+        for lines in [
+            &["[WARNING] 12:00:01 Loop time exceeded"][..],
+            &[r#"{"asctime": "2026-12-25 23:40:50,793", "message": "Error communicating with DCS"}"#],
+            &["12:00:01 Error communicating with DCS", "Traceback (most recent call last):\n  File x"],
+        ] {
+            assert_eq!(verdicts(lines), [ExpectationVerdict::Error; 2], "{lines:?}");
+        }
+        assert_eq!(verdicts(&["localhost:5432 - accepting connections"]), [ExpectationVerdict::Pass; 2]);
     }
 }

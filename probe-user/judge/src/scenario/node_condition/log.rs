@@ -22,7 +22,7 @@ pub struct Logged {
     pub level: Option<&'static str>,
 }
 
-pub(in crate::scenario) const LEVELS: [&str; 5] = ["DEBUG", "INFO", "WARNING", "ERROR", "CRITICAL"];
+pub(in crate::scenario) const LEVELS: [&str; 5] = LogEntry::LEVELS;
 
 impl Logged {
     /// Reads the description of an entry; `key` is the field with the text.

@@ -1,0 +1,52 @@
+//! The causes that are Patroni's, or those of the PostgreSQL that it manages.
+
+mod demotion;
+mod election;
+mod old_primary;
+mod replication;
+
+use super::{Cause, Run, Witness};
+use crate::record::patroni::{Decision, decision};
+use netsplit_model::{
+    events::{Event, LogEntry},
+    visible::in_short,
+};
+
+pub(super) const CAUSES: [fn(&Run<'_>) -> Option<Cause>; 7] = [
+    demotion::without_the_store,
+    election::key_had_to_expire,
+    election::lag,
+    old_primary::stayed_writable,
+    old_primary::cannot_rejoin,
+    replication::wait_for_a_standby,
+    replication::asynchronous,
+];
+
+/// The longest part of an entry that is quoted, in characters.
+const LONGEST: usize = 110;
+
+/// An entry of a node's log.
+#[derive(Clone, Copy)]
+struct Said<'r> {
+    event: &'r Event,
+    node: &'r str,
+    text: &'r str,
+}
+
+/// Returns the entries of all nodes from the zero on.
+fn log<'r>(run: &Run<'r>) -> impl DoubleEndedIterator<Item = Said<'r>> + use<'r> {
+    let zero = run.zero.at;
+    let entries = run.all::<LogEntry>().filter(move |(event, _)| event.boot_ns >= zero);
+    entries.filter_map(|(event, entry)| Some(Said { event, node: event.node.as_deref()?, text: &entry.text }))
+}
+
+impl Said<'_> {
+    fn decision(self) -> Option<Decision> {
+        decision(self.event.after()?)
+    }
+
+    fn witness(self, run: &Run<'_>) -> Witness {
+        let line = self.text.lines().next().unwrap_or_default().trim();
+        run.witness(self.event, format!("{} logs: {}", self.node, in_short(line, LONGEST)))
+    }
+}

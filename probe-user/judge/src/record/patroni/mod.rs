@@ -1,0 +1,5 @@
+//! What follows from Patroni's own events.
+
+mod decision;
+
+pub(crate) use decision::{Decision, Demotion, Refusal, decision, is_settled};

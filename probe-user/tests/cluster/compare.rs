@@ -143,3 +143,45 @@ fn an_interrupt_reverts_reports_and_removes_the_labs() {
     assert!(comparison.interrupted && comparison.counted().0 >= 1);
     assert_eq!(bench.name.labs(), [], "labs stay");
 }
+
+/// Cuts the primary off from these ports for some seconds, runs the command that the report prints, and returns the advice. The change must
+/// prevent the outage.
+fn advice_is_measured(what: &str, ports: &str, seconds: u32, options: &[&str]) -> String {
+    let bench = Bench::new(what, 1);
+    let scenario = format!(
+        "title = 'The primary loses the store'\n[[step]]\n[[step.rule]]\nnode = '@leader'\ndirection = 'out'\n\
+         peer_ports = {ports}\naction = 'drop'\n[[step]]\nwait = '{seconds}s'\n[[step]]\nrevert = true\n\
+         [[expect]]\nthat = 'writes-continue'"
+    );
+    let (file, first) = (bench.folder.path().join("store.toml"), bench.folder.path().join("first"));
+    fs::write(&file, scenario).unwrap();
+    let name = ["--name", bench.name.0.as_str()];
+    let mut run = netsplit_command();
+    run.arg("run").arg(&file).args(["--lab", "fast"]).args(options).args(name).arg("--out").arg(&first);
+    let said = run.output().unwrap().stderr;
+    let causes = result::<RunResult>(&first).causes;
+    let advice = causes.into_iter().find_map(|cause| cause.change);
+    let advice = advice.unwrap_or_else(|| panic!("{}", String::from_utf8_lossy(&said)));
+
+    let words = shlex::split(advice.command.as_ref().unwrap()).unwrap();
+    let mut compare = netsplit_command();
+    compare.current_dir(&first).args(&words[1..]).args(["--repeat", "1"]).args(name);
+    let output = compare.arg("--out").arg(bench.out()).output().unwrap();
+    assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
+    let comparison: Comparison = result(&bench.out());
+    let outage = |cell: usize| comparison.cells[cell].runs[0].readings["writes_stopped"].counted().unwrap();
+    assert!(outage(0) >= 2.0 && outage(1) < 2.0, "{} s, then {} s", outage(0), outage(1));
+    assert_eq!(bench.name.labs(), [], "labs stay");
+    advice.setting
+}
+
+#[test]
+fn the_advice_of_failsafe_mode_keeps_a_primary_without_the_store() {
+    assert_eq!(advice_is_measured("safe", "[2379]", 10, &[]), "failsafe_mode=true");
+}
+
+#[test]
+fn the_advice_of_more_patience_keeps_a_primary_that_failsafe_mode_gives_up() {
+    let options = ["--set", "failsafe_mode=true"];
+    assert_eq!(advice_is_measured("wait", "[2379, 8008]", 14, &options), "retry_timeout=40");
+}

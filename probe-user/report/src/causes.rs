@@ -11,7 +11,7 @@ use netsplit_judge::{
 const HEADING: &str = "Why";
 
 /// Returns the lines for a terminal. The first one begins with a line break.
-pub fn in_terminal(result: &RunResult, paint: Paint) -> Vec<String> {
+pub(super) fn in_terminal(result: &RunResult, paint: Paint) -> Vec<String> {
     let mut lines = Vec::new();
     for cause in &result.causes {
         if lines.is_empty() {
@@ -29,7 +29,7 @@ pub fn in_terminal(result: &RunResult, paint: Paint) -> Vec<String> {
 }
 
 /// Returns paragraphs of Markdown, each with its line break.
-pub fn in_markdown(result: &RunResult) -> Vec<String> {
+pub(super) fn in_markdown(result: &RunResult) -> Vec<String> {
     let mut lines = Vec::new();
     for cause in &result.causes {
         if lines.is_empty() {
@@ -53,7 +53,7 @@ pub fn in_markdown(result: &RunResult) -> Vec<String> {
 }
 
 /// Returns the part of a page. It links to the events in [`lines`].
-pub fn in_html(result: &RunResult) -> Markup {
+pub(super) fn in_html(result: &RunResult) -> Markup {
     html! {
         @if !result.causes.is_empty() {
             div #why {
@@ -83,7 +83,7 @@ fn one_in_html(cause: &Cause) -> Markup {
 }
 
 /// Returns the lines of the events that the section links to.
-pub fn lines(result: &RunResult) -> impl Iterator<Item = usize> {
+pub(super) fn lines(result: &RunResult) -> impl Iterator<Item = usize> {
     result.causes.iter().flat_map(|cause| &cause.events).filter_map(|event| event.line)
 }
 

@@ -5,6 +5,7 @@ use prometheus_client::registry::Unit;
 
 use super::junit::set_apart;
 use crate::prometheus::{Exposition, Labels};
+use netsplit_judge::record::ClientResult;
 use netsplit_judge::{
     record::Metrics,
     scenario::{ExpectationVerdict, Judgement},
@@ -28,8 +29,29 @@ pub(super) fn tell(out: &mut Exposition, runs: &Runs<'_>) {
     about(out, runs);
     seconds(out, runs);
     clients(out, runs);
+    each_client(out, runs);
     writes(out, runs);
     cuts(out, runs);
+}
+
+/// Adds what each client met.
+#[expect(clippy::cast_precision_loss, reason = "counts of a run's writes are small")]
+fn each_client(out: &mut Exposition, runs: &Runs<'_>) {
+    let mut gauge = |name, unit, help, number: fn(&ClientResult) -> Option<f64>| {
+        let clients =
+            runs.iter().flat_map(|(labels, run)| run.clients.iter().map(move |client| (labels, client)));
+        let samples = clients.filter_map(|(labels, client)| {
+            let more = [("client", client.name.clone()), ("counts", client.counts.to_string())];
+            Some((with(labels, more), number(client)?))
+        });
+        out.gauge(name, unit, help, samples);
+    };
+    let help = "A client's longest time without an acknowledged write.";
+    gauge("run_client_outage", Some(Unit::Seconds), help, |client| client.outage);
+    let help = "A client's acknowledged writes that were lost.";
+    gauge("run_client_lost_writes", None, help, |client| client.lost_writes.map(|lost| lost as f64));
+    let help = "The age of a client's stalest read.";
+    gauge("run_client_stalest_read", Some(Unit::Seconds), help, |client| client.stalest_read);
 }
 
 fn about(out: &mut Exposition, runs: &Runs<'_>) {

@@ -2,10 +2,10 @@
 
 use maud::{Markup, html};
 
-use super::{Paint, Tone, directory::link, table::plain, text::capitalised};
+use super::{Paint, Tone, directory::link, page::prose, table::plain, text::capitalised};
 use netsplit_judge::{
     record::{Accepted, Figures},
-    verdict::figures::{InWords, compare, rows},
+    verdict::figures::{InWords, all_rows, compare, lost_elsewhere, rows, waited_longer},
 };
 
 fn tone(row: &InWords<'_>) -> Tone {
@@ -14,6 +14,10 @@ fn tone(row: &InWords<'_>) -> Tone {
         Accepted::Unknown => Tone::Change,
         // A lost write is not good news, even if a reason makes it acceptable.
         Accepted::Yes if row.figure.value.is_none() || row.needs_reason() => Tone::Change,
+        // Nothing says that it is acceptable.
+        Accepted::Yes if row.figure.limit.is_none() && (row.figure.at_least || row.is_about_reads()) => {
+            Tone::Change
+        }
         Accepted::Yes => Tone::Good,
     }
 }
@@ -36,16 +40,29 @@ impl ReportFigure {
         let (name, value) = (capitalised(row.name), row.value());
         Self { name, term: row.term, value, tone: tone(row), note, needed, link }
     }
+
+    /// Adds what clients met that the figure does not contain.
+    fn with(mut self, also: Option<String>) -> Self {
+        let Some(also) = also else { return self };
+        self.note = if self.needed { format!("{}; {also}", self.note) } else { also };
+        self.needed = true;
+        if self.tone == Tone::Good {
+            self.tone = Tone::Change;
+        }
+        self
+    }
 }
 
 /// Returns the figures of one run; `links` lead to the details on its page.
 pub(super) fn of_run(figures: &Figures, links: [String; 3]) -> Vec<ReportFigure> {
-    let each = rows(figures).into_iter().zip(links);
-    each.map(|(row, link)| {
+    let mut links = links.into_iter();
+    let mut also = [waited_longer(figures), lost_elsewhere(figures)].into_iter();
+    let each = all_rows(figures).map(|row| {
         let needed = row.figure.at_least || row.figure.value.is_none();
-        ReportFigure::of(&row, row.figure.rests_on.clone(), needed, link)
-    })
-    .collect()
+        let link = links.next().unwrap_or_default();
+        ReportFigure::of(&row, row.figure.rests_on.clone(), needed, link).with(also.next().flatten())
+    });
+    each.collect()
 }
 
 /// Returns the worst of each figure over several runs. Each run has its name, its directory and its figures. Empty without runs.
@@ -73,7 +90,21 @@ pub(super) fn worst<'r>(
         let link = directory.map_or_else(String::new, |directory| link(directory, "report.html"));
         Some(ReportFigure::of(row, note.join("; "), true, link))
     };
-    (0..3).filter_map(worst).collect()
+    let most_lost = runs.clone().rev().max_by_key(|(.., figures)| {
+        figures
+            .uncounted
+            .iter()
+            .fold((0, 0), |(lost, seen), met| (lost + met.lost_writes, seen + met.seen_then_lost))
+    });
+    let longest =
+        |figures: &Figures| figures.uncounted.iter().filter_map(|met| met.outage).fold(0.0, f64::max);
+    let longest_wait = runs.clone().rev().max_by(|one, other| longest(one.2).total_cmp(&longest(other.2)));
+    let also = [
+        longest_wait.and_then(|(name, _, figures)| Some(format!("in {name}, {}", waited_longer(figures)?))),
+        most_lost.and_then(|(name, _, figures)| Some(format!("in {name}, {}", lost_elsewhere(figures)?))),
+        None,
+    ];
+    also.into_iter().enumerate().filter_map(|(place, also)| Some(worst(place)?.with(also))).collect()
 }
 
 /// Returns one line for each figure.
@@ -102,8 +133,8 @@ pub(super) fn in_html(figures: &[ReportFigure]) -> Markup {
             @for ReportFigure { name, term, value, tone, note, link, .. } in figures {
                 div class=(tone.class()) {
                     dt { (name) " (" (term) ")" }
-                    dd.value { a href=(link) { (value) } }
-                    dd.note { (note) }
+                    dd.value { @if link.is_empty() { (value) } @else { a href=(link) { (value) } } }
+                    dd.note { (prose(note)) }
                 }
             }
         }

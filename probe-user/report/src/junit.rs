@@ -12,7 +12,11 @@ use super::{Paint, ReportError, causes, verdict::left_behind};
 use netsplit_judge::{
     record::Accepted,
     scenario::ExpectationVerdict,
-    verdict::{RunResult, RunVerdict, figures::rows, proof},
+    verdict::{
+        RunResult, RunVerdict,
+        figures::{all_rows, lost_elsewhere},
+        proof,
+    },
 };
 use netsplit_model::proof::EdgeVerdict;
 
@@ -70,8 +74,10 @@ pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
         run.set_system_out(causes::in_terminal(result, Paint::Plain).join("\n").trim_start());
     }
     suite.add_test_case(run);
-    for row in rows(&result.figures) {
-        let said = format!("{}: {}", row.value(), row.figure.rests_on);
+    for row in all_rows(&result.figures) {
+        let also = lost_elsewhere(&result.figures).filter(|_| row.term == "RPO");
+        let also = also.map(|lost| format!("; {lost}")).unwrap_or_default();
+        let said = format!("{}: {}{also}", row.value(), row.figure.rests_on);
         let status = match row.figure.accepted {
             Accepted::No => non_success(NonSuccessKind::Failure, &row.reason()),
             Accepted::Unknown => non_success(NonSuccessKind::Error, &row.reason()),

@@ -3,7 +3,8 @@
 //! Each format is a pure function of a [`RunResult`](netsplit_judge::verdict::RunResult). This crate builds on `netsplit-model`
 //! and `netsplit-judge`, and accesses no host.
 
-pub mod causes;
+mod causes;
+mod clients;
 pub mod compare;
 mod directory;
 mod exposition;

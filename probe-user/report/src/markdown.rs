@@ -1,7 +1,7 @@
 //! `report.md`.
 
 use crate::{
-    figures,
+    causes, clients, figures,
     html::{facts_of_run, numbers},
     table::plain,
     timeline::{Line, signed, timeline, warning},
@@ -66,6 +66,8 @@ fn summary(result: &RunResult) -> Vec<String> {
         lines.extend(rest.iter().map(|line| format!("> {line}  ")));
         lines.push(String::new());
     }
+    lines.extend(causes::in_markdown(result));
+    lines.extend(clients::in_markdown(result));
     lines
 }
 

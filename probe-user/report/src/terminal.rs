@@ -1,7 +1,7 @@
 //! The report on a terminal.
 
 use super::{
-    Paint, Tone, figures,
+    Paint, Tone, causes, clients, figures,
     html::numbers,
     text::trimmed,
     timeline::{Line, signed, timeline, warning},
@@ -82,10 +82,16 @@ pub fn closing(result: &RunResult, paint: Paint) -> String {
     unmet.map(|one| expectation(one, paint) + "\n").collect::<String>() + "\n" + &ending(result, paint)
 }
 
-/// Returns the last lines of every report: the figures and the verdict.
+/// Returns the last lines of every report: the clients, the causes, the figures and the verdict.
 fn ending(result: &RunResult, paint: Paint) -> String {
     let mut lines = Vec::new();
     if result.has_begun() {
+        lines.extend(clients::in_terminal(result, paint));
+        lines.extend(causes::in_terminal(result, paint));
+        if let Some(first) = lines.first_mut() {
+            first.remove(0);
+            lines.push(String::new());
+        }
         lines.extend(figures::in_terminal(&figures::of_run(&result.figures, Default::default()), paint));
     }
     let (word, tone) = verdict_word(result.verdict);

@@ -1,5 +1,6 @@
 //! Tests every format with a hand-written run.
 
+mod clients;
 mod plain;
 
 use proptest::prelude::*;

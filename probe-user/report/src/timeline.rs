@@ -1,7 +1,7 @@
 //! The timeline: transitions and steps as lines that a person reads.
 
 use netsplit_judge::{
-    record::{Transition, TransitionKind},
+    record::{Transition, TransitionKind, TwoHolders, TwoWritable},
     verdict::RunResult,
 };
 use netsplit_model::{clock::in_seconds, events::Reverted};
@@ -144,6 +144,10 @@ pub fn line(transition: &Transition) -> Line {
         TransitionKind::WritesBack => (Tone::Good, format!("writes are back, {from}")),
         TransitionKind::TwoPrimariesBegin => (Tone::Alarm, format!("TWO WRITABLE PRIMARIES: {to}")),
         TransitionKind::TwoPrimariesEnd => (Tone::Good, format!("one primary again, after {to}")),
+        TransitionKind::AddressTaken => (Tone::Change, format!("holds the virtual address {to}")),
+        TransitionKind::AddressGivenUp => (Tone::Change, format!("no longer holds the virtual address {to}")),
+        TransitionKind::TwoHoldersBegin => (Tone::Alarm, format!("TWO HOLDERS OF {from}: {to}")),
+        TransitionKind::TwoHoldersEnd => (Tone::Good, format!("one holder of {from} again, after {to}")),
         TransitionKind::EtcdUnreachable => (Tone::Bad, to.to_owned()),
         TransitionKind::EtcdReachable => (Tone::Good, "reachable".to_owned()),
     };
@@ -169,7 +173,7 @@ pub(super) fn rows(result: &RunResult) -> Vec<(&'static str, String)> {
     let metrics = &result.metrics;
     let seconds = |value: Option<f64>| value.map_or("–".to_owned(), in_seconds);
     let count = |value: Option<u64>| value.map_or("–".to_owned(), |value| value.to_string());
-    let clients = &metrics.clients;
+    let (clients, all) = (&metrics.clients, metrics.all_clients.clone().unwrap_or_default());
     let postgres = [clients.postgres_timeouts_s, clients.postgres_refusals_s, clients.postgres_resets_s];
     let rest = [clients.rest_timeouts_s, clients.rest_refusals_s, clients.rest_resets_s];
     let timeline = match (metrics.timeline_before, metrics.timeline_after) {
@@ -182,7 +186,7 @@ pub(super) fn rows(result: &RunResult) -> Vec<(&'static str, String)> {
         ("new leader", seconds(metrics.new_leader_s)),
         ("writes stopped", seconds(metrics.writes_stopped_s)),
         ("first write back", seconds(metrics.writes_back_s)),
-        ("longest without writes", seconds(metrics.write_outage_longest_s)),
+        ("longest without writes", seconds(metrics.longest_outage_s())),
         ("node out of service", seconds(metrics.member_lost_s)),
         ("node back in service", seconds(metrics.member_back_s)),
         ("node back after revert", seconds(metrics.member_back_after_revert_s)),
@@ -195,8 +199,11 @@ pub(super) fn rows(result: &RunResult) -> Vec<(&'static str, String)> {
         ("writes acknowledged", count(metrics.writes_acknowledged)),
         ("write attempts failed", count(metrics.writes_failed)),
         ("writes with an unknown result", count(metrics.writes_unknown)),
-        ("acknowledged writes lost", count(metrics.writes_lost)),
+        ("acknowledged writes lost", metrics.lost_writes().map_or("–".to_owned(), |lost| lost.to_string())),
         ("writes duplicated", count(metrics.writes_duplicated)),
+        ("lost by all clients", count(all.lost_writes_anywhere)),
+        ("longest wait of any client", seconds(all.outage_anywhere_s)),
+        ("stalest read", seconds(all.stalest_read_s)),
         ("WAL timeline", timeline),
     ]
 }
@@ -214,29 +221,45 @@ fn met(seconds: [Option<f64>; 3]) -> String {
     if met.is_empty() { "answers".to_owned() } else { met.join(", ") }
 }
 
-/// Returns the warning that two nodes accepted writes; empty if they did not.
+/// Returns the warning that two nodes accepted writes, or that two machines held a virtual address; empty if neither happened.
 pub(super) fn warning(result: &RunResult) -> Vec<String> {
-    let metrics = &result.metrics;
-    let Some(windows) = metrics.two_writable_primaries.as_ref().filter(|windows| !windows.is_empty()) else {
-        return Vec::new();
-    };
-    let mut lines = vec!["TWO NODES WERE WRITABLE AT THE SAME TIME".to_owned()];
-    for window in windows {
-        let open = if window.open { ", and still when the run ended" } else { "" };
-        lines.push(format!(
-            "{} for {}, from {} to {}{open}",
-            window.nodes.join(" and "),
-            in_seconds(window.to_s - window.from_s),
-            in_seconds(window.from_s),
-            in_seconds(window.to_s)
-        ));
+    let mut lines = Vec::new();
+    let windows = result.metrics.two_writable_primaries.as_deref().unwrap_or_default();
+    if !windows.is_empty() {
+        lines.push("TWO NODES WERE WRITABLE AT THE SAME TIME".to_owned());
+        lines.extend(windows.iter().map(together));
+        lines.push(lost_meanwhile(result));
+        lines.push("Rows that a client writes to the old primary are discarded when it rejoins.".to_owned());
     }
-    lines.push(match metrics.writes_lost {
-        Some(0) => "No acknowledged write of the client was lost.".to_owned(),
-        Some(1) => "1 acknowledged write of the client was LOST.".to_owned(),
-        Some(lost) => format!("{lost} acknowledged writes of the client were LOST."),
-        None => "Whether acknowledged writes were lost is unknown: the rows were not read back.".to_owned(),
-    });
-    lines.push("Rows that a client writes to the old primary are discarded when it rejoins.".to_owned());
+    for TwoHolders { address, held } in &result.metrics.two_holders {
+        lines.extend([
+            format!("TWO MACHINES HELD THE VIRTUAL ADDRESS {address} AT THE SAME TIME"),
+            together(held),
+        ]);
+    }
     lines
+}
+
+fn together(window: &TwoWritable) -> String {
+    let open = if window.open { ", and still when the run ended" } else { "" };
+    format!(
+        "{} for {}, from {} to {}{open}",
+        window.nodes.join(" and "),
+        in_seconds(window.to_s - window.from_s),
+        in_seconds(window.from_s),
+        in_seconds(window.to_s)
+    )
+}
+
+fn lost_meanwhile(result: &RunResult) -> String {
+    let (lost, whose) = match &result.metrics.all_clients {
+        Some(all) => (all.lost_writes_anywhere, "netsplit's clients"),
+        None => (result.metrics.writes_lost, "the client"),
+    };
+    match lost {
+        Some(0) => format!("No acknowledged write of {whose} was lost."),
+        Some(1) => format!("1 acknowledged write of {whose} was LOST."),
+        Some(lost) => format!("{lost} acknowledged writes of {whose} were LOST."),
+        None => "Whether acknowledged writes were lost is unknown: the rows were not read back.".to_owned(),
+    }
 }

@@ -61,6 +61,10 @@ fn kinds(what: TransitionKind) -> &'static [EventKind] {
         | TransitionKind::TimelineGrew
         | TransitionKind::TwoPrimariesBegin
         | TransitionKind::TwoPrimariesEnd => &[EventKind::Inside],
+        TransitionKind::AddressTaken
+        | TransitionKind::AddressGivenUp
+        | TransitionKind::TwoHoldersBegin
+        | TransitionKind::TwoHoldersEnd => &[EventKind::Addresses],
         TransitionKind::WritesStopped | TransitionKind::WritesBack => &[EventKind::Write],
         TransitionKind::EtcdUnreachable | TransitionKind::EtcdReachable => &[EventKind::EtcdReachable],
     }

@@ -2,11 +2,11 @@
 
 use crate::Tone;
 use netsplit_judge::{
-    record::Figures,
+    record::{Figures, TwoHolders},
     scenario::ExpectationVerdict,
     verdict::{
         NOT_AS_EXPECTED, RunResult, RunVerdict,
-        figures::{accepted_because, rows},
+        figures::{accepted_because, lost_elsewhere, rows},
         proof::Proven,
     },
 };
@@ -30,8 +30,16 @@ pub(super) fn has_open_outage(figures: &Figures) -> bool {
     figures.outage.at_least && figures.outage.limit.is_none()
 }
 
-/// Explains the verdict for this run.
+/// Explains the verdict for this run. Lost writes and two holders of an address are said, whatever the verdict is.
 pub(super) fn verdict_sentence(result: &RunResult) -> String {
+    let lost = lost_elsewhere(&result.figures).map(|lost| format!(" The client {lost}."));
+    let held = result.metrics.two_holders.first().map(|TwoHolders { address, held }| {
+        format!(" {} held {address} at the same time.", held.nodes.join(" and "))
+    });
+    [Some(judged(result)), lost, held].into_iter().flatten().collect()
+}
+
+fn judged(result: &RunResult) -> String {
     let all = result.expectations.len();
     let failed = result.expectations.iter().filter(|one| one.verdict == ExpectationVerdict::Fail).count();
     let reason = result.reason.as_deref().unwrap_or("no reason was recorded");

@@ -12,6 +12,7 @@ mod real_hosts;
 mod terminal;
 
 mod actions;
+mod clients;
 mod compare;
 mod containers;
 mod fixture;

@@ -19,7 +19,9 @@ use std::{
 use netsplit_agent::{host::within, observe::Watch};
 use netsplit_judge::recorder::Recorder;
 use netsplit_lab::Lab;
-use netsplit_model::{agent::Watching, cluster::Inventory};
+use netsplit_model::{
+    agent::Watching, clients::ClientsOrder, cluster::Inventory, events::ClientReady, policy::Roles,
+};
 use tokio_postgres::NoTls;
 
 use crate::fixture::TestLab;
@@ -160,8 +162,11 @@ fn observers_cost_a_cluster_next_to_nothing() {
         reading.window(&lab, &writes);
         watch.stop(Duration::from_secs(20));
         let recorder = Recorder::create(&folder.path().join(format!("all-{round}"))).unwrap();
-        let watch = Watch::start(&inventory, recorder.sink(), Watching::Run).unwrap();
+        let mut watch = Watch::start(&inventory, recorder.sink(), Watching::Run).unwrap();
         watch.ready(Duration::from_secs(20)).unwrap();
+        let app = recorder.events().iter().find_map(|event| event.after::<ClientReady>().cloned()).unwrap();
+        let clients = inventory.clients_of_run(&Roles::default()).unwrap().split_off(1);
+        watch.start_clients(&inventory, &ClientsOrder { clients, app, restarts: 0 }).unwrap();
         all.window(&lab, &writes);
         watch.stop(Duration::from_secs(20));
     }
@@ -170,7 +175,7 @@ fn observers_cost_a_cluster_next_to_nothing() {
 
     without.tell("without observers");
     reading.tell("with all that look");
-    all.tell("and the client's writes");
+    all.tell("and all clients");
     // Windows are compared in pairs, because the other load of the machine changes from minute to minute.
     let pairs = |with: &Measured| {
         median(&with.cpu.iter().zip(&without.cpu).map(|(with, without)| with - without).collect::<Vec<_>>())
@@ -178,7 +183,7 @@ fn observers_cost_a_cluster_next_to_nothing() {
     let (looks, both) = (pairs(&reading), pairs(&all));
     let slower = reading.latency_ms(50) / without.latency_ms(50);
     eprintln!(
-        "looking adds {looks:.1} % of a core, the client's writes {:.1} %; the median write takes {slower:.2} times as long",
+        "looking adds {looks:.1} % of a core, the clients {:.1} %; the median write takes {slower:.2} times as long",
         both - looks
     );
     assert!(looks < 10.0, "looking costs {looks:.1} % of a core");

@@ -33,9 +33,12 @@ impl Run<'_> {
         })
     }
 
-    /// Returns the scenario's file: the copy in the run's directory. That has no copies of policies, so a scenario that names some is called
+    /// Returns the scenario's file: the original if the record names it, else the copy in the run's directory. That has no copies of policies, so a scenario that names some is called
     /// as in its own folder.
     fn scenario_file(&self) -> String {
+        if let Some(file) = &self.environment.file {
+            return file.clone();
+        }
         let mut steps = self.scenario.steps.iter();
         if steps
             .any(|step| matches!(step.kind, StepKind::Apply(ApplyStep { source: CutSource::File(_), .. })))

@@ -2,7 +2,7 @@
 
 use super::Witness;
 use crate::{
-    record::{Outage, View, Zero, before, outages, setup},
+    record::{History, Outage, View, Zero, before, outages, setup},
     scenario::{Evidence, Scenario},
 };
 use netsplit_model::{
@@ -16,6 +16,7 @@ pub(crate) struct Run<'r> {
     pub(super) scenario: &'r Scenario,
     pub(super) evidence: &'r Evidence<'r>,
     pub(super) environment: &'r Environment,
+    pub(super) history: &'r History,
     pub(super) setup: PatroniSetup,
     pub(super) zero: Zero,
     /// The times after the zero in which clients could not write.
@@ -33,11 +34,25 @@ pub(super) struct Takeover<'r> {
 
 impl<'r> Run<'r> {
     /// Returns `None` if the record does not describe the cluster.
-    pub(crate) fn new(scenario: &'r Scenario, evidence: &'r Evidence<'r>, has_failed: bool) -> Option<Self> {
+    pub(crate) fn new(
+        scenario: &'r Scenario,
+        evidence: &'r Evidence<'r>,
+        history: &'r History,
+        has_failed: bool,
+    ) -> Option<Self> {
         let (events, zero) = (&evidence.events, evidence.zero?);
         let environment = events.iter().find_map(|event| event.after())?;
         let outages = outages(events).into_iter().filter(|outage| outage.seen_until > zero.at).collect();
-        Some(Self { scenario, evidence, environment, setup: setup(events), zero, outages, has_failed })
+        Some(Self {
+            scenario,
+            evidence,
+            environment,
+            history,
+            setup: setup(events),
+            zero,
+            outages,
+            has_failed,
+        })
     }
 
     /// Returns all events of one kind, in order.

@@ -87,9 +87,9 @@ const fn measure(
 pub const MEASURES: &[Measure] = &[
     measure("writes_stopped", "longest without writes", Seconds, |of| {
         let written = of.writes_acknowledged.is_some();
-        known(of.write_outage_longest_s.or(written.then_some(0.0)))
+        known(of.longest_outage_s().or(written.then_some(0.0)))
     }),
-    measure("writes_lost", "acknowledged writes lost", Count, |of| known_count(of.writes_lost)),
+    measure("writes_lost", "acknowledged writes lost", Count, |of| known(of.lost_writes())),
     measure("two_primaries", "two writable primaries", Seconds, |of| {
         let watched = of.two_writable_primaries.is_some();
         known(of.two_writable_primaries_s.or(watched.then_some(0.0)))
@@ -121,6 +121,15 @@ pub const MEASURES: &[Measure] = &[
     measure("rest_timeouts", "REST API timed out", Seconds, |of| known(of.clients.rest_timeouts_s)),
     measure("rest_refusals", "REST API refused", Seconds, |of| known(of.clients.rest_refusals_s)),
     measure("rest_resets", "REST API reset", Seconds, |of| known(of.clients.rest_resets_s)),
+    measure("lost_anywhere", "lost by all clients", Count, |of| {
+        known_count(of.all_clients.as_ref().and_then(|all| all.lost_writes_anywhere))
+    }),
+    measure("outage_anywhere", "longest wait of any client", Seconds, |of| {
+        known(of.all_clients.as_ref().and_then(|all| all.outage_anywhere_s))
+    }),
+    measure("stalest_read", "stalest read", Seconds, |of| {
+        known(of.all_clients.as_ref().and_then(|all| all.stalest_read_s))
+    }),
 ];
 
 impl Measure {

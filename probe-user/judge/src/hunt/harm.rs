@@ -75,11 +75,31 @@ impl Harm {
             (HarmKind::SplitBrain, splitting(&ordered))
         } else if figures.outage.accepted == Accepted::No {
             (HarmKind::Outage, blocking(&ordered))
+        } else if has_lost_elsewhere(result) {
+            (
+                HarmKind::LostWrites,
+                "Acknowledged writes are gone, but only those of clients that do not count".to_owned(),
+            )
+        } else if figures
+            .uncounted
+            .iter()
+            .any(|met| met.outage.zip(figures.outage.limit).is_some_and(|(it, most)| it > most))
+        {
+            (HarmKind::Outage, "A client without a timeout hung, while others could write".to_owned())
         } else {
             return None;
         };
         Some(Self { kind, story })
     }
+}
+
+/// Returns whether all clients together lost more writes than are acceptable. If `lost_writes_anywhere` is set, the RPO has decided that.
+#[expect(clippy::cast_precision_loss, reason = "counts of a run's writes are small")]
+fn has_lost_elsewhere(result: &RunResult) -> bool {
+    let accept = result.environment.as_ref().and_then(|on| on.accept.as_ref());
+    let lost: u64 = result.clients.iter().filter_map(|client| client.lost_writes).sum();
+    accept.is_none_or(|accept| accept.lost_writes_anywhere.is_none())
+        && result.figures.lost_writes.limit.is_some_and(|most| lost as f64 > most)
 }
 
 fn losing(result: &RunResult) -> String {

@@ -144,12 +144,12 @@ impl Harm {
     /// Returns the expectation that proves this harm. A cluster that does not recover needs none: the scenario's last step fails.
     fn expectation(&self) -> Option<&'static str> {
         match self.kind {
-            HarmKind::LostWrites => Some("that = \"acknowledged-writes-lost\"\nat_least = 1"),
+            HarmKind::LostWrites => Some("that = \"acknowledged-writes-lost\"\nclient = \"*\"\nat_least = 1"),
             HarmKind::NotHealthy => None,
             HarmKind::SplitBrain => Some("that = \"two-writable-primaries\"\nat_least = \"100ms\""),
-            HarmKind::Outage => {
-                Some("that = \"writes-back\"\nnot_before = \"ttl + loop_wait\"\nwithin = \"4 * ttl + 60s\"")
-            }
+            HarmKind::Outage => Some(
+                "that = \"writes-back\"\nclient = \"*\"\nnot_before = \"ttl + loop_wait\"\nwithin = \"4 * ttl + 60s\"",
+            ),
         }
     }
 }

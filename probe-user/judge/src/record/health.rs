@@ -110,6 +110,15 @@ impl View {
         if !self.replication.is_empty() && leader.is_some_and(|leader| leader != node) && !streams {
             lacks.push("it does not stream".to_owned());
         }
+        // An old primary that was not rewound can stream the rest of its own timeline for a moment.
+        let timeline = |node| Some(self.inside_now(node)?.as_ref()?.timeline);
+        let is_visible = self.receivers.get(node) == Some(&Some(WalReceiver::Streaming));
+        if let Some((own, _)) = timeline(node)
+            .zip(leader.and_then(timeline))
+            .filter(|(own, of_leader)| is_visible && own < of_leader)
+        {
+            lacks.push(format!("it is still on WAL timeline {own}"));
+        }
         if self.standby_cluster && leader == Some(node) && !self.replays(node) {
             lacks.push("it does not replay the other cluster".to_owned());
         }

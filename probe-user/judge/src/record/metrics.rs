@@ -175,6 +175,18 @@ pub fn metrics(events: &[Event]) -> Metrics {
 }
 
 impl Metrics {
+    /// Returns the longest outage of the clients that count, in seconds. Times below 2 seconds do not count.
+    pub fn longest_outage_s(&self) -> Option<f64> {
+        let Some(all) = &self.all_clients else { return self.write_outage_longest_s };
+        all.outage_s.filter(|seconds| *seconds >= super::WRITE_PAUSE.as_secs_f64())
+    }
+
+    /// Returns the lost writes of the clients that count.
+    #[expect(clippy::cast_precision_loss, reason = "counts of a run's writes are small")]
+    pub fn lost_writes(&self) -> Option<f64> {
+        self.all_clients.as_ref().map_or(self.writes_lost.map(|lost| lost as f64), |all| all.lost_writes)
+    }
+
     fn take_writes(&mut self, ordered: &[&Event], zero: Zero) {
         let outages: Vec<_> =
             outages(ordered).into_iter().filter(|outage| outage.seen_until > zero.at).collect();

@@ -10,6 +10,8 @@ pub(crate) mod patroni;
 mod primaries;
 #[cfg(any(test, feature = "made-up"))]
 pub mod story;
+#[cfg(any(test, feature = "made-up"))]
+mod story_of_clients;
 #[cfg(test)]
 mod tests;
 mod traceback;

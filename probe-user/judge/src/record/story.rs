@@ -46,7 +46,7 @@ pub fn boot(at: f64) -> BootInstant {
 }
 
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "stories are short and positive")]
-fn milliseconds(seconds: f64) -> u64 {
+pub(super) fn milliseconds(seconds: f64) -> u64 {
     (seconds * 1e3).round() as u64
 }
 
@@ -55,7 +55,7 @@ fn mark(index: usize, what: &str, phase: &str) -> StepMark {
 }
 
 /// Returns the value that a record writes as this word, such as `times-out`.
-fn written<T: DeserializeOwned>(word: &str) -> T {
+pub(super) fn written<T: DeserializeOwned>(word: &str) -> T {
     T::deserialize(StrDeserializer::<Error>::new(word)).expect("a word of a record")
 }
 
@@ -115,6 +115,7 @@ impl Story {
     pub fn environment(self, at: f64) -> Self {
         let environment = Environment {
             scenario: "story".to_owned(),
+            file: None,
             kernel: "6.1.0-test".to_owned(),
             versions: [("patroni".to_owned(), "4.1.5".to_owned())].into(),
             cluster: "main".to_owned(),

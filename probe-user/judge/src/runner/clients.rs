@@ -29,7 +29,7 @@ pub(super) fn not_working(events: &[Event], writable: &[String]) -> Vec<String> 
         let Some(plan) = &client.plan else { return true };
         match plan.does {
             Does::Read if client.name == READER => has_tried(events, READER),
-            Does::Read => client.store.is_some() && !client.reads.is_empty(),
+            Does::Read => client.reads.iter().any(|read| !read.rows.0.is_empty()),
             Does::Write
                 if client.is_beside() && plan.machine.as_ref().is_none_or(|it| !writable.contains(it)) =>
             {

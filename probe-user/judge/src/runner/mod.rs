@@ -214,6 +214,7 @@ fn environment(scenario: &Scenario, inventory: &Inventory, host: HostFacts) -> E
     }
     Environment {
         scenario: scenario.id.clone(),
+        file: scenario.file.clone(),
         kernel: host.kernel,
         versions,
         cluster: inventory.scope.clone(),

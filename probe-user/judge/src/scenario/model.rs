@@ -42,6 +42,8 @@ pub struct Scenario {
     pub steps: Vec<Step>,
     /// The conditions that the record must meet.
     pub expectations: Vec<Expectation>,
+    /// The absolute path of its file, if it was read from one.
+    pub file: Option<String>,
     /// The file's text, kept with every run.
     pub text: String,
 }
@@ -70,7 +72,8 @@ impl Scenario {
         let clients = inventory.with_clients(&self.clients).client_names();
         let named =
             self.expectations.iter().filter(|it| it.when.holds(&setup)).filter_map(|it| it.client.as_ref());
-        let is_known = |name: &String| clients.contains(name) || name.starts_with(&format!("{BESIDE}@"));
+        let is_known =
+            |name: &String| clients.contains(name) || name == "*" || name.starts_with(&format!("{BESIDE}@"));
         // Without any client, expectations about writes are unknown.
         for name in named.filter(|name| !clients.is_empty() && !is_known(name)) {
             unmet.push(format!(

@@ -24,7 +24,8 @@ impl Scenario {
     pub fn load(path: &Path) -> Result<Self, LoadError> {
         let text = document::load(path)?;
         let id = path.file_stem().unwrap_or_default().to_string_lossy();
-        Ok(Self::parse(&path.display().to_string(), &id, &text)?)
+        let file = std::path::absolute(path).ok().and_then(|path| path.to_str().map(str::to_owned));
+        Ok(Self { file, ..Self::parse(&path.display().to_string(), &id, &text)? })
     }
 
     /// Reads a scenario. `name` is the text's name in messages, usually its path. Files that the text names are not opened.
@@ -128,6 +129,7 @@ fn scenario(id: &str, text: &str, file: Table<'_>) -> Result<Scenario, Reported>
         clients: clients?,
         steps: steps?,
         expectations: expectations?,
+        file: None,
         text: text.to_owned(),
     })
 }

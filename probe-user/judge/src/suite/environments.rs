@@ -24,7 +24,8 @@ pub(super) fn environments(
 
 /// Returns an environment without what differs between runs on the same kind of cluster.
 fn lasting(environment: &Environment) -> Environment {
-    let mut lasting = Environment { scenario: String::new(), accept: None, ..environment.clone() };
+    let mut lasting =
+        Environment { scenario: String::new(), file: None, accept: None, ..environment.clone() };
     for host in lasting.hosts.values_mut() {
         host.clock = ClockOffset::default();
     }

@@ -121,6 +121,10 @@ impl InWords<'_> {
         ![RTO, STALE].contains(&self.term) && self.figure.value.is_some_and(|value| value > 0.0)
     }
 
+    pub fn is_about_reads(&self) -> bool {
+        self.term == STALE
+    }
+
     /// Explains why it is not acceptable, or not known to be.
     pub fn reason(&self) -> String {
         let Self { name, figure, .. } = self;

@@ -49,7 +49,10 @@ impl RunResult {
         let (verdict, reason) = with_left_behind(&left_behind, judged);
         let has_failed = expectations.iter().any(|one| one.verdict == ExpectationVerdict::Fail)
             || record.steps.iter().any(|step| step.error.as_ref().is_some_and(|error| error != INTERRUPTED));
-        let causes = Run::new(scenario, &evidence, has_failed).map(|run| causes(&run)).unwrap_or_default();
+        let causes = history
+            .and_then(|(history, _)| Run::new(scenario, &evidence, history, has_failed))
+            .map(|run| causes(&run))
+            .unwrap_or_default();
         Self {
             schema: SCHEMA,
             scenario: scenario.id.clone(),

@@ -66,7 +66,7 @@ impl Payload for ClientPlan {
     }
 }
 
-/// A client has found its table, or has made it.
+/// A client has reached its database. A client that writes has found its table there, or has made it.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct ClientReady {
     /// The client's name.

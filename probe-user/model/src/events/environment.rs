@@ -16,6 +16,9 @@ use crate::{
 pub struct Environment {
     /// The scenario's id: the name of the file that it was read from.
     pub scenario: String,
+    /// The absolute path of the scenario's file on the controller. Missing if the scenario was not read from a file as it stands.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file: Option<String>,
     /// The kernel's release, such as `6.1.0-42-cloud-amd64`. If the hosts have different ones, a list with commas.
     pub kernel: String,
     /// The known versions of the programs: `netsplit`, `patroni`, `postgresql`, `etcd`, `haproxy`.

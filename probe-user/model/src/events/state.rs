@@ -46,7 +46,7 @@ impl State {
             Self::Odd => "answers, but not as it should",
             Self::Bad => "fails",
             Self::Gone => "not there",
-            Self::Alarm => "two writable primaries",
+            Self::Alarm => "two primaries, or two holders of an address",
             Self::Cut => "cut in force",
             Self::Step => "step of the scenario",
         }

@@ -45,6 +45,11 @@ const QUESTIONS: &[Question] = &[
         words: "acknowledged writes lost:",
         none: "no acknowledged write was lost",
     },
+    Question {
+        measure: "lost_anywhere",
+        words: "lost by all clients, also those that do not count:",
+        none: "the clients that do not count lost none either",
+    },
 ];
 
 /// Summarises a table in a few sentences.

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::{RunData, anchor, signature};
 use crate::{
-    figures,
+    causes, clients, figures,
     page::{figure, paragraphs, prose},
     timeline::warning,
     verdict::{left_behind, verdict_sentence, verdict_word},
@@ -36,6 +36,8 @@ pub(super) fn header(run: &RunData<'_>) -> Markup {
                 @for (index, line) in warning.iter().enumerate() { p { @if index == 0 { "‼ " } (line) } }
             }
         }
+        (causes::in_html(result))
+        (clients::in_html(result))
         @if let Some(description) = &result.description { (paragraphs(description)) }
         @if let Some(document) = &result.document { p { "The procedure says: " em { (prose(document)) } } }
         @for sentence in deviations(result) { p.change { (prose(&sentence)) } }
@@ -81,6 +83,12 @@ fn story(run: &RunData<'_>) -> Markup {
     let cut = run.result.cuts.first();
     let more = run.result.cuts.len().saturating_sub(1);
     let outage = metrics.write_outage_longest_s;
+    // These sentences are about `app`. The table of the clients has the others.
+    let (who, whose) = if metrics.all_clients.is_some() {
+        ("The client app", "app")
+    } else {
+        ("Clients", "netsplit's client")
+    };
     // A change that was seen late has no time among the metrics.
     let changes = || run.result.transitions.iter().filter(|change| change.at_s >= 0.0);
     let has_lost_key =
@@ -110,10 +118,10 @@ fn story(run: &RunData<'_>) -> Markup {
         }
         @match (metrics.writes_stopped_s, outage, metrics.writes_back_s) {
             (Some(stopped), Some(outage), Some(_)) => {
-                "Clients could not write for " (figure(format!("{outage:.1} s"), run.line_at(Some(stopped)))) ". "
+                (who) " could not write for " (figure(format!("{outage:.1} s"), run.line_at(Some(stopped)))) ". "
             }
-            (Some(stopped), ..) => { "Clients could not write from " (seconds(stopped)) " on, until the record ends. " }
-            (None, ..) if metrics.writes_acknowledged.is_some() => "Clients could write all the time. ",
+            (Some(stopped), ..) => { (who) " could not write from " (seconds(stopped)) " on, until the record ends. " }
+            (None, ..) if metrics.writes_acknowledged.is_some() => { (who) " could write all the time. " }
             _ if is_standby_cluster(run) => "Clients cannot write to a standby cluster. ",
             _ => "No client wrote. ",
         }
@@ -122,7 +130,7 @@ fn story(run: &RunData<'_>) -> Markup {
                 0 => "None",
                 many => (many),
             }
-            " of the " (of) " writes that netsplit's client had acknowledged " @if lost == 1 || lost == 0 { "was" } @else { "were" } " lost."
+            " of the " (of) " writes that " (whose) " had acknowledged " @if lost == 1 || lost == 0 { "was" } @else { "were" } " lost."
         }
     }
 }

@@ -49,6 +49,7 @@ fn linked(run: &RunData<'_>) -> BTreeSet<usize> {
     let mut lines: BTreeSet<usize> = spans.chain(marks).chain(causes).chain(judged).collect();
     lines.extend(numbers::lines(run));
     lines.extend(cuts::lines(run));
+    lines.extend(crate::causes::lines(run.result));
     lines.extend(happened::lines(run));
     lines
 }

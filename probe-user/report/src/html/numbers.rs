@@ -115,6 +115,7 @@ fn behind<'a>(run: &RunData<'a>, name: &str) -> Vec<&'a Event> {
         "writes with an unknown result" => writes(WriteOutcome::Unknown),
         "acknowledged writes lost" if metrics.writes_lost.is_some() => all(EventKind::RowsFound).collect(),
         "writes duplicated" if metrics.writes_duplicated.is_some() => all(EventKind::RowsFound).collect(),
+        "lost by all clients" => all(EventKind::RowsKept).collect(),
         "WAL timeline" => causes_of(&[TransitionKind::TimelineGrew]),
         _ => Vec::new(),
     }

@@ -2,15 +2,17 @@
 //! whether etcd answers.
 
 use super::{Band, BandKind, CLUSTER, Lane, Record, track::Tracks};
-use netsplit_judge::record::{View, two_primaries};
+use netsplit_judge::record::{AddressHolders, View, two_holders, two_primaries};
 use netsplit_model::events::{EventKind, LaneState, State};
 
 pub(super) const WRITABLE: &str = "Accepts writes";
+pub(super) const ADDRESS: &str = "Virtual address";
 pub(super) const SERVED: &str = "HAProxy's primary";
 
 /// Returns the cluster's lanes: events without a node, and states that depend on all nodes together.
 pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
     let mut view = View::default();
+    let mut holders = AddressHolders::default();
     let mut tracks = Tracks::new(record, CLUSTER);
     for event in record.events {
         view.take(event);
@@ -23,6 +25,10 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
                 if let Some(nodes) = view.served_as_primary() {
                     tracks.see(event, EventKind::Server, SERVED, served_by(&nodes));
                 }
+            }
+            EventKind::Addresses => {
+                holders.take(event);
+                tracks.see(event, EventKind::Addresses, ADDRESS, held_by(&holders));
             }
             _ => {}
         }
@@ -44,6 +50,18 @@ fn writable_by(view: &View) -> LaneState {
     }
 }
 
+/// Shows nothing until a machine has held an address.
+fn held_by(holders: &AddressHolders) -> LaneState {
+    let each = holders.now().map(|(address, machines)| match machines.as_slice() {
+        [] => (1, State::Bad, format!("{address}: none")),
+        [one] => (0, State::Lead, format!("{address}: {one}")),
+        several => (2, State::Alarm, format!("TWO HOLDERS OF {address}: {}", several.join(" and "))),
+    });
+    let each: Vec<_> = each.collect();
+    let Some((_, worst, _)) = each.iter().max_by_key(|(rank, ..)| *rank) else { return LaneState::nothing() };
+    LaneState::new(*worst, each.iter().map(|(.., words)| words.as_str()).collect::<Vec<_>>().join("; "))
+}
+
 fn served_by(nodes: &[&str]) -> LaneState {
     match nodes {
         [] => LaneState::new(State::Bad, "none"),
@@ -52,15 +70,23 @@ fn served_by(nodes: &[&str]) -> LaneState {
     }
 }
 
-/// Returns the times in which two or more nodes accepted writes.
+/// Returns the times in which two or more nodes accepted writes, or held a virtual address.
 pub(super) fn bands(record: &Record<'_>) -> Vec<Band> {
-    let windows = two_primaries(record.events).unwrap_or_default().into_iter();
-    windows
-        .map(|window| Band {
+    let writable = two_primaries(record.events)
+        .into_iter()
+        .flatten()
+        .map(|it| ("two writable primaries".to_owned(), it));
+    let holders = two_holders(record.events)
+        .into_iter()
+        .flatten()
+        .map(|(address, it)| (format!("two holders of {address}"), it));
+    writable
+        .chain(holders)
+        .map(|(what, window)| Band {
             from_s: record.zero.seconds(window.begin),
             to_s: record.zero.seconds(window.seen_until),
             kind: BandKind::Alarm,
-            words: format!("two writable primaries: {}", window.nodes.join(" and ")),
+            words: format!("{what}: {}", window.nodes.join(" and ")),
         })
         .collect()
 }

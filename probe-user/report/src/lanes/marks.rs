@@ -2,7 +2,7 @@
 
 use super::{
     CLIENTS, CLUSTER, CUT_OF, DONE, Lane, Mark, Record,
-    cluster::{SERVED, WRITABLE},
+    cluster::{ADDRESS, SERVED, WRITABLE},
     node::{HAPROXY, ROLE},
     writes::WRITES,
 };
@@ -53,6 +53,10 @@ fn lane_of(transition: &Transition) -> (String, String) {
         TransitionKind::TwoPrimariesBegin | TransitionKind::TwoPrimariesEnd => {
             (CLUSTER.to_owned(), Some(WRITABLE))
         }
+        TransitionKind::AddressTaken
+        | TransitionKind::AddressGivenUp
+        | TransitionKind::TwoHoldersBegin
+        | TransitionKind::TwoHoldersEnd => (CLUSTER.to_owned(), Some(ADDRESS)),
         TransitionKind::NoPrimaryBegins | TransitionKind::NoPrimaryEnds => (CLUSTER.to_owned(), Some(SERVED)),
         TransitionKind::EtcdUnreachable | TransitionKind::EtcdReachable => {
             (CLUSTER.to_owned(), EtcdState::LANE)

@@ -5,6 +5,7 @@
 //! each node. Seconds count from the run's [zero](netsplit_judge::record::zero), so the lanes of several runs are aligned at
 //! their first packet hit.
 
+mod clients;
 mod cluster;
 mod cut;
 mod marks;
@@ -57,6 +58,7 @@ pub(crate) fn lanes(events: &[Event]) -> Lanes {
     rows.extend(cut::lanes(&record));
     rows.extend(cluster::lanes(&record));
     rows.extend(writes::lane(&record));
+    rows.extend(clients::lanes(&record));
     for node in nodes(&ordered) {
         rows.extend(node::lanes(&record, &node));
     }

@@ -9,7 +9,7 @@ use netsplit_judge::{
     record::Accepted,
     scenario::{ExpectationVerdict, Judgement},
     suite::{Healing, RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
-    verdict::figures::{compare, rows},
+    verdict::figures::{all_rows, compare, lost_elsewhere, lost_elsewhere_in_short, rows},
 };
 
 pub(super) const HEADER: [&str; 9] =
@@ -65,7 +65,16 @@ fn of_scenario(one: &ScenarioRecord) -> [Vec<String>; 3] {
     [0, 1, 2].map(|place| {
         let runs = one.runs.iter().filter_map(|run| run.figures.as_ref());
         let worst = runs.max_by(|one, other| compare(one, other, place));
-        vec![worst.map_or_else(|| "–".to_owned(), |worst| rows(worst)[place].short())]
+        let worst = worst.map_or_else(|| "–".to_owned(), |worst| rows(worst)[place].short());
+        let mut runs = one.runs.iter().filter_map(|run| run.figures.as_ref());
+        let also = match place {
+            1 => runs.find_map(lost_elsewhere_in_short),
+            2 => runs
+                .find_map(|it| it.two_holders.as_ref()?.value.filter(|s| *s > 0.0))
+                .map(|s| format!("two holders {s:.1} s")),
+            _ => None,
+        };
+        [worst].into_iter().chain(also).collect()
     })
 }
 
@@ -127,9 +136,7 @@ pub(super) fn reasons(result: &SuiteResult) -> Vec<String> {
     });
     let reasons = result.scenarios.iter().filter_map(|one| {
         let figures = one.runs.iter().find(|run| run.verdict == one.verdict)?.figures.as_ref()?;
-        let more = rows(figures)
-            .into_iter()
-            .filter(|row| row.figure.accepted == Accepted::Yes && row.needs_reason());
+        let more = all_rows(figures).filter(|row| row.figure.accepted == Accepted::Yes && row.needs_reason());
         let what: Vec<_> = more.map(|row| format!("the {}", row.term)).collect();
         Some(((what, one.because.as_deref()?), one.id.as_str()))
     });
@@ -137,7 +144,11 @@ pub(super) fn reasons(result: &SuiteResult) -> Vec<String> {
         let verb = if what.len() > 1 { "are" } else { "is" };
         format!("In {}, {} {verb} acceptable, because: {because}", scenarios.join(", "), what.join(" and "))
     });
-    outages.chain(reasons).collect()
+    let lost = result.scenarios.iter().filter_map(|one| {
+        let lost = one.runs.iter().find_map(|run| lost_elsewhere(run.figures.as_ref()?))?;
+        Some(format!("In {}, the client {lost}.", one.id))
+    });
+    outages.chain(reasons).chain(lost).collect()
 }
 
 /// Returns a sentence for each reason for which scenarios were left out, with their ids.

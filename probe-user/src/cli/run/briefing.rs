@@ -33,7 +33,7 @@ use netsplit_model::{
 };
 use netsplit_report::table::columns;
 
-const WRITES: &str = "ten rows a second, as a client, to a table of its own in the schema `netsplit` of the database, and removes it";
+const WRITES: &str = "up to ten rows a second from each client, to a table of its own in the schema `netsplit` of the database, and removes it";
 
 /// What `run --dry-run --format json` prints.
 #[derive(JsonSchema, Serialize)]
@@ -46,6 +46,8 @@ pub(in crate::cli) struct DryRun {
     leader: Option<String>,
     /// Whether netsplit's client writes during each run. It does not on a standby cluster, or if `connect` in `[client]` is empty.
     writes: bool,
+    /// The names of the clients of the runs, those of the scenarios included.
+    clients: Vec<String>,
     /// What each scenario would do.
     scenarios: Vec<Briefing>,
 }
@@ -56,10 +58,12 @@ impl DryRun {
         cluster: &Inventory,
         roles: Roles,
     ) -> Self {
+        let mut all = cluster.clone();
+        let scenarios = scenarios.inspect(|prepared| all = all.with_clients(&prepared.scenario().clients));
         let scenarios = scenarios.map(|prepared| Briefing::of(prepared, cluster, &roles)).collect();
         let writes = cluster.why_no_client().is_none();
         let (schema, cluster) = ("netsplit/dry-run/1", cluster.scope.clone());
-        Self { schema, cluster, leader: roles.leader, writes, scenarios }
+        Self { schema, cluster, leader: roles.leader, writes, clients: all.client_names(), scenarios }
     }
 }
 
@@ -97,7 +101,10 @@ fn in_words(dry_run: &DryRun, width: u16) -> String {
         lines.extend(columns(rows, width.saturating_sub(2)).lines().map(|line| format!("  {line}")));
     }
     let run = if dry_run.writes {
-        format!("Each run also writes {WRITES}. At its end, it")
+        format!(
+            "The clients are {}.\nEach run also writes {WRITES}. At its end, it",
+            dry_run.clients.join(", ")
+        )
     } else {
         "At its end, each run".to_owned()
     };
@@ -273,6 +280,7 @@ fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
     lines.extend(named(true).map(|nodes| format!("  cut packets on {nodes}")));
     lines
         .extend(named(false).map(|nodes| format!("  stop, start, kill or reboot servers or hosts: {nodes}")));
+    lines.extend(dry_run.writes.then(|| format!("  run these clients: {}", dry_run.clients.join(", "))));
     lines.extend(dry_run.writes.then(|| format!("  write {}", WRITES.replace("removes", "remove"))));
     lines.push(
         "Steps for a role, such as `@leader`, follow it. After a failover, they can affect any node."
@@ -321,7 +329,14 @@ mod tests {
             ],
         };
         let (schema, cluster) = ("netsplit/dry-run/1", "orders".to_owned());
-        DryRun { schema, cluster, leader: Some("pg1".to_owned()), writes: true, scenarios: vec![briefing] }
+        DryRun {
+            clients: vec!["app".to_owned(), "reader".to_owned()],
+            schema,
+            cluster,
+            leader: Some("pg1".to_owned()),
+            writes: true,
+            scenarios: vec![briefing],
+        }
     }
 
     fn cluster(names: &[&str]) -> Inventory {

@@ -87,6 +87,11 @@ impl PolledRows {
             "netsplit's client was without writes for {reported:?}, this one for {pause:?}"
         );
 
+        let beside = run.clients.iter().filter(|client| client.name.starts_with("beside-"));
+        let lost_beside: Vec<_> = beside.map(|client| client.lost_writes.unwrap()).collect();
+        assert!(lost_beside.iter().any(|lost| *lost > 0), "{:#?}", run.clients);
+        assert!(run.clients.iter().all(|client| client.from.is_some()), "{:#?}", run.clients);
+
         // The rows of both clients are in one WAL, and the new primary has received it up to some point. So netsplit's rows between two lost
         // rows are lost, too, and those before a kept row are kept. Between a kept and a lost row, both is possible.
         let first_lost = self.rows.iter().position(|row| !row.kept).expect("an isolated primary loses rows");

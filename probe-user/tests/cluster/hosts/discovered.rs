@@ -221,7 +221,7 @@ fn a_run_does_without_a_client_that_cannot_log_in(hosts: &Hosts, found: &str) {
     let run = netsplit(&["run", "maintenance.toml", "--yes", "--out", "by-socket"]);
     let (before, after) = run.err.split_once("which netsplit did not make, it will do this:").unwrap();
     assert!(before.contains("  client: ") && before.contains("RTO and RPO are unknown"), "{run:?}");
-    assert!(!after.contains("write ten rows"), "{run:?}");
+    assert!(!after.contains("ten rows"), "{run:?}");
     let result: RunResult = hosts.result("by-socket");
     assert_eq!((run.code, result.verdict), (Some(3), RunVerdict::Unknown), "{run:?}");
     assert_eq!(result.figures.each().map(|figure| figure.value), [None, None, Some(0.0)], "{result:#?}");

@@ -34,7 +34,7 @@ pub(super) struct Reader {
     nodes: BTreeMap<IpAddr, String>,
     reporter: Reporter,
     session: Option<PostgresSession>,
-    /// Whether it has seen the table once.
+    /// Whether it has said which database it reads.
     is_ready: bool,
     /// Whether it reads only while its server is a standby.
     pub(super) only_standbys: bool,
@@ -121,7 +121,7 @@ impl Reader {
         } else {
             Some(Rows::default())
         };
-        if look.has_table && !std::mem::replace(&mut self.is_ready, true) {
+        if !std::mem::replace(&mut self.is_ready, true) {
             let (client, table) = (self.plan.name.clone(), self.table.name().to_owned());
             self.reporter.send(None, Source::Client, ClientReady { client, database: look.database, table });
         }

@@ -4,6 +4,7 @@ mod demotion;
 mod election;
 mod old_primary;
 mod replication;
+mod route;
 
 use super::{Cause, Run, Witness};
 use crate::record::patroni::{Decision, decision};
@@ -12,7 +13,7 @@ use netsplit_model::{
     visible::in_short,
 };
 
-pub(super) const CAUSES: [fn(&Run<'_>) -> Option<Cause>; 7] = [
+pub(super) const CAUSES: [fn(&Run<'_>) -> Option<Cause>; 9] = [
     demotion::without_the_store,
     election::key_had_to_expire,
     election::lag,
@@ -20,6 +21,8 @@ pub(super) const CAUSES: [fn(&Run<'_>) -> Option<Cause>; 7] = [
     old_primary::cannot_rejoin,
     replication::wait_for_a_standby,
     replication::asynchronous,
+    route::proxy_keeps_sessions,
+    route::no_connect_timeout,
 ];
 
 /// The longest part of an entry that is quoted, in characters.

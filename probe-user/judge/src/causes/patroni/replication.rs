@@ -9,7 +9,7 @@ use crate::{
     },
     record::{Outage, patroni::Decision},
 };
-use netsplit_model::events::{InsideState, LeaderKey, RowsFound, Standbys};
+use netsplit_model::events::{Event, EventKind, InsideState, LeaderKey, Standbys};
 
 /// The seconds within which commits go on after their standby was replaced.
 const SLACK: u64 = 4;
@@ -88,8 +88,14 @@ fn waited(run: &Run<'_>, outage: &Outage) -> Option<Cause> {
 
 /// Acknowledged writes were lost in a failover to a standby for which commits had not waited.
 pub(super) fn asynchronous(run: &Run<'_>) -> Option<Cause> {
-    let (found, rows) = run.all::<RowsFound>().next_back().filter(|(_, rows)| !rows.lost.is_empty())?;
-    let lost = rows.lost.len();
+    let is_read_back = |event: &&&Event| matches!(event.kind(), EventKind::RowsFound | EventKind::RowsKept);
+    let found = *run.evidence.events.iter().rfind(is_read_back)?;
+    let each =
+        run.history.clients.iter().filter_map(|client| Some((client, run.history.lost_by(client)?.len())));
+    let losers: Vec<_> = each.filter(|(_, lost)| *lost > 0).collect();
+    let lost = losers.iter().map(|(_, lost)| *lost).reduce(|one, other| one + other)?;
+    let names: Vec<_> = losers.iter().map(|(client, _)| client.name.as_str()).collect();
+    let by = if run.history.clients.len() > 1 { format!(", of {}", names.join(", ")) } else { String::new() };
     run.takeovers().iter().find_map(|takeover| {
         let (old, new) = (takeover.old, takeover.new);
         let mut states = run.of::<Option<Standbys>>(old).filter(|(event, _)| event.boot_ns < takeover.event.boot_ns);
@@ -107,7 +113,7 @@ pub(super) fn asynchronous(run: &Run<'_>) -> Option<Cause> {
         let writes = if lost == 1 { "write was" } else { "writes were" };
         Some(Cause {
             name: "asynchronous-replication".to_owned(),
-            what: format!("{lost} acknowledged {writes} lost."),
+            what: format!("{lost} acknowledged {writes} lost{by}."),
             because: format!("Replication is asynchronous: {old} acknowledged writes without waiting for a standby. {new} took over without them."),
             events,
             change: run.advice(&Varied { key: "synchronous_mode", from: "false", to: "true" }, &[], effect),

@@ -7,6 +7,8 @@
 mod client;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod tests_of_clients;
 
 pub use client::{ClientResult, CutOff, stale_reads};
 
@@ -131,8 +133,9 @@ impl Figures {
         let anywhere = accept.lost_writes_anywhere().map(|limit| lost(&|_| true).judge(Some(limit)));
         // Both limits must hold. The figure is that of all clients, unless the other one is worse.
         let anywhere = anywhere.filter(|anywhere| anywhere.accepted >= counted.accepted);
-        let stale_reads =
-            stalest(clients).or_else(|| accept.stale_reads_s().map(|_| Figure::unknown("no client read")));
+        let stale_reads = run
+            .and_then(|(history, _)| stalest(history, clients))
+            .or_else(|| accept.stale_reads_s().map(|_| Figure::unknown("no client read")));
         Self {
             uncounted: uncounted(clients, &outage, anywhere.is_some(), run.map(|(history, _)| history)),
             outage: outage.judge(accept.outage_s()),
@@ -208,6 +211,12 @@ fn lost_writes(history: &History, clients: &[&ClientResult]) -> Figure {
             "was writable when netsplit last saw it, and may still have been when the rows were read back";
         return at_least(format!("{node} {why}"));
     }
+    // The client `app` counts its lost rows itself.
+    if let Some(why) =
+        writers.iter().filter(|client| client.name != APP).find_map(|client| not_seen(history, client))
+    {
+        return at_least(why);
+    }
     let acknowledged: u64 = writers.iter().filter_map(|client| client.acknowledged).sum();
     let names: Vec<_> = writers.iter().map(|client| client.name.as_str()).collect();
     let of = if names.len() > 1 { format!(" of {}", names.join(", ")) } else { String::new() };
@@ -217,11 +226,18 @@ fn lost_writes(history: &History, clients: &[&ClientResult]) -> Figure {
     )
 }
 
+/// Says that netsplit did not see a client all the time, if that is so.
+fn not_seen(history: &History, client: &ClientResult) -> Option<String> {
+    let why = history.client(&client.name)?.unseen.as_ref()?;
+    Some(format!("{} was not seen all the time: {why}", client.name))
+}
+
 /// Returns the stalest read of all readers, if there are any.
-fn stalest(clients: &[ClientResult]) -> Option<Figure> {
+fn stalest(history: &History, clients: &[ClientResult]) -> Option<Figure> {
     let readers = || clients.iter().filter(|client| client.does == Does::Read);
     let blind = readers().find(|client| client.stalest_read.is_none());
     let blind = blind.map(|client| format!("no read of {} had an answer", client.name));
+    let blind = blind.or_else(|| readers().find_map(|client| not_seen(history, client)));
     let known = readers().filter_map(|client| Some((client.stalest_read?, &client.name)));
     match (known.max_by(|one, other| one.0.total_cmp(&other.0)), blind) {
         (None, blind) => blind.map(Figure::unknown),

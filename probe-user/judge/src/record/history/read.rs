@@ -10,7 +10,7 @@ use netsplit_model::{
     cluster::Target,
     events::{
         Change, ClientWrite, Environment, Event, EventKind, HeldAddresses, Inside, InsideState, LostAgent,
-        NamedWrite, Observation, OfKind, Payload, Reverted, RowsFound,
+        NamedWrite, Observation, OfKind, Payload, Reverted,
     },
 };
 
@@ -65,7 +65,7 @@ impl History {
                 self.entry(&ready.after.client).store = Some(ready.after.database.clone());
             }
             Observation::Write(write) => {
-                self.entry(APP).writes.push(Write::of(event, &write.after, Session::Kept))
+                self.entry(APP).writes.push(Write::of(event, &write.after, Session::Kept));
             }
             Observation::ClientWrite(named) => {
                 let NamedWrite { client, session, write } = &named.after;
@@ -105,24 +105,21 @@ fn ran_there(client: &ClientHistory, lost: &LostAgent) -> bool {
     }
 }
 
-/// Returns the record as it would be if this client were `app`. Of several sessions, it keeps the one that waited longest.
-pub(crate) fn as_app(ordered: &[&Event], history: &History, client: &ClientHistory) -> Vec<Event> {
+/// Returns the record with the writes of this client in the place of those of `app`. Of several sessions, it keeps the one that waited
+/// longest.
+pub(crate) fn as_app(ordered: &[&Event], client: &ClientHistory) -> Vec<Event> {
     let longest = client.waits().into_iter().max_by_key(|(_, wait)| wait.length());
     let session = longest.map(|(session, _)| session);
-    let lost = history.lost_by(client);
-    let with = |event: &Event, observation| Event { observation, ..event.clone() };
     let replaced = ordered.iter().filter_map(|&event| match &event.observation {
-        Observation::Write(_) | Observation::RowsFound(_) | Observation::ClientRead(_) => None,
+        Observation::Write(_) if client.name != APP => None,
         Observation::ClientWrite(named) => {
             let is_meant =
                 named.after.client == client.name && session.is_none_or(|it| it == named.after.session);
             let after = is_meant.then(|| named.after.write.clone())?;
-            Some(with(event, ClientWrite::observation(Change { before: None, after })))
-        }
-        Observation::RowsKept(_) => {
-            let (duplicated, unacknowledged) = Default::default();
-            let after = RowsFound { found: 0, lost: lost.clone()?, duplicated, unacknowledged };
-            Some(with(event, RowsFound::observation(Change { before: None, after })))
+            Some(Event {
+                observation: ClientWrite::observation(Change { before: None, after }),
+                ..event.clone()
+            })
         }
         _ => Some(event.clone()),
     });
@@ -136,7 +133,7 @@ fn cuts(ordered: &[&Event]) -> Vec<(BootInstant, BootInstant)> {
     for event in ordered {
         match &event.observation {
             Observation::Applied(applied) => {
-                drop(open.insert((&applied.after.cut, &event.node), event.boot_ns))
+                open.insert((&applied.after.cut, &event.node), event.boot_ns);
             }
             Observation::Reverted(end) => {
                 cuts.extend(open.remove(&(&end.after.cut, &event.node)).map(|begin| (begin, event.boot_ns)));

@@ -172,7 +172,7 @@ impl Expectation {
             ),
             When::key(),
         ];
-        let client = "The client that the condition is about, such as `new-connections` or `beside-@leader`. The default is `app`, \
+        let client = "The client that the condition is about, such as `new-connections`, `beside-@leader`, or `*` for all that write. The default is `app`, \
             and `reader` for reads.";
         let own = EXPECTATIONS.iter().flat_map(|(word, _, kinds)| {
             kinds(says("that", &[word])).into_iter().map(move |mut kind| {

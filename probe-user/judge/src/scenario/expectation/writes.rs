@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{Evaluation, Evidence, ExpectationVerdict, Window, uninterrupted};
 use crate::{
-    record::{History, TransitionKind, WRITE_PAUSE, as_app, ends_in_outage},
+    record::{ClientHistory, History, TransitionKind, WRITE_PAUSE, as_app, ends_in_outage},
     scenario::Expression,
 };
 use netsplit_model::{
@@ -15,6 +15,7 @@ use netsplit_model::{
 };
 
 /// Evaluates an expectation about writes for another client than `app`. In the name of a client beside a node, a role can stand for the node.
+/// `*` stands for the client with the longest outage, and for the lost writes of all.
 pub(super) fn of_client(
     evidence: &Evidence<'_>,
     name: &str,
@@ -24,16 +25,23 @@ pub(super) fn of_client(
     let node = role.and_then(|role| evidence.nodes_of(&role).pop());
     let name = node.map_or_else(|| name.to_owned(), |node| format!("{BESIDE}{node}"));
     let history = evidence.zero.map(|zero| History::of(&evidence.events, zero)).unwrap_or_default();
-    let found = match history.client(&name).filter(|client| !client.writes.is_empty()) {
+    let writers =
+        history.clients.iter().filter(|it| !it.writes.is_empty() && (name == "*" || it.name == name));
+    let longest = |client: &&ClientHistory| {
+        (!client.is_beside(), client.waits().iter().map(|(_, wait)| wait.length()).max())
+    };
+    let found = match writers.clone().max_by_key(longest) {
         Some(client) => {
-            let events = as_app(&evidence.events, &history, client);
+            let events = as_app(&evidence.events, client);
             let mut own = Evidence::new(&events, evidence.scope.timings);
-            // The events are those of one session.
-            own.metrics.writes_acknowledged = Some(client.acknowledged().count() as u64);
+            own.metrics.writes_acknowledged =
+                Some(writers.clone().map(|it| it.acknowledged().count() as u64).sum());
+            own.metrics.writes_lost = writers.map(|it| Some(history.lost_by(it)?.len() as u64)).sum();
             evaluate(&own)
         }
         None => Evaluation::unknown(evaluate(evidence).expected, "this client did not write"),
     };
+    let name = if name == "*" { "all clients" } else { &name };
     Evaluation { expected: format!("{name}: {}", found.expected), ..found }
 }
 

@@ -167,7 +167,55 @@ impl UntilStep {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::story::Story;
+    use crate::record::story::{NODES, Story};
+    use netsplit_model::events::{Source, WalReceiver};
+
+    #[test]
+    fn a_healthy_cluster_has_standbys_that_say_so_and_a_fresh_write() {
+        let says = |story: Story, own| story.tell(0.5, "pg2", Source::Postgres, Some(own));
+        let begun = || {
+            Story::healthy()
+                .streaming(-9.0, "pg1", &["pg2", "pg3"])
+                .writing(-5.0, 0.0)
+                .step(0.0, 1, "until", "begin")
+        };
+        let written = || begun().writing(0.2, 1.0);
+        for (said, expected, story) in [
+            ("all is well", true, says(written(), WalReceiver::Streaming)),
+            ("commits hang", false, begun()),
+            ("commits fail", false, written().write(3.0, 2.0, "unknown")),
+            ("only the primary lists it", false, says(written(), WalReceiver::NotStreaming)),
+            ("it is down", false, written().stopped(0.5, "pg2")),
+            (
+                "it was not rewound",
+                false,
+                says(written(), WalReceiver::Streaming).inside(0.6, "pg1", true, 2),
+            ),
+        ] {
+            assert_eq!(Condition::Healthy.holds(&story.events, &NODES, Timings::FAST), expected, "{said}");
+        }
+    }
+
+    #[test]
+    fn writes_are_not_back_while_a_failover_can_still_come() {
+        let cut = |until: f64| {
+            let story = Story::healthy().set_up(|it| it.haproxy = Some(false)).applied(0.0, "pg1");
+            story.step(0.1, 1, "until writes-back", "begin").writing(-5.0, until)
+        };
+        let by = |mut story: Story, node: &str| {
+            let last = story.events.iter_mut().rfind(|event| event.kind() == EventKind::Write).unwrap();
+            last.node = Some(node.to_owned());
+            story
+        };
+        for (said, expected, story) in [
+            ("the key can still expire", false, cut(12.0)),
+            ("it has not expired", true, cut(25.0)),
+            ("the old primary acknowledges", false, by(cut(25.0).leader(21.0, Some("pg2")), "pg1")),
+            ("the new one does", true, by(cut(12.0).leader(5.0, Some("pg2")), "pg2")),
+        ] {
+            assert_eq!(Condition::WritesBack.holds(&story.events, &NODES, Timings::FAST), expected, "{said}");
+        }
+    }
 
     #[test]
     fn clients_write_if_the_last_write_of_this_step_was_acknowledged() {

@@ -1,0 +1,103 @@
+//! Why a client waits longer than the cluster needs: the route by which it reaches PostgreSQL.
+
+use std::time::Duration;
+
+use crate::{
+    causes::{
+        Cause, Run, Witness,
+        command::Varied,
+        run::{lasted, later},
+    },
+    record::{ClientHistory, Write},
+};
+use netsplit_model::{
+    clients::{Patience, Session},
+    cluster::lab_setting,
+    events::{PortState, ServerState},
+};
+
+/// A single attempt hangs if it lasts this long.
+const HANG: Duration = Duration::from_secs(5);
+
+/// Returns the longest single attempt of such a session without a timeout, if it hung while another client could write.
+fn hang<'r>(run: &'r Run<'_>, session: Session) -> Option<(&'r ClientHistory, &'r Write, &'r Write)> {
+    let clients = || run.history.clients.iter().filter(|client| !client.is_beside());
+    let patient = clients().filter(|it| it.plan.as_ref().is_some_and(|plan| plan.timeout == Patience::NEVER));
+    let attempts = patient.flat_map(|client| client.writes_of(session).map(move |write| (client, write)));
+    let (client, hung) = attempts.max_by_key(|(_, write)| write.end.since(write.begin))?;
+    let others = clients().filter(|other| other.name != client.name).flat_map(ClientHistory::acknowledged);
+    let meanwhile = others.filter(|other| other.begin > later(hung.begin, 1) && other.end + HANG < hung.end);
+    Some((client, hung, meanwhile.min_by_key(|other| other.end)?))
+}
+
+fn witness(run: &Run<'_>, write: &Write, shows: String) -> Witness {
+    Witness { line: write.line, at_s: run.zero.seconds(write.end), shows }
+}
+
+fn witnesses(run: &Run<'_>, client: &ClientHistory, hung: &Write, other: &Write) -> Vec<Witness> {
+    let ended = format!("the attempt of {} ends after {}", client.name, lasted(hung.begin, hung.end));
+    vec![witness(run, other, "another client's write is acknowledged".to_owned()), witness(run, hung, ended)]
+}
+
+/// `HAProxy` marked a server DOWN, and a session through it went on waiting for that server.
+pub(super) fn proxy_keeps_sessions(run: &Run<'_>) -> Option<Cause> {
+    let (client, hung, other) = hang(run, Session::Kept)?;
+    let before = client.acknowledged().filter(|it| it.session == Session::Kept && it.end <= hung.begin);
+    let node = before.last()?.node.as_ref()?;
+    let (down, _) = run.of::<ServerState>(node).find(|(event, server)| {
+        server.proxy == "primary"
+            && !server.is_up()
+            && hung.begin < event.boot_ns
+            && event.boot_ns + HANG < hung.end
+    })?;
+    // A route that names the node does not lead through the proxy.
+    let route = &client.plan.as_ref()?.route;
+    if route.contains("target_session_attrs") || run.lab_value(lab_setting::ROUTE) == Some("hosts") {
+        return None;
+    }
+    let mut events = witnesses(run, client, hung, other);
+    events.push(run.witness(down, format!("HAProxy marks {node} DOWN")));
+    let effect = "stands for `on-marked-down shutdown-sessions` on the servers in `haproxy.cfg`. HAProxy then ends the sessions of a \
+        server that it marks DOWN.";
+    Some(Cause {
+        name: "proxy-keeps-sessions".to_owned(),
+        what: format!("An open session of {} hung for {}.", client.name, lasted(hung.begin, hung.end)),
+        because: format!(
+            "HAProxy marked {node} DOWN, but the session to it stayed open, and the client has no timeout."
+        ),
+        events,
+        change: run.advice(
+            &Varied { key: lab_setting::SHUTDOWN_SESSIONS, from: "false", to: "true" },
+            &[],
+            effect,
+        ),
+    })
+}
+
+/// A new connection waited for a silent host of its list, while another host was writable.
+pub(super) fn no_connect_timeout(run: &Run<'_>) -> Option<Cause> {
+    let (client, hung, other) = hang(run, Session::New)?;
+    let route = &client.plan.as_ref()?.route;
+    let is_list =
+        route.split_whitespace().any(|it| (it.starts_with("host") || it.contains("://")) && it.contains(','));
+    if !is_list || route.contains("connect_timeout") {
+        return None;
+    }
+    let (silent, _) = run.all::<PortState>().find(|(event, state)| {
+        **state == PortState::TimesOut && run.zero.at <= later(event.boot_ns, 2) && event.boot_ns < hung.end
+    })?;
+    let node = silent.node.as_ref()?;
+    let mut events = witnesses(run, client, hung, other);
+    events.push(run.witness(silent, format!("connections to {node} time out")));
+    let effect = "stands for `connect_timeout=2` in the applications' connection string. libpq then goes on to the next host.";
+    let with = [format!("{}=hosts", lab_setting::ROUTE)];
+    Some(Cause {
+        name: "no-connect-timeout".to_owned(),
+        what: format!("A new connection of {} hung for {}.", client.name, lasted(hung.begin, hung.end)),
+        because: format!(
+            "{node} did not answer, and the connection string lists several hosts without `connect_timeout`."
+        ),
+        events,
+        change: run.advice(&Varied { key: lab_setting::CONNECT_TIMEOUT, from: "0", to: "2" }, &with, effect),
+    })
+}

@@ -1,0 +1,86 @@
+//! A lane for each client beside `app` that met something: an outage, lost writes, or stale reads.
+
+use super::{CLIENTS, Lane, Record, Span};
+use netsplit_judge::record::{ClientHistory, History, WRITE_PAUSE, stale_reads};
+use netsplit_model::{
+    clients::{APP, Session},
+    clock::BootInstant,
+    events::State,
+};
+
+pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
+    let history = History::of(record.events, record.zero);
+    let mut lanes = Vec::new();
+    for client in history.clients.iter().filter(|client| client.name != APP) {
+        let sessions = client.plan.as_ref().map_or(&[][..], |plan| &plan.sessions);
+        for &session in sessions {
+            let spans = if client.writes.is_empty() {
+                reads(record, &history, client)
+            } else {
+                writes(record, &history, client, session)
+            };
+            let name = match (sessions.len(), session) {
+                (1, _) => client.name.clone(),
+                (_, Session::Kept) => format!("{}, kept", client.name),
+                (_, Session::New) => format!("{}, new", client.name),
+            };
+            if spans.iter().any(|span| span.state != State::Well) {
+                lanes.push(Lane { group: CLIENTS.to_owned(), name, spans, ..Lane::default() });
+            }
+        }
+    }
+    lanes
+}
+
+/// An operation in the picture: its beginning and end, its state, and the line of its event.
+type Shown = (BootInstant, BootInstant, State, Option<usize>);
+
+/// Joins operations of the same state that follow each other. `words` describes a span by its state and its operations.
+fn joined(record: &Record<'_>, all: &[Shown], words: impl Fn(&[Shown]) -> String) -> Vec<Span> {
+    let mut spans: Vec<Span> = Vec::new();
+    for run in all.chunk_by(|one, next| one.2 == next.2 && next.0.since(one.1) < 2 * WRITE_PAUSE) {
+        let (&(from, _, state, line), &(_, to, ..)) = (&run[0], &run[run.len() - 1]);
+        let from_s = record.zero.seconds(from).max(spans.last().map_or(f64::MIN, |last| last.to_s));
+        let to_s = record.zero.seconds(to).max(from_s);
+        spans.push(Span { from_s, to_s, state, words: words(run), line });
+    }
+    spans
+}
+
+fn writes(record: &Record<'_>, history: &History, client: &ClientHistory, session: Session) -> Vec<Span> {
+    let lost = history.lost_by(client).unwrap_or_default();
+    let mut stops = client.waits();
+    stops.retain(|(of, wait)| *of == session && wait.is_stop());
+    let all = client.writes_of(session).map(|write| {
+        let waits = stops.iter().any(|(_, stop)| stop.begin <= write.begin && write.end <= stop.seen_until);
+        let state = match (lost.contains(&write.id), waits) {
+            (true, _) => State::Odd,
+            (false, true) => State::Bad,
+            (false, false) => State::Well,
+        };
+        (write.begin, write.end, state, write.line)
+    });
+    joined(record, &all.collect::<Vec<_>>(), |run| match run[0].2 {
+        State::Odd => format!("{} acknowledged, then LOST", run.len()),
+        State::Bad => format!("no write for {:.1} s", run[run.len() - 1].1.seconds_after(run[0].0)),
+        _ => "writes".to_owned(),
+    })
+}
+
+fn reads(record: &Record<'_>, history: &History, client: &ClientHistory) -> Vec<Span> {
+    let ages = stale_reads(client, history);
+    let stale: Vec<_> = ages.iter().filter(|(_, age)| *age >= WRITE_PAUSE).collect();
+    // A reader takes turns with several standbys. Fresh answers between stale ones do not end a stale time.
+    let all = ages.iter().map(|(read, _)| {
+        let is_near = |at: BootInstant, other: BootInstant| at <= other && other.since(at) < 2 * WRITE_PAUSE;
+        let is_stale = stale.iter().any(|(it, _)| is_near(it.end, read.end))
+            && stale.iter().any(|(it, _)| is_near(read.end, it.end));
+        (read.begin, read.end, if is_stale { State::Odd } else { State::Well }, read.line)
+    });
+    joined(record, &all.collect::<Vec<_>>(), |run| {
+        let within =
+            stale.iter().filter(|(read, _)| run[0].1 <= read.end && read.end <= run[run.len() - 1].1);
+        let oldest = within.map(|(_, age)| age.as_secs_f64()).reduce(f64::max);
+        oldest.map_or_else(|| "fresh reads".to_owned(), |age| format!("reads up to {age:.1} s old"))
+    })
+}

@@ -1,0 +1,46 @@
+//! Tests that every format says what clients met that do not count.
+
+use crate::{Paint, closing, exposition, html::html, junit::junit, lanes::lanes, markdown::markdown};
+use netsplit_judge::{
+    record::story::Story,
+    scenario::Scenario,
+    verdict::{RunResult, RunVerdict, figures::in_a_line},
+};
+
+#[test]
+fn no_format_says_pass_without_the_writes_that_were_lost_beside_a_node() {
+    let story =
+        Story::healthy().with_clients().writing(-8.0, 30.0).applied(0.0, "pg1").hit(0.5, "pg1", 0.0, 9);
+    let story =
+        story.others_write("beside-pg1", "pg1", -8.0, 5.0).others_write("new-connections", "pg1", -8.0, 30.0);
+    let story = story.read(9.0, "pg2", 17).reverted(20.0, "pg1");
+    let events =
+        story.kept(31.0, |client, end| client != "beside-pg1" || end < 0.0).over(32.0, 1, None).events;
+    let scenario =
+        Scenario::parse("s.toml", "s", "title = 't'\nstep = [{ wait = '1s' }]\nexpect = []").unwrap();
+    let result = RunResult::of("s", &scenario, &events);
+    assert_eq!(result.verdict, RunVerdict::Pass);
+
+    let last_lines = closing(&result, Paint::Plain);
+    for text in [
+        &last_lines,
+        &markdown(&result),
+        &html(&result, &events),
+        &junit(&result).unwrap(),
+        &in_a_line(&result.figures),
+    ] {
+        assert!(
+            text.contains("beside-pg1 LOST 10 acknowledged writes") && text.contains("lost_writes_anywhere"),
+            "{text}"
+        );
+    }
+    insta::assert_snapshot!(last_lines);
+    let numbers = exposition(&result).text(crate::prometheus::Dialect::OpenMetrics).unwrap();
+    assert!(
+        numbers.lines().any(|line| line.contains("client=\"beside-pg1\"") && line.ends_with(" 10.0")),
+        "{numbers}"
+    );
+    let of_clients =
+        lanes(&events).rows.into_iter().filter(|lane| lane.group == "Clients").map(|lane| lane.name);
+    assert_eq!(of_clients.collect::<Vec<_>>(), ["Writes", "beside-pg1", "reader"]);
+}

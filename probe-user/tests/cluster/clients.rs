@@ -1,0 +1,302 @@
+//! Tests what netsplit says of its clients against independent ones. These share no code with netsplit's own: each is a `psql`.
+
+use std::{
+    fs,
+    io::{BufRead, BufReader, Write},
+    process::{Command, Stdio},
+    sync::atomic::{AtomicBool, Ordering},
+    thread,
+    time::Duration,
+};
+
+use netsplit_judge::{
+    record::ClientResult,
+    verdict::{RunResult, RunVerdict},
+};
+use netsplit_lab::{LabMachine, Options, Settings};
+use netsplit_model::{
+    clock::BootInstant,
+    cluster::{Client, Inventory},
+};
+
+use crate::{
+    fixture::{TestLab, poll_until, result, write},
+    harness::netsplit_command,
+    scenario::poller::{answer, every, then_over},
+};
+
+const PACE: Duration = Duration::from_millis(200);
+
+/// How far a time of netsplit may be from that of an independent client, in seconds. Each can wait seconds for a silent server.
+const TOLERANCE: f64 = 4.0;
+
+const ADDRESS: &str = "10.88.0.99";
+
+const ISOLATED: &str = r#"
+[[step]]
+topology = [{ kind = "isolate", node = "@leader", from = ["*", "@dcs", "@haproxy"], action = "drop" }]
+[[step]]
+until = "writes-back"
+within = "60s"
+[[step]]
+wait = "12s"
+[[step]]
+revert = true
+[[expect]]
+that = "new-leader"
+within = "2 * ttl"
+"#;
+
+fn lab(what: &str, settings: &[&str]) -> TestLab {
+    let dynamic = settings.iter().map(|setting| setting.parse().unwrap()).collect();
+    let lab =
+        TestLab::with(what, |fast| Options { settings: Settings { dynamic, ..Settings::default() }, ..fast });
+    lab.name.sql(&lab.leader(), "CREATE TABLE own (id int, at timestamptz DEFAULT clock_timestamp())");
+    lab
+}
+
+fn on(lab: &TestLab, machine: &str, words: &[&str]) -> Command {
+    let place = lab.layout().target(LabMachine::named(machine).unwrap()).namespace_path();
+    let login = lab.inventory().postgres.as_ref().unwrap();
+    let mut command = Command::new("nsenter");
+    command.arg(format!("--net={}", place.display())).args(words).stderr(Stdio::null());
+    command.envs([("PGUSER", &login.user), ("PGPASSWORD", &login.password), ("PGDATABASE", &login.database)]);
+    command
+}
+
+fn sql(lab: &TestLab, machine: &str, connect: &str, statement: &str) -> Option<String> {
+    answer(on(lab, machine, &["psql", "-XqAt", connect, "-c", statement]))
+}
+
+/// Runs a scenario while `beside` works. Returns the result, the terminal's text, and what `beside` has seen.
+fn run<T: Send>(
+    inventory: &Inventory,
+    scenario: &str,
+    beside: impl FnOnce(&AtomicBool) -> T + Send,
+) -> (RunResult, String, T) {
+    let (folder, over) = (tempfile::tempdir().unwrap(), AtomicBool::new(false));
+    let (cluster, out) = (folder.path().join("inventory.toml"), folder.path().join("run"));
+    inventory.save(&cluster).unwrap();
+    let mut run = netsplit_command();
+    run.arg("run").arg(write(folder.path(), "clients", &format!("title = 'clients'\n{scenario}")));
+    run.arg("--cluster").arg(cluster).arg("--out").arg(&out);
+    thread::scope(|scope| {
+        let seen = scope.spawn(|| beside(&over));
+        let output = then_over(&over, || run.output().unwrap());
+        let said = String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).into_owned();
+        assert!(out.join("result.json").exists(), "{said}");
+        (result(&out), said, seen.join().unwrap())
+    })
+}
+
+fn client<'r>(result: &'r RunResult, name: &str) -> &'r ClientResult {
+    result
+        .clients
+        .iter()
+        .find(|client| client.name == name)
+        .unwrap_or_else(|| panic!("{name}: {:?}", result.reason))
+}
+
+/// Returns the longest time between two of these moments, in seconds.
+fn longest_gap(moments: impl IntoIterator<Item = BootInstant>) -> f64 {
+    let moments: Vec<_> = moments.into_iter().collect();
+    moments.windows(2).map(|pair| pair[1].seconds_after(pair[0])).fold(0.0, f64::max)
+}
+
+#[track_caller]
+fn assert_near(reported: Option<f64>, independent: f64, said: &str) {
+    assert!(independent > TOLERANCE, "the independent client met only {independent} s\n{said}");
+    assert!((reported.unwrap() - independent).abs() < TOLERANCE, "{reported:?}, not {independent}\n{said}");
+}
+
+fn has_cause(result: &RunResult, name: &str) -> bool {
+    result.causes.iter().any(|cause| cause.name == name)
+}
+
+#[test]
+fn refused_connections_and_stale_reads_are_measured() {
+    let lab = lab("fresh", &[]);
+    let haproxy = lab.inventory().haproxy.clone().unwrap();
+    let [primary, replica] = [haproxy.primary, haproxy.replica.unwrap()]
+        .map(|address| format!("host={} port={} connect_timeout=2", address.ip(), address.port()));
+    let insert = || sql(&lab, "mon", &primary, "INSERT INTO own VALUES (0)");
+    let cut = |rule: &str| {
+        format!(
+            "[[step]]\nrule = [{{ {rule}, action = 'drop' }}]\n[[step]]\nwait = '12s'\n[[step]]\nrevert = true\n\
+             [[step]]\nwait = '4s'\n[[expect]]\nthat = 'writes-continue'\n"
+        )
+    };
+
+    let scenario =
+        format!("accept.outage = '5s'\n{}", cut("node = '@leader', ports = [5432], flows = 'new'"));
+    let (result, said, writes) = run(lab.inventory(), &scenario, |over| every(PACE, over, insert));
+    assert_eq!(result.verdict, RunVerdict::NotAcceptable, "{said}");
+    assert_near(result.figures.outage.value, longest_gap(writes.iter().map(|(at, _)| *at)), &said);
+    assert!(
+        client(&result, "app").outage < Some(2.0) && said.contains("The cut separated new-connections"),
+        "{said}"
+    );
+
+    let lag = "[[expect]]\nthat = 'lag'\nnode = '@any-replica'\nat_least = '8s'";
+    let scenario =
+        format!("accept.stale_reads = '5s'\n{}{lag}", cut("node = '@any-replica', peer_ports = [5432]"));
+    // Two reads in a row meet both standbys, unless netsplit's reader comes between them.
+    let age = || {
+        sql(&lab, "mon", &replica, "SELECT extract(epoch FROM now() - max(at)) FROM own")?.parse::<f64>().ok()
+    };
+    let (result, said, ages) = run(lab.inventory(), &scenario, |over| {
+        insert();
+        thread::sleep(PACE);
+        every(PACE, over, || insert().and_then(|_| Some(age()?.max(age()?))))
+    });
+    assert_eq!(result.verdict, RunVerdict::NotAcceptable, "{said}");
+    assert_near(
+        client(&result, "reader").stalest_read,
+        ages.iter().map(|(_, age)| *age).fold(0.0, f64::max),
+        &said,
+    );
+
+    for node in &lab.inventory().nodes {
+        let folder = node.data_dir.as_ref().unwrap().parent().unwrap();
+        let logs =
+            fs::read_dir(folder).unwrap().flatten().filter_map(|file| fs::read_to_string(file.path()).ok());
+        let log: String = logs.collect();
+        assert!(log.contains("database system is ready"), "no log of PostgreSQL in {}", folder.display());
+        assert!(!log.contains("netsplit.writes_"), "a statement of a client failed on {}: {log}", node.name);
+    }
+}
+
+#[test]
+fn an_isolated_primary_loses_writes_keeps_sessions_and_keeps_its_address() {
+    let lab = lab("sides", &["haproxy.shutdown_sessions=false"]);
+    let (old, mut inventory) = (lab.leader(), lab.inventory().clone());
+    inventory.virtual_address = Some(ADDRESS.parse().unwrap());
+    let take_address =
+        |node: &str| answer(on(&lab, node, &["ip", "address", "add", ADDRESS, "dev", "lo"])).unwrap();
+    take_address(&old);
+    let proxy = inventory.written_to();
+    let direct = format!("host={} connect_timeout=2", inventory.node(&old).unwrap().address);
+    let outside = lab.layout().target(LabMachine::named("mon").unwrap());
+    // This application runs outside the cluster, and finds the primary itself.
+    let hosts: Vec<_> = inventory.nodes.iter().map(|node| node.address.to_string()).collect();
+    let shop = format!("host={} dbname=shop target_session_attrs=read-write", hosts.join(","));
+    lab.name.sql(&old, "CREATE DATABASE shop");
+    let scenario = format!(
+        "accept = {{ lost_writes = 'any', because = 'A test.' }}\nclients = [{{ name = 'shop', from = '{outside}', connect = '{shop}' }}]\n{ISOLATED}"
+    );
+    let (result, said, (rows, hung, taken)) = run(&inventory, &scenario, |over| {
+        let mut session = on(&lab, "mon", &["psql", "-XqAt", &proxy])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        session.stdin.take().unwrap().write_all(b"SELECT 1 \\watch 0.5\n").unwrap();
+        let answers = BufReader::new(session.stdout.take().unwrap());
+        thread::scope(|scope| {
+            let answers = scope.spawn(|| {
+                answers
+                    .lines()
+                    .map(|_| BootInstant::now())
+                    .chain([(); 1].into_iter().map(|()| BootInstant::now()))
+                    .collect::<Vec<_>>()
+            });
+            let taken = scope.spawn(|| {
+                let new = || lab.status().ok()?.leader.filter(|leader| *leader != old);
+                poll_until("a failover", || over.load(Ordering::Relaxed) || new().is_some());
+                take_address(&new()?);
+                Some(BootInstant::now())
+            });
+            let mut id = 0;
+            let rows = every(PACE, over, || {
+                id += 1;
+                sql(&lab, &old, &direct, &format!("INSERT INTO own VALUES ({id})")).map(|_| id)
+            });
+            let ended = BootInstant::now();
+            session.kill().unwrap();
+            session.wait().unwrap();
+            (
+                rows,
+                longest_gap(answers.join().unwrap()),
+                taken.join().unwrap().map(|at| ended.seconds_after(at)),
+            )
+        })
+    });
+
+    let kept = lab.name.sql(&lab.leader(), "SELECT coalesce(max(id), 0) FROM own").parse::<i32>().unwrap();
+    let lost: Vec<_> = rows.iter().filter(|(_, id)| *id > kept).map(|(at, _)| *at).collect();
+    let lost_s = lost.last().unwrap().seconds_after(lost[0]);
+    for name in [&format!("beside-{old}"), "shop"] {
+        // Each writes ten rows a second.
+        let reported_s = f64::from(u32::try_from(client(&result, name).lost_writes.unwrap()).unwrap()) / 10.0;
+        assert!(
+            reported_s > 0.0 && (reported_s - lost_s).abs() < 2.5,
+            "{name}: {reported_s} s, not {lost_s} s\n{said}"
+        );
+    }
+    assert!(said.contains(&format!("beside-{old} LOST")) && said.contains("lost_writes_anywhere"), "{said}");
+    assert_near(client(&result, "patient").outage, hung, &said);
+    assert_near(result.figures.two_holders.as_ref().unwrap().value, taken.unwrap(), &said);
+    assert_eq!(result.verdict, RunVerdict::NotAcceptable, "{said}");
+    assert!(
+        has_cause(&result, "proxy-keeps-sessions") && has_cause(&result, "asynchronous-replication"),
+        "{said}"
+    );
+}
+
+#[test]
+fn a_list_of_hosts_hangs_and_a_cancelled_commit_is_lost() {
+    let lab = lab("strict", &["synchronous_mode=true", "synchronous_mode_strict=true"]);
+    let (old, mut inventory) = (lab.leader(), lab.inventory().clone());
+    let mut nodes = inventory.nodes.clone();
+    nodes.sort_by_key(|node| node.name == old);
+    let hosts: Vec<_> = nodes.iter().map(|node| node.address.to_string()).collect();
+    let list = format!("host={} target_session_attrs=read-write", hosts.join(","));
+    inventory.client = Some(Client { connect: list.clone(), from: None });
+    let scenario = format!(
+        "expect = []\n[[step]]\nrule = [{{ node = '{}', ports = [5432], action = 'drop' }}]\n[[step]]\nwait = '14s'\n[[step]]\nrevert = true\n\
+         [[step]]\nwait = '6s'",
+        nodes[0].name
+    );
+    let connect = || {
+        on(&lab, "mon", &["psql", "-XqAt", &list, "-c", "SELECT 1"])
+            .output()
+            .unwrap()
+            .status
+            .success()
+            .then_some(())
+    };
+    let (result, said, connections) = run(&inventory, &scenario, |over| every(PACE, over, connect));
+    assert_near(
+        client(&result, "patient").outage,
+        longest_gap(connections.iter().map(|(at, ())| *at)),
+        &said,
+    );
+    assert!(result.figures.outage.value < Some(8.0) && has_cause(&result, "no-connect-timeout"), "{said}");
+
+    let direct = format!("host={} connect_timeout=2", nodes[2].address);
+    let shop = format!(
+        "{{ name = 'shop', from = '@leader', connect = '{direct}', timeout = '1s', on_timeout = 'cancel' }}"
+    );
+    let mut id = 0;
+    let cancel_and_read = || {
+        id += 1;
+        let insert = format!("INSERT INTO own VALUES ({id})");
+        // On SIGINT, `psql` cancels its statement.
+        answer(on(&lab, &old, &["timeout", "-s", "INT", "1", "psql", "-XqAt", &direct, "-c", &insert]));
+        sql(&lab, &old, &direct, &format!("SELECT id FROM own WHERE id = {id}"))?.parse::<i32>().ok()
+    };
+    let scenario = format!("clients = [{shop}]\n{}", ISOLATED.replace("12s", "1s"));
+    let (result, said, seen) = run(lab.inventory(), &scenario, |over| every(PACE, over, cancel_and_read));
+    let kept = lab.name.sql(&lab.leader(), "SELECT coalesce(max(id), 0) FROM own").parse::<i32>().unwrap();
+    let gone = seen.iter().filter(|(_, id)| *id > kept).count() as u64;
+    let shop = client(&result, "shop");
+    assert!(gone > 0 && shop.seen_then_lost.unwrap().abs_diff(gone) <= 2, "{gone} rows are gone\n{said}");
+    assert!(shop.lost_writes > Some(0) && shop.lost_writes == shop.seen_then_lost, "{said}");
+    assert_eq!(
+        (result.verdict, client(&result, "app").lost_writes),
+        (RunVerdict::NotAcceptable, Some(0)),
+        "{said}"
+    );
+    let beside = client(&result, &format!("beside-{old}"));
+    assert!(beside.lost_writes == Some(0) && beside.seen_then_lost > Some(0), "{said}");
+}

@@ -5,12 +5,9 @@ use super::{
     Recipe, RecipeAction, RecipeCut, RecipeStep, Search, Space, Trial, TrialOutcome, Wait, finds,
     scenario::FindFacts, scenario::prepare,
 };
-use crate::{
-    record::{Figures, in_order, metrics, story::Story, zero},
-    scenario::Scenario,
-};
+use crate::{record::story::Story, scenario::Scenario, verdict::RunResult};
 use netsplit_model::{
-    accept::{Accept, TimeLimit},
+    accept::TimeLimit,
     cluster::{HaproxyEndpoints, Inventory, Node, Target, Timings},
 };
 
@@ -75,7 +72,9 @@ const PLANTED: [(Planted, usize); 4] = [
 
 fn outcome(kind: Option<HarmKind>) -> TrialOutcome {
     let quiet = Story::healthy().writing(-8.0, 30.0).events;
-    let figures = Figures::of(&in_order(&quiet), zero(&quiet), &metrics(&quiet), &Accept::default());
+    let scenario =
+        Scenario::parse("s.toml", "s", "title = 't'\nstep = [{ wait = '1s' }]\nexpect = []").unwrap();
+    let figures = RunResult::of("s", &scenario, &quiet).figures;
     let harm = kind.map(|kind| Harm { kind, story: kind.to_string() });
     TrialOutcome { harm, figures, steps_s: 30.0, pause_s: 0.1 }
 }

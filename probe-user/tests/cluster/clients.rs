@@ -282,7 +282,26 @@ fn a_list_of_hosts_hangs_and_a_cancelled_commit_is_lost() {
         id += 1;
         let insert = format!("INSERT INTO own VALUES ({id})");
         // On SIGINT, `psql` cancels its statement.
-        answer(on(&lab, &old, &["timeout", "-s", "INT", "1", "psql", "-XqAt", &direct, "-c", &insert]));
+        on(
+            &lab,
+            &old,
+            &[
+                "timeout",
+                "--foreground",
+                "-k",
+                "2",
+                "-s",
+                "INT",
+                "1",
+                "psql",
+                "-XqAt",
+                &direct,
+                "-c",
+                &insert,
+            ],
+        )
+        .output()
+        .unwrap();
         sql(&lab, &old, &direct, &format!("SELECT id FROM own WHERE id = {id}"))?.parse::<i32>().ok()
     };
     let scenario = format!("clients = [{shop}]\n{}", ISOLATED.replace("12s", "1s"));

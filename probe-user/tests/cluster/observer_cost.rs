@@ -187,5 +187,6 @@ fn observers_cost_a_cluster_next_to_nothing() {
         both - looks
     );
     assert!(looks < 10.0, "looking costs {looks:.1} % of a core");
+    assert!(both < 10.0, "looking and all clients cost {both:.1} % of a core");
     assert!(slower < 1.5, "writes take {slower:.2} times as long");
 }

@@ -385,6 +385,9 @@ impl<'run> Attempt<'run> {
             within = within.min(WITHOUT_CLIENT);
         }
         if self.wait_for(&step.condition, within)? {
+            if matches!(step.condition, Condition::WritesBack | Condition::Writing | Condition::Healthy) {
+                self.wait(clients::CATCH_UP, clients::have_caught_up)?;
+            }
             return Ok(None);
         }
         let missed = if no_client {

@@ -1,16 +1,20 @@
-//! The start of the clients that join `app`.
+//! What a run waits for of the clients that join `app`.
 
 use std::time::Duration;
 
 use crate::record::{ClientHistory, History, in_order, zero};
 use netsplit_model::{
-    clients::{APP, ClientOrder, ClientsOrder, Does, READER},
+    clients::{APP, ClientOrder, ClientPlan, ClientsOrder, Counts, Does, READER},
     cluster::Inventory,
-    events::{ClientRead, ClientReady, Event, NamedWrite, Trouble},
+    events::{ClientRead, ClientReady, Event, NamedWrite, Trouble, WriteOutcome},
 };
 
 /// How long the clients may take for their first operations. A client of `[[clients]]` may have to make a table first.
 pub(super) const FIRST_OPERATION: Duration = Duration::from_secs(10);
+
+/// How long a step waits for the other clients that count, when `app` writes again. One of them may just have begun an attempt that has to
+/// time out. If the next step were a revert or the end, its outage would be only a lower bound.
+pub(super) const CATCH_UP: Duration = Duration::from_secs(5);
 
 /// Returns the order for all clients except `app`. There is none before `app` has made its table.
 pub(super) fn order(clients: &[ClientOrder], events: &[Event]) -> Option<ClientsOrder> {
@@ -69,4 +73,15 @@ pub(super) fn refusal(not_working: &[String], inventory: &Inventory, events: &[E
         "the client `{name}` does not work on the healthy cluster, so the run did not start: {why}. Correct its `connect` or `from` in \
          [[clients]]"
     ))
+}
+
+/// Returns whether every client that counts writes, as far as it was seen.
+pub(super) fn have_caught_up(events: &[Event]) -> bool {
+    let mut counted =
+        events.iter().filter_map(Event::after::<ClientPlan>).filter(|plan| plan.counts == Counts::Always);
+    counted.all(|plan| {
+        let last =
+            events.iter().rev().filter_map(Event::after::<NamedWrite>).find(|it| it.client == plan.name);
+        last.is_none_or(|last| last.write.outcome == WriteOutcome::Acknowledged)
+    })
 }

@@ -25,7 +25,7 @@ use crate::{
     scenario::poller::{answer, every, then_over},
 };
 
-const PACE: Duration = Duration::from_millis(200);
+const PACE: Duration = Duration::from_millis(400);
 
 /// How far a time of netsplit may be from that of an independent client, in seconds. Each can wait seconds for a silent server.
 const TOLERANCE: f64 = 4.0;
@@ -60,12 +60,18 @@ fn on(lab: &TestLab, machine: &str, words: &[&str]) -> Command {
     let login = lab.inventory().postgres.as_ref().unwrap();
     let mut command = Command::new("nsenter");
     command.arg(format!("--net={}", place.display())).args(words).stderr(Stdio::null());
+    // Debian's `psql` is a Perl script that costs more than the real one.
+    let servers =
+        fs::read_dir("/usr/lib/postgresql").unwrap().flatten().map(|version| version.path().join("bin"));
+    command.env("PATH", format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", servers.max().unwrap().display()));
     command.envs([("PGUSER", &login.user), ("PGPASSWORD", &login.password), ("PGDATABASE", &login.database)]);
     command
 }
 
 fn sql(lab: &TestLab, machine: &str, connect: &str, statement: &str) -> Option<String> {
-    answer(on(lab, machine, &["psql", "-XqAt", connect, "-c", statement]))
+    let output =
+        on(lab, machine, &["timeout", "10", "psql", "-XqAt", connect, "-c", statement]).output().unwrap();
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 /// Runs a scenario while `beside` works. Returns the result, the terminal's text, and what `beside` has seen.

@@ -28,7 +28,8 @@ use crate::access::{self, Access};
 use netsplit_model::{
     agent::Watching,
     clients::{
-        APP, ClientOrder, ClientsOrder, Counts, Does, NEW_CONNECTIONS, OnTimeout, PATIENT, Route, Session,
+        APP, ClientOrder, ClientsOrder, Counts, Does, NEW_CONNECTIONS, OnTimeout, PATIENT, READER, Route,
+        Session,
     },
     cluster::{Inventory, Target},
     events::{ClientReady, Source, Trouble},
@@ -47,6 +48,9 @@ const LAST_GRACE: Duration = Duration::from_millis(400);
 
 /// How many rows a client can write before its numbers meet those of the next agent on its host.
 const ROWS_OF_AN_AGENT: u64 = 1_000_000_000;
+
+/// How often `reader` reads before it lets the load balancer choose again.
+const READS_PER_SESSION: u64 = 5;
 
 /// The client `app`, before it starts.
 pub(super) struct App {
@@ -144,7 +148,7 @@ struct Setting<'a> {
 }
 
 impl Setting<'_> {
-    /// Returns the client's ways to the cluster: one for each node if it reads from the standbys, and else one.
+    /// Returns the client's ways to the cluster: one for each session that it has at the same time.
     fn ways(&self, client: &ClientOrder) -> Result<Vec<Way>, String> {
         let Self { order, reporter, inventory, access } = self;
         let own = || access.postgres().dbname(&order.app.database).clone();
@@ -158,7 +162,11 @@ impl Setting<'_> {
         };
         Ok(match &client.route {
             Route::Connect(connect) => vec![by_string(connect)?],
-            Route::Reads(address, login) => vec![by_string(login)?.to(*address)],
+            Route::Reads(address, login) => {
+                // The load balancer gives each of the sessions another standby.
+                let sessions = if client.plan.name == READER { inventory.nodes.len() - 1 } else { 1 };
+                vec![by_string(login)?.to(*address); sessions]
+            }
             Route::Standbys => inventory.nodes.iter().map(|node| Way::to_node(own(), node)).collect(),
             Route::Beside(name) => {
                 let way = inventory.node(name).and_then(|node| Way::by_socket(own(), node));
@@ -209,6 +217,9 @@ impl Setting<'_> {
             let table = Table::named(&self.order.app.table);
             let mut reader = Reader::new(plan, self.reporter, self.inventory, way, table);
             reader.only_standbys = client.route == Route::Standbys;
+            if plan.name == READER {
+                reader.reads_per_session = reader.reads_per_session.saturating_mul(READS_PER_SESSION);
+            }
             let period = period(&plan.name, plan.does, session);
             Box::new(move |stop| {
                 Box::pin(async move {
@@ -245,10 +256,8 @@ async fn write(
 fn period(name: &str, does: Does, session: Session) -> Duration {
     Duration::from_millis(match (does, session) {
         (Does::Write, Session::New) if name == PATIENT => 2000,
-        (Does::Write, Session::Kept) if name == PATIENT => 500,
-        (Does::Write, Session::Kept) => 100,
-        (Does::Write, Session::New) | (Does::Read, Session::Kept) => 500,
-        (Does::Read, Session::New) => 1000,
+        (Does::Write, Session::Kept) if name != PATIENT => 100,
+        _ => 1000,
     })
 }
 

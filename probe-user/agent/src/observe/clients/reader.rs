@@ -36,6 +36,8 @@ pub(super) struct Reader {
     session: Option<PostgresSession>,
     /// Whether it has said which database it reads.
     is_ready: bool,
+    reads: u64,
+    pub(super) reads_per_session: u64,
     /// Whether it reads only while its server is a standby.
     pub(super) only_standbys: bool,
 }
@@ -72,6 +74,8 @@ impl Reader {
             reporter: reporter.clone(),
             session: None,
             is_ready: false,
+            reads: 0,
+            reads_per_session: if plan.sessions.contains(&Session::New) { 1 } else { u64::MAX },
             only_standbys: false,
         }
     }
@@ -125,10 +129,11 @@ impl Reader {
             let (client, table) = (self.plan.name.clone(), self.table.name().to_owned());
             self.reporter.send(None, Source::Client, ClientReady { client, database: look.database, table });
         }
-        if self.plan.sessions.contains(&Session::Kept) {
-            self.session = Some(session);
-        } else {
+        self.reads += 1;
+        if self.reads.is_multiple_of(self.reads_per_session) {
             session.close();
+        } else {
+            self.session = Some(session);
         }
         let node = look.address.parse().ok().and_then(|address| self.nodes.get(&address).cloned());
         Ok(rows.map(|rows| (node, rows)))

@@ -58,7 +58,7 @@ fn search(evidence: &Evidence<'_>, logged: &Logged, window: Option<&Window>) -> 
     }
     match logged.first(evidence, from) {
         Some((event, _)) => found(evidence, true, what, event, None),
-        None => Evaluation::met(false, what, "it has none"),
+        None => Evaluation::met(false, what, "the log has no such entry"),
     }
 }
 
@@ -128,7 +128,7 @@ pub(super) fn lacks(evidence: &Evidence<'_>, logged: &Logged) -> Evaluation {
         None => match hidden(evidence, logged.level).or_else(|| unread(evidence, &logged.node, &logged.text))
         {
             Some(why) => Evaluation::unknown(expected, why),
-            None => Evaluation::met(true, expected, "it has none"),
+            None => Evaluation::met(true, expected, "the log has no such entry"),
         },
         Some((event, entry)) => found(evidence, false, expected, event, Some(&entry.text)),
     }
@@ -179,11 +179,11 @@ pub(super) fn tracebacks(
         }),
         (Benign::Expected, Some(first), None) => evaluation(true, first, expected),
         (Benign::None, Some(first), _) => evaluation(false, first, expected),
-        (Benign::Expected, None, None) => Evaluation::met(false, expected, "there was none"),
-        (Benign::None, None, _) => Evaluation::met(true, expected, "there was none"),
+        (Benign::Expected, None, None) => Evaluation::met(false, expected, "the log has no such traceback"),
+        (Benign::None, None, _) => Evaluation::met(true, expected, "the log has no such traceback"),
         (Benign::Allowed, _, _) => {
             let observed = match of(true).count() {
-                0 => "there was none".to_owned(),
+                0 => "the log has no such traceback".to_owned(),
                 1 => "one benign traceback".to_owned(),
                 many => format!("{many} benign tracebacks"),
             };

@@ -104,7 +104,10 @@ impl NodeCondition {
 
     /// Returns how long the state may look different because of a failure of the probe, not of the cluster.
     pub(in crate::scenario) fn flicker(&self) -> Duration {
-        if matches!(self.state, ExpectedState::Rest(_) | ExpectedState::Port(_)) {
+        if matches!(
+            self.state,
+            ExpectedState::Rest(_) | ExpectedState::Port(_) | ExpectedState::Inside { writable: true }
+        ) {
             FLAP
         } else {
             Duration::ZERO

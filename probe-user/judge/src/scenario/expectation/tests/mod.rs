@@ -230,8 +230,12 @@ fn a_log_without_info_lines_may_have_no_entry() {
         &[
             (r#"that = "log"; node = "pg1"; contains = "x""#, Error, hidden),
             (r#"that = "log"; node = "pg1"; lacks = "x""#, Error, hidden),
-            (r#"that = "log"; node = "pg1"; lacks = "x"; level = "WARNING""#, Pass, "it has none"),
-            (r#"that = "tracebacks"; node = "pg1"; benign = "none""#, Pass, "there was none"),
+            (
+                r#"that = "log"; node = "pg1"; lacks = "x"; level = "WARNING""#,
+                Pass,
+                "the log has no such entry",
+            ),
+            (r#"that = "tracebacks"; node = "pg1"; benign = "none""#, Pass, "the log has no such traceback"),
         ],
     );
 }

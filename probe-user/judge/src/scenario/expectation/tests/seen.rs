@@ -228,10 +228,18 @@ fn log_entries_are_found() {
         &story,
         &[
             (r#"that = "log"; contains = "promoted self""#, Pass, "pg2 after 22.5 s"),
-            (r#"that = "log"; node = "@leader"; contains = "promoted self""#, Fail, "it has none"),
+            (
+                r#"that = "log"; node = "@leader"; contains = "promoted self""#,
+                Fail,
+                "the log has no such entry",
+            ),
             (r#"that = "log"; contains = "promoted self"; within = "ttl""#, Fail, "after 22.5 s"),
-            (r#"that = "log"; contains = "promoted self"; level = "ERROR""#, Fail, "it has none"),
-            (r#"that = "log"; lacks = "an error""#, Pass, "it has none"),
+            (
+                r#"that = "log"; contains = "promoted self"; level = "ERROR""#,
+                Fail,
+                "the log has no such entry",
+            ),
+            (r#"that = "log"; lacks = "an error""#, Pass, "the log has no such entry"),
             (
                 r#"that = "log"; node = "pg1"; lacks = "Traceback""#,
                 Fail,
@@ -253,7 +261,11 @@ fn log_entries_are_found() {
                 Fail,
                 "5.0 s after the revert",
             ),
-            (r#"that = "tracebacks"; node = "@new-leader"; benign = "expected""#, Fail, "there was none"),
+            (
+                r#"that = "tracebacks"; node = "@new-leader"; benign = "expected""#,
+                Fail,
+                "the log has no such traceback",
+            ),
             (
                 r#"that = "tracebacks"; benign = "none""#,
                 Fail,

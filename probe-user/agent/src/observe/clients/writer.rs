@@ -146,10 +146,8 @@ impl Writer {
                     return (database, has_tried);
                 }
                 Err(why) => {
-                    problem.saw(trouble(
-                        &self.name,
-                        &format!("cannot make the table {}: {why}", self.table.name()),
-                    ));
+                    let what = format!("the table {} cannot be made: {why}", self.table.name());
+                    problem.saw(trouble(&self.name, &format!("does not write, because {what}")));
                 }
             }
             sleep(BACK_OFF).await;

@@ -64,7 +64,9 @@ fn virtual_addresses(inventory: &Inventory) -> BTreeSet<IpAddr> {
     let of_route = host.into_iter().flat_map(|host| (host, 0).to_socket_addrs().into_iter().flatten());
     let of_haproxy = inventory.haproxy.iter().map(|haproxy| haproxy.primary);
     let own: BTreeSet<IpAddr> = inventory.machines().into_iter().flat_map(Node::addresses).collect();
-    let all = of_route.chain(of_haproxy).map(|address| address.ip()).chain(inventory.virtual_address);
+    // The HAProxy of a lab has a fixed address on a machine that the inventory does not list.
+    let guessed = of_route.chain(of_haproxy).filter(|_| inventory.lab.is_none());
+    let all = guessed.map(|address| address.ip()).chain(inventory.virtual_address);
     all.filter(|address| !own.contains(address) && !address.is_loopback() && !address.is_unspecified())
         .collect()
 }

@@ -248,6 +248,10 @@ impl<'run> Attempt<'run> {
             }
             self.check_interrupt()?;
         }
+        // The agent's answer can overtake its events. Health and the other clients depend on those of `app`.
+        if self.inventory.why_no_client().is_none() {
+            self.wait(READY, |events| events.iter().any(|event| event.kind() == EventKind::Write))?;
+        }
         self.check_maintenance()?;
         self.progress.notice(RunNotice::Waiting("waiting for a healthy cluster"));
         if self.wait_for(&Condition::Healthy, until.saturating_duration_since(Instant::now()))? {

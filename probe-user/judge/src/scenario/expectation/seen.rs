@@ -115,7 +115,6 @@ enum Stay {
 }
 
 fn stay(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String], extent: Extent) -> Stay {
-    let flicker = condition.flicker();
     let mut view = View::default();
     let mut broken: Option<(BootInstant, String)> = None;
     let (mut seen, mut unseen) = (false, false);
@@ -137,6 +136,7 @@ fn stay(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String], ex
         // The state at `at` holds until the next event.
         let next = events.next_if(|event| event.boot_ns <= extent.to);
         let until = next.map_or(extent.to, |next| next.boot_ns);
+        let flicker = condition.flicker(&view, nodes);
         match broken {
             Some((at, shown)) if flicker.is_zero() || until.since(at) > flicker => {
                 return Stay::Broken { at, shown };

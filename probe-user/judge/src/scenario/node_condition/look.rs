@@ -103,14 +103,13 @@ impl NodeCondition {
     }
 
     /// Returns how long the state may look different because of a failure of the probe, not of the cluster.
-    pub(in crate::scenario) fn flicker(&self) -> Duration {
-        if matches!(
-            self.state,
-            ExpectedState::Rest(_) | ExpectedState::Port(_) | ExpectedState::Inside { writable: true }
-        ) {
-            FLAP
-        } else {
-            Duration::ZERO
+    pub(in crate::scenario) fn flicker(&self, view: &View, nodes: &[String]) -> Duration {
+        let is_read_only = |node: &String| matches!(view.inside_now(node), Some(Some(it)) if !it.writable());
+        match self.state {
+            ExpectedState::Rest(_) | ExpectedState::Port(_) => FLAP,
+            // A busy server can be silent for a moment. What it says itself is certain.
+            ExpectedState::Inside { writable: true } if !nodes.iter().any(is_read_only) => FLAP,
+            _ => Duration::ZERO,
         }
     }
 }

@@ -38,6 +38,15 @@ fn table(story: &Story, rows: &[(&str, ExpectationVerdict, &str)]) {
 use ExpectationVerdict::{Error, Fail, Pass};
 
 #[test]
+fn a_short_silence_of_a_primary_is_no_end_of_its_writability() {
+    let stays = r#"that = "inside"; node = "pg1"; writable = true; throughout = true"#;
+    for (back, verdict) in [(5.5, Pass), (6.5, Fail)] {
+        let story = Story::healthy().applied(0.0, "pg1").stopped(5.0, "pg1").inside(back, "pg1", true, 1);
+        assert_eq!(judge(stays, &story.reverted(9.0, "pg1")).verdict, verdict, "{back}");
+    }
+}
+
+#[test]
 fn the_cluster_can_react_before_a_revert_is_complete() {
     let back = r#"that = "writes-back"; after = "revert"; within = "5s""#;
     let stays = r#"that = "inside"; node = "pg1"; writable = true; throughout = true"#;

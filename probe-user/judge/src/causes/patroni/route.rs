@@ -13,7 +13,7 @@ use crate::{
 use netsplit_model::{
     clients::{Patience, Session},
     cluster::lab_setting,
-    events::{PortState, ServerState},
+    events::{PortState, ServerState, WriteOutcome},
 };
 
 /// A single attempt hangs if it lasts this long.
@@ -30,12 +30,19 @@ fn hang<'r>(run: &'r Run<'_>, session: Session) -> Option<(&'r ClientHistory, &'
     Some((client, hung, meanwhile.min_by_key(|other| other.end)?))
 }
 
+/// Returns how long an attempt took, in words. The end of the run cuts a session's last attempt short.
+fn length(client: &ClientHistory, hung: &Write) -> String {
+    let is_cut_short =
+        hung.outcome != WriteOutcome::Acknowledged && client.writes_of(hung.session).last() == Some(hung);
+    format!("{}{}", if is_cut_short { "at least " } else { "" }, lasted(hung.begin, hung.end))
+}
+
 fn witness(run: &Run<'_>, write: &Write, shows: String) -> Witness {
     Witness { line: write.line, at_s: run.zero.seconds(write.end), shows }
 }
 
 fn witnesses(run: &Run<'_>, client: &ClientHistory, hung: &Write, other: &Write) -> Vec<Witness> {
-    let ended = format!("the attempt of {} ends after {}", client.name, lasted(hung.begin, hung.end));
+    let ended = format!("the attempt of {} has lasted {}", client.name, length(client, hung));
     vec![witness(run, other, "another client's write is acknowledged".to_owned()), witness(run, hung, ended)]
 }
 
@@ -61,7 +68,7 @@ pub(super) fn proxy_keeps_sessions(run: &Run<'_>) -> Option<Cause> {
         server that it marks DOWN.";
     Some(Cause {
         name: "proxy-keeps-sessions".to_owned(),
-        what: format!("An open session of {} hung for {}.", client.name, lasted(hung.begin, hung.end)),
+        what: format!("An open session of {} hung for {}.", client.name, length(client, hung)),
         because: format!(
             "HAProxy marked {node} DOWN, but the session to it stayed open, and the client has no timeout."
         ),
@@ -93,7 +100,7 @@ pub(super) fn no_connect_timeout(run: &Run<'_>) -> Option<Cause> {
     let with = [format!("{}=hosts", lab_setting::ROUTE)];
     Some(Cause {
         name: "no-connect-timeout".to_owned(),
-        what: format!("A new connection of {} hung for {}.", client.name, lasted(hung.begin, hung.end)),
+        what: format!("A new connection of {} hung for {}.", client.name, length(client, hung)),
         because: format!(
             "{node} did not answer, and the connection string lists several hosts without `connect_timeout`."
         ),

@@ -1,7 +1,8 @@
 //! Finds the events behind a number in a report.
 
-use netsplit_judge::record::{Transition, TransitionKind, Zero, hits};
+use netsplit_judge::record::{Transition, TransitionKind, Write, Zero, hits};
 use netsplit_model::{
+    clients::Session,
     clock::BootInstant,
     events::{ClientWrite, Event, EventKind},
 };
@@ -20,8 +21,7 @@ pub(crate) fn of_transition<'e>(ordered: &[&'e Event], transition: &Transition) 
 
 /// Returns when the write began that ended with this event.
 fn attempt(event: &Event) -> Option<BootInstant> {
-    let write: &ClientWrite = event.after()?;
-    Some(BootInstant { ns: event.boot_ns.ns.saturating_sub(write.took_ms.saturating_mul(1_000_000)) })
+    Some(Write::of(event, event.after::<ClientWrite>()?, Session::Kept).begin)
 }
 
 /// Returns the kinds of event that can cause this change.

@@ -55,8 +55,14 @@ pub(crate) fn ends_in_outage(events: &[&Event]) -> bool {
 /// Counts from the first acknowledgement on. At the end of the record, a wait ends with the client's last event.
 /// `events` must be in order.
 pub(super) fn waits(events: &[&Event]) -> Vec<Outage> {
+    let writes = events.iter().filter_map(|event| Some(Write::of(event, event.after()?, Session::Kept)));
+    waits_of(&writes.collect::<Vec<_>>())
+}
+
+/// Does the same for the writes of one session.
+fn waits_of<'w>(writes: impl IntoIterator<Item = &'w Write>) -> Vec<Outage> {
     let mut pace = Pace::default();
-    let mut waits: Vec<Outage> = events.iter().filter_map(|event| pace.take(event)).collect();
+    let mut waits: Vec<Outage> = writes.into_iter().filter_map(|write| pace.add(write)).collect();
     waits.extend(pace.wait());
     waits
 }
@@ -64,13 +70,7 @@ pub(super) fn waits(events: &[&Event]) -> Vec<Outage> {
 impl ClientHistory {
     /// Returns every time that a session of the client waited for an acknowledgement, however short.
     pub fn waits(&self) -> Vec<(Session, Outage)> {
-        let of = |session| {
-            let mut pace = Pace::default();
-            let mut waits: Vec<Outage> =
-                self.writes_of(session).filter_map(|write| pace.add(write)).collect();
-            waits.extend(pace.wait());
-            waits.into_iter().map(move |wait| (session, wait))
-        };
+        let of = |session| waits_of(self.writes_of(session)).into_iter().map(move |wait| (session, wait));
         of(Session::Kept).chain(of(Session::New)).collect()
     }
 }

@@ -87,7 +87,8 @@ impl History {
 }
 
 impl Write {
-    pub(in crate::record) fn of(event: &Event, write: &ClientWrite, session: Session) -> Self {
+    /// Reads the write that ended with this event.
+    pub fn of(event: &Event, write: &ClientWrite, session: Session) -> Self {
         let &ClientWrite { id, outcome, took_ms, .. } = write;
         let (node, line) = (event.node.clone(), event.line);
         Self { id, session, begin: began(event, took_ms), end: event.boot_ns, outcome, node, line }

@@ -63,7 +63,7 @@ Exit codes:
   4    the run is invalid: a cut never hit a packet, or leaked
   130  interrupted, and reverted; or you did not answer `yes`
 
-`netsplit VERB --help` explains each verb, with examples. The manual is in probe-user/manual, and begins with a tutorial.")]
+`netsplit VERB --help` explains each verb, with examples. The manual is in the folder docs, and begins with a tutorial.")]
 pub struct Cli {
     /// Print more on stderr; give it twice to print everything.
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]

@@ -14,7 +14,7 @@ const SECTIONS: &[&str] =
     &["## What the kernel does", "## What both ends see", "## Who can enforce it", "## Sources"];
 
 fn pages() -> Vec<Page> {
-    page::all().into_iter().filter(|page| page.name.starts_with("probe-user/manual/faults/")).collect()
+    page::all().into_iter().filter(|page| page.name.starts_with("docs/faults/")).collect()
 }
 
 fn word_for<T: PartialEq>(words: &[(&str, T)], wanted: &T) -> Option<String> {
@@ -55,7 +55,7 @@ fn every_kind_has_a_page_with_a_policy_of_it() {
     wanted.extend(Narrowing::KEYS.iter().map(|key| (*key).to_owned()));
     wanted.extend(ShapeKind::WORDS.iter().map(|(word, _)| (*word).to_owned()));
     let missing: Vec<_> = wanted.difference(&shown).collect();
-    assert!(missing.is_empty(), "no page in probe-user/manual/faults has a policy with: {missing:?}");
+    assert!(missing.is_empty(), "no page in docs/faults has a policy with: {missing:?}");
 }
 
 #[test]

@@ -45,13 +45,11 @@ fn every_relative_link_leads_somewhere() {
 #[test]
 fn the_index_leads_to_every_page() {
     let pages = page::all();
-    let index = pages.iter().find(|page| page.name == "probe-user/manual/README.md").unwrap();
-    for page in
-        pages.iter().filter(|page| page.name.starts_with("probe-user/manual/") && page.name != index.name)
-    {
-        let link = page.name.trim_start_matches("probe-user/manual/");
+    let index = pages.iter().find(|page| page.name == "docs/README.md").unwrap();
+    for page in pages.iter().filter(|page| page.name.starts_with("docs/") && page.name != index.name) {
+        let link = page.name.trim_start_matches("docs/");
         assert!(targets(&index.text).contains(&link), "the index does not lead to {link}");
     }
     let front = pages.iter().find(|page| page.name == "README.md").unwrap();
-    assert!(targets(&front.text).contains(&"probe-user/manual/README.md"));
+    assert!(targets(&front.text).contains(&"docs/README.md"));
 }

@@ -7,7 +7,7 @@ use super::target::{Target, VERSION};
 use crate::{command, failure::Failure, needs::Group, setup};
 
 /// The pages that show commands for a server, in blocks of class `bare`.
-const PAGES: [&str; 2] = ["README.md", "probe-user/manual/installing.md"];
+const PAGES: [&str; 2] = ["README.md", "docs/installing.md"];
 
 /// Runs the commands in the bare Debian. When `unshare` ends, so do its mounts and processes.
 const ENTER: &str = "set -e

@@ -10,7 +10,7 @@ use crate::{command, failure::Failure};
 
 /// The documents. They keep their places relative to each other, so the links between them work.
 const DOCUMENTS: [&str; 6] =
-    ["README.md", "CHANGELOG.md", "ARCHITECTURE.md", "LICENSE-APACHE", "LICENSE-MIT", "probe-user/manual"];
+    ["README.md", "CHANGELOG.md", "ARCHITECTURE.md", "LICENSE-APACHE", "LICENSE-MIT", "docs"];
 
 /// Writes the files of a package to `tree`: `usr` is installed, and `DEBIAN` describes the package. `own` is
 /// the architecture of this machine. Its programs print the man pages and completions.

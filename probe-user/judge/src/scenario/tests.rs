@@ -450,7 +450,7 @@ fn the_shipped_scenarios_can_be_prepared() {
 
 #[test]
 fn the_scenario_of_the_manual_is_a_good_one() {
-    let page = include_str!("../../../manual/scenarios.md");
+    let page = include_str!("../../../../docs/scenarios.md");
     let scenario = page.split("```toml\n").find(|block| block.starts_with("title")).expect("a scenario");
     let (text, _) = scenario.split_once("```").expect("the end of the block");
     let scenario = parsed(text);

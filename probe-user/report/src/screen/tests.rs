@@ -191,7 +191,7 @@ fn healthy() {
 fn the_primary_is_cut_off() {
     let text = screen(&cut_off(true), PLAIN, (80, 24), 12.5);
     insta::assert_snapshot!(text);
-    let page = include_str!("../../../manual/watch.md");
+    let page = include_str!("../../../../docs/watch.md");
     assert!(page.contains(text.trim_end()), "the manual shows this very screen");
 }
 

@@ -41,7 +41,7 @@ pub(crate) fn all() -> Vec<Page> {
     let top = checkout();
     let mut paths = vec![top.join("README.md"), top.join("ARCHITECTURE.md"), top.join("CHANGELOG.md")];
     markdown(&top.join("policies"), &mut paths);
-    markdown(&top.join("probe-user/manual"), &mut paths);
+    markdown(&top.join("docs"), &mut paths);
     paths.sort();
     let page = |path: PathBuf| Page {
         name: path.strip_prefix(&top).unwrap().display().to_string(),

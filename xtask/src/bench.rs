@@ -25,7 +25,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
             command::AS_ROOT
         )));
     }
-    setup::ensure(&[Group::Bench])?;
+    setup::ensure(if args.quick { &[Group::Bench] } else { &[Group::Bench, Group::Servers] })?;
     let out = args.out.clone().unwrap_or_else(|| crate::root().join("target/bench"));
     // The bench runs in another folder, so it needs the absolute path.
     let out = std::path::absolute(&out).map_err(Failure::io("cannot find the folder for the results"))?;

@@ -21,7 +21,6 @@ mod hunt;
 mod lab;
 mod manual;
 mod observe;
-mod observer_cost;
 mod procedure;
 mod scenario;
 mod store_behind_the_cut;

@@ -31,15 +31,20 @@ const METHOD: &str = "Each host is an agent in network, mount and process namesp
 real code with a stand-in for ssh. The spread is from the last moment at which a kernel used the old rules to the first at which all used \
 the new ones. The controller compares its clock with that of each host, as it does over a network. The true spread can be longer by up to \
 twice the largest error of a clock. A commit includes the time for which it is armed ahead. Each number of hosts has a controller process \
-of its own: its memory is the most that this process had resident.";
+of its own: its memory is the most that this process had resident. A far host's messages take 10 ms each way. All hosts share this \
+machine's processors, and loading a datapath keeps one of them busy. Real hosts have their own.";
 
-/// A script that stands in for ssh. It runs the command in new namespaces, as `ssh HOST COMMAND` runs it on a host.
+/// A script that stands in for ssh. It runs the command in new namespaces, as `ssh HOST COMMAND` runs it on a host. With
+/// [`FAR`], the bench passes its messages on.
 const SSH: &str = r#"#!/bin/sh
 while [ "$1" != -- ]; do shift; done
 HOME=$(dirname "$0")/$2; export HOME; mkdir -p "$HOME"
-exec unshare --net --pid --mount --fork --kill-child --mount-proc sh -c '
+exec ${NETSPLIT_BENCH_FAR:+"$NETSPLIT_BENCH_FAR" --} unshare --net --pid --mount --fork --kill-child --mount-proc sh -c '
     mount -t bpf bpf /sys/fs/bpf; ip link set lo up; exec sh -c "$1"' sh "$3"
 "#;
+
+/// The variable with the bench's program, if the hosts are far away.
+const FAR: &str = "NETSPLIT_BENCH_FAR";
 
 /// The goal for three hosts on one machine, in microseconds. With more hosts, the goal is the largest error of a clock.
 const SPREAD: f64 = 100.0;
@@ -55,10 +60,23 @@ pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> 
     let sizes: &[usize] = if quick { &[3] } else { &[3, 10, 30, 100] };
     let (mut rows, mut goals) = (Vec::new(), Vec::new());
     for &hosts in sizes {
-        let measured = with_own_controller(hosts, quick)?;
+        let measured = with_own_controller(hosts, false, quick)?;
         goals.extend(goal(hosts, &measured));
-        let size = format!("{hosts} hosts");
-        rows.extend(measured.iter().filter_map(|(case, samples)| Row::of(case, "netsplit", &size, samples)));
+        rows.extend(rows_of(&measured, &format!("{hosts} hosts")));
+    }
+    let mut whole = Vec::new();
+    for &hosts in if quick { &[3][..] } else { &[3, 30] } {
+        let measured = with_own_controller(hosts, true, quick)?;
+        whole.extend(median_of(&measured, PREPARE_CASE).zip(median_of(&measured, COMMIT_CASE)));
+        rows.extend(rows_of(&measured, &format!("{hosts} far hosts")));
+    }
+    if let [few, many] = whole[..] {
+        let (few, many) = (few.0 + few.1, many.0 + many.1);
+        goals.push(Goal {
+            what: "a cut of 30 far hosts is in force after at most twice the time of 3".to_owned(),
+            figure: format!("{many:.0} ms against {few:.0} ms"),
+            met: many <= 2.0 * few,
+        });
     }
     let measurement = Measurement {
         name: "agents",
@@ -72,17 +90,26 @@ pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> 
     Ok((measurement, goals))
 }
 
+const PREPARE_CASE: &str = "prepare, ms";
+const COMMIT_CASE: &str = "commit, ms";
 const SPREAD_CASE: &str = "spread, µs";
 const CLOCK_CASE: &str = "largest error of a clock, µs";
 
+fn rows_of(measured: &[(String, Vec<f64>)], size: &str) -> Vec<Row> {
+    measured.iter().filter_map(|(case, samples)| Row::of(case, "netsplit", size, samples)).collect()
+}
+
+fn median_of(measured: &[(String, Vec<f64>)], wanted: &str) -> Option<f64> {
+    median(&measured.iter().find(|(case, _)| case == wanted)?.1)
+}
+
 /// Returns whether a cut of this many hosts starts on all of them soon enough, at the median.
 fn goal(hosts: usize, measured: &[(String, Vec<f64>)]) -> Option<Goal> {
-    let median_of = |wanted: &str| median(&measured.iter().find(|(case, _)| case == wanted)?.1);
-    let spread = median_of(SPREAD_CASE)?;
+    let spread = median_of(measured, SPREAD_CASE)?;
     let (most, words) = if hosts == 3 {
         (SPREAD, "0.1 ms")
     } else {
-        (median_of(CLOCK_CASE)?, "the largest error of a clock")
+        (median_of(measured, CLOCK_CASE)?, "the largest error of a clock")
     };
     Some(Goal {
         what: format!("a cut of {hosts} hosts starts on all of them within {words}"),
@@ -92,8 +119,10 @@ fn goal(hosts: usize, measured: &[(String, Vec<f64>)]) -> Option<Goal> {
 }
 
 /// Runs [`control`] in a new process, because this one keeps memory of earlier measurements. Returns the samples of each case.
-fn with_own_controller(hosts: usize, quick: bool) -> Result<Vec<(String, Vec<f64>)>, Failure> {
-    let mut controller = Command::new(env::current_exe().explain("the program of the bench")?);
+fn with_own_controller(hosts: usize, far: bool, quick: bool) -> Result<Vec<(String, Vec<f64>)>, Failure> {
+    let bench = env::current_exe().explain("the program of the bench")?;
+    let mut controller = Command::new(&bench);
+    controller.envs(far.then_some((FAR, &bench)));
     controller.arg("--controller").arg(hosts.to_string()).args(quick.then_some("--quick"));
     let output = controller.stderr(Stdio::inherit()).output().explain("the controller")?;
     if !output.status.success() {
@@ -143,8 +172,8 @@ pub(crate) fn control(hosts: usize, quick: bool) -> Result<String, Failure> {
     }
     let samples = [
         ("connect, ms", connect),
-        ("prepare, ms", prepare),
-        ("commit, ms", commit),
+        (PREPARE_CASE, prepare),
+        (COMMIT_CASE, commit),
         (SPREAD_CASE, spread),
         (CLOCK_CASE, clock_error),
         ("controller: processor time of a cut, ms", work),

@@ -4,9 +4,11 @@ mod agents;
 mod cuts;
 mod datapaths;
 mod failure;
+mod far;
 mod flood;
 mod kernel;
 mod load;
+mod observers;
 mod packet;
 mod reaction;
 mod report;
@@ -45,6 +47,9 @@ struct Args {
     /// Run as the controller of this many hosts and print the samples. The measurement of agents starts such processes.
     #[arg(long, hide = true, value_name = "HOSTS")]
     controller: Option<usize>,
+    /// Run this command as if it were far away. The stand-in for ssh starts such processes.
+    #[arg(last = true, hide = true)]
+    far: Vec<String>,
     /// What `cargo bench` says to every bench.
     #[arg(long, hide = true)]
     bench: bool,
@@ -65,10 +70,15 @@ enum Name {
     Load,
     /// A cut over several hosts, and what it costs the controller.
     Agents,
+    /// What observers and clients cost a cluster. It starts a lab, so a quick run leaves it out.
+    Observers,
 }
 
 fn main() -> ExitCode {
     let args = Args::parse();
+    if let [program, arguments @ ..] = &args.far[..] {
+        return far::run(program, arguments).map_or(ExitCode::FAILURE, ExitCode::from);
+    }
     if let Some(hosts) = args.controller {
         return finish(agents::control(hosts, args.quick));
     }
@@ -117,8 +127,8 @@ fn stand_in_for_ssh() -> std::io::Result<tempfile::TempDir> {
 fn run(args: &Args) -> Result<String, Failure> {
     let mut environment = environment();
     let (mut measurements, mut goals, mut failed) = (Vec::new(), Vec::new(), Vec::new());
-    for name in Name::value_variants().iter().filter(|name| args.only.is_empty() || args.only.contains(name))
-    {
+    let is_usual = |name: &Name| args.only.is_empty() && !(args.quick && *name == Name::Observers);
+    for name in Name::value_variants().iter().filter(|name| is_usual(name) || args.only.contains(name)) {
         let began = Instant::now();
         eprintln!("bench: {name:?} …");
         let measured = match name {
@@ -128,6 +138,7 @@ fn run(args: &Args) -> Result<String, Failure> {
             Name::Unconcerned => unconcerned::measure(args.quick),
             Name::Load => load::measure(args.quick),
             Name::Agents => agents::measure(args.quick),
+            Name::Observers => observers::measure(),
         };
         eprintln!("bench: {name:?} took {:.0} s", began.elapsed().as_secs_f64());
         match measured {

@@ -111,6 +111,30 @@ impl Fleet {
         done.into_iter().collect::<Result<(), _>>().map(|()| Answer::Done)
     }
 
+    /// Tells the client's host which cluster the observer's host sees. If that fails, the client asks the Patronis itself.
+    fn introduce_cluster(&self, stop: &StopCheck<'_>) {
+        let places =
+            self.client.as_ref().map(|client| [&self.observer, client].map(|it| self.members.of(it)));
+        if let Some([Ok(observer), Ok(client)]) = places
+            && observer.host != client.host
+            && let Ok(identity) = observer.ask(Request::ClusterIdentity, stop)
+        {
+            let _ = client.ask::<()>(Request::ExpectCluster(identity), stop);
+        }
+    }
+
+    /// Reserves the hosts for a run. All controllers ask the same host first: of two runs that begin at the same moment, one gets the cluster.
+    fn reserve(&self, request: &Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
+        let mut places = self.members.with_machines();
+        places.sort_by_cached_key(|place| self.members.0[*place].agent.boot());
+        let (first, others) = places.split_at(places.len().min(1));
+        for places in [first, others] {
+            let reserved = self.members.these(places, |_, member| member.ask::<()>(request.clone(), stop));
+            reserved.into_iter().collect::<Result<(), _>>()?;
+        }
+        Ok(Answer::Done)
+    }
+
     /// Gives each host the clients that run there.
     fn start_clients(&self, order: &ClientsOrder, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         let mut by_host: BTreeMap<usize, Vec<ClientOrder>> = BTreeMap::new();
@@ -300,7 +324,9 @@ impl Agent for Fleet {
     fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         match request {
             Request::Describe => self.describe().map(Answer::Host),
-            Request::Roles => self.members.of(&self.observer)?.agent.ask(request, stop),
+            Request::Roles | Request::ClusterIdentity => {
+                self.members.of(&self.observer)?.agent.ask(request, stop)
+            }
             Request::Preview { ref node, .. } | Request::Decide { ref node, .. } => {
                 self.members.of(&node.target)?.agent.ask(request, stop)
             }
@@ -308,7 +334,9 @@ impl Agent for Fleet {
                 self.members.of(target)?.agent.ask(request, stop)
             }
             Request::Locate(nodes) => self.members.locate(&nodes).map(Answer::Misplaced),
-            Request::Prepare(asked) => self.cuts.prepare(&asked).map(Answer::Prepared),
+            Request::Prepare(asked) | Request::PrepareIfFree(asked) => {
+                self.cuts.prepare(&asked).map(Answer::Prepared)
+            }
             Request::Commit(id) => self.cuts.commit(&id).map(Answer::Cut),
             Request::Arm { .. } => Err(Refused::of(
                 RefusalReason::Request,
@@ -335,14 +363,7 @@ impl Agent for Fleet {
                 let said = "what is left on a host is asked of that host alone".to_owned();
                 Err(Refused::of(RefusalReason::Request, said))
             }
-            // One host after the other, and all controllers in the same order: of two runs that begin at the same moment, one gets the
-            // cluster.
-            Request::Reserve(_) => {
-                let mut places = self.members.with_machines();
-                places.sort_by_cached_key(|place| self.members.0[*place].agent.boot());
-                let reserve = |place: usize| self.members.0[place].ask::<()>(request.clone(), stop);
-                places.into_iter().try_for_each(reserve).map(|()| Answer::Done)
-            }
+            Request::Reserve(_) => self.reserve(&request, stop),
             Request::Status => {
                 let cuts = |_, member: &FleetMember| member.ask(request.clone(), stop);
                 together(self.members.these(&self.members.with_machines(), cuts)).map(Answer::Parts)
@@ -358,9 +379,16 @@ impl Agent for Fleet {
             }
             // A cluster is also seen from hosts without a node.
             Request::Inspect => {
+                self.introduce_cluster(stop);
                 findings(at_once(&self.members.0, |member| member.ask(Request::Inspect, stop)))
             }
-            Request::Watch(_) | Request::Seen { .. } | Request::EndClients => self.tell_all(&request, stop),
+            Request::Watch(_) => {
+                self.introduce_cluster(stop);
+                self.tell_all(&request, stop)
+            }
+            Request::ExpectCluster(_) | Request::Seen { .. } | Request::EndClients => {
+                self.tell_all(&request, stop)
+            }
             Request::StartClients(order) => self.start_clients(&order, stop),
             Request::EndWatch { .. } => {
                 // A host that does not answer refuses the next request, too.

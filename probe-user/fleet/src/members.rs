@@ -156,14 +156,11 @@ impl FleetMembers {
 
     /// Asks each member about its own nodes.
     pub(super) fn locate(&self, nodes: &[Node]) -> Result<Option<Misplaced>, Refused> {
-        for (place, nodes) in self.split(nodes, |node| &node.transport) {
+        let answers = at_once(self.split(nodes, |node| &node.transport), |(place, nodes)| {
             let nodes = nodes.into_iter().map(|(_, node)| node).collect();
-            let misplaced: Option<Misplaced> = self.0[place].ask(Request::Locate(nodes), TO_THE_END)?;
-            if misplaced.is_some() {
-                return Ok(misplaced);
-            }
-        }
-        Ok(None)
+            self.0[place].ask::<Option<Misplaced>>(Request::Locate(nodes), TO_THE_END)
+        });
+        answers.into_iter().find_map(Result::transpose).transpose()
     }
 
     /// Splits a list by the members that can enter the targets. What no member can enter is left out.

@@ -12,6 +12,7 @@ use std::{
 use netsplit_agent::observe::probe::{ProbeHosts, Prover, probe_edges};
 use netsplit_model::{
     agent::{RefusalReason, Refused, Request, TO_THE_END},
+    at_once,
     clock::BootInstant,
     cut::{Cut, CutId, CutRequest, CutStatus},
     events::{ClockOffset, EventSink},
@@ -67,9 +68,6 @@ impl Cuts {
     }
 
     /// Prepares a cut on each host that has a node of it.
-    ///
-    /// A prepared host is locked until the cut is in force. So all controllers prepare the hosts one by one, in the same order:
-    /// otherwise two of them could wait for each other.
     pub(super) fn prepare(&self, request: &CutRequest) -> Result<CutId, Refused> {
         let id = request.id.clone().unwrap_or_else(CutId::random);
         let mut plans: BTreeMap<usize, Plan> = BTreeMap::new();
@@ -96,23 +94,44 @@ impl Cuts {
         }
         let parts = plans.iter().map(|(place, _)| *place).collect();
         self.held().insert(id.clone(), FleetCut { parts, lease: request.lease, ..FleetCut::default() });
-        let prepared = plans.into_iter().try_for_each(|(place, plan)| {
-            let member = &self.members.0[place];
+        let part = |(place, plan)| {
             let mut part = CutRequest { id: Some(id.clone()), plan, ..request.clone() };
             if !request.cut_own_session {
-                part.protect.extend(self.members.jumps_from(member));
+                part.protect.extend(self.members.jumps_from(&self.members.0[place]));
             }
-            let prepared = member.ask::<CutId>(Request::Prepare(Box::new(part)), TO_THE_END);
-            match (prepared, &member.host) {
+            (place, part)
+        };
+        let parts: Vec<_> = plans.into_iter().map(part).collect();
+        self.prepare_parts(&id, &parts).inspect_err(|_| drop(self.abandon(&id)))?;
+        Ok(id)
+    }
+
+    /// Prepares the parts side by side. They are in the order of the hosts that all controllers use.
+    ///
+    /// A prepared host is locked until the cut is in force. So a controller waits for a host only while it holds none that comes later:
+    /// otherwise two of them could wait for each other.
+    fn prepare_parts(&self, id: &CutId, mut parts: &[(usize, CutRequest)]) -> Result<(), Refused> {
+        let prepare = |(place, part): &(usize, CutRequest), request: fn(Box<CutRequest>) -> Request| {
+            let member = &self.members.0[*place];
+            match (member.ask::<CutId>(request(Box::new(part.clone())), TO_THE_END), &member.host) {
                 (Err(refused), Some(host)) => Err(refused.by(host)),
                 (prepared, _) => prepared.map(drop),
             }
-        });
-        if let Err(refused) = prepared {
-            self.abandon(&id);
-            return Err(refused);
+        };
+        loop {
+            let tried = at_once(parts, |part| match prepare(part, Request::PrepareIfFree) {
+                Err(refused) if refused.reason == RefusalReason::Busy => Ok(false),
+                prepared => prepared.map(|()| true),
+            });
+            let is_prepared: Vec<bool> = tried.into_iter().collect::<Result<_, _>>()?;
+            let Some(busy) = is_prepared.iter().position(|is_prepared| !is_prepared) else { return Ok(()) };
+            let later = parts.iter().zip(is_prepared).skip(busy).filter(|(_, is_prepared)| *is_prepared);
+            let later: Vec<_> = later.map(|((place, _), _)| *place).collect();
+            let released = self.members.ask::<()>(&later, &Request::Abandon(id.clone()));
+            released.into_iter().collect::<Result<(), _>>()?;
+            prepare(&parts[busy], Request::Prepare)?;
+            parts = &parts[busy + 1..];
         }
-        Ok(id)
     }
 
     /// Puts a prepared cut in force on all its hosts at one moment, or on none.

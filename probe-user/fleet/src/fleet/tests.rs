@@ -1,14 +1,21 @@
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::{
+    sync::{
+        Barrier, Condvar,
+        atomic::{AtomicBool, Ordering},
+    },
+    thread,
+};
 
 use jiff::Timestamp;
 
 use super::*;
 use crate::members::Connected;
 use netsplit_model::{
-    agent::Reservation,
+    agent::{Reservation, Watching},
+    clients::ClusterIdentity,
     clock::BootInstant,
-    cluster::{Client, HaproxyEndpoints, Timings},
-    cut::{BackendChoice, CutRequest, TcFlavour},
+    cluster::{Client, HaproxyEndpoints, Observer, Timings},
+    cut::{BackendChoice, CutId, CutRequest, TcFlavour},
     events::{Answered, ClockOffset},
     policy::{NodePlan, Plan},
 };
@@ -138,10 +145,10 @@ struct FakeHost {
 impl Agent for FakeHost {
     fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
         let (what, answer) = match request {
-            Request::Prepare(_) if self.name == "db2" => {
+            Request::PrepareIfFree(_) if self.name == "db2" => {
                 ("prepare", Err(Refused::of(RefusalReason::Host, "no BPF".to_owned())))
             }
-            Request::Prepare(cut) => ("prepare", Ok(Answer::Prepared(cut.id.unwrap()))),
+            Request::PrepareIfFree(cut) => ("prepare", Ok(Answer::Prepared(cut.id.unwrap()))),
             Request::Abandon(_) => ("abandon", Ok(Answer::Done)),
             Request::Reserve(_) if self.name == "db2" => {
                 ("reserve", Err(Refused::of(RefusalReason::Host, "another run is using db2".to_owned())))
@@ -177,11 +184,11 @@ fn fake_hosts<const COUNT: usize>(hosts: [&'static str; COUNT], asked: &Arc<Mute
 fn of_two_runs_that_begin_at_the_same_moment_one_gets_the_cluster() {
     let asked = Arc::default();
     // Each inventory has its own order of the hosts.
-    let fleet = fake_hosts(["db3", "db2", "db1"], &asked);
+    let fleet = fake_hosts(["db4", "db2", "db3"], &asked);
     let run = Reservation { by: "me@laptop".to_owned(), since: Timestamp::UNIX_EPOCH };
     let refused = fleet.ask(Request::Reserve(run), TO_THE_END).unwrap_err();
     assert_eq!(refused.said, "another run is using db2");
-    assert_eq!(*lock(&asked), ["reserve db1", "reserve db2"], "the other run may still want db3");
+    assert_eq!(*lock(&asked), ["reserve db2"], "the other run may still want db3 and db4");
 }
 
 #[test]
@@ -190,9 +197,127 @@ fn a_cut_that_one_host_cannot_prepare_is_abandoned_on_all() {
     let fleet = fake_hosts(hosts, &asked);
     assert_eq!(fleet.cuts.prepare(&cut_of(hosts)).unwrap_err().said, "db2: no BPF");
     let mut asked = lock(&asked).clone();
-    // All hosts are asked at the same time to abandon it.
-    asked[2..].sort();
-    assert_eq!(asked, ["prepare db1", "prepare db2", "abandon db1", "abandon db2", "abandon db3"]);
+    // All hosts are asked at the same time.
+    asked.chunks_mut(3).for_each(<[_]>::sort);
+    assert_eq!(
+        asked,
+        ["prepare db1", "prepare db2", "prepare db3", "abandon db1", "abandon db2", "abandon db3"]
+    );
+}
+
+/// A host that several controllers share. It is locked from the preparation of a cut until the cut is abandoned.
+#[derive(Default)]
+struct SharedHost {
+    name: &'static str,
+    holder: Mutex<Option<CutId>>,
+    freed: Condvar,
+    /// Each preparation waits here until all others have begun.
+    together: Option<Arc<Barrier>>,
+}
+
+impl Agent for SharedHost {
+    fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
+        let mut holder = lock(&self.holder);
+        let id = match request {
+            Request::PrepareIfFree(_) if holder.is_some() => {
+                return Err(Refused::of(RefusalReason::Busy, "busy".to_owned()));
+            }
+            Request::Prepare(cut) | Request::PrepareIfFree(cut) => cut.id.unwrap(),
+            Request::Abandon(id) => {
+                holder.take_if(|held| *held == id);
+                self.freed.notify_all();
+                return Ok(Answer::Done);
+            }
+            other => panic!("{other:?}"),
+        };
+        let waited = self.freed.wait_timeout_while(holder, Duration::from_mins(1), |held| held.is_some());
+        let (mut holder, waited) = waited.unwrap();
+        assert!(!waited.timed_out(), "two controllers wait for each other at {}", self.name);
+        *holder = Some(id.clone());
+        drop(holder);
+        match &self.together {
+            Some(all) => drop(all.wait()),
+            None => thread::sleep(Duration::from_micros(200)),
+        }
+        Ok(Answer::Prepared(id))
+    }
+}
+
+impl Connected for SharedHost {
+    fn compare_clocks(&self) -> Result<ClockOffset, Refused> {
+        Ok(ClockOffset::default())
+    }
+
+    fn boot(&self) -> String {
+        self.name.to_owned()
+    }
+}
+
+fn controller_of(hosts: &[Arc<SharedHost>]) -> Fleet {
+    let member = |host: &Arc<SharedHost>| FleetMember {
+        host: Some(host.name.parse().unwrap()),
+        agent: Arc::<SharedHost>::clone(host),
+        has_machines: true,
+    };
+    Fleet::new(hosts.iter().map(member).collect(), None, EventSink::discard())
+}
+
+#[test]
+fn hosts_are_prepared_side_by_side() {
+    let (names, together) = (["db1", "db2", "db3"], Some(Arc::new(Barrier::new(3))));
+    let hosts =
+        names.map(|name| Arc::new(SharedHost { name, together: together.clone(), ..SharedHost::default() }));
+    let id = controller_of(&hosts).cuts.prepare(&cut_of(names)).unwrap();
+    assert!(hosts.iter().all(|host| lock(&host.holder).as_ref() == Some(&id)));
+}
+
+#[test]
+fn operators_with_hosts_in_common_never_wait_for_each_other() {
+    let names = ["db1", "db2", "db3", "db4", "db5"];
+    let hosts = names.map(|name| Arc::new(SharedHost { name, ..SharedHost::default() }));
+    // No host is the first one of all three.
+    at_once([["db1", "db4", "db5"], ["db5", "db4", "db2"], ["db5", "db3", "db4"]], |own| {
+        let fleet = controller_of(&hosts);
+        for _ in 0..50 {
+            let id = fleet.cuts.prepare(&cut_of(own)).unwrap();
+            let held = hosts.iter().filter(|host| lock(&host.holder).as_ref() == Some(&id));
+            assert_eq!(held.count(), own.len());
+            fleet.cuts.abandon(&id);
+        }
+    });
+}
+
+/// A host that notes its requests. Only db1 reaches the Patronis.
+struct Introduced(&'static str, Arc<Mutex<Vec<String>>>);
+
+impl Agent for Introduced {
+    fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
+        match (self.0, request) {
+            ("db1", Request::ClusterIdentity) => {
+                let identity = ClusterIdentity { system_identifier: "7".to_owned(), name: "main".to_owned() };
+                return Ok(Answer::Identity(identity));
+            }
+            (host, Request::ExpectCluster(identity)) => lock(&self.1).push(format!("{host}: {identity}")),
+            ("app1", Request::Watch(_)) => lock(&self.1).push("app1 watches".to_owned()),
+            _ => {}
+        }
+        Ok(Answer::Done)
+    }
+}
+
+#[test]
+fn the_host_of_the_client_learns_the_identity_of_the_cluster_before_it_writes() {
+    let client = Client { connect: "host=lb".to_owned(), from: Some("ssh:app1".parse().unwrap()) };
+    let cluster = Inventory {
+        client: Some(client),
+        observer: Some(Observer { transport: "ssh:db1".parse().unwrap() }),
+        ..Inventory::new("main", Timings::DEFAULT, vec![node("pg1", "ssh:db1", 1)])
+    };
+    let asked = Arc::default();
+    let members = ["db1", "app1"].map(|host| on(host, Introduced(host, Arc::clone(&asked))));
+    let fleet = Fleet::new(members.into(), Some(&cluster), EventSink::discard());
+    fleet.ask(Request::Watch(Watching::Run), TO_THE_END).unwrap();
+    assert_eq!(*lock(&asked), ["app1: `main` (system identifier 7)", "app1 watches"]);
 }
 
 #[test]

@@ -13,16 +13,16 @@ use crate::{
     discover::discover,
     examine::{examine, inspect},
     explain::{self, TrialError},
-    host::{Process, check_whereabouts, identify, installed_servers, is_own},
+    host::{Process, check_whereabouts, identify, installed_servers, is_here, is_own},
     observe::{
-        HitCount, ObserveError, Watch,
+        HitCount, ObserveError, Watch, identity_now,
         probe::{ProbeHosts, Prover, ThisMachine, probe_edges},
         roles_now,
     },
 };
 use netsplit_model::{
     agent::{Agent, Answer, HostFacts, RefusalReason, Refused, Request, StopCheck, Watching},
-    clients::ClientsOrder,
+    clients::{ClientsOrder, ClusterIdentity},
     clock::BootInstant,
     cluster::Inventory,
     cut::{CutId, CutStatus},
@@ -43,6 +43,8 @@ pub struct Local {
     own_cuts: Mutex<BTreeMap<CutId, OwnCut>>,
     until_end: UntilEnd,
     watch: Mutex<Option<Watch>>,
+    /// The identity of the cluster, if the controller has named it.
+    expected: Mutex<Option<ClusterIdentity>>,
 }
 
 impl Local {
@@ -61,6 +63,7 @@ impl Local {
             own_cuts: Mutex::default(),
             until_end: UntilEnd::default(),
             watch: Mutex::default(),
+            expected: Mutex::default(),
         }
     }
 
@@ -139,8 +142,16 @@ impl Local {
         }
     }
 
+    /// Returns the identity of the cluster, if the controller has named it or the observer's place is here.
+    fn identity(&self) -> Option<ClusterIdentity> {
+        let observed_here = self.cluster.as_ref().filter(|cluster| is_here(cluster.observed_from()));
+        let expected = lock(&self.expected).clone();
+        expected.or_else(|| identity_now(observed_here?).ok())
+    }
+
     fn watch(&self, whom: Watching) -> Result<(), Refused> {
-        *lock(&self.watch) = Some(Watch::start(self.cluster()?, self.events.clone(), whom)?);
+        let watch = Watch::start_for(self.cluster()?, self.events.clone(), whom, || self.identity())?;
+        *lock(&self.watch) = Some(watch);
         Ok(())
     }
 
@@ -156,6 +167,8 @@ impl Agent for Local {
         match request {
             Request::Describe => return Ok(Answer::Host(self.describe())),
             Request::Roles => return Ok(Answer::Roles(roles_now(self.cluster()?)?)),
+            Request::ClusterIdentity => return Ok(Answer::Identity(identity_now(self.cluster()?)?)),
+            Request::ExpectCluster(identity) => *lock(&self.expected) = Some(identity),
             Request::Preview { node, choice } => {
                 return Ok(Answer::Hooks(cut::plan_enforcement(&node, choice)?));
             }
@@ -169,7 +182,7 @@ impl Agent for Local {
                 let found = found.map_err(|error| Refused::because(RefusalReason::Namespace, &error))?;
                 return Ok(Answer::Namespace(found));
             }
-            Request::Prepare(asked) => {
+            Request::Prepare(asked) | Request::PrepareIfFree(asked) => {
                 let ready = Ready::prepare(*asked)?;
                 let id = ready.id().clone();
                 lock(&self.ready).insert(id.clone(), ready);
@@ -190,7 +203,8 @@ impl Agent for Local {
             Request::Note { cut, probes } => ThisMachine.note(&cut, probes),
             Request::Examine => return Ok(Answer::Findings(examine())),
             Request::Inspect => {
-                return Ok(Answer::Findings(inspect(self.cluster()?, self.services.as_ref())?));
+                let found = inspect(self.cluster()?, self.services.as_ref(), || self.identity())?;
+                return Ok(Answer::Findings(found));
             }
             Request::Reserve(run) => act::reserve(&run, self.cluster()?, &self.until_end)?,
             Request::Status => return Ok(Answer::Parts(cut::status()?)),

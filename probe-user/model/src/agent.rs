@@ -25,7 +25,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    clients::ClientsOrder,
+    clients::{ClientsOrder, ClusterIdentity},
     clock::BootInstant,
     cluster::{Misplaced, Node, Target},
     cut::{self, BackendChoice, Cut, CutId, CutStatus, PlannedHooks},
@@ -69,6 +69,10 @@ pub enum Request {
     Describe,
     /// Ask the configuration store which node has which role now. Answer: [`Roles`].
     Roles,
+    /// Ask the Patronis from the observer's place which cluster they manage. Answer: its [`ClusterIdentity`].
+    ClusterIdentity,
+    /// Let clients use only the cluster with this identity. Their host may reach nothing but a load balancer, and so cannot ask for it.
+    ExpectCluster(ClusterIdentity),
     /// Say which hooks would enforce each rule of a node, without changing anything. Answer: a [`PlannedHooks`] for each.
     Preview {
         node: NodePlan,
@@ -91,6 +95,8 @@ pub enum Request {
     Discover(Target),
     /// Prepare a cut on all its nodes, without an effect on packets yet. Answer: its [`CutId`].
     Prepare(Box<cut::CutRequest>),
+    /// Do the same, but refuse at once with [`RefusalReason::Busy`] while another controller changes the host's cuts.
+    PrepareIfFree(Box<cut::CutRequest>),
     /// Make the kernel put a prepared cut in force by itself at a moment, on all nodes or none. Answered before that moment;
     /// refused if it has passed. A cut on several hosts starts on all of them at once this way.
     Arm {
@@ -167,6 +173,7 @@ pub enum Answer {
     Done,
     Host(HostFacts),
     Roles(Roles),
+    Identity(ClusterIdentity),
     Hooks(Vec<PlannedHooks>),
     Decisions(Vec<Decision>),
     Misplaced(Option<Misplaced>),

@@ -7,20 +7,21 @@ use tokio::time::{Instant, sleep};
 use tokio_postgres::Config;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::{log::log, settings::settings};
+use super::{log::log, settings::settings, streaming::streaming};
 use crate::{
     access::{self, Access, RestApi},
     act::{ServiceManager, left_behind, manager_of},
     host::{NamespaceError, Process, ProcessError, block_on, is_here, path_on, within},
     observe::{
-        KeySpace, Leader, ObserveError, OpenError, PostgresSession, Roster, gateways, get_within,
-        inspect_haproxy,
+        KeySpace, Leader, ObserveError, OpenError, OwnCluster, PostgresSession, Roster, Unproven, gateways,
+        get_within, inspect_haproxy,
     },
 };
 use netsplit_model::{
     agent::{Ability, CheckResult},
     at_once,
     causes::in_a_line,
+    clients::ClusterIdentity,
     cluster::{Client, Inventory, Node, PatroniSetup, Server, Store, Target},
     events::LeftBehind,
 };
@@ -33,10 +34,12 @@ const SLOW: Duration = Duration::from_secs(5);
 /// How long netsplit tries again if its client does not reach the primary. After a switchover, a load balancer needs some seconds.
 const REACHING: Duration = Duration::from_secs(5);
 
-/// Tries everything that this process can: the nodes that it can enter, and the views from outside that start here.
+/// Tries everything that this process can: the nodes that it can enter, and the views from outside that start here. `identity` says which
+/// cluster the client has to reach.
 pub(crate) fn inspect(
     cluster: &Inventory,
     services: Option<&Arc<dyn ServiceManager>>,
+    identity: impl FnOnce() -> Option<ClusterIdentity>,
 ) -> Result<Vec<CheckResult>, ObserveError> {
     let access = Access::of(cluster);
     // This also removes the notes of what an operator has undone by hand. Every run begins with it.
@@ -77,7 +80,8 @@ pub(crate) fn inspect(
         findings.extend(seen?);
     }
     if is_here(cluster.written_from()) {
-        let client = within(cluster.written_from(), || block_on(client(cluster, &access))?);
+        let own = OwnCluster::new(cluster, &access, identity());
+        let client = within(cluster.written_from(), || block_on(client(cluster, &access, &own))?);
         findings
             .extend(client.unwrap_or_else(|error| Ok(not_entered(CheckResult::CLIENT, "client", error)))?);
     }
@@ -175,7 +179,7 @@ pub(super) const NO_REST: &str = "start Patroni; if it runs, correct `address`, 
 async fn from_outside(cluster: &Inventory, access: &Access) -> Result<Vec<CheckResult>, ObserveError> {
     const WHAT: &str = CheckResult::REST;
     let mut findings = Vec::new();
-    let (mut versions, mut current) = (Vec::new(), None);
+    let (mut versions, mut current, mut answers) = (Vec::new(), None, Vec::new());
     for node in &cluster.nodes {
         let api = access.rest(node);
         let asked = format!("{} at {}", node.name, api.url("/patroni"));
@@ -184,6 +188,7 @@ async fn from_outside(cluster: &Inventory, access: &Access) -> Result<Vec<CheckR
                 findings.push(CheckResult::works(WHAT, format!("{asked} answers")));
                 let about: Map<String, Value> = serde_json::from_slice(&about).unwrap_or_default();
                 versions.extend(PatroniSetup::version_in(&about).map(str::to_owned));
+                answers.push((node.name.as_str(), Some(about)));
                 if current.is_none() {
                     current = answer(&api, "/config").await.zip(answer(&api, "/cluster").await);
                 }
@@ -192,9 +197,11 @@ async fn from_outside(cluster: &Inventory, access: &Access) -> Result<Vec<CheckR
             Ok((status, _)) => format!("status {status}"),
             Err(why) => why,
         };
+        answers.push((node.name.as_str(), None));
         let fix = fix(&why, NO_REST);
         findings.push(CheckResult::fails(WHAT, Ability::Missing, format!("{asked}: {why}"), fix));
     }
+    findings.extend(streaming(&answers));
     findings.extend(settings(cluster, &versions, current.as_ref()));
     findings.push(store(cluster, access).await?);
     Ok(findings)
@@ -281,6 +288,14 @@ const MISSING_GRANT: &str = "SELECT CASE
 const NO_CLIENT: &str = "write into [client] how an application logs in (`connect`) and from which host (`from`); without a client \
     (`connect = \"\"`), RTO and RPO are unknown";
 
+/// The fix for a client whose route leads to another cluster.
+const OTHER_CLUSTER: &str =
+    "correct `connect` in [client], or `primary` in [haproxy]; netsplit has written nothing there";
+
+/// The fix for a client that may not read the system identifier.
+const NO_IDENTITY: &str = "`GRANT EXECUTE ON FUNCTION pg_control_system() TO` the client's user; without a client, RTO and RPO are \
+    unknown";
+
 /// Returns whether an operator wrote `[client]`. `netsplit discover` writes it only for `HAProxy`, and only with `host` and `port`.
 fn is_by_hand(cluster: &Inventory) -> bool {
     let is_found = |client: &Client| {
@@ -292,7 +307,11 @@ fn is_by_hand(cluster: &Inventory) -> bool {
 
 /// Logs in as the client does, and returns the name of its database. Runs can do without the client only if its login is refused or a grant
 /// is missing. Everything else may be a fault of the cluster. An error also says whether it may pass, for example after a failover.
-async fn reach(config: &Config, tls: &MakeRustlsConnect) -> Result<String, (CheckResult, bool)> {
+async fn reach(
+    config: &Config,
+    tls: &MakeRustlsConnect,
+    own: &OwnCluster,
+) -> Result<String, (CheckResult, bool)> {
     let fails = |verdict, seen| CheckResult::fails(CheckResult::CLIENT, verdict, seen, NO_CLIENT);
     let missing = |seen| (fails(Ability::Missing, seen), true);
     let session = PostgresSession::open(config, tls).await.map_err(|error| match error {
@@ -300,14 +319,21 @@ async fn reach(config: &Config, tls: &MakeRustlsConnect) -> Result<String, (Chec
         OpenError::NoLoginYet(why) => (fails(Ability::Lacking, why), true),
         OpenError::Down(why) | OpenError::Refused(why) => missing(why),
     })?;
+    let reached = own.prove(&session, PATIENCE).await.map_err(|why| {
+        let (verdict, fix) = match why {
+            Unproven::Lost(why) => return missing(why),
+            Unproven::Unknown(_) => (Ability::Missing, NO_REST),
+            Unproven::Foreign { .. } => (Ability::Missing, OTHER_CLUSTER),
+            Unproven::Refused(_) => (Ability::Lacking, NO_IDENTITY),
+        };
+        (CheckResult::fails(CheckResult::CLIENT, verdict, why.to_string(), fix), false)
+    })?;
     if recovery(&session).await.map_err(missing)? {
         return Err(missing("its connection string leads to a standby".to_owned()));
     }
-    // Behind pgbouncer, its name can differ from that in the connection string.
-    let database = first_value(&session, "SELECT current_database()").await.map_err(missing)?;
     let grant = first_value(&session, MISSING_GRANT).await.map_err(missing)?;
     if grant.is_empty() {
-        return Ok(database);
+        return Ok(reached.database);
     }
     let seen = "its user may not create the schema `netsplit` and a table there".to_owned();
     let fix =
@@ -316,7 +342,11 @@ async fn reach(config: &Config, tls: &MakeRustlsConnect) -> Result<String, (Chec
 }
 
 /// Without a client, runs measure neither RTO nor RPO. An operator who wrote `[client]` expects these figures, so no run begins without them.
-async fn client(cluster: &Inventory, access: &Access) -> Result<Vec<CheckResult>, ObserveError> {
+async fn client(
+    cluster: &Inventory,
+    access: &Access,
+    own: &OwnCluster,
+) -> Result<Vec<CheckResult>, ObserveError> {
     const WHAT: &str = CheckResult::CLIENT;
     let view = Roster::new(cluster, access)?.view().await;
     let leader = view.iter().flat_map(|view| &view.members).find_map(|(name, member)| {
@@ -339,7 +369,7 @@ async fn client(cluster: &Inventory, access: &Access) -> Result<Vec<CheckResult>
     };
     let began = Instant::now();
     let database = loop {
-        match reach(&config, &tls).await {
+        match reach(&config, &tls, own).await {
             Ok(database) => break database,
             Err((_, true)) if began.elapsed() < REACHING => {
                 sleep(Duration::from_millis(500)).await;
@@ -352,7 +382,7 @@ async fn client(cluster: &Inventory, access: &Access) -> Result<Vec<CheckResult>
         }
     };
     let from = cluster.written_from();
-    let mut leader = Leader::new(cluster, access, (access::without_hosts(&config), tls))?;
+    let mut leader = Leader::new(cluster, access, own, (access::without_hosts(&config), tls))?;
     leader.use_database(&database);
     Ok(vec![CheckResult::works(WHAT, format!("reaches the primary from {from}")), rows(&leader, from).await])
 }

@@ -3,6 +3,7 @@
 mod cluster;
 mod log;
 mod settings;
+mod streaming;
 mod trial;
 
 use crate::backend::{

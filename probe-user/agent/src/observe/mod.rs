@@ -25,7 +25,7 @@
 //! [`Trouble`](netsplit_model::events::Trouble) event, never a panic.
 //!
 //! **Invariant: observers do not disturb the cluster.** Sessions and requests are few, short and idle in between. No
-//! observer takes a lock, and only the clients write. `probe-user/tests/cluster/observer_cost.rs` measures what they
+//! observer takes a lock, and only the clients write. `cargo xtask bench --only observers` measures what they
 //! cost.
 
 mod address;
@@ -51,7 +51,7 @@ mod roles;
 mod subject;
 mod watch;
 
-pub(crate) use clients::Leader;
+pub(crate) use clients::{Leader, OwnCluster, Unproven, identity_now};
 pub(crate) use etcd::{EtcdMember, KeySpace, gateways};
 pub(crate) use haproxy::inspect_haproxy;
 pub use kernel::HitCount;

@@ -10,7 +10,7 @@ use std::{
 use tokio::{sync::watch::Sender, task::LocalSet};
 
 use super::{
-    clients::{App, Neighbours},
+    clients::{App, Neighbours, OwnCluster},
     inside,
     log::{NodeLog, follow},
     observers::{ObserveError, StopSignal},
@@ -23,7 +23,7 @@ use crate::{
 };
 use netsplit_model::{
     agent::Watching,
-    clients::ClientsOrder,
+    clients::{ClientsOrder, ClusterIdentity},
     cluster::{Inventory, Target},
     events::{EventSink, Source, Trouble},
 };
@@ -49,11 +49,22 @@ pub struct Watch {
 impl Watch {
     /// Starts every observer for which the inventory has data, and the client if it is to write.
     pub fn start(inventory: &Inventory, sink: EventSink, watching: Watching) -> Result<Self, ObserveError> {
+        Self::start_for(inventory, sink, watching, || None)
+    }
+
+    /// Does the same. If a client is to write, `identity` says which cluster it may use. Without an answer, the client asks for that itself.
+    pub(crate) fn start_for(
+        inventory: &Inventory,
+        sink: EventSink,
+        watching: Watching,
+        identity: impl FnOnce() -> Option<ClusterIdentity>,
+    ) -> Result<Self, ObserveError> {
         let (reporter, access) = (Reporter::new(sink), Access::of(inventory));
         let writes = watching != Watching::Live { writes: false }
             && is_here(inventory.written_from())
             && inventory.why_no_client().is_none();
-        let app = writes.then(|| App::new(&reporter, inventory, &access, watching)).transpose()?;
+        let own = writes.then(|| OwnCluster::new(inventory, &access, identity()));
+        let app = own.map(|own| App::new(&reporter, inventory, &access, &own, watching)).transpose()?;
         let mut watch = Self {
             stopper: Sender::new(None),
             clients_stopper: Sender::new(None),

@@ -22,7 +22,8 @@ impl Story {
         let clients = cluster.clients_of_run(&Roles::default()).expect("no client needs a role");
         for client in clients.into_iter().filter(|client| client.plan.timeout.0.is_some()) {
             let (database, table) = (DATABASE.to_owned(), "t".to_owned());
-            let ready = ClientReady { client: client.plan.name.clone(), database, table };
+            let ready =
+                ClientReady { client: client.plan.name.clone(), database, table, made: false, cluster: None };
             self = self.tell(-9.0, "", Source::Scenario, client.plan).tell(-9.0, "", Source::Client, ready);
         }
         self

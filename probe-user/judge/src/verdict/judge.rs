@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     NOT_AS_EXPECTED, RuleResult, RunResult, RunVerdict, SCHEMA, StepRecord, answers, deviation, figures,
-    proof, result::INTERRUPTED,
+    proof, result::INTERRUPTED, troubles,
 };
 use crate::{
     causes::{Run, causes},
@@ -16,7 +16,7 @@ use crate::{
 };
 use netsplit_model::{
     cluster::{PatroniSetup, Timings},
-    events::{Environment, Event, HitSummary, LeftBehind, Observation, StepMark, Trouble},
+    events::{Environment, Event, HitSummary, LeftBehind, Observation, StepMark},
     policy::rule_in_words,
 };
 
@@ -77,7 +77,7 @@ impl RunResult {
             metrics: Metrics { all_clients, ..evidence.metrics },
             cuts: record.cuts,
             steps: record.steps,
-            troubles: ordered.iter().filter_map(|event| trouble_in_words(event)).collect(),
+            troubles: troubles::in_words(&ordered),
             environment: environment.cloned(),
         }
     }
@@ -178,11 +178,6 @@ fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Option<Zero>) -
     }
     proof::prove(&mut record.cuts, &origins, &planned, &own_probes(ordered));
     record
-}
-
-fn trouble_in_words(event: &Event) -> Option<String> {
-    let Trouble(said) = event.after()?;
-    Some(event.node.as_ref().map_or_else(|| said.clone(), |node| format!("{node}: {said}")))
 }
 
 /// Returns the verdict of a run that did what was expected.

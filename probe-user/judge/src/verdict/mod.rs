@@ -9,6 +9,7 @@ mod judge;
 pub mod proof;
 mod rebuild;
 mod result;
+mod troubles;
 
 pub use deviation::deviations;
 pub(crate) use deviation::measured;

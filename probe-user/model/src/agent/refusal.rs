@@ -36,6 +36,8 @@ pub enum RefusalReason {
     NoSuchNode,
     /// The controller no longer wanted the answer.
     Interrupted,
+    /// Another controller changes the host's cuts, and the request was not to wait for it.
+    Busy,
     /// The host does not answer, and its watchdog may have reset it. It answers again when it has booted.
     Reset,
 }

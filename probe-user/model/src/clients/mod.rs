@@ -1,11 +1,13 @@
 //! The clients of a run: those that every run has, and those of `[[clients]]`.
 
 mod declared;
+mod identity;
 mod plan;
 #[cfg(test)]
 mod tests;
 
 pub use declared::{DeclaredClient, Does, OnTimeout, Patience, Session};
+pub use identity::ClusterIdentity;
 pub use plan::{
     APP, BESIDE, ClientOrder, ClientPlan, ClientsOrder, Counts, NEW_CONNECTIONS, PATIENT, READER, Route,
 };

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Payload, kind::as_recorded};
-use crate::clients::{ClientPlan, Session};
+use crate::clients::{ClientPlan, ClusterIdentity, Session};
 
 /// One write of netsplit's client, from its beginning to its end.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -75,9 +75,36 @@ pub struct ClientReady {
     pub database: String,
     /// The table, with its schema. All clients of a run use the same name.
     pub table: String,
+    /// Whether this client has made the table, and so has to remove it. Missing if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub made: bool,
+    /// The cluster that the client has reached.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<ClusterIdentity>,
 }
 
 impl Payload for ClientReady {}
+
+/// netsplit has removed a client's table: one of this run, or one that a killed client had left.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct TableRemoved {
+    /// The database that had the table.
+    pub database: String,
+    /// The table, with its schema.
+    pub table: String,
+}
+
+impl TableRemoved {
+    /// Says that a table was not removed, and how it can be.
+    pub fn is_missing(table: &str, database: &str) -> String {
+        format!(
+            "the client's table {table} may still be in the database `{database}`; the next run removes it, and so does \
+             `DROP TABLE {table}`"
+        )
+    }
+}
+
+impl Payload for TableRemoved {}
 
 /// One write of another client than `app`.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

@@ -23,7 +23,9 @@ mod step;
 
 pub use crate::proof::{EdgeProbe, ProbeMet};
 pub use address::HeldAddresses;
-pub use client::{ClientRead, ClientReady, ClientWrite, NamedWrite, Rows, RowsFound, RowsKept, WriteOutcome};
+pub use client::{
+    ClientRead, ClientReady, ClientWrite, NamedWrite, Rows, RowsFound, RowsKept, TableRemoved, WriteOutcome,
+};
 pub use cut::{Applied, HitSummary, Reverted, closed_in_words, within_in_words};
 pub use environment::{ClockOffset, Environment, HostSeen, LostAgent};
 pub use etcd::{EtcdState, LeaderKey, LeaderLease, MemberKey, UNSEEN_LEADER};
@@ -109,6 +111,8 @@ kinds! {
     RowsFound(RowsFound),
     /// The rows of all clients after the run. `node` is the leader, where netsplit read the rows.
     RowsKept(RowsKept),
+    /// netsplit has removed a client's table.
+    TableRemoved(TableRemoved),
     /// netsplit lost the connection to its agent on a host.
     LostAgent(LostAgent),
     /// netsplit met a problem while it watched the cluster. The problem says nothing about the state of the cluster.

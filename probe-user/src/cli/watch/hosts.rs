@@ -5,7 +5,7 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Barrier, Mutex, MutexGuard, mpsc::SyncSender},
+    sync::{Arc, Barrier, Mutex, MutexGuard, OnceLock, mpsc::SyncSender},
     thread,
     time::Duration,
 };
@@ -15,6 +15,7 @@ use netsplit_fleet::Remote;
 use netsplit_model::{
     agent::{Agent, RefusalReason, Refused, Request, TO_THE_END, Watching},
     at_once,
+    clients::ClusterIdentity,
     cluster::{Inventory, Observer, SshHost, Target},
     cut::CutStatus,
     events::EventSink,
@@ -50,6 +51,8 @@ struct Shared {
     events: EventSink,
     /// The host that takes the outside view.
     observer: Mutex<Target>,
+    /// The identity of the cluster as that host has seen it. The host of the client needs it, and may reach no Patroni.
+    identity: OnceLock<ClusterIdentity>,
 }
 
 /// The thread of one host.
@@ -80,6 +83,7 @@ pub(super) fn watch(
         writes,
         events: events.clone(),
         observer: Mutex::new(observer.clone()),
+        identity: OnceLock::new(),
     });
     let watchers = hosts_of(cluster).into_iter().map(|name| Watcher {
         host: Target::Ssh(name.clone()),
@@ -145,12 +149,20 @@ impl Watcher {
     fn connect(&self, meanwhile: impl FnOnce()) -> Result<Connected, Refused> {
         let transport = self.observer().clone();
         let observes = transport == self.host;
-        let Shared { cluster, writes, events, .. } = &*self.shared;
+        let Shared { cluster, writes, events, identity, .. } = &*self.shared;
         let cluster = Inventory { observer: Some(Observer { transport }), ..cluster.clone() };
         let cluster = cluster.as_seen_elsewhere();
         let agent = Remote::connect_within(PATIENCE, &self.name, Some(cluster), events.clone());
+        if let Some(agent) = agent.as_ref().ok().filter(|_| observes && *writes)
+            && let Ok(seen) = <dyn Agent>::call(agent, Request::ClusterIdentity, TO_THE_END)
+        {
+            identity.get_or_init(|| seen);
+        }
         meanwhile();
         let agent = agent?;
+        if let Some(identity) = identity.get() {
+            <dyn Agent>::call::<()>(&agent, Request::ExpectCluster(identity.clone()), TO_THE_END)?;
+        }
         <dyn Agent>::call::<()>(&agent, Request::Watch(Watching::Live { writes: *writes }), TO_THE_END)?;
         Ok(Connected { agent, observes })
     }

@@ -5,14 +5,18 @@ use std::{
     os::unix::fs::MetadataExt,
     process::{Command, Stdio},
     thread,
+    time::Duration,
 };
 
 use netsplit_agent::cut;
 use netsplit_judge::verdict::{RunResult, RunVerdict};
 use netsplit_lab::{EtcdMembers, Lab, LabMachine, Options, Pids, Settings};
-use netsplit_model::cluster::LocalConnection;
+use netsplit_model::cluster::{Client, LocalConnection, Target};
 
-use crate::fixture::{Name, patroni_comes_from, poll_until};
+use crate::{
+    fixture::{Name, patroni_comes_from, poll_until, report, wait_for_words, write},
+    harness::netsplit_command,
+};
 
 #[test]
 fn two_labs_live_side_by_side_one_over_the_socket_with_three_etcds() {
@@ -44,11 +48,76 @@ fn two_labs_live_side_by_side_one_over_the_socket_with_three_etcds() {
     }
     assert_eq!(two.exec("mon", &["etcdctl", "endpoint", "health"]).status.code(), Some(0));
 
+    a_client_writes_into_no_other_cluster(&first, &two, &leader);
+    the_next_run_removes_the_table_of_a_killed_one(&one, &first);
+
     first.down().unwrap();
     one.assert_gone();
     assert!(second.status().unwrap().healthy, "the other lab does not notice");
     second.down().unwrap();
     two.assert_gone();
+}
+
+const SHORT: &str = "title = 't'\nstep = [{ run = ['true'] }]\nexpect = [{ that = 'leader-unchanged' }]";
+
+const TABLES: &str =
+    "SELECT string_agg(schemaname || '.' || tablename, ' ') FROM pg_tables WHERE schemaname = 'netsplit'";
+
+/// Both labs have the same scope, and their nodes have the same names and addresses. The client of one runs in the other.
+fn a_client_writes_into_no_other_cluster(lab: &Lab, other: &Name, its_leader: &str) {
+    let folder = tempfile::tempdir().unwrap();
+    let mut cluster = lab.inventory().clone();
+    let from =
+        Target::Netns(cluster.written_from().to_string().replace("-one-", "-two-").replace("netns:", ""));
+    cluster.client = Some(Client { connect: cluster.written_to(), from: Some(from) });
+    let inventory = folder.path().join("cluster.toml");
+    cluster.save(&inventory).unwrap();
+    let scenario = write(folder.path(), "short", SHORT);
+
+    let doctor = netsplit_command().args(["doctor", "--format", "json", "--cluster"]).arg(&inventory).output().unwrap();
+    let said = String::from_utf8_lossy(&doctor.stdout);
+    assert!(!doctor.status.success() && said.contains("it reaches another cluster"), "{doctor:?}");
+    let mut run = netsplit_command();
+    run.arg("run")
+        .arg(scenario)
+        .arg("--cluster")
+        .arg(&inventory)
+        .arg("--yes")
+        .arg("--out")
+        .arg(folder.path().join("out"));
+    let run = run.output().unwrap();
+    assert_eq!(run.status.code(), Some(3), "{run:?}");
+    assert!(String::from_utf8_lossy(&run.stderr).contains("another cluster"), "{run:?}");
+    assert_eq!(other.sql(its_leader, "SELECT to_regnamespace('netsplit')"), "");
+}
+
+fn the_next_run_removes_the_table_of_a_killed_one(name: &Name, lab: &Lab) {
+    let folder = tempfile::tempdir().unwrap();
+    let leader = lab.status().unwrap().leader.unwrap();
+    let run = |scenario: &str, out: &str| {
+        let mut run = netsplit_command();
+        run.arg("run")
+            .arg(write(folder.path(), out, scenario))
+            .arg("--cluster")
+            .arg(lab.layout().inventory());
+        run.arg("--out").arg(folder.path().join(out)).stdout(Stdio::null()).spawn().unwrap()
+    };
+    let mut killed = run(QUIET, "killed");
+    wait_for_words(&folder.path().join("killed/events.jsonl"), "acknowledged", Duration::from_mins(1));
+    killed.kill().unwrap();
+    killed.wait().unwrap();
+    let table = name.sql(&leader, TABLES);
+    assert!(table.starts_with("netsplit.writes_"), "{table}");
+    report(&folder.path().join("killed"));
+    let names_it = |out: &str, words: &str| {
+        let page = fs::read_to_string(folder.path().join(out).join("report.html")).unwrap();
+        assert!(page.contains(&format!("{table} {words}")), "{out}");
+    };
+    names_it("killed", "may still be in the database");
+
+    assert_eq!(run(SHORT, "next").wait().unwrap().code(), Some(0));
+    names_it("next", "in the database `postgres`; this run has removed it");
+    assert_eq!(name.sql(&leader, "SELECT to_regnamespace('netsplit')"), "");
 }
 
 /// A run without any fault, longer than a failover takes. Seconds count from the first action, and here that action does

@@ -2,13 +2,17 @@
 //!
 //! `app` starts with the observers, and makes the run's table. The others join it when the cluster is healthy, and use the same table. The
 //! client that has made a table reads it back after the run, and removes it.
+//!
+//! **Invariant: clients use only the cluster of the inventory.** Each new session proves that before anything else (`own_cluster`).
 
+mod own_cluster;
 mod reader;
 mod rows;
 mod table;
 mod way;
 mod writer;
 
+pub(crate) use own_cluster::{OwnCluster, Unproven, identity_now};
 pub(crate) use rows::Leader;
 
 use std::{
@@ -64,12 +68,13 @@ impl App {
         reporter: &Reporter,
         inventory: &Inventory,
         access: &Access,
+        own: &OwnCluster,
         watching: Watching,
     ) -> Result<Self, ObserveError> {
         let way = Way::by_string(&inventory.written_to(), access, reporter).map_err(ObserveError::Client)?;
         let table = Table::new();
-        let read_back = ReadBack::new(reporter, inventory, access, &way, &table)?;
-        let mut writer = Writer::new(APP, reporter, inventory, way, table);
+        let read_back = ReadBack::new(reporter, inventory, access, own, &way, &table)?;
+        let mut writer = Writer::new(APP, reporter, own, way, table);
         // A live view can write for days, and does not search for the rows at its end.
         writer.acknowledged = (watching == Watching::Run).then(Default::default);
         reporter.awaited().expect(WRITES);
@@ -88,6 +93,7 @@ impl App {
         }
         if let Some(acknowledged) = self.writer.acknowledged.as_ref().filter(|_| found.is_some()) {
             self.read_back.compare(Some(acknowledged), stop.last_check()).await;
+            self.read_back.remove_abandoned().await;
         }
         self.read_back.remove().await;
     }
@@ -108,7 +114,8 @@ impl Neighbours {
         inventory: &Inventory,
         access: &Access,
     ) -> Result<BTreeMap<Target, Self>, ObserveError> {
-        let setting = Setting { order, reporter, inventory, access };
+        let own = OwnCluster::new(inventory, access, order.app.cluster.clone());
+        let setting = Setting { order, reporter, inventory, access, own };
         let mut all: BTreeMap<Target, Self> = BTreeMap::new();
         for client in &order.clients {
             // A Unix socket needs no network namespace, and a container that restarts gets a new one.
@@ -133,6 +140,7 @@ impl Neighbours {
         let last_check = end.last_check();
         join_all(tables.into_iter().flatten().map(async |table| {
             table.compare(None, last_check).await;
+            table.remove_abandoned().await;
             table.remove().await;
         }))
         .await;
@@ -145,12 +153,13 @@ struct Setting<'a> {
     reporter: &'a Reporter,
     inventory: &'a Inventory,
     access: &'a Access,
+    own: OwnCluster,
 }
 
 impl Setting<'_> {
     /// Returns the client's ways to the cluster: one for each session that it has at the same time.
     fn ways(&self, client: &ClientOrder) -> Result<Vec<Way>, String> {
-        let Self { order, reporter, inventory, access } = self;
+        let Self { order, reporter, inventory, access, .. } = self;
         let own = || access.postgres().dbname(&order.app.database).clone();
         let by_string = |connect: &str| {
             let way = Way::by_string(connect, access, reporter)?;
@@ -182,17 +191,18 @@ impl Setting<'_> {
         let is_beside = plan.counts == Counts::WithLostWritesAnywhere;
         let is_built_in = is_beside || [NEW_CONNECTIONS, PATIENT].contains(&&*plan.name);
         if is_built_in {
-            let ready = ClientReady { client: plan.name.clone(), ..self.order.app.clone() };
+            let ready = ClientReady { client: plan.name.clone(), made: false, ..self.order.app.clone() };
             self.reporter.send(None, Source::Client, ready);
         }
         let mut all: Vec<Work> = Vec::new();
         for way in self.ways(client)? {
             for &session in &plan.sessions {
-                let own_table = (!is_built_in)
-                    .then(|| ReadBack::new(self.reporter, self.inventory, self.access, &way, &table));
+                let own_table = (!is_built_in).then(|| {
+                    ReadBack::new(self.reporter, self.inventory, self.access, &self.own, &way, &table)
+                });
                 let own_table = own_table.transpose().map_err(|error| error.to_string())?;
                 let mut writer =
-                    Writer::new(&plan.name, self.reporter, self.inventory, way.clone(), table.clone());
+                    Writer::new(&plan.name, self.reporter, &self.own, way.clone(), table.clone());
                 writer.last_id = Arc::clone(&last_id);
                 writer.kind = session;
                 writer.period = period(&plan.name, plan.does, session);
@@ -215,7 +225,7 @@ impl Setting<'_> {
         let session = plan.sessions.first().copied().unwrap_or_default();
         let work = |way| -> Work {
             let table = Table::named(&self.order.app.table);
-            let mut reader = Reader::new(plan, self.reporter, self.inventory, way, table);
+            let mut reader = Reader::new(plan, self.reporter, &self.own, way, table);
             reader.only_standbys = client.route == Route::Standbys;
             if plan.name == READER {
                 reader.reads_per_session = reader.reads_per_session.saturating_mul(READS_PER_SESSION);

@@ -1,6 +1,6 @@
 //! One session of a client that reads the newest rows, and records which rows it saw.
 
-use std::{collections::BTreeMap, net::IpAddr, time::Duration};
+use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
@@ -10,14 +10,13 @@ use super::{
         postgres_session::{OpenError, PostgresSession, StatementError},
         subject::Reporter,
     },
-    Pace,
+    OwnCluster, Pace, Unproven,
     table::{Table, rows_in},
     trouble, unless_stopped,
     way::{Way, limit},
 };
 use netsplit_model::{
     clients::{ClientPlan, OnTimeout, Session},
-    cluster::Inventory,
     events::{ClientRead, ClientReady, Rows, Source},
 };
 
@@ -31,7 +30,7 @@ pub(super) struct Reader {
     plan: ClientPlan,
     way: Way,
     table: Table,
-    nodes: BTreeMap<IpAddr, String>,
+    own: OwnCluster,
     reporter: Reporter,
     session: Option<PostgresSession>,
     /// Whether it has said which database it reads.
@@ -62,7 +61,7 @@ impl Reader {
     pub(super) fn new(
         plan: &ClientPlan,
         reporter: &Reporter,
-        inventory: &Inventory,
+        own: &OwnCluster,
         way: Way,
         table: Table,
     ) -> Self {
@@ -70,7 +69,7 @@ impl Reader {
             plan: plan.clone(),
             way,
             table,
-            nodes: inventory.nodes.iter().map(|node| (node.address, node.name.clone())).collect(),
+            own: own.clone(),
             reporter: reporter.clone(),
             session: None,
             is_ready: false,
@@ -109,10 +108,7 @@ impl Reader {
     async fn read_next(&mut self) -> Result<Option<(Option<String>, Rows)>, Failure> {
         let session = match self.session.take().filter(|session| !session.is_over()) {
             Some(kept) => kept,
-            None => self.way.open().await.map_err(|error| match error {
-                OpenError::NoLogin(why) => Failure::Refused(why),
-                other => Failure::Down(other.into()),
-            })?,
+            None => self.open().await?,
         };
         let look = timeout(limit(self.plan.timeout), self.table.look(&session)).await;
         let look = look.map_err(|_| StatementError::late())??;
@@ -125,18 +121,35 @@ impl Reader {
         } else {
             Some(Rows::default())
         };
-        if !std::mem::replace(&mut self.is_ready, true) {
-            let (client, table) = (self.plan.name.clone(), self.table.name().to_owned());
-            self.reporter.send(None, Source::Client, ClientReady { client, database: look.database, table });
-        }
         self.reads += 1;
         if self.reads.is_multiple_of(self.reads_per_session) {
             session.close();
         } else {
             self.session = Some(session);
         }
-        let node = look.address.parse().ok().and_then(|address| self.nodes.get(&address).cloned());
-        Ok(rows.map(|rows| (node, rows)))
+        Ok(rows.map(|rows| (self.own.node_at(&look.address), rows)))
+    }
+
+    /// Opens a session with a server of the cluster.
+    async fn open(&mut self) -> Result<PostgresSession, Failure> {
+        let session = self.way.open().await.map_err(|error| match error {
+            OpenError::NoLogin(why) => Failure::Refused(why),
+            other => Failure::Down(other.into()),
+        })?;
+        let reached = self.own.prove(&session, limit(self.plan.timeout)).await.map_err(|why| match why {
+            Unproven::Lost(_) | Unproven::Unknown(_) => Failure::Down(why.into()),
+            Unproven::Foreign { .. } | Unproven::Refused(_) => Failure::Refused(why.into()),
+        })?;
+        if !std::mem::replace(&mut self.is_ready, true) {
+            let (client, table) = (self.plan.name.clone(), self.table.name().to_owned());
+            let (database, cluster) = (reached.database, self.own.known());
+            self.reporter.send(
+                None,
+                Source::Client,
+                ClientReady { client, database, table, made: false, cluster },
+            );
+        }
+        Ok(session)
     }
 
     fn record(&self, seen: Result<(Option<String>, Rows), String>, began: Instant) {

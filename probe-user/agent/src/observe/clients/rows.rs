@@ -1,4 +1,4 @@
-//! Checks after the run which acknowledged rows still exist, and removes the client's table.
+//! Checks after the run which acknowledged rows still exist, and removes the clients' tables.
 //!
 //! Right after a failover, the old primary may still serve clients. It has every row that it acknowledged itself, so its answer
 //! proves nothing. Only an answer of the node that leads, both before and after, is accepted; until then the query is repeated.
@@ -16,6 +16,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{
     super::{postgres_session::PostgresSession, roles::Roster, subject::Reporter},
+    OwnCluster,
     table::{SCHEMA, Table},
     way::Way,
 };
@@ -23,7 +24,7 @@ use crate::access::{Access, connector};
 use netsplit_model::{
     clients::APP,
     cluster::Inventory,
-    events::{RowsFound, RowsKept, Source, Trouble},
+    events::{RowsFound, RowsKept, Source, TableRemoved, Trouble},
 };
 
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
@@ -45,12 +46,13 @@ impl ReadBack {
         reporter: &Reporter,
         inventory: &Inventory,
         access: &Access,
+        own: &OwnCluster,
         way: &Way,
         table: &Table,
     ) -> Result<Self, reqwest::Error> {
         let login = way.login();
         let database = login.0.get_dbname().unwrap_or_default().to_owned();
-        let leader = Leader::new(inventory, access, login)?;
+        let leader = Leader::new(inventory, access, own, login)?;
         let mut read_back =
             Self { leader, table: table.clone(), database: String::new(), reporter: reporter.clone() };
         read_back.use_database(&database);
@@ -98,8 +100,7 @@ impl ReadBack {
         if recovery.iter().any(|row| row.get(0) != Some("f")) {
             return Err(format!("{leader} leads, and is still in recovery"));
         }
-        let rows = timeout(READ_TIMEOUT, self.table.all(&session)).await;
-        let rows = rows.map_err(|_| "no answer in time".to_owned())??;
+        let rows = in_time(READ_TIMEOUT, self.table.all(&session)).await?;
         let after = self.leader.name().await?;
         if after != leader {
             return Err(format!("the leader changed from {leader} to {after} while it answered"));
@@ -107,26 +108,57 @@ impl ReadBack {
         Ok((leader, rows))
     }
 
+    /// Removes the tables that killed clients have left in the database, and names those that stay.
+    pub(super) async fn remove_abandoned(&self) {
+        let listing = async {
+            let (_, session) = self.leader.session().await?;
+            Ok((self.table.others(&session).await?, session))
+        };
+        // Without a leader, the run already says that its own table stays.
+        let Ok((others, session)) = in_time(REMOVAL, listing).await else { return };
+        for other in others {
+            let removal = async {
+                if other.is_abandoned(&self.table, &session).await? {
+                    self.drop_table(&other, &session).await?;
+                }
+                Ok(())
+            };
+            if let Err(why) = in_time(READ_TIMEOUT, removal).await {
+                let (table, database) = (other.name(), &self.database);
+                let words = format!(
+                    "another client has left the table {table} in the database `{database}`, and this run cannot remove it \
+                     ({why}); its owner can: `DROP TABLE {table}`"
+                );
+                self.reporter.send(None, Source::Client, Trouble(words));
+            }
+        }
+    }
+
     /// Removes the table, or says that it may still be there.
     pub(super) async fn remove(&self) {
-        let (table, database) = (self.table.name(), &self.database);
         let removal = async {
             let (_, session) = self.leader.session().await?;
-            session.run(&format!("DROP TABLE IF EXISTS {table}")).await?;
-            // PostgreSQL refuses to drop the schema while it has the table of another run.
+            self.drop_table(&self.table, &session).await?;
+            // PostgreSQL refuses to drop the schema while it has another table.
             let _ = session.run(&format!("DROP SCHEMA IF EXISTS {SCHEMA}")).await;
             Ok(())
         };
-        if let Err(why) =
-            timeout(REMOVAL, removal).await.unwrap_or_else(|_| Err("no answer in time".to_owned()))
-        {
-            let fix = format!("`DROP SCHEMA {SCHEMA} CASCADE` removes it");
-            let words = format!(
-                "the client's table {table} may still be in the database `{database}` ({why}); {fix}"
-            );
-            self.reporter.send(None, Source::Client, Trouble(words));
+        if let Err(why) = in_time(REMOVAL, removal).await {
+            let words = TableRemoved::is_missing(self.table.name(), &self.database);
+            self.reporter.send(None, Source::Client, Trouble(format!("{words} ({why})")));
         }
     }
+
+    async fn drop_table(&self, table: &Table, session: &PostgresSession) -> Result<(), String> {
+        session.run(&format!("DROP TABLE IF EXISTS {}", table.name())).await?;
+        let removed = TableRemoved { database: self.database.clone(), table: table.name().to_owned() };
+        self.reporter.send(None, Source::Client, removed);
+        Ok(())
+    }
+}
+
+async fn in_time<T>(limit: Duration, work: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+    timeout(limit, work).await.map_err(|_| "no answer in time")?
 }
 
 /// The node that leads, found and reached from the place where the client runs.
@@ -135,6 +167,7 @@ pub(crate) struct Leader {
     logins: [(Config, MakeRustlsConnect); 2],
     nodes: BTreeMap<String, (IpAddr, u16)>,
     roster: Roster,
+    own: OwnCluster,
 }
 
 impl Leader {
@@ -142,6 +175,7 @@ impl Leader {
     pub(crate) fn new(
         inventory: &Inventory,
         access: &Access,
+        own: &OwnCluster,
         client: (Config, MakeRustlsConnect),
     ) -> Result<Self, reqwest::Error> {
         let nodes = inventory.nodes.iter();
@@ -149,6 +183,7 @@ impl Leader {
             logins: [client, (access.postgres(), connector())],
             nodes: nodes.map(|node| (node.name.clone(), (node.address, node.postgres_port))).collect(),
             roster: Roster::new(inventory, access)?,
+            own: own.clone(),
         })
     }
 
@@ -168,7 +203,10 @@ impl Leader {
         let mut refusals = Vec::new();
         for (login, tls) in &self.logins {
             match PostgresSession::open(login.clone().host(address.to_string()).port(*port), tls).await {
-                Ok(session) => return Ok((leader, session)),
+                Ok(session) => match self.own.prove(&session, READ_TIMEOUT).await {
+                    Ok(_) => return Ok((leader, session)),
+                    Err(why) => refusals.push(why.to_string()),
+                },
                 Err(why) => refusals.push(String::from(why)),
             }
         }

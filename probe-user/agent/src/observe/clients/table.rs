@@ -33,18 +33,38 @@ impl Table {
 
     /// Asks a server what a client must know before it uses the table. A statement that fails would be an error in the server's log.
     pub(super) async fn look(&self, session: &PostgresSession) -> Result<Look, StatementError> {
-        let sql = format!(
-            "SELECT current_database(), host(inet_server_addr()), pg_is_in_recovery(), to_regclass('{}')",
-            self.0
-        );
+        let sql = format!("SELECT host(inet_server_addr()), pg_is_in_recovery(), to_regclass('{}')", self.0);
         let rows = session.run(&sql).await?;
         let column = |index: usize| rows.first().and_then(|row| row.try_get(index).ok().flatten());
         Ok(Look {
-            database: column(0).unwrap_or_default().to_owned(),
-            address: column(1).unwrap_or_default().to_owned(),
-            is_standby: column(2) == Some("t"),
-            has_table: column(3).is_some(),
+            address: column(0).unwrap_or_default().to_owned(),
+            is_standby: column(1) == Some("t"),
+            has_table: column(2).is_some(),
         })
+    }
+
+    /// Returns the tables that other clients of netsplit have made in the session's database.
+    pub(super) async fn others(&self, session: &PostgresSession) -> Result<Vec<Self>, StatementError> {
+        let sql = format!(
+            "SELECT schemaname || '.' || tablename FROM pg_catalog.pg_tables
+             WHERE schemaname = '{SCHEMA}' AND tablename ~ '^writes_[0-9a-f]+_[0-9a-f]+$' ORDER BY 1"
+        );
+        let rows = session.run(&sql).await?;
+        Ok(rows.iter().filter_map(|row| row.get(0)).filter(|name| *name != self.0).map(Self::named).collect())
+    }
+
+    /// Returns whether this table has got no row since `own` got its first. A client that lives, such as that of a live view, writes ten
+    /// rows a second.
+    pub(super) async fn is_abandoned(
+        &self,
+        own: &Self,
+        session: &PostgresSession,
+    ) -> Result<bool, StatementError> {
+        let sql = format!(
+            "SELECT coalesce(max(at), '-infinity') < (SELECT min(at) FROM {}) FROM {}",
+            own.0, self.0
+        );
+        Ok(session.run(&sql).await?.first().and_then(|row| row.get(0)) == Some("t"))
     }
 
     /// Makes the table. Fails if another client has made it meanwhile. The clients of a run can have different logins, so every login may
@@ -96,7 +116,6 @@ impl Table {
 
 /// What a server says about itself and the table.
 pub(super) struct Look {
-    pub(super) database: String,
     /// The address at which the session reached the server. Empty for a Unix socket.
     pub(super) address: String,
     pub(super) is_standby: bool,

@@ -4,8 +4,7 @@
 //! of the connection string in turn. Every write is an event with the time of its end; it began [`ClientWrite::took_ms`] earlier.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
+    collections::BTreeSet,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -21,14 +20,13 @@ use super::{
         postgres_session::{PostgresSession, StatementError},
         subject::Reporter,
     },
-    Pace, period,
+    OwnCluster, Pace, period,
     table::{Table, rows_in},
     trouble, unless_stopped,
     way::{Answer, Way, limit},
 };
 use netsplit_model::{
     clients::{APP, Does, Patience, Session},
-    cluster::Inventory,
     events::{ClientRead, ClientReady, ClientWrite, NamedWrite, Source, WriteOutcome},
 };
 
@@ -56,7 +54,7 @@ pub(super) struct Writer {
     name: String,
     way: Way,
     table: Table,
-    nodes: BTreeMap<IpAddr, String>,
+    own: OwnCluster,
     reporter: Reporter,
     /// The open session, and whether its server has said that it is writable.
     session: Option<(PostgresSession, bool)>,
@@ -96,18 +94,12 @@ impl Attempt {
 
 impl Writer {
     /// Returns a writer that behaves as `app` does.
-    pub(super) fn new(
-        name: &str,
-        reporter: &Reporter,
-        inventory: &Inventory,
-        way: Way,
-        table: Table,
-    ) -> Self {
+    pub(super) fn new(name: &str, reporter: &Reporter, own: &OwnCluster, way: Way, table: Table) -> Self {
         Self {
             name: name.to_owned(),
             way,
             table,
-            nodes: inventory.nodes.iter().map(|node| (node.address, node.name.clone())).collect(),
+            own: own.clone(),
             reporter: reporter.clone(),
             session: None,
             last_id: Arc::default(),
@@ -127,6 +119,7 @@ impl Writer {
         loop {
             let found = async {
                 let session = self.way.open().await?;
+                let reached = self.own.prove(&session, Patience::USUAL).await?;
                 let look = timeout(Patience::USUAL, self.table.look(&session)).await;
                 let look = look.map_err(|_| StatementError::late())??;
                 if !look.has_table {
@@ -135,13 +128,19 @@ impl Writer {
                     has_tried |= !matches!(made, Err(StatementError::Refused(..)));
                     made?;
                 }
-                Ok::<_, String>((session, look.database))
+                Ok::<_, String>((session, reached.database))
             };
             match found.await {
                 Ok((session, database)) => {
                     self.session = Some((session, false));
                     let (client, table) = (self.name.clone(), self.table.name().to_owned());
-                    let ready = ClientReady { client, database: database.clone(), table };
+                    let ready = ClientReady {
+                        client,
+                        database: database.clone(),
+                        table,
+                        made: has_tried,
+                        cluster: self.own.known(),
+                    };
                     self.reporter.send(None, Source::Client, ready);
                     return (database, has_tried);
                 }
@@ -205,16 +204,21 @@ impl Writer {
         None
     }
 
-    /// Makes sure that there is a session with a writable server. A write to a standby would be an error in its log.
+    /// Makes sure that there is a session with a writable server of the cluster. A write to a standby would be an error in its log.
     async fn get_ready(&mut self) -> Result<(), String> {
+        let limit = limit(self.patience);
         let (session, is_writable) = match self.session.take().filter(|(session, _)| !session.is_over()) {
-            Some(kept) => kept,
-            None => (self.way.open().await?, false),
+            Some((session, true)) => (session, true),
+            Some((session, false)) => {
+                let is_writable = timeout(limit, session.is_writable()).await;
+                (session, is_writable.map_err(|_| StatementError::late())??)
+            }
+            None => {
+                let session = self.way.open().await?;
+                let reached = self.own.prove(&session, limit).await?;
+                (session, reached.is_writable)
+            }
         };
-        let is_writable = is_writable
-            || timeout(limit(self.patience), session.is_writable())
-                .await
-                .map_err(|_| StatementError::late())??;
         self.session = Some((session, is_writable));
         if is_writable { Ok(()) } else { Err(READ_ONLY.to_owned()) }
     }
@@ -252,7 +256,7 @@ impl Writer {
         let is_local = address.is_some_and(String::is_empty);
         let node = match self.way.node() {
             Some(node) => address.map(|_| node.to_owned()),
-            None => address.and_then(|address| self.nodes.get(&address.parse().ok()?).cloned()),
+            None => address.and_then(|address| self.own.node_at(address)),
         };
         let took_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
         let write =

@@ -39,7 +39,8 @@ pub(crate) fn checkout() -> PathBuf {
 /// Returns every page: those at the top of the checkout, those of the policies, and the manual.
 pub(crate) fn all() -> Vec<Page> {
     let top = checkout();
-    let mut paths = vec![top.join("README.md"), top.join("ARCHITECTURE.md"), top.join("CHANGELOG.md")];
+    let names = ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
+    let mut paths: Vec<_> = names.iter().map(|name| top.join(name)).collect();
     markdown(&top.join("policies"), &mut paths);
     markdown(&top.join("docs"), &mut paths);
     paths.sort();

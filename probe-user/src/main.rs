@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal};
 
-use netsplit::cli::{Cli, ExitCode, say_error};
+use netsplit::cli::{Cli, ExitCode, say_error, say_where_examples_are};
 use tracing_subscriber::EnvFilter;
 
 fn main() -> std::process::ExitCode {
@@ -20,11 +20,12 @@ fn main() -> std::process::ExitCode {
         .log_internal_errors(false)
         .with_ansi(io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none())
         .init();
-    match cli.run() {
-        Ok(code) => code.into(),
-        Err(report) => {
-            say_error(&*report);
-            ExitCode::of(&report).into()
-        }
+    let code = cli.run().unwrap_or_else(|report| {
+        say_error(&*report);
+        ExitCode::of(&report)
+    });
+    if code == ExitCode::Usage {
+        say_where_examples_are(std::env::args_os());
     }
+    code.into()
 }

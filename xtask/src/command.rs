@@ -6,22 +6,22 @@ use std::{
     io::{Read, Seek},
     os::unix::process::CommandExt,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::Command,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicBool, Ordering},
     },
-    thread,
-    time::Duration,
 };
 
-use rustix::process::{Pid, Signal, kill_process};
+pub(crate) use netsplit_setup::program::output;
+use netsplit_setup::program::{self, name_of};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
 use crate::failure::Failure;
 
 /// The arguments for every build of tests. With other packages or features, cargo would build the dependencies again.
-pub(crate) const ALL_TESTS: [&str; 3] = ["--workspace", "--features", "probe-user/all-tests"];
+pub(crate) const ALL_TESTS: [&str; 3] =
+    ["--workspace", "--features", "probe-user/all-tests,xtask/package-tests"];
 
 static LINTED: AtomicBool = AtomicBool::new(false);
 
@@ -43,12 +43,6 @@ pub(crate) fn root() -> &'static Path {
     package.parent().unwrap_or(package)
 }
 
-/// Returns a program's name without its folder.
-fn name_of(command: &Command) -> String {
-    let program = Path::new(command.get_program());
-    program.file_name().unwrap_or(program.as_os_str()).to_string_lossy().into_owned()
-}
-
 pub(crate) fn asked_to_end() -> bool {
     ASKED_TO_END.get().is_some_and(|flag| flag.load(Ordering::Relaxed))
 }
@@ -60,32 +54,12 @@ pub(crate) fn ask_to_end() {
 
 /// Runs a program, and waits until it ends. Returns an error if it does not succeed.
 pub(crate) fn run(command: &mut Command) -> Result<(), Failure> {
-    let name = name_of(command);
-    let child = command.spawn().map_err(Failure::io(format!("cannot run {name}")))?;
-    let ended = wait(child, &name)?;
-    if asked_to_end() {
-        return Err(Failure::Interrupted);
-    }
-    match ended {
-        Some(0) => Ok(()),
-        code => {
-            let code = code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1);
-            Err(Failure::Ended { program: name, code })
-        }
-    }
+    Ok(program::run(command, &asked_to_end)?)
 }
 
-/// Runs a program, and shows its output only if it fails.
+/// Runs a program, and hides its output. If it fails, the error has the output.
 pub(crate) fn run_quietly(command: &mut Command) -> Result<(), Failure> {
-    let cannot = || Failure::io("cannot store the output of a program");
-    let mut said = tempfile::tempfile().map_err(cannot())?;
-    let (out, err) = (said.try_clone().map_err(cannot())?, said.try_clone().map_err(cannot())?);
-    let done = run(command.stdin(Stdio::null()).stdout(out).stderr(err));
-    if matches!(done, Err(Failure::Ended { .. })) {
-        said.rewind().map_err(cannot())?;
-        std::io::copy(&mut said, &mut std::io::stderr().lock()).map_err(cannot())?;
-    }
-    done
+    Ok(program::run_quietly(command, &asked_to_end)?)
 }
 
 /// Runs a program that cleans up, and waits until it ends, even after a request to end. The program has its
@@ -94,32 +68,6 @@ pub(crate) fn tidy(command: &mut Command) -> Result<(), Failure> {
     let name = name_of(command);
     let status = command.process_group(0).status().map_err(Failure::io(format!("cannot run {name}")))?;
     if status.success() { Ok(()) } else { Err(Failure::Failed(format!("{name} ended with {status}"))) }
-}
-
-/// Waits for a program, and passes on a request to end. On Ctrl-C, the terminal has already sent the signal
-/// to the program. SIGTERM reaches only this process.
-fn wait(mut child: Child, name: &str) -> Result<Option<i32>, Failure> {
-    let mut passed_on = false;
-    loop {
-        if let Some(status) = child.try_wait().map_err(Failure::io(format!("cannot wait for {name}")))? {
-            return Ok(status.code());
-        }
-        if asked_to_end() && !passed_on {
-            passed_on = true;
-            if let Some(pid) = i32::try_from(child.id()).ok().and_then(Pid::from_raw) {
-                let _ = kill_process(pid, Signal::TERM);
-            }
-        }
-        thread::sleep(Duration::from_millis(20));
-    }
-}
-
-/// Returns the output of a program on stdout, without the last line break. Returns `None` if the program
-/// cannot run or fails.
-pub(crate) fn output(command: &mut Command) -> Option<String> {
-    let output = command.stdin(Stdio::null()).stderr(Stdio::null()).output().ok()?;
-    let text = String::from_utf8(output.stdout).ok()?;
-    output.status.success().then(|| text.trim_end().to_owned())
 }
 
 /// Returns the output of a program on stdout. Its stderr is shown. Returns an error if it does not succeed.
@@ -177,12 +125,9 @@ pub(crate) fn lint_what_is_compiled() {
 
 /// Finds a program in `PATH`, in Debian's folders, or in cargo's.
 pub(crate) fn find(program: &str) -> Option<PathBuf> {
-    let path = env::var_os("PATH").unwrap_or_default();
-    let mut folders: Vec<_> = env::split_paths(&path).collect();
-    folders.extend(["/usr/bin", "/usr/sbin"].map(PathBuf::from));
     // `cargo install` installs programs here.
-    folders.extend(env::home_dir().map(|home| home.join(".cargo/bin")));
-    folders.into_iter().map(|folder| folder.join(program)).find(|file| file.is_file())
+    let of_cargo = || Some(env::home_dir()?.join(".cargo/bin").join(program)).filter(|file| file.is_file());
+    netsplit_setup::find::program(program).or_else(of_cargo)
 }
 
 /// How to become root and keep the toolchain that rustup installed in the user's home folder.

@@ -2,6 +2,10 @@
 
 use std::{fmt::Display, io, process::ExitCode};
 
+use netsplit_setup::SetupError;
+
+use crate::command::AS_ROOT;
+
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
     /// Something failed: exit code 1.
@@ -11,11 +15,25 @@ pub(crate) enum Failure {
     #[error("xtask: {0}")]
     HostCannot(String),
     /// A program failed. xtask ends with the same exit code.
-    #[error("xtask: {program} ended with {code}")]
-    Ended { program: String, code: u8 },
+    #[error("xtask: {message}")]
+    Ended { message: String, code: u8 },
     /// Ctrl-C or SIGTERM: exit code 130.
     #[error("xtask: interrupted")]
     Interrupted,
+}
+
+impl From<SetupError> for Failure {
+    fn from(error: SetupError) -> Self {
+        match error {
+            SetupError::NotRoot { todo } => {
+                Self::HostCannot(format!("set-up needs root: run it {AS_ROOT}\n{todo}"))
+            }
+            SetupError::NoApt { .. } | SetupError::NotBookworm => Self::HostCannot(error.to_string()),
+            SetupError::Io { what, source } => Self::io(what)(source),
+            SetupError::Ended { code, .. } => Self::Ended { message: error.to_string(), code },
+            SetupError::Interrupted => Self::Interrupted,
+        }
+    }
 }
 
 impl Failure {

@@ -1,14 +1,13 @@
 //! `cargo xtask setup`.
 
-use std::{
-    collections::BTreeSet, fmt, fs, os::unix::fs::PermissionsExt, panic::resume_unwind, path::Path,
-    process::Command, thread, time::Instant,
-};
+use std::{fmt, panic::resume_unwind, thread, time::Instant};
+
+use netsplit_setup::{Installer, System, patroni};
 
 use crate::{
     command, debian,
     failure::Failure,
-    needs::{self, Group, InstallMethod, Missing},
+    needs::{self, Group, Missing, Tool},
 };
 
 /// Install what the project needs. If nothing is missing, this takes no time.
@@ -22,89 +21,69 @@ pub(crate) struct Args {
     dry_run: bool,
     /// Install this version of Patroni, instead of the two that the tests need. Several versions can be
     /// installed side by side. `netsplit lab up --patroni` chooses one.
-    #[arg(long, value_name = "VERSION")]
+    #[arg(long, value_name = "VERSION", value_parser = patroni::version)]
     patroni: Option<String>,
 }
 
-/// The default version of `netsplit lab up`, and the version of Debian 12. The second one logs the traceback
-/// that `policies/patroni-ha/log-1.toml` tests.
-const PATRONIS: [&str; 2] = ["4.1.5", "3.0.2"];
-
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
-    if let Some(version) = &args.patroni
-        && (version.is_empty() || version.contains('/') || version.starts_with(['.', '-']))
-    {
-        return Err(Failure::Failed(format!("`{version}` is not a version of Patroni")));
-    }
     let groups = args.only.map_or(vec![Group::Ebpf, Group::Servers], |group| vec![group]);
-    let patronis = args.patroni.clone().map_or_else(patronis, |version| vec![version]);
-    let missing = needs::missing(&groups, &patronis);
-    if args.dry_run || missing.is_empty() {
+    let missing = needs::missing(&groups, args.patroni.as_deref());
+    if args.dry_run || is_empty(&missing) {
         eprintln!("{}", Report(&missing));
         return Ok(());
     }
-    get(&missing)
+    get(&groups, &missing)
 }
 
 /// Installs everything in these groups that is missing, or returns an error that says what to install.
 pub(crate) fn ensure(groups: &[Group]) -> Result<(), Failure> {
-    get(&needs::missing(groups, &patronis()))
+    get(groups, &needs::missing(groups, None))
 }
 
-fn patronis() -> Vec<String> {
-    PATRONIS.map(str::to_owned).into()
+fn is_empty(missing: &Missing) -> bool {
+    missing.needs.is_empty() && missing.tools.is_empty()
 }
 
-fn get(missing: &[Missing]) -> Result<(), Failure> {
-    if missing.is_empty() {
+fn get(groups: &[Group], missing: &Missing) -> Result<(), Failure> {
+    if is_empty(missing) {
         return Ok(());
     }
     let report = Report(missing);
-    if !debian::is_bookworm() {
+    if groups != [Group::Servers] && !debian::is_bookworm() {
         return Err(Failure::HostCannot(format!(
-            "set-up installs only on Debian 12, and this is another system.\n{report}\n\
+            "set-up installs the tools for contributors only on Debian 12, and this is another system.\n{report}\n\
              These are Debian's package names. Instead of rustc-web, you can use rustup's nightly with \
-             rust-src."
+             rust-src. `--only servers` also works on other systems."
         )));
     }
-    let needs_root = missing.iter().any(|need| !matches!(need.how, InstallMethod::Cargo { .. }));
-    if needs_root && !command::is_root() {
+    if missing.tools.iter().any(|tool| matches!(tool, Tool::Unpacked { .. })) && !command::is_root() {
         return Err(Failure::HostCannot(format!("set-up needs root: run it {}\n{report}", command::AS_ROOT)));
     }
     let began = Instant::now();
     eprintln!("missing: {}", names(missing));
-    let packages = packages(missing);
-    if !packages.is_empty() {
-        eprintln!("installing Debian's {} …", Vec::from_iter(packages.clone()).join(", "));
-        debian::install(&packages)?;
-    }
+    let installer = Installer { say: &|text| eprintln!("{text}"), stop: &command::asked_to_end };
+    installer.packages(&missing.needs)?;
     // These run side by side, because most of them wait for the network or the disk while others compile.
+    let end_others = |done: Result<(), Failure>| done.inspect_err(|_| command::ask_to_end());
     thread::scope(|scope| {
-        let running: Vec<_> = missing
-            .iter()
-            .map(|need| scope.spawn(|| make(need).inspect_err(|_| command::ask_to_end())))
-            .collect();
-        Failure::first(
-            running.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic))),
-        )
+        let tools: Vec<_> =
+            missing.tools.iter().map(|tool| scope.spawn(move || end_others(make(tool)))).collect();
+        let folders = end_others(installer.folders(&missing.needs).map_err(Failure::from));
+        let tools =
+            tools.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)));
+        Failure::first(tools.chain([folders]))
     })?;
     eprintln!("everything is installed, after {} s", began.elapsed().as_secs());
     Ok(())
 }
 
-/// Installs what is not a Debian package.
-fn make(need: &Missing) -> Result<(), Failure> {
-    match &need.how {
-        InstallMethod::Apt(_) => Ok(()),
-        InstallMethod::Unpack { package, folder } => {
+fn make(tool: &Tool) -> Result<(), Failure> {
+    match tool {
+        Tool::Unpacked { package, folder } => {
             eprintln!("unpacking Debian's {package} into {} …", folder.display());
             debian::unpack(package, None, folder)
         }
-        InstallMethod::Bootstrap { packages, folder } => {
-            eprintln!("installing a Debian into {}; this takes a minute …", folder.display());
-            debian::bootstrap(packages, folder)
-        }
-        InstallMethod::Cargo { name, version } => {
+        Tool::Crate { name, version } => {
             eprintln!("building {name} {version}; this takes some minutes …");
             let mut install = command::cargo();
             install.args(["install", name, "--version", version, "--locked"]);
@@ -118,102 +97,38 @@ fn make(need: &Missing) -> Result<(), Failure> {
             ]);
             command::run_quietly(&mut install)
         }
-        InstallMethod::Venv { packages, folder } => {
-            eprintln!("installing {} into {} …", need.what, folder.display());
-            venv(packages, folder)
-        }
     }
 }
 
-/// Makes `PyYAML` use its parser in C, if it has one. Patroni reads a long file when it starts, and again
-/// each time it starts PostgreSQL. With the parser in Python, that took 40 % of the start.
-const FAST_YAML: &str = "\
-import importlib.util, pathlib, sysconfig
-if importlib.util.find_spec('yaml'):
-    hook = pathlib.Path(sysconfig.get_path('purelib')) / 'fast-yaml.pth'
-    hook.write_text('import yaml; yaml.SafeLoader = yaml.CSafeLoader\\n')
-";
-
-/// Creates a virtual environment with these packages. If that fails, removes it again.
-///
-/// Uses `/usr/bin/python3`, because the postgres user may not be able to execute the first one in `PATH`.
-fn venv(packages: &[String], folder: &Path) -> Result<(), Failure> {
-    for ancestor in folder.ancestors().skip(1).take(2).collect::<Vec<_>>().into_iter().rev() {
-        if ancestor.is_dir() {
-            continue;
-        }
-        let failed = || Failure::io(format!("cannot make {}", ancestor.display()));
-        fs::create_dir_all(ancestor).map_err(failed())?;
-        fs::set_permissions(ancestor, fs::Permissions::from_mode(0o755)).map_err(failed())?;
-    }
-    let made =
-        command::run_quietly(Command::new("/usr/bin/python3").args(["-m", "venv", "--clear"]).arg(folder))
-            .and_then(|()| {
-                let mut pip = Command::new(folder.join("bin/pip"));
-                command::run_quietly(pip.args(["install", "--disable-pip-version-check"]).args(packages))
-            })
-            .and_then(|()| command::run(Command::new(folder.join("bin/python3")).args(["-c", FAST_YAML])))
-            // The postgres user runs Patroni, so it must be able to read these files, whatever root's umask
-            // is.
-            .and_then(|()| command::run(Command::new("chmod").args(["-R", "a+rX"]).arg(folder)));
-    if made.is_err() {
-        let _ = fs::remove_dir_all(folder);
-    }
-    made
+fn names(missing: &Missing) -> String {
+    let tools =
+        missing.tools.iter().map(|(Tool::Unpacked { package: name, .. } | Tool::Crate { name, .. })| *name);
+    missing.needs.names().iter().map(String::as_str).chain(tools).collect::<Vec<_>>().join(", ")
 }
 
-fn names(missing: &[Missing]) -> String {
-    let names: Vec<_> = missing.iter().map(|need| need.what.as_str()).collect();
-    names.join(", ")
-}
-
-fn packages(missing: &[Missing]) -> BTreeSet<&'static str> {
-    missing
-        .iter()
-        .filter_map(|need| if let InstallMethod::Apt(packages) = need.how { Some(packages) } else { None })
-        .flatten()
-        .copied()
-        .collect()
-}
-
-struct Report<'a>(&'a [Missing]);
+struct Report<'a>(&'a Missing);
 
 impl fmt::Display for Report<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.0.is_empty() {
+        if is_empty(self.0) {
             return f.write_str("nothing is missing");
         }
         write!(f, "missing: {}\ninstall it with:", names(self.0))?;
-        let packages = Vec::from_iter(packages(self.0));
-        if !packages.is_empty() {
-            write!(
-                f,
-                "\n  apt-get update\n  apt-get install --no-install-recommends {}",
-                packages.join(" ")
-            )?;
+        for command in self.0.needs.commands(System::Bookworm) {
+            write!(f, "\n  {command}")?;
         }
-        for need in self.0 {
-            match &need.how {
-                InstallMethod::Apt(_) => {}
-                InstallMethod::Unpack { package, folder } => {
-                    let folder = folder.display();
-                    write!(f, "\n  # {package}: set-up unpacks it into {folder} and does not install it")?;
-                }
-                InstallMethod::Bootstrap { packages, folder } => {
-                    let (packages, folder) = (packages.join(","), folder.display());
-                    write!(f, "\n  mmdebstrap --variant=minbase --include={packages} bookworm {folder}")?;
-                }
-                InstallMethod::Cargo { name, version } => {
-                    write!(f, "\n  cargo install {name} --version {version} --locked")?;
-                }
-                InstallMethod::Venv { packages, folder } => {
-                    let folder = folder.display();
-                    write!(f, "\n  /usr/bin/python3 -m venv {folder}")?;
-                    write!(f, "\n  {folder}/bin/pip install '{}'", packages.join("' '"))?;
-                }
+        self.0.tools.iter().try_for_each(|tool| match tool {
+            Tool::Unpacked { package, folder } => {
+                write!(
+                    f,
+                    "\n  # {package}: set-up unpacks it into {} and does not install it",
+                    folder.display()
+                )
             }
-        }
-        Ok(())
+            Tool::Crate { name, version } => {
+                write!(f, "\n  cargo install {name} --version {version} --locked")
+            }
+        })
     }
 }
 
@@ -223,35 +138,21 @@ mod tests {
 
     #[test]
     fn the_report_lists_the_commands() {
-        let missing = [
-            Missing { what: "haproxy".into(), how: InstallMethod::Apt(&["haproxy"]) },
-            Missing { what: "etcd".into(), how: InstallMethod::Apt(&["etcd-server"]) },
-            Missing {
-                what: "bpf-linker".into(),
-                how: InstallMethod::Cargo { name: "bpf-linker", version: "0.10.3" },
-            },
-            Missing {
-                what: "qemu".into(),
-                how: InstallMethod::Unpack { package: "qemu-system-x86", folder: "/c/target/q".into() },
-            },
-            Missing {
-                what: "Patroni 4.1.5".into(),
-                how: InstallMethod::Venv {
-                    packages: vec!["patroni==4.1.5".into(), "ydiff<1.3".into()],
-                    folder: "/var/p/4.1.5".into(),
-                },
-            },
+        let mut missing = Missing::default();
+        assert_eq!(Report(&missing).to_string(), "nothing is missing");
+        missing.needs.packages("haproxy", &["haproxy"]);
+        missing.needs.packages("etcd", &["etcd-server"]);
+        missing.tools = vec![
+            Tool::Crate { name: "bpf-linker", version: "0.10.3" },
+            Tool::Unpacked { package: "qemu-system-x86", folder: "/c/target/q".into() },
         ];
         let expected = "\
-missing: haproxy, etcd, bpf-linker, qemu, Patroni 4.1.5
+missing: haproxy, etcd, bpf-linker, qemu-system-x86
 install it with:
   apt-get update
   apt-get install --no-install-recommends etcd-server haproxy
   cargo install bpf-linker --version 0.10.3 --locked
-  # qemu-system-x86: set-up unpacks it into /c/target/q and does not install it
-  /usr/bin/python3 -m venv /var/p/4.1.5
-  /var/p/4.1.5/bin/pip install 'patroni==4.1.5' 'ydiff<1.3'";
+  # qemu-system-x86: set-up unpacks it into /c/target/q and does not install it";
         assert_eq!(Report(&missing).to_string(), expected);
-        assert_eq!(Report(&[]).to_string(), "nothing is missing");
     }
 }

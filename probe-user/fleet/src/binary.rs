@@ -60,7 +60,8 @@ impl Binary {
         Err(Refused::of(
             RefusalReason::Host,
             format!(
-                "there is no `{NAME}` for {machine} in {}; `cargo build` makes one for this machine, `cargo xtask dist` a static one",
+                "there is no `{NAME}` for {machine} in {}; netsplit's packages have one for x86_64 and aarch64, \
+                 `cargo build` and `cargo install` make one for this machine, and `NETSPLIT_AGENT` names one elsewhere",
                 folders.join(" or ")
             ),
         ))

@@ -86,13 +86,13 @@ impl LabError {
             Self::NotRoot => "run it with sudo, or as root in a virtual machine".to_owned(),
             Self::Missing { patroni, .. } => {
                 let version = if patroni == Options::PATRONI { "" } else { &format!(" --patroni {patroni}") };
-                format!("`cargo xtask setup{version}` installs all of it on Debian 12")
+                format!("`netsplit lab setup{version}` installs all of it, or names the packages to install")
             }
             Self::OtherPatroni { asked, folder, .. } => format!(
-                "remove {} and make it again with `cargo xtask setup --patroni {asked}`",
+                "remove {} and make it again with `netsplit lab setup --patroni {asked}`",
                 folder.display()
             ),
-            Self::NoImage(_) => "`cargo xtask setup --only hosts` makes it on Debian 12 (800 MB)".to_owned(),
+            Self::NoImage(_) => "`netsplit lab setup --hosts` makes it on Debian 12 (800 MB)".to_owned(),
             Self::Exists(name) => {
                 format!(
                     "look at it with `netsplit lab status{0}`, or remove it with `netsplit lab down{0}`",

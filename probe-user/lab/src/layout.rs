@@ -86,7 +86,7 @@ impl Layout {
     pub const LABS: &'static str = "/var/lib/netsplit/lab";
 
     /// The folder that holds a virtual environment for each version of Patroni.
-    pub const PATRONIS: &'static str = "/var/lib/netsplit/patroni";
+    pub const PATRONIS: &'static str = netsplit_setup::patroni::FOLDER;
 
     pub fn of(name: &LabName) -> Self {
         Self { name: name.clone() }

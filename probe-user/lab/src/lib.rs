@@ -4,7 +4,7 @@
 //! Each machine of the cluster is a [`LabMachine`]: a network namespace with one interface on a common bridge.
 //! Nothing appears in the caller's own network namespace.
 //!
-//! [`hosts`] are the other kind of cluster: complete servers that are reached by SSH.
+//! [`hosts`] are the other kind of cluster: complete servers that are reached by SSH. [`setup`] installs what both kinds need.
 
 mod create;
 mod daemon;
@@ -30,6 +30,7 @@ pub use haproxy::ProxyServer;
 pub use health::{HostStatus, LabStatus, LabView, MemberView};
 pub use layout::{LabMachine, LabName, Layout};
 pub use lifecycle::{Lab, Occupied, Pids, choose, list};
+pub use netsplit_setup as setup;
 pub use options::{EtcdMembers, LabProgress, Options, StartupStage};
 pub use services::LabServices;
 pub use settings::{Setting, Settings};

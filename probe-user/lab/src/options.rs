@@ -49,8 +49,8 @@ impl Options {
         Self { name: self.name.with(&number.to_string()), ..self.clone() }
     }
 
-    /// The Patroni that `cargo xtask setup` installs.
-    pub const PATRONI: &'static str = "4.1.5";
+    /// The Patroni that a lab runs unless it is told another one.
+    pub const PATRONI: &'static str = netsplit_setup::patroni::DEFAULT;
 
     /// Returns whether the timings are shorter than Patroni's defaults. `HAProxy`'s timings follow them.
     pub(super) fn is_fast(&self) -> bool {

@@ -1,11 +1,13 @@
 //! The programs that a lab runs, and the user that runs them.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::PathBuf};
 
-use super::{LabError, Layout};
+use super::LabError;
+pub(super) use netsplit_setup::find::User;
+use netsplit_setup::{
+    find::{postgres_bin, program, user},
+    patroni::{FOLDER, bin as patroni_bin},
+};
 
 #[derive(Clone, Debug)]
 pub(super) struct Servers {
@@ -19,14 +21,6 @@ pub(super) struct Servers {
     pub patroni_bin: PathBuf,
     /// The user that runs all of them, because PostgreSQL refuses root.
     pub user: User,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct User {
-    pub name: String,
-    pub uid: u32,
-    pub gid: u32,
-    pub home: PathBuf,
 }
 
 impl Servers {
@@ -82,76 +76,11 @@ impl Servers {
     }
 }
 
-/// Returns the folder with a virtual environment's programs, if it has Patroni.
-fn patroni_bin(version: &str) -> Option<PathBuf> {
-    let plain = !version.is_empty() && !version.contains('/') && !version.starts_with('.');
-    let bin = Path::new(Layout::PATRONIS).join(version).join("bin");
-    (plain && bin.join("patroni").is_file()).then_some(bin)
-}
-
 /// Returns the other versions of Patroni that are installed, in words.
 fn others(patroni: &str) -> String {
-    let folders = fs::read_dir(Layout::PATRONIS).into_iter().flatten().flatten();
+    let folders = fs::read_dir(FOLDER).into_iter().flatten().flatten();
     let mut names: Vec<_> = folders.filter_map(|folder| folder.file_name().into_string().ok()).collect();
     names.retain(|name| name != patroni && patroni_bin(name).is_some());
     names.sort();
     if names.is_empty() { String::new() } else { format!(" (here: {})", names.join(", ")) }
-}
-
-/// Returns the folder of the newest PostgreSQL from Debian's packages, or else of the `postgres` in `PATH`.
-fn postgres_bin() -> Option<PathBuf> {
-    let debian = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
-    let newest = debian
-        .filter_map(|entry| {
-            Some((entry.file_name().to_str()?.parse::<u32>().ok()?, entry.path().join("bin")))
-        })
-        .filter(|(_, bin)| bin.join("initdb").is_file())
-        .max();
-    newest.map(|(_, bin)| bin).or_else(|| program("postgres")?.parent().map(Path::to_owned))
-}
-
-/// Returns a program from `PATH`, or from where Debian installs servers.
-fn program(name: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let folders = std::env::split_paths(&path).chain(["/usr/bin", "/usr/sbin"].map(PathBuf::from));
-    folders.map(|folder| folder.join(name)).find(|file| file.is_file())
-}
-
-/// Returns a user from `/etc/passwd` (`passwd(5)`).
-fn user(name: &str) -> Option<User> {
-    parse_user(&fs::read_to_string("/etc/passwd").ok()?, name)
-}
-
-fn parse_user(passwd: &str, name: &str) -> Option<User> {
-    passwd.lines().find_map(|line| {
-        let mut fields = line.split(':');
-        if fields.next() != Some(name) {
-            return None;
-        }
-        let uid = fields.nth(1)?.parse().ok()?;
-        let gid = fields.next()?.parse().ok()?;
-        Some(User { name: name.to_owned(), uid, gid, home: fields.nth(1)?.into() })
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_user_is_read_from_passwd() {
-        let passwd = "root:x:0:0:root:/root:/bin/bash\npostgres:x:101:104:PostgreSQL administrator,,,:/var/lib/postgresql:/bin/bash\n";
-        assert_eq!(
-            parse_user(passwd, "postgres"),
-            Some(User { name: "postgres".into(), uid: 101, gid: 104, home: "/var/lib/postgresql".into() })
-        );
-        assert_eq!(parse_user(passwd, "post"), None);
-    }
-
-    #[test]
-    fn a_version_cannot_leave_the_folder_of_environments() {
-        for bad in ["", "..", "../../usr", "/usr"] {
-            assert_eq!(patroni_bin(bad), None, "{bad}");
-        }
-    }
 }

@@ -1,6 +1,7 @@
 //! `netsplit lab`.
 
 mod hosts;
+mod setup;
 mod status;
 mod up;
 
@@ -20,9 +21,10 @@ use netsplit_lab::{Lab, LabMachine};
 /// Bring the embedded Patroni cluster up or down, and look into it.
 ///
 /// Three PostgreSQL nodes under Patroni (pg1, pg2, pg3), etcd (dcs), `HAProxy` (ha) and an observer (mon), each in a network
-/// namespace of its own. `cargo xtask setup` installs what they need. Other commands use the running lab as their cluster.
+/// namespace of its own. `netsplit lab setup` installs what they need. Other commands use the running lab as their cluster.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
+  netsplit lab setup
   netsplit lab up --timings fast
   netsplit lab status
   netsplit lab exec mon -- patronictl list
@@ -34,6 +36,7 @@ pub(super) struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Verb {
+    Setup(setup::Args),
     Up(up::Args),
     Down(Down),
     Status(status::Args),
@@ -75,6 +78,7 @@ struct Exec {
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     match &args.verb {
+        Verb::Setup(args) => setup::run(args),
         Verb::Up(args) => up::run(args),
         Verb::Down(args) => down(&args.lab),
         Verb::Status(args) => status::run(args),

@@ -10,6 +10,7 @@ mod compare;
 mod completions;
 mod discover;
 mod doctor;
+mod examples;
 mod exit;
 mod explain;
 mod hunt;
@@ -34,6 +35,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 use netsplit_agent::backend::datapath;
 use netsplit_model::visible::visible;
 
+pub use examples::say_where_examples_are;
 pub use exit::ExitCode;
 use exit::HostCannot;
 pub use output::say_error;
@@ -44,11 +46,14 @@ pub use output::say_error;
 /// dropped, refused by ICMP (reject), answered by a TCP reset, duplicated, corrupted or delayed. `apply` puts a policy in
 /// force, always for a limited time. `run` does so to a cluster of PostgreSQL under Patroni, and judges what the cluster did.
 ///
-/// Where to begin: `doctor` says what works on this machine, `lab up` makes a cluster, `run` tests a cluster with a scenario.
+/// Where to begin: `doctor` says what works on this machine, `examples` writes the folder `policies`, `lab setup` installs the
+/// servers for a cluster, `lab up` makes one, `run` tests a cluster with a scenario.
 #[derive(Debug, Parser)]
 #[command(name = "netsplit", version, propagate_version = true)]
 #[command(after_help = "Examples:
   netsplit doctor
+  netsplit examples policies
+  netsplit lab setup
   netsplit lab up --timings fast
   netsplit run policies/scenarios/primary-5432-drop.toml
   netsplit apply --ports 5432 --action drop --for 30s
@@ -63,7 +68,8 @@ Exit codes:
   4    the run is invalid: a cut never hit a packet, or leaked
   130  interrupted, and reverted; or you did not answer `yes`
 
-`netsplit VERB --help` explains each verb, with examples. The manual is in the folder docs, and begins with a tutorial.")]
+`netsplit VERB --help` explains each verb, with examples. The manual begins with a tutorial. It is in the folder docs
+of the source, and a package has it in /usr/share/doc/netsplit.")]
 pub struct Cli {
     /// Print more on stderr; give it twice to print everything.
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]
@@ -87,6 +93,7 @@ enum Verb {
     Lab(lab::Args),
     Discover(discover::Args),
     Doctor(doctor::Args),
+    Examples(examples::Args),
     Schema(schema::Args),
     Man(man::Args),
     Completions(completions::Args),
@@ -120,6 +127,7 @@ impl Cli {
             Verb::Lab(args) => lab::run(&args),
             Verb::Discover(args) => discover::run(&args),
             Verb::Doctor(args) => doctor::run(&args),
+            Verb::Examples(args) => examples::run(&args),
             Verb::Schema(args) => schema::run(&args),
             Verb::Man(args) => man::run(&args, Self::command()),
             Verb::Completions(args) => completions::run(&args, &mut Self::command()),

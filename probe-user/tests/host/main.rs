@@ -6,6 +6,7 @@
 mod terminal;
 
 mod check;
+mod examples;
 mod old_files;
 mod output;
 mod watch;

@@ -4,7 +4,7 @@ use std::{
     env,
     ffi::OsString,
     fs,
-    path::{Path, PathBuf},
+    path::Path,
     process::Child,
     time::{Duration, Instant},
 };
@@ -12,7 +12,7 @@ use std::{
 use miette::IntoDiagnostic;
 
 use super::{ExitCode, report, say};
-use crate::cli::interrupt::Interrupt;
+use crate::cli::{examples, interrupt::Interrupt};
 use netsplit_lab::{
     Options, Settings,
     hosts::{BootedHosts, Playbook},
@@ -25,7 +25,7 @@ const GRACE: Duration = Duration::from_mins(1);
 ///
 /// The servers have systemd, sshd and a cluster as playbooks make it: TLS, the Unix socket, `failsafe_mode`, pgbouncer and no load
 /// balancer. Try `discover`, `doctor` and `run` there before you use them on your own cluster. Everything ends with the shell, and
-/// nothing is left. `cargo xtask setup --only hosts` installs what it needs.
+/// nothing is left. `netsplit lab setup --hosts` installs what it needs.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit lab hosts
@@ -61,7 +61,13 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let own = env::current_exe().into_diagnostic()?;
     let programs = own.parent().unwrap_or(Path::new("/"));
     say("booting pg1, pg2 and pg3 …");
-    let hosts = BootedHosts::up(programs, &policies(programs)).map_err(report)?;
+    // The laptop gets the folder with the operator's own examples, or else new ones.
+    let own_examples = fs::canonicalize(examples::FOLDER).ok().filter(|folder| folder.is_dir());
+    let hosts =
+        BootedHosts::up(programs, own_examples.as_deref().unwrap_or(Path::new(""))).map_err(report)?;
+    if own_examples.is_none() {
+        examples::complete(&hosts.on_laptop(examples::FOLDER))?;
+    }
     say("starting the cluster `orders` on them …");
     hosts.play(&book).map_err(report)?;
 
@@ -98,10 +104,4 @@ fn wait(mut command: Child, interrupt: &Interrupt) -> miette::Result<Option<i32>
         }
         std::thread::sleep(Duration::from_millis(50));
     }
-}
-
-/// Returns the shipped policies: those of the package, or of the checkout in which the command runs.
-fn policies(programs: &Path) -> PathBuf {
-    let folders = [programs.join("../share/netsplit/policies"), "policies".into()];
-    folders.iter().find_map(|folder| fs::canonicalize(folder).ok()).unwrap_or_default()
 }

@@ -82,7 +82,7 @@ fn missing_servers_are_named_with_a_fix() {
     assert_eq!(up.status.code(), Some(3));
     let said = String::from_utf8(up.stderr).unwrap();
     assert!(
-        said.contains("Patroni 0.0.0 (here: ") && said.contains("cargo xtask setup --patroni 0.0.0"),
+        said.contains("Patroni 0.0.0 (here: ") && said.contains("netsplit lab setup --patroni 0.0.0"),
         "{said}"
     );
     name.assert_gone();

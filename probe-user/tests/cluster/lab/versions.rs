@@ -54,6 +54,6 @@ fn an_environment_that_holds_another_version_is_refused() {
     fs::remove_file(&folder).unwrap();
     let error = made.unwrap_err();
     assert!(matches!(&error, LabError::OtherPatroni { is, .. } if is == OLD), "{error}");
-    assert!(error.help().unwrap().contains("cargo xtask setup --patroni"), "{error}");
+    assert!(error.help().unwrap().contains("netsplit lab setup --patroni"), "{error}");
     name.assert_gone();
 }

@@ -1,0 +1,101 @@
+//! Finds installed programs and users. A lab and its set-up both look here, so they agree on what is missing.
+
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+};
+
+/// The folders that are searched after `PATH`. `sudo` leaves some of them out.
+const USUAL: [&str; 4] = ["/usr/bin", "/usr/sbin", "/usr/local/bin", "/usr/local/sbin"];
+
+/// Where packages install PostgreSQL: a folder, and the text before the major version in the names of its entries.
+const POSTGRES: [(&str, &str); 3] = [
+    // Debian and Ubuntu.
+    ("usr/lib/postgresql", ""),
+    // The PostgreSQL project's packages for RHEL and Fedora.
+    ("usr", "pgsql-"),
+    // SUSE.
+    ("usr/lib", "postgresql"),
+];
+
+/// Returns a program from `PATH`, or from where servers are usually installed.
+pub fn program(name: &str) -> Option<PathBuf> {
+    let path = env::var_os("PATH").unwrap_or_default();
+    let folders = env::split_paths(&path).chain(USUAL.map(PathBuf::from));
+    folders.map(|folder| folder.join(name)).find(|file| file.is_file())
+}
+
+/// Returns the folder with the programs of the newest PostgreSQL server from a package, or else of the one in `PATH`.
+pub fn postgres_bin() -> Option<PathBuf> {
+    // `initdb` may be a link, and the other programs lie beside its target.
+    let in_path = || fs::canonicalize(program("initdb")?).ok()?.parent().map(Path::to_owned);
+    newest_postgres(Path::new("/")).or_else(in_path)
+}
+
+fn newest_postgres(root: &Path) -> Option<PathBuf> {
+    let installed = POSTGRES.iter().flat_map(|(folder, prefix)| {
+        fs::read_dir(root.join(folder)).into_iter().flatten().flatten().filter_map(move |entry| {
+            let major: u32 = entry.file_name().to_str()?.strip_prefix(prefix)?.parse().ok()?;
+            Some((major, entry.path().join("bin")))
+        })
+    });
+    // The package of the client has the same folder.
+    installed.filter(|(_, bin)| bin.join("initdb").is_file()).max().map(|(_, bin)| bin)
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct User {
+    pub name: String,
+    pub uid: u32,
+    pub gid: u32,
+    pub home: PathBuf,
+}
+
+/// Returns a user from `/etc/passwd` (`passwd(5)`).
+pub fn user(name: &str) -> Option<User> {
+    parse_user(&fs::read_to_string("/etc/passwd").ok()?, name)
+}
+
+fn parse_user(passwd: &str, name: &str) -> Option<User> {
+    passwd.lines().find_map(|line| {
+        let mut fields = line.split(':');
+        if fields.next() != Some(name) {
+            return None;
+        }
+        let uid = fields.nth(1)?.parse().ok()?;
+        let gid = fields.next()?.parse().ok()?;
+        Some(User { name: name.to_owned(), uid, gid, home: fields.nth(1)?.into() })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_user_is_read_from_passwd() {
+        let passwd = "root:x:0:0:root:/root:/bin/bash\npostgres:x:101:104:PostgreSQL administrator,,,:/var/lib/postgresql:/bin/bash\n";
+        assert_eq!(
+            parse_user(passwd, "postgres"),
+            Some(User { name: "postgres".into(), uid: 101, gid: 104, home: "/var/lib/postgresql".into() })
+        );
+        assert_eq!(parse_user(passwd, "post"), None);
+    }
+
+    #[test]
+    fn the_newest_server_is_found_where_each_system_installs_it() {
+        let root = tempfile::tempdir().unwrap();
+        let install = |bin: &str, program: &str| {
+            fs::create_dir_all(root.path().join(bin)).unwrap();
+            fs::write(root.path().join(bin).join(program), "").unwrap();
+        };
+        install("usr/pgsql-18/bin", "psql");
+        assert_eq!(newest_postgres(root.path()), None, "a client is no server");
+        for bin in
+            ["usr/pgsql-9/bin", "usr/lib/postgresql/15/bin", "usr/pgsql-16/bin", "usr/lib/postgresql17/bin"]
+        {
+            install(bin, "initdb");
+            assert_eq!(newest_postgres(root.path()), Some(root.path().join(bin)));
+        }
+    }
+}

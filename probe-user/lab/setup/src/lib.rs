@@ -1,0 +1,22 @@
+//! Finds and installs the servers that labs run, for `netsplit lab setup` and for `cargo xtask`.
+//!
+//! [`Needs`] lists what this machine lacks. An [`Installer`] installs that: packages by apt, and everything else into folders of
+//! netsplit's own. On a system without apt, it names the packages, and the operator installs them.
+
+mod apt;
+mod error;
+pub mod find;
+mod image;
+mod install;
+mod needs;
+pub mod patroni;
+pub mod program;
+mod servers;
+mod system;
+mod venv;
+
+pub use error::SetupError;
+pub use image::IMAGE;
+pub use install::Installer;
+pub use needs::Needs;
+pub use system::System;

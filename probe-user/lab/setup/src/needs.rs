@@ -1,0 +1,203 @@
+//! Lists what a machine lacks, and the commands that install it.
+
+use std::{collections::BTreeSet, path::PathBuf};
+
+use crate::{
+    IMAGE, SetupError, System, find, image, patroni,
+    servers::{Rpm, SERVERS, Server},
+    venv::{self, PYTHON, Venv},
+};
+
+/// What is needed and missing. Looking for it takes a second at most.
+#[derive(Debug, Default)]
+pub struct Needs {
+    /// Everything, in words.
+    names: Vec<String>,
+    pub(crate) debs: BTreeSet<&'static str>,
+    /// The same packages for RHEL and Fedora, as far as labs need them.
+    rpms: Vec<Rpm>,
+    /// The systemd units that the packages enable.
+    pub(crate) units: BTreeSet<&'static str>,
+    pub(crate) venvs: Vec<Venv>,
+    /// Whether the Debian for hosts is missing.
+    pub(crate) image: bool,
+}
+
+impl Needs {
+    /// Adds what `netsplit lab up` needs, with one version of Patroni or with the usual ones.
+    pub fn servers(&mut self, patroni: Option<&str>) {
+        for server in SERVERS.iter().filter(|server| !server.sign.is_there()) {
+            self.server(server);
+        }
+        for version in patroni::wanted(patroni).into_iter().filter(|version| !patroni::works(version)) {
+            self.venv(&format!("Patroni {version}"), patroni::packages(version), patroni::folder(version));
+        }
+    }
+
+    /// Adds what `netsplit lab hosts` needs besides the servers.
+    pub fn hosts(&mut self) {
+        for (program, package) in image::TOOLS {
+            self.program(program, &[package]);
+        }
+        if !image::is_complete() {
+            self.name("a Debian that is booted as hosts (800 MB)");
+            self.image = true;
+        }
+    }
+
+    /// Adds Debian's packages, unless the program is there.
+    pub fn program(&mut self, program: &str, packages: &[&'static str]) {
+        if find::program(program).is_none() {
+            self.packages(program, packages);
+        }
+    }
+
+    /// Adds Debian's packages. The caller knows that they are missing.
+    pub fn packages(&mut self, what: &str, packages: &[&'static str]) {
+        self.name(what);
+        self.debs.extend(packages);
+    }
+
+    /// Adds a virtual environment with these packages from `PyPI`. The caller knows that it is missing.
+    pub fn venv(&mut self, what: &str, packages: Vec<String>, folder: PathBuf) {
+        if self.venvs.is_empty() && !venv::can_be_made() {
+            self.packages("Python's venv", &["python3-venv"]);
+            self.rpms.push(Rpm::Own("python3"));
+        }
+        self.name(what);
+        self.venvs.push(Venv { what: what.to_owned(), packages, folder });
+    }
+
+    fn server(&mut self, server: &Server) {
+        self.packages(&server.sign.name(), &[server.deb]);
+        self.rpms.push(server.rpm);
+        self.units.extend(server.unit);
+    }
+
+    fn name(&mut self, what: &str) {
+        if !self.names.iter().any(|name| name == what) {
+            self.names.push(what.to_owned());
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.names.is_empty()
+    }
+
+    /// Returns everything that is missing, in words.
+    pub fn names(&self) -> &[String] {
+        &self.names
+    }
+
+    /// Checks that all of it can work on a system, whoever installs it.
+    pub fn suit(&self, system: System) -> Result<(), SetupError> {
+        if self.image && system != System::Bookworm { Err(SetupError::NotBookworm) } else { Ok(()) }
+    }
+
+    /// Says what is missing, and which commands install it on a system.
+    pub fn describe(&self, system: System) -> String {
+        if self.is_empty() {
+            return "nothing is missing".to_owned();
+        }
+        format!(
+            "missing: {}\ninstall it with:\n  {}",
+            self.names.join(", "),
+            self.commands(system).join("\n  ")
+        )
+    }
+
+    /// Returns the commands that install everything by hand.
+    pub fn commands(&self, system: System) -> Vec<String> {
+        let mut commands = self.package_commands(system);
+        for Venv { packages, folder, .. } in &self.venvs {
+            let folder = folder.display();
+            commands.push(format!("{PYTHON} -m venv {folder}"));
+            commands.push(format!("{folder}/bin/pip install '{}'", packages.join("' '")));
+        }
+        if self.image {
+            let packages = image::PACKAGES.join(",");
+            commands.push(format!("mmdebstrap --variant=minbase --include={packages} bookworm {IMAGE}"));
+        }
+        commands
+    }
+
+    pub(crate) fn package_commands(&self, system: System) -> Vec<String> {
+        if self.debs.is_empty() {
+            return Vec::new();
+        }
+        let debs = words(self.debs.iter().copied());
+        let rpms = words(self.rpms.iter().map(|(Rpm::Own(name) | Rpm::Extra(name))| *name));
+        match system {
+            System::Bookworm | System::Debian => {
+                vec!["apt-get update".to_owned(), format!("apt-get install --no-install-recommends {debs}")]
+            }
+            System::Rhel(major) if self.rpms.iter().any(|rpm| matches!(rpm, Rpm::Extra(_))) => vec![
+                format!(
+                    "dnf install https://download.postgresql.org/pub/repos/yum/reporpms/EL-{major}-$(uname -m)/\
+                     pgdg-redhat-repo-latest.noarch.rpm"
+                ),
+                format!("dnf install --enablerepo=pgdg-rhel{major}-extras {rpms}"),
+            ],
+            System::Rhel(_) | System::Fedora if !rpms.is_empty() => vec![format!("dnf install {rpms}")],
+            _ => vec![format!("# this system's packages for what Debian calls {debs}")],
+        }
+    }
+}
+
+/// Returns the names in order, each of them once.
+fn words<'a>(names: impl Iterator<Item = &'a str>) -> String {
+    Vec::from_iter(names.collect::<BTreeSet<_>>()).join(" ")
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    /// Returns the needs of a machine that has none of the servers.
+    pub(crate) fn without_servers() -> Needs {
+        let mut needs = Needs::default();
+        for server in SERVERS {
+            needs.server(server);
+        }
+        needs
+    }
+
+    /// Returns the needs of a machine that lacks only a virtual environment.
+    pub(crate) fn without_patroni() -> Needs {
+        let packages = vec!["patroni==4.1.5".to_owned(), "ydiff<1.3".to_owned()];
+        let venv = Venv { what: "Patroni 4.1.5".to_owned(), packages, folder: "/var/p/4.1.5".into() };
+        Needs { names: vec![venv.what.clone()], venvs: vec![venv], ..Needs::default() }
+    }
+
+    #[test]
+    fn the_description_lists_the_commands() {
+        let mut needs = without_patroni();
+        for (what, package) in [("haproxy", "haproxy"), ("etcd", "etcd-server"), ("haproxy", "haproxy")] {
+            needs.packages(what, &[package]);
+        }
+        let expected = "\
+missing: Patroni 4.1.5, haproxy, etcd
+install it with:
+  apt-get update
+  apt-get install --no-install-recommends etcd-server haproxy
+  /usr/bin/python3 -m venv /var/p/4.1.5
+  /var/p/4.1.5/bin/pip install 'patroni==4.1.5' 'ydiff<1.3'";
+        assert_eq!(needs.describe(System::Debian), expected);
+        assert_eq!(Needs::default().describe(System::Debian), "nothing is missing");
+    }
+
+    #[test]
+    fn each_system_gets_its_own_names_of_packages() {
+        let needs = without_servers();
+        let rhel = needs.commands(System::Rhel(9));
+        assert!(rhel[0].ends_with("/EL-9-$(uname -m)/pgdg-redhat-repo-latest.noarch.rpm"), "{rhel:?}");
+        assert!(rhel[1].starts_with("dnf install --enablerepo=pgdg-rhel9-extras etcd haproxy "), "{rhel:?}");
+        let fedora = needs.commands(System::Fedora).join("\n");
+        assert!(fedora.starts_with("dnf install etcd ") && fedora.contains(" postgresql-server"), "{fedora}");
+        assert!(needs.commands(System::Other)[0].contains("Debian calls etcd-client etcd-server"));
+
+        let mut needs = Needs::default();
+        SERVERS.iter().filter(|server| server.deb == "haproxy").for_each(|server| needs.server(server));
+        assert_eq!(needs.commands(System::Rhel(9)), ["dnf install haproxy"], "no other repository is needed");
+    }
+}

@@ -1,0 +1,94 @@
+//! `netsplit lab setup`.
+
+use miette::IntoDiagnostic;
+
+use super::{ExitCode, print, say};
+use crate::cli::{examples, exit::HostCannot, interrupt::Interrupt};
+use netsplit_lab::setup::{Installer, Needs, SetupError, System, patroni};
+
+/// Install the servers that a lab runs: PostgreSQL, etcd, `HAProxy` and Patroni.
+///
+/// It installs only what is missing, and starts no service. On Debian and Ubuntu, the packages come from apt. On other systems, it
+/// names the packages that you have to install. Patroni comes from `PyPI`, into /var/lib/netsplit/patroni.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Examples:
+  netsplit lab setup
+  netsplit lab setup --dry-run
+  netsplit lab setup --patroni 4.0.6
+  netsplit lab setup --hosts")]
+pub(super) struct Args {
+    /// Install this version of Patroni, instead of those that the examples need. Versions are installed side by side.
+    #[arg(long, value_name = "VERSION", value_parser = patroni::version)]
+    patroni: Option<String>,
+    /// Also install the Debian that `netsplit lab hosts` boots (800 MB). Needs Debian 12.
+    #[arg(long)]
+    hosts: bool,
+    /// Print what is missing and the commands that install it, but install nothing.
+    #[arg(long)]
+    dry_run: bool,
+}
+
+pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
+    let needs = args.needs();
+    if args.dry_run {
+        needs.suit(System::own()).map_err(report)?;
+        print(&(needs.describe(System::own()) + "\n"))?;
+        return Ok(ExitCode::Success);
+    }
+    if needs.is_empty() {
+        say("nothing is missing");
+    } else {
+        let interrupt = Interrupt::catch().into_diagnostic()?;
+        let installer = Installer { say: &say, stop: &|| interrupt.came() };
+        match installer.packages(&needs).and_then(|()| installer.folders(&needs)) {
+            Err(_) if interrupt.came() => {
+                say("interrupted; the next `netsplit lab setup` installs the rest");
+                return Ok(ExitCode::Interrupted);
+            }
+            done => done.map_err(report)?,
+        }
+        let left = args.needs();
+        if !left.is_empty() {
+            let error =
+                std::io::Error::other(format!("installed, but does not work: {}", left.names().join(", ")));
+            return Err(HostCannot::new(error, Some(other_patroni())).into());
+        }
+        say(&format!("installed: {}", needs.names().join(", ")));
+    }
+    let (folder, demo) = (examples::FOLDER, examples::DEMO);
+    say(&format!("next: netsplit examples {folder} && netsplit run {folder}/{demo} --lab fast"));
+    Ok(ExitCode::Success)
+}
+
+impl Args {
+    fn needs(&self) -> Needs {
+        let mut needs = Needs::default();
+        needs.servers(self.patroni.as_deref());
+        if self.hosts {
+            needs.hosts();
+        }
+        needs
+    }
+}
+
+fn report(error: SetupError) -> miette::Report {
+    let help = match &error {
+        SetupError::NotRoot { .. } => Some("run it with sudo, or as root in a virtual machine".to_owned()),
+        SetupError::NoApt { .. } => {
+            Some("then run `netsplit lab setup` again; it installs the rest".to_owned())
+        }
+        SetupError::NotBookworm => Some("leave out `--hosts`; `netsplit lab up` does not need it".to_owned()),
+        SetupError::Ended { program, .. } if program == "pip" => {
+            Some(format!("pip has to reach PyPI, or a mirror that /etc/pip.conf names; {}", other_patroni()))
+        }
+        _ => None,
+    };
+    HostCannot::new(error, help).into()
+}
+
+fn other_patroni() -> String {
+    format!(
+        "if a version of Patroni does not suit this Python, `netsplit lab setup --patroni {}` installs only that one",
+        patroni::DEFAULT
+    )
+}

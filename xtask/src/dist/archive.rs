@@ -1,6 +1,6 @@
 //! Packs the files in two formats: an archive for every Linux, and a Debian package.
 //!
-//! Both contain the same files. `dpkg-deb` packs the folder that the archive needs anyway. A cargo tool would
+//! Both contain the same files, and so does the RPM. `dpkg-deb` packs the folder that the archive needs anyway. A cargo tool would
 //! need its own list of these files.
 
 use std::{path::Path, process::Command};

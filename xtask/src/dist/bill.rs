@@ -11,7 +11,7 @@ use crate::{command, failure::Failure, needs};
 pub(super) fn write(target: Target, out: &Path, made_at: &str) -> Result<(), Failure> {
     let root = crate::root();
     let tool = needs::tool("cargo-cyclonedx").ok_or_else(|| {
-        Failure::HostCannot("cargo-cyclonedx is missing: run `cargo xtask setup --only dist`".to_owned())
+        Failure::HostCannot("cargo-cyclonedx is missing: run `cargo xtask setup --only bill`".to_owned())
     })?;
     let made = command::run_quietly(
         command::from_root(tool)

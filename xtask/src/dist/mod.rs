@@ -4,63 +4,92 @@ mod archive;
 mod bill;
 mod check;
 mod notices;
+mod rpm;
 mod target;
+#[cfg(test)]
+#[cfg(feature = "package-tests")]
+mod tests_of_formats;
 mod tree;
 
-use std::{env, fs, path::Path};
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+};
 
 use crate::{command, failure::Failure, manifest::digest, needs::Group, setup};
 use target::Target;
+use tree::Programs;
 
-/// Make archives and Debian packages with everything that netsplit needs on a server, in `target/dist`.
+/// Make archives, Debian packages and RPMs with everything that netsplit needs on a server, in `target/dist`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Only for this architecture.
     #[arg(long, value_enum)]
     target: Option<Target>,
-    /// Also install the packages in a bare Debian 12, as the README says, run `netsplit doctor` there, and cut
-    /// a host of `netsplit lab hosts` with the packed programs. Needs root.
+    /// Pack `netsplit` and `netsplit-agent` from this folder, such as target/debug, and build nothing. They must run on
+    /// this machine. No bill of materials is written for them.
+    #[arg(long, value_name = "DIR", conflicts_with = "target")]
+    programs: Option<PathBuf>,
+    /// Also install the RPM by `rpm`, follow the README in a bare Debian 12 from the package to the demo's report, and
+    /// cut a host of `netsplit lab hosts` with the packed programs. Needs root.
     #[arg(long)]
     check: bool,
 }
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
+    let own = Target::own()?;
+    if args.check {
+        check::is_possible(args.target.unwrap_or(own))?;
+    }
     setup::ensure(&[Group::Dist])?;
     let made_at = made_at()?;
-    let own = Target::own()?;
-    let mut built = Vec::new();
-    for target in args.target.map_or(Target::ALL.to_vec(), |target| vec![target]) {
-        match target.build() {
-            Ok(()) => built.push(target),
-            Err(Failure::HostCannot(why)) if args.target.is_none() => eprintln!("{why}"),
-            Err(other) => return Err(other),
-        }
-    }
-    if !built.contains(&own) {
-        // The man pages and completions are printed by a program that runs on this machine.
-        own.build()?;
-    }
+    let (built, local) = match &args.programs {
+        Some(folder) => (vec![Programs { target: own, folder: folder.clone() }], folder.clone()),
+        None => (build(args.target, own)?, own.programs()),
+    };
 
     let out = crate::root().join("target/dist");
     let failed = || Failure::io(format!("cannot make {}", out.display()));
     // Remove old packages, so that the checksums cover only this version.
     let _ = fs::remove_dir_all(&out);
     fs::create_dir_all(&out).map_err(failed())?;
-    for target in &built {
+    for programs in &built {
         let tree = tempfile::tempdir_in(crate::root().join("target")).map_err(failed())?;
-        tree::lay_out(tree.path(), *target, own, &built)?;
-        archive::tar(*target, tree.path(), &out, &made_at)?;
-        archive::deb(*target, tree.path(), &out, &made_at)?;
-        bill::write(*target, &out, &made_at)?;
+        tree::lay_out(tree.path(), programs, &local, &built)?;
+        for pack in [archive::tar, archive::deb, rpm::pack] {
+            pack(programs.target, tree.path(), &out, &made_at)?;
+        }
+        if args.programs.is_none() {
+            bill::write(programs.target, &out, &made_at)?;
+        }
     }
     let sums = sums(&out).map_err(Failure::io("cannot read what was made"))?;
     fs::write(out.join("SHA256SUMS"), &sums).map_err(failed())?;
     eprint!("{}:\n{sums}", out.display());
     if args.check {
+        check::install_rpm(&out)?;
         check::install(&out)?;
         check::cut_a_host(&out)?;
     }
     Ok(())
+}
+
+/// Builds the programs for one architecture, or for all that this machine can build for.
+fn build(only: Option<Target>, own: Target) -> Result<Vec<Programs>, Failure> {
+    setup::ensure(&[Group::Bill])?;
+    let mut built = Vec::new();
+    for target in only.map_or(Target::ALL.to_vec(), |target| vec![target]) {
+        match target.build() {
+            Ok(()) => built.push(Programs { target, folder: target.programs() }),
+            Err(Failure::HostCannot(why)) if only.is_none() => eprintln!("{why}"),
+            Err(other) => return Err(other),
+        }
+    }
+    if built.iter().all(|programs| programs.target != own) {
+        // The man pages and completions are printed by a program that runs on this machine.
+        own.build()?;
+    }
+    Ok(built)
 }
 
 /// Returns the time that all files in the packages get, in seconds since 1970. It is the time of the commit,

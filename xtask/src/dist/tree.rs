@@ -1,6 +1,10 @@
 //! Lays out the files of a package as they are installed. The archive contains the same files.
 
-use std::{fs, path::Path, process::Command};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use super::{
     notices,
@@ -8,33 +12,49 @@ use super::{
 };
 use crate::{command, failure::Failure};
 
-/// The documents. They keep their places relative to each other, so the links between them work.
-const DOCUMENTS: [&str; 6] =
-    ["README.md", "CHANGELOG.md", "ARCHITECTURE.md", "LICENSE-APACHE", "LICENSE-MIT", "docs"];
+pub(super) const SUMMARY: &str = "cuts a cluster's network on purpose, and reports what the cluster does";
 
-/// Writes the files of a package to `tree`: `usr` is installed, and `DEBIAN` describes the package. `own` is
-/// the architecture of this machine. Its programs print the man pages and completions.
+pub(super) const DESCRIPTION: &str = "\
+netsplit cuts the network between the nodes of a cluster, by eBPF or nftables,
+and always removes the cut afterwards. It reports how long clients could not
+write, how many acknowledged writes were lost, and whether two primaries were
+writable.";
+
+/// A folder with `netsplit` and `netsplit-agent`.
+pub(super) struct Programs {
+    pub target: Target,
+    pub folder: PathBuf,
+}
+
+/// Writes the files of a package to `tree`: `usr` is installed, and `DEBIAN` describes the package. `local` is
+/// a folder with programs for this machine. They print the man pages and completions.
 ///
 /// Every package contains the agents for all architectures, because the hosts of a cluster may differ.
-pub(super) fn lay_out(tree: &Path, target: Target, own: Target, built: &[Target]) -> Result<(), Failure> {
-    let usr = tree.join("usr");
-    copy(&target.programs().join("netsplit"), &usr.join("bin/netsplit"))?;
+pub(super) fn lay_out(
+    tree: &Path,
+    programs: &Programs,
+    local: &Path,
+    built: &[Programs],
+) -> Result<(), Failure> {
+    let (usr, target) = (tree.join("usr"), programs.target);
+    copy(&programs.folder.join("netsplit"), &usr.join("bin/netsplit"))?;
     for other in built {
         // Controllers expect the agent for the host's own architecture under the plain name. Agents with longer
         // names are removed by `revert --all --on`.
-        let suffix = if *other == target { String::new() } else { format!("-{}", other.machine()) };
+        let suffix =
+            if other.target == target { String::new() } else { format!("-{}", other.target.machine()) };
         let agent = format!("lib/netsplit/netsplit-agent{suffix}");
-        copy(&other.programs().join("netsplit-agent"), &usr.join(agent))?;
+        copy(&other.folder.join("netsplit-agent"), &usr.join(agent))?;
     }
     copy(&crate::root().join("policies"), &usr.join("share/netsplit/policies"))?;
-    for document in DOCUMENTS {
-        copy(&crate::root().join(document), &usr.join("share/doc/netsplit").join(document))?;
+    for document in documents()? {
+        copy(&crate::root().join(&document), &usr.join("share/doc/netsplit").join(document))?;
     }
     let link = usr.join("share/doc/netsplit/policies");
     std::os::unix::fs::symlink("../../netsplit/policies", &link)
         .map_err(Failure::io(format!("cannot make {}", link.display())))?;
 
-    let netsplit = || Command::new(own.programs().join("netsplit"));
+    let netsplit = || Command::new(local.join("netsplit"));
     let man = usr.join("share/man/man1");
     command::run(netsplit().arg("man").arg("--out").arg(&man))?;
     command::run(Command::new("gzip").args(["-9", "--no-name", "--recursive"]).arg(&man))?;
@@ -51,8 +71,17 @@ pub(super) fn lay_out(tree: &Path, target: Target, own: Target, built: &[Target]
     command::run(Command::new("chmod").args(["-R", "u=rwX,go=rX"]).arg(tree))
 }
 
+/// Returns the manual's folder, and the licences and pages at the top of the checkout. They keep their places relative to
+/// each other, so the links between them work.
+fn documents() -> Result<Vec<String>, Failure> {
+    let entries = fs::read_dir(crate::root()).map_err(Failure::io("cannot read the checkout"))?;
+    let names = entries.flatten().filter_map(|entry| entry.file_name().into_string().ok());
+    let is_page = |name: &str| Path::new(name).extension().is_some_and(|extension| extension == "md");
+    Ok(names.filter(|name| name == "docs" || name.starts_with("LICENSE-") || is_page(name)).collect())
+}
+
 /// The programs are static, so the package depends on nothing.
-fn control(target: Target) -> String {
+pub(super) fn control(target: Target) -> String {
     format!(
         "\
 Package: netsplit
@@ -63,13 +92,11 @@ Section: net
 Priority: optional
 Recommends: openssh-client
 Suggests: nftables
-Description: cuts a cluster's network on purpose, and reports what the cluster does
- netsplit cuts the network between the nodes of a cluster, by eBPF or nftables,
- and always removes the cut afterwards. It reports how long clients could not
- write, how many acknowledged writes were lost, and whether two primaries were
- writable.
+Description: {SUMMARY}
+ {}
 ",
-        target.debian()
+        target.debian(),
+        DESCRIPTION.replace('\n', "\n ")
     )
 }
 
@@ -88,4 +115,22 @@ pub(super) fn write(path: &Path, text: &str) -> Result<(), Failure> {
 fn make_parent(path: &Path) -> Result<(), Failure> {
     let folder = path.parent().unwrap_or(path);
     fs::create_dir_all(folder).map_err(Failure::io(format!("cannot make {}", folder.display())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_package_has_every_document_that_the_readme_links_to() {
+        let documents = documents().unwrap();
+        let readme = fs::read_to_string(crate::root().join("README.md")).unwrap();
+        let targets = readme.split("](").skip(1).filter_map(|rest| rest.split([')', '#', '/']).next());
+        let files: Vec<_> =
+            targets.filter(|top| !top.ends_with(':') && crate::root().join(top).is_file()).collect();
+        assert!(files.contains(&"CHANGELOG.md") && documents.iter().any(|name| name == "docs"));
+        for file in files {
+            assert!(documents.iter().any(|name| name == file), "{file} is not in {documents:?}");
+        }
+    }
 }

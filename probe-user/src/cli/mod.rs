@@ -68,8 +68,8 @@ Exit codes:
   4    the run is invalid: a cut never hit a packet, or leaked
   130  interrupted, and reverted; or you did not answer `yes`
 
-`netsplit VERB --help` explains each verb, with examples. The manual begins with a tutorial. It is in the folder docs
-of the source, and a package has it in /usr/share/doc/netsplit.")]
+`netsplit VERB --help` explains each verb, with examples. The manual begins with a tutorial.
+It is in the folder docs of the source, and a package has it in /usr/share/doc/netsplit.")]
 pub struct Cli {
     /// Print more on stderr; give it twice to print everything.
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]

@@ -11,6 +11,7 @@ mod dist;
 mod failure;
 mod fuzz;
 mod kernels;
+mod lint;
 mod manifest;
 mod needs;
 mod netsplit;

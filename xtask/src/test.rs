@@ -4,7 +4,6 @@ use std::{
     fs,
     panic::resume_unwind,
     path::Path,
-    process::Command,
     thread,
     time::{Duration, Instant},
 };
@@ -16,8 +15,8 @@ use crate::{
     build_ebpf,
     command::{self, ALL_TESTS},
     failure::Failure,
-    kernels,
-    needs::{self, Group},
+    kernels, lint,
+    needs::{Group, tool_command},
     setup,
 };
 
@@ -92,10 +91,10 @@ impl Phases {
         // dependencies, which downloads the crates of other systems.
         let prepare = || {
             setup::ensure(&groups)?;
-            if wants(TestPart::Host) { dependencies() } else { Ok(()) }
+            if wants(TestPart::Host) { dependencies().and_then(|()| lint::run()) } else { Ok(()) }
         };
         self.beside(
-            "set-up, then licences, bans and sources",
+            "set-up, then licences, bans, sources, Python and shell",
             || prepare().inspect_err(|_| command::ask_to_end()),
             |phases| phases.phase("clippy, and building the tests", build),
         )?;
@@ -162,7 +161,7 @@ impl Phases {
 
     fn tests_by(&mut self, name: &str, filter: &str, options: &[&str]) -> Result<(), Failure> {
         let done = self.phase(name, || {
-            let mut nextest = tool("cargo-nextest")?;
+            let mut nextest = tool_command("cargo-nextest")?;
             command::run(nextest.args(["nextest", "run"]).args(ALL_TESTS).args(["-E", filter]).args(options))
         });
         let report = crate::root().join("target/nextest/default/junit.xml");
@@ -238,19 +237,11 @@ fn format() -> Result<(), Failure> {
 /// Checks the dependencies' licences, bans and sources. Advisories are not checked, because they change from day to day and
 /// need the network. To check them, run `cargo deny check`.
 fn dependencies() -> Result<(), Failure> {
-    command::run(tool("cargo-deny")?.args(["check", "bans", "licenses", "sources"]))
+    command::run(tool_command("cargo-deny")?.args(["check", "bans", "licenses", "sources"]))
 }
 
 fn build() -> Result<(), Failure> {
     command::run(command::cargo().args(["test", "--quiet", "--no-run"]).args(ALL_TESTS))
-}
-
-/// Returns a command that runs a program from set-up in the root folder of the checkout.
-fn tool(name: &str) -> Result<Command, Failure> {
-    let program = needs::tool(name).ok_or_else(|| {
-        Failure::HostCannot(format!("{name} is missing: run `cargo xtask setup --only tests`"))
-    })?;
-    Ok(command::from_root(program))
 }
 
 /// Reports early what the tests need and this machine lacks.

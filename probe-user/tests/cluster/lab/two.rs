@@ -74,7 +74,11 @@ fn a_client_writes_into_no_other_cluster(lab: &Lab, other: &Name, its_leader: &s
     cluster.save(&inventory).unwrap();
     let scenario = write(folder.path(), "short", SHORT);
 
-    let doctor = netsplit_command().args(["doctor", "--format", "json", "--cluster"]).arg(&inventory).output().unwrap();
+    let doctor = netsplit_command()
+        .args(["doctor", "--format", "json", "--cluster"])
+        .arg(&inventory)
+        .output()
+        .unwrap();
     let said = String::from_utf8_lossy(&doctor.stdout);
     assert!(!doctor.status.success() && said.contains("it reaches another cluster"), "{doctor:?}");
     let mut run = netsplit_command();

@@ -44,6 +44,8 @@ pub(crate) enum TrialError {
     Cut(#[from] CutError),
     #[error(transparent)]
     Datapath(#[from] DatapathError),
+    #[error("nft would enforce these rules here, and only eBPF programs can be asked about a packet")]
+    ByNft,
     #[error("the program at {hook} answered with {verdict}, which netsplit does not know")]
     Verdict { hook: HookKind, verdict: u32 },
 }
@@ -81,8 +83,7 @@ pub(crate) fn decide(
         let cut = cut::apply(&request)?;
         let id = cut.id.clone();
         let guard = Guard::new(cut);
-        let missing = || DatapathError::Missing("datapath");
-        let datapath = Datapath::of_this_namespace()?.ok_or_else(missing)?;
+        let datapath = Datapath::of_this_namespace()?.ok_or(TrialError::ByNft)?;
         let bench = Bench { node, cut: id, datapath, interfaces };
         let decisions = packets.iter().map(|packet| bench.decide(packet)).collect::<Result<_, _>>()?;
         guard.revert()?;

@@ -14,6 +14,7 @@ use super::{
     protect::ProtectArgs,
     revert::revert_command,
 };
+use netsplit_agent::cut::check_way_in;
 use netsplit_model::{
     agent::{Agent, Refused, Request, TO_THE_END},
     clock::BootInstant,
@@ -56,7 +57,7 @@ pub(super) struct Args {
     /// a second. Exit code 4 if an edge leaked; the cut stays
     #[arg(long, conflicts_with = "dry_run")]
     prove: bool,
-    /// Print the plan, and cut nothing
+    /// Print the plan, let the kernel check its programs or rules, and cut nothing
     #[arg(long)]
     dry_run: bool,
     /// How to print the result
@@ -113,6 +114,9 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         say(&format!("nft enforces it: {why}"));
     }
     if args.dry_run {
+        let protected = args.protect.all(cluster.as_ref())?;
+        check_way_in(&plan, args.cut_own_session, &protected)
+            .map_err(|error| args.policy.refused(error.into()))?;
         return dry_run(args, &*agent, &policy, &plan);
     }
     let lease = args.lease.unwrap_or(DEFAULT_LEASE);

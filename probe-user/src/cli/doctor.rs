@@ -19,15 +19,16 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, SshHost, Target},
     cut::{BackendChoice, PlannedHooks},
-    policy::{NodePlan, PlannedRule},
+    policy::{Direction, NodePlan, PlannedRule},
 };
 use netsplit_report::table::ruled;
 
 /// Say what a host and its kernel can and cannot do, and how to fix it.
 ///
 /// Tries each thing in its own network namespace, and does not guess from version numbers. For `netns:NAME` and `container:NAME`,
-/// also says how a cut would be enforced there, and changes nothing there. Exits with 3 if no cut can be made, or no run on the
-/// cluster.
+/// also says how a cut would be enforced there, and changes nothing there. Exits with 3 if `netsplit apply` could not drop, reject
+/// and reset in both directions, or if no run can be made on the cluster. With `-v`, prints the log of the kernel's verifier for each
+/// eBPF program that it refuses on this machine.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit doctor
@@ -123,13 +124,13 @@ pub(super) fn unreachable(host: &SshHost, why: &Refused) -> CheckResult {
 /// Finds out how cuts would be enforced in a network namespace or a container of this machine. Changes nothing there.
 fn network(agent: &dyn Agent, target: &Target) -> Vec<CheckResult> {
     let what = "network";
-    let node =
-        NodePlan { node: target.to_string(), target: target.clone(), rules: vec![PlannedRule::sample()] };
-    let preview = |choice| {
-        let request = Request::Preview { node: node.clone(), choice };
+    let preview = |choice, direction| {
+        let rules = vec![PlannedRule { direction, ..PlannedRule::sample() }];
+        let node = NodePlan { node: target.to_string(), target: target.clone(), rules };
+        let request = Request::Preview { node, choice };
         agent.call::<Vec<PlannedHooks>>(request, TO_THE_END)
     };
-    let hooks = match preview(BackendChoice::Auto) {
+    let hooks = match preview(BackendChoice::Auto, Direction::Both) {
         Ok(hooks) => hooks,
         Err(why) => {
             // If no interface is up, a rule can still name one.
@@ -138,10 +139,11 @@ fn network(agent: &dyn Agent, target: &Target) -> Vec<CheckResult> {
             return vec![CheckResult { verdict, ..CheckResult::works(what, in_a_line(&why)) }];
         }
     };
-    let seen = format!("in {target}, netsplit would cut incoming packets by {}", listed(hooks, ", "));
+    let seen = format!("in {target}, netsplit would cut both directions by {}", listed(hooks, ", "));
     let mut findings = vec![CheckResult::works(what, seen)];
     // Another tool may use XDP there.
-    if let Err(Refused { reason: RefusalReason::Rule(rule), .. }) = preview(BackendChoice::Xdp) {
+    if let Err(Refused { reason: RefusalReason::Rule(rule), .. }) = preview(BackendChoice::Xdp, Direction::In)
+    {
         findings.push(CheckResult::fails("XDP in this network", Ability::Lacking, rule.why, &rule.fix));
     }
     findings

@@ -28,6 +28,8 @@ use netsplit_model::{
     policy::{NodePlan, Plan, PlannedRule, PortRange},
 };
 use rustix::{
+    fs::{AtFlags, statat},
+    mount::{FsMountFlags, FsOpenFlags, MountAttrFlags, fsconfig_create, fsmount, fsopen},
     net::{AddressFamily, SocketType, netdevice::name_to_index},
     process::{Pid, Signal},
 };
@@ -176,9 +178,13 @@ pub fn traces(target: &Target) -> Vec<String> {
 
 /// Returns whether this kernel has TCX. It is an error to ask an older kernel for its TCX programs.
 pub fn has_tcx() -> bool {
-    let release = rustix::system::uname().release().to_string_lossy().into_owned();
-    let tcx = kernels::MILESTONES.iter().find(|milestone| milestone.shown_by.contains(&"TCX")).unwrap();
-    kernels::Release::of(&release).unwrap() >= tcx.since
+    kernel_has("TCX")
+}
+
+/// Returns whether this kernel is new enough for a check of `netsplit doctor`.
+pub fn kernel_has(check: &str) -> bool {
+    let milestone = kernels::MILESTONES.iter().find(|milestone| milestone.shown_by.contains(&check)).unwrap();
+    kernels::Release::running().unwrap() >= milestone.since
 }
 
 /// Returns TCX, or clsact on a kernel without TCX.
@@ -227,8 +233,15 @@ pub fn pin_folder() -> PathBuf {
             &raw mut length,
         )
     };
-    assert_eq!(result, 0, "{}", io::Error::last_os_error());
-    Path::new(PINS).join(format!("ns-{cookie}"))
+    if result == 0 {
+        return Path::new(PINS).join(format!("ns-{cookie}"));
+    }
+    // Older kernels have no cookie. There, the name has the inode number of `lo` in the namespace's sysfs.
+    assert_eq!(io::Error::last_os_error().raw_os_error(), Some(libc::ENOPROTOOPT));
+    let sysfs = fsopen("sysfs", FsOpenFlags::FSOPEN_CLOEXEC).unwrap();
+    fsconfig_create(&sysfs).unwrap();
+    let sysfs = fsmount(&sysfs, FsMountFlags::FSMOUNT_CLOEXEC, MountAttrFlags::empty()).unwrap();
+    Path::new(PINS).join(format!("ns-lo{}", statat(sysfs, "class/net/lo", AtFlags::empty()).unwrap().st_ino))
 }
 
 /// Removes a datapath in whatever state it is.

@@ -8,7 +8,7 @@ use crate::{
     harness::{Pair, netsplit},
 };
 
-fn finding<'a>(said: &'a Value, what: &str) -> &'a Value {
+pub(crate) fn finding<'a>(said: &'a Value, what: &str) -> &'a Value {
     let findings = said["findings"].as_array().unwrap();
     findings.iter().find(|finding| finding["what"] == what).unwrap_or_else(|| panic!("{what}: {said:#}"))
 }
@@ -24,12 +24,17 @@ pub(crate) fn examine(target: &str) -> Value {
 
 #[test]
 fn doctor_agrees_with_the_list_of_kernels() {
-    let said = netsplit(&["doctor", "--format", "json"]).json();
+    let output = netsplit(&["doctor", "--format", "json"]);
+    assert!(output.err.is_empty() && output.out.len() < 10_000, "no log of the verifier: {output:?}");
+    let said = output.json();
     let here = Release::of(said["kernel"].as_str().unwrap()).unwrap();
     assert!(here >= OLDEST, "{here} is no kernel that is supported");
     assert_eq!(said["oldest_kernel"], OLDEST.to_string());
     let works = |what: &str| finding(&said, what)["verdict"] == "works";
     assert!(works("close sockets"), "no matter of age: all kernels that we know are built with it; {said:#}");
+    assert!(works("cut by auto"), "{said:#}");
+    let seen = finding(&said, "cut by auto")["seen"].as_str().unwrap();
+    assert!(seen.contains("tc ingress") && seen.contains("tc egress"), "{seen}");
     for milestone in MILESTONES {
         for what in milestone.shown_by {
             let since = milestone.since;

@@ -20,8 +20,8 @@ use crate::{
     bpf,
     command::status_json,
     harness::{
-        CommandOutput, PINS, Pair, at_once, has_tcx, holder, netsplit, output_of, pins_of, poll_until,
-        remove_datapath, run, signal, traces, words,
+        CommandOutput, PINS, Pair, at_once, has_tcx, holder, kernel_has, netsplit, output_of, pins_of,
+        poll_until, remove_datapath, run, signal, traces, words,
     },
 };
 
@@ -44,7 +44,8 @@ fn new_objects(before: &BTreeMap<(&'static str, u64), String>) -> Vec<String> {
 }
 
 fn apply(target: &Target, way: &str) {
-    let line = format!("apply --ports 5432 --action reset --loopback --for 5m --on {target} {way}");
+    let action = if way.contains("xdp") && !kernel_has("answer by XDP") { "drop" } else { "reset" };
+    let line = format!("apply --ports 5432 --action {action} --loopback --for 5m --on {target} {way}");
     netsplit(&words(&line)).data();
 }
 

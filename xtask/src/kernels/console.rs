@@ -1,7 +1,5 @@
 //! Reads a guest's console, and decides whether its tests passed. These functions have no side effects.
 
-use super::binaries::TESTS;
-
 /// The prefix of all lines that the guest's init prints.
 const WORD: &str = "netsplit-guest: ";
 
@@ -37,15 +35,15 @@ impl Console {
         Some(format!("· {said}"))
     }
 
-    /// Returns whether all tests ran and passed, or the reason why not.
-    pub(super) fn verdict(&self) -> Result<(), String> {
+    /// Returns whether these tests ran and all passed, or the reason why not.
+    pub(super) fn verdict(&self, wanted: &[&str]) -> Result<(), String> {
         if !self.failed.is_empty() {
             return Err(self.failed.join(", "));
         }
         if !self.ended {
             return Err("the guest ended before its tests did".to_owned());
         }
-        match TESTS.iter().find(|name| !self.tests.iter().any(|test| test.starts_with(**name))) {
+        match wanted.iter().find(|name| !self.tests.iter().any(|test| test.starts_with(**name))) {
             Some(name) => Err(format!("the guest ran no test whose name begins with `{name}`")),
             None => Ok(()),
         }
@@ -54,7 +52,7 @@ impl Console {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{super::binaries::TESTS, *};
 
     fn verdict(tests: &[&str], more: &[&str]) -> Result<(), String> {
         let mut console = Console::default();
@@ -64,7 +62,7 @@ mod tests {
         for line in more {
             console.read(line);
         }
-        console.verdict()
+        console.verdict(&TESTS)
     }
 
     #[test]

@@ -29,7 +29,7 @@ const PROCESSOR: &str = "max,-erms,-fsrm,-la57,-smap,-smep,-pku,-pks,-xsave";
 const TAIL: usize = 60;
 
 /// Boots the kernel, and reads the guest's console to its end.
-pub(super) fn boot(kernel: &Kernel, image: &Image, archive: &Path) -> Result<(), Failure> {
+pub(super) fn boot(kernel: &Kernel, image: &Image, archive: &Path, tests: &[&str]) -> Result<(), Failure> {
     let mut qemu = qemu::command();
     // The guest is always emulated, even if the machine has KVM, so that it behaves the same everywhere.
     qemu.args(["-M", "microvm,acpi=off", "-accel", "tcg", "-cpu", PROCESSOR, "-m", "1024"]);
@@ -49,7 +49,7 @@ pub(super) fn boot(kernel: &Kernel, image: &Image, archive: &Path) -> Result<(),
     let mut guest = Ended(guest.spawn().map_err(Failure::io("cannot run qemu-system-x86_64"))?);
     let log = archive.with_file_name("console.log");
     let (lines, console) = read_console(&mut guest.0, &log, kernel.name)?;
-    console.verdict().map_err(|why| {
+    console.verdict(tests).map_err(|why| {
         let tail = lines.iter().rev().take(TAIL).rev();
         let tail: String = tail.fold(String::new(), |all, line| all + "    " + line + "\n");
         Failure::Failed(format!(

@@ -3,19 +3,23 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::Command,
 };
 
-use crate::{command, failure::Failure};
+use crate::{debian::Archive, failure::Failure};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Kernel {
     pub(super) name: &'static str,
     /// The package that depends on the newest image of this kernel.
     pub(super) package: &'static str,
-    /// The tests that cannot run on this kernel, by parts of their names.
-    pub(super) lacks: &'static [&'static str],
+    /// The release of Debian that has it, if that is not Debian 12. The guest then also gets that release's nft.
+    pub(super) debian: Option<&'static str>,
+    /// The tests that the guest leaves out, by parts of their names.
+    pub(super) skips: &'static [&'static str],
 }
+
+/// The packages of nft, without the libraries that work the same in each release.
+const NFT: [&str; 3] = ["nftables", "libnftables1", "libnftnl11"];
 
 pub(super) struct Image {
     pub(super) tree: PathBuf,
@@ -58,35 +62,25 @@ fn release(tree: &Path) -> Option<String> {
 fn fetch(kernel: &Kernel, folder: &Path, tree: &Path) -> Result<(), Failure> {
     let failed = || Failure::io(format!("cannot make {}", folder.display()));
     fs::create_dir_all(folder).map_err(failed())?;
-    let package = image_of(kernel.package)?;
-    eprintln!("downloading {package} …");
     let download = tempfile::tempdir_in(folder).map_err(failed())?;
-    let mut apt = Command::new("apt-get");
-    // Without its sandbox, apt does not use its own user, who cannot write to this folder.
-    apt.args(["-q", "-o", "APT::Sandbox::User=root", "download", &package]).current_dir(download.path());
-    command::run_quietly(&mut apt)?;
-    let archive = fs::read_dir(download.path())
-        .map_err(failed())?
-        .flatten()
-        .map(|entry| entry.path())
-        .find(|path| path.extension().is_some_and(|extension| extension == "deb"))
-        .ok_or_else(|| Failure::Failed(format!("apt-get did not download {package}")))?;
+    let (archive, nft) = match kernel.debian {
+        Some(release) => (Archive::of(release, &download.path().join("apt"))?, &NFT[..]),
+        None => (Archive::OWN, &[][..]),
+    };
+    let package = image_of(&archive, kernel.package)?;
+    eprintln!("downloading {package} …");
     // The package is unpacked into a temporary folder first, because the next run checks only whether a
     // kernel is there.
     let unpacked = download.path().join("image");
-    command::run(Command::new("dpkg-deb").arg("-x").arg(archive).arg(&unpacked))?;
+    archive.extract(&[&[package.as_str()], nft].concat(), download.path(), &unpacked)?;
     fs::rename(&unpacked, tree).map_err(failed())
 }
 
 /// Returns the newest image of a kernel. `package` is the package that depends on it.
-fn image_of(package: &str) -> Result<String, Failure> {
-    let depends = || command::output(Command::new("apt-cache").args(["depends", "--important", package]));
-    let found = depends().as_deref().and_then(first_image).or_else(|| {
-        // apt knows no packages until it has downloaded its lists.
-        command::run_quietly(Command::new("apt-get").args(["-q", "update"])).ok()?;
-        depends().as_deref().and_then(first_image)
-    });
-    found.ok_or_else(|| {
+fn image_of(archive: &Archive, package: &str) -> Result<String, Failure> {
+    let image = || archive.depends(package).as_deref().and_then(first_image);
+    // apt knows no packages until it has downloaded its lists.
+    image().or_else(|| archive.update().ok().and_then(|()| image())).ok_or_else(|| {
         Failure::HostCannot(format!(
             "`apt-cache` finds no {package}: add Debian's archive to the sources of apt"
         ))

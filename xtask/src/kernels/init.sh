@@ -9,11 +9,12 @@ mount -t devtmpfs dev /dev
 # checkout's paths. All files are in memory anyway.
 mount -t tmpfs run /run
 mount -t bpf bpf /sys/fs/bpf
+ln -s /proc/self/fd/0 /dev/stdin
 ip link set lo up
 # On other systems, the device file exists before the module, and opening it loads the module.
 modprobe tun
 say() { echo "netsplit-guest: $*"; }
-say up "$(cut -d' ' -f1 /proc/uptime)" "$(uname -r)"
+say up "$(cut -d' ' -f1 /proc/uptime)" "$(uname -r)" "$(nft --version)"
 # shellcheck disable=SC2046 # the names are words
 kernel-tests --test-threads=1 $(cat /which-tests)
 say ended $? "$(cut -d' ' -f1 /proc/uptime)"

@@ -10,7 +10,7 @@ use std::{
 };
 
 use super::{
-    binaries::{self, Binaries, TESTS},
+    binaries::{self, Binaries},
     image::{Image, Kernel},
 };
 use crate::{command, failure::Failure};
@@ -61,7 +61,12 @@ const MODULES: [&str; 7] = [
 const OPENED: [&str; 2] = ["/usr/lib/x86_64-linux-gnu/xtables", "/etc/protocols"];
 
 /// Builds the archive that the kernel unpacks as its root file system.
-pub(super) fn make(kernel: &Kernel, image: &Image, binaries: &Binaries) -> Result<PathBuf, Failure> {
+pub(super) fn make(
+    kernel: &Kernel,
+    image: &Image,
+    binaries: &Binaries,
+    tests: &[&str],
+) -> Result<PathBuf, Failure> {
     let folder = crate::root().join("target/kernels").join(kernel.name);
     let root = tempfile::tempdir_in(&folder)
         .map_err(Failure::io(format!("cannot make a folder in {}", folder.display())))?;
@@ -87,18 +92,31 @@ pub(super) fn make(kernel: &Kernel, image: &Image, binaries: &Binaries) -> Resul
     for opened in OPENED {
         copy_all(Path::new(opened), &inside(root, Path::new(opened)))?;
     }
-    put_tests(root, kernel, binaries)?;
+    if kernel.debian.is_some() {
+        put_nft_of(root, image)?;
+    }
+    put_tests(root, kernel, binaries, tests)?;
     put_modules(root, image)?;
     let archive = folder.join("initramfs.cpio");
     pack(root, &archive)?;
     Ok(archive)
 }
 
-fn put_tests(root: &Path, kernel: &Kernel, binaries: &Binaries) -> Result<(), Failure> {
+/// Replaces this machine's nft with the one that came with the kernel.
+fn put_nft_of(root: &Path, image: &Image) -> Result<(), Failure> {
+    copy(&image.tree.join("usr/sbin/nft"), &root.join("bin/nft"))?;
+    for library in ["libnftables.so.1", "libnftnl.so.11"] {
+        let below = Path::new("lib/x86_64-linux-gnu").join(library);
+        copy(&image.tree.join("usr").join(&below), &root.join(&below))?;
+    }
+    Ok(())
+}
+
+fn put_tests(root: &Path, kernel: &Kernel, binaries: &Binaries, tests: &[&str]) -> Result<(), Failure> {
     binaries::strip(&binaries.tests, &root.join("bin/kernel-tests"))?;
     put_libraries(root, &binaries.tests)?;
-    let skip = kernel.lacks.iter().flat_map(|lack| ["--skip", lack]);
-    let which: Vec<_> = TESTS.into_iter().chain(skip).collect();
+    let skip = kernel.skips.iter().flat_map(|skip| ["--skip", skip]);
+    let which: Vec<_> = tests.iter().copied().chain(skip).collect();
     write(&root.join("which-tests"), &which.join(" "), 0o644)?;
     // The tests find policies by paths relative to their package's folder.
     let checkout = inside(root, crate::root());

@@ -10,7 +10,7 @@
 //! - narrowed rules, because only TC knows the segments in an `skb`, and a condition must not be checked twice;
 //! - interfaces with another program's XDP, which netsplit leaves alone.
 //!
-//! If the host cannot load eBPF programs at all, `auto` uses nft.
+//! If eBPF cannot be used, `auto` uses nft: see `fallback`.
 
 use std::{collections::BTreeSet, fmt};
 

@@ -5,6 +5,7 @@
 use std::{
     collections::{BTreeSet, HashMap},
     fmt,
+    time::Duration,
 };
 
 use jiff::Timestamp;
@@ -15,6 +16,7 @@ use super::{
     datapath::{CutRecord, Ebpf, RuleRecord},
     nft::Nft,
 };
+use crate::host::within;
 use netsplit_model::{
     clock::BootInstant,
     cluster::Target,
@@ -27,7 +29,7 @@ use netsplit_model::{
 /// All enforcers. One of them enforces a cut on all its nodes.
 pub const ENFORCERS: [&dyn Enforcer; 2] = [&Ebpf, &Nft];
 
-/// Returns the enforcer for this choice.
+/// Returns the enforcer that is tried first for this choice.
 pub fn enforcer(choice: BackendChoice) -> &'static dyn Enforcer {
     match choice {
         BackendChoice::Nft => &Nft,
@@ -36,7 +38,7 @@ pub fn enforcer(choice: BackendChoice) -> &'static dyn Enforcer {
     }
 }
 
-/// Returns why `auto` uses nft on this host, or `None` if it does not.
+/// Returns why `auto` uses nft for every cut on this host, or `None` if it tries eBPF first.
 pub fn why_nft() -> Option<String> {
     Ebpf.missing()
 }
@@ -53,6 +55,13 @@ pub trait Enforcer: fmt::Debug + Sync {
 
     /// Returns the interfaces of the calling thread's network namespace, with netsplit's own programs marked as such.
     fn interfaces(&self) -> Result<Vec<Interface>, CutError>;
+
+    /// Does what applying a node's rules does, except the last step, and returns its error. No packet is affected, and the
+    /// node's network namespace does not change.
+    fn rehearse(&self, node: &NodePlan, choice: BackendChoice) -> Result<(), CutError> {
+        let lock = self.lock(&[&node.target])?;
+        within(&node.target, || stage_and_abandon(lock.as_ref(), node, choice))?
+    }
 
     /// Returns whether a seed repeats its random choices.
     fn repeats_chance(&self) -> bool;
@@ -78,6 +87,26 @@ pub trait Enforcer: fmt::Debug + Sync {
 
     /// Returns the counters of a cut, one entry for each of its nodes.
     fn meters(&self, cut: &CutId) -> Result<Vec<Box<dyn Meter>>, CutError>;
+}
+
+/// Prepares and stages a node's rules in the calling thread's network namespace, and undoes that.
+pub(super) fn stage_and_abandon(
+    lock: &dyn NamespaceLock,
+    node: &NodePlan,
+    choice: BackendChoice,
+) -> Result<(), CutError> {
+    let mut prepared = lock.prepare(node, BackendOptions { choice, flavour: TcFlavour::Auto })?;
+    let since = BootInstant::now();
+    let staged = prepared.stage(&Stamp {
+        id: CutId::random(),
+        description: "a rehearsal".to_owned(),
+        since,
+        deadline: since + Duration::from_secs(10),
+        edges: Vec::new(),
+        last: None,
+    });
+    prepared.abandon();
+    staged
 }
 
 /// What [`Enforcer::clear`] did.

@@ -1,6 +1,6 @@
 //! Why a cut could not be applied, read or reverted.
 
-use super::{NftError, PRIVILEGE_FIX, datapath::DatapathError, missing_capabilities};
+use super::{NftError, PRIVILEGE_FIX, datapath::DatapathError, missing_capabilities, missing_for_ebpf};
 use crate::host::NamespaceError;
 use netsplit_model::{
     cluster::{Protected, Target},
@@ -51,6 +51,8 @@ pub enum CutError {
     Datapath { target: Target, source: Box<DatapathError> },
     #[error("the nft table of {target} failed")]
     Nft { target: Target, source: Box<NftError> },
+    #[error("no backend can enforce it; eBPF: {ebpf}; nft: {nft}")]
+    NoBackend { ebpf: String, nft: String },
     #[error(
         "the cut was not armed: on this host's clock, the moment at which it should start has passed or is more \
          than a minute away; try again"
@@ -71,6 +73,7 @@ impl CutError {
                 | Self::Sockets { .. }
                 | Self::Datapath { .. }
                 | Self::Nft { .. }
+                | Self::NoBackend { .. }
                 | Self::Moment
         )
     }
@@ -94,8 +97,16 @@ impl From<NftError> for CutError {
     }
 }
 
-/// Returns an error if a capability is missing.
+/// Returns an error if this thread has the capabilities for no backend.
 pub(crate) fn check_privilege() -> Result<(), CutError> {
-    let missing = missing_capabilities();
+    refuse_without(missing_capabilities())
+}
+
+/// Returns an error if this thread lacks a capability that eBPF needs.
+pub(crate) fn check_ebpf_privilege() -> Result<(), CutError> {
+    refuse_without(missing_for_ebpf())
+}
+
+fn refuse_without(missing: Vec<&'static str>) -> Result<(), CutError> {
     if missing.is_empty() { Ok(()) } else { Err(CutError::Privilege(missing)) }
 }

@@ -16,6 +16,11 @@ impl Release {
         let mut numbers = uname.split(|c: char| !c.is_ascii_digit()).map(str::parse);
         Some(Self(numbers.next()?.ok()?, numbers.next()?.ok()?))
     }
+
+    /// Returns the release of the running kernel.
+    pub fn running() -> Option<Self> {
+        Self::of(&rustix::system::uname().release().to_string_lossy())
+    }
 }
 
 impl fmt::Display for Release {
@@ -30,7 +35,8 @@ impl Serialize for Release {
     }
 }
 
-pub const OLDEST: Release = Release(6, 1);
+/// The oldest kernel that netsplit supports.
+pub const OLDEST: Release = Release(5, 10);
 
 /// A kernel release that added features for netsplit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize)]
@@ -47,7 +53,7 @@ pub struct Milestone {
 }
 
 /// From the newest to the oldest.
-pub const MILESTONES: [Milestone; 3] = [
+pub const MILESTONES: [Milestone; 5] = [
     Milestone {
         since: Release(6, 6),
         brings: "TCX: TC programs attached by links",
@@ -57,14 +63,26 @@ pub const MILESTONES: [Milestone; 3] = [
     Milestone {
         since: Release(5, 18),
         brings: "bpf_xdp_get_buff_len, bpf_xdp_store_bytes",
-        below: "no cuts by XDP: use `--backend tc`",
-        shown_by: &["drop by XDP", "answer by XDP"],
+        below: "XDP can drop, but not answer: use `--backend tc`, or `auto`",
+        shown_by: &["answer by XDP"],
     },
     Milestone {
-        since: Release(5, 8),
-        brings: "bpf_ktime_get_boot_ns, the BPF ring buffer, CAP_BPF",
-        below: "no cuts at all",
-        shown_by: &["drop by TC", "answer by TC"],
+        since: Release(5, 16),
+        brings: "netfilter's egress hook",
+        below: "nft drops departures at the postrouting hook, so a local sender of UDP gets EPERM",
+        shown_by: &[],
+    },
+    Milestone {
+        since: Release(5, 12),
+        brings: "atomic operations of eBPF that return a value",
+        below: "eBPF enforces no extra conditions; `auto` uses nft for `tcp_flags` and `probability`",
+        shown_by: &["conditions by TC"],
+    },
+    Milestone {
+        since: OLDEST,
+        brings: "all that netsplit needs to drop, reject and reset",
+        below: "not supported",
+        shown_by: &["drop by XDP", "drop by TC", "answer by TC", "drop by nft", "answer by nft"],
     },
 ];
 
@@ -82,7 +100,7 @@ mod tests {
         ] {
             assert_eq!(Release::of(uname), release, "{uname}");
         }
-        assert!(Release(6, 6) < Release(6, 12) && Release(5, 18) < OLDEST);
+        assert!(Release(6, 6) < Release(6, 12) && Release(5, 8) < OLDEST);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::{
     fs::{self, File},
     io,
-    os::fd::AsFd,
+    os::fd::{AsFd, OwnedFd},
     sync::mpsc,
     thread,
     time::{Duration, Instant},
@@ -46,11 +46,15 @@ pub(super) fn lock_within(file: File, patience: Duration) -> io::Result<Option<F
 /// flock(2) works on every file that a process can open. With a file that other users can open, such as the namespace's
 /// own, they could block netsplit.
 pub(super) fn roots_file(name: &str) -> io::Result<File> {
+    Ok(openat(own_sysfs()?, name, OFlags::WRONLY | OFlags::CLOEXEC, Mode::empty())?.into())
+}
+
+/// Opens the sysfs of the calling thread's network namespace. Needs `CAP_SYS_ADMIN`.
+pub(super) fn own_sysfs() -> io::Result<OwnedFd> {
     let sysfs = fsopen("sysfs", FsOpenFlags::FSOPEN_CLOEXEC)?;
     fsconfig_create(&sysfs)?;
     // This sysfs is not mounted anywhere. So no other process sees it, and it disappears when its last file is closed.
-    let mount = fsmount(&sysfs, FsMountFlags::FSMOUNT_CLOEXEC, MountAttrFlags::empty())?;
-    Ok(openat(&mount, name, OFlags::WRONLY | OFlags::CLOEXEC, Mode::empty())?.into())
+    Ok(fsmount(&sysfs, FsMountFlags::FSMOUNT_CLOEXEC, MountAttrFlags::empty())?)
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -70,6 +74,11 @@ impl Busy {
     /// Creates the error for the lock on the file with this device and inode. netsplit has waited for it since `begun`.
     pub(super) fn with(what: &'static str, begun: Instant, file: (u64, u64)) -> Self {
         Self { what, waited: begun.elapsed(), holder: lock_holder(file) }
+    }
+
+    /// Creates the error for a lock whose holder the kernel does not name.
+    pub(super) fn unknown(what: &'static str, begun: Instant) -> Self {
+        Self { what, waited: begun.elapsed(), holder: None }
     }
 }
 

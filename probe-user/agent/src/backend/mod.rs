@@ -2,13 +2,14 @@
 //!
 //! The code that applies, reverts and reads cuts uses only the traits in `enforcer`. There are two backends: `datapath`
 //! loads eBPF programs into a namespace, attaches them, and switches their tables; `nft` manages a netfilter table.
-//! `enforcer` also selects the backend. `choice` selects the hook, and is pure.
+//! `fallback` selects the backend. `choice` selects the hook, and is pure.
 
 mod capabilities;
 mod choice;
 pub mod datapath;
 mod enforcer;
 mod error;
+mod fallback;
 mod interface;
 pub mod kernels;
 mod lock;
@@ -24,12 +25,13 @@ pub use enforcer::{
     NamespaceLock, PreparedNode, Stamp, enforcer, why_nft,
 };
 pub use error::CutError;
-pub(crate) use error::check_privilege;
+pub(crate) use error::{check_ebpf_privilege, check_privilege};
+pub(crate) use fallback::with_enforcer;
 pub use interface::{Interface, InterfaceError, XdpMode, XdpState, bring_up, interfaces, link};
 pub use lock::Busy;
 pub(crate) use lock::lock_holder;
 pub use nft::{Nft, NftError};
 pub(crate) use privilege::drop_unneeded_capabilities;
-pub use privilege::{PRIVILEGE_FIX, missing_capabilities};
+pub use privilege::{PRIVILEGE_FIX, missing_capabilities, missing_for_ebpf};
 pub use real_time::RealTimePriority;
 pub use whose::{HostId, RevertScope};

@@ -5,8 +5,8 @@ use rustix::thread::{
     set_capabilities,
 };
 
-/// The capabilities that netsplit needs (capabilities(7)), and why. Without one of them netsplit could not see a part
-/// of the machine, and would report no cuts there.
+/// The capabilities that eBPF needs (capabilities(7)), and why. Without one of them netsplit could not see a part
+/// of the machine, and would report no cuts there. nft needs only the first, in the network namespace that netsplit runs in.
 const NEEDED: [(CapabilitySet, &str); 9] = [
     // Attach programs, change qdiscs.
     (CapabilitySet::NET_ADMIN, "CAP_NET_ADMIN"),
@@ -26,16 +26,33 @@ const NEEDED: [(CapabilitySet, &str); 9] = [
     (CapabilitySet::FOWNER, "CAP_FOWNER"),
 ];
 
-/// Returns the capabilities that this thread lacks.
+/// Returns the capabilities that this thread lacks, if it can make no cut at all. Returns none if it can cut by nft.
 pub fn missing_capabilities() -> Vec<&'static str> {
-    let effective = capabilities(None).map_or(CapabilitySet::empty(), |sets| sets.effective);
+    let effective = effective();
+    if effective.contains(CapabilitySet::NET_ADMIN) { Vec::new() } else { missing_from(effective) }
+}
+
+/// Returns the capabilities that this thread lacks to cut by eBPF, and to see all cuts of the machine.
+pub fn missing_for_ebpf() -> Vec<&'static str> {
+    missing_from(effective())
+}
+
+fn effective() -> CapabilitySet {
+    capabilities(None).map_or(CapabilitySet::empty(), |sets| sets.effective)
+}
+
+fn missing_from(mut effective: CapabilitySet) -> Vec<&'static str> {
+    // Every kernel takes CAP_SYS_ADMIN in place of these two. Older kernels and container runtimes do not know them.
+    if effective.contains(CapabilitySet::SYS_ADMIN) {
+        effective |= CapabilitySet::BPF | CapabilitySet::PERFMON;
+    }
     NEEDED.iter().filter(|(bit, _)| !effective.contains(*bit)).map(|(_, name)| *name).collect()
 }
 
 /// The fix if a capability is missing. It names all of them, because setcap(8) replaces the capabilities that the program had.
 pub const PRIVILEGE_FIX: &str = "run it as root, or give it all that it needs with \
     `setcap cap_net_admin,cap_bpf,cap_perfmon,cap_sys_admin,cap_sys_ptrace,cap_sys_chroot,cap_dac_override,cap_chown,\
-    cap_fowner=ep $(command -v netsplit)`";
+    cap_fowner=ep $(command -v netsplit)`; cuts by nft in its own network namespace need only CAP_NET_ADMIN";
 
 /// What actions on servers need, besides the capabilities of cuts.
 const FOR_ACTIONS: CapabilitySet = CapabilitySet::KILL
@@ -69,6 +86,13 @@ pub(crate) fn drop_unneeded_capabilities() {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn cap_sys_admin_stands_for_the_capabilities_that_old_kernels_lack() {
+        let old = CapabilitySet::all() - CapabilitySet::BPF - CapabilitySet::PERFMON;
+        assert_eq!(missing_from(old), [""; 0]);
+        assert_eq!(missing_from(old - CapabilitySet::SYS_ADMIN), ["CAP_BPF", "CAP_PERFMON", "CAP_SYS_ADMIN"]);
+    }
 
     #[test]
     fn the_fix_names_every_capability() {

@@ -11,7 +11,7 @@ mod start;
 mod status;
 
 pub use crate::backend::CutError;
-pub use apply::plan_enforcement;
+pub use apply::{check_way_in, plan_enforcement};
 pub use ready::{Ready, apply};
 pub use revert::{Guard, revert, revert_all, revert_on, revert_targets};
 pub use sockets::SocketError;

@@ -48,7 +48,7 @@ impl Ready {
             let id = id.clone();
             move || {
                 // If the channel is closed, the cut was abandoned, and no caller needs the result.
-                let _ = sender.send(apply_for(&controller, request, id));
+                let _ = sender.send(apply_for(&controller, &request, &id));
             }
         });
         let ready =

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::status::named;
+use super::status::{named, warn_of_unseen_cuts};
 use crate::backend::{
-    CutError, CutNamespace, ENFORCERS, Enforcer, Held, NamespaceLock, RevertScope, check_privilege,
+    CutError, CutNamespace, ENFORCERS, Enforcer, Held, NamespaceLock, RevertScope, check_ebpf_privilege,
+    check_privilege,
 };
 use netsplit_model::{
     agent::Removed,
@@ -58,7 +59,8 @@ fn revert_within(id: &CutId, targets: Option<&[Target]>) -> Result<Vec<CutStatus
     match (failed, unread) {
         (Some(error), _) => Err(error),
         (None, Some(error)) if ended.is_empty() => Err(error),
-        (None, None) if ended.is_empty() => Err(CutError::NoSuchCut(id.clone())),
+        // The cut may be where this process cannot look.
+        (None, None) if ended.is_empty() => check_ebpf_privilege().and(Err(CutError::NoSuchCut(id.clone()))),
         (None, unread) => {
             if let Some(error) = unread {
                 tracing::warn!(error = in_a_line(&error), "a datapath cannot be read, and was left alone");
@@ -100,6 +102,7 @@ fn limit<'lock>(
 /// incomplete. An error does not stop it: it continues to the end.
 pub fn revert_all(scope: RevertScope) -> Result<Removed, CutError> {
     check_privilege()?;
+    warn_of_unseen_cuts();
     let mut removed = Removed::default();
     let mut left_alone = BTreeSet::new();
     let mut failed = None;

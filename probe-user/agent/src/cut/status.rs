@@ -1,9 +1,9 @@
 //! The cuts in force and the results of their probes. They are always read from the kernel, never from memory.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Once};
 
 use super::revert::busy;
-use crate::backend::{CutError, ENFORCERS, HostId, check_privilege};
+use crate::backend::{CutError, ENFORCERS, HostId, check_privilege, missing_for_ebpf};
 use netsplit_model::{
     agent::OtherHosts,
     cut::{CutId, CutStatus},
@@ -13,11 +13,25 @@ use netsplit_model::{
 /// Returns every cut that netsplit has in the kernel, on every node of this machine.
 pub fn status() -> Result<Vec<CutStatus>, CutError> {
     check_privilege()?;
+    warn_of_unseen_cuts();
     let mut cuts = Vec::new();
     for enforcer in ENFORCERS {
         cuts.extend(enforcer.status()?);
     }
     Ok(cuts)
+}
+
+/// Warns once if this process has only the capabilities for nft.
+pub(super) fn warn_of_unseen_cuts() {
+    static WARNED: Once = Once::new();
+    let lacks = missing_for_ebpf().join(", ");
+    if !lacks.is_empty() {
+        WARNED.call_once(|| {
+            tracing::warn!(
+                "netsplit lacks {lacks}, so it sees only cuts by nft, in the network namespaces that it can enter"
+            );
+        });
+    }
 }
 
 /// Finds the other hosts on this kernel that have cuts which [`status`] does not list, such as containers.

@@ -1,5 +1,6 @@
 //! Tries what this host can do, and what a run needs of a cluster: the part of `netsplit doctor` that runs on each host.
 
+mod attempt;
 mod cluster;
 mod log;
 mod settings;
@@ -8,7 +9,7 @@ mod trial;
 use crate::backend::{
     PRIVILEGE_FIX,
     kernels::{OLDEST, Release},
-    missing_capabilities,
+    missing_capabilities, missing_for_ebpf,
 };
 pub(crate) use cluster::inspect;
 use netsplit_model::agent::{Ability, CheckResult};
@@ -33,10 +34,14 @@ fn age(kernel: &str) -> CheckResult {
 }
 
 fn privileges() -> CheckResult {
-    let missing = missing_capabilities();
+    let missing = missing_for_ebpf().join(", ");
     if missing.is_empty() {
         return CheckResult::works("privileges", "all that netsplit needs".to_owned());
     }
-    let seen = format!("{} missing, so nothing else could be tried", missing.join(", "));
-    CheckResult::fails("privileges", Ability::Missing, seen, PRIVILEGE_FIX)
+    let (verdict, so) = if missing_capabilities().is_empty() {
+        (Ability::Lacking, "only nft can cut")
+    } else {
+        (Ability::Missing, "nothing else could be tried")
+    };
+    CheckResult::fails("privileges", verdict, format!("{missing} missing, so {so}"), PRIVILEGE_FIX)
 }

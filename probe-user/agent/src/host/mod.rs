@@ -19,6 +19,7 @@ pub(crate) use address::{address_towards, resolve, resolve_beside};
 pub(crate) use container::{Container, command_of, names_of_containers};
 pub use container::{ContainerError, path_on};
 pub(crate) use namespace::has_address;
+pub(crate) use namespace::within_new;
 pub use namespace::{
     NamespaceError, check_whereabouts, identify, namespace_file, namespace_files, namespace_id, namespace_of,
     namespace_of_process, pids, target_of, within, within_file, within_mounts,

@@ -92,8 +92,22 @@ pub fn within_file<T: Send>(file: &Path, work: impl FnOnce() -> T + Send) -> io:
 }
 
 fn enter<T: Send>(namespace: &File, work: impl FnOnce() -> T + Send) -> io::Result<T> {
+    let wanted = namespace.metadata()?;
+    // setns(2) needs CAP_SYS_ADMIN even for the namespace that the thread is in.
+    let is_inside = namespace_id(&Target::Local.namespace_path()) == Some((wanted.dev(), wanted.ino()));
     on_own_thread(|| {
-        move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?;
+        if !is_inside {
+            move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?;
+        }
+        Ok(work())
+    })
+}
+
+/// Runs `work` in a new network namespace without a name. The namespace ends with it.
+pub(crate) fn within_new<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
+    on_own_thread(|| {
+        // SAFETY: only this thread's network namespace changes, and this thread ends here.
+        unsafe { unshare_unsafe(UnshareFlags::NEWNET) }?;
         Ok(work())
     })
 }

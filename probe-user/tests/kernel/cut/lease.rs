@@ -10,12 +10,14 @@ use netsplit_agent::observe::probe::{ProbeHosts, ThisMachine};
 use crate::{
     command::{revert, status_table},
     cut::traffic::{Met, NODE, flows_again},
-    harness::{Pair, at_once, netsplit, poll_until},
+    harness::{Pair, at_once, kernel_has, netsplit, poll_until},
 };
 
 #[test]
 fn a_cut_ends_with_its_lease_when_its_controller_is_gone() {
-    at_once(&["xdp", "tc", "nft"], |backend| {
+    // Where XDP cannot answer, `auto` takes its place.
+    let first = if kernel_has("answer by XDP") { "xdp" } else { "auto" };
+    at_once(&[first, "tc", "nft"], |backend| {
         let pair = Pair::new();
         let _server = pair.serve();
         let apply = |lease| {

@@ -14,6 +14,7 @@ mod lease;
 mod netns_exec;
 mod nft;
 mod observed;
+mod old_hosts;
 mod other_users;
 mod proof;
 mod scope;

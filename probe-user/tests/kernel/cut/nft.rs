@@ -151,7 +151,12 @@ fn nft_cuts_need_no_names_of_protocols() {
 
 /// Runs the real command where the kernel refuses `bpf(2)` and bpffs is not mounted.
 fn without_ebpf(arguments: &[&str]) -> CommandOutput {
-    let hidden = "mount -t tmpfs none /sys/fs/bpf && exec \"$0\" \"$@\"";
+    without_ebpf_after("true", arguments)
+}
+
+/// Does the same after a line for the shell.
+fn without_ebpf_after(line: &str, arguments: &[&str]) -> CommandOutput {
+    let hidden = &format!("mount -t tmpfs none /sys/fs/bpf && {line} && exec \"$0\" \"$@\"");
     let mut command = Command::new("unshare");
     command.args(["--mount", "sh", "-c", hidden, env!("CARGO_BIN_EXE_netsplit")]).args(arguments);
     command.env("NO_COLOR", "1");
@@ -212,6 +217,11 @@ fn auto_uses_nft_if_ebpf_cannot_be_loaded_and_says_why() {
     let doctor = without_ebpf(&["doctor", "--format", "json"]);
     assert_eq!(doctor.code, Some(0), "cuts can be made by nft: {doctor:?}");
     assert!(doctor.out.contains("seccomp") && !doctor.out.contains("CONFIG_BPF_SYSCALL"), "{doctor:?}");
+
+    let without_nft = |arguments: &[&str]| without_ebpf_after("PATH=/nowhere", arguments);
+    let doctor = without_nft(&["doctor"]);
+    assert!(doctor.code == Some(3) && doctor.out.contains("no cut can be made: cut by auto"), "{doctor:?}");
+    without_nft(&[&asked[..], &["--dry-run"]].concat()).assert_ends(3, "`nft` is not installed");
 }
 
 #[test]

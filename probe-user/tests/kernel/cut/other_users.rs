@@ -43,7 +43,7 @@ fn another_users_folder_on_bpffs_is_refused_and_no_link_in_it_is_followed() {
     let folder = pins.file_name().unwrap();
     let victim = tempfile::tempdir().unwrap();
     fs::write(victim.path().join("precious"), "").unwrap();
-    let apply = || pair.apply("--ports 5432 --action drop --for 60s");
+    let apply = || pair.apply("--ports 5432 --action drop --for 60s --backend tc");
     with_own_bpffs(|| {
         // Every user may write to the bpffs, as after `mount -t bpf`.
         run("chmod", &["1777", "/sys/fs/bpf"]);
@@ -51,6 +51,14 @@ fn another_users_folder_on_bpffs_is_refused_and_no_link_in_it_is_followed() {
         output_of(as_nobody("mkdir").arg(root)).data();
         output_of(as_nobody("ln").arg("-s").arg(victim.path()).arg(&pins)).data();
         apply().assert_ends(3, "rm -r /sys/fs/bpf/netsplit");
+        // `auto` goes on to nft, and a dry run says so.
+        let [planned, applied] =
+            ["--dry-run", "--for 60s"].map(|how| pair.apply(&format!("--ports 5432 --action drop {how}")));
+        for output in [&planned, &applied] {
+            output.assert_ends(0, "using nft, because eBPF failed: /sys/fs/bpf/netsplit is not safe");
+            output.assert_ends(0, "nft ingress");
+        }
+        revert(&applied.id());
         assert!(victim.path().join("precious").exists());
 
         // The folder itself may be a link, too.
@@ -154,10 +162,11 @@ fn can_do_all(netsplit_of_user: impl Fn(&[&str]) -> CommandOutput) {
 #[test]
 fn only_the_missing_capabilities_are_named() {
     let (_folder, binary) = netsplit_for_all();
-    for arguments in [&["status"][..], &["revert", "c0ffee"], &["doctor"]] {
+    // Cuts by nft can be made with these capabilities, but netsplit cannot see all others.
+    for (arguments, code) in [(&["revert", "c0ffee"][..], 3), (&["doctor", "--format", "json"], 0)] {
         let some = "net_admin,bpf,perfmon,sys_admin";
         let output = output_of(as_nobody_with(some, &binary).args(arguments));
-        assert_eq!(output.code, Some(3), "{arguments:?}: {output:?}");
+        assert_eq!(output.code, Some(code), "{arguments:?}: {output:?}");
         let said = output.complaint() + &output.out;
         assert!(said.contains("CAP_DAC_OVERRIDE") && said.contains("setcap"), "{arguments:?}: {said}");
         assert!(!said.contains("CONFIG_"), "{arguments:?}: {said}");

@@ -186,9 +186,13 @@ pub(super) fn detach_xdp(pins: &Pins, interface: &Interface) -> Result<(), Datap
 fn remove_link(pins: &Pins, name: &str) -> Result<(), DatapathError> {
     let path = pins.path(name);
     match PinnedLink::from_pin(&path) {
-        // Dropping the returned link frees its last reference, and detaches the program.
         Ok(link) => {
-            link.unpin().map(drop).map_err(|source| DatapathError::Pin { path, verb: "removed", source })
+            let link = link.unpin().map_err(|source| DatapathError::Pin { path, verb: "removed", source })?;
+            // The last reference detaches the program, too. But older kernels free that of a pin only some milliseconds later.
+            if let Ok(Err(error)) = link.info().map(|info| link::detach(info.id())) {
+                tracing::debug!(%error, name, "the link is detached when the kernel frees it");
+            }
+            Ok(())
         }
         Err(_) => pins.remove(name),
     }

@@ -5,17 +5,20 @@ use std::collections::BTreeSet;
 use aya::{programs::ProgramType, sys::is_program_supported};
 
 use super::{
-    CutList, Datapath, DatapathError, Lock, Pins, RuleRecord, banks,
+    CutList, Datapath, DatapathError, Lock, Pins, RuleRecord, banks, folder,
     hold::{self, Holder},
     meter::HitMeter,
+    object,
     prepare::{compile_journal, prepare_rules},
+    rehearsal::rehearse,
     start::Armed,
     status::{last_status, recorded_status, seen_from_here, status_now},
     sweep,
 };
 use crate::backend::{
     BackendOptions, Capabilities, Cleared, CutError, CutNamespace, Enforcer, Held, HostId, Interface, Meter,
-    NamespaceLock, PreparedNode, RevertScope, Stamp, choose, interfaces,
+    NamespaceLock, PreparedNode, RevertScope, Stamp, check_ebpf_privilege, choose, interfaces,
+    missing_for_ebpf,
 };
 use netsplit_model::{
     causes::in_a_line,
@@ -31,8 +34,13 @@ use netsplit_model::{
 pub struct Ebpf;
 
 impl Ebpf {
-    /// Returns why this machine cannot load any eBPF program, or `None` if it can. Changes nothing.
+    /// Returns why this process cannot load any eBPF program, or `None` if it can. Changes nothing.
     pub fn missing(self) -> Option<String> {
+        let lacks = missing_for_ebpf();
+        if !lacks.is_empty() {
+            return Some(format!("netsplit lacks {}, which eBPF needs", lacks.join(", ")));
+        }
+        object::allow_locked_memory();
         match is_program_supported(ProgramType::SchedClassifier) {
             Ok(true) => {}
             Ok(false) => return Some("this kernel knows no eBPF programs for TC".to_owned()),
@@ -42,6 +50,11 @@ impl Ebpf {
         let bpffs = known.lines().any(|line| line.split_whitespace().last() == Some("bpf"));
         (!bpffs).then(|| "this kernel has no bpffs, where programs would be pinned".to_owned())
     }
+}
+
+/// Returns whether this process lacks a capability to see and change datapaths. It may still cut by nft.
+fn is_out_of_reach() -> bool {
+    !missing_for_ebpf().is_empty()
 }
 
 impl Enforcer for Ebpf {
@@ -60,15 +73,20 @@ impl Enforcer for Ebpf {
         Ok(interfaces(ours).map_err(DatapathError::from)?)
     }
 
+    fn rehearse(&self, node: &NodePlan, choice: BackendChoice) -> Result<(), CutError> {
+        rehearse(node, choice)
+    }
+
     fn repeats_chance(&self) -> bool {
         Capabilities::of(Backend::Tc).repeats_chance
     }
 
     fn is_idle(&self) -> bool {
-        !Pins::any_exist()
+        is_out_of_reach() || !Pins::any_exist()
     }
 
     fn lock(&self, _targets: &[&Target]) -> Result<Box<dyn NamespaceLock>, CutError> {
+        check_ebpf_privilege()?;
         let lock = Lock::exclusive()?;
         Datapath::clear_remains(&lock)?;
         Ok(Box::new(lock))
@@ -76,6 +94,9 @@ impl Enforcer for Ebpf {
 
     fn status(&self) -> Result<Vec<CutStatus>, CutError> {
         let mut cuts = Vec::new();
+        if is_out_of_reach() {
+            return Ok(cuts);
+        }
         for datapath in Datapath::all()? {
             match status_now(&datapath) {
                 Ok(status) => cuts.extend(seen_from_here(&datapath, status)),
@@ -92,10 +113,14 @@ impl Enforcer for Ebpf {
     }
 
     fn unlisted_hosts(&self) -> Result<BTreeSet<HostId>, CutError> {
-        Ok(sweep::other_hosts()?)
+        Ok(if is_out_of_reach() { BTreeSet::new() } else { sweep::other_hosts()? })
     }
 
     fn clear(&self, scope: RevertScope) -> Result<Cleared, CutError> {
+        if let Err(lacks) = check_ebpf_privilege() {
+            // The folder exists only while there is a datapath.
+            return if folder::root().exists() { Err(lacks) } else { Ok(Cleared::default()) };
+        }
         // Continues even without the lock: otherwise a stopped controller that holds the lock would keep every cut in
         // force.
         let lock = Lock::soon().inspect_err(|error| {

@@ -50,12 +50,17 @@ pub enum DatapathError {
         "the link {id} of the eBPF program `{program}` cannot be detached; `bpftool link detach id {id}` may"
     )]
     Detach { id: u32, program: String, source: io::Error },
-    #[error("the network namespace's cookie cannot be read; netsplit needs Linux 5.14 or later")]
+    #[error("the network namespace cannot be identified")]
     NamespaceId(#[source] io::Error),
     #[error("the eBPF programs cannot be loaded; `netsplit doctor` says what this kernel lacks")]
     Load(#[source] Box<EbpfError>),
     #[error("the eBPF program `{program}` cannot be loaded; `netsplit doctor` says what this kernel lacks")]
     Program { program: &'static str, source: Box<ProgramError> },
+    #[error(
+        "this kernel's verifier refuses the eBPF program `{program}`: {reason}; `-v` on this host shows the \
+         verifier's log"
+    )]
+    Verifier { program: &'static str, reason: String },
     #[error("the eBPF program `{program}` cannot be run on a test packet")]
     TestRun { program: &'static str, source: io::Error },
     #[error("the embedded eBPF object has no {0}; it is stale: run `cargo xtask build-ebpf` and build again")]
@@ -95,6 +100,38 @@ pub enum DatapathError {
     JournalFull { bytes: usize, limit: usize },
 }
 
+/// Returns the error for a program that did not load. The verifier's log has thousands of lines, so it goes to netsplit's log.
+pub(super) fn load_error(program: &'static str, source: ProgramError) -> DatapathError {
+    if let ProgramError::LoadError { verifier_log, .. } = &source {
+        let log = verifier_log.to_string();
+        if let Some(reason) = verifiers_reason(&log) {
+            tracing::info!(program, "the verifier's log:\n{log}");
+            return DatapathError::Verifier { program, reason: reason.to_owned() };
+        }
+    }
+    DatapathError::Program { program, source: Box::new(source) }
+}
+
+/// Returns the last line of a verifier's log before its statistics.
+fn verifiers_reason(log: &str) -> Option<&str> {
+    const STATISTICS: [&str; 3] = ["verification time", "stack depth", "processed "];
+    let is_reason = |line: &&str| !line.is_empty() && !STATISTICS.iter().any(|start| line.starts_with(start));
+    log.lines().map(str::trim).rfind(is_reason)
+}
+
 pub(super) fn pin_error(path: &Path, verb: &'static str, source: io::Error) -> DatapathError {
     DatapathError::Pin { path: path.to_owned(), verb, source }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_line_of_a_verifiers_log_is_the_reason() {
+        let log = "0: (bf) r6 = r1\n1: (85) call unknown#188\ninvalid func unknown#188\nverification time 9 usec\n\
+                   stack depth 0+8\nprocessed 2 insns (limit 1000000) max_states_per_insn 0\n";
+        assert_eq!(verifiers_reason(log), Some("invalid func unknown#188"));
+        assert_eq!(verifiers_reason("\n"), None);
+    }
 }

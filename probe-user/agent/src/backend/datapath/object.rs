@@ -15,9 +15,10 @@ use aya::{
 };
 use aya_log::EbpfLogger;
 use probe_ebpf::abi::{ABI_VERSION, Action, Control, Hook, NARROWED};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use super::{DatapathError, Lock, Pins, banks};
-use crate::backend::HostId;
+use super::{DatapathError, Lock, Pins, banks, error::load_error};
+use crate::backend::{HostId, kernels::Release};
 use netsplit_model::lock;
 
 /// The programs, built by `cargo xtask build-ebpf`. The object is committed so that an ordinary build needs no eBPF
@@ -144,8 +145,21 @@ static LOADER: LazyLock<Mutex<EbpfLoader<'static>>> = LazyLock::new(|| {
     Mutex::new(loader)
 });
 
+/// Raises this process's limit of locked memory. Before Linux 5.11, all maps and programs of a user count against it.
+pub(super) fn allow_locked_memory() {
+    if Release::running().is_some_and(|release| release >= Release(5, 11)) {
+        return;
+    }
+    // Without CAP_SYS_RESOURCE, only the soft limit can be raised.
+    let set = |limit| setrlimit(Resource::Memlock, Rlimit { current: limit, maximum: limit });
+    if let Err(error) = set(None).or_else(|_| set(getrlimit(Resource::Memlock).maximum)) {
+        tracing::debug!(%error, "the limit of locked memory stays");
+    }
+}
+
 /// Opens the object with the pinned maps. Creates those that are missing.
 fn open(pins: &Pins) -> Result<Ebpf, DatapathError> {
+    allow_locked_memory();
     // Each use sets all its options, so a panic in an earlier one does no harm.
     let mut loader = lock(&LOADER);
     let level = log_level();
@@ -168,7 +182,7 @@ pub(super) fn ensure(pins: &Pins, names: &[&'static str]) -> Result<(), Datapath
     let mut object = open(pins)?;
     for name in missing {
         let program = object.program_mut(name).ok_or(DatapathError::Missing(name))?;
-        let refused = |source| DatapathError::Program { program: name, source: Box::new(source) };
+        let refused = |source| load_error(name, source);
         if let Ok(program) = <&mut Xdp>::try_from(&mut *program) {
             program.load().map_err(refused)?;
         } else if let Ok(program) = <&mut PerfEvent>::try_from(&mut *program) {

@@ -3,18 +3,16 @@
 use std::{
     fs::{self, File},
     io,
-    os::fd::{AsFd, AsRawFd},
     path::PathBuf,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use rustix::net::{AddressFamily, SocketType, socket};
-
 use super::{
     DatapathError, bpffs,
     error::pin_error,
     folder::{self, Folder, names_in},
+    identity::lasting_name,
 };
 use crate::{
     backend::{
@@ -25,7 +23,7 @@ use crate::{
 };
 use netsplit_model::cluster::Target;
 
-/// The prefix of a datapath's folder. Its namespace's cookie follows.
+/// The prefix of a datapath's folder. Its namespace's [lasting name](lasting_name) follows.
 const PREFIX: &str = "ns-";
 
 /// The pin that is created last: a folder without it is incomplete.
@@ -215,25 +213,5 @@ impl Pins {
 }
 
 fn name_of_this_namespace() -> Result<String, DatapathError> {
-    let cookie = namespace_cookie().map_err(DatapathError::NamespaceId)?;
-    Ok(format!("{PREFIX}{cookie}"))
-}
-
-/// Returns a number for the calling thread's network namespace that is never used again (`SO_NETNS_COOKIE`, Linux
-/// 5.14). An inode number can be reused.
-fn namespace_cookie() -> io::Result<u64> {
-    let any = socket(AddressFamily::INET, SocketType::DGRAM, None)?;
-    let mut cookie = 0_u64;
-    let mut length = libc::socklen_t::try_from(size_of_val(&cookie)).map_err(io::Error::other)?;
-    // SAFETY: the option fills a u64, and both pointers live until the call returns.
-    let result = unsafe {
-        libc::getsockopt(
-            any.as_fd().as_raw_fd(),
-            libc::SOL_SOCKET,
-            libc::SO_NETNS_COOKIE,
-            (&raw mut cookie).cast(),
-            &raw mut length,
-        )
-    };
-    if result == 0 { Ok(cookie) } else { Err(io::Error::last_os_error()) }
+    Ok(format!("{PREFIX}{}", lasting_name().map_err(DatapathError::NamespaceId)?))
 }

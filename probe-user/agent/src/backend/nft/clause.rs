@@ -207,14 +207,6 @@ impl Hook {
         matches!(self, Self::Arriving)
     }
 
-    /// Returns the family of the table. Only `netdev` has the egress hook.
-    pub(super) const fn family(self) -> &'static str {
-        match self {
-            Self::Arriving | Self::Sending => "inet",
-            Self::Leaving => "netdev",
-        }
-    }
-
     /// Returns the hook's name in the names of chains.
     pub(super) const fn name(self) -> &'static str {
         match self {

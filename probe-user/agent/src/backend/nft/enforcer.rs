@@ -5,6 +5,7 @@ use std::{path::PathBuf, time::Duration};
 use super::{
     NftError,
     clause::Hook,
+    layout::Layout,
     lock::Lock,
     record::{NftCutRecord, NftHookPoint},
     script::{self, Known},
@@ -152,6 +153,8 @@ impl Enforcer for Nft {
     }
 
     fn lock(&self, targets: &[&Target]) -> Result<Box<dyn NamespaceLock>, CutError> {
+        // The error says what a namespace needs that cannot be entered.
+        targets.iter().try_for_each(|target| within(target, || ()))?;
         let files = targets.iter().map(|target| namespace_file(target)).collect::<Result<Vec<_>, _>>()?;
         let lock = Lock::exclusive(files).map_err(at(targets.first().copied().unwrap_or(&Target::Local)))?;
         Ok(Box::new(lock))
@@ -235,7 +238,19 @@ impl NamespaceLock for Lock {
         hook_points.sort_unstable();
         hook_points.dedup();
         let place = known.records.iter().map(|record| record.place + 1).max().unwrap_or(0);
-        Ok(Box::new(PreparedTable { node: node.clone(), known, place, hook_points, rules, record: None }))
+        let layout = match known.records.first() {
+            Some(earlier) => earlier.layout,
+            None => Layout::of_this_host().map_err(&at)?,
+        };
+        Ok(Box::new(PreparedTable {
+            node: node.clone(),
+            known,
+            place,
+            layout,
+            hook_points,
+            rules,
+            record: None,
+        }))
     }
 
     fn namespaces(&self) -> Result<Vec<Box<dyn CutNamespace + '_>>, CutError> {
@@ -249,6 +264,7 @@ struct PreparedTable {
     node: NodePlan,
     known: Known,
     place: u64,
+    layout: Layout,
     hook_points: Vec<NftHookPoint>,
     rules: Vec<RuleRecord>,
     record: Option<NftCutRecord>,
@@ -278,6 +294,7 @@ impl PreparedNode for PreparedTable {
             last: stamp.last.as_ref().and_then(namespace_of),
             host: HostId::own(),
             hook_points: self.hook_points.clone(),
+            layout: self.layout,
             cut: stamp.record(&self.node.node, std::mem::take(&mut self.rules)),
         };
         let trial = script::apply(&self.known, &record, BootInstant::now()).map_err(&at)?;

@@ -6,7 +6,7 @@ use crate::backend::{Busy, InterfaceError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum NftError {
-    #[error("`nft` is not installed; install the package nftables, or use `--backend tc`")]
+    #[error("`nft` is not installed; install the package nftables")]
     NotThere(#[source] io::Error),
     #[error("`nft` cannot be run")]
     Run(#[source] io::Error),
@@ -16,7 +16,9 @@ pub enum NftError {
     Tables(#[source] io::Error),
     #[error("nft's list cannot be read")]
     List(#[source] serde_json::Error),
-    #[error("the network namespace cannot be locked")]
+    #[error(
+        "the network namespace cannot be locked; that needs CAP_NET_ADMIN in it, and the module nfnetlink_log"
+    )]
     Lock(#[source] io::Error),
     #[error(transparent)]
     Busy(#[from] Busy),

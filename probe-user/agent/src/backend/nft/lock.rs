@@ -1,18 +1,27 @@
 //! The lock on netsplit's tables in a network namespace.
 //!
-//! It is on a file of the namespace's own sysfs that only root can open. So it needs neither bpffs nor a folder, works
-//! across mount namespaces, leaves nothing behind, and no other user can hold it.
+//! It has two parts. Both belong to the namespace, need neither bpffs nor a folder, end with the process, and cannot be held
+//! by a user without privileges:
+//!
+//! - a flock on a file of the namespace's own sysfs. Its queue is fair, and the kernel names its holder. But it needs
+//!   `CAP_SYS_ADMIN` and a sysfs that can be written;
+//! - a log group of netfilter, to which only one socket can be bound. It needs only `CAP_NET_ADMIN`, and the module
+//!   `nfnetlink_log`.
+//!
+//! A process takes each part that it can, and at least one.
 
 use std::{
     collections::BTreeMap,
-    fs::File,
-    io,
+    fs::{self, File},
     os::unix::fs::MetadataExt,
-    path::{Path, PathBuf},
+    path::PathBuf,
+    thread,
     time::{Duration, Instant},
 };
 
-use super::NftError;
+use rtnetlink::sys::Socket;
+
+use super::{NftError, log_group};
 use crate::{
     backend::lock::{Busy, PATIENCE, SHORT_PATIENCE, lock_within, roots_file},
     host::within_file,
@@ -21,8 +30,16 @@ use crate::{
 /// The lock on the tables of some namespaces. Other controllers wait while it is held. It ends with the process.
 #[derive(Debug)]
 pub(super) struct Lock {
-    _files: Vec<File>,
+    _parts: Vec<Parts>,
 }
+
+/// The lock on one namespace. The log group is released first, so that the next process in the file's queue finds it free.
+type Parts = (Option<Socket>, Option<File>);
+
+const WHAT: &str = "the namespace's rules";
+
+/// How often a process asks whether the log group is free.
+const GLANCE: Duration = Duration::from_millis(10);
 
 impl Lock {
     /// Waits for the locks of all these namespaces, always in the same order, so that no two controllers wait for each
@@ -40,24 +57,41 @@ impl Lock {
         let begun = Instant::now();
         let mut by_id = BTreeMap::new();
         for file in files {
-            let (id, file) = open(&file).map_err(NftError::Lock)?;
-            by_id.insert(id, file);
+            let about = fs::metadata(&file).map_err(NftError::Lock)?;
+            by_id.insert((about.dev(), about.ino()), file);
         }
-        let mut locked = Vec::new();
-        for (id, file) in by_id {
-            let left = patience.saturating_sub(begun.elapsed());
-            let file = lock_within(file, left).map_err(NftError::Lock)?;
-            locked.push(file.ok_or_else(|| Busy::with("the namespace's rules", begun, id))?);
-        }
-        Ok(Self { _files: locked })
+        let lock =
+            |file: PathBuf| within_file(&file, || lock_here(begun, patience)).map_err(NftError::Lock)?;
+        Ok(Self { _parts: by_id.into_values().map(lock).collect::<Result<_, _>>()? })
     }
 }
 
-/// Opens the file to lock for the network namespace of `path`. Also returns its device and inode.
-fn open(path: &Path) -> io::Result<((u64, u64), File)> {
-    let file = within_file(path, || roots_file("bus/cpu/uevent"))??;
-    let about = file.metadata()?;
-    Ok(((about.dev(), about.ino()), file))
+/// Locks the calling thread's network namespace.
+fn lock_here(begun: Instant, patience: Duration) -> Result<Parts, NftError> {
+    let file = match roots_file("bus/cpu/uevent") {
+        Ok(file) => {
+            let about = file.metadata().map_err(NftError::Lock)?;
+            let locked =
+                lock_within(file, patience.saturating_sub(begun.elapsed())).map_err(NftError::Lock)?;
+            Some(locked.ok_or_else(|| Busy::with(WHAT, begun, (about.dev(), about.ino())))?)
+        }
+        Err(error) => {
+            tracing::debug!(%error, "no file of sysfs can be locked");
+            None
+        }
+    };
+    loop {
+        match log_group::bind() {
+            Ok(Some(socket)) => return Ok((Some(socket), file)),
+            Ok(None) if begun.elapsed() < patience => thread::sleep(GLANCE),
+            Ok(None) => return Err(Busy::unknown(WHAT, begun).into()),
+            Err(error) if file.is_some() => {
+                tracing::debug!(%error, "no log group of netfilter can be bound");
+                return Ok((None, file));
+            }
+            Err(error) => return Err(NftError::Lock(error)),
+        }
+    }
 }
 
 #[cfg(all(test, feature = "kernel-tests"))]
@@ -73,5 +107,18 @@ mod tests {
         assert!(matches!(refused, NftError::Busy(Busy { holder, .. }) if holder == own), "{refused:?}");
         drop(held);
         Lock::exclusive(names).unwrap();
+    }
+
+    #[test]
+    fn a_process_without_sysfs_and_one_with_it_wait_for_each_other() {
+        crate::host::within_new(|| {
+            let lock = || Lock::within(Duration::ZERO, [PathBuf::from("/proc/thread-self/ns/net")]);
+            let held = lock().unwrap();
+            assert!(log_group::bind().unwrap().is_none());
+            drop(held);
+            let _group = log_group::bind().unwrap().unwrap();
+            assert!(matches!(lock(), Err(NftError::Busy(_))));
+        })
+        .unwrap();
     }
 }

@@ -1,9 +1,10 @@
-//! Enforces cuts with netfilter, by running `nft`. It is used on hosts that cannot load eBPF programs, and to check the
+//! Enforces cuts with netfilter, by running `nft`. It is used where eBPF cannot be, and to check the
 //! eBPF backends.
 //!
 //! In each network namespace, the table `inet netsplit` holds everything: rules, counters, leases, and the journal of
-//! cuts. The table `netdev netsplit` is needed only to drop outgoing packets, because `inet` has no egress hook. There
-//! is no state file. The chains that cuts share hold no state, and are written again with each change. A change is one
+//! cuts. The table `netdev netsplit` is needed only to drop outgoing packets, because `inet` has no egress hook. Older
+//! kernels and versions of nft get other hooks (`layout`). There is no state file.
+//! The chains that cuts share hold no state, and are written again with each change. A change is one
 //! transaction.
 //!
 //! **Invariant.** Packets meet either the old rules or the new ones: a transaction of `nf_tables` takes effect as a
@@ -15,7 +16,9 @@
 mod clause;
 mod enforcer;
 mod error;
+mod layout;
 mod lock;
+mod log_group;
 mod record;
 mod script;
 mod shared;

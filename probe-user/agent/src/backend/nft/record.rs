@@ -6,7 +6,7 @@
 use base64::{Engine, engine::general_purpose::STANDARD_NO_PAD as BASE64};
 use serde::{Deserialize, Serialize};
 
-use super::{NftError, clause::Hook};
+use super::{NftError, clause::Hook, layout::Layout};
 use crate::backend::{HostId, datapath::CutRecord};
 use netsplit_model::{agent::NamespaceId, clock::BootInstant, cluster::Target};
 
@@ -23,6 +23,9 @@ pub(super) struct NftCutRecord {
     /// The interfaces and hooks at which it applies.
     #[serde(rename = "seats")]
     pub(super) hook_points: Vec<NftHookPoint>,
+    /// The hooks of netfilter that stand for them.
+    #[serde(default)]
+    pub(super) layout: Layout,
     /// The cut itself. A rule's counter is its index in the cut.
     pub(super) cut: CutRecord,
     /// The namespace that gets the cut last, if the cut has several nodes. While the cut is missing there, it is
@@ -82,6 +85,7 @@ pub(super) fn sample(id: &str, place: u64, rules: Vec<netsplit_model::policy::Pl
         last: None,
         host: HostId::UNKNOWN,
         hook_points,
+        layout: Layout::default(),
         cut: CutRecord {
             id: id.parse().unwrap(),
             node: "pg1".to_owned(),

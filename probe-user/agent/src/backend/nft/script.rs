@@ -15,6 +15,7 @@ use std::{collections::BTreeSet, fmt::Write};
 use super::{
     NftError,
     clause::{HOOKS, Hook, clauses, of_later_fragments},
+    layout::Layout,
     record::{NftCutRecord, NftHookPoint},
     shared::{LATER, answer_sets, answers, chain, parse},
 };
@@ -67,7 +68,10 @@ pub(super) fn counter(id: &CutId, place: u32) -> String {
 pub(super) fn apply(known: &Known, record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
     let (over, live): (Vec<_>, Vec<_>) = known.records.iter().partition(|known| known.is_over(now));
     let all: Vec<_> = live.into_iter().chain([record]).collect();
-    let mut text = shared(&all) + &cut(record, now)? + &judges(known, &all) + &base_chains(known, record);
+    let mut text = shared(&all, record.layout)
+        + &cut(record, now)?
+        + &judges(known, &all, record.layout)
+        + &base_chains(known, record);
     for over in over {
         text += &delete_objects(over);
     }
@@ -92,12 +96,12 @@ fn elements(record: &NftCutRecord) -> Result<String, NftError> {
 pub(super) fn remove(known: &Known, id: &CutId, now: BootInstant) -> String {
     let left: Vec<_> =
         known.records.iter().filter(|record| record.cut.id != *id && !record.is_over(now)).collect();
-    if left.is_empty() {
+    let Some(layout) = left.first().map(|record| record.layout) else {
         let families: BTreeSet<_> = known.chains.iter().map(|(family, _)| family.clone()).collect();
         return clear(&families.into_iter().collect::<Vec<_>>());
-    }
+    };
     let going = known.records.iter().filter(|record| !left.contains(record));
-    judges(known, &left) + &going.map(delete_objects).collect::<String>()
+    judges(known, &left, layout) + &going.map(delete_objects).collect::<String>()
 }
 
 /// Ends a cut, and changes nothing that it shares with others. The cut's empty chains remain until the tables are removed.
@@ -116,12 +120,12 @@ pub(super) fn clear(families: &[String]) -> String {
 }
 
 /// Returns the tables, and the chains that hold no state.
-fn shared(all: &[&NftCutRecord]) -> String {
+fn shared(all: &[&NftCutRecord], layout: Layout) -> String {
     let mut text = String::new();
     // The output hook is always needed: netsplit recognizes its own answers there.
     let needed = |hook: &Hook| *hook == Hook::Sending || all.iter().any(|record| record.uses(*hook));
     let hooks: Vec<_> = HOOKS.into_iter().filter(needed).collect();
-    for family in hooks.iter().map(|hook| hook.family()).collect::<BTreeSet<_>>() {
+    for family in hooks.iter().map(|hook| layout.family(*hook)).collect::<BTreeSet<_>>() {
         // Writing to a string cannot fail.
         let _ = writeln!(
             text,
@@ -131,7 +135,7 @@ fn shared(all: &[&NftCutRecord]) -> String {
     }
     text += &answer_sets();
     for hook in hooks {
-        let (family, name) = (hook.family(), hook.name());
+        let (family, name) = (layout.family(hook), hook.name());
         let mut chains = vec![format!("judge_{name}"), format!("judge_{name}_{LATER}")];
         let mut rules = parse(hook);
         if hook != Hook::Leaving {
@@ -166,7 +170,7 @@ fn lease_elements(record: &NftCutRecord, now: BootInstant) -> String {
 }
 
 fn families(record: &NftCutRecord) -> BTreeSet<&'static str> {
-    HOOKS.iter().filter(|hook| record.uses(**hook)).map(|hook| hook.family()).collect()
+    HOOKS.iter().filter(|hook| record.uses(**hook)).map(|hook| record.layout.family(*hook)).collect()
 }
 
 /// Returns the objects that belong to one cut alone.
@@ -175,25 +179,19 @@ fn cut(record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
     let time_left = lease_elements(record, now);
     let mut text = String::new();
     for family in families(record) {
+        // The sets are commands of their own, because nft 0.9.8 crashes if they stand within the table's braces.
+        text += &set(family, &lease(id), "type ether_type; flags timeout;", &time_left);
+        if family == "inet" {
+            text += &set(family, &journal(id), "type mark;", &elements(record)?);
+        }
         // Writing to a string cannot fail.
         let _ = writeln!(text, "table {family} {TABLE} {{");
-        let _ = writeln!(
-            text,
-            "\tset {} {{\n\t\ttype ether_type; flags timeout\n\t\telements = {{ {time_left} }}\n\t}}",
-            lease(id)
-        );
-        if family == "inet" {
-            let _ = writeln!(
-                text,
-                "\tset {} {{\n\t\ttype mark\n\t\telements = {{ {} }}\n\t}}",
-                journal(id),
-                elements(record)?
-            );
-        }
         for rule in &record.cut.rules {
             let _ = writeln!(text, "\tcounter {} {{ }}", counter(id, rule.counter));
         }
-        for hook in HOOKS.into_iter().filter(|hook| hook.family() == family && record.uses(*hook)) {
+        for hook in
+            HOOKS.into_iter().filter(|hook| record.layout.family(*hook) == family && record.uses(*hook))
+        {
             let clauses = |rule: &RuleRecord| clauses(rule, hook, &counter(id, rule.counter));
             let (rules, own) = (&record.cut.rules, own_chain(id, hook));
             let later = rules.iter().filter_map(of_later_fragments);
@@ -206,17 +204,23 @@ fn cut(record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
     Ok(text)
 }
 
+fn set(family: &str, name: &str, kind: &str, elements: &str) -> String {
+    format!(
+        "add set {family} {TABLE} {name} {{ {kind} }}\nadd element {family} {TABLE} {name} {{ {elements} }}\n"
+    )
+}
+
 fn own_chain(id: &CutId, hook: Hook) -> String {
     format!("cut_{id}_{}", hook.name())
 }
 
 /// Fills the chains that call the cuts in the order of their positions, each while its lease lasts.
-fn judges(known: &Known, all: &[&NftCutRecord]) -> String {
+fn judges(known: &Known, all: &[&NftCutRecord], layout: Layout) -> String {
     let mut text = String::new();
     for (hook, kind) in
         HOOKS.into_iter().flat_map(|hook| [(hook, String::new()), (hook, format!("_{LATER}"))])
     {
-        let (family, name) = (hook.family(), hook.name().to_owned() + &kind);
+        let (family, name) = (layout.family(hook), hook.name().to_owned() + &kind);
         // Writing to a string cannot fail. A hook may have no cut left.
         if known.chains.contains(&(family.to_owned(), format!("judge_{name}"))) {
             let _ = writeln!(text, "flush chain {family} {TABLE} judge_{name}");
@@ -236,12 +240,15 @@ fn judges(known: &Known, all: &[&NftCutRecord]) -> String {
 /// Writes the base chains, each with its one rule, even if they were changed by hand.
 fn base_chains(known: &Known, record: &NftCutRecord) -> String {
     let mut text = String::new();
-    let mut add = |hook: Hook, name: String, device: &str| {
-        let family = hook.family();
-        let (place, priority) = match hook {
-            Hook::Arriving => ("ingress", FIRST),
-            Hook::Sending => ("output", LAST),
-            Hook::Leaving => ("egress", FIRST),
+    let mut add = |hook: Hook, name: String, interface: &str| {
+        let family = record.layout.family(hook);
+        // A hook of the IP layer sees all interfaces, so the rule chooses one.
+        let (place, priority, only) = match (hook, record.layout.substitute(hook)) {
+            (Hook::Sending, _) => ("output".to_owned(), LAST, String::new()),
+            (Hook::Arriving, None) => (format!("ingress device \"{interface}\""), FIRST, String::new()),
+            (Hook::Leaving, None) => (format!("egress device \"{interface}\""), FIRST, String::new()),
+            (Hook::Arriving, Some(place)) => (place.to_owned(), FIRST, format!("iifname \"{interface}\" ")),
+            (Hook::Leaving, Some(place)) => (place.to_owned(), LAST, format!("oifname \"{interface}\" ")),
         };
         // Writing to a string cannot fail.
         let _ = if known.chains.contains(&(family.to_owned(), name.clone())) {
@@ -250,15 +257,15 @@ fn base_chains(known: &Known, record: &NftCutRecord) -> String {
         } else {
             writeln!(
                 text,
-                "add chain {family} {TABLE} {name} {{ type filter hook {place}{device} priority {priority}; policy \
+                "add chain {family} {TABLE} {name} {{ type filter hook {place} priority {priority}; policy \
                  accept; }}"
             )
         };
-        let _ = writeln!(text, "add rule {family} {TABLE} {name} goto parse_{}", hook.name());
+        let _ = writeln!(text, "add rule {family} {TABLE} {name} {only}goto parse_{}", hook.name());
     };
     add(Hook::Sending, SENDING.to_owned(), "");
     for point in record.hook_points.iter().filter(|point| point.hook != Hook::Sending) {
-        add(point.hook, base_chain(point), &format!(" device \"{}\"", point.interface));
+        add(point.hook, base_chain(point), &point.interface);
     }
     text
 }
@@ -281,9 +288,9 @@ fn delete_objects(record: &NftCutRecord) -> String {
     let mut text = String::new();
     let mut families = BTreeSet::from(["inet"]);
     for hook in HOOKS.into_iter().filter(|hook| record.uses(*hook)) {
-        families.insert(hook.family());
+        let (family, own) = (record.layout.family(hook), own_chain(id, hook));
+        families.insert(family);
         // Writing to a string cannot fail.
-        let (family, own) = (hook.family(), own_chain(id, hook));
         let _ = writeln!(
             text,
             "delete chain {family} {TABLE} {own}\ndelete chain {family} {TABLE} {own}_{LATER}"

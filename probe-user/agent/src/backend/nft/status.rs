@@ -4,6 +4,7 @@ use std::{collections::HashMap, path::PathBuf};
 
 use super::{
     NftError,
+    layout::Layout,
     record::{NftCutRecord, NftHookPoint},
     script::{Known, base_chain, counter},
     table::{self, inside},
@@ -24,7 +25,9 @@ pub(super) fn cuts_of(known: &Known) -> Result<Vec<CutStatus>, NftError> {
     let hooks = |record: &NftCutRecord| {
         // A deleted interface has lost its hooks.
         let here = |point: &NftHookPoint| present.iter().find(|interface| interface.name == point.interface);
-        let hook = |point| Some(hook_status(point, is_in_force(record, point, here(point)?.index, known)));
+        let hook = |point| {
+            Some(hook_status(point, record.layout, is_in_force(record, point, here(point)?.index, known)))
+        };
         record.hook_points.iter().filter_map(hook).collect()
     };
     let status = |record: &NftCutRecord| {
@@ -44,16 +47,16 @@ pub(super) fn cuts_of(known: &Known) -> Result<Vec<CutStatus>, NftError> {
 /// Returns whether a cut still applies at a hook. Its interface may have been created again with another index.
 fn is_in_force(record: &NftCutRecord, point: &NftHookPoint, ifindex: u32, known: &Known) -> bool {
     // Older kernels delete a chain with its interface, and do not restore it.
-    let has_chain = known.chains.contains(&(point.hook.family().to_owned(), base_chain(point)));
+    let has_chain = known.chains.contains(&(record.layout.family(point.hook).to_owned(), base_chain(point)));
     // Rules with interfaces refer to them by index.
     has_chain && (ifindex == point.ifindex || record.cut.rules.iter().all(|rule| rule.bound_to.is_empty()))
 }
 
-fn hook_status(point: &NftHookPoint, in_force: bool) -> HookStatus {
+fn hook_status(point: &NftHookPoint, layout: Layout, in_force: bool) -> HookStatus {
     HookStatus {
         interface: point.interface.clone(),
         hook: point.hook.kind(),
-        mode: point.hook.family().to_owned(),
+        mode: layout.substitute(point.hook).unwrap_or(layout.family(point.hook)).to_owned(),
         detached: !in_force,
     }
 }

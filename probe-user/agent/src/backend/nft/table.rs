@@ -85,7 +85,8 @@ fn nft(doing: &'static str, arguments: &[&str], input: &str) -> Result<String, N
     }
     let complaint = String::from_utf8_lossy(&output.stderr);
     // After the first line, nft draws an arrow below the command.
-    let said = complaint.lines().next().unwrap_or("it gave no reason").trim().to_owned();
+    let no_reason = || format!("it gave no reason ({})", output.status);
+    let said = complaint.lines().next().map_or_else(no_reason, |line| line.trim().to_owned());
     tracing::debug!(%complaint, input, "nft refused");
     Err(NftError::Refused { doing, said })
 }

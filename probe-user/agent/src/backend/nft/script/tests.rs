@@ -51,7 +51,7 @@ fn the_ruleset_of_a_policy() {
     // The journal is in Base64. Other tests check its content.
     let shown: Vec<_> = script
         .lines()
-        .map(|line| if line.contains(" comment \"eyJ") { "\t\telements = { … the journal … }" } else { line })
+        .map(|line| if line.contains(" comment \"eyJ") { "add element … the journal …" } else { line })
         .collect();
     insta::assert_snapshot!(shown.join("\n"));
 }
@@ -151,4 +151,22 @@ fn only_the_journal_is_written_again() {
             && add.starts_with("add element inet netsplit journal_c3f9a1 { 0 comment \"")),
         "{script}"
     );
+}
+
+#[test]
+fn old_kernels_get_the_hooks_of_the_ip_layer_and_one_table() {
+    let old = |record| NftCutRecord { layout: Layout { prerouting: true, postrouting: true }, ..record };
+    let script = apply(&Known::default(), &old(first()), NOW).unwrap();
+    for line in [
+        "add chain inet netsplit arriving_7 { type filter hook prerouting priority -500; policy accept; }",
+        "add rule inet netsplit arriving_7 iifname \"eth0\" goto parse_in",
+        "add chain inet netsplit leaving_7 { type filter hook postrouting priority 900; policy accept; }",
+        "add rule inet netsplit leaving_7 oifname \"eth0\" goto parse_egress",
+    ] {
+        assert!(script.lines().any(|it| it == line), "{line}: {script}");
+    }
+    let both = after(&after(&Known::default(), &old(first())), &old(second()));
+    let removal = remove(&both, &first().cut.id, NOW);
+    assert!(removal.contains("delete chain inet netsplit cut_c3f9a1_egress\n"), "{removal}");
+    assert!(!(script + &removal).contains("netdev"));
 }

@@ -19,6 +19,7 @@ use crate::{
     background::KillOnDrop,
     bpf,
     command::status_json,
+    cut::{nft::without_ebpf, old_hosts::in_a_container},
     harness::{
         CommandOutput, PINS, Pair, at_once, has_tcx, holder, kernel_has, netsplit, output_of, pins_of,
         poll_until, remove_datapath, run, signal, traces, words,
@@ -148,6 +149,14 @@ fn revert_all_leaves_nothing_of_netsplits_on_the_machine() {
     let hidden = "mount -t tmpfs none /sys/fs/bpf && exec \"$0\" revert --all";
     let blind = run("unshare", &["--mount", "sh", "-c", hidden, env!("CARGO_BIN_EXE_netsplit")]);
     assert_eq!((blind.as_str(), traces(&nodes[7])), ("", Vec::new()));
+
+    // It also ends them where it may not look for eBPF programs, and says so.
+    apply(&nodes[7], "--backend nft");
+    without_ebpf(&["revert", "--all"]).assert_ends(0, "did not look for cuts by eBPF");
+    assert_eq!(traces(&nodes[7]), Vec::<String>::new());
+    apply(&nodes[7], "--backend nft");
+    in_a_container(&pairs[7], "+net_admin", "revert --all").assert_ends(0, "sees only cuts by nft");
+    assert_eq!(traces(&nodes[7]), Vec::<String>::new());
 
     // Only pins show that a qdisc without a filter is netsplit's. Here, another bpffs covers the pins.
     apply(&nodes[6], "--backend tc --tc clsact");

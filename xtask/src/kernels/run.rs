@@ -62,7 +62,7 @@ const OLDEST: Kernel = Kernel {
         // These need answers by XDP.
         "cut::composition::a_cut_by_xdp",
         "datapath::replies::",
-        // These need extra conditions in eBPF.
+        // The corpus is judged under rules with extra conditions, too.
         "datapath::verdicts::",
         // These send raw frames, which only the hooks of an interface see as the model does.
         "datapath::wire::",

@@ -104,6 +104,12 @@ mod tests {
     }
 
     #[test]
+    fn the_manual_names_the_oldest_kernel() {
+        let page = include_str!("../../../../docs/kernels.md");
+        assert!(page.contains(&format!("netsplit needs **Linux {OLDEST}** or later")));
+    }
+
+    #[test]
     fn milestones_come_from_the_newest_to_the_oldest() {
         assert!(MILESTONES.is_sorted_by(|newer, older| newer.since > older.since));
     }

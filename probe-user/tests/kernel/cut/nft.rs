@@ -150,7 +150,7 @@ fn nft_cuts_need_no_names_of_protocols() {
 }
 
 /// Runs the real command where the kernel refuses `bpf(2)` and bpffs is not mounted.
-fn without_ebpf(arguments: &[&str]) -> CommandOutput {
+pub(crate) fn without_ebpf(arguments: &[&str]) -> CommandOutput {
     without_ebpf_after("true", arguments)
 }
 

@@ -94,7 +94,7 @@ fn auto_enforces_an_extra_condition_by_nft_if_the_verifier_refuses_it() {
 }
 
 /// Runs netsplit as a container would: in the node's network namespace, with a read-only `/sys`, and with these capabilities.
-fn in_a_container(pair: &Pair, capabilities: &str, line: &str) -> CommandOutput {
+pub(crate) fn in_a_container(pair: &Pair, capabilities: &str, line: &str) -> CommandOutput {
     let script = format!(
         "mount -t sysfs -o ro sys /sys && exec setpriv --bounding-set=-all,{capabilities} --inh-caps=-all \"$0\" \"$@\""
     );

@@ -117,10 +117,16 @@ impl Enforcer for Ebpf {
     }
 
     fn clear(&self, scope: RevertScope) -> Result<Cleared, CutError> {
-        if let Err(lacks) = check_ebpf_privilege() {
-            // The folder exists only while there is a datapath.
-            return if folder::root().exists() { Err(lacks) } else { Ok(Cleared::default()) };
+        // The folder exists only while there is a datapath. Where only nft can cut, its cuts must end without an error.
+        if let Some(why) = self.missing()
+            && !folder::root().exists()
+        {
+            if !is_out_of_reach() {
+                tracing::warn!("netsplit did not look for cuts by eBPF: {why}");
+            }
+            return Ok(Cleared::default());
         }
+        check_ebpf_privilege()?;
         // Continues even without the lock: otherwise a stopped controller that holds the lock would keep every cut in
         // force.
         let lock = Lock::soon().inspect_err(|error| {

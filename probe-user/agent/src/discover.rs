@@ -1,12 +1,13 @@
 //! Finds out what an inventory needs: from the Patroni that runs at a target, its configuration and its REST API.
 
 mod endpoints;
+mod haproxy;
+mod setup;
 mod virtual_address;
 
 use std::{
     fs,
     net::{IpAddr, SocketAddr},
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -14,83 +15,109 @@ use std::{
 use serde_json::{Map, Value};
 
 use crate::{
-    access::{Access, PatroniConfig, haproxy_config},
+    access::{Access, PatroniConfig},
     act::unit_of,
     cut::own_connections,
     host::{
-        NamespaceError, Process, ProcessError, address_towards, block_on, ids_of, is_own, names_of,
-        names_of_containers, path_on, resolve, resolve_beside, within,
+        NamespaceError, Process, address_towards, block_on, is_own, names_of, names_of_containers, path_on,
+        resolve, resolve_beside, within,
     },
-    observe::{self, gateways, get_within, physical_slots, replication_peers},
+    observe::{self, get_within, physical_slots, replication_peers},
 };
-use endpoints::{addressed, apart, endpoints_of, port_of, store_ports};
+use endpoints::{etcd, port_of, with_port};
+use haproxy::haproxies;
 use netsplit_model::{
-    agent::{Discovered, FoundHaproxy, FoundPgbouncer, RefusalReason, Refused},
+    agent::{Discovered, FoundHaproxy, FoundPatroni, FoundPgbouncer, PatroniChoice, RefusalReason, Refused},
     at_once,
     causes::in_a_line,
     cluster::{
-        EtcdEndpoints, Inventory, LocalConnection, LogLocation, Node, PatroniSetup, Protected, Server, Store,
-        Target, Timings, is_on, replayed_hosts,
+        Inventory, LogLocation, Node, PatroniSetup, Protected, Server, Store, Target, Timings, replayed_hosts,
     },
 };
-use virtual_address::virtual_address;
+use setup::{can_write, namespace, setup, watchdog};
+use virtual_address::{HostAddresses, virtual_addresses};
 
 /// How long Patroni may take to answer.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Describes the cluster as the Patroni at this target knows it, and the target's `HAProxy`.
+/// Describes the cluster as the only Patroni at this target knows it, and the target's `HAProxy`.
 pub(crate) fn discover(target: &Target) -> Result<Discovered, Refused> {
+    discover_chosen(target, &PatroniChoice::default())
+}
+
+/// Does the same for the Patroni that fits a choice. If none does, or several do, describes only the machine.
+pub(crate) fn discover_chosen(target: &Target, choice: &PatroniChoice) -> Result<Discovered, Refused> {
     let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let mut node = Node::new(&host, target.clone(), IpAddr::from([127, 0, 0, 1]));
     let mut found = Discovery::default();
-    let config = match PatroniConfig::of(&node) {
-        Ok(config) => config,
-        Err(error) => {
-            return found.other_machine(node).ok_or_else(|| Refused::because(RefusalReason::Request, &error));
+    let processes = Process::all(Server::Patroni, &node)
+        .map_err(|error| Refused::because(RefusalReason::Request, &error))?;
+    let (mut configs, mut unreadable) = (Vec::new(), Vec::new());
+    for process in &processes {
+        match PatroniConfig::of_process(process, &node) {
+            Ok(config) => configs.push(config),
+            Err(error) => unreadable.push(error),
         }
+    }
+    found.patronis = configs.iter().map(|config| patroni_of(config, &host)).collect();
+    let own = match choice.among(&found.patronis)[..] {
+        [own] => own.clone(),
+        [] if !unreadable.is_empty() => return Err(Refused::because(RefusalReason::Request, &unreadable[0])),
+        _ => return found.other_machine(node),
     };
-    node.patroni_config.clone_from(&config.path);
-    node.name = config.text("name").unwrap_or(host);
+    found
+        .unknown
+        .extend(unreadable.iter().map(|error| format!("another Patroni on {host}: {}", in_a_line(error))));
+    let config = configs.swap_remove(found.patronis.iter().position(|one| *one == own).unwrap_or_default());
+    found.foreign =
+        configs.iter().filter_map(|other| postgres_of(target, other)).map(|other| other.ip()).collect();
+    // From here on, these paths select the process.
+    (node.name, node.patroni_config, node.data_dir) = (own.name, own.config, own.data_dir);
     found.describe_node(&mut node, &config);
-    let scope = config.text("scope").unwrap_or_default();
     let mut cluster = Inventory {
         namespace: namespace(&config),
+        citus_group: own.citus_group,
         patroni: setup(&config, None, None),
-        ..Inventory::new(&scope, Timings::DEFAULT, vec![node])
+        ..Inventory::new(&own.scope, Timings::DEFAULT, vec![node])
     };
     let place = |error: NamespaceError| Refused::because(RefusalReason::Namespace, &error);
     let asked = within(target, || block_on(found.ask(&mut cluster, &config)));
     if let Err(error) = asked.map_err(place)? {
         found.refusal = Some(in_a_line(&error));
     }
-    let haproxy = found.haproxy(cluster.nodes[0].clone());
-    Ok(found.described(target, cluster, haproxy))
+    let haproxies = haproxies(&cluster.nodes[0], &mut found.unknown);
+    Ok(found.described(target, cluster, haproxies))
+}
+
+fn patroni_of(config: &PatroniConfig, host: &str) -> FoundPatroni {
+    FoundPatroni {
+        scope: config.text("scope").unwrap_or_default(),
+        citus_group: config.citus_group(),
+        name: config.text("name").unwrap_or_else(|| host.to_owned()),
+        config: config.path.clone(),
+        data_dir: config.path_in("postgresql.data_dir"),
+    }
+}
+
+/// Returns where other hosts reach a Patroni's PostgreSQL. `listen` may name several hosts before one port.
+fn postgres_of(place: &Target, config: &PatroniConfig) -> Option<SocketAddr> {
+    let named = config.text("postgresql.connect_address").or_else(|| config.text("postgresql.listen"))?;
+    let named = with_port(&named, 5432);
+    let (hosts, port) = named.rsplit_once(':')?;
+    let addresses = hosts.split(',').filter_map(|host| resolve(place, &format!("{}:{port}", host.trim())));
+    addresses.min_by_key(|address| address.ip().is_loopback())
 }
 
 fn way_in(client: SocketAddr, server: SocketAddr) -> Protected {
     Protected { addresses: client.ip().into(), port: Some(server.port()) }
 }
 
-/// Returns the prefix of Patroni's keys, with a `/` at both ends.
-fn namespace(config: &PatroniConfig) -> String {
-    let name = config.text("namespace").unwrap_or_else(|| "service".to_owned());
-    format!("/{}/", name.trim_matches('/')).replace("//", "/")
-}
-
-/// The sections of Patroni's configuration for its stores. Exhibitor names the hosts of a `ZooKeeper`.
-const STORES: [(&str, Store); 7] = [
-    ("etcd3", Store::Etcd3),
-    ("etcd", Store::Etcd),
-    ("consul", Store::Consul),
-    ("zookeeper", Store::Zookeeper),
-    ("exhibitor", Store::Zookeeper),
-    ("kubernetes", Store::Kubernetes),
-    ("raft", Store::Raft),
-];
-
 /// A search for a cluster from one machine.
 #[derive(Default)]
 struct Discovery {
+    patronis: Vec<FoundPatroni>,
+    /// The addresses of the machine's other Patronis.
+    foreign: Vec<IpAddr>,
     /// The replication slots of members.
     slots: Vec<String>,
     /// The servers with which PostgreSQL replicates, if Patroni's REST API does not list the members.
@@ -109,8 +136,18 @@ fn address_of(place: &Target, host: &str) -> Option<IpAddr> {
 }
 
 impl Discovery {
-    fn described(self, target: &Target, cluster: Inventory, haproxy: Option<FoundHaproxy>) -> Discovered {
+    fn described(self, target: &Target, cluster: Inventory, haproxies: Vec<FoundHaproxy>) -> Discovered {
+        let own = cluster.nodes.first().or(haproxies.first().map(|haproxy| &haproxy.machine));
+        let own: Vec<IpAddr> = own.into_iter().flat_map(Node::addresses).collect();
+        let (held, mut moving) = (HostAddresses::of(target), virtual_addresses(target));
+        moving.retain(|address| held.all().any(|held| held == *address));
+        let connections = own_connections();
+        let mut entries = connections.iter().map(|(_, server)| server.ip().to_canonical());
+        let movable_entry = entries
+            .find(|entry| !own.contains(entry) && (moving.contains(entry) || held.is_added(*entry, &own)));
+        // The machine itself needs another name, too, if its target has a virtual address.
         let others = cluster.nodes.iter().skip(1).chain(&cluster.etcd.on).map(|machine| machine.address);
+        let others = others.chain(movable_entry.and(own.first().copied()));
         let names_at =
             |address| names_of(address).into_iter().map(|name| (address, name)).collect::<Vec<_>>();
         // Only ssh needs the names of hosts.
@@ -122,8 +159,11 @@ impl Discovery {
         Discovered {
             names,
             cluster,
-            haproxy,
-            way_in: own_connections().iter().map(|(client, server)| way_in(*client, *server)).collect(),
+            patronis: self.patronis,
+            haproxies,
+            addresses: held.all().filter(|address| !self.foreign.contains(address)).collect(),
+            movable_entry,
+            way_in: connections.iter().map(|(client, server)| way_in(*client, *server)).collect(),
             neighbours: if let Target::Container(own) = target {
                 names_of_containers().into_iter().filter(|name| name != own).map(Target::Container).collect()
             } else {
@@ -132,61 +172,34 @@ impl Discovery {
             slots: self.slots,
             peers: self.peers,
             pgbouncer: self.pgbouncer,
-            virtual_address: virtual_address(target),
+            virtual_address: movable_entry.filter(|entry| moving.contains(entry)).or(moving.first().copied()),
             refusal: self.refusal,
             unknown: self.unknown,
         }
     }
 
-    /// Describes a machine without Patroni. Returns `None` if Patroni runs there, or if the machine has neither etcd nor `HAProxy`.
-    fn other_machine(mut self, mut machine: Node) -> Option<Discovered> {
+    /// Describes a machine that is no node. Fails if it has neither Patroni, nor etcd, nor `HAProxy`.
+    fn other_machine(mut self, mut machine: Node) -> Result<Discovered, Refused> {
         if let Target::Container(name) | Target::Netns(name) = &machine.transport {
             machine.name.clone_from(name);
         }
-        if !matches!(Process::of(Server::Patroni, &machine), Err(ProcessError::NotRunning { .. })) {
-            return None;
+        let has_etcd = Process::all(Server::Etcd, &machine).is_ok_and(|all| !all.is_empty());
+        let haproxies = haproxies(&machine, &mut self.unknown);
+        let is_known =
+            has_etcd || !haproxies.is_empty() || !self.unknown.is_empty() || !self.patronis.is_empty();
+        if !is_known && let Err(error) = PatroniConfig::of(&machine) {
+            return Err(Refused::because(RefusalReason::Request, &error));
         }
-        let (target, has_etcd) = (machine.transport.clone(), Process::of(Server::Etcd, &machine).is_ok());
-        let haproxy = self.haproxy(machine);
-        let is_known = has_etcd || haproxy.is_some() || !self.unknown.is_empty();
-        let cluster = Inventory::new("", Timings::DEFAULT, Vec::new());
-        is_known.then(|| self.described(&target, cluster, haproxy))
-    }
-
-    /// Reads the configuration of a machine's `HAProxy`. The one that packages install has no servers, so it does not count.
-    fn haproxy(&mut self, mut machine: Node) -> Option<FoundHaproxy> {
-        let (file, mut config) = match haproxy_config(&machine) {
-            Ok(found) => found?,
-            Err(why) => {
-                self.unknown.push(why);
-                return None;
-            }
-        };
-        let hosts = config.sections.iter_mut().flat_map(|section| section.servers.values_mut());
-        let mut servers = Vec::new();
-        for host in hosts {
-            let address: Option<IpAddr> = host.parse().ok();
-            let address = address.or_else(|| address_of(&machine.transport, host));
-            if let Some(address) = address {
-                *host = address.to_string();
-                servers.push(address);
-            }
-        }
-        if servers.is_empty() {
-            return None;
-        }
-        if machine.address.is_loopback() {
-            let own = within(&machine.transport, || servers.into_iter().find_map(address_towards));
-            machine.address = own.ok().flatten().unwrap_or(machine.address);
-        }
-        Some(FoundHaproxy { machine, file, config })
+        Ok(self.described(&machine.transport, Inventory::new("", Timings::DEFAULT, Vec::new()), haproxies))
     }
 
     /// Adds what Patroni's configuration says about the node on which Patroni runs.
     fn describe_node(&mut self, node: &mut Node, config: &PatroniConfig) {
         let rest = config.text("restapi.connect_address").or_else(|| config.text("restapi.listen"));
-        let postgres = config.text("postgresql.connect_address").or_else(|| config.text("postgresql.listen"));
-        if let Some(address) = postgres.as_deref().and_then(|host| resolve(&node.transport, host)) {
+        let rest = rest.map(|host| with_port(&host, node.rest_port));
+        let listen = config.text("postgresql.listen");
+        node.postgres_port = listen.as_deref().and_then(port_of).unwrap_or(node.postgres_port);
+        if let Some(address) = postgres_of(&node.transport, config) {
             (node.address, node.postgres_port) = (address.ip(), address.port());
         }
         let listen = config.text("restapi.listen").and_then(|host| host.parse::<SocketAddr>().ok());
@@ -197,7 +210,6 @@ impl Discovery {
         if let Some(port) = rest.as_deref().and_then(port_of) {
             node.rest_port = port;
         }
-        node.data_dir = config.text("postgresql.data_dir").map(PathBuf::from);
         node.socket_dir = node.data_dir.as_ref().and_then(|folder| socket_dir(&node.transport, folder));
         if node.socket_dir.is_none() {
             self.unknown.push(format!(
@@ -210,8 +222,8 @@ impl Discovery {
         let file = || fs::read_link(format!("/proc/{}/fd/2", process.as_ref()?.pid())).ok();
         let file = || file().filter(|file| file.is_file()).map(LogLocation::File);
         let unit = || process.as_ref().and_then(unit_of).map(LogLocation::Journal);
-        node.patroni_log = match config.text("log.dir") {
-            Some(folder) => Some(LogLocation::File(Path::new(&folder).join("patroni.log"))),
+        node.patroni_log = match config.path_in("log.dir") {
+            Some(folder) => Some(LogLocation::File(folder.join("patroni.log"))),
             None if matches!(node.transport, Target::Container(_)) => None,
             None => file().or_else(unit),
         };
@@ -263,7 +275,7 @@ impl Discovery {
         cluster.patroni =
             PatroniSetup { watchdog: Some(watchdog), ..setup(config, version, dynamic.as_ref()) };
         if let Some(dynamic) = &dynamic {
-            cluster.timings = Timings::DEFAULT.configured(dynamic);
+            cluster.timings = Timings::DEFAULT.configured(dynamic).as_used_by(version);
             cluster.patroni.standby_cluster = self.sources(&cluster.nodes[0].transport, dynamic);
             match physical_slots(&cluster.nodes[0], &access).await {
                 Ok(slots) => {
@@ -295,8 +307,8 @@ impl Discovery {
             own.address = towards_peer.or(own.rest_address).unwrap_or(own.address);
         }
         self.pgbouncer = observe::pgbouncer_of(&cluster.nodes[0]).await;
-        if config.has("etcd3") {
-            cluster.etcd = self.etcd(cluster, config).await;
+        if cluster.patroni.store == Some(Store::Etcd3) {
+            cluster.etcd = etcd(cluster, config, &mut self.unknown).await;
         }
     }
 
@@ -323,35 +335,6 @@ impl Discovery {
         }
         Some(addresses)
     }
-
-    /// Returns etcd's endpoints by their addresses, and its machines that are not nodes. The members know each other's addresses and names.
-    async fn etcd(&mut self, cluster: &Inventory, config: &PatroniConfig) -> EtcdEndpoints {
-        let own = &cluster.nodes[0];
-        let named = endpoints_of(config);
-        let (reachable, urls) = addressed(own, &named);
-        if reachable && apart(&cluster.nodes, &urls, &[]).is_empty() {
-            return EtcdEndpoints::at(urls);
-        }
-        let asked = Inventory { etcd: EtcdEndpoints::at(named), ..cluster.clone() };
-        let mut members = Err("Patroni's configuration names no endpoint".to_owned());
-        // The certificates depend on whether an endpoint is served by HTTPS.
-        for etcd in gateways(&asked, &Access::of(&asked)).unwrap_or_default() {
-            members = etcd.members().await.map_err(|why| why.to_string());
-            if members.is_ok() {
-                break;
-            }
-        }
-        let mut members = members.unwrap_or_else(|why| {
-            self.unknown.push(format!("the members of etcd: {why}"));
-            Vec::new()
-        });
-        let all: Vec<String> = members.iter().flat_map(|member| member.urls.clone()).collect();
-        let endpoints = if reachable { urls } else { addressed(own, &all).1 };
-        for member in &mut members {
-            member.urls = addressed(own, &member.urls).1;
-        }
-        EtcdEndpoints { on: apart(&cluster.nodes, &endpoints, &members), ..EtcdEndpoints::at(endpoints) }
-    }
 }
 
 /// Returns whether Patroni's dynamic configuration names a replication slot. Then it belongs to another program, such as one that archives
@@ -360,65 +343,6 @@ fn is_configured(dynamic: &Map<String, Value>, slot: &str) -> bool {
     let mut ignored = dynamic.get("ignore_slots").and_then(Value::as_array).into_iter().flatten();
     dynamic.get("slots").is_some_and(|slots| slots.get(slot).is_some())
         || ignored.any(|one| one["name"] == *slot)
-}
-
-/// Returns the settings that decide how Patroni reacts to a fault.
-fn setup(
-    config: &PatroniConfig,
-    version: Option<&str>,
-    dynamic: Option<&Map<String, Value>>,
-) -> PatroniSetup {
-    let key = "postgresql.use_unix_socket";
-    let shared = |dynamic: &Map<String, Value>| {
-        let postgres = dynamic.get("postgresql").and_then(Value::as_object);
-        postgres.is_some_and(|postgres| is_on(postgres, "use_unix_socket"))
-    };
-    // The node's own configuration takes precedence over the dynamic one.
-    let inside = config.text(key).map(|_| config.flag(key)).or_else(|| dynamic.map(shared));
-    let store = STORES.iter().find(|(section, _)| config.has(section));
-    // `[etcd]` has the ports of etcd 3.
-    let with_ports = store.filter(|(_, store)| *store != Store::Etcd3);
-    let known = PatroniSetup {
-        version: version.map(str::to_owned),
-        local: inside.map(|inside| if inside { LocalConnection::Socket } else { LocalConnection::Tcp }),
-        https: config.text("restapi.certfile").is_some(),
-        store: store.map(|(_, store)| *store),
-        store_ports: with_ports.map(|(section, _)| store_ports(config, section)).unwrap_or_default(),
-        log_level: config.text("log.level"),
-        ..PatroniSetup::default()
-    };
-    match dynamic {
-        Some(dynamic) => known.configured(dynamic),
-        None => known,
-    }
-}
-
-/// Returns the watchdog that Patroni uses if it can.
-fn watchdog(config: &PatroniConfig) -> Option<PathBuf> {
-    let off = config.text("watchdog.mode").is_some_and(|mode| ["off", "false"].contains(&&*mode));
-    let device = config.text("watchdog.device").unwrap_or_else(|| "/dev/watchdog".to_owned());
-    (!off).then(|| device.into())
-}
-
-/// Returns whether a process can write to a file. On most hosts, only root can write to `/dev/watchdog`, and Patroni then works without it.
-fn can_write(pid: u32, file: &Path) -> bool {
-    let ids = |key| ids_of(pid, key).unwrap_or_default();
-    let Ok(file) = fs::metadata(file) else { return false };
-    let groups = [ids("Gid:"), ids("Groups:")].concat();
-    // The second one is the effective user.
-    ids("Uid:")
-        .get(1)
-        .is_some_and(|user| file.mode() & right_to_write(*user, &groups, file.uid(), file.gid()) != 0)
-}
-
-/// Returns the bits of a file's mode that let this user write to it.
-fn right_to_write(user: u32, groups: &[u32], owner: u32, group: u32) -> u32 {
-    match user {
-        0 => 0o222,
-        _ if user == owner => 0o200,
-        _ if groups.contains(&group) => 0o020,
-        _ => 0o002,
-    }
 }
 
 /// Reads a member from `GET /cluster`, as the node at `place` lists it. The list does not say how netsplit can enter the member.
@@ -471,59 +395,5 @@ mod tests {
             assert_eq!(is_configured(dynamic, slot), expected, "{slot}");
             assert!(!is_configured(&Map::new(), slot), "{slot}");
         }
-    }
-
-    #[test]
-    fn a_watchdog_counts_if_patroni_can_write_to_it() {
-        let device = watchdog(&PatroniConfig::parsed("x: 1", &[]));
-        assert_eq!(device.as_deref(), Some(Path::new("/dev/watchdog")));
-        let own = std::process::id();
-        assert!(can_write(own, Path::new("/dev/null")) && !can_write(own, Path::new("/dev/none")));
-        for (user, groups, bits) in
-            [(0, &[0][..], 0o222), (101, &[104], 0o002), (101, &[104, 10], 0o020), (7, &[10], 0o200)]
-        {
-            assert_eq!(right_to_write(user, groups, 7, 10), bits, "{user} {groups:?}");
-        }
-    }
-
-    #[test]
-    fn settings_that_decide_what_a_fault_leads_to() {
-        let config = PatroniConfig::parsed("postgresql: {use_unix_socket: on}\nwatchdog: {mode: off}", &[]);
-        let dynamic = serde_json::json!({
-            "failsafe_mode": true, "synchronous_mode": "quorum", "synchronous_mode_strict": true,
-            "master_start_timeout": 0
-        });
-        let read = setup(&config, Some("4.1.5"), dynamic.as_object());
-        assert_eq!(
-            (read.local, read.failsafe, read.synchronous, watchdog(&config)),
-            (Some(LocalConnection::Socket), Some(true), Some(true), None)
-        );
-        assert_eq!((read.primary_start_timeout, read.synchronous_strict), (Some(0), Some(true)));
-        assert_eq!(setup(&config, None, None).failsafe, None);
-        let socket = serde_json::json!({"postgresql": {"use_unix_socket": true}});
-        for (own, dynamic, local) in [
-            ("x: 1", &socket, Some(LocalConnection::Socket)),
-            ("postgresql: {use_unix_socket: false}", &socket, Some(LocalConnection::Tcp)),
-            ("x: 1", &serde_json::json!({}), Some(LocalConnection::Tcp)),
-            ("x: 1", &Value::Null, None),
-        ] {
-            let own = PatroniConfig::parsed(own, &[]);
-            assert_eq!(setup(&own, None, dynamic.as_object()).local, local, "{dynamic}");
-        }
-        for (own, store, ports) in [
-            ("etcd3: {host: 'x:2389'}", Some(Store::Etcd3), &[][..]),
-            ("consul: {host: '127.0.0.1:8501'}", Some(Store::Consul), &[8501]),
-            ("consul: {url: 'https://x:8502/'}", Some(Store::Consul), &[8502]),
-            ("zookeeper: {hosts: ['x:2182', 'y:2183', z]}", Some(Store::Zookeeper), &[2182, 2183]),
-            ("exhibitor: {hosts: [x], port: 8181}", Some(Store::Zookeeper), &[8181]),
-            ("raft: {self_addr: 'x:5010', partner_addrs: ['y:5011']}", Some(Store::Raft), &[5010, 5011]),
-            ("kubernetes: {}", Some(Store::Kubernetes), &[]),
-            ("x: 1", None, &[]),
-        ] {
-            let read = setup(&PatroniConfig::parsed(own, &[]), None, None);
-            assert_eq!((read.store, read.store_ports), (store, ports.iter().copied().collect()), "{own}");
-        }
-        assert_eq!(namespace(&PatroniConfig::parsed("namespace: /db/", &[])), "/db/");
-        assert_eq!(namespace(&PatroniConfig::parsed("x: 1", &[])), "/service/");
     }
 }

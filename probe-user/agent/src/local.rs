@@ -164,6 +164,9 @@ impl Agent for Local {
             }
             Request::Locate(nodes) => return Ok(Answer::Misplaced(check_whereabouts(&nodes).err())),
             Request::Discover(target) => return Ok(Answer::Discovered(Box::new(discover(&target)?))),
+            Request::DiscoverChosen(target, choice) => {
+                return Ok(Answer::Discovered(Box::new(crate::discover::discover_chosen(&target, &choice)?)));
+            }
             Request::Identify(target) => {
                 let found = identify(&target);
                 let found = found.map_err(|error| Refused::because(RefusalReason::Namespace, &error))?;

@@ -307,6 +307,7 @@ impl Agent for Fleet {
             Request::Identify(ref target) | Request::Discover(ref target) => {
                 self.members.of(target)?.agent.ask(request, stop)
             }
+            Request::DiscoverChosen(ref target, _) => self.members.of(target)?.agent.ask(request, stop),
             Request::Locate(nodes) => self.members.locate(&nodes).map(Answer::Misplaced),
             Request::Prepare(asked) => self.cuts.prepare(&asked).map(Answer::Prepared),
             Request::Commit(id) => self.cuts.commit(&id).map(Answer::Cut),

@@ -12,7 +12,7 @@ pub use action::{
     ActionOutcome, ActionRequest, Operation, PatroniChange, PatroniRequest, PutBack, Signal, Via,
 };
 pub use check::{Ability, CheckResult};
-pub use discovered::{Discovered, FoundHaproxy, FoundPgbouncer};
+pub use discovered::{Discovered, FoundHaproxy, FoundPatroni, FoundPgbouncer, PatroniChoice};
 pub use refusal::{RefusalReason, Refused};
 
 use std::{
@@ -89,6 +89,8 @@ pub enum Request {
     Identify(Target),
     /// Describe the cluster as the Patroni at this target knows it, and the target's `HAProxy`. Answer: [`Discovered`].
     Discover(Target),
+    /// The same for one of several Patronis at this target. Answer: [`Discovered`].
+    DiscoverChosen(Target, PatroniChoice),
     /// Prepare a cut on all its nodes, without an effect on packets yet. Answer: its [`CutId`].
     Prepare(Box<cut::CutRequest>),
     /// Make the kernel put a prepared cut in force by itself at a moment, on all nodes or none. Answered before that moment;

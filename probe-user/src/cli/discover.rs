@@ -1,14 +1,16 @@
 //! `netsplit discover`.
 
 mod client;
+mod haproxy;
+mod named;
 mod places;
 mod search;
 mod unlisted;
 
 use std::{
+    collections::BTreeSet,
     fs::{self, OpenOptions},
     io::{self, Write},
-    net::SocketAddr,
     path::{Path, PathBuf},
 };
 
@@ -16,14 +18,12 @@ use miette::{IntoDiagnostic, WrapErr, miette};
 
 use super::{
     ExitCode,
-    agent::{agent_on, discover, refused},
     output::{listed, print, say},
 };
 use client::path_through;
-use netsplit_model::{
-    agent::FoundHaproxy,
-    cluster::{Client, HaproxyEndpoints, Inventory, Node, Protected, Target},
-};
+use haproxy::has_client_of_haproxy;
+use netsplit_model::cluster::{Inventory, Node, Protected, Target};
+pub(super) use places::ask;
 use search::DiscoveredCluster;
 
 /// Find a cluster from any of its nodes, and write its inventory.
@@ -37,6 +37,7 @@ use search::DiscoveredCluster;
   netsplit discover ssh:db1
   netsplit discover ssh:dba@db1 ssh:dba@db2 --out staging.toml
   netsplit discover ssh:db1 ssh:ha1
+  netsplit discover ssh:db1 --patroni orders --haproxy orders_pooled
   netsplit discover container:demo-patroni1")]
 pub(super) struct Args {
     /// A node, or a host with HAProxy: `ssh:[USER@]HOST[:PORT]`, `container:NAME`, `netns:NAME` or `local`
@@ -48,35 +49,32 @@ pub(super) struct Args {
     /// Replace the file if it exists. Keep its tables `[accept]` and `[client]` if it is about the same cluster
     #[arg(long)]
     force: bool,
+    /// The Patroni to take if a host has several: its scope, `SCOPE/GROUP` for Citus, its member's name, its configuration file or its
+    /// data directory
+    #[arg(long, visible_alias = "scope", value_name = "WHICH")]
+    patroni: Option<String>,
+    /// The section of haproxy.cfg to take if several lead to the primary, or to replicas; can be given for both
+    #[arg(long, value_name = "SECTION")]
+    haproxy: Vec<String>,
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let old = replaced(args)?;
     let mut found = DiscoveredCluster::default();
-    for target in &args.targets {
-        say(&format!("asking {target}"));
-        let seen = agent_on(&[target], None).and_then(|agent| discover(&*agent, target)).map_err(refused)?;
-        if seen.cluster.nodes.is_empty() {
-            found.others.push(target.clone());
-        }
-        found.add(seen)?;
-    }
-    miette::ensure!(
-        found.cluster.is_some(),
-        help = "name one of the cluster's PostgreSQL nodes, too",
-        "Patroni does not run on {}",
-        listed(&found.others, ", ")
-    );
+    found.ask_named(&args.targets, args.patroni.as_deref(), old.as_ref())?;
     found.look_for_peers();
     found.look_for_others();
+    found.readdress_servers();
     found.look_for_unlisted();
     found.look_for_etcd();
-    found.describe_haproxy();
+    found.readdress_servers();
+    found.describe_haproxy(&args.haproxy)?;
     if let Some(old) = old {
         found.keep_old_tables(old);
     }
     found.describe_client();
     found.describe_refusals();
+    found.describe_shared_addresses();
     let text = found.written(args)?;
     if args.out == Path::new("-") {
         print(&text)?;
@@ -86,7 +84,9 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         say(&format!("wrote {file}: {}", found.in_words()));
         say(&format!("next: `netsplit doctor --cluster {file}` says what will work"));
     }
-    for unknown in &found.unknown {
+    // netsplit may have asked a host twice.
+    let mut said = BTreeSet::new();
+    for unknown in found.unknown.iter().filter(|unknown| said.insert(*unknown)) {
         say(&format!("not found out: {unknown}"));
     }
     Ok(ExitCode::Success)
@@ -128,63 +128,25 @@ fn write(path: &Path, text: &str, force: bool) -> miette::Result<()> {
 }
 
 impl DiscoveredCluster {
-    /// Adds the `HAProxy` through which clients reach the nodes, and makes netsplit's client write through it, too.
-    fn describe_haproxy(&mut self) {
-        let Some(cluster) = &mut self.cluster else { return };
-        let mut all: Vec<(Node, FoundHaproxy, HaproxyEndpoints)> = Vec::new();
-        for found in std::mem::take(&mut self.haproxies) {
-            let FoundHaproxy { machine, file, config } = &found;
-            let known = cluster.machines().into_iter().find(|known| is_same_machine(known, machine));
-            let machine = known.unwrap_or(machine).clone();
-            match config.endpoints(&cluster.nodes, machine.address) {
-                Some(_) if all.iter().any(|(known, ..)| *known == machine) => {}
-                Some(endpoints) => all.push((machine, found, endpoints)),
-                None if config.leads_to(&cluster.nodes) => self.unknown.push(format!(
-                    "which port of the HAProxy on {} leads to the primary: no health check in {} asks Patroni for it",
-                    machine.name,
-                    file.display()
-                )),
-                None => {}
-            }
-        }
-        let machines: Vec<Node> = all.iter().map(|(machine, ..)| machine.clone()).collect();
-        let mut entries: Vec<SocketAddr> = all.iter().map(|(.., endpoints)| endpoints.primary).collect();
-        // All machines have the same virtual address.
-        entries.dedup();
-        let Some((first, FoundHaproxy { file, .. }, endpoints)) = all.into_iter().next() else { return };
-        let names: Vec<_> = machines.iter().map(|machine| machine.name.as_str()).collect();
-        let mut note = format!("HAProxy, as {} on {} describes it.", file.display(), names.join(", "));
-        if machines.len() > 1 && endpoints.primary.ip() == first.address {
-            let other = self
-                .virtual_address
-                .map_or_else(|| "a virtual one".to_owned(), |address| address.to_string());
-            note = format!(
-                "{note} If your applications use another address, such as {other}, correct `primary`, `replica` and `connect`."
-            );
-        }
-        self.notes.push(("[haproxy]".to_owned(), note));
-        // If every node has `HAProxy`, the node that watches the cluster has it, too.
-        let is_everywhere = cluster.nodes.iter().all(|node| machines.contains(node));
-        let hosts = listed(entries.iter().map(SocketAddr::ip), ",");
-        let connect = format!("host={hosts} port={}", listed(entries.iter().map(SocketAddr::port), ","));
-        // Only this machine reaches a loopback address.
-        let is_inside = endpoints.primary.ip().is_loopback() && !is_everywhere;
-        cluster.client = Some(Client { connect, from: is_inside.then_some(first.transport) });
-        let on = if is_everywhere { Vec::new() } else { machines };
-        cluster.haproxy = Some(HaproxyEndpoints { on, ..endpoints });
-    }
-
     /// Keeps what only the operator knows of the cluster.
-    fn keep_old_tables(&mut self, old: Inventory) {
+    fn keep_old_tables(&mut self, mut old: Inventory) {
         let Some(cluster) = &mut self.cluster else { return };
         let is_known = |node: &Node| old.nodes.iter().any(|known| is_same_machine(known, node));
-        if old.scope != cluster.scope || !cluster.nodes.iter().any(is_known) {
+        if old.scope_and_group() != cluster.scope_and_group() || !cluster.nodes.iter().any(is_known) {
             if old.client.is_some() || !old.clients.is_empty() || !old.accept.is_default() {
                 say(
                     "not keeping [accept] and [client], because the old inventory is about a cluster with another scope or other nodes",
                 );
             }
             return;
+        }
+        // The operator has not written this client, and it would keep the port of another section.
+        let port = |cluster: &Inventory| cluster.haproxy.as_ref().map(|haproxy| haproxy.primary.port());
+        if has_client_of_haproxy(&old)
+            && port(&old) != port(cluster)
+            && let (Some(old), Some(found)) = (&mut old.client, &cluster.client)
+        {
+            old.connect.clone_from(&found.connect);
         }
         cluster.accept = old.accept;
         cluster.virtual_address = old.virtual_address;
@@ -216,6 +178,20 @@ impl DiscoveredCluster {
         self.notes.push(("[client]".to_owned(), note));
     }
 
+    /// Says which members run at one address, as those of a trial on a single host do.
+    fn describe_shared_addresses(&self) {
+        let nodes = self.cluster.as_ref().map_or(&[][..], |cluster| &cluster.nodes);
+        for (index, node) in nodes.iter().enumerate() {
+            if let Some(earlier) = nodes[..index].iter().find(|earlier| earlier.address == node.address) {
+                say(&format!(
+                    "{} and {} have the same address, {}: netsplit tells nodes apart by their addresses, so no command accepts this \
+                     inventory before each has its own",
+                    earlier.name, node.name, node.address
+                ));
+            }
+        }
+    }
+
     fn written(&mut self, args: &Args) -> miette::Result<String> {
         let Some(cluster) = &mut self.cluster else { return Ok(String::new()) };
         cluster.virtual_address = self.virtual_address.or(cluster.virtual_address);
@@ -228,7 +204,7 @@ impl DiscoveredCluster {
         cluster.protect = self.way_in.iter().filter(|way| !is_node(way)).copied().collect();
         let title = format!(
             "The cluster `{}`, as `netsplit discover {}` found it. netsplit added no passwords: they stay on the hosts.",
-            cluster.scope,
+            cluster.scope_and_group(),
             listed(&args.targets, " ")
         );
         cluster.written(&title, &self.notes).into_diagnostic()
@@ -245,7 +221,7 @@ impl DiscoveredCluster {
         let haproxy = if cluster.haproxy.is_some() { ", HAProxy" } else { "" };
         format!(
             "`{}`, {} nodes under Patroni {version}, {store}{haproxy}",
-            cluster.scope,
+            cluster.scope_and_group(),
             cluster.nodes.len()
         )
     }
@@ -254,46 +230,10 @@ impl DiscoveredCluster {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::cluster::{HaproxyConfig, Timings};
+    use netsplit_model::cluster::{Client, HaproxyEndpoints, Timings};
 
-    #[test]
-    fn applications_write_through_haproxy() {
-        let node = |name: &str, last| {
-            Node::new(name, format!("ssh:{name}").parse().expect("a target"), [10, 0, 0, last].into())
-        };
-        let nodes = [node("db1", 1), node("db2", 2)];
-        let balancers = vec![node("ha1", 8), node("ha2", 9)];
-        for (machines, bind, connect, from, on) in [
-            (balancers.clone(), "*", "host=10.0.0.8,10.0.0.9 port=5000,5000", "", &["ha1", "ha2"][..]),
-            (balancers, "10.0.0.100", "host=10.0.0.100 port=5000", "", &["ha1", "ha2"]),
-            (vec![node("db2", 2)], "*", "host=10.0.0.2 port=5000", "", &["db2"]),
-            (vec![node("db2", 2)], "127.0.0.1", "host=127.0.0.1 port=5000", "ssh:db2", &["db2"]),
-            (nodes.to_vec(), "127.0.0.1", "host=127.0.0.1 port=5000", "", &[]),
-        ] {
-            let config = format!(
-                "listen writes\nbind {bind}:5000\noption httpchk OPTIONS /master\n\
-                 server db1 10.0.0.1:6432 check port 8008"
-            );
-            let found = |machine| FoundHaproxy {
-                machine,
-                file: "/etc/haproxy/haproxy.cfg".into(),
-                config: HaproxyConfig::parse(&config),
-            };
-            let mut found = DiscoveredCluster {
-                cluster: Some(Inventory::new("main", Timings::DEFAULT, nodes.to_vec())),
-                haproxies: machines.into_iter().map(found).collect(),
-                ..DiscoveredCluster::default()
-            };
-            found.describe_haproxy();
-            let cluster = found.cluster.expect("a cluster");
-            assert_eq!(cluster.written_to(), connect);
-            let own = cluster.client.as_ref().and_then(|client| client.from.as_ref());
-            assert_eq!(own.map(ToString::to_string).unwrap_or_default(), from);
-            let haproxy = cluster.haproxy.as_ref().expect("HAProxy");
-            assert_eq!(haproxy.on.iter().map(|machine| machine.name.as_str()).collect::<Vec<_>>(), on);
-            let text = cluster.written("x", &found.notes).expect("TOML");
-            Inventory::parse(&text, "x.toml").expect("a good inventory");
-        }
+    fn args(out: &Path, force: bool) -> Args {
+        Args { targets: vec![Target::Local], out: out.to_owned(), force, patroni: None, haproxy: Vec::new() }
     }
 
     #[test]
@@ -330,7 +270,7 @@ mod tests {
             let old = Inventory { accept: accept.clone(), ..old };
             old.save(&out).expect("a file");
             let mut found = DiscoveredCluster { cluster: Some(same(found)), ..DiscoveredCluster::default() };
-            let args = Args { targets: vec![Target::Local], out: out.clone(), force };
+            let args = args(&out, force);
             if let Some(old) = replaced(&args).expect("an inventory") {
                 found.keep_old_tables(old);
             }
@@ -341,10 +281,31 @@ mod tests {
     }
 
     #[test]
+    fn a_client_that_discover_wrote_follows_the_section() {
+        let cluster = |port, more: &str| Inventory {
+            haproxy: Some(HaproxyEndpoints::at(([10, 0, 0, 9], port).into())),
+            client: Some(Client { connect: format!("host=10.0.0.9 port={port}{more}"), from: None }),
+            ..Inventory::new(
+                "main",
+                Timings::DEFAULT,
+                vec![Node::new("db1", Target::Local, [10, 0, 0, 1].into())],
+            )
+        };
+        for (more, expected) in
+            [("", "host=10.0.0.9 port=5000"), (" user=shop", "host=10.0.0.9 port=5010 user=shop")]
+        {
+            let mut found =
+                DiscoveredCluster { cluster: Some(cluster(5000, "")), ..DiscoveredCluster::default() };
+            found.keep_old_tables(cluster(5010, more));
+            assert_eq!(found.cluster.expect("a cluster").written_to(), expected);
+        }
+    }
+
+    #[test]
     fn an_inventory_that_cannot_be_read_is_not_replaced() {
         let folder = tempfile::tempdir().expect("a folder");
         let out = folder.path().join("inventory.toml");
-        let args = Args { targets: vec![Target::Local], out: out.clone(), force: true };
+        let args = args(&out, true);
         assert_eq!(replaced(&args).expect("no file"), None);
         for (text, is_refused) in [("", false), ("[client]\nconect = \"host=10.0.0.9\"\n", true)] {
             fs::write(&out, text).expect("a file");

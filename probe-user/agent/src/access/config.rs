@@ -1,15 +1,22 @@
 //! Reads Patroni's configuration as Patroni does: its file or folder of files, and the variables that it was started with.
 
+mod variables;
+
 use std::{
     ffi::OsString,
     fs, io,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
 
 use serde_json::Value;
+use serde_saphyr::{DuplicateKeyPolicy, NonFiniteFloatPolicy};
 
 use crate::host::{ContainerError, PatroniProcess, Process, ProcessError, path_on};
-use netsplit_model::cluster::{Node, Server, Target, merge};
+use netsplit_model::cluster::{Node, Server, Target, is_truthy, merge};
+
+/// The variable that can hold the whole configuration, as YAML.
+const WHOLE: &str = "PATRONI_CONFIGURATION";
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ConfigError {
@@ -33,38 +40,71 @@ pub(crate) struct PatroniConfig {
     /// The file or folder that it was read from, as the node's own processes see it.
     pub(crate) path: Option<PathBuf>,
     target: Option<Target>,
+    /// Patroni's working directory, at which relative paths begin.
+    folder: PathBuf,
     content: Value,
-    /// Patroni's environment variables. They take precedence over the file.
-    variables: Vec<(OsString, OsString)>,
 }
 
 impl PatroniConfig {
     /// Reads the configuration of a node's Patroni.
     pub(crate) fn of(node: &Node) -> Result<Self, ConfigError> {
-        let process = Process::of(Server::Patroni, node).and_then(|process| {
-            let unreadable =
-                |_| ProcessError::NotRunning { server: Server::Patroni, node: node.name.clone() };
-            PatroniProcess::of(&process).map_err(unreadable)
-        });
-        let (path, variables) = match (process, &node.patroni_config) {
-            (Ok(process), named) => (named.clone().or(process.file), process.environment),
-            (Err(_), Some(named)) => (Some(named.clone()), Vec::new()),
-            (Err(source), None) => return Err(ConfigError::Unknown { node: node.name.clone(), source }),
+        match (Process::of(Server::Patroni, node), &node.patroni_config) {
+            (Ok(process), _) => Self::of_process(&process, node),
+            (Err(_), Some(named)) => Self::read(&node.transport, Some(named.clone()), PathBuf::new(), &[]),
+            (Err(source), None) => Err(ConfigError::Unknown { node: node.name.clone(), source }),
+        }
+    }
+
+    /// Reads the configuration of a Patroni that runs on a machine. A file that the machine names replaces that of the process.
+    pub(crate) fn of_process(process: &Process, machine: &Node) -> Result<Self, ConfigError> {
+        let named = machine.patroni_config.clone();
+        match PatroniProcess::of(process) {
+            Ok(own) => Self::read(&machine.transport, named.or(own.file), own.folder, &own.environment),
+            Err(_) if named.is_some() => Self::read(&machine.transport, named, PathBuf::new(), &[]),
+            Err(_) => {
+                let node = machine.name.clone();
+                let source = ProcessError::NotRunning { server: Server::Patroni, node: node.clone() };
+                Err(ConfigError::Unknown { node, source })
+            }
+        }
+    }
+
+    /// Returns whether a Patroni is the node's, or `None` if that is unknown. The data directory decides, because two Patronis can share
+    /// a file and differ in their variables. If the node's directory does not exist, the configuration's path decides.
+    pub(crate) fn is_of(process: &Process, node: &Node) -> Option<bool> {
+        let PatroniProcess { file, folder, environment, .. } = PatroniProcess::of(process).ok()?;
+        let identity = |path: &Path| {
+            let found = fs::metadata(path_on(&node.transport, path).ok()?).ok()?;
+            Some((found.dev(), found.ino()))
         };
-        let content = match &path {
-            Some(path) => read(&path_on(&node.transport, path)?)?,
-            None => Value::default(),
+        // `None` if the inventory's path leads nowhere.
+        let is_same = |own: &Path, named: &Path| {
+            if own == named { Some(true) } else { Some(Some(identity(named)?) == identity(own)) }
         };
-        Ok(Self { path, target: Some(node.transport.clone()), content, variables })
+        let by_data = || {
+            let named = node.data_dir.as_deref()?;
+            let config = Self::read(&node.transport, file.clone(), folder, &environment).ok()?;
+            is_same(&config.path_in("postgresql.data_dir")?, named)
+        };
+        by_data().or_else(|| is_same(file.as_deref()?, node.patroni_config.as_deref()?))
+    }
+
+    fn read(
+        target: &Target,
+        path: Option<PathBuf>,
+        folder: PathBuf,
+        variables: &[(OsString, OsString)],
+    ) -> Result<Self, ConfigError> {
+        let here = path.as_deref().map(|path| path_on(target, path)).transpose()?;
+        // Patroni does without a file that does not exist.
+        let needs_no_file = variables.iter().any(|(name, _)| name == WHOLE || name == "PATRONI_SCOPE");
+        let here = here.filter(|path| !needs_no_file || !matches!(path.try_exists(), Ok(false)));
+        let content = combined(here.as_deref().map(read).transpose()?, variables)?;
+        Ok(Self { path: path.filter(|_| here.is_some()), target: Some(target.clone()), folder, content })
     }
 
     /// Returns a value, such as `restapi.certfile`.
     pub(crate) fn text(&self, key: &str) -> Option<String> {
-        let variable = variable(key);
-        let set = self.variables.iter().find(|(name, value)| *name == *variable && !value.is_empty());
-        if let Some((_, value)) = set {
-            return value.to_str().map(str::to_owned);
-        }
         match self.value(key)? {
             Value::String(text) => Some(text.clone()),
             Value::Bool(flag) => Some(flag.to_string()),
@@ -74,9 +114,15 @@ impl PatroniConfig {
         .filter(|text| !text.is_empty())
     }
 
-    /// Returns whether a setting is on, in one of YAML's words for it.
+    /// Returns whether a setting is on. As for Patroni, a `"false"` in quotes is on.
     pub(crate) fn flag(&self, key: &str) -> bool {
-        self.text(key).is_some_and(|word| ["true", "on", "yes", "1"].contains(&&*word.to_lowercase()))
+        self.value(key).is_some_and(is_truthy)
+    }
+
+    /// Returns the node's group in a Citus cluster. Patroni ignores a section `citus` that lacks the number or the database.
+    pub(crate) fn citus_group(&self) -> Option<u32> {
+        self.value("citus.database")?.as_str()?;
+        self.value("citus.group")?.as_u64()?.try_into().ok()
     }
 
     /// Returns a list, which can also be written as a text with commas.
@@ -87,20 +133,22 @@ impl PatroniConfig {
             }
             (text, _) => text.unwrap_or_default().split(',').map(str::to_owned).collect::<Vec<_>>(),
         };
-        let bare = texts.iter().map(|text| text.trim_matches([' ', '\'', '"', '[', ']']).to_owned());
+        let bare = texts.iter().map(|text| without_marks(text).to_owned());
         bare.filter(|text| !text.is_empty()).collect()
+    }
+
+    /// Returns a path that the configuration names, as the node's own processes see it.
+    pub(crate) fn path_in(&self, key: &str) -> Option<PathBuf> {
+        Some(self.folder.join(self.text(key)?))
     }
 
     /// Returns a file that the configuration names, as a path of this machine.
     pub(crate) fn file(&self, key: &str) -> Option<PathBuf> {
-        let file = PathBuf::from(self.text(key)?);
-        path_on(self.target.as_ref()?, &file).ok()
+        path_on(self.target.as_ref()?, &self.path_in(key)?).ok()
     }
 
     pub(crate) fn has(&self, section: &str) -> bool {
-        let prefix = format!("{}_", variable(section));
-        let set = |(name, _): &(OsString, OsString)| name.to_string_lossy().starts_with(&prefix);
-        self.value(section).is_some() || self.variables.iter().any(set)
+        self.value(section).is_some()
     }
 
     fn value(&self, key: &str) -> Option<&Value> {
@@ -109,26 +157,64 @@ impl PatroniConfig {
 
     #[cfg(test)]
     pub(crate) fn parsed(text: &str, variables: &[(&str, &str)]) -> Self {
-        let content = parse(text, Path::new("patroni.yml")).expect("YAML");
-        let variables = variables.iter().map(|(name, value)| (name.into(), value.into())).collect();
-        Self { path: None, target: Some(Target::Local), content, variables }
+        let file = (!text.is_empty()).then(|| parse(text, Path::new("patroni.yml")).expect("YAML"));
+        let variables: Vec<_> = variables.iter().map(|(name, value)| (name.into(), value.into())).collect();
+        let content = combined(file, &variables).expect("YAML");
+        Self { target: Some(Target::Local), content, ..Self::default() }
     }
 }
 
-/// Returns the variable that sets a value. The names of logins have neither their section nor `authentication`.
-fn variable(key: &str) -> String {
-    let key = key.strip_prefix("postgresql.authentication.").unwrap_or(key);
-    format!("PATRONI_{}", key.replace(".authentication", "").replace('.', "_").to_uppercase())
+/// Removes the quotes and the brackets of a list around one of its entries. An IPv6 address keeps its brackets.
+fn without_marks(entry: &str) -> &str {
+    let quotes = [' ', '\'', '"'];
+    let (opened, closed) = (entry.matches('[').count(), entry.matches(']').count());
+    let entry = entry.trim_matches(quotes);
+    let alone = entry.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    let first = entry.strip_prefix('[').filter(|_| opened > closed);
+    let last = entry.strip_suffix(']').filter(|_| opened < closed);
+    first.or(last).or(alone).unwrap_or(entry).trim_matches(quotes)
+}
+
+/// Returns the configuration that Patroni makes of its file and its variables. Without a file, [`WHOLE`] replaces all other variables.
+fn combined(file: Option<Value>, variables: &[(OsString, OsString)]) -> Result<Value, ConfigError> {
+    let whole = variables.iter().find(|(name, value)| name == WHOLE && !value.is_empty());
+    let mut content = match (file, whole) {
+        (None, Some((_, text))) => parse(&text.to_string_lossy(), Path::new(WHOLE))?,
+        (file, _) => {
+            let mut content = file.unwrap_or_default();
+            merge(&mut content, variables::settings_in(variables));
+            content
+        }
+    };
+    move_old_keys(&mut content);
+    Ok(content)
+}
+
+/// Moves the settings that Patroni still accepts at their former places.
+fn move_old_keys(content: &mut Value) {
+    let has_logins = content.pointer("/postgresql/authentication").is_some();
+    for (old, new, applies) in [
+        ("/postgresql/name", "name", true),
+        ("/postgresql/superuser", "postgresql.authentication.superuser", !has_logins),
+        ("/postgresql/pg_rewind", "postgresql.authentication.superuser", true),
+        ("/zookeeper/exhibitor", "exhibitor", true),
+    ] {
+        let is_free = content.pointer(&format!("/{}", new.replace('.', "/"))).is_none();
+        if let Some(value) = content.pointer(old).filter(|_| applies && is_free).cloned() {
+            merge(content, variables::nested(new, value));
+        }
+    }
 }
 
 /// Reads a file, or all YAML files of a folder in the order of their names.
 fn read(path: &Path) -> Result<Value, ConfigError> {
     let unreadable = |source| ConfigError::Read { file: path.to_owned(), source };
     if !path.is_dir() {
-        return parse(&fs::read_to_string(path).map_err(unreadable)?, path);
+        return parse(&String::from_utf8_lossy(&fs::read(path).map_err(unreadable)?), path);
     }
     let entries = fs::read_dir(path).map_err(unreadable)?;
-    let is_yaml = |file: &PathBuf| file.extension().is_some_and(|end| end == "yml" || end == "yaml");
+    let is_yaml =
+        |file: &PathBuf| file.extension().is_some_and(|end| end == "yml" || end == "yaml") && file.is_file();
     let mut files: Vec<_> = entries.flatten().map(|entry| entry.path()).filter(is_yaml).collect();
     files.sort_unstable();
     files.iter().try_fold(Value::default(), |mut all, file| {
@@ -137,8 +223,16 @@ fn read(path: &Path) -> Result<Value, ConfigError> {
     })
 }
 
+/// Reads YAML as Patroni's `PyYAML` does: the last of two equal keys counts, and a leading zero makes a number octal.
 fn parse(text: &str, file: &Path) -> Result<Value, ConfigError> {
-    serde_saphyr::from_str(text)
+    let options = serde_saphyr::options! {
+        duplicate_keys: DuplicateKeyPolicy::LastWins,
+        legacy_octal_numbers: true,
+        non_finite_float_policy: NonFiniteFloatPolicy::AsString,
+        // The lines around a mistake may have passwords.
+        with_snippet: false,
+    };
+    serde_saphyr::from_str_with_options(text, options)
         .map_err(|error| ConfigError::Content { file: file.to_owned(), why: error.to_string() })
 }
 
@@ -194,9 +288,57 @@ postgresql:
     }
 
     #[test]
+    fn settings_are_read_as_patroni_reads_them() {
+        let whole =
+            [("PATRONI_CONFIGURATION", "scope: whole"), ("PATRONI_SCOPE", "own"), ("PATRONI_NAME", "db1")];
+        let password = "postgresql.authentication.superuser.password";
+        for (file, variables, key, expected) in [
+            ("scope: one\nscope: two", &[][..], "scope", "two"),
+            ("log: {level: INFO}\nlog: {dir: /x}", &[], "log.level", ""),
+            ("a: &a {level: INFO}\nlog: {<<: *a, dir: /x}", &[], "log.level", "INFO"),
+            ("", &whole, "scope", "whole"),
+            ("", &whole, "name", ""),
+            ("scope: file", &whole[..1], "scope", "file"),
+            ("", &whole[1..], "scope", "own"),
+            ("", &[("PATRONI_LOGLEVEL", "ERROR")], "log.level", "ERROR"),
+            ("", &[("PATRONI_LOG_LEVEL", "INFO"), ("PATRONI_LOGLEVEL", "ERROR")], "log.level", "INFO"),
+            ("", &[("PATRONI_ETCD3_PORT", "2389")], "etcd3.port", "2389"),
+            ("", &[("PATRONI_CTL_INSECURE", "off")], "ctl.insecure", "false"),
+            // Patroni has no such variables.
+            ("", &[("PATRONI_WATCHDOG_MODE", "off")], "watchdog.mode", ""),
+            ("", &[("PATRONI_POSTGRESQL_USE_UNIX_SOCKET", "on")], "postgresql.use_unix_socket", ""),
+            // It counts only beside another variable of etcd.
+            ("etcd3: {username: a}", &[("PATRONI_ETCD3_USERNAME", "b")], "etcd3.username", "a"),
+            ("", &[("PATRONI_ETCD3_USERNAME", "b"), ("PATRONI_ETCD3_HOST", "x")], "etcd3.username", "b"),
+            ("postgresql: {name: db1}", &[], "name", "db1"),
+            ("postgresql: {superuser: {password: 0123}}", &[], password, "83"),
+            ("postgresql: {pg_rewind: {password: old}}", &[], password, "old"),
+            ("zookeeper: {exhibitor: {port: 8181}}", &[], "exhibitor.port", "8181"),
+        ] {
+            let found = PatroniConfig::parsed(file, variables).text(key);
+            assert_eq!(found.unwrap_or_default(), expected, "{key}: {file} {variables:?}");
+        }
+        for (file, variables, group) in [
+            ("citus: {group: 0, database: citus}", &[][..], Some(0)),
+            ("citus: {database: citus}", &[("PATRONI_CITUS_GROUP", "2")], Some(2)),
+            ("citus: {group: '1', database: citus}", &[], None),
+            ("citus: {group: 1}", &[], None),
+        ] {
+            assert_eq!(PatroniConfig::parsed(file, variables).citus_group(), group, "{file}");
+        }
+        let mistake = parse("password: secret\nscope: [", Path::new("x.yml")).expect_err("no YAML");
+        assert!(!mistake.to_string().contains("secret"), "{mistake}");
+    }
+
+    #[test]
     fn hosts_are_a_list_or_a_text() {
-        for text in ["hosts: [a:1, b:2]", "hosts:\n- a:1\n- b:2", "hosts: a:1, b:2", "hosts: \"'a:1','b:2'\""]
-        {
+        for text in [
+            "hosts: [a:1, b:2]",
+            "hosts:\n- a:1\n- b:2",
+            "hosts: a:1, b:2",
+            "hosts: \"['a:1', 'b:2']\"",
+            "hosts: \"'a:1','b:2'\"",
+        ] {
             assert_eq!(PatroniConfig::parsed(text, &[]).list("hosts"), ["a:1", "b:2"], "{text}");
         }
         assert_eq!(PatroniConfig::parsed("x: 1", &[]).list("hosts"), Vec::<String>::new());

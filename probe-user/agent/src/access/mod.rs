@@ -20,7 +20,7 @@ pub(crate) use connect::{
     CONNECT, client, connect, connector, each_address, each_host, names_timeout, names_user, only_host,
     without_hosts,
 };
-pub(crate) use haproxy::haproxy_config;
+pub(crate) use haproxy::{HaproxyFiles, haproxy_files};
 pub(crate) use tls::{Tls, TlsError};
 
 use crate::host::{is_here, is_own};
@@ -91,7 +91,7 @@ impl Access {
             rest_login: login(&config, "ctl.authentication")
                 .or_else(|| login(&config, "restapi.authentication")),
             etcd,
-            etcd_login: cluster.etcd.login.clone().or_else(|| login(&config, "etcd3")),
+            etcd_login: cluster.etcd.login.clone().or_else(|| etcd_login(&config)),
             etcd_token: Arc::default(),
             postgres,
             troubles: if is_watched_from || is_written_from { troubles } else { Vec::new() },
@@ -176,6 +176,15 @@ fn etcd_certificates(config: &PatroniConfig) -> Certificates {
         cert: config.file("etcd3.cert"),
         key: config.file("etcd3.key"),
     }
+}
+
+/// Returns Patroni's login for etcd. If it names etcd by a URL, only the login in this URL counts.
+fn etcd_login(config: &PatroniConfig) -> Option<Login> {
+    let Some(url) = config.text("etcd3.proxy").or_else(|| config.text("etcd3.url")) else {
+        return login(config, "etcd3");
+    };
+    let (user, password) = url.split_once("://")?.1.rsplit_once('@')?.0.split_once(':')?;
+    Some(Login { user: user.to_owned(), password: password.to_owned() })
 }
 
 fn login(config: &PatroniConfig, section: &str) -> Option<Login> {

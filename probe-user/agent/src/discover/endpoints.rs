@@ -2,21 +2,107 @@
 
 use std::{collections::BTreeSet, net::SocketAddr};
 
-use crate::{access::PatroniConfig, host::resolve, observe::EtcdMember};
-use netsplit_model::cluster::{Node, Target, endpoint_address};
+use crate::{
+    access::{Access, PatroniConfig},
+    host::resolve,
+    observe::{EtcdMember, gateways},
+};
+use netsplit_model::cluster::{EtcdEndpoints, Inventory, Node, Target, endpoint_address};
 
-/// Returns the endpoints as Patroni's configuration names them.
-pub(super) fn endpoints_of(config: &PatroniConfig) -> Vec<String> {
-    let protocol = config.text("etcd3.protocol").unwrap_or_else(|| "http".to_owned());
-    let one = || config.text("etcd3.host").or_else(|| config.text("etcd3.url")).into_iter().collect();
-    let hosts = Some(config.list("etcd3.hosts")).filter(|hosts| !hosts.is_empty()).unwrap_or_else(one);
-    let url = |host: String| {
-        let host = host.trim_end_matches('/');
-        let url = if host.contains("://") { host.to_owned() } else { format!("{protocol}://{host}") };
-        let has_port = url.rsplit('/').next().is_some_and(|host| port_of(host).is_some());
-        if has_port { url } else { format!("{url}:2379") }
+/// etcd's usual port for clients.
+const PORT: u16 = 2379;
+
+/// Returns etcd's endpoints by their addresses, and its machines that are not nodes. A node often names only one member. So netsplit asks
+/// etcd for the others, as Patroni does. Adds to `unknown` what it cannot find out.
+pub(super) async fn etcd(
+    cluster: &Inventory,
+    config: &PatroniConfig,
+    unknown: &mut Vec<String>,
+) -> EtcdEndpoints {
+    let own = &cluster.nodes[0];
+    let asked = Inventory { etcd: EtcdEndpoints::at(endpoints_of(config)), ..cluster.clone() };
+    let mut members = Err(
+        "Patroni's configuration names no endpoint, and netsplit does not look up SRV records".to_owned(),
+    );
+    // The certificates depend on whether an endpoint is served by HTTPS.
+    for etcd in gateways(&asked, &Access::of(&asked)).unwrap_or_default() {
+        members = etcd.members().await.map_err(|why| why.to_string());
+        if members.is_ok() {
+            break;
+        }
+    }
+    let mut members = members.unwrap_or_else(|why| {
+        unknown.push(format!("the members of etcd: {why}"));
+        Vec::new()
+    });
+    for member in &mut members {
+        member.urls = advertised(own, &member.urls);
+    }
+    let (is_reachable, named) = addressed(own, &asked.etcd.endpoints);
+    // Behind a proxy, Patroni does not connect to the members.
+    let keeps_named = is_reachable && (config.flag("etcd3.use_proxies") || config.has("etcd3.proxy"));
+    let endpoints = if keeps_named { named } else { completed(named, is_reachable, &members) };
+    EtcdEndpoints { on: apart(&cluster.nodes, &endpoints, &members), ..EtcdEndpoints::at(endpoints) }
+}
+
+/// Returns the URLs of a member that other hosts can use, with addresses instead of names.
+fn advertised(own: &Node, urls: &[String]) -> Vec<String> {
+    let usable = |url: &String| {
+        let (scheme, host) = url.trim_end_matches('/').split_once("://")?;
+        let mut address = resolve(&own.transport, host)?;
+        if address.ip().is_loopback() {
+            // Debian's `/etc/hosts` gives a host's own name a loopback address. Any member may say `localhost`.
+            let is_own_name = endpoint_address(url).is_none() && !host.starts_with("localhost");
+            address.set_ip(is_own_name.then_some(own.address)?);
+        }
+        Some(format!("{scheme}://{address}"))
     };
-    hosts.into_iter().map(url).collect()
+    urls.iter().filter_map(usable).collect()
+}
+
+/// Returns one endpoint for each member, those that Patroni names first. Other endpoints that it names stay only if a member has none, and
+/// loopback addresses only if no member has one.
+fn completed(mut named: Vec<String>, is_reachable: bool, members: &[EtcdMember]) -> Vec<String> {
+    let scheme = named.first().and_then(|url| url.split_inclusive(':').next()).unwrap_or_default();
+    let best = |member: &EtcdMember| {
+        member.urls.iter().min_by_key(|url| (!named.contains(url), !url.starts_with(scheme))).cloned()
+    };
+    let mut found: BTreeSet<String> = members.iter().filter_map(best).collect();
+    // A member that has never started has no name.
+    let is_complete = members.iter().all(|member| member.name.is_empty() || !member.urls.is_empty());
+    if !found.is_empty() && (is_complete || !is_reachable) {
+        named.retain(|url| found.contains(url));
+    }
+    found.retain(|url| !named.contains(url));
+    named.extend(found);
+    named
+}
+
+/// Returns the endpoints as Patroni's configuration names them. The first of `proxy`, `url`, `hosts` and `host` counts.
+fn endpoints_of(config: &PatroniConfig) -> Vec<String> {
+    let protocol = config.text("etcd3.protocol").unwrap_or_else(|| "http".to_owned());
+    let port = config.text("etcd3.port").and_then(|port| port.parse().ok());
+    let url = |text: &str, port: u16| {
+        let (scheme, rest) = text.split_once("://").unwrap_or((&protocol, text));
+        // The login must stay on this host.
+        let host = rest.rsplit('@').next().and_then(|rest| rest.split('/').next()).unwrap_or_default();
+        format!("{scheme}://{}", with_port(host, port))
+    };
+    if let Some(named) = config.text("etcd3.proxy").or_else(|| config.text("etcd3.url")) {
+        return vec![url(&named, PORT)];
+    }
+    let mut hosts = config.list("etcd3.hosts");
+    if let Some(host) = config.text("etcd3.host").filter(|_| hosts.is_empty()) {
+        // Here, `port` also replaces a port that the host has.
+        let bare = host.rsplit_once(':').filter(|_| port.and(port_of(&host)).is_some());
+        hosts.push(bare.map_or(&*host, |(bare, _)| bare).to_owned());
+    }
+    hosts.iter().map(|host| url(host, port.unwrap_or(PORT))).collect()
+}
+
+/// Returns `HOST:PORT`, with this port if the host has none.
+pub(super) fn with_port(host: &str, port: u16) -> String {
+    if port_of(host).is_some() { host.to_owned() } else { format!("{host}:{port}") }
 }
 
 /// Returns the ports at which Patroni reaches its configuration store. `section` is the store's section in Patroni's configuration.
@@ -29,7 +115,7 @@ pub(super) fn store_ports(config: &PatroniConfig, section: &str) -> BTreeSet<u16
 
 /// Returns URLs with addresses instead of names, and whether other hosts can reach one of them. If they can, a loopback address
 /// beside it becomes the node's own.
-pub(super) fn addressed(own: &Node, urls: &[String]) -> (bool, Vec<String>) {
+fn addressed(own: &Node, urls: &[String]) -> (bool, Vec<String>) {
     let parts = urls.iter().filter_map(|url| url.trim_end_matches('/').split_once("://"));
     let mut found: Vec<(&str, SocketAddr)> =
         parts.filter_map(|(scheme, host)| Some((scheme, resolve(&own.transport, host)?))).collect();
@@ -49,7 +135,7 @@ pub(super) fn port_of(host: &str) -> Option<u16> {
 }
 
 /// Returns the machines of these endpoints that are not nodes, by the names of etcd's members. How netsplit can enter them is unknown.
-pub(super) fn apart(nodes: &[Node], endpoints: &[String], members: &[EtcdMember]) -> Vec<Node> {
+fn apart(nodes: &[Node], endpoints: &[String], members: &[EtcdMember]) -> Vec<Node> {
     let mut apart: Vec<Node> = Vec::new();
     for address in endpoints.iter().filter_map(|url| endpoint_address(url)).filter(|ip| !ip.is_loopback()) {
         let known = nodes.iter().chain(&apart);
@@ -92,9 +178,42 @@ mod tests {
             ("etcd3: {host: 127.0.0.1}", vec!["http://127.0.0.1:2379"]),
             ("etcd3: {url: 'https://10.0.0.1:2390'}", vec!["https://10.0.0.1:2390"]),
             ("etcd3: {url: 'https://10.0.0.1:2390/'}", vec!["https://10.0.0.1:2390"]),
+            ("etcd3: {host: 10.0.0.1, port: 2389}", vec!["http://10.0.0.1:2389"]),
+            ("etcd3: {host: '10.0.0.1:2379', port: '2389'}", vec!["http://10.0.0.1:2389"]),
+            (
+                "etcd3: {hosts: [a, 'b:1', '[fd00::1]:2'], host: c, port: 2389}",
+                vec!["http://a:2389", "http://b:1", "http://[fd00::1]:2"],
+            ),
+            ("etcd3: {url: 'https://root:secret@a/v3', hosts: b, port: 1}", vec!["https://a:2379"]),
+            ("etcd3: {proxy: 'http://a:23790', url: 'http://b'}", vec!["http://a:23790"]),
             ("consul: {host: x}", vec![]),
         ] {
             assert_eq!(endpoints_of(&PatroniConfig::parsed(text, &[])), urls, "{text}");
+        }
+    }
+
+    #[test]
+    fn etcd_names_the_members_that_patroni_does_not() {
+        let own = Node::new("db1", Target::Local, [10, 0, 0, 1].into());
+        let urls = |hosts: &str| {
+            hosts.split_whitespace().map(|host| format!("http://{host}:2379")).collect::<Vec<_>>()
+        };
+        let all = ["10.0.0.3", "127.0.0.1 10.0.0.2", "10.0.0.1"];
+        for (named, members, expected) in [
+            ("10.0.0.2", &all[..], "10.0.0.2 10.0.0.1 10.0.0.3"),
+            ("127.0.0.1", &all, "10.0.0.1 10.0.0.2 10.0.0.3"),
+            // A load balancer is no member.
+            ("10.0.0.100", &all, "10.0.0.1 10.0.0.2 10.0.0.3"),
+            ("10.1.0.1", &["10.0.0.1 10.1.0.1", "10.0.0.2"], "10.1.0.1 10.0.0.2"),
+            ("10.0.0.1", &["0.0.0.0", "10.0.0.2"], "10.0.0.1 10.0.0.2"),
+            ("127.0.0.1", &["localhost"], "127.0.0.1"),
+            ("10.0.0.1", &[], "10.0.0.1"),
+        ] {
+            let member =
+                |hosts: &&str| EtcdMember { name: "etcd".to_owned(), urls: advertised(&own, &urls(hosts)) };
+            let members: Vec<_> = members.iter().map(member).collect();
+            let (is_reachable, found) = addressed(&own, &urls(named));
+            assert_eq!(completed(found, is_reachable, &members), urls(expected), "{named}");
         }
     }
 

@@ -48,7 +48,8 @@ pub(super) fn settings(
         }
     }
     let inventory = values(cluster.timings, &named);
-    let patroni = values(Timings::DEFAULT.configured(dynamic), &current);
+    let patroni =
+        values(Timings::DEFAULT.configured(dynamic).as_used_by(current.version.as_deref()), &current);
     let (mut differences, mut changes) = (Vec::new(), Vec::new());
     let (mut unnamed, mut additions) = (Vec::new(), Vec::new());
     for ((table, key, old), (_, _, new)) in inventory.into_iter().zip(patroni) {

@@ -30,7 +30,8 @@ pub(crate) struct PatroniProcess {
     pub(crate) file: Option<PathBuf>,
     /// Its variables of [`FOR_THE_STORE`]. In a container, docker and podman set them.
     for_the_store: Vec<(OsString, OsString)>,
-    folder: PathBuf,
+    /// Its working directory.
+    pub(crate) folder: PathBuf,
     user: String,
     group: String,
     groups: Vec<String>,

@@ -19,6 +19,7 @@ use super::{
     namespace_file, namespace_id, namespace_of_process, path_on, pids,
     stat::{begin_of, ids_of, is_stopped, parent_of},
 };
+use crate::access::PatroniConfig;
 use netsplit_model::{
     agent::NamespaceId,
     cluster::{Node, Server, Target},
@@ -50,8 +51,9 @@ pub enum ProcessError {
     Hidden { server: Server, node: String },
     /// Several such processes run on the node, and netsplit cannot tell which one is meant.
     #[error(
-        "several processes on {node} are {server} ({}), so netsplit touches none of them",
-        .pids.iter().map(u32::to_string).collect::<Vec<_>>().join(", ")
+        "several processes on {node} are {server} ({}), so netsplit touches none of them{}",
+        .pids.iter().map(u32::to_string).collect::<Vec<_>>().join(", "),
+        if *.server == Server::Patroni { ": add `data_dir` or `patroni_config` to its [[node]]" } else { "" }
     )]
     Several { server: Server, node: String, pids: Vec<u32> },
     #[error("process {pid} cannot be signalled")]
@@ -78,7 +80,8 @@ pub struct Process {
 
 impl Process {
     /// Finds the server's first process on a node: PostgreSQL by its `postmaster.pid`, the others by their command
-    /// lines. The process must be in the node's network namespace. A stopped container runs no server.
+    /// lines. The process must be in the node's network namespace. A stopped container runs no server. The Patroni of another node on the
+    /// same host does not count, also if it is the only one.
     pub fn of(server: Server, node: &Node) -> Result<Self, ProcessError> {
         let not_running = || ProcessError::NotRunning { server, node: node.name.clone() };
         let home = Home::of(node)?.ok_or_else(not_running)?;
@@ -90,6 +93,12 @@ impl Process {
         // Checked again now that the pidfd holds the process.
         let same = home.has(process.pid) && is_server(server, &arguments(process.pid));
         if same { Ok(process) } else { Err(not_running()) }
+    }
+
+    /// Finds the first process of each Patroni, etcd or `HAProxy` on a machine, whichever cluster it belongs to.
+    pub(crate) fn all(server: Server, machine: &Node) -> Result<Vec<Self>, ProcessError> {
+        let Some(home) = Home::of(machine)? else { return Ok(Vec::new()) };
+        Ok(first_processes(server, machine, &home)?.into_iter().filter_map(Self::open).collect())
     }
 
     pub(crate) fn open(pid: u32) -> Option<Self> {
@@ -264,9 +273,26 @@ fn postmaster(node: &Node, home: &Home) -> Result<Option<u32>, ProcessError> {
     }))
 }
 
-/// Returns the node's only process of this server. A child that it has forked, and that has not yet started another
-/// program, does not count.
+/// Returns the node's only process of this server.
 fn the_one(server: Server, node: &Node, home: &Home) -> Result<Option<u32>, ProcessError> {
+    let mut found = first_processes(server, node, home)?;
+    if server == Server::Patroni && (node.data_dir.is_some() || node.patroni_config.is_some()) {
+        let is_own =
+            |pid| Process::open(pid).map_or(Some(false), |process| PatroniConfig::is_of(&process, node));
+        let judged: Vec<_> = found.into_iter().map(|pid| (pid, is_own(pid))).collect();
+        // One of which it is unknown counts only if none is known to be the node's.
+        let wanted = judged.iter().any(|(_, is_own)| *is_own == Some(true)).then_some(true);
+        found = judged.into_iter().filter(|(_, is_own)| *is_own == wanted).map(|(pid, _)| pid).collect();
+    }
+    match found.as_slice() {
+        [] => Ok(None),
+        [pid] => Ok(Some(*pid)),
+        _ => Err(ProcessError::Several { server, node: node.name.clone(), pids: found }),
+    }
+}
+
+/// Returns a machine's processes of this server. A child that one has forked, and that has not yet started another program, does not count.
+fn first_processes(server: Server, node: &Node, home: &Home) -> Result<Vec<u32>, ProcessError> {
     let mut found: Vec<u32> =
         pids().filter(|pid| home.has(*pid) && is_server(server, &arguments(*pid))).collect();
     let all = found.clone();
@@ -275,14 +301,10 @@ fn the_one(server: Server, node: &Node, home: &Home) -> Result<Option<u32>, Proc
         let namespace = fs::metadata(format!("/proc/{pid}/ns/net"));
         namespace.is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
     };
-    match found.as_slice() {
-        [] if pids().filter(hidden).any(|pid| is_server(server, &arguments(pid))) => {
-            Err(ProcessError::Hidden { server, node: node.name.clone() })
-        }
-        [] => Ok(None),
-        [pid] => Ok(Some(*pid)),
-        _ => Err(ProcessError::Several { server, node: node.name.clone(), pids: found }),
+    if found.is_empty() && pids().filter(hidden).any(|pid| is_server(server, &arguments(pid))) {
+        return Err(ProcessError::Hidden { server, node: node.name.clone() });
     }
+    Ok(found)
 }
 
 fn is_server(server: Server, arguments: &[String]) -> bool {
@@ -323,6 +345,12 @@ pub(crate) fn arguments(pid: u32) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::{
+        io::Read,
+        os::unix::process::CommandExt,
+        process::{Command, Stdio},
+    };
+
     use super::*;
     use crate::host::fakes::Postmaster;
 
@@ -384,6 +412,40 @@ mod tests {
         assert!(Process::begun_at(pid, begin - 1).is_none(), "an earlier process had the same id");
         assert!(Process::begun_at(pid, begin).expect("the same process").kill());
         assert!(process.ended_within(Duration::from_secs(10), &|| false));
+    }
+
+    #[test]
+    fn the_data_directory_or_the_configuration_selects_one_of_two_patronis() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = |name: &str| folder.path().join(name);
+        // It ends with its standard input.
+        fs::write(path("patroni"), "echo; read -r _").expect("a file");
+        let [mut shop, mut billing] = ["shop", "billing"].map(|name| {
+            fs::create_dir(path(name)).expect("a folder");
+            let file = format!("{name}.yml");
+            fs::write(path(&file), format!("postgresql: {{data_dir: {name}}}")).expect("a file");
+            let mut command = Command::new("/bin/sh");
+            command.arg0("python3").args(["patroni", &file]).current_dir(folder.path());
+            let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("sh(1)");
+            child.stdout.take().expect("a pipe").read_exact(&mut [0]).expect("it has started");
+            child
+        });
+        std::os::unix::fs::symlink("shop", path("link")).expect("a link");
+        let found = |data_dir: Option<&str>, config: Option<&str>| {
+            let node = Node::new("pg1", Target::Local, [127, 0, 0, 1].into());
+            let node = Node { data_dir: data_dir.map(path), patroni_config: config.map(path), ..node };
+            Process::of(Server::Patroni, &node)
+                .map(|process| process.pid())
+                .map_err(|error| error.to_string())
+        };
+        assert!(found(None, None).expect_err("there are two").contains("add `data_dir` or `patroni_config`"));
+        assert_eq!(found(Some("shop"), None), Ok(shop.id()));
+        assert_eq!(found(Some("link"), None), Ok(shop.id()));
+        assert_eq!(found(None, Some("billing.yml")), Ok(billing.id()));
+        assert_eq!(found(Some("gone"), Some("billing.yml")), Ok(billing.id()));
+        shop.wait().expect("its own child");
+        assert_eq!(found(Some("shop"), Some("shop.yml")), Err("Patroni does not run on pg1".to_owned()));
+        billing.wait().expect("its own child");
     }
 
     #[test]

@@ -5,6 +5,8 @@
 //! its fields describe neither the last check nor this one, so the row is skipped. Without a socket, the observer asks for
 //! the statistics page, from the network of `HAProxy`'s own machine.
 
+mod rows;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt, io,
@@ -13,7 +15,6 @@ use std::{
     time::Duration,
 };
 
-use serde::Deserialize;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpStream, UnixStream},
@@ -26,15 +27,16 @@ use super::{
     subject::{Reporter, Subject, poll},
 };
 use crate::{
-    access::haproxy_config,
+    access::haproxy_files,
     host::{is_here, path_on, within},
 };
 use netsplit_model::{
     agent::{Ability, CheckResult},
     causes::in_a_line,
-    cluster::{Inventory, Login, Node, Target},
+    cluster::{HaproxyConfig, Inventory, Login, Node, Target},
     events::{ServerState, Source, Trouble},
 };
+use rows::{ListedServer, Names};
 
 const PERIOD: Duration = Duration::from_millis(200);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -89,7 +91,7 @@ impl Servers {
                 .saw(state);
         }
         let proxies: BTreeSet<_> = self.seen.keys().map(|(proxy, _)| proxy).collect();
-        if self.seen.len() >= count && proxies.len() == self.view.proxies.len() {
+        if self.seen.len() >= count && proxies.len() == self.view.names.proxies.len() {
             self.reporter.awaited().seen(SERVERS);
         }
     }
@@ -98,32 +100,21 @@ impl Servers {
 /// The statistics, and the inventory's names for what they show.
 struct NamedStatistics {
     statistics: Statistics,
-    /// The proxies' keys in the inventory, by their names in `HAProxy`.
-    proxies: BTreeMap<String, String>,
-    /// The nodes whose servers have other names.
-    nodes: BTreeMap<String, String>,
+    names: Names,
 }
 
 impl NamedStatistics {
     /// Returns `None` if the inventory names no statistics, or if they are on another host.
     fn of(inventory: &Inventory) -> Option<Self> {
-        let (statistics, haproxy) = (Statistics::of(inventory)?, inventory.haproxy.as_ref()?);
         Some(Self {
-            statistics,
-            proxies: haproxy.proxies.iter().map(|(key, name)| (name.clone(), key.clone())).collect(),
-            nodes: haproxy.servers.clone(),
+            statistics: Statistics::of(inventory)?,
+            names: Names::of(inventory.haproxy.as_ref()?, &inventory.nodes),
         })
     }
 
     /// Reads the servers of the named proxies, each with the name of its node.
     async fn look(&self) -> io::Result<Vec<ListedServer>> {
-        let mut servers = servers(&self.statistics.read().await?, &self.proxies)?;
-        for server in &mut servers {
-            if let Some(node) = self.nodes.get(&server.node) {
-                server.node.clone_from(node);
-            }
-        }
-        Ok(servers)
+        self.names.servers(&self.statistics.read().await?)
     }
 }
 
@@ -147,8 +138,15 @@ impl Statistics {
         }
         let url = haproxy.stats_url.clone()?;
         let machine = Node::new("this machine", place.clone(), haproxy.primary.ip());
-        let config = haproxy_config(&machine).ok().flatten();
-        let login = config.and_then(|(_, config)| config.page()?.1.login.clone());
+        // The machine may have several `HAProxy`s, and a section for each page.
+        let configs = haproxy_files(&machine).into_iter().flatten();
+        let sections = configs.flat_map(|files| {
+            HaproxyConfig::parse_with(&files.text, files.environment, &|_| Some([0, 0, 0, 0].into())).sections
+        });
+        let port = reqwest::Url::parse(&url).ok().and_then(|url| url.port_or_known_default());
+        let mut at_port =
+            sections.filter(|section| section.binds.iter().any(|bind| Some(bind.port()) == port));
+        let login = at_port.find_map(|section| section.login);
         Some(Self::Page(place.clone(), url, login))
     }
 
@@ -244,93 +242,10 @@ pub(crate) async fn inspect_haproxy(inventory: &Inventory) -> Option<CheckResult
     Some(CheckResult::fails(WHAT, Ability::Lacking, why, fix))
 }
 
-/// One server of one proxy. It has no state while its check is running.
-#[derive(Debug, PartialEq)]
-struct ListedServer {
-    node: String,
-    state: Option<ServerState>,
-}
-
-/// The columns that matter (`HAProxy` management guide, 9.1 CSV format); newer versions append more.
-#[derive(Deserialize)]
-struct Row {
-    #[serde(rename = "# pxname")]
-    proxy: String,
-    #[serde(rename = "svname")]
-    server: String,
-    status: String,
-    #[serde(default)]
-    check_status: String,
-    #[serde(default)]
-    check_code: String,
-}
-
-fn servers(csv: &[u8], proxies: &BTreeMap<String, String>) -> Result<Vec<ListedServer>, csv::Error> {
-    let mut reader = csv::ReaderBuilder::new().flexible(true).from_reader(csv);
-    let mut servers = Vec::new();
-    for row in reader.deserialize() {
-        let row: Row = row?;
-        let Some(proxy) = proxies.get(&row.proxy) else { continue };
-        if matches!(row.server.as_str(), "FRONTEND" | "BACKEND") {
-            continue;
-        }
-        let state = (!row.check_status.starts_with('*')).then(|| ServerState {
-            proxy: proxy.clone(),
-            status: without_count(&row.status).to_owned(),
-            check: match row.check_code.as_str() {
-                "" => row.check_status.clone(),
-                code => format!("{}/{code}", row.check_status),
-            },
-        });
-        servers.push(ListedServer { node: row.server, state });
-    }
-    Ok(servers)
-}
-
-/// Removes the count of checks until the next state: `UP 2/3` is still UP.
-fn without_count(status: &str) -> &str {
-    match status.split_once(' ') {
-        Some((word, count)) if count.contains('/') => word,
-        _ => status,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::observe::fakes::{self, Fake};
-
-    const HEADER: &str = "# pxname,svname,qcur,status,weight,check_status,check_code,check_duration,";
-
-    fn in_short(rows: &str) -> Vec<String> {
-        let proxies = [("pg_primary", "primary"), ("pg_replica", "replica")]
-            .map(|(name, key)| (name.to_owned(), key.to_owned()))
-            .into();
-        let servers = servers(format!("{HEADER}\n{rows}\n").as_bytes(), &proxies).unwrap();
-        let state = |state: ServerState| format!("{} {} {}", state.proxy, state.status, state.check);
-        let server = |server: ListedServer| {
-            format!("{}: {}", server.node, server.state.map(state).unwrap_or_default())
-        };
-        servers.into_iter().map(server).collect()
-    }
-
-    #[test]
-    fn servers_are_read_by_the_columns_names() {
-        for (row, expected) in [
-            ("stats,FRONTEND,,OPEN,,,,,", None),
-            ("pg_primary,FRONTEND,,OPEN,,,,,", None),
-            ("pg_primary,BACKEND,0,UP,1,,,,", None),
-            ("pg_primary,pg1,0,UP,1,L7OK,200,3,", Some("pg1: primary UP L7OK/200")),
-            ("pg_primary,pg1,0,UP 2/3,1,L4TOUT,,3000,", Some("pg1: primary UP L4TOUT")),
-            ("pg_replica,pg1,0,DOWN 1/2,1,L7OK,200,3,", Some("pg1: replica DOWN L7OK/200")),
-            ("pg_primary,pg1,0,DOWN,1,L7STS,503,3,", Some("pg1: primary DOWN L7STS/503")),
-            ("pg_primary,pg1,0,no check,1,,,,", Some("pg1: primary no check ")),
-            ("pg_primary,pg1,0,MAINT (via a/b),1,,,,", Some("pg1: primary MAINT ")),
-            ("pg_primary,pg1,0,DOWN,1,\"* L4CON\",,0,", Some("pg1: ")),
-        ] {
-            assert_eq!(in_short(row), Vec::from_iter(expected), "{row}");
-        }
-    }
 
     /// Reads the statistics page of a server.
     async fn page_of(server: Fake) -> io::Result<Vec<u8>> {
@@ -353,10 +268,5 @@ mod tests {
         // Each byte arrives soon, but the page takes three seconds.
         let error = page_of(fakes::says_slowly(Duration::from_millis(100), PAGE)).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
-    }
-
-    #[test]
-    fn an_answer_without_the_columns_is_an_error() {
-        assert!(servers(b"Unknown command.\nnot,csv\n", &BTreeMap::new()).is_err());
     }
 }

@@ -1,6 +1,10 @@
 //! What an agent finds out about a cluster, for `netsplit discover`.
 
-use std::{net::IpAddr, path::PathBuf};
+use std::{
+    fmt,
+    net::IpAddr,
+    path::{Path, PathBuf},
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -10,10 +14,16 @@ use crate::cluster::{HaproxyConfig, Inventory, Node, Protected, Target};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Discovered {
     /// The cluster. Its first node is the one that was asked. Of the others, and of etcd's own machines, only name, address and ports are
-    /// known. It has no node if the target has no Patroni, but etcd or `HAProxy`.
+    /// known. It has no node if the target has only etcd or `HAProxy`, or if the choice does not fit exactly one of its Patronis.
     pub cluster: Inventory,
-    /// The `HAProxy` of the target, if it has one.
-    pub haproxy: Option<FoundHaproxy>,
+    /// All Patronis that run at the target.
+    pub patronis: Vec<FoundPatroni>,
+    /// Each `HAProxy` of the target.
+    pub haproxies: Vec<FoundHaproxy>,
+    /// The addresses of the target, except those of other Patronis. `HAProxy` may reach the node by any of them.
+    pub addresses: Vec<IpAddr>,
+    /// The address at which SSH has entered the target, if it may move to another machine.
+    pub movable_entry: Option<IpAddr>,
     /// The operator's way to this host, by SSH.
     pub way_in: Vec<Protected>,
     /// Where other members may be.
@@ -32,6 +42,97 @@ pub struct Discovered {
     pub refusal: Option<String>,
     /// What else could not be found out, and why.
     pub unknown: Vec<String>,
+}
+
+impl Discovered {
+    /// Returns an answer that says nothing except this cluster.
+    pub fn of(cluster: Inventory) -> Self {
+        Self {
+            cluster,
+            patronis: Vec::new(),
+            haproxies: Vec::new(),
+            addresses: Vec::new(),
+            movable_entry: None,
+            way_in: Vec::new(),
+            neighbours: Vec::new(),
+            slots: Vec::new(),
+            peers: Vec::new(),
+            names: Vec::new(),
+            pgbouncer: None,
+            virtual_address: None,
+            refusal: None,
+            unknown: Vec::new(),
+        }
+    }
+}
+
+/// A Patroni that runs on a machine.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FoundPatroni {
+    pub scope: String,
+    pub citus_group: Option<u32>,
+    /// The name of its member.
+    pub name: String,
+    pub config: Option<PathBuf>,
+    pub data_dir: Option<PathBuf>,
+}
+
+impl FoundPatroni {
+    /// Returns `SCOPE`, or `SCOPE/GROUP` for a group of a Citus cluster.
+    pub fn scope_and_group(&self) -> String {
+        self.citus_group.map_or_else(|| self.scope.clone(), |group| format!("{}/{group}", self.scope))
+    }
+
+    /// Returns whether a word is its scope, with or without the group, its member's name, its configuration or its data directory.
+    pub fn is_called(&self, word: &str) -> bool {
+        [&self.scope, &self.scope_and_group(), &self.name].iter().any(|own| *own == word)
+            || self.config.iter().chain(&self.data_dir).any(|path| path == Path::new(word))
+    }
+}
+
+impl fmt::Display for FoundPatroni {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}` (member {}", self.scope_and_group(), self.name)?;
+        for path in self.config.iter().chain(&self.data_dir) {
+            write!(f, ", {}", path.display())?;
+        }
+        f.write_str(")")
+    }
+}
+
+/// Which Patroni of a machine is meant, in words for [`FoundPatroni::is_called`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PatroniChoice {
+    /// A Patroni that is not called so is never taken.
+    pub required: Option<String>,
+    /// The words that decide between several Patronis, the most important one first.
+    pub preferred: Vec<String>,
+}
+
+impl PatroniChoice {
+    /// Returns the choice of a node's own Patroni.
+    pub fn of(node: &Node) -> Self {
+        let paths = node.data_dir.iter().chain(&node.patroni_config).map(|path| path.display().to_string());
+        Self { required: None, preferred: paths.chain([node.name.clone()]).collect() }
+    }
+
+    /// Returns the choice of any Patroni of a cluster, preferably of the member with this name.
+    pub fn in_cluster(cluster: &Inventory, member: &str) -> Self {
+        let required = Some(cluster.scope_and_group()).filter(|scope| !scope.is_empty());
+        Self { required, preferred: vec![member.to_owned()] }
+    }
+
+    /// Returns the Patronis that fit.
+    pub fn among<'p>(&self, all: &'p [FoundPatroni]) -> Vec<&'p FoundPatroni> {
+        let is_allowed = |one: &&FoundPatroni| self.required.as_ref().is_none_or(|word| one.is_called(word));
+        let mut fitting: Vec<_> = all.iter().filter(is_allowed).collect();
+        for word in &self.preferred {
+            if fitting.iter().any(|one| one.is_called(word)) {
+                fitting.retain(|one| one.is_called(word));
+            }
+        }
+        fitting
+    }
 }
 
 /// `HAProxy` on a machine, as its configuration describes it.

@@ -32,6 +32,9 @@ pub struct Inventory {
     /// Patroni's `namespace`: the prefix of its keys in the configuration store, such as `/service/`.
     #[serde(default = "default_namespace")]
     pub namespace: String,
+    /// Patroni's `citus.group`, if the nodes are one group of a Citus cluster. Its keys are below `SCOPE/GROUP/`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub citus_group: Option<u32>,
     /// Addresses that no cut may touch, such as `10.0.0.0/24:22`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub protect: Vec<Protected>,
@@ -104,6 +107,7 @@ impl Inventory {
         Self {
             scope: scope.to_owned(),
             namespace: default_namespace(),
+            citus_group: None,
             protect: Vec::new(),
             accept: Accept::default(),
             timings,
@@ -220,6 +224,11 @@ impl Inventory {
         } else {
             store
         }
+    }
+
+    /// Returns the scope, with the group of a Citus cluster: `SCOPE` or `SCOPE/GROUP`. Patroni's keys are below this path.
+    pub fn scope_and_group(&self) -> String {
+        self.citus_group.map_or_else(|| self.scope.clone(), |group| format!("{}/{group}", self.scope))
     }
 
     pub fn names(&self) -> Vec<&str> {

@@ -1,5 +1,6 @@
 //! The cluster under test, as its inventory describes it.
 
+mod dynamic;
 mod endpoints;
 mod haproxy;
 mod inventory;
@@ -12,10 +13,11 @@ mod setup;
 mod target;
 mod written;
 
+pub use dynamic::is_truthy;
 pub use endpoints::{
     Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Login, Observer, Postgres, without_password,
 };
-pub use haproxy::{HaproxyConfig, HaproxySection};
+pub use haproxy::{HaproxyConfig, HaproxyRoute, HaproxySection, HaproxyServer};
 pub use inventory::{Healed, Inventory, InventoryError, healing_patience};
 pub use misplaced::Misplaced;
 pub use node::{LogLocation, Node, Server};

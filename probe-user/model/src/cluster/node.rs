@@ -42,7 +42,8 @@ pub struct Node {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub patroni_log: Option<LogLocation>,
-    /// Patroni's configuration file, or a folder with such files. The default is the path that the running Patroni process uses.
+    /// Patroni's configuration file, or a folder with such files. The default is the path that the running Patroni process uses. If several
+    /// Patronis run on the node's host, `data_dir` or this path says which one is the node's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub patroni_config: Option<PathBuf>,
 }

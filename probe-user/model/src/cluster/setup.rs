@@ -6,6 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::dynamic::{is_truthy, setting_number, whole_number, word_of};
+
 /// Patroni's settings, as far as they are known: the `[patroni]` table. Scenarios check them with `when`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -140,13 +142,36 @@ impl Timings {
     /// Returns the timings of Patroni's dynamic configuration. Timings that the configuration does not name are taken from `self`.
     #[must_use]
     pub fn configured(self, dynamic: &Map<String, Value>) -> Self {
-        let seconds = |key, usual| dynamic.get(key).and_then(Value::as_u64).unwrap_or(usual);
+        let seconds = |key, usual| dynamic.get(key).and_then(whole_number).map_or(usual, not_negative);
         Self {
             ttl: seconds("ttl", self.ttl),
             loop_wait: seconds("loop_wait", self.loop_wait),
             retry_timeout: seconds("retry_timeout", self.retry_timeout),
         }
     }
+
+    /// Returns the timings with which this version of Patroni works. Since 3.2, Patroni raises each to its lowest value. Then it lowers
+    /// `loop_wait`, and if that is not enough also `retry_timeout`, until `loop_wait` + 2 × `retry_timeout` ≤ `ttl`.
+    #[must_use]
+    pub fn as_used_by(self, version: Option<&str>) -> Self {
+        let release = |version: &str| {
+            let mut numbers = version.split('.').map(|number| number.parse::<u32>().ok());
+            numbers.next()?.zip(numbers.next()?)
+        };
+        if version.and_then(release).is_some_and(|release| release < (3, 2)) {
+            return self;
+        }
+        let lowest = Self::FAST;
+        let ttl = self.ttl.max(lowest.ttl);
+        let retry_timeout = self.retry_timeout.clamp(lowest.retry_timeout, (ttl - lowest.loop_wait) / 2);
+        let is_lowered = retry_timeout < self.retry_timeout;
+        let longest_wait = if is_lowered { lowest.loop_wait } else { ttl - 2 * retry_timeout };
+        Self { ttl, loop_wait: self.loop_wait.clamp(lowest.loop_wait, longest_wait), retry_timeout }
+    }
+}
+
+fn not_negative(seconds: i64) -> u64 {
+    seconds.try_into().unwrap_or(0)
 }
 
 /// The options that netsplit made the lab with.
@@ -201,12 +226,13 @@ impl PatroniSetup {
     pub fn configured(self, dynamic: &Map<String, Value>) -> Self {
         let synchronous = is_on(dynamic, "synchronous_mode");
         // Before Patroni 3, it was `master_start_timeout`.
-        let start_timeout = ["primary_start_timeout", "master_start_timeout"];
+        let start_timeout =
+            dynamic.get("primary_start_timeout").or_else(|| dynamic.get("master_start_timeout"));
         Self {
             failsafe: Some(is_on(dynamic, "failsafe_mode")),
             synchronous: Some(synchronous),
             synchronous_strict: (synchronous && is_on(dynamic, "synchronous_mode_strict")).then_some(true),
-            primary_start_timeout: start_timeout.iter().find_map(|key| dynamic.get(*key)?.as_u64()),
+            primary_start_timeout: start_timeout.and_then(setting_number).map(not_negative),
             ..self
         }
     }
@@ -215,8 +241,8 @@ impl PatroniSetup {
     pub fn tag(&mut self, member: &str, tags: &Value) {
         for (members, has_tag) in [
             (&mut self.nofailover, !can_take_over(tags)),
-            (&mut self.noloadbalance, tags["noloadbalance"] == true),
-            (&mut self.nostream, tags["nostream"] == true),
+            (&mut self.noloadbalance, is_truthy(&tags["noloadbalance"])),
+            (&mut self.nostream, tags.as_object().is_some_and(|tags| is_on(tags, "nostream"))),
         ] {
             members.remove(member);
             members.extend(has_tag.then(|| member.to_owned()));
@@ -241,8 +267,7 @@ impl PatroniSetup {
 
 /// Returns whether a setting of Patroni's dynamic configuration is on, in any of the ways to write it.
 pub fn is_on(dynamic: &Map<String, Value>, key: &str) -> bool {
-    let value = dynamic.get(key).unwrap_or(&Value::Null);
-    let word = value.as_str().map_or_else(|| value.to_string(), str::to_owned).to_lowercase();
+    let word = dynamic.get(key).map(word_of).unwrap_or_default();
     ["true", "on", "yes", "1", "quorum"].contains(&&*word)
 }
 
@@ -250,16 +275,9 @@ pub fn is_on(dynamic: &Map<String, Value>, key: &str) -> bool {
 /// replays only an archive. Returns `None` if it is no standby cluster.
 pub fn replayed_hosts(dynamic: &Map<String, Value>) -> Option<Vec<&str>> {
     let standby = dynamic.get("standby_cluster")?.as_object()?;
-    let says_something = |value: &Value| match value {
-        Value::Null => false,
-        Value::String(text) => !text.is_empty(),
-        Value::Number(number) => number.as_f64() != Some(0.0),
-        Value::Bool(is) => *is,
-        _ => true,
-    };
     let mut keys = ["host", "port", "restore_command"].into_iter();
     let hosts = standby.get("host").and_then(Value::as_str).unwrap_or_default();
-    keys.any(|key| standby.get(key).is_some_and(says_something))
+    keys.any(|key| standby.get(key).is_some_and(is_truthy))
         .then(|| hosts.split(',').map(str::trim).filter(|host| !host.is_empty()).collect())
 }
 
@@ -282,8 +300,10 @@ pub fn is_synchronous(role: &str) -> bool {
 
 /// Returns whether a member with these tags can become leader. `nofailover` decides, if both tags are there.
 fn can_take_over(tags: &Value) -> bool {
-    let priority = tags["failover_priority"].as_i64();
-    tags["nofailover"].as_bool().map_or(priority.is_none_or(|priority| priority > 0), |barred| !barred)
+    match &tags["nofailover"] {
+        Value::Null => setting_number(&tags["failover_priority"]).is_none_or(|priority| priority > 0),
+        barred => !is_truthy(barred),
+    }
 }
 
 #[cfg(test)]
@@ -293,12 +313,44 @@ mod tests {
     use super::*;
 
     #[test]
+    fn numbers_in_quotes_count() {
+        let dynamic = json!({"ttl": "60", "retry_timeout": "20", "primary_start_timeout": "0"});
+        let dynamic = dynamic.as_object().expect("a configuration");
+        assert_eq!(
+            Timings::DEFAULT.configured(dynamic),
+            Timings { ttl: 60, loop_wait: 10, retry_timeout: 20 }
+        );
+        assert_eq!(PatroniSetup::default().configured(dynamic).primary_start_timeout, Some(0));
+    }
+
+    #[test]
+    fn patroni_raises_and_lowers_timings() {
+        let timings = |[ttl, loop_wait, retry_timeout]: [u64; 3]| Timings { ttl, loop_wait, retry_timeout };
+        for (named, used) in [
+            ([30, 10, 10], [30, 10, 10]),
+            ([5, 0, 1], [20, 1, 3]),
+            ([25, 10, 10], [25, 5, 10]),
+            ([21, 10, 10], [21, 1, 10]),
+            ([10, 10, 10], [20, 1, 9]),
+            ([30, 2, 60], [30, 1, 14]),
+        ] {
+            for version in [None, Some("3.2.0"), Some("4.1.5")] {
+                assert_eq!(timings(named).as_used_by(version), timings(used), "{named:?}");
+            }
+            assert_eq!(timings(named).as_used_by(Some("3.0.2")), timings(named));
+        }
+    }
+
+    #[test]
     fn members_that_never_take_over() {
         for (tags, can) in [
             (json!(null), true),
             (json!({"clonefrom": true, "failover_priority": 1}), true),
             (json!({"nofailover": true}), false),
             (json!({"failover_priority": 0}), false),
+            (json!({"failover_priority": "0"}), false),
+            (json!({"nofailover": "true"}), false),
+            (json!({"nofailover": "false"}), false),
             (json!({"nofailover": false, "failover_priority": 0}), true),
         ] {
             assert_eq!(can_take_over(&tags), can, "{tags}");

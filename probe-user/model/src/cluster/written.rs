@@ -59,6 +59,9 @@ impl Inventory {
             "",
             line("scope", &self.scope)? + &line("namespace", &self.namespace)?,
         );
+        if let Some(group) = &self.citus_group {
+            add("The nodes are this group of a Citus cluster.", "", line("citus_group", group)?);
+        }
         if !self.protect.is_empty() {
             let about = "Operators reach the cluster this way, so no cut may touch it.";
             add(about, "", line("protect", &self.protect)?);

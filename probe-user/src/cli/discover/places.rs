@@ -8,10 +8,24 @@ use crate::cli::{
 };
 use netsplit_agent::host::names_of;
 use netsplit_model::{
-    agent::{Discovered, Request, TO_THE_END},
+    agent::{Agent, Discovered, PatroniChoice, Refused, Request, TO_THE_END},
     causes::in_a_line,
     cluster::{Inventory, Misplaced, Node, SshHost, Target},
 };
+
+/// Asks an agent what it finds out about the cluster of the chosen Patroni at a target.
+pub(in crate::cli) fn ask(
+    agent: &dyn Agent,
+    target: &Target,
+    choice: &PatroniChoice,
+) -> Result<Discovered, Refused> {
+    if *choice == PatroniChoice::default() {
+        return discover(agent, target);
+    }
+    agent
+        .call::<Box<Discovered>>(Request::DiscoverChosen(target.clone(), choice.clone()), TO_THE_END)
+        .map(|seen| *seen)
+}
 
 /// Finds the target that leads to a machine, and asks the machine: a node that `cluster` lacks, or a machine without Patroni. Returns the
 /// reason if no target is found.
@@ -21,7 +35,9 @@ pub(super) fn enter(
     cluster: &Inventory,
 ) -> Result<(Target, Discovered), String> {
     let is_new = |seen: &Inventory| {
-        let lacks = |own: &Node| seen.scope == cluster.scope && cluster.node(&own.name).is_none();
+        let lacks = |own: &Node| {
+            seen.scope_and_group() == cluster.scope_and_group() && cluster.node(&own.name).is_none()
+        };
         seen.nodes.first().is_none_or(lacks)
     };
     let (mut why, mut patience) = ("no target leads there".to_owned(), GUESS);
@@ -30,7 +46,7 @@ pub(super) fn enter(
         let there = Node { transport: target.clone(), ..machine.clone() };
         let asked = agent_at_guess(target, &mut patience).and_then(|agent| {
             let misplaced: Option<Misplaced> = agent.call(Request::Locate(vec![there]), TO_THE_END)?;
-            Ok((misplaced, discover(&*agent, target)?))
+            Ok((misplaced, ask(&*agent, target, &PatroniChoice::in_cluster(cluster, &machine.name))?))
         });
         match asked {
             Ok((None, seen)) if is_new(&seen.cluster) => return Ok((target.clone(), seen)),

@@ -5,15 +5,15 @@ use std::{collections::BTreeSet, net::IpAddr};
 use miette::miette;
 
 use super::{
-    places::{candidates, enter, machine_at, names_at},
+    places::{ask, candidates, enter, machine_at, names_at},
     unlisted::{Trace, is_same, traces},
 };
 use crate::cli::{
-    agent::{GUESS, agent_at_guess, discover},
-    output::say,
+    agent::{GUESS, agent_at_guess},
+    output::{listed, say},
 };
 use netsplit_model::{
-    agent::{Discovered, FoundHaproxy, FoundPgbouncer},
+    agent::{Discovered, FoundHaproxy, FoundPgbouncer, PatroniChoice},
     at_once,
     causes::in_a_line,
     cluster::{Inventory, Node, Protected, Target},
@@ -29,6 +29,8 @@ pub(super) struct DiscoveredCluster {
     pub(super) neighbours: Vec<Target>,
     /// The names that nodes have for addresses.
     pub(super) names: Vec<(IpAddr, String)>,
+    /// The addresses of the nodes' hosts, each with the node's name.
+    pub(super) addresses: Vec<(IpAddr, String)>,
     /// The replication slots of members.
     pub(super) slots: BTreeSet<String>,
     /// The addresses of servers with which a node replicates.
@@ -52,6 +54,7 @@ impl DiscoveredCluster {
     pub(super) fn add(&mut self, seen: Discovered) -> miette::Result<()> {
         if let Some(own) = seen.cluster.nodes.first() {
             self.add_node(own.clone(), &seen.cluster, seen.refusal)?;
+            self.addresses.extend(seen.addresses.iter().map(|address| (*address, own.name.clone())));
         }
         let new: Vec<_> = seen.way_in.into_iter().filter(|way| !self.way_in.contains(way)).collect();
         self.way_in.extend(new);
@@ -59,7 +62,7 @@ impl DiscoveredCluster {
         self.names.extend(seen.names);
         self.slots.extend(seen.slots);
         self.peers.extend(seen.peers);
-        self.haproxies.extend(seen.haproxy);
+        self.haproxies.extend(seen.haproxies);
         self.pgbouncers.extend(seen.pgbouncer);
         self.virtual_address = self.virtual_address.or(seen.virtual_address);
         self.unknown.extend(seen.unknown);
@@ -69,8 +72,8 @@ impl DiscoveredCluster {
     /// Adds a node, and the cluster as this node sees it. `refusal` says why it does not see the members or their settings.
     fn add_node(&mut self, own: Node, seen: &Inventory, refusal: Option<String>) -> miette::Result<()> {
         let cluster = self.cluster.get_or_insert_with(|| seen.clone());
-        if cluster.scope != seen.scope {
-            let (one, other) = (&cluster.scope, &seen.scope);
+        let (one, other) = (cluster.scope_and_group(), seen.scope_and_group());
+        if one != other {
             return Err(miette!(
                 help = "name nodes of one cluster; each cluster has an inventory of its own",
                 "{} belongs to the cluster `{other}`, and the first node to `{one}`",
@@ -153,14 +156,24 @@ impl DiscoveredCluster {
     fn look_for(&mut self, first: &Node, node: Node) {
         let names = || names_at(node.address, &self.names);
         let candidates = candidates(first, &node, &self.neighbours, names);
+        let choice = self
+            .cluster
+            .as_ref()
+            .map(|cluster| PatroniChoice::in_cluster(cluster, &node.name))
+            .unwrap_or_default();
         let (mut why, mut patience) = ("no target leads there".to_owned(), GUESS);
         let found = candidates.iter().find_map(|target| {
             say(&format!("asking {target}, which may be {}", node.name));
-            match agent_at_guess(target, &mut patience).and_then(|agent| discover(&*agent, target)) {
+            match agent_at_guess(target, &mut patience).and_then(|agent| ask(&*agent, target, &choice)) {
                 Ok(seen) if seen.cluster.nodes.first().is_some_and(|own| own.name == node.name) => Some(seen),
                 Ok(seen) => {
                     if seen.cluster.nodes.is_empty() {
-                        "Patroni does not run there".clone_into(&mut why);
+                        why = match &seen.patronis[..] {
+                            [] => "Patroni does not run there".to_owned(),
+                            others => {
+                                format!("its Patroni does not run there, only {}", listed(others, " and "))
+                            }
+                        };
                     }
                     None
                 }
@@ -245,7 +258,8 @@ impl DiscoveredCluster {
                 // Patroni does not list a node that has lost the configuration store.
                 Ok((_, seen)) if !seen.cluster.nodes.is_empty() => nodes.push(seen),
                 Ok((transport, seen)) => {
-                    self.haproxies.extend(seen.haproxy);
+                    self.haproxies.extend(seen.haproxies);
+                    self.unknown.extend(seen.unknown);
                     cluster.etcd.on.push(Node { transport, ..machine });
                 }
                 Err(why) => {
@@ -296,19 +310,7 @@ mod tests {
 
     /// Returns the answer of an agent whose node describes the cluster like this.
     fn seen(cluster: Inventory, refusal: Option<&str>) -> Discovered {
-        Discovered {
-            cluster,
-            haproxy: None,
-            way_in: Vec::new(),
-            neighbours: Vec::new(),
-            names: Vec::new(),
-            slots: Vec::new(),
-            peers: Vec::new(),
-            pgbouncer: None,
-            virtual_address: None,
-            refusal: refusal.map(str::to_owned),
-            unknown: Vec::new(),
-        }
+        Discovered { refusal: refusal.map(str::to_owned), ..Discovered::of(cluster) }
     }
 
     #[test]

@@ -6,13 +6,10 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::reserve::no_run;
-use crate::cli::{
-    agent::{agent_on, discover},
-    output::say,
-};
+use crate::cli::{agent::agent_on, discover::ask, output::say};
 use netsplit_judge::scenario::PreparedScenario;
 use netsplit_model::{
-    agent::{Agent, Discovered},
+    agent::{Agent, Discovered, PatroniChoice},
     causes::in_a_line,
     cluster::{Inventory, Node, PatroniSetup},
     document::list_of,
@@ -64,12 +61,12 @@ pub(in crate::cli) fn complete<'p>(
 
 /// Asks a node's Patroni for its settings, as `netsplit discover` does. If it fails, returns why.
 fn settings_of(node: &Node, reserved: Option<&dyn Agent>) -> Result<PatroniSetup, String> {
-    let place = &node.transport;
+    let (place, choice) = (&node.transport, PatroniChoice::of(node));
     let found = if let Some(agent) = reserved {
-        discover(agent, place)
+        ask(agent, place, &choice)
     } else {
         say(&format!("asking Patroni on {} for settings that the inventory lacks", node.name));
-        agent_on(&[place], None).and_then(|agent| discover(&*agent, place))
+        agent_on(&[place], None).and_then(|agent| ask(&*agent, place, &choice))
     };
     let Discovered { cluster, refusal, .. } = found.map_err(|refused| in_a_line(&refused))?;
     match refusal {

@@ -14,7 +14,7 @@ use netsplit_model::{
 };
 use serde_json::Value;
 
-use super::client;
+use super::{client, virtual_address};
 use crate::{
     harness::{output_of, poll_until},
     real_hosts::{Hosts, Playbook},
@@ -104,6 +104,8 @@ fn a_hardened_cluster_is_found_from_one_node_and_tested() {
         })
     );
     a_node_finds_the_same_cluster(&hosts, &inventory);
+    virtual_address::is_no_transport(&hosts, &inventory);
+    one_of_two_patronis_is_chosen(&hosts, &inventory);
 
     fs::write(hosts.on_laptop("isolated.toml"), ISOLATED).unwrap();
     let run = |out: &str| {
@@ -252,6 +254,25 @@ fn a_node_finds_the_same_cluster(hosts: &Hosts, from_laptop: &Inventory) {
     let Inventory { scope, namespace, timings, patroni, etcd, .. } = from_laptop;
     assert_eq!((&found.scope, &found.namespace, &found.timings), (scope, namespace, timings));
     assert_eq!((&found.patroni, &found.etcd), (patroni, etcd));
+}
+
+/// Starts a stand-in for the Patroni of another cluster on pg2, whose member has the same name. It stays for all later runs. `alone` is the
+/// inventory from before.
+fn one_of_two_patronis_is_chosen(hosts: &Hosts, alone: &Inventory) {
+    fs::write(hosts.file("pg2", "/opt/patroni"), "import signal; signal.pause()").unwrap();
+    let config = "{scope: billing, name: pg2, postgresql: {data_dir: /opt/billing}}";
+    fs::write(hosts.file("pg2", "/opt/billing.yml"), config).unwrap();
+    hosts.on("pg2", &["systemd-run", "--service-type=exec", "python3", "/opt/patroni", "/opt/billing.yml"]);
+    let discover =
+        |words: &[&str]| output_of(&mut hosts.netsplit(&[&["discover", "--out", "-"], words].concat()));
+    let asked = discover(&["ssh:pg2"]);
+    let has_both =
+        ["`--patroni orders`", "`--patroni billing`"].iter().all(|fix| asked.complaint().contains(fix));
+    assert!(asked.code == Some(2) && has_both, "{asked:?}");
+    for words in [&["ssh:pg2", "--patroni", "orders"][..], &["ssh:pg1"]] {
+        let found = Inventory::parse(&discover(words).data(), "x.toml").unwrap();
+        assert_eq!(found.nodes, alone.nodes, "{words:?}");
+    }
 }
 
 /// pg3 is down for longer than the ttl. `before` is the inventory from when it was up.

@@ -2,9 +2,13 @@
 
 use std::fs;
 
+use netsplit_model::cluster::Inventory;
 use serde_json::{Value, json};
 
-use crate::{harness::at_once, real_hosts::Hosts};
+use crate::{
+    harness::{at_once, output_of},
+    real_hosts::Hosts,
+};
 
 const ADDRESS: &str = "10.99.1.20";
 const CALLBACK: &str = "/etc/virtual-address.py";
@@ -49,4 +53,17 @@ pub(super) fn for_clients_on_another_host(hosts: &Hosts) -> String {
 pub(super) fn holders(hosts: &Hosts) -> Vec<&'static str> {
     let has = |host: &&str| !hosts.on(host, &["ip", "-o", "address", "show", "to", ADDRESS]).is_empty();
     Hosts::ALL.into_iter().filter(has).collect()
+}
+
+/// Gives pg1 the address for a moment, and finds the cluster there. `by_name` is the inventory that was found at `ssh:pg1`.
+pub(super) fn is_no_transport(hosts: &Hosts, by_name: &Inventory) {
+    let change = |verb| hosts.on("pg1", &["ip", "address", verb, &format!("{ADDRESS}/32"), "dev", "eth0"]);
+    change("add");
+    let config = hosts.on_laptop(".ssh/config");
+    let others = fs::read_to_string(&config).unwrap();
+    fs::write(config, format!("Host {ADDRESS}\n    HostKeyAlias pg1\n{others}")).unwrap();
+    let found = output_of(&mut hosts.netsplit(&["discover", &format!("ssh:{ADDRESS}"), "--out", "-"]));
+    change("delete");
+    assert!(found.err.contains(&format!("leads to pg1 by {ADDRESS}")), "{found:?}");
+    assert_eq!(Inventory::parse(&found.data(), "x.toml").unwrap().nodes, by_name.nodes);
 }

@@ -34,7 +34,7 @@ pub(super) enum Name {
 
 impl KeySpace {
     pub(crate) fn new(inventory: &Inventory) -> Self {
-        let words = [inventory.namespace.as_str(), inventory.scope.as_str()];
+        let words = [inventory.namespace.clone(), inventory.scope_and_group()];
         let parts = words.iter().flat_map(|text| text.split('/')).filter(|part| !part.is_empty());
         let prefix = parts.fold(String::new(), |prefix, part| prefix + "/" + part) + "/";
         Self { prefix }
@@ -118,6 +118,14 @@ mod tests {
         let covers = |key: &str| (first.as_str()..end.as_str()).contains(&key);
         assert!(covers("/service/lab/members/pg1") && covers("/service/lab/~"));
         assert!(!covers("/service/lab2/leader") && !covers("/service/la"));
+    }
+
+    #[test]
+    fn the_keys_of_a_citus_group_are_below_its_number() {
+        let cluster = Inventory::parse(crate::host::fakes::INVENTORY, "x.toml").unwrap();
+        let keys = KeySpace::new(&Inventory { scope: "shop".to_owned(), citus_group: Some(1), ..cluster });
+        assert_eq!(keys.leader(), "/service/shop/1/leader");
+        assert_eq!(keys.name("/service/shop/10/leader"), None);
     }
 
     #[test]

@@ -201,6 +201,9 @@ impl ClusterAction for RequestStep {
             body["candidate"] = json!(candidate);
             arguments.extend(["--candidate", candidate]);
         }
+        // In a Citus cluster, `patronictl` would ask for the group.
+        let group = context.inventory.citus_group.map(|group| group.to_string());
+        arguments.extend(group.iter().flat_map(|group| ["--group", group.as_str()]));
         let arguments = [command, &context.inventory.scope].into_iter().chain(arguments);
         let arguments = arguments.map(str::to_owned).collect();
         // A request without a node goes to the leader, or to another member if the leader does not answer, as with `patronictl`.

@@ -1,0 +1,13 @@
+//! What `HAProxy` says about the ways to PostgreSQL: in its configuration (`parse`, `words`), and while it runs (`running`). `routes`
+//! chooses the sections of one cluster. Pure.
+
+mod config;
+mod parse;
+mod routes;
+mod running;
+#[cfg(test)]
+mod tests;
+mod words;
+
+pub use config::{HaproxyConfig, HaproxySection, HaproxyServer};
+pub use routes::HaproxyRoute;

@@ -1,0 +1,227 @@
+//! Chooses the sections of `HAProxy` through which clients reach the cluster.
+
+use std::net::SocketAddr;
+
+use super::{is_same_machine, search::DiscoveredCluster};
+use crate::cli::output::{listed, say};
+use netsplit_model::{
+    agent::FoundHaproxy,
+    cluster::{Client, HaproxyEndpoints, HaproxyRoute, Inventory, Node},
+};
+
+impl DiscoveredCluster {
+    /// Gives each server that has another address of a node's host the node's own address.
+    pub(super) fn readdress_servers(&mut self) {
+        let Some(cluster) = &self.cluster else { return };
+        for haproxy in &mut self.haproxies {
+            haproxy.config.readdress(|address| {
+                let mut holders =
+                    self.addresses.iter().filter(|(held, _)| *held == address).map(|(_, node)| node);
+                // The bridge of docker has the same address on all hosts.
+                let node = holders.next().filter(|first| holders.all(|other| other == *first))?;
+                let is_known = cluster.nodes.iter().any(|node| node.address == address);
+                Some(cluster.node(node).filter(|_| !is_known)?.address)
+            });
+        }
+    }
+
+    /// Adds the `HAProxy` through which clients reach the nodes, and makes netsplit's client write through it, too. `preferred` are the
+    /// sections that the operator has named.
+    pub(super) fn describe_haproxy(&mut self, preferred: &[String]) -> miette::Result<()> {
+        let Some(cluster) = &mut self.cluster else { return Ok(()) };
+        let mut all: Vec<(Node, &FoundHaproxy, HaproxyEndpoints)> = Vec::new();
+        let (mut fitting, mut said, mut unused) = (Vec::new(), Vec::new(), Vec::new());
+        for found in &self.haproxies {
+            let FoundHaproxy { machine, file, config } = found;
+            let known = cluster.machines().into_iter().find(|known| is_same_machine(known, machine));
+            let machine = known.unwrap_or(machine).clone();
+            let routes = config.routes(&cluster.nodes, preferred);
+            match config.endpoints_by(&routes, &cluster.nodes, machine.address) {
+                Some(_) if all.iter().any(|(known, ..)| *known == machine) => {}
+                Some(endpoints) => {
+                    if all.is_empty() {
+                        said = choices(&routes);
+                        fitting = routes.iter().map(|route| route.section.name.clone()).collect();
+                    }
+                    all.push((machine, found, endpoints));
+                }
+                None => unused.push((machine, file, config.why_no_primary(&cluster.nodes))),
+            }
+        }
+        if let Some(name) = preferred.iter().find(|name| !fitting.contains(name)) {
+            let help = if fitting.is_empty() {
+                "name the host of HAProxy as a target; without `--haproxy`, netsplit says why it takes no section".to_owned()
+            } else {
+                format!("these sections do: {}", fitting.join(", "))
+            };
+            miette::bail!(
+                help = help,
+                "HAProxy has no section `{name}` that leads to the primary or to replicas of this cluster"
+            );
+        }
+        // A machine may have another `HAProxy` for another cluster.
+        for (machine, file, why) in
+            unused.into_iter().filter(|(machine, ..)| all.iter().all(|(used, ..)| used != machine))
+        {
+            self.unknown.push(format!(
+                "which port of the HAProxy on {} leads to the primary ({}): {why}; if your applications use this HAProxy, add [haproxy] to \
+                 the inventory",
+                machine.name,
+                file.display()
+            ));
+        }
+        let machines: Vec<Node> = all.iter().map(|(machine, ..)| machine.clone()).collect();
+        let mut entries: Vec<SocketAddr> = all.iter().map(|(.., endpoints)| endpoints.primary).collect();
+        // All machines have the same virtual address.
+        entries.dedup();
+        let Some((first, FoundHaproxy { file, .. }, endpoints)) = all.into_iter().next() else {
+            return Ok(());
+        };
+        let names: Vec<_> = machines.iter().map(|machine| machine.name.as_str()).collect();
+        let mut note = format!("HAProxy, as {} on {} describes it.", file.display(), names.join(", "));
+        if machines.len() > 1 && endpoints.primary.ip() == first.address {
+            let other = self
+                .virtual_address
+                .map_or_else(|| "a virtual one".to_owned(), |address| address.to_string());
+            note = format!(
+                "{note} If your applications use another address, such as {other}, correct `primary`, `replica` and `connect`."
+            );
+        }
+        for line in said {
+            say(&format!("HAProxy on {}: {line}", first.name));
+            note = format!("{note}\nIn HAProxy, {line}.");
+        }
+        self.notes.push(("[haproxy]".to_owned(), note));
+        // If every node has `HAProxy`, the node that watches the cluster has it, too.
+        let is_everywhere = cluster.nodes.iter().all(|node| machines.contains(node));
+        let hosts = listed(entries.iter().map(SocketAddr::ip), ",");
+        let connect = format!("host={hosts} port={}", listed(entries.iter().map(SocketAddr::port), ","));
+        // Only this machine reaches a loopback address.
+        let is_inside = endpoints.primary.ip().is_loopback() && !is_everywhere;
+        cluster.client = Some(Client { connect, from: is_inside.then_some(first.transport) });
+        let on = if is_everywhere { Vec::new() } else { machines };
+        cluster.haproxy = Some(HaproxyEndpoints { on, ..endpoints });
+        Ok(())
+    }
+}
+
+/// Returns whether an inventory has the `[client]` that `netsplit discover` writes for its `[haproxy]`.
+pub(super) fn has_client_of_haproxy(cluster: &Inventory) -> bool {
+    let (Some(client), Some(HaproxyEndpoints { primary, .. })) = (&cluster.client, &cluster.haproxy) else {
+        return false;
+    };
+    let firsts = client.connect.split(' ').filter_map(|word| word.split(',').next());
+    firsts.eq([format!("host={}", primary.ip()), format!("port={}", primary.port())])
+}
+
+/// Says which section is taken for each role for which several fit, and what is uncertain about those that are taken.
+fn choices(routes: &[HaproxyRoute<'_>]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for same_role in routes.chunk_by(|one, other| one.role == other.role) {
+        let [taken, others @ ..] = same_role else { continue };
+        let to = if taken.role == "primary" { "the primary" } else { "replicas" };
+        if !others.is_empty() {
+            lines.push(format!(
+                "several sections lead to {to}: took {taken}, not {}; `--haproxy SECTION` takes another",
+                listed(others, " or ")
+            ));
+        }
+        if taken.is_conditional {
+            lines.push(format!(
+                "a condition that netsplit cannot evaluate decides whether clients at port {} reach `{}`",
+                taken.entry.port(),
+                taken.section.name
+            ));
+        }
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::cluster::{HaproxyConfig, Timings};
+
+    #[test]
+    fn applications_write_through_haproxy() {
+        let node = |name: &str, last| {
+            Node::new(name, format!("ssh:{name}").parse().expect("a target"), [10, 0, 0, last].into())
+        };
+        let nodes = [node("db1", 1), node("db2", 2)];
+        let balancers = vec![node("ha1", 8), node("ha2", 9)];
+        for (machines, bind, connect, from, on) in [
+            (balancers.clone(), "*", "host=10.0.0.8,10.0.0.9 port=5000,5000", "", &["ha1", "ha2"][..]),
+            (balancers, "10.0.0.100", "host=10.0.0.100 port=5000", "", &["ha1", "ha2"]),
+            (vec![node("db2", 2)], "*", "host=10.0.0.2 port=5000", "", &["db2"]),
+            (vec![node("db2", 2)], "127.0.0.1", "host=127.0.0.1 port=5000", "ssh:db2", &["db2"]),
+            (nodes.to_vec(), "127.0.0.1", "host=127.0.0.1 port=5000", "", &[]),
+        ] {
+            let config = format!(
+                "listen writes\nbind {bind}:5000\noption httpchk OPTIONS /master\n\
+                 server db1 10.0.0.1:6432 check port 8008"
+            );
+            let found = |machine| FoundHaproxy {
+                machine,
+                file: "/etc/haproxy/haproxy.cfg".into(),
+                config: HaproxyConfig::parse(&config),
+            };
+            let mut found = DiscoveredCluster {
+                cluster: Some(Inventory::new("main", Timings::DEFAULT, nodes.to_vec())),
+                haproxies: machines.into_iter().map(found).collect(),
+                ..DiscoveredCluster::default()
+            };
+            found.describe_haproxy(&[]).expect("no section is named");
+            let cluster = found.cluster.expect("a cluster");
+            assert_eq!(cluster.written_to(), connect);
+            assert!(has_client_of_haproxy(&cluster));
+            let own = cluster.client.as_ref().and_then(|client| client.from.as_ref());
+            assert_eq!(own.map(ToString::to_string).unwrap_or_default(), from);
+            let haproxy = cluster.haproxy.as_ref().expect("HAProxy");
+            assert_eq!(haproxy.on.iter().map(|machine| machine.name.as_str()).collect::<Vec<_>>(), on);
+            let text = cluster.written("x", &found.notes).expect("TOML");
+            Inventory::parse(&text, "x.toml").expect("a good inventory");
+        }
+    }
+
+    #[test]
+    fn the_operator_hears_which_section_was_taken_and_can_name_another() {
+        let section = |name: &str, port: u16, server: &str| {
+            format!(
+                "listen {name}\nbind *:{port}\noption httpchk /primary\nserver db1 {server} check port 8008\n"
+            )
+        };
+        let other = section("billing", 5010, "10.2.0.1:5432");
+        // `HAProxy` reaches the node by its second network.
+        let all = [
+            other.clone(),
+            section("pooled", 5433, "10.1.0.1:6432"),
+            section("direct", 5436, "10.1.0.1:5432"),
+        ]
+        .concat();
+        let described = |config: &str, preferred: &[&str]| {
+            let node = Node::new("db1", "ssh:db1".parse().expect("a target"), [10, 0, 0, 1].into());
+            let (file, config) = ("haproxy.cfg".into(), HaproxyConfig::parse(config));
+            let mut found = DiscoveredCluster {
+                haproxies: vec![FoundHaproxy { machine: node.clone(), file, config }],
+                addresses: vec![([10, 1, 0, 1].into(), "db1".to_owned())],
+                cluster: Some(Inventory::new("shop", Timings::DEFAULT, vec![node])),
+                ..DiscoveredCluster::default()
+            };
+            found.readdress_servers();
+            let preferred: Vec<_> = preferred.iter().map(|name| (*name).to_owned()).collect();
+            found.describe_haproxy(&preferred).map(|()| found).map_err(|error| error.to_string())
+        };
+        for (preferred, port, said) in
+            [(&[][..], 5436, "took `direct` (port 5436"), (&["pooled"], 5433, "not `direct` (port 5436")]
+        {
+            let found = described(&all, preferred).expect("a section");
+            assert_eq!(found.cluster.expect("a cluster").written_to(), format!("host=10.0.0.1 port={port}"));
+            assert!(found.notes[0].1.contains(said), "{:?}", found.notes);
+        }
+        let refusal = described(&all, &["billing"]).err().expect("it is another cluster's");
+        assert!(refusal.contains("no section `billing`"), "{refusal}");
+        let found = described(&other, &[]).expect("no section");
+        assert!(found.unknown[0].contains("`billing` have the names of the nodes"), "{:?}", found.unknown);
+        assert_eq!(found.cluster.expect("a cluster").haproxy, None);
+    }
+}

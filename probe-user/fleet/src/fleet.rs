@@ -333,6 +333,7 @@ impl Agent for Fleet {
             Request::Identify(ref target) | Request::Discover(ref target) => {
                 self.members.of(target)?.agent.ask(request, stop)
             }
+            Request::DiscoverChosen(ref target, _) => self.members.of(target)?.agent.ask(request, stop),
             Request::Locate(nodes) => self.members.locate(&nodes).map(Answer::Misplaced),
             Request::Prepare(asked) | Request::PrepareIfFree(asked) => {
                 self.cuts.prepare(&asked).map(Answer::Prepared)

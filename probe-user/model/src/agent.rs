@@ -12,7 +12,7 @@ pub use action::{
     ActionOutcome, ActionRequest, Operation, PatroniChange, PatroniRequest, PutBack, Signal, Via,
 };
 pub use check::{Ability, CheckResult};
-pub use discovered::{Discovered, FoundHaproxy, FoundPgbouncer};
+pub use discovered::{Discovered, FoundHaproxy, FoundPatroni, FoundPgbouncer, PatroniChoice};
 pub use refusal::{RefusalReason, Refused};
 
 use std::{
@@ -93,6 +93,8 @@ pub enum Request {
     Identify(Target),
     /// Describe the cluster as the Patroni at this target knows it, and the target's `HAProxy`. Answer: [`Discovered`].
     Discover(Target),
+    /// The same for one of several Patronis at this target. Answer: [`Discovered`].
+    DiscoverChosen(Target, PatroniChoice),
     /// Prepare a cut on all its nodes, without an effect on packets yet. Answer: its [`CutId`].
     Prepare(Box<cut::CutRequest>),
     /// Do the same, but refuse at once with [`RefusalReason::Busy`] while another controller changes the host's cuts.

@@ -1,6 +1,11 @@
 //! Connection strings of applications, and connections to PostgreSQL as libpq makes them.
 
-use std::{io, path::PathBuf, sync::LazyLock, time::Duration};
+mod operator;
+mod service;
+mod settings;
+mod ssl;
+
+use std::{io, sync::LazyLock, time::Duration};
 
 use tokio::net::lookup_host;
 use tokio_postgres::{
@@ -12,7 +17,8 @@ use tokio_postgres::{
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{Tls, passfile};
-use netsplit_model::{causes::in_a_line, cluster::Certificates};
+pub(super) use operator::Operator;
+use settings::Settings;
 
 /// How long an application waits for one host, if its connection string does not say it.
 pub(crate) const CONNECT: Duration = Duration::from_secs(2);
@@ -20,8 +26,8 @@ pub(crate) const CONNECT: Duration = Duration::from_secs(2);
 /// Settings of libpq that are not passed to the library. They change nothing for netsplit, or [`client`] reads them.
 ///
 /// Some of them let an application refuse a server that is not its own, such as `require_auth`, `requirepeer` and `sslcrl`. The client of
-/// a run does not need that: a cut does not replace the server. So it does not verify the certificate either.
-const IGNORED: [&str; 23] = [
+/// a run does not need that: a cut does not replace the server.
+const IGNORED: [&str; 25] = [
     "channel_binding",
     "client_encoding",
     "fallback_application_name",
@@ -35,6 +41,7 @@ const IGNORED: [&str; 23] = [
     "passfile",
     "require_auth",
     "requirepeer",
+    "service",
     "ssl_max_protocol_version",
     "ssl_min_protocol_version",
     "sslcert",
@@ -43,20 +50,20 @@ const IGNORED: [&str; 23] = [
     "sslcrl",
     "sslcrldir",
     "sslkey",
+    "sslpassword",
     "sslrootcert",
     "sslsni",
 ];
 
-/// Reads an application's connection string, and the certificate and the password file that it names. Settings that the string lacks come
-/// from `own`, netsplit's login. If netsplit needs the password file and does not use it, also returns why.
+/// Reads an application's connection string, and the service, the certificates and the password file that it names. Settings that they lack
+/// come from `own`, netsplit's login. If netsplit needs the password file and does not use it, also returns why.
 pub(crate) fn client(
     text: &str,
     own: &Config,
 ) -> Result<(Config, MakeRustlsConnect, Option<String>), String> {
-    let mut config: Config = understood(text).parse().map_err(|error: Error| {
-        let why = std::error::Error::source(&error).map_or_else(|| error.to_string(), ToString::to_string);
-        format!("the connection string of [client] cannot be read: {why}")
-    })?;
+    let operator = Operator::of_this_process();
+    let (settings, mut config) =
+        read(text).map_err(|why| format!("the connection string of [client] cannot be read: {why}"))?;
     let (hosts, addresses) = (config.get_hosts().len(), config.get_hostaddrs().len());
     let servers = hosts.max(addresses);
     if ![0, servers].contains(&hosts.min(addresses)) || ![0, 1, servers].contains(&config.get_ports().len()) {
@@ -74,7 +81,7 @@ pub(crate) fn client(
         config.dbname(own.get_dbname().unwrap_or("postgres"));
     }
     let found = match config.get_password() {
-        None => passfile::password(&config, file(text, "passfile")),
+        None => passfile::password(&config, settings.file("passfile"), operator),
         Some(_) => Ok(None),
     };
     if let Ok(Some(password)) = &found {
@@ -84,37 +91,43 @@ pub(crate) fn client(
         config.connect_timeout(CONNECT);
     }
     // libpq tries TLS first. If netsplit's own login uses no TLS, that attempt would only cost time.
-    if !text.contains("sslmode") && own.get_ssl_mode() == SslMode::Disable {
+    if settings.get("sslmode").is_none() && own.get_ssl_mode() == SslMode::Disable {
         config.ssl_mode(SslMode::Disable);
     }
     config.application_name("netsplit");
-    // If the file is missing, the client connects without a certificate, as libpq does.
-    let cert =
-        file(text, "sslcert").filter(|cert| cert.exists() && config.get_ssl_mode() != SslMode::Disable);
-    let key = file(text, "sslkey");
-    if cert.is_none() {
-        return Ok((config, connector(), found.err()));
+    let is_plain = config.get_ssl_mode() == SslMode::Disable
+        || (addresses == 0 && config.get_hosts().iter().all(|host| matches!(host, Host::Unix(_))));
+    let tls = if is_plain { Ok(None) } else { ssl::tls(&settings, operator) };
+    let tls = tls.map_err(|why| format!("the certificates of [client] cannot be used: {why}"))?;
+    Ok((config, tls.map_or_else(connector, |tls| MakeRustlsConnect::new(tls.config())), found.err()))
+}
+
+/// Returns the settings of a connection string and of its service, and those of them that the library uses.
+fn read(text: &str) -> Result<(Settings, Config), String> {
+    let mut settings = Settings::parse(text)?;
+    service::add_service(&mut settings, Operator::of_this_process())?;
+    if settings.get("sslrootcert") == Some("system") {
+        settings.add("sslmode", "verify-full");
     }
-    let tls = Tls::new(&Certificates { cacert: None, cert, key }).map_err(|error| {
-        let fix = "`sslcert` and `sslkey` must name files on the host where the client runs";
-        format!("the certificate of [client] cannot be used: {}; {fix}", in_a_line(&error))
+    let config = understood(&settings).parse().map_err(|error: Error| {
+        std::error::Error::source(&error).map_or_else(|| error.to_string(), ToString::to_string)
     })?;
-    Ok((config, MakeRustlsConnect::new(tls.config()), found.err()))
+    Ok((settings, config))
 }
 
 /// Returns whether an application's connection string names the user.
 pub(crate) fn names_user(text: &str) -> bool {
-    understood(text).parse::<Config>().is_ok_and(|config| config.get_user().is_some())
+    read(text).is_ok_and(|(_, config)| config.get_user().is_some())
 }
 
 /// Returns whether an application's connection string limits the time for a connection.
 pub(crate) fn names_timeout(text: &str) -> bool {
-    understood(text).parse::<Config>().is_ok_and(|config| config.get_connect_timeout().is_some())
+    read(text).is_ok_and(|(_, config)| config.get_connect_timeout().is_some())
 }
 
 /// Returns the address or name of the host in an application's connection string, if it has exactly one.
 pub(crate) fn only_host(text: &str) -> Option<String> {
-    let config: Config = understood(text).parse().ok()?;
+    let (_, config) = read(text).ok()?;
     match (config.get_hostaddrs(), config.get_hosts()) {
         ([address], _) => Some(address.to_string()),
         ([], [Host::Tcp(name)]) => Some(name.clone()),
@@ -227,63 +240,21 @@ pub(crate) async fn each_address(host: &Config) -> io::Result<Vec<Config>> {
     Ok(found.map(|address| host.clone().hostaddr(address.ip()).clone()).collect())
 }
 
-/// Splits a connection string into what is before its settings, and the name and value of each. Values keep their quotes and escapes.
-fn parts(text: &str) -> (&str, Vec<(&str, &str)>) {
-    if text.contains("://") {
-        let (base, settings) = text.split_at(text.find('?').map_or(text.len(), |mark| mark + 1));
-        let all = settings.split('&').filter(|setting| !setting.is_empty());
-        return (base, all.map(|setting| setting.split_once('=').unwrap_or((setting, ""))).collect());
-    }
-    let (mut all, mut rest) = (Vec::new(), text.trim());
-    while !rest.is_empty() {
-        let (name, after) = rest.split_once('=').unwrap_or((rest, ""));
-        let after = after.trim_start();
-        let (value, after) = after.split_at(length_of_value(after));
-        all.push((name.trim(), value));
-        rest = after.trim_start();
-    }
-    ("", all)
-}
-
-/// Returns the length of the value at the beginning of `text`. A value ends at a space, or at the quote that closes it.
-fn length_of_value(text: &str) -> usize {
-    let (is_quoted, mut is_escaped) = (text.starts_with('\''), false);
-    let is_end = |(at, character): &(usize, char)| {
-        let can_end = if is_quoted { *at > 0 && *character == '\'' } else { character.is_whitespace() };
-        let was_escaped = is_escaped;
-        is_escaped = *character == '\\' && !was_escaped;
-        can_end && !was_escaped
-    };
-    text.char_indices().find(is_end).map_or(text.len(), |(at, _)| at + usize::from(is_quoted))
-}
-
-/// Returns the file that a setting names.
-fn file(text: &str, setting: &str) -> Option<PathBuf> {
-    let (base, settings) = parts(text);
-    let (_, value) = settings.into_iter().find(|(name, _)| *name == setting)?;
-    // The library removes quotes and escapes, if it knows the setting.
-    let start = if base.is_empty() { "" } else { "postgres://?" };
-    let read: Config = format!("{start}options={value}").parse().ok()?;
-    read.get_options().map(PathBuf::from)
-}
-
-/// Translates settings that the library does not know, and leaves out those that netsplit does not need.
-fn understood(text: &str) -> String {
-    let (base, settings) = parts(text);
-    let kept = settings.into_iter().filter(|(name, _)| !IGNORED.contains(name)).map(|(name, value)| {
-        let value = match (name, value.trim_matches('\'')) {
+/// Translates settings that the library does not know, and leaves out those that it does not need.
+fn understood(settings: &Settings) -> String {
+    let kept = settings.iter().filter(|(name, _)| !IGNORED.contains(name)).map(|(name, value)| {
+        let value = match (name, value) {
             ("target_session_attrs", "primary") => "read-write",
             ("target_session_attrs", "standby" | "prefer-standby") => "any",
-            // The certificate is not verified, because a cut does not replace it.
+            // The connector verifies the certificate.
             ("sslmode", "verify-ca" | "verify-full") => "require",
             ("sslmode", "allow") => "prefer",
             _ => value,
         };
         let name = if name == "keepalives_count" { "keepalives_retries" } else { name };
-        format!("{name}={value}")
+        format!("{name}='{}'", value.replace('\\', r"\\").replace('\'', r"\'"))
     });
-    let separator = if base.is_empty() { " " } else { "&" };
-    base.to_owned() + &kept.collect::<Vec<_>>().join(separator)
+    kept.collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]
@@ -291,6 +262,11 @@ mod tests {
     use tokio_postgres::config::SslMode;
 
     use super::*;
+
+    /// Replaces `SAMPLES` by the folder of the tests' certificates.
+    fn with_samples(text: &str) -> String {
+        text.replace("SAMPLES", concat!(env!("CARGO_MANIFEST_DIR"), "/src/access/tls/samples"))
+    }
 
     #[test]
     fn connection_strings_of_applications() {
@@ -305,7 +281,7 @@ mod tests {
                 SslMode::Disable,
             ),
             (
-                "host=vip port=6432 dbname=shop user=app sslmode=verify-full sslrootcert=/x",
+                "host=vip port=6432 dbname=shop user=app sslmode=verify-full sslrootcert='SAMPLES/root.crt'",
                 1,
                 "app",
                 "shop",
@@ -320,7 +296,7 @@ mod tests {
             ),
             ("postgres://vip", 1, "netsplit", "postgres", SslMode::Disable),
             (
-                "host = vip user = 'app' sslmode = verify-full sslrootcert = '/a file/ca.crt' dbname=shop",
+                "host = vip user = 'app' sslmode = verify-full sslrootcert = 'SAMPLES/root.crt' dbname=shop",
                 1,
                 "app",
                 "shop",
@@ -335,14 +311,15 @@ mod tests {
                 SslMode::Prefer,
             ),
             (
-                "postgres://a/shop?ssl_min_protocol_version=TLSv1.2&ssl_max_protocol_version=TLSv1.3&sslmode=verify-ca",
+                "postgres://a/shop?ssl_min_protocol_version=TLSv1.2&ssl_max_protocol_version=TLSv1.3&sslmode=verify-ca&\
+                 sslrootcert=SAMPLES/root.crt&sslcert=SAMPLES/v1.crt&sslkey=SAMPLES/pkcs8-aes.key&sslpassword=s%65cret",
                 1,
                 "netsplit",
                 "shop",
                 SslMode::Require,
             ),
         ] {
-            let (config, ..) = client(text, &own).expect(text);
+            let (config, ..) = client(&with_samples(text), &own).expect(text);
             let read =
                 (config.get_hosts().len(), config.get_user(), config.get_dbname(), config.get_ssl_mode());
             assert_eq!(read, (hosts, Some(user), Some(database), tls), "{text}");
@@ -350,6 +327,12 @@ mod tests {
         }
         for (text, why) in [
             ("host=a nonsense=1", "nonsense"),
+            ("host=a sslmode=verify-ca sslrootcert=/none.crt", "/none.crt does not exist"),
+            ("hostaddr=10.0.0.1 sslmode=verify-full sslrootcert='SAMPLES/root.crt'", "needs `host`"),
+            (
+                "host=a sslmode=require sslcert='SAMPLES/v1.crt' sslkey='SAMPLES/pkcs8-aes.key' sslpassword=guess",
+                "pkcs8-aes.key cannot be read: the password of the key is wrong",
+            ),
             ("host=a,b port=1,2,3", "one port for all hosts"),
             ("host=a sslmode=require sslcert=/dev/null sslkey='/none.key'", "/none.key cannot be read"),
             (
@@ -357,7 +340,7 @@ mod tests {
                 "/none at all.pem cannot be read",
             ),
         ] {
-            let rejected = client(text, &own).err().expect(text);
+            let rejected = client(&with_samples(text), &own).err().expect(text);
             assert!(rejected.contains("[client]") && rejected.contains(why), "{rejected}");
         }
         own.ssl_mode(SslMode::Require);

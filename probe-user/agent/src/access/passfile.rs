@@ -1,25 +1,23 @@
 //! Reads libpq's password file, so that the password of an application's user stays on the client's host.
 
 use std::{
-    env, fs, io, mem,
+    fs, io, mem,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
-    process::Command,
-    time::Duration,
 };
 
 use tokio_postgres::{Config, config::Host};
 
-use super::connect::each_host;
-use crate::host::Program;
-
-/// How long the host may take to say where the operator's home is.
-const PATIENCE: Duration = Duration::from_secs(2);
+use super::connect::{Operator, each_host};
 
 /// Returns the password for the first host that the file has, because all nodes of a cluster have the same passwords. `named` is the file
 /// that the connection string names. Returns an error if netsplit does not use the file.
-pub(super) fn password(config: &Config, named: Option<PathBuf>) -> Result<Option<String>, String> {
-    let Some(file) = named.or_else(usual_file) else { return Ok(None) };
+pub(super) fn password(
+    config: &Config,
+    named: Option<PathBuf>,
+    operator: &Operator,
+) -> Result<Option<String>, String> {
+    let Some(file) = named.or_else(|| usual_file(operator)) else { return Ok(None) };
     let text = read(&file).map_err(|why| {
         format!("netsplit does not use the password file {} of its client: {why}", file.display())
     })?;
@@ -37,17 +35,9 @@ fn read(file: &Path) -> io::Result<String> {
 }
 
 /// Returns the file that `PGPASSFILE` names, or else the operator's `~/.pgpass`, if it exists.
-fn usual_file() -> Option<PathBuf> {
-    let of_operator = || Some(home_before_sudo().or_else(env::home_dir)?.join(".pgpass"));
-    env::var_os("PGPASSFILE").map(PathBuf::from).or_else(of_operator).filter(|file| file.exists())
-}
-
-/// Returns the home of the user who became root by `sudo`.
-fn home_before_sudo() -> Option<PathBuf> {
-    let mut ask = Command::new("getent");
-    ask.arg("passwd").arg(env::var_os("SUDO_USER")?);
-    let entry = Program::new(ask).succeed(PATIENCE, &|| false).ok()?.stdout;
-    entry.split(':').nth(5).map(PathBuf::from)
+fn usual_file(operator: &Operator) -> Option<PathBuf> {
+    let named = operator.variable("PGPASSFILE").map(PathBuf::from);
+    named.or_else(|| operator.in_home(".pgpass")).filter(|file| file.exists())
 }
 
 /// Returns the password in a line `host:port:database:user:password`, if the line is about this host and user.

@@ -1,30 +1,40 @@
-//! Connections by TLS, with the files that this host's Patroni uses.
+//! Connections by TLS, with the files that this host's Patroni or an application uses.
 
-use std::{fmt::Debug, io, net::IpAddr, sync::Arc};
+mod key;
+mod name;
+#[cfg(test)]
+mod tests;
+mod verifier;
+mod version1;
+
+use std::{fs, io, net::IpAddr, path::Path, sync::Arc};
 
 use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
-    client::{
-        WebPkiServerVerifier,
-        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-    },
-    crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature},
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject},
+    ClientConfig, Error, InconsistentKeys,
+    crypto::CryptoProvider,
+    pki_types::{CertificateDer, ServerName},
+    sign::{CertifiedKey, SingleCertAndKey},
 };
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use netsplit_model::cluster::Certificates;
+use verifier::Verifier;
+use version1::Version1;
 
 /// Why the files cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TlsError {
-    #[error("{file} cannot be read as PEM: {why}")]
+    #[error("{file} cannot be read: {why}")]
     File { file: String, why: String },
     #[error("the certificate and its key cannot be used")]
     Identity(#[source] Error),
-    #[error("the authority's certificates cannot be used: {0}")]
-    Authority(String),
+}
+
+impl TlsError {
+    fn of(file: &Path, why: &dyn ToString) -> Self {
+        Self::File { file: file.display().to_string(), why: why.to_string() }
+    }
 }
 
 #[expect(
@@ -50,26 +60,32 @@ impl Default for Tls {
 impl Tls {
     /// Reads the files. Without an authority, every server is accepted.
     pub(crate) fn new(files: &Certificates) -> Result<Self, TlsError> {
+        Self::with(files, None, Vec::new())
+    }
+
+    /// Does the same with the password of an encrypted key. A server that is reached as one of `hosts` must have this name in its
+    /// certificate. Other names do not matter: an inventory has addresses, and a certificate may have only a host name.
+    pub(crate) fn with(
+        files: &Certificates,
+        password: Option<&str>,
+        hosts: Vec<ServerName<'static>>,
+    ) -> Result<Self, TlsError> {
         let provider = provider();
-        let verifier = Verifier::new(files, &provider)?;
+        // A file can have both.
+        let own =
+            files.cert.as_ref().map(|cert| identity(cert, files.key.as_ref().unwrap_or(cert), password));
+        let own = own.transpose()?;
+        let trusted = files.cacert.as_deref().map(certificates).transpose()?;
+        let verifier = Verifier { trusted, hosts, algorithms: provider.signature_verification_algorithms };
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(TlsError::Identity)?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
-        let config = match (&files.cert, &files.key) {
-            // A file can have both.
-            (Some(cert), key) => {
-                let key = key.as_ref().unwrap_or(cert);
-                let own = PrivateKeyDer::from_pem_file(key).map_err(|why| TlsError::File {
-                    file: key.display().to_string(),
-                    why: why.to_string(),
-                })?;
-                builder.with_client_auth_cert(certificates(cert)?, own).map_err(TlsError::Identity)?
-            }
-            (None, _) => builder.with_no_client_auth(),
-        };
-        Ok(Self(Arc::new(config)))
+        Ok(Self(Arc::new(match own {
+            Some(own) => builder.with_client_cert_resolver(Arc::new(own)),
+            None => builder.with_no_client_auth(),
+        })))
     }
 
     /// Returns the settings for a library that makes its own connections.
@@ -82,81 +98,25 @@ impl Tls {
     }
 }
 
-fn certificates(file: &std::path::Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let unreadable =
-        |why: &dyn ToString| TlsError::File { file: file.display().to_string(), why: why.to_string() };
-    let all = CertificateDer::pem_file_iter(file).map_err(|why| unreadable(&why))?;
-    let all: Vec<_> = all.collect::<Result<_, _>>().map_err(|why| unreadable(&why))?;
-    if all.is_empty() { Err(unreadable(&"it has no certificate")) } else { Ok(all) }
+/// Reads a certificate and its key, and checks that they belong together.
+fn identity(cert: &Path, key: &Path, password: Option<&str>) -> Result<SingleCertAndKey, TlsError> {
+    let content = fs::read(key).map_err(|why| TlsError::of(key, &why))?;
+    let secret = key::read(&content, password).map_err(|why| TlsError::of(key, &why))?;
+    let secret = provider().key_provider.load_private_key(secret).map_err(TlsError::Identity)?;
+    let both = CertifiedKey::new(certificates(cert)?, secret);
+    let matched = match both.cert.first().and_then(Version1::read) {
+        Some(own) if both.key.public_key() == own.public_key() => Ok(()),
+        Some(_) => Err(InconsistentKeys::KeyMismatch.into()),
+        None => both.keys_match(),
+    };
+    matched.map(|()| both.into()).map_err(TlsError::Identity)
 }
 
-/// Accepts a server whose certificate the authority has signed. The name in it does not matter: an inventory has addresses, and
-/// the certificate may have only a host name.
-#[derive(Debug)]
-struct Verifier {
-    authority: Option<Arc<WebPkiServerVerifier>>,
-    /// The authority's own certificates. A server may use one of them, if it signs for itself.
-    trusted: Vec<CertificateDer<'static>>,
-    algorithms: WebPkiSupportedAlgorithms,
-}
-
-impl Verifier {
-    fn new(files: &Certificates, provider: &Arc<CryptoProvider>) -> Result<Self, TlsError> {
-        let algorithms = provider.signature_verification_algorithms;
-        let Some(file) = &files.cacert else {
-            return Ok(Self { authority: None, trusted: Vec::new(), algorithms });
-        };
-        let trusted = certificates(file)?;
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(trusted.iter().cloned());
-        let authority = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider))
-            .build()
-            .map_err(|error| TlsError::Authority(error.to_string()))?;
-        Ok(Self { authority: Some(authority), trusted, algorithms })
-    }
-}
-
-impl ServerCertVerifier for Verifier {
-    fn verify_server_cert(
-        &self,
-        own: &CertificateDer<'_>,
-        chain: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
-        ocsp: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        let accepted = || Ok(ServerCertVerified::assertion());
-        let Some(authority) = &self.authority else { return accepted() };
-        if self.trusted.iter().any(|trusted| trusted == own) {
-            return accepted();
-        }
-        match authority.verify_server_cert(own, chain, name, ocsp, now) {
-            Err(Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) => accepted(),
-            other => other,
-        }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, cert, signature, &self.algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, cert, signature, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
+fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    let content = fs::read(file).map_err(|why| TlsError::of(file, &why))?;
+    // The library's error can repeat a line of the file, which may have a key.
+    let all = pem::parse_many(content).map_err(|_| TlsError::of(file, &"its PEM is damaged"))?;
+    let all = all.into_iter().filter(|section| section.tag() == "CERTIFICATE");
+    let all: Vec<_> = all.map(|section| section.into_contents().into()).collect();
+    if all.is_empty() { Err(TlsError::of(file, &"it has no certificate in PEM")) } else { Ok(all) }
 }

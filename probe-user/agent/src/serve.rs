@@ -24,13 +24,13 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
     Local, ServiceManager,
-    act::Systemd,
+    act::{Presence, Systemd},
     backend::{HostId, drop_unneeded_capabilities, missing_capabilities},
     cut::own_connections,
     host::{begin_of, block_on, call_this_host, check_whereabouts, is_own},
 };
 use netsplit_model::{
-    agent::{Agent, Answer, RefusalReason, Refused, Request},
+    agent::{Agent, Answer, RefusalReason, Refused, Request, Reservation},
     cluster::{Inventory, SshHost},
     events::EventSink,
     lock,
@@ -41,8 +41,8 @@ use outbox::Outbox;
 /// A controller asks for the time every few seconds. After this silence it is gone, even if no end of the connection has arrived.
 const LONGEST_SILENCE: Duration = Duration::from_mins(10);
 
-/// How often the agent looks whether the controller is silent.
-const GLANCE: Duration = Duration::from_secs(10);
+/// How often the agent looks whether the controller is silent, and notes that for other commands.
+const GLANCE: Duration = Duration::from_millis(500);
 
 /// How long the end of a session waits for requests that are under way.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -75,7 +75,11 @@ pub fn serve() -> io::Result<()> {
     });
     thread::spawn(move || wait_for_signal(&end));
     while ended.recv_timeout(GLANCE) == Err(RecvTimeoutError::Timeout) {
-        if lock(&session.last_message).elapsed() > LONGEST_SILENCE {
+        let silence = lock(&session.last_message).elapsed();
+        if let Some(presence) = session.presence.get() {
+            presence.heard(silence);
+        }
+        if silence > LONGEST_SILENCE {
             tracing::error!("the controller has been silent for {} minutes", LONGEST_SILENCE.as_secs() / 60);
             break;
         }
@@ -134,6 +138,8 @@ fn wait_for_signal(end: &Sender<()>) {
 struct Session {
     outbox: Arc<Outbox>,
     agent: OnceLock<Local>,
+    /// Set if the agent watches a cluster and acts on it.
+    presence: OnceLock<Presence>,
     /// The requests that are under way, each with a flag that stops it.
     under_way: Mutex<BTreeMap<u64, Arc<AtomicBool>>>,
     one_done: Condvar,
@@ -145,6 +151,7 @@ impl Default for Session {
         Self {
             outbox: Arc::default(),
             agent: OnceLock::new(),
+            presence: OnceLock::new(),
             under_way: Mutex::default(),
             one_done: Condvar::new(),
             last_message: Mutex::new(Instant::now()),
@@ -160,8 +167,8 @@ impl Session {
             *lock(&self.last_message) = Instant::now();
             match message {
                 ToAgent::Time(number) => self.outbox.tell_time(number),
-                ToAgent::Open { own, cluster, runs } => {
-                    let opened = self.open(own, cluster.map(|cluster| *cluster), runs);
+                ToAgent::Open { own, cluster, runs, controller } => {
+                    let opened = self.open(own, cluster.map(|cluster| *cluster), runs.then_some(controller));
                     self.outbox.push(FromAgent::Answer(0, Box::new(opened.map(|()| Answer::Done))));
                 }
                 ToAgent::Ask(number, request) => self.ask(number, *request),
@@ -175,7 +182,13 @@ impl Session {
         Ok(())
     }
 
-    fn open(&self, own: SshHost, cluster: Option<Inventory>, runs: bool) -> Result<(), Refused> {
+    /// Opens the session. With a run, the agent watches the cluster and acts on it.
+    fn open(
+        &self,
+        own: SshHost,
+        cluster: Option<Inventory>,
+        run: Option<Reservation>,
+    ) -> Result<(), Refused> {
         let refuse = |said: String| Refused::of(RefusalReason::Request, said);
         call_this_host(own).map_err(|other| refuse(format!("the session has another name than {other}")))?;
         let outbox = Arc::clone(&self.outbox);
@@ -183,13 +196,14 @@ impl Session {
         let nodes = cluster.iter().flat_map(Inventory::machines);
         check_whereabouts(nodes.filter(|node| is_own(&node.transport)))
             .map_err(|error| refuse(error.to_string()))?;
-        let agent = match cluster {
-            Some(cluster) if runs => {
+        let agent = match cluster.zip(run) {
+            Some((cluster, run)) => {
+                self.presence.get_or_init(|| Presence::new(run, &cluster));
                 let services =
                     Systemd::of_this_host().map(|services| Arc::new(services) as Arc<dyn ServiceManager>);
                 Local::of(cluster, services, events)
             }
-            _ => Local::without_cluster(events),
+            None => Local::without_cluster(events),
         };
         self.agent.set(agent).map_err(|_| refuse("the session is open already".to_owned()))
     }
@@ -201,10 +215,7 @@ impl Session {
         let session = Arc::clone(self);
         thread::spawn(move || {
             let leave_nothing = matches!(request, Request::RevertAll { .. });
-            let carried_out = catch_unwind(AssertUnwindSafe(|| match session.agent.get() {
-                Some(agent) => agent.ask(request, &|| stop.load(Ordering::Relaxed)),
-                None => Err(Refused::of(RefusalReason::Request, "the session is not open yet".to_owned())),
-            }));
+            let carried_out = catch_unwind(AssertUnwindSafe(|| session.carry_out(request, &stop)));
             let answer = carried_out.unwrap_or_else(|_| {
                 Err(Refused::of(
                     RefusalReason::Host,
@@ -220,6 +231,15 @@ impl Session {
         });
     }
 
+    fn carry_out(&self, request: Request, stop: &AtomicBool) -> Result<Answer, Refused> {
+        let not_open = || Refused::of(RefusalReason::Request, "the session is not open yet".to_owned());
+        let agent = self.agent.get().ok_or_else(not_open)?;
+        if let (Request::Prepare(_) | Request::Act(_), Some(presence)) = (&request, self.presence.get()) {
+            presence.may_change()?;
+        }
+        agent.ask(request, &|| stop.load(Ordering::Relaxed))
+    }
+
     /// Stops what is under way, and undoes what the session did.
     fn end(&self) {
         let under_way = lock(&self.under_way);
@@ -228,6 +248,9 @@ impl Session {
         drop(waited);
         if let Some(agent) = self.agent.get() {
             agent.end();
+        }
+        if let Some(presence) = self.presence.get() {
+            presence.end();
         }
     }
 }

@@ -14,7 +14,9 @@ mod members;
 mod remote;
 mod session;
 mod ssh;
+mod sudo;
 
 pub use fleet::Fleet;
 pub use members::FleetMember;
 pub use remote::Remote;
+pub use session::this_run;

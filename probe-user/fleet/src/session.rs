@@ -7,10 +7,11 @@ mod listener;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    env,
     io::Write,
     process::{Child, ChildStdin},
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc, LazyLock, Mutex, MutexGuard,
         atomic::{AtomicBool, Ordering},
         mpsc::{self, Receiver, RecvTimeoutError, Sender},
     },
@@ -18,6 +19,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use jiff::Timestamp;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::{
@@ -27,7 +29,8 @@ use super::{
 use listener::Listener;
 use netsplit_agent::backend::PRIVILEGE_FIX;
 use netsplit_model::{
-    agent::{Agent, Answer, RefusalReason, Refused, Request, StopCheck},
+    agent::{Agent, Answer, RefusalReason, Refused, Request, Reservation, StopCheck},
+    causes::in_a_line,
     clock::{BootInstant, on_clock_ahead},
     cluster::{Inventory, SshHost, Target},
     events::{
@@ -61,6 +64,19 @@ const LAST_WORDS: Duration = Duration::from_mins(1);
 /// How long a silent host may take to answer after all, and the end of a killed ssh to be seen.
 const SOON: Duration = Duration::from_secs(1);
 
+/// Returns how all hosts know this command: by its operator and machine, such as `me@laptop`, and the time of its first connection.
+pub fn this_run() -> Reservation {
+    static RUN: LazyLock<Reservation> = LazyLock::new(|| {
+        let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
+        let user = ["SUDO_USER", "USER", "LOGNAME"].into_iter().find_map(|name| env::var(name).ok());
+        Reservation {
+            by: user.map_or(machine.clone(), |user| format!("{user}@{machine}")),
+            since: Timestamp::now(),
+        }
+    });
+    RUN.clone()
+}
+
 /// What a session is opened for.
 pub(crate) struct Order {
     pub(crate) host: SshHost,
@@ -73,6 +89,8 @@ pub(crate) struct Order {
 pub(crate) struct Session {
     link: Arc<Link>,
     pub(crate) hello: Hello,
+    /// Why sudo has not started the agent, and the fix.
+    no_sudo: Option<String>,
     child: Child,
     threads: Vec<JoinHandle<()>>,
 }
@@ -128,7 +146,12 @@ impl Session {
         session.link.waiting().answers.insert(0, answered);
         let Order { host, cluster, runs, .. } = order;
         let cluster = cluster.clone().map(Box::new);
-        session.link.send(&ToAgent::Open { own: host.clone(), cluster, runs: *runs })?;
+        session.link.send(&ToAgent::Open {
+            own: host.clone(),
+            cluster,
+            runs: *runs,
+            controller: this_run(),
+        })?;
         session.link.wait_for(0, &answer, None, &|| false).map_err(|refused| {
             let why = Some(said.last()).filter(|_| refused.reason == RefusalReason::Host);
             let why = why.map(|why| format!(" ({why})")).unwrap_or_default();
@@ -143,11 +166,11 @@ impl Session {
 
     /// Receives what a started agent sends.
     fn listen_to(started: Started, order: &Order) -> Self {
-        let Started { child, input, output, hello, .. } = started;
+        let Started { child, input, output, hello, no_sudo, .. } = started;
         let link = Arc::new(Link::new(order, Some(input)));
         let listener = Listener::new(Arc::clone(&link));
         let listening = thread::spawn(move || listener.listen(output));
-        Self { link, hello, child, threads: vec![listening] }
+        Self { link, hello, no_sudo, child, threads: vec![listening] }
     }
 
     /// Compares the clocks again, more carefully than between the steps of a run.
@@ -237,11 +260,8 @@ impl Session {
 
     /// Returns how the agent gets the privileges that it lacks.
     fn privilege_fix(&self) -> String {
-        format!(
-            "log in as root, or allow `sudo` without a password (a line `USER ALL=(root) NOPASSWD: ALL` in \
-             /etc/sudoers.d/netsplit on {})",
-            self.hello.host
-        )
+        let otherwise = || format!("give root on {} all capabilities, also below sudo", self.hello.host);
+        self.no_sudo.clone().unwrap_or_else(otherwise)
     }
 
     /// Sends a request to the agent, and waits for the answer.
@@ -262,6 +282,7 @@ impl Agent for Session {
             request,
             Request::Prepare(_) | Request::Revert(_) | Request::Reserve(_) | Request::Status
         );
+        let may_need_privileges = matches!(request, Request::Discover(_));
         if (removes_agent || needs_privileges)
             && let Some(lacks) = self.lacks()
         {
@@ -274,7 +295,13 @@ impl Agent for Session {
         if matches!(request, Request::Watch(_)) {
             self.link.watches.store(true, Ordering::Relaxed);
         }
-        let mut answer = self.exchange(request, stop)?;
+        let mut answer = self.exchange(request, stop).map_err(|refused| match &self.no_sudo {
+            Some(why) if may_need_privileges => {
+                let said = format!("{}; the agent has no privileges: {why}", in_a_line(&refused));
+                Refused::of(refused.reason, said)
+            }
+            _ => refused,
+        })?;
         // The agent names the fix for a machine where netsplit is installed.
         if let Answer::Findings(found) = &mut answer {
             for one in found.iter_mut().filter(|one| one.fix.as_deref() == Some(PRIVILEGE_FIX)) {
@@ -531,7 +558,10 @@ pub(crate) mod tests {
             missing: Vec::new(),
         };
         let output = BufReader::new(output);
-        Session::listen_to(Started { child, input, output, hello, said: Said::default() }, order)
+        Session::listen_to(
+            Started { child, input, output, hello, said: Said::default(), no_sudo: None },
+            order,
+        )
     }
 
     #[test]

@@ -156,7 +156,8 @@ pub enum Request {
     /// Kill an earlier agent of this controller, whose process [`Hello`](crate::wire::Hello) names. So it undoes nothing when its connection
     /// ends. Does nothing if it has ended.
     KillAgent((u32, u64)),
-    /// Find what the actions of killed agents have left behind on the host. Answer: [`PutBack`], with what is still left in `failed`.
+    /// Find what runs have left behind on the host, if their agent was killed or their controller is gone. `undo` ends such agents, too.
+    /// Answer: [`PutBack`], with what is still left in `failed`. `done` also names the changes that are left to runs that go on.
     LeftBehind { undo: bool },
 }
 

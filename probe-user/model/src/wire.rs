@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    agent::{Answer, Refused, Request},
+    agent::{Answer, Refused, Request, Reservation},
     cluster::{Inventory, SshHost},
     events::Event,
 };
@@ -58,6 +58,8 @@ pub enum ToAgent {
         /// Whether the agent watches the cluster and acts on it, and undoes everything at the end of the session. Otherwise cuts
         /// last as long as their lease.
         runs: bool,
+        /// The command that opens the session. All its sessions say the same.
+        controller: Reservation,
     },
     /// A request with a number, from 1.
     Ask(u64, Box<Request>),

@@ -1,6 +1,6 @@
 //! The agents that a command needs: of this machine, and of other hosts over SSH.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 
 use super::{ExitCode, HostCannot};
 use netsplit_agent::{Local, ServiceManager, Systemd};
@@ -75,6 +75,19 @@ pub(super) fn hosts_of(cluster: &Inventory) -> BTreeSet<SshHost> {
     let clients = cluster.clients.iter().filter(|_| cluster.why_no_client().is_none());
     let clients: Vec<Target> = clients.filter_map(DeclaredClient::target).collect();
     other_hosts(machines.chain([cluster.observed_from(), cluster.written_from()]).chain(&clients))
+}
+
+/// Returns the targets of `--on`, or else the hosts of the inventory that `--cluster` names. This machine is one of them if a part of the
+/// cluster is here.
+pub(super) fn chosen_hosts(on: &[Target], inventory: Option<&Path>) -> miette::Result<Vec<Target>> {
+    let Some(file) = inventory else { return Ok(on.to_vec()) };
+    let cluster = Inventory::load(file)?;
+    let is_here = cluster.machines().iter().any(|machine| machine.transport.is_here());
+    Ok(is_here
+        .then_some(Target::Local)
+        .into_iter()
+        .chain(hosts_of(&cluster).into_iter().map(Target::Ssh))
+        .collect())
 }
 
 /// Returns an agent that can cut on these targets, and neither watches nor acts. If a cluster is given, its nodes have to be at their

@@ -1,10 +1,10 @@
 //! `netsplit revert`.
 
-use std::{collections::BTreeSet, iter};
+use std::{collections::BTreeSet, iter, path::PathBuf};
 
 use super::{
     ExitCode,
-    agent::{ask_hosts, cuts_on, joined, outcome},
+    agent::{ask_hosts, chosen_hosts, cuts_on, joined, outcome},
     output::{listed, say},
 };
 use netsplit_model::{
@@ -18,14 +18,15 @@ use netsplit_model::{
 ///
 /// An ID is what `apply` printed, and what `status` lists. `--all` always works: it needs no file and no id, and finds everything
 /// of netsplit's in the kernel, in every network namespace. Containers on one machine share a kernel: `--all` ends only the cuts
-/// that this host made. If a run was killed, it also starts the servers that the run had stopped, and ends the maintenance mode
-/// that the run had begun.
+/// that this host made. If a run was killed, is frozen or has lost its network, it also ends the run's agents, starts the servers
+/// that the run had stopped, and ends the maintenance mode that the run had begun.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 #[command(after_help = "Examples:
   netsplit revert c3f9a1
   netsplit revert --all
-  netsplit revert --all --on ssh:db1,ssh:db2,ssh:db3")]
+  netsplit revert --all --on ssh:db1,ssh:db2,ssh:db3
+  netsplit revert --all --cluster inventory.toml")]
 pub(super) struct Args {
     /// The cuts to end, by their ids
     #[arg(value_name = "ID", required_unless_present = "all", conflicts_with = "all")]
@@ -40,6 +41,9 @@ pub(super) struct Args {
     /// `netns:NAME` or `container:NAME`, cuts end only there, and stay in force on their other nodes
     #[arg(long, value_name = "TARGET", value_delimiter = ',', default_value = "local")]
     on: Vec<Target>,
+    /// Instead of `--on`: all hosts of this inventory
+    #[arg(long, value_name = "FILE", conflicts_with = "on")]
+    cluster: Option<PathBuf>,
 }
 
 /// What was ended on one host.
@@ -53,7 +57,8 @@ struct Ended {
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
-    let (answers, mut failed) = ask_hosts(&args.on, |agent, places| revert(args, agent, places));
+    let on = chosen_hosts(&args.on, args.cluster.as_deref())?;
+    let (answers, mut failed) = ask_hosts(&on, |agent, places| revert(args, agent, places));
     let others = about_other_hosts(answers.iter().map(|(host, ended)| (host, &ended.others)));
     for message in &others {
         say(message);
@@ -68,7 +73,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     // A host that did not answer may have the others.
     if failed.is_empty() {
         let missing = args.cuts.iter().filter(|id| !ended.contains(*id));
-        failed.extend(missing.map(|id| no_such_cut(id, &args.on)));
+        failed.extend(missing.map(|id| no_such_cut(id, &on)));
     }
     outcome(failed)
 }
@@ -138,7 +143,7 @@ fn revert(args: &Args, agent: &dyn Agent, places: &[Target]) -> Result<Ended, Re
     joined(failed).map_or(Ok(Ended { cuts: ended, unlisted: false, others }), Err)
 }
 
-/// Removes everything from one host, and undoes there what the actions of killed runs have left behind. If one fails, still does the other.
+/// Removes everything from one host, and undoes there what the actions of abandoned runs have left behind. If one fails, still does the other.
 fn revert_all(every_host: bool, agent: &dyn Agent) -> Result<Ended, Refused> {
     let mut failed = Vec::new();
     let removed = agent.call(Request::RevertAll { every_host }, TO_THE_END);

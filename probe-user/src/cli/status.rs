@@ -1,6 +1,6 @@
 //! `netsplit status`.
 
-use std::{fmt::Write, time::Duration};
+use std::{fmt::Write, path::PathBuf, time::Duration};
 
 use clap::ValueEnum;
 use comfy_table::Table;
@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use super::{
     ExitCode,
-    agent::{ask_hosts, cuts_on, outcome},
+    agent::{ask_hosts, chosen_hosts, cuts_on, outcome},
     output::{listed, print, print_json, say, width},
     revert::about_other_hosts,
 };
@@ -20,6 +20,7 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::Target,
     cut::{CutStatus, RuleStatus},
+    events::LeftBehind,
     proof::EdgeVerdict,
 };
 use netsplit_report::{prometheus::Dialect, status::exposition, table::ruled};
@@ -27,18 +28,22 @@ use netsplit_report::{prometheus::Dialect, status::exposition, table::ruled};
 /// Show the cuts in force, with their counters and the time left.
 ///
 /// One line for each rule: what enforces it, how many packets it hit and when, whether probes confirmed it, and when the kernel
-/// ends it. Prints nothing on stdout if no cut is in force. If a run was killed, also names the servers that the run had stopped,
-/// and the cluster that it had left in maintenance mode. Also says if other hosts on the same kernel, such as containers, have cuts that
+/// ends it. Prints nothing on stdout if no cut is in force. Also names the servers that a run has stopped, the cluster that it has put
+/// into maintenance mode, and the run if its controller is gone. Also says if other hosts on the same kernel, such as containers, have cuts that
 /// it does not list.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit status
   netsplit status --on ssh:db1,ssh:db2,ssh:db3
+  netsplit status --cluster inventory.toml
   netsplit status --format json")]
 pub(super) struct Args {
     /// The hosts: `local`, or `ssh:[USER@]HOST[:PORT]`. With `netns:NAME` or `container:NAME`, only the cuts there are shown
     #[arg(long, value_name = "TARGET", value_delimiter = ',', default_value = "local")]
     on: Vec<Target>,
+    /// Instead of `--on`: all hosts of this inventory
+    #[arg(long, value_name = "FILE", conflicts_with = "on")]
+    cluster: Option<PathBuf>,
     /// How to print it
     #[arg(long, value_enum, default_value_t)]
     format: Format,
@@ -73,15 +78,19 @@ pub(super) struct Status<'a> {
     cuts: &'a [CutStatus],
     /// Whether hosts that were not asked, such as containers, have cuts on the same kernels that `cuts` does not list, or may have some.
     other_hosts_may_have_cuts: bool,
+    /// What runs have left behind whose agent was killed, or whose controller is gone. Missing if there is nothing.
+    #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+    left_behind: &'a [LeftBehind],
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
-    let (answers, failed) = ask_hosts(&args.on, |agent, places| {
+    let on = chosen_hosts(&args.on, args.cluster.as_deref())?;
+    let (answers, failed) = ask_hosts(&on, |agent, places| {
         let cuts = cuts_on(agent, places)?;
         // Places are parts of this machine, and what killed runs have left behind is asked of the whole machine.
         let left = match places {
-            [] => agent.call::<PutBack>(Request::LeftBehind { undo: false }, TO_THE_END)?.failed,
-            _ => Vec::new(),
+            [] => agent.call::<PutBack>(Request::LeftBehind { undo: false }, TO_THE_END)?,
+            _ => PutBack::default(),
         };
         Ok((cuts, left, agent.call(Request::OtherHosts, TO_THE_END)))
     });
@@ -92,12 +101,13 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     for message in &others {
         say(message);
     }
-    let mut cuts = Vec::new();
+    let (mut cuts, mut left_behind) = (Vec::new(), Vec::new());
     for (_, (listed, left, _)) in answers {
         cuts.extend(listed);
-        for change in left {
-            say(&change.to_string());
+        for change in left.failed.iter().map(ToString::to_string).chain(left.done) {
+            say(&change);
         }
+        left_behind.extend(left.failed);
     }
     let now = BootInstant::now();
     let none = if others.is_empty() { "no cut is in force" } else { "netsplit lists no cut" };
@@ -106,7 +116,13 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     match args.format {
         Format::Json => {
             let other_hosts_may_have_cuts = !others.is_empty();
-            print_json(&Status { schema: SCHEMA, now, cuts: &cuts, other_hosts_may_have_cuts })?;
+            print_json(&Status {
+                schema: SCHEMA,
+                now,
+                cuts: &cuts,
+                other_hosts_may_have_cuts,
+                left_behind: &left_behind,
+            })?;
         }
         Format::OpenMetrics => print(&numbers(Dialect::OpenMetrics)?)?,
         Format::Prometheus => print(&numbers(Dialect::Prometheus)?)?,
@@ -198,6 +214,10 @@ mod tests {
     fn the_json_fits_its_schema() {
         let now = BootInstant { ns: 100_000_000_000 };
         let cuts = &[CutStatus::sample()];
-        assert_fits("status", &Status { schema: SCHEMA, now, cuts, other_hosts_may_have_cuts: true });
+        let left_behind = &[LeftBehind::in_maintenance("maintenance mode is on".to_owned(), "main")];
+        assert_fits(
+            "status",
+            &Status { schema: SCHEMA, now, cuts, other_hosts_may_have_cuts: true, left_behind },
+        );
     }
 }

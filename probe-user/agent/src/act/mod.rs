@@ -3,6 +3,7 @@
 mod containers;
 mod context;
 mod error;
+mod holders;
 mod left_behind;
 mod notes;
 mod patroni;
@@ -18,6 +19,7 @@ use std::{process::Command, sync::Arc};
 pub(crate) use containers::manager_of;
 use context::ActionContext;
 use error::ActError;
+pub(crate) use holders::Presence;
 pub(crate) use left_behind::left_behind;
 pub(crate) use reserve::reserve;
 pub use services::ServiceManager;

@@ -2,13 +2,15 @@
 //! before it undoes a change, the next command on the host learns that from the note. The nodes that a run has reserved have notes, too.
 //!
 //! Each note is a file, and its agent keeps it locked. So a note that is not locked is that of a killed agent. A stopped agent never
-//! unlocks its notes, so the next agent that finds one of them kills it.
+//! unlocks its notes, so the next agent that finds one of them kills it. `holders` is about the agents that still run.
 
 use std::{
     fs::{self, DirBuilder, File},
     io::{self, Write},
     os::unix::fs::{DirBuilderExt, MetadataExt, lchown},
     path::{Path, PathBuf},
+    process,
+    time::SystemTime,
 };
 
 use rustix::fs::{FlockOperation, flock};
@@ -16,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     backend::lock_holder,
-    host::{Process, arguments, file_name, is_own, observer},
+    host::{Process, arguments, begin_of, file_name, is_own, observer},
 };
 use netsplit_model::{
     agent::Reservation,
@@ -43,6 +45,17 @@ pub(super) enum NotedChange {
     Maintenance { cluster: Box<Inventory> },
     /// A run uses the node at this place. There is nothing to undo.
     Run { place: Target, run: Reservation },
+    /// An agent works for this run. There is nothing to undo.
+    Agent { controller: Reservation },
+}
+
+/// The text of a note.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Signed<C> {
+    /// The process that wrote it: its id, and when it began. Notes of older versions lack it.
+    pub(super) process: (u32, u64),
+    #[serde(flatten)]
+    pub(super) change: C,
 }
 
 impl NotedChange {
@@ -76,6 +89,7 @@ impl NotedChange {
                 format!("{}-{}-maintenance", cluster.observed_from(), cluster.scope.replace('/', "-"))
             }
             Self::Run { place, .. } => format!("{place}-run"),
+            Self::Agent { .. } => format!("agent-{}", process::id()),
         }
     }
 }
@@ -106,7 +120,8 @@ impl Note {
 
     /// Does the same in this folder, for any cluster.
     pub(super) fn write(folder: &Path, change: &NotedChange) -> io::Result<Option<Self>> {
-        let text = serde_json::to_vec(change)?;
+        let process = (process::id(), begin_of(process::id()).unwrap_or_default());
+        let text = serde_json::to_vec(&Signed { process, change })?;
         let path = folder.join(change.file_name());
         loop {
             DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
@@ -149,6 +164,13 @@ impl Note {
     pub(super) fn close(self, is_undone: bool) {
         if !is_undone {
             self.leave();
+        }
+    }
+
+    /// Sets the time of the file.
+    pub(super) fn date(&self, time: SystemTime) {
+        if let Err(error) = self.locked.set_modified(time) {
+            tracing::debug!(%error, "the time of a note cannot be set");
         }
     }
 

@@ -4,17 +4,23 @@ use std::{
     collections::BTreeMap,
     fs::{self, File},
     path::Path,
+    time::Duration,
 };
 
 use super::{
     UntilEnd,
+    holders::{GONE, Holder},
+    left_behind::in_force,
     notes::{FOLDER, Note, NotedChange, stopped_holder},
 };
-use crate::host::is_here;
+use crate::host::{is_here, revert_command};
 use netsplit_model::{
     agent::{RefusalReason, Refused, Reservation},
     cluster::{Inventory, Node},
 };
+
+/// After this silence of its controller, a run loses its reservation to another run. Its own requests fail after the same time.
+const ABANDONED: Duration = Duration::from_secs(20);
 
 /// Reserves the cluster's nodes on this host until the session ends. The kernel ends the reservation of a killed agent.
 pub(crate) fn reserve(run: &Reservation, cluster: &Inventory, until_end: &UntilEnd) -> Result<(), Refused> {
@@ -39,6 +45,7 @@ fn reserve_in(
         if read(&file).as_ref() == Some(&reserved) {
             let _ = fs::remove_file(&file);
         }
+        end_if_abandoned(folder, &file)?;
         match Note::write(folder, &reserved) {
             Ok(Some(note)) => until_end.push(Some(note), || Ok(None)),
             Ok(None) => {
@@ -50,6 +57,31 @@ fn reserve_in(
                 tracing::warn!(%error, "{FOLDER} cannot be written: another run could begin on {}", node.name);
             }
         }
+    }
+    Ok(())
+}
+
+/// Ends the agent that has a reservation, if its controller is gone. Refuses if that run has left a change on this host, because only
+/// `revert --all` undoes the changes of others. The run's other agents stay, so its record lacks nothing if its controller comes back.
+fn end_if_abandoned(folder: &Path, file: &Path) -> Result<(), Refused> {
+    let holders = Holder::all(folder);
+    let Some(keeper) = holders.iter().find(|holder| holder.is_agent() && holder.has(file)) else {
+        return Ok(());
+    };
+    if !keeper.stays_silent(GONE) {
+        return Ok(());
+    }
+    let of_run = holders.iter().filter(|holder| holder.run == keeper.run);
+    if let Some(left) = of_run.flat_map(Holder::changes).find_map(in_force) {
+        let node = left.node.map(|node| format!(" on {node}")).unwrap_or_default();
+        let (what, run, command) = (left.what, keeper.run_in_words(), revert_command());
+        let said = format!(
+            "{what}{node} by {run}, and its controller is gone; `{command}` ends that run there, and undoes this"
+        );
+        return Err(Refused::of(RefusalReason::Host, said));
+    }
+    if keeper.stays_silent(ABANDONED) {
+        keeper.end();
     }
     Ok(())
 }
@@ -86,6 +118,7 @@ mod tests {
     use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 
     use super::*;
+    use crate::act::holders::tests::{OtherAgent, run_of};
     use netsplit_model::cluster::{Target, Timings};
 
     /// Reserves a cluster for an operator's run. It has a node at each of these places.
@@ -94,7 +127,7 @@ mod tests {
             Node::new(&format!("pg{last}"), place.parse().expect("a target"), [10, 0, 0, last].into())
         };
         let cluster = Inventory::new("main", Timings::DEFAULT, (1..).zip(places).map(node).collect());
-        let run = Reservation { by: by.to_owned(), since: "2026-12-22T14:03:05Z".parse().expect("a time") };
+        let run = run_of(by);
         let until_end = UntilEnd::default();
         reserve_in(folder, &run, &cluster, &until_end).map(|()| until_end)
     }
@@ -118,6 +151,15 @@ mod tests {
         fs::create_dir(&folder).expect("a folder");
         fs::write(folder.join("container:a-run"), "{").expect("a file");
         assert!(reserve("you@desk", "container:a").is_ok());
+    }
+
+    #[test]
+    fn a_run_whose_controller_is_gone_loses_its_reservation() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let reserved = NotedChange::Run { place: Target::Local, run: run_of("gone@laptop") };
+        let mut agent = OtherAgent::start(folder.path(), &reserved, 60);
+        assert!(reserve_for("you@desk", &["local"], folder.path()).is_ok());
+        assert!(agent.child.try_wait().is_ok_and(|status| status.is_some()));
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Receives the lines of an agent: answers, times and events.
 
 use std::{
-    io::{BufRead, BufReader},
+    io::BufReader,
     process::ChildStdout,
     sync::{Arc, atomic::Ordering},
 };
@@ -9,7 +9,7 @@ use std::{
 use jiff::Timestamp;
 
 use super::Link;
-use crate::{arrivals::Arrivals, clock::Exchange};
+use crate::{arrivals::Arrivals, clock::Exchange, ssh::lines};
 use netsplit_model::{
     clock::{BootInstant, on_clock_ahead},
     events::{Event, EventKind},
@@ -29,7 +29,7 @@ impl Listener {
 
     /// Returns when the connection has ended.
     pub(super) fn listen(mut self, output: BufReader<ChildStdout>) {
-        for line in output.lines().map_while(Result::ok) {
+        for line in lines(output) {
             // In this order, `clock::Exchange` gives right bounds for both clocks, also if this thread has to wait in between.
             let (wall, received) = (Timestamp::now(), BootInstant::now());
             let ahead = lock(&self.link.ahead).boot;

@@ -1,8 +1,6 @@
 //! Reserves an existing cluster for one command. Another run, or a cut that is in force already, would change what the runs measure.
 
-use std::{collections::BTreeSet, env};
-
-use jiff::Timestamp;
+use std::collections::BTreeSet;
 
 use super::briefing::{inspect, span};
 use crate::cli::{
@@ -13,10 +11,11 @@ use crate::cli::{
     output::{listed, say},
     revert::revert_command,
 };
+use netsplit_fleet::this_run;
 use netsplit_judge::crew::ClusterPool;
 use netsplit_lab::{LabName, Layout};
 use netsplit_model::{
-    agent::{Agent, CheckResult, Request, Reservation, TO_THE_END},
+    agent::{Agent, CheckResult, Request, TO_THE_END},
     causes::in_a_line,
     clock::BootInstant,
     cluster::{Inventory, Target},
@@ -42,8 +41,7 @@ pub(in crate::cli) fn reserve(
         return Err(no_run(cluster, &listed(away.iter().map(|host| &host.seen), "; "), fix.clone()));
     }
     if !is_lab {
-        let run = Reservation { by: operator(), since: Timestamp::now() };
-        let reserved: Result<(), _> = agent.call(Request::Reserve(run), TO_THE_END);
+        let reserved: Result<(), _> = agent.call(Request::Reserve(this_run()), TO_THE_END);
         reserved.map_err(|why| no_run(cluster, &in_a_line(&why), None))?;
     }
     // Reading the cuts in force needs the same privileges as cutting. Only hosts with a node are asked.
@@ -64,15 +62,6 @@ pub(in crate::cli) fn reserve(
 /// Makes the error that says why no run can begin on a cluster.
 pub(super) fn no_run(cluster: &Inventory, why: &str, help: Option<String>) -> miette::Report {
     HostCannot::new(format!("no run can begin on `{}`: {why}", cluster.scope), help).into()
-}
-
-/// Names the operator and this machine, such as `me@laptop`.
-fn operator() -> String {
-    let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
-    match ["SUDO_USER", "USER", "LOGNAME"].into_iter().find_map(|name| env::var(name).ok()) {
-        Some(user) => format!("{user}@{machine}"),
-        None => machine,
-    }
 }
 
 /// Returns the places of the cluster's machines. The inventory of a lab does not name all of them.

@@ -9,6 +9,7 @@ use std::{
 
 use netsplit_judge::verdict::{RunResult, RunVerdict};
 use netsplit_model::cluster::Inventory;
+use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{
     harness::{json, output_of, poll_until},
@@ -156,6 +157,48 @@ fn servers_of_systemd_are_stopped_and_started_and_hosts_reboot() {
 
     another_agent_takes_the_place_of_a_stopped_one(&hosts);
     what_a_killed_run_has_left_behind_is_found(&hosts);
+    the_run_of_a_frozen_controller_is_ended(&hosts);
+}
+
+/// The agents of the run live, and hear nothing. The operator ends the run on one host only.
+fn the_run_of_a_frozen_controller_is_ended(hosts: &Hosts) {
+    let netsplit = |words: &str| output_of(&mut hosts.netsplit(&words.split(' ').collect::<Vec<_>>()));
+    let scenario =
+        |step: &str| format!("title = 'x'\n[[step]]\n{step}\n[[expect]]\nthat = 'leader-unchanged'\n");
+    let stop = "stop = 'patroni'\nnode = 'pg1'\n[[step]]\nwait = '5m'";
+    fs::write(hosts.on_laptop("frozen.toml"), scenario(stop)).unwrap();
+    fs::write(hosts.on_laptop("next.toml"), scenario("wait = '1s'")).unwrap();
+    let inventory = format!("--cluster {}", hosts.inventory());
+    poll_until("two standbys", Duration::from_mins(1), || hosts.standbys() == 2);
+    let run = ["run", "frozen.toml", "--yes", "--cluster", hosts.inventory(), "--out", "frozen"];
+    let mut run = hosts.netsplit(&run).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut said = BufReader::new(run.stderr.take().unwrap()).lines();
+    assert!(said.any(|line| line.unwrap().contains("wait 5m")));
+    let stopped = "pg1: Patroni is stopped by the run that me@laptop began at 20";
+    let goes_on = netsplit("revert --all --on ssh:pg1");
+    assert!(goes_on.code == Some(0) && goes_on.err.contains(stopped), "{goes_on:?}");
+
+    kill_process(Pid::from_child(&run), Signal::STOP).unwrap();
+    let refused = netsplit(&format!("run next.toml --yes {inventory} --out refused"));
+    assert!(refused.code == Some(3) && refused.complaint().contains("its controller is gone"), "{refused:?}");
+    let status = netsplit(&format!("status {inventory} --format json"));
+    assert!(
+        status.err.contains(stopped) && status.out.contains("its controller has been silent"),
+        "{status:?}"
+    );
+    let revert = netsplit("revert --all --on ssh:pg1");
+    assert!(revert.code == Some(0) && revert.err.contains("Patroni on pg1 runs again"), "{revert:?}");
+    assert_eq!(hosts.on("pg1", &["systemctl", "is-active", "patroni"]), "active\n");
+    let (next, result): (_, RunResult) = hosts.run(&["next.toml"], "next");
+    assert_eq!(result.verdict, RunVerdict::Pass, "{next:?}");
+
+    netsplit(&format!("revert --all {inventory}")).data();
+    poll_until("nothing is left", Duration::from_secs(10), || {
+        let traces = "pgrep netsplit-agent; ls -d /run/netsplit 2> /dev/null || true";
+        ["pg1", "pg2", "pg3", "ha"].iter().all(|host| hosts.on(host, &["sh", "-c", traces]).is_empty())
+    });
+    run.kill().unwrap();
+    run.wait().unwrap();
 }
 
 /// The agent that has cut pg1 and stopped Patroni gets SIGSTOP.

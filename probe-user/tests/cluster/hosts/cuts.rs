@@ -196,6 +196,8 @@ fn hosts_that_refuse_say_what_to_do() {
     };
     let cut = |target: &str| format!("apply --ports {PORT} --action drop --on ssh:{target}");
 
+    super::sudo::sudo_asks_for_a_password(&served.hosts);
+
     // A user without sudo.
     let files = || fs::read_dir(served.hosts.file("pg1", "/home/guest")).unwrap().count();
     let before = files();

@@ -30,7 +30,6 @@ use listener::Listener;
 use netsplit_agent::backend::PRIVILEGE_FIX;
 use netsplit_model::{
     agent::{Agent, Answer, RefusalReason, Refused, Request, Reservation, StopCheck},
-    causes::in_a_line,
     clock::{BootInstant, on_clock_ahead},
     cluster::{Inventory, SshHost, Target},
     events::{
@@ -296,9 +295,10 @@ impl Agent for Session {
             self.link.watches.store(true, Ordering::Relaxed);
         }
         let mut answer = self.exchange(request, stop).map_err(|refused| match &self.no_sudo {
+            // Without privileges, the agent may not have seen the servers.
             Some(why) if may_need_privileges => {
-                let said = format!("{}; the agent has no privileges: {why}", in_a_line(&refused));
-                Refused::of(refused.reason, said)
+                let said = format!("the agent has no privileges: {why}");
+                Refused { reason: RefusalReason::Host, said, cause: Some(Box::new(refused)) }
             }
             _ => refused,
         })?;

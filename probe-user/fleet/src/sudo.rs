@@ -25,7 +25,7 @@ pub(crate) struct Refusal {
 impl Refusal {
     /// Returns why an agent has no privileges, and the fix. Returns `None` if a password may help.
     fn is_final(&self) -> Option<String> {
-        let Self { host, user, words } = self;
+        let (Self { user, words, .. }, host) = (self, self.machine());
         if words.contains("must have a tty") {
             return Some(format!(
                 "sudo says \"{words}\", and netsplit's connection cannot have a terminal; add the line `Defaults:{user} !requiretty` \
@@ -38,9 +38,14 @@ impl Refusal {
         (!wants_password).then(|| self.with_rule(&format!("sudo fails with \"{words}\";")))
     }
 
+    /// Returns the host's name without the user.
+    fn machine(&self) -> &str {
+        self.host.rsplit_once('@').map_or(&self.host, |(_, machine)| machine)
+    }
+
     /// Adds the fix that works whatever sudo has said.
     fn with_rule(&self, why: &str) -> String {
-        let Self { host, user, .. } = self;
+        let (user, host) = (&self.user, self.machine());
         format!(
             "{why} log in as root, or allow `sudo` without a password (a line `{user} ALL=(root) NOPASSWD: ALL` in \
              /etc/sudoers.d/netsplit on {host})"

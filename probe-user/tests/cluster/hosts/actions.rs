@@ -167,7 +167,7 @@ fn the_run_of_a_frozen_controller_is_ended(hosts: &Hosts) {
         |step: &str| format!("title = 'x'\n[[step]]\n{step}\n[[expect]]\nthat = 'leader-unchanged'\n");
     let stop = "stop = 'patroni'\nnode = 'pg1'\n[[step]]\nwait = '5m'";
     fs::write(hosts.on_laptop("frozen.toml"), scenario(stop)).unwrap();
-    fs::write(hosts.on_laptop("next.toml"), scenario("wait = '1s'")).unwrap();
+    fs::write(hosts.on_laptop("next.toml"), scenario("stop = 'patroni'\nnode = 'pg1'")).unwrap();
     let inventory = format!("--cluster {}", hosts.inventory());
     poll_until("two standbys", Duration::from_mins(1), || hosts.standbys() == 2);
     let run = ["run", "frozen.toml", "--yes", "--cluster", hosts.inventory(), "--out", "frozen"];

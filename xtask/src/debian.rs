@@ -1,48 +1,14 @@
-//! Installs Debian's packages without starting any service.
+//! Downloads and unpacks Debian's packages, without installing them.
 
-use std::{
-    collections::BTreeSet,
-    fs,
-    io::Write,
-    os::unix::fs::OpenOptionsExt,
-    path::{Path, PathBuf},
-    process::Command,
-};
+use std::{fs, path::Path, process::Command};
+
+use netsplit_setup::System;
 
 use crate::{command, failure::Failure};
 
-/// Packages run this script before they start a service. Exit code 101 forbids the start (`invoke-rc.d(8)`).
-const POLICY: (&str, &str) = (
-    "/usr/sbin/policy-rc.d",
-    "#!/bin/sh\n# Created by netsplit's set-up, which removes it again.\nexit 101\n",
-);
-
-/// `postgresql-15` reads this file before it creates a cluster.
-const NO_CLUSTER: (&str, &str) =
-    ("/etc/postgresql-common/createcluster.d/netsplit.conf", "create_main_cluster = false\n");
-
 /// Returns whether this is Debian 12. Set-up knows the packages of this version only.
 pub(crate) fn is_bookworm() -> bool {
-    fs::read_to_string("/etc/os-release").is_ok_and(|text| says_bookworm(&text))
-}
-
-fn says_bookworm(os_release: &str) -> bool {
-    let value = |key: &str| {
-        os_release
-            .lines()
-            .find_map(|line| line.strip_prefix(key))
-            .map(|value| value.trim_matches('"').to_owned())
-    };
-    value("ID=").as_deref() == Some("debian") && value("VERSION_ID=").as_deref() == Some("12")
-}
-
-/// Installs packages. Does not start services, create a PostgreSQL cluster or remove installed packages.
-pub(crate) fn install(packages: &BTreeSet<&str>) -> Result<(), Failure> {
-    let _policy = Temporary::put(POLICY, 0o755)?;
-    let _no_cluster = Temporary::put(NO_CLUSTER, 0o644)?;
-    command::run_quietly(apt().arg("update"))?;
-    let install = ["install", "-y", "--no-install-recommends", "--no-remove"];
-    command::run_quietly(apt().args(install).args(packages))
+    System::own() == System::Bookworm
 }
 
 /// Unpacks a package and all its dependencies, including the C library, into a separate folder.
@@ -160,82 +126,10 @@ fn extract_all(folder: &Path, tree: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Installs a minimal Debian 12 with these packages into a folder. None of its servers starts when it boots.
-pub(crate) fn bootstrap(packages: &[&str], folder: &Path) -> Result<(), Failure> {
-    let failed = || Failure::io(format!("cannot make {}", folder.display()));
-    let parent = folder.parent().unwrap_or(folder);
-    fs::create_dir_all(parent).map_err(failed())?;
-    let draft = tempfile::tempdir_in(parent).map_err(failed())?;
-    let tree = draft.path().join("tree");
-    let (path, text) = NO_CLUSTER;
-    command::run_quietly(
-        Command::new("mmdebstrap")
-            .args([
-                "--variant=minbase",
-                "--dpkgopt=force-unsafe-io",
-                "--dpkgopt=path-exclude=/usr/share/doc/*",
-            ])
-            .arg(format!("--include={}", packages.join(",")))
-            .arg(format!(
-                "--essential-hook=mkdir -p \"$(dirname \"$1{path}\")\" && echo '{}' > \"$1{path}\"",
-                text.trim_end()
-            ))
-            .arg("--customize-hook=chroot \"$1\" systemctl disable etcd haproxy pgbouncer postgresql")
-            .arg("bookworm")
-            .arg(&tree),
-    )?;
-    if folder.exists() {
-        fs::remove_dir_all(folder).map_err(failed())?;
-    }
-    // Rename the folder when it is complete, because the next set-up checks only its list of packages.
-    fs::rename(&tree, folder).map_err(failed())
-}
-
 fn apt() -> Command {
     let mut apt = Command::new("apt-get");
     apt.env("DEBIAN_FRONTEND", "noninteractive").args(["-q", "-o", "Dpkg::Use-Pty=0"]);
     apt
-}
-
-/// A temporary file and its folder. If the file exists already, it is left alone.
-#[derive(Default)]
-struct Temporary {
-    file: Option<PathBuf>,
-    folder: Option<PathBuf>,
-}
-
-impl Temporary {
-    fn put((path, text): (&str, &str), mode: u32) -> Result<Self, Failure> {
-        let path = Path::new(path);
-        let mut ours = Self::default();
-        if path.exists() {
-            return Ok(ours);
-        }
-        let failed = || Failure::io(format!("cannot write {}", path.display()));
-        if let Some(folder) = path.parent().filter(|folder| !folder.is_dir()) {
-            fs::create_dir_all(folder).map_err(failed())?;
-            ours.folder = Some(folder.to_owned());
-        }
-        let mut file =
-            fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(path).map_err(failed())?;
-        ours.file = Some(path.to_owned());
-        file.write_all(text.as_bytes()).map_err(failed())?;
-        Ok(ours)
-    }
-}
-
-impl Drop for Temporary {
-    fn drop(&mut self) {
-        if let Some(path) = &self.file
-            && let Err(error) = fs::remove_file(path)
-        {
-            eprintln!("xtask: cannot remove {}, so remove it by hand: {error}", path.display());
-        }
-        if let Some(folder) = &self.folder {
-            // This fails if a package has installed a file there. The folder then stays.
-            let _ = fs::remove_dir(folder);
-        }
-    }
 }
 
 #[cfg(test)]
@@ -243,30 +137,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_debian_12_is_known() {
-        assert!(says_bookworm("PRETTY_NAME=\"Debian GNU/Linux 12\"\nVERSION_ID=\"12\"\nID=debian\n"));
-        assert!(!says_bookworm("ID=debian\nVERSION_ID=\"13\"\n"));
-        assert!(!says_bookworm("ID=ubuntu\nID_LIKE=debian\nVERSION_ID=\"12\"\n"));
-    }
-
-    #[test]
     fn other_releases_come_from_the_mirror_of_this_one() {
         let sources =
             "nodistro https://other/\nbookworm-security http://m/security/\nbookworm http://m/debian/\n";
         assert_eq!(mirror(sources), Some("http://m/debian/"));
         assert_eq!(mirror("nodistro https://other/\n"), None);
-    }
-
-    #[test]
-    fn a_temporary_file_is_removed_and_an_existing_one_is_kept() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("deep/file");
-        let name = path.to_str().unwrap();
-        let ours = Temporary::put((name, "ours"), 0o644).unwrap();
-        let second = Temporary::put((name, "not written"), 0o644).unwrap();
-        drop(second);
-        assert_eq!(fs::read_to_string(&path).unwrap(), "ours");
-        drop(ours);
-        assert!(!path.exists() && !path.parent().unwrap().exists());
     }
 }

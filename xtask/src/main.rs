@@ -4,7 +4,6 @@
 mod bench;
 mod build_ebpf;
 mod command;
-#[expect(dead_code, reason = "the crate `netsplit-setup` installs packages and the hosts' Debian")]
 mod debian;
 mod demo;
 mod dist;

@@ -4,6 +4,7 @@ use std::{
     collections::BTreeMap,
     fs,
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use crate::{
@@ -92,6 +93,13 @@ impl Local {
         let servers =
             if self.cluster.as_ref().is_some_and(runs_here) { installed_servers() } else { BTreeMap::new() };
         HostFacts { kernel: release.trim().to_owned(), servers, why_nft: why_nft(), hosts: BTreeMap::new() }
+    }
+
+    /// Keeps a prepared cut until the controller commits or abandons it.
+    fn keep(&self, ready: Ready) -> Answer {
+        let id = ready.id().clone();
+        lock(&self.ready).insert(id.clone(), ready);
+        Answer::Prepared(id)
     }
 
     fn take(&self, id: &CutId) -> Result<Ready, CutError> {
@@ -185,11 +193,12 @@ impl Agent for Local {
                 let found = found.map_err(|error| Refused::because(RefusalReason::Namespace, &error))?;
                 return Ok(Answer::Namespace(found));
             }
-            Request::Prepare(asked) | Request::PrepareIfFree(asked) => {
-                let ready = Ready::prepare(*asked)?;
-                let id = ready.id().clone();
-                lock(&self.ready).insert(id.clone(), ready);
-                return Ok(Answer::Prepared(id));
+            Request::Prepare(asked) => return Ok(self.keep(Ready::prepare(*asked)?)),
+            Request::PrepareIfFree(asked) => {
+                return match Ready::prepare_within(*asked, Duration::ZERO) {
+                    Err(error) if error.is_busy() => Err(Refused::because(RefusalReason::Busy, &error)),
+                    prepared => Ok(self.keep(prepared?)),
+                };
             }
             Request::Arm { cut, at } => self.arm(cut, at)?,
             Request::Commit(id) => return self.commit(&id),

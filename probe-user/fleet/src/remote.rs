@@ -334,9 +334,6 @@ impl Connection {
         {
             *watching = Some(Watching::Live { writes: false });
             *lock(&self.clients) = None;
-            let left =
-                "the client's table may still be in the database; `DROP SCHEMA netsplit CASCADE` removes it";
-            self.order.events.send(Event::now(None, Source::Client, None, Trouble(left.to_owned())));
         }
     }
 
@@ -460,7 +457,11 @@ impl Agent for Remote {
         }
         let needs_an_agent = matches!(
             request,
-            Request::RevertAll { .. } | Request::Status | Request::Act(_) | Request::Prepare(_)
+            Request::RevertAll { .. }
+                | Request::Status
+                | Request::Act(_)
+                | Request::Prepare(_)
+                | Request::PrepareIfFree(_)
         );
         if needs_an_agent {
             connection.find_again(false)?;

@@ -155,7 +155,7 @@ fn servers() -> CheckResult {
     if missing.is_empty() {
         return CheckResult::works(what, "PostgreSQL, Patroni, etcd and HAProxy are here".to_owned());
     }
-    let fix = "`cargo xtask setup` installs them on Debian 12; only `netsplit lab` needs them";
+    let fix = "`netsplit lab setup` installs them; only `netsplit lab` needs them";
     CheckResult::fails(what, Ability::Lacking, format!("without {}", missing.join(", ")), fix)
 }
 

@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use probe_ebpf::abi::Hit;
 
 use super::{
-    CutError, HostId, Interface, RevertScope,
+    CutError, HostId, Interface, PATIENCE, RevertScope,
     datapath::{CutRecord, Ebpf, RuleRecord},
     nft::Nft,
 };
@@ -70,7 +70,16 @@ pub trait Enforcer: fmt::Debug + Sync {
     fn is_idle(&self) -> bool;
 
     /// Waits until no other netsplit process changes these namespaces, and locks them.
-    fn lock(&self, targets: &[&Target]) -> Result<Box<dyn NamespaceLock>, CutError>;
+    fn lock(&self, targets: &[&Target]) -> Result<Box<dyn NamespaceLock>, CutError> {
+        self.lock_within(targets, PATIENCE)
+    }
+
+    /// Does the same, but waits only for `patience`.
+    fn lock_within(
+        &self,
+        targets: &[&Target],
+        patience: Duration,
+    ) -> Result<Box<dyn NamespaceLock>, CutError>;
 
     /// Returns every cut that it enforces on this machine.
     fn status(&self) -> Result<Vec<CutStatus>, CutError>;

@@ -78,6 +78,15 @@ impl CutError {
         )
     }
 
+    /// Returns whether another netsplit process holds the lock.
+    pub fn is_busy(&self) -> bool {
+        match self {
+            Self::Datapath { source, .. } => matches!(**source, DatapathError::Busy(_)),
+            Self::Nft { source, .. } => matches!(**source, NftError::Busy(_)),
+            _ => false,
+        }
+    }
+
     /// Returns a function that adds this target to an error.
     pub fn at(target: &Target) -> impl Fn(DatapathError) -> Self {
         let target = target.clone();

@@ -44,7 +44,7 @@ fn of_both(ebpf: String, error: CutError) -> CutError {
     let nft = match error {
         // Its fix is to use eBPF.
         CutError::Refused(refusal) => format!("it cannot enforce rule {}: {}", refusal.rule + 1, refusal.why),
-        CutError::Nft { .. } => in_a_line(&error),
+        CutError::Nft { .. } if !error.is_busy() => in_a_line(&error),
         other => return other,
     };
     CutError::NoBackend { ebpf, nft }

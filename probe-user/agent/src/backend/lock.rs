@@ -16,7 +16,7 @@ use rustix::{
 };
 
 /// How long a controller waits for other processes, each of which needs a second or two.
-pub(super) const PATIENCE: Duration = Duration::from_mins(2);
+pub(crate) const PATIENCE: Duration = Duration::from_mins(2);
 
 /// How long `revert --all` waits for other processes.
 pub(super) const SHORT_PATIENCE: Duration = Duration::from_secs(3);
@@ -25,6 +25,7 @@ pub(super) const SHORT_PATIENCE: Duration = Duration::from_secs(3);
 pub(super) fn lock_within(file: File, patience: Duration) -> io::Result<Option<File>> {
     match flock(file.as_fd(), FlockOperation::NonBlockingLockExclusive) {
         Ok(()) => return Ok(Some(file)),
+        Err(Errno::WOULDBLOCK) if patience.is_zero() => return Ok(None),
         Err(Errno::WOULDBLOCK) => {}
         Err(errno) => return Err(errno.into()),
     }

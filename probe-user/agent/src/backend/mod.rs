@@ -29,7 +29,7 @@ pub(crate) use error::{check_ebpf_privilege, check_privilege};
 pub(crate) use fallback::with_enforcer;
 pub use interface::{Interface, InterfaceError, XdpMode, XdpState, bring_up, interfaces, link};
 pub use lock::Busy;
-pub(crate) use lock::lock_holder;
+pub(crate) use lock::{PATIENCE, lock_holder};
 pub use nft::{Nft, NftError};
 pub(crate) use privilege::drop_unneeded_capabilities;
 pub use privilege::{PRIVILEGE_FIX, missing_capabilities, missing_for_ebpf};

@@ -4,7 +4,7 @@
 //! or nft checks the rules in a trial. When all nodes are ready, one step per node puts the cut in force. If anything
 //! fails before that, no node is changed.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use super::{
     CutError, protect, sockets, ssh_session,
@@ -27,6 +27,7 @@ pub(super) fn apply_for(
     controller: &Controller,
     request: &CutRequest,
     id: &CutId,
+    patience: Duration,
 ) -> Result<Option<Cut>, CutError> {
     check_privilege()?;
     let connections = ssh_session::check(&request.plan, request.cut_own_session)?;
@@ -44,7 +45,7 @@ pub(super) fn apply_for(
             // 32 bits only, so that an operator can type the seed again.
             request.plan.settle_seeds(|| u32::from_ne_bytes(random::bytes()).into());
         }
-        let lock = enforcer.lock(&targets)?;
+        let lock = enforcer.lock_within(&targets, patience)?;
         let ready = prepare(lock.as_ref(), &request)?;
         Ok(start(ready, lock.as_ref(), controller, &request, id.clone()))
     })?;

@@ -4,6 +4,7 @@ use std::{
     convert::Infallible,
     sync::mpsc::{self, Receiver, Sender},
     thread::{self, JoinHandle},
+    time::Duration,
 };
 
 use super::{
@@ -11,6 +12,7 @@ use super::{
     apply::apply_for,
     start::{Controller, Start},
 };
+use crate::backend::PATIENCE;
 use netsplit_model::{
     clock::BootInstant,
     cut::{Cut, CutId, CutRequest},
@@ -38,6 +40,11 @@ pub struct Ready {
 impl Ready {
     /// Prepares a cut. Nearly all possible errors occur here.
     pub fn prepare(request: CutRequest) -> Result<Self, CutError> {
+        Self::prepare_within(request, PATIENCE)
+    }
+
+    /// Does the same, but waits for other controllers only for `patience`.
+    pub(crate) fn prepare_within(request: CutRequest, patience: Duration) -> Result<Self, CutError> {
         let id = request.id.clone().unwrap_or_else(CutId::random);
         let (start, start_told) = mpsc::channel();
         let (wanted, is_wanted) = mpsc::channel();
@@ -48,7 +55,7 @@ impl Ready {
             let id = id.clone();
             move || {
                 // If the channel is closed, the cut was abandoned, and no caller needs the result.
-                let _ = sender.send(apply_for(&controller, &request, &id));
+                let _ = sender.send(apply_for(&controller, &request, &id, patience));
             }
         });
         let ready =

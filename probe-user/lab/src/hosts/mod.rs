@@ -28,8 +28,8 @@ use std::{
 use super::LabError;
 use netsplit_model::at_once;
 
-/// The Debian that `cargo xtask setup --only hosts` installs.
-pub const IMAGE: &str = "/var/lib/netsplit/hosts/bookworm";
+/// The Debian that `netsplit lab setup --hosts` installs.
+pub const IMAGE: &str = netsplit_setup::IMAGE;
 
 /// The user's home folder on the laptop; commands run there.
 const HOME: &str = "/home/me";

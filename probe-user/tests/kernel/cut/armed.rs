@@ -2,11 +2,16 @@
 
 use std::{thread, time::Duration};
 
-use netsplit_agent::cut::{CutError, Guard, Ready};
+use netsplit_agent::{
+    Local,
+    cut::{CutError, Guard, Ready},
+};
 use netsplit_model::{
+    agent::{Agent, RefusalReason, Request, TO_THE_END},
     clock::BootInstant,
     cluster::Target,
     cut::{BackendChoice, CutRequest, InForce},
+    events::EventSink,
     policy::{Action, NodePlan, Plan, PlannedRule, Protocol},
 };
 
@@ -163,4 +168,17 @@ fn start_without_agent(another_command: bool) {
         cut_and_revert(pair);
     }
     assert!(pairs.iter().all(|pair| pair.traces().is_empty()), "{another_command}");
+}
+
+#[test]
+fn a_host_with_a_prepared_cut_tells_other_controllers_at_once_that_it_is_busy() {
+    let pair = Pair::new();
+    for choice in [BackendChoice::Tc, BackendChoice::Nft] {
+        let ready = prepared(choice, std::slice::from_ref(&pair));
+        let other = CutRequest { choice, ..request(pair.node_target(), vec![rule()]) };
+        let agent = Local::without_cluster(EventSink::discard());
+        let refused = agent.ask(Request::PrepareIfFree(Box::new(other)), TO_THE_END).unwrap_err();
+        assert_eq!(refused.reason, RefusalReason::Busy, "{choice:?}: {refused}");
+        drop(ready);
+    }
 }

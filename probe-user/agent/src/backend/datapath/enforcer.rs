@@ -1,6 +1,7 @@
 //! The backend that enforces cuts with eBPF programs.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use aya::{programs::ProgramType, sys::is_program_supported};
 
@@ -85,9 +86,13 @@ impl Enforcer for Ebpf {
         is_out_of_reach() || !Pins::any_exist()
     }
 
-    fn lock(&self, _targets: &[&Target]) -> Result<Box<dyn NamespaceLock>, CutError> {
+    fn lock_within(
+        &self,
+        _targets: &[&Target],
+        patience: Duration,
+    ) -> Result<Box<dyn NamespaceLock>, CutError> {
         check_ebpf_privilege()?;
-        let lock = Lock::exclusive()?;
+        let lock = Lock::within(patience)?;
         Datapath::clear_remains(&lock)?;
         Ok(Box::new(lock))
     }

@@ -49,12 +49,15 @@ impl Lock {
         Self::within(SHORT_PATIENCE)
     }
 
-    fn within(patience: Duration) -> Result<Self, DatapathError> {
+    pub(super) fn within(patience: Duration) -> Result<Self, DatapathError> {
         let begun = Instant::now();
         let failed = |source| pin_error(&folder::root(), "locked", source);
         loop {
             let left = patience.saturating_sub(begun.elapsed());
-            let folder = Folder::make_on(bpffs::find_or_mount(left).map_err(DatapathError::Bpffs)?)?;
+            // Another process needs only a moment to mount bpffs.
+            let folder = Folder::make_on(
+                bpffs::find_or_mount(left.max(SHORT_PATIENCE)).map_err(DatapathError::Bpffs)?,
+            )?;
             let id = folder.id().map_err(failed)?;
             let to_lock = File::open(folder.path("")).map_err(failed)?;
             let locked = lock_within(to_lock, left).map_err(failed)?;

@@ -152,11 +152,16 @@ impl Enforcer for Nft {
         tables().is_empty()
     }
 
-    fn lock(&self, targets: &[&Target]) -> Result<Box<dyn NamespaceLock>, CutError> {
+    fn lock_within(
+        &self,
+        targets: &[&Target],
+        patience: Duration,
+    ) -> Result<Box<dyn NamespaceLock>, CutError> {
         // The error says what a namespace needs that cannot be entered.
         targets.iter().try_for_each(|target| within(target, || ()))?;
         let files = targets.iter().map(|target| namespace_file(target)).collect::<Result<Vec<_>, _>>()?;
-        let lock = Lock::exclusive(files).map_err(at(targets.first().copied().unwrap_or(&Target::Local)))?;
+        let lock =
+            Lock::within(patience, files).map_err(at(targets.first().copied().unwrap_or(&Target::Local)))?;
         Ok(Box::new(lock))
     }
 

@@ -53,7 +53,10 @@ impl Lock {
         Self::within(SHORT_PATIENCE, files)
     }
 
-    fn within(patience: Duration, files: impl IntoIterator<Item = PathBuf>) -> Result<Self, NftError> {
+    pub(super) fn within(
+        patience: Duration,
+        files: impl IntoIterator<Item = PathBuf>,
+    ) -> Result<Self, NftError> {
         let begun = Instant::now();
         let mut by_id = BTreeMap::new();
         for file in files {

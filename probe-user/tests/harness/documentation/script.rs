@@ -31,7 +31,7 @@ impl Script {
     /// Writes the script. Adds `behind` to the end of every command.
     pub(crate) fn of(pages: &[Page], wanted: Class, behind: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        for part in ["policies", "probe-user"] {
+        for part in ["docs", "policies"] {
             symlink(checkout().join(part), folder.path().join(part)).unwrap();
         }
         let (mut text, mut commands) = (String::new(), Vec::new());

@@ -3,7 +3,7 @@
 use std::{
     fs,
     io::{BufRead, BufReader},
-    process::Stdio,
+    process::{Child, Stdio},
     time::Duration,
 };
 
@@ -178,7 +178,8 @@ fn the_run_of_a_frozen_controller_is_ended(hosts: &Hosts) {
     let goes_on = netsplit("revert --all --on ssh:pg1");
     assert!(goes_on.code == Some(0) && goes_on.err.contains(stopped), "{goes_on:?}");
 
-    kill_process(Pid::from_child(&run), Signal::STOP).unwrap();
+    let run = Frozen(run);
+    kill_process(Pid::from_child(&run.0), Signal::STOP).unwrap();
     let refused = netsplit(&format!("run next.toml --yes {inventory} --out refused"));
     assert!(refused.code == Some(3) && refused.complaint().contains("its controller is gone"), "{refused:?}");
     let status = netsplit(&format!("status {inventory} --format json"));
@@ -197,8 +198,16 @@ fn the_run_of_a_frozen_controller_is_ended(hosts: &Hosts) {
         let traces = "pgrep netsplit-agent; ls -d /run/netsplit 2> /dev/null || true";
         ["pg1", "pg2", "pg3", "ha"].iter().all(|host| hosts.on(host, &["sh", "-c", traces]).is_empty())
     });
-    run.kill().unwrap();
-    run.wait().unwrap();
+}
+
+/// A stopped process never ends by itself, so it is killed also if the test fails.
+struct Frozen(Child);
+
+impl Drop for Frozen {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
 }
 
 /// The agent that has cut pg1 and stopped Patroni gets SIGSTOP.

@@ -56,10 +56,11 @@ const IGNORED: [&str; 25] = [
 ];
 
 /// Reads an application's connection string, and the service, the certificates and the password file that it names. Settings that they lack
-/// come from `own`, netsplit's login. If netsplit needs the password file and does not use it, also returns why.
+/// come from `own`, netsplit's login, and from `own_tls`. If netsplit needs the password file and does not use it, also returns why.
 pub(crate) fn client(
     text: &str,
     own: &Config,
+    own_tls: Option<&Tls>,
 ) -> Result<(Config, MakeRustlsConnect, Option<String>), String> {
     let operator = Operator::of_this_process();
     let (settings, mut config) =
@@ -99,6 +100,7 @@ pub(crate) fn client(
         || (addresses == 0 && config.get_hosts().iter().all(|host| matches!(host, Host::Unix(_))));
     let tls = if is_plain { Ok(None) } else { ssl::tls(&settings, operator) };
     let tls = tls.map_err(|why| format!("the certificates of [client] cannot be used: {why}"))?;
+    let tls = tls.or_else(|| own_tls.filter(|_| config.get_user() == own.get_user()).cloned());
     Ok((config, tls.map_or_else(connector, |tls| MakeRustlsConnect::new(tls.config())), found.err()))
 }
 
@@ -319,7 +321,7 @@ mod tests {
                 SslMode::Require,
             ),
         ] {
-            let (config, ..) = client(&with_samples(text), &own).expect(text);
+            let (config, ..) = client(&with_samples(text), &own, None).expect(text);
             let read =
                 (config.get_hosts().len(), config.get_user(), config.get_dbname(), config.get_ssl_mode());
             assert_eq!(read, (hosts, Some(user), Some(database), tls), "{text}");
@@ -340,11 +342,11 @@ mod tests {
                 "/none at all.pem cannot be read",
             ),
         ] {
-            let rejected = client(&with_samples(text), &own).err().expect(text);
+            let rejected = client(&with_samples(text), &own, None).err().expect(text);
             assert!(rejected.contains("[client]") && rejected.contains(why), "{rejected}");
         }
         own.ssl_mode(SslMode::Require);
-        let (config, ..) = client("host=pooler", &own).expect("a good string");
+        let (config, ..) = client("host=pooler", &own, None).expect("a good string");
         assert_eq!(config.get_ssl_mode(), SslMode::Prefer, "as libpq");
     }
 

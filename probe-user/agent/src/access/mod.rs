@@ -13,12 +13,12 @@ use std::{
 };
 
 use tokio_postgres::{Config, config::SslMode};
+use tokio_postgres_rustls::MakeRustlsConnect;
 
 use config::ConfigError;
 pub(crate) use config::PatroniConfig;
 pub(crate) use connect::{
-    CONNECT, client, connect, connector, each_address, each_host, names_timeout, names_user, only_host,
-    without_hosts,
+    CONNECT, connect, connector, each_address, each_host, names_timeout, names_user, only_host, without_hosts,
 };
 pub(crate) use haproxy::haproxy_config;
 pub(crate) use tls::{Tls, TlsError};
@@ -28,6 +28,9 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::{Certificates, Inventory, Login, Node},
 };
+
+/// The section of Patroni's configuration with its own login for PostgreSQL.
+const SUPERUSER: &str = "postgresql.authentication.superuser";
 
 /// The certificates and logins with which this host reaches the cluster's servers.
 #[derive(Clone, Debug, Default)]
@@ -43,6 +46,8 @@ pub(crate) struct Access {
     pub(crate) etcd_token: Arc<Mutex<Option<String>>>,
     /// For every PostgreSQL, without a host.
     postgres: Config,
+    /// The certificates of that login, if Patroni's configuration names some.
+    postgres_tls: Option<Tls>,
     /// What is missing, in words.
     pub(crate) troubles: Vec<String>,
 }
@@ -65,17 +70,21 @@ impl Access {
             }
             _ => PatroniConfig::default(),
         };
-        let mut tls = |used: bool, own: Certificates| -> Option<Tls> {
-            let files = cluster.tls.clone().unwrap_or(own);
-            let made = used.then(|| Tls::new(&files))?;
+        let mut tls = |used: bool, files: Certificates, password: Option<String>| -> Option<Tls> {
+            let made = used.then(|| Tls::with(&files, password.as_deref(), Vec::new()))?;
             // Without its certificate, netsplit can still reach servers that do not ask for a certificate.
             Some(made.unwrap_or_else(|error: TlsError| {
                 troubles.push(in_a_line(&error));
                 Tls::default()
             }))
         };
-        let rest = tls(cluster.patroni.https, rest_certificates(&config));
-        let etcd = tls(with_tls, etcd_certificates(&config));
+        let named_or = |own| cluster.tls.clone().unwrap_or(own);
+        let rest = tls(cluster.patroni.https, named_or(rest_certificates(&config)), rest_password(&config));
+        // Patroni has no password for etcd's key, but [tls] may name the key of the REST API.
+        let etcd = tls(with_tls, named_or(etcd_certificates(&config)), rest_password(&config));
+        let files = superuser_certificates(&config);
+        let is_used = cluster.postgres.is_none() && files != Certificates::default();
+        let postgres_tls = tls(is_used, files, config.text(&format!("{SUPERUSER}.sslpassword")));
         let postgres = postgres(cluster, &config);
         let needs_login = is_watched_from || !names_user(&cluster.written_to());
         if postgres.get_user().is_none() && needs_login {
@@ -94,6 +103,7 @@ impl Access {
             etcd_login: cluster.etcd.login.clone().or_else(|| login(&config, "etcd3")),
             etcd_token: Arc::default(),
             postgres,
+            postgres_tls,
             troubles: if is_watched_from || is_written_from { troubles } else { Vec::new() },
         }
     }
@@ -117,6 +127,16 @@ impl Access {
     /// Returns the login for PostgreSQL, without a host.
     pub(crate) fn postgres(&self) -> Config {
         self.postgres.clone()
+    }
+
+    /// Returns the connector for that login.
+    pub(crate) fn connector(&self) -> MakeRustlsConnect {
+        self.postgres_tls.as_ref().map_or_else(connector, |tls| MakeRustlsConnect::new(tls.config()))
+    }
+
+    /// Reads an application's connection string. If it names no user, the client has netsplit's own login, and its certificate.
+    pub(crate) fn client(&self, text: &str) -> Result<(Config, MakeRustlsConnect, Option<String>), String> {
+        connect::client(text, &self.postgres, self.postgres_tls.as_ref().filter(|tls| tls.has_certificate()))
     }
 }
 
@@ -170,6 +190,24 @@ fn rest_certificates(config: &PatroniConfig) -> Certificates {
     Certificates { cacert: if verified { cacert() } else { None }, cert, key }
 }
 
+/// Returns the password of the key among these files.
+fn rest_password(config: &PatroniConfig) -> Option<String> {
+    let section = if config.text("ctl.certfile").is_some() { "ctl" } else { "restapi" };
+    config.text(&format!("{section}.keyfile_password"))
+}
+
+/// Returns the files of Patroni's own login. As in libpq, a missing certificate is no mistake.
+fn superuser_certificates(config: &PatroniConfig) -> Certificates {
+    let file = |name| config.file(&format!("{SUPERUSER}.{name}")).filter(|file| file.exists());
+    let verifies =
+        config.text(&format!("{SUPERUSER}.sslmode")).is_some_and(|mode| mode.starts_with("verify-"));
+    Certificates {
+        cacert: file("sslrootcert").filter(|_| verifies),
+        cert: file("sslcert"),
+        key: file("sslkey"),
+    }
+}
+
 fn etcd_certificates(config: &PatroniConfig) -> Certificates {
     Certificates {
         cacert: config.file("etcd3.cacert"),
@@ -192,7 +230,7 @@ fn postgres(cluster: &Inventory, config: &PatroniConfig) -> Config {
         to.user(&named.user).password(&named.password).dbname(&named.database);
         return to;
     }
-    let part = |part| config.text(&format!("postgresql.authentication.superuser.{part}"));
+    let part = |part| config.text(&format!("{SUPERUSER}.{part}"));
     to.dbname("postgres");
     if config.has("postgresql") {
         to.user(part("username").unwrap_or_else(|| "postgres".to_owned()));
@@ -278,6 +316,36 @@ mod tests {
         {
             let access = Access::of(&Inventory::new("main", Timings::DEFAULT, nodes));
             assert_eq!((access.postgres.get_user(), access.troubles.len()), (user, troubles), "{access:?}");
+        }
+    }
+
+    #[test]
+    fn patroni_s_passwords_open_its_keys() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let samples = concat!(env!("CARGO_MANIFEST_DIR"), "/src/access/tls/samples");
+        let (cert, key) = (format!("'{samples}/v1.crt'"), format!("'{samples}/pkcs8-aes.key'"));
+        let node =
+            Node::new("pg1", "netns:netsplit-there-is-none".parse().expect("a target"), [10, 0, 0, 1].into());
+        let node = Node { patroni_config: Some(file.path().to_owned()), ..node };
+        let mut cluster = Inventory::new("main", Timings::DEFAULT, vec![node]);
+        cluster.patroni.https = true;
+        for (section, password, troubles) in
+            [("ctl", "secret", 0), ("restapi", "secret", 0), ("ctl", "guess", 2)]
+        {
+            let text = format!(
+                "{section}: {{verify_client: required, certfile: {cert}, keyfile: {key}, keyfile_password: {password}}}\n\
+                 postgresql: {{authentication: {{superuser: {{sslcert: {cert}, sslkey: {key}, sslpassword: {password}}}}}}}"
+            );
+            std::fs::write(&file, text).expect("a file");
+            let access = Access::of(&cluster);
+            let shown = [&access.rest, &access.postgres_tls]
+                .map(|tls| tls.as_ref().is_some_and(Tls::has_certificate));
+            assert_eq!(
+                (access.troubles.len(), shown),
+                (troubles, [troubles == 0; 2]),
+                "{:?}",
+                access.troubles
+            );
         }
     }
 

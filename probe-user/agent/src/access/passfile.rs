@@ -84,7 +84,7 @@ mod tests {
         own.user("netsplit").password("own");
         let file_name = file.display();
         let password = |text: &str| {
-            let (config, _, why) = client(text, &own).expect(text);
+            let (config, _, why) = client(text, &own, None).expect(text);
             let password =
                 config.get_password().map(|password| String::from_utf8_lossy(password).into_owned());
             (password, why.unwrap_or_default())

@@ -88,6 +88,11 @@ impl Tls {
         })))
     }
 
+    /// Returns whether the client has a certificate of its own.
+    pub(super) fn has_certificate(&self) -> bool {
+        self.0.client_auth_cert_resolver.has_certs()
+    }
+
     /// Returns the settings for a library that makes its own connections.
     pub(crate) fn config(&self) -> ClientConfig {
         (*self.0).clone()

@@ -333,7 +333,7 @@ async fn client(cluster: &Inventory, access: &Access) -> Result<Vec<CheckResult>
     if let Some(why) = cluster.why_no_client() {
         return Ok(vec![CheckResult::fails(WHAT, Ability::Lacking, why.to_owned(), NO_CLIENT)]);
     }
-    let (config, tls, no_password) = match access::client(&cluster.written_to(), &access.postgres()) {
+    let (config, tls, no_password) = match access.client(&cluster.written_to()) {
         Ok(read) => read,
         Err(why) => return Ok(vec![CheckResult::fails(WHAT, Ability::Missing, why, NO_CLIENT)]),
     };

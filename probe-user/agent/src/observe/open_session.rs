@@ -11,12 +11,13 @@ use std::{io, time::Duration};
 
 use tokio::time::{sleep, timeout};
 use tokio_postgres::{Client, Config};
+use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{
     reach::port_state,
     subject::{Reporter, Subject},
 };
-use crate::access::{Access, connect, connector};
+use crate::access::{Access, connect};
 use netsplit_model::{
     causes::{chain, in_a_line},
     clock::BootInstant,
@@ -38,6 +39,7 @@ const CLOSED: &str = "closed the session";
 /// The observer that keeps a session with one node.
 pub(super) struct KeptSession {
     config: Config,
+    tls: MakeRustlsConnect,
     state: Subject<OpenSession>,
     trouble: Subject<Trouble>,
 }
@@ -48,6 +50,7 @@ impl KeptSession {
         config.host(node.address.to_string()).port(node.postgres_port);
         Self {
             config,
+            tls: access.connector(),
             state: reporter.subject(Some(&node.name), Source::Postgres),
             trouble: reporter.trouble(Some(&node.name), Source::Postgres),
         }
@@ -56,7 +59,7 @@ impl KeptSession {
     /// Opens a session, keeps it while it lives, then opens the next one. Never returns.
     pub(super) async fn run(mut self) {
         loop {
-            match timeout(OPENING, connect(&self.config, connector())).await {
+            match timeout(OPENING, connect(&self.config, self.tls.clone())).await {
                 Err(_) => self.state.saw(OpenSession::Ended(PortState::TimesOut)),
                 Ok(Err(error)) => self.ended(&error),
                 Ok(Ok((client, connection))) => {
@@ -130,6 +133,7 @@ mod tests {
         config.host("127.0.0.1").port(server.address.port()).user("postgres").password("secret");
         config.ssl_mode(tokio_postgres::config::SslMode::Disable);
         let kept = KeptSession {
+            tls: crate::access::connector(),
             config,
             state: reporter.subject(Some("pg1"), Source::Postgres),
             trouble: reporter.trouble(Some("pg1"), Source::Postgres),

@@ -167,7 +167,7 @@ impl Setting<'_> {
                 let sessions = if client.plan.name == READER { inventory.nodes.len() - 1 } else { 1 };
                 vec![by_string(login)?.to(*address); sessions]
             }
-            Route::Standbys => inventory.nodes.iter().map(|node| Way::to_node(own(), node)).collect(),
+            Route::Standbys => inventory.nodes.iter().map(|node| Way::to_node(own(), node, access)).collect(),
             Route::Beside(name) => {
                 let way = inventory.node(name).and_then(|node| Way::by_socket(own(), node));
                 vec![way.ok_or_else(|| format!("the inventory has no `socket_dir` for {name}"))?]

@@ -19,7 +19,7 @@ use super::{
     table::{SCHEMA, Table},
     way::Way,
 };
-use crate::access::{Access, connector};
+use crate::access::Access;
 use netsplit_model::{
     clients::APP,
     cluster::Inventory,
@@ -146,7 +146,7 @@ impl Leader {
     ) -> Result<Self, reqwest::Error> {
         let nodes = inventory.nodes.iter();
         Ok(Self {
-            logins: [client, (access.postgres(), connector())],
+            logins: [client, (access.postgres(), access.connector())],
             nodes: nodes.map(|node| (node.name.clone(), (node.address, node.postgres_port))).collect(),
             roster: Roster::new(inventory, access)?,
         })

@@ -11,7 +11,7 @@ use super::super::{
     subject::Reporter,
 };
 use crate::{
-    access::{self, Access, CONNECT, connector, without_hosts},
+    access::{Access, CONNECT, connector, without_hosts},
     host::path_on,
 };
 use netsplit_model::{
@@ -42,15 +42,16 @@ pub(super) struct Answer {
 impl Way {
     /// Reads an application's connection string.
     pub(super) fn by_string(connect: &str, access: &Access, reporter: &Reporter) -> Result<Self, String> {
-        let (config, tls, no_password) = access::client(connect, &access.postgres())?;
+        let (config, tls, no_password) = access.client(connect)?;
         if let Some(why) = no_password {
             reporter.send(None, Source::Client, Trouble(why));
         }
         Ok(Self { config, tls, socket: None })
     }
 
-    pub(super) fn to_node(login: Config, node: &Node) -> Self {
-        Self { config: login, tls: connector(), socket: None }.to((node.address, node.postgres_port).into())
+    pub(super) fn to_node(login: Config, node: &Node, access: &Access) -> Self {
+        Self { config: login, tls: access.connector(), socket: None }
+            .to((node.address, node.postgres_port).into())
     }
 
     /// Returns `None` if the node's socket is unknown.

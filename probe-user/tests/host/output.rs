@@ -99,7 +99,7 @@ fn mistakes_are_printed_below_the_good_files() {
 fn tables_fit_the_terminal_and_are_readable_in_a_pipe() {
     let suite = policies().join("patroni-ha");
     for (arguments, last) in [
-        (&["doctor"][..], "no cuts at all"),
+        (&["doctor"][..], "the lab's servers"),
         (&["run", "--list", suite.to_str().unwrap()], "primary-isolation-8"),
     ] {
         let widest = |text: &str| text.lines().map(|line| line.trim_end().width()).max().unwrap_or(0);

@@ -244,7 +244,12 @@ impl<'run> Attempt<'run> {
         let deadline = Instant::now() + READY;
         while let Err(refused) = self.agent.call::<()>(Request::Seen { within: GLANCE }, self.stop) {
             if Instant::now() >= deadline {
-                return Err(refused.into());
+                self.live.look(self.progress);
+                // A client that must not write has said why.
+                let of_clients = self.live.events.iter().rev().filter(|event| event.source == Source::Client);
+                let why =
+                    of_clients.filter_map(Event::after::<Trouble>).map(|Trouble(why)| why.clone()).next();
+                return Err(why.map_or_else(|| refused.into(), EarlyEnd::Failed));
             }
             self.check_interrupt()?;
         }

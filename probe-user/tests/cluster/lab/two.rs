@@ -70,6 +70,8 @@ fn a_client_writes_into_no_other_cluster(lab: &Lab, other: &Name, its_leader: &s
     let from =
         Target::Netns(cluster.written_from().to_string().replace("-one-", "-two-").replace("netns:", ""));
     cluster.client = Some(Client { connect: cluster.written_to(), from: Some(from) });
+    // netsplit examines only clusters that it has not made.
+    cluster.lab = None;
     let inventory = folder.path().join("cluster.toml");
     cluster.save(&inventory).unwrap();
     let scenario = write(folder.path(), "short", SHORT);

@@ -9,14 +9,17 @@ use netsplit_model::{
 
 /// Returns the event that caused a transition. `ordered` is the record, sorted by the boot clock.
 pub(crate) fn of_transition<'e>(ordered: &[&'e Event], transition: &Transition) -> Option<&'e Event> {
-    let node = Some(transition.subject.as_str());
-    ordered.iter().copied().find(|event| match transition.what {
-        TransitionKind::CutHit => {
-            event.node.as_deref() == node && hits(event).any(|hit| hit.first == Some(transition.at))
+    let (node, at) = (Some(transition.subject.as_str()), transition.at);
+    let from = |moment| ordered[ordered.partition_point(|event| event.boot_ns < moment)..].iter().copied();
+    match transition.what {
+        // The estimate of another host's clock can change between a hit and its event.
+        TransitionKind::CutHit => from(BootInstant { ns: at.ns.saturating_sub(1_000_000_000) })
+            .find(|event| event.node.as_deref() == node && hits(event).any(|hit| hit.first == Some(at))),
+        TransitionKind::WritesStopped => from(at).find(|event| attempt(event) == Some(at)),
+        what => {
+            from(at).take_while(|event| event.boot_ns == at).find(|event| kinds(what).contains(&event.kind()))
         }
-        TransitionKind::WritesStopped => attempt(event) == Some(transition.at),
-        what => event.boot_ns == transition.at && kinds(what).contains(&event.kind()),
-    })
+    }
 }
 
 /// Returns when the write began that ended with this event.
@@ -81,6 +84,8 @@ pub(crate) fn of_moment<'e>(
     let then = |moment: f64| (moment - at_s).abs() < 5e-4;
     let mut cause = transitions.iter().filter(|transition| then(transition.at_s));
     let cause = cause.find_map(|transition| of_transition(ordered, transition));
-    let seen = || ordered.iter().copied().filter(|event| then(zero.seconds(event.boot_ns)));
+    let seconds = |event: &Event| zero.seconds(event.boot_ns);
+    let first = ordered.partition_point(|event| seconds(event) < at_s && !then(seconds(event)));
+    let seen = || ordered[first..].iter().copied().take_while(|event| then(seconds(event)));
     cause.or_else(|| seen().find(|event| event.kind() != EventKind::Write)).or_else(|| seen().next())
 }

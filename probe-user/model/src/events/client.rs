@@ -158,9 +158,8 @@ pub struct Rows(pub BTreeMap<String, Vec<[u64; 2]>>);
 
 impl Rows {
     pub fn has(&self, client: &str, id: u64) -> bool {
-        self.0
-            .get(client)
-            .is_some_and(|ranges| ranges.iter().any(|[first, last]| (*first..=*last).contains(&id)))
+        let ranges = self.0.get(client).map(Vec::as_slice).unwrap_or_default();
+        ranges.get(ranges.partition_point(|[_, last]| *last < id)).is_some_and(|[first, _]| *first <= id)
     }
 
     /// Returns each range with its client.

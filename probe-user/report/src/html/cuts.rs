@@ -1,5 +1,7 @@
 //! The section on cuts: their counters, and what the probes prove about each edge.
 
+use std::collections::BTreeMap;
+
 use maud::{Markup, html};
 
 use super::RunData;
@@ -12,15 +14,14 @@ use netsplit_judge::{
     record::hits,
     verdict::{RuleResult, proof},
 };
-use netsplit_model::events::{Event, EventKind};
+use netsplit_model::events::EventKind;
 
 pub(super) fn section(run: &RunData<'_>) -> Markup {
     let at = |at_s: Option<f64>, line: Option<usize>| {
         html! { @if let Some(at_s) = at_s { (figure(format!("{} s", signed(at_s)), line)) } @else { "–" } }
     };
     let rows = html! {
-        @for cut in &run.result.cuts {
-            @let [first, last] = counted(run, cut);
+        @for (cut, [first, last]) in run.result.cuts.iter().zip(counted(run)) {
             tr {
                 th scope="row" { (cut.node) }
                 td { (cut.rule) }
@@ -62,12 +63,16 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
     }
 }
 
-/// Returns the lines of the events with a cut's first hit on its node, and with its last counters.
-fn counted(run: &RunData<'_>, cut: &RuleResult) -> [Option<usize>; 2] {
-    let here = |event: &&&Event| {
-        event.node.as_deref() == Some(cut.node.as_str()) && hits(event).any(|hit| hit.cut == cut.cut)
-    };
-    [run.ordered.iter().find(here), run.ordered.iter().rfind(here)].map(|event| event?.line)
+/// Returns for each rule of the run the lines of the events with its cut's first hit on its node, and with the last counters.
+fn counted(run: &RunData<'_>) -> Vec<[Option<usize>; 2]> {
+    let mut lines = BTreeMap::new();
+    for event in run.ordered {
+        for hit in hits(event) {
+            lines.entry((event.node.as_deref(), &hit.cut)).or_insert([event.line; 2])[1] = event.line;
+        }
+    }
+    let of = |cut: &RuleResult| lines.get(&(Some(cut.node.as_str()), &cut.cut)).copied().unwrap_or_default();
+    run.result.cuts.iter().map(of).collect()
 }
 
 fn probes(run: &RunData<'_>) -> Vec<usize> {
@@ -77,6 +82,5 @@ fn probes(run: &RunData<'_>) -> Vec<usize> {
 
 /// Returns the lines of the events that this section links to.
 pub(super) fn lines(run: &RunData<'_>) -> Vec<usize> {
-    let counted = run.result.cuts.iter().flat_map(|cut| counted(run, cut));
-    counted.flatten().chain(probes(run)).collect()
+    counted(run).into_iter().flatten().flatten().chain(probes(run)).collect()
 }

@@ -12,7 +12,7 @@ use netsplit_model::{
     clients::{Counts, Does, Patience, Session},
     clock::BootInstant,
     cluster::Target,
-    events::Rows,
+    events::{Rows, WriteOutcome},
 };
 
 /// A node must go on acknowledging writes for this long before a client counts as cut off from it.
@@ -176,15 +176,17 @@ pub fn stale_reads<'h>(client: &'h ClientHistory, history: &History) -> Vec<(&'h
 /// Returns the longest time in which the client could not write during a cut, while the client beside its last node could.
 fn cut_off(client: &ClientHistory, history: &History) -> Option<CutOff> {
     let stops = client.waits().into_iter().filter(|(_, wait)| wait.is_stop());
+    let acknowledged: Vec<_> = client.acknowledged().collect();
     let found = stops.filter_map(|(_, wait)| {
-        let node = client.acknowledged().filter(|write| write.end <= wait.begin).last()?.node.as_ref()?;
+        let before = &acknowledged[..acknowledged.partition_point(|write| write.end <= wait.begin)];
+        let node = before.last()?.node.as_ref()?;
         let is_cut = |at: BootInstant| history.cuts.iter().any(|(from, to)| (*from..=*to).contains(&at));
-        let others =
-            history.clients.iter().filter(|other| other.is_beside()).flat_map(ClientHistory::acknowledged);
+        let others = history.clients.iter().filter(|other| other.is_beside()).flat_map(|other| {
+            let later = &other.writes[other.writes.partition_point(|write| write.end <= wait.begin)..];
+            later.iter().take_while(|write| write.end < wait.seen_until)
+        });
         let mut ends: Vec<_> = others
-            .filter(|write| {
-                write.node.as_ref() == Some(node) && wait.begin < write.end && write.end < wait.seen_until
-            })
+            .filter(|write| write.outcome == WriteOutcome::Acknowledged && write.node.as_ref() == Some(node))
             .map(|write| write.end)
             .filter(|end| is_cut(*end))
             .collect();

@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 
+use crate::text::{parts, with_code};
 use crate::{Paint, Tone, page::figure, table::plain, timeline::signed};
 use netsplit_judge::{
     causes::{Advice, Cause, Witness},
@@ -94,23 +95,6 @@ fn seen(event: &Witness) -> String {
 
 fn proposed(advice: &Advice) -> String {
     format!("`{}` {}", advice.setting, advice.effect)
-}
-
-/// Splits a text at its backticks, and says of each part whether it is code.
-fn parts(text: &str) -> impl Iterator<Item = (bool, &str)> {
-    [false, true].into_iter().cycle().zip(text.split('`'))
-}
-
-/// Escapes a text for Markdown, and keeps its code.
-fn with_code(text: &str) -> String {
-    let part = |(is_code, part): (bool, &str)| {
-        if is_code && !part.is_empty() {
-            format!("`{}`", part.replace(['\n', '\r'], " "))
-        } else {
-            plain(part)
-        }
-    };
-    parts(text).map(part).collect()
 }
 
 #[cfg(test)]

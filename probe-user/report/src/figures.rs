@@ -120,7 +120,7 @@ pub(super) fn in_terminal(figures: &[ReportFigure], paint: Paint) -> Vec<String>
 /// Returns a table without its last line break; empty without figures.
 pub(super) fn in_markdown(figures: &[ReportFigure]) -> String {
     let row = |ReportFigure { name, term, value, note, .. }: &ReportFigure| {
-        format!("| {name} ({term}) | **{value}** | {} |", plain(note))
+        format!("| {name} ({term}) | **{}** | {} |", plain(value), plain(note))
     };
     let rows: Vec<String> = figures.iter().map(row).collect();
     if rows.is_empty() { String::new() } else { format!("| | | |\n|---|---:|---|\n{}", rows.join("\n")) }

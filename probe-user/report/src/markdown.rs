@@ -4,6 +4,7 @@ use crate::{
     causes, clients, figures,
     html::{facts_of_run, numbers},
     table::plain,
+    text::{code, paragraphs},
     timeline::{Line, signed, timeline, warning},
     verdict::{expectation_sign, left_behind, verdict_sentence, verdict_word},
 };
@@ -55,15 +56,15 @@ fn summary(result: &RunResult) -> Vec<String> {
         format!("\n**{}**\n", plain(&verdict_sentence(result))),
     ];
     lines.extend(left_behind(result).map(|line| format!("**{}**\n", plain(&line))));
-    lines.extend(result.started.map(|started| format!("Run `{}`, begun {started:.0}.\n", result.id)));
-    lines.extend(result.description.iter().map(|description| format!("{description}\n")));
+    lines.extend(result.started.map(|started| format!("Run {}, begun {started:.0}.\n", code(&result.id))));
+    lines.extend(result.description.iter().map(|description| paragraphs(description)));
     lines.extend(result.document.iter().map(|claim| format!("The procedure says: *{}*\n", plain(claim))));
     for sentence in deviations(result) {
         lines.push(format!("{}\n", plain(&sentence)));
     }
     if let Some((head, rest)) = warning(result).split_first() {
-        lines.push(format!("> **⚠ {head}**\n>"));
-        lines.extend(rest.iter().map(|line| format!("> {line}  ")));
+        lines.push(format!("> **⚠ {}**\n>", plain(head)));
+        lines.extend(rest.iter().map(|line| format!("> {}  ", plain(line))));
         lines.push(String::new());
     }
     lines.extend(causes::in_markdown(result));

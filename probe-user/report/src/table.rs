@@ -57,10 +57,14 @@ fn bare(table: &Table) -> String {
 /// Escapes Markdown's special characters, and keeps the text on one line, so that it stays in its table cell.
 pub(crate) fn plain(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
-    for c in text.chars() {
+    let is_entity = |rest: &str| rest.split_once(';').is_some_and(|(name, _)| !name.contains(' '));
+    for (at, c) in text.char_indices() {
         match c {
             '\n' | '\r' => plain.push(' '),
-            '|' | '*' | '`' | '<' | '\\' | '[' => plain.extend(['\\', c]),
+            // Not every reader of Markdown takes a backslash before these two.
+            '<' => plain.push_str("&lt;"),
+            '&' if is_entity(&text[at..]) => plain.push_str("&amp;"),
+            '|' | '*' | '`' | '\\' | '[' | ']' => plain.extend(['\\', c]),
             _ => plain.push(c),
         }
     }

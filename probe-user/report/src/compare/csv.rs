@@ -64,6 +64,12 @@ pub(super) fn summary_csv(comparison: &Comparison) -> Result<String, ReportError
 
 fn text(rows: &[Vec<String>]) -> Result<String, Failure> {
     let mut writer = csv::Writer::from_writer(Vec::new());
-    rows.iter().try_for_each(|row| writer.write_record(row))?;
+    rows.iter().try_for_each(|row| writer.write_record(row.iter().map(|cell| no_formula(cell))))?;
     Ok(String::from_utf8(writer.into_inner()?)?)
+}
+
+/// Puts an apostrophe before a text that a spreadsheet would take for a formula. Numbers stay as they are.
+fn no_formula(cell: &str) -> String {
+    let is_formula = cell.trim_start().starts_with(['=', '+', '-', '@']) && cell.parse::<f64>().is_err();
+    if is_formula { format!("'{cell}") } else { cell.to_owned() }
 }

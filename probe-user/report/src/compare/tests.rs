@@ -83,3 +83,16 @@ fn a_comparison_without_runs_has_reports() {
     assert!(terminal(&nothing, Paint::Plain, 80).contains("0 of 30 runs were made"));
     assert!(!html(&nothing, &Pictures::new()).is_empty() && !markdown(&nothing).is_empty());
 }
+
+#[test]
+fn text_stays_text() {
+    crate::tests::text::assert_stays_text(&comparison(), markdown);
+    for (level, cell) in [("=1+1", "'=1+1"), ("@leader", "'@leader"), (" -2+3", "' -2+3"), ("-2.5", "-2.5")] {
+        let mut comparison = comparison();
+        comparison.cells[0].levels[0] = level.to_owned();
+        for csv in [runs_csv(&comparison), summary_csv(&comparison)] {
+            let csv = csv.expect("plain data");
+            assert_eq!(csv.lines().nth(1).and_then(|line| line.split(',').next()), Some(cell));
+        }
+    }
+}

@@ -65,7 +65,12 @@ fn markdown(result: &HuntResult) -> String {
     let mut lines = vec![format!("# A hunt: {finds}\n\n{}\n", in_markdown(&worst(result)))];
     lines.extend(summary(result).iter().map(|line| format!("{}  ", plain(line))));
     for find in &result.finds {
-        lines.push(format!("\n## {}: {}\n\n{}.", find.id, plain(&find.title), plain(&find.harm.story)));
+        lines.push(format!(
+            "\n## {}: {}\n\n{}.",
+            plain(&find.id),
+            plain(&find.title),
+            plain(&find.harm.story)
+        ));
         let run = link(&find.directory, "report.md");
         lines.push(format!("{}. [The scenario]({}), [its worst run]({run}).\n", times(find), file(find)));
         lines
@@ -79,7 +84,11 @@ fn markdown(result: &HuntResult) -> String {
     }
     lines.push(format!("\n## Cuts that were tried\n\n{}\n", map::LEGEND));
     lines.push(format!("| {} |\n|{}", map::HEADINGS.join(" | "), "---|".repeat(map::HEADINGS.len())));
-    lines.extend(map::rows(result).iter().map(|row| format!("| {} |", row.join(" | "))));
+    lines.extend(
+        map::rows(result)
+            .iter()
+            .map(|row| crate::markdown::row(&row.iter().map(String::as_str).collect::<Vec<_>>())),
+    );
     lines.join("\n") + "\n"
 }
 

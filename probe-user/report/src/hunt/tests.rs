@@ -33,3 +33,8 @@ fn every_find_has_a_scenario() {
     let read: HuntResult = serde_json::from_str(&json(&hunt).expect("plain numbers")).expect("reads back");
     assert_eq!(read, hunt);
 }
+
+#[test]
+fn text_stays_text() {
+    crate::tests::text::assert_stays_text(&hunt(), markdown);
+}

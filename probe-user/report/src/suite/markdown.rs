@@ -12,6 +12,7 @@ use crate::{
     figures,
     markdown::{self, row},
     table::plain,
+    text::{code, paragraphs},
 };
 use netsplit_judge::suite::{ScenarioRecord, SuiteResult};
 
@@ -23,9 +24,9 @@ pub(super) fn markdown(result: &SuiteResult) -> String {
     let sentences = [reasons(result), summary(result), left_out(result)].concat();
     lines.extend(sentences.iter().map(|line| format!("{}  ", plain(line))));
     lines.push(String::new());
-    lines.extend(result.description.iter().map(|description| format!("{description}\n")));
+    lines.extend(result.description.iter().map(|description| paragraphs(description)));
     lines.extend(result.source.iter().map(|source| format!("Source: *{}*\n", plain(source))));
-    lines.extend(result.begun.map(|begun| format!("Suite `{}`, begun {begun:.0}.\n", result.id)));
+    lines.extend(result.begun.map(|begun| format!("Suite {}, begun {begun:.0}.\n", code(&result.id))));
     for (title, scenarios) in sections(result) {
         lines.extend(title.map(|title| format!("## {}\n", plain(title))));
         lines.push(format!("{}\n|{}", row(&HEADER), "---|".repeat(HEADER.len())));

@@ -337,3 +337,8 @@ fn the_parts_of_the_time_add_up() {
     assert!((result.time.waiting_s - waiting).abs() < 1e-6, "{:?} {waiting}", result.time);
     assert!((result.time.labs_s - 13.5).abs() < 1e-9);
 }
+
+#[test]
+fn text_stays_text() {
+    crate::tests::text::assert_stays_text(&result().0, markdown);
+}

@@ -30,7 +30,9 @@ pub enum RecordError {
     #[error("{path} cannot be created; a run needs a directory of its own that holds no events yet")]
     Create { path: PathBuf, source: io::Error },
     /// A line could not be written: later events are only in memory.
-    #[error("{path} is incomplete: writing to it failed; see that the disk has room and run again")]
+    #[error(
+        "{path} cannot be written, so the run has stopped and reverted its cuts; make room on the disk, or name another `--out`"
+    )]
     Write { path: PathBuf, source: io::Error },
     #[error("{path} cannot be read; name the run directory that `netsplit run` printed")]
     Read { path: PathBuf, source: io::Error },
@@ -49,13 +51,14 @@ pub enum RecordError {
 /// kernel as soon as no further event waits, and at least every 100 ms, so a SIGKILL loses almost nothing. It does not sync to
 /// the disk, so a crash of the machine loses more.
 ///
-/// After the first write error the thread writes no more, but the run goes on: events are still kept, and
-/// [`Recorder::finish`] returns the error.
+/// After the first write error the thread writes no more, and [`Recorder::has_failed`] says so. Events are still kept, so that the
+/// run can revert its cuts, and [`Recorder::finish`] returns the error.
 #[derive(Debug)]
 pub struct Recorder {
     sender: Sender<Event>,
     kept: Arc<Mutex<Vec<Event>>>,
     ending: Arc<AtomicBool>,
+    failed: Arc<AtomicBool>,
     writer: Option<JoinHandle<Result<(), RecordError>>>,
 }
 
@@ -74,20 +77,26 @@ impl Recorder {
         let (sender, receiver) = mpsc::channel();
         let kept = Arc::new(Mutex::new(Vec::new()));
         let ending = Arc::new(AtomicBool::new(false));
+        let failed = Arc::new(AtomicBool::new(false));
         let writer = thread::spawn({
-            let (kept, ending) = (Arc::clone(&kept), Arc::clone(&ending));
+            let (kept, ending, failed) = (Arc::clone(&kept), Arc::clone(&ending), Arc::clone(&failed));
             move || {
-                let mut log = EventsFile { lines: BufWriter::new(file), failure: None };
+                let mut log = EventsFile { lines: BufWriter::new(file), failure: None, failed };
                 record_until_end(&receiver, &kept, &ending, &mut log);
                 log.failure.map_or(Ok(()), |source| Err(RecordError::Write { path, source }))
             }
         });
-        Self { sender, kept, ending, writer: Some(writer) }
+        Self { sender, kept, ending, failed, writer: Some(writer) }
     }
 
     /// Returns a sink for events. If the sink outlives the recorder, later events are dropped.
     pub fn sink(&self) -> EventSink {
         EventSink::new(self.sender.clone())
+    }
+
+    /// Returns whether an event could not be written. That is known before [`Recorder::events`] has the event.
+    pub fn has_failed(&self) -> bool {
+        self.failed.load(Ordering::Acquire)
     }
 
     /// Returns the events so far, in the order of arrival.
@@ -131,6 +140,7 @@ impl Drop for Recorder {
 struct EventsFile {
     lines: BufWriter<File>,
     failure: Option<io::Error>,
+    failed: Arc<AtomicBool>,
 }
 
 impl EventsFile {
@@ -148,6 +158,7 @@ impl EventsFile {
     fn attempt(&mut self, write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>) {
         if self.failure.is_none() {
             self.failure = write(&mut self.lines).err();
+            self.failed.store(self.failure.is_some(), Ordering::Release);
         }
     }
 }
@@ -162,24 +173,24 @@ fn record_until_end(
     loop {
         // Read this flag before the channel: then the channel surely has everything that was sent before `finish`.
         let last_round = ending.load(Ordering::Acquire);
-        let mut waiting =
-            match receiver.recv_timeout(if last_round { Duration::ZERO } else { FLUSH_AT_LEAST }) {
-                Ok(event) => Some(event),
-                Err(RecvTimeoutError::Timeout) => None,
-                Err(RecvTimeoutError::Disconnected) => return log.flush(),
-            };
-        let mut flushed = Instant::now();
-        let idle = waiting.is_none();
-        while let Some(event) = waiting {
+        let first = match receiver.recv_timeout(if last_round { Duration::ZERO } else { FLUSH_AT_LEAST }) {
+            Ok(event) => Some(event),
+            Err(RecvTimeoutError::Timeout) => None,
+            Err(RecvTimeoutError::Disconnected) => return,
+        };
+        let (began, idle) = (Instant::now(), first.is_none());
+        let mut written = Vec::new();
+        for event in first.into_iter().chain(receiver.try_iter()) {
             log.write(&event);
-            if flushed.elapsed() >= FLUSH_AT_LEAST {
-                log.flush();
-                flushed = Instant::now();
+            written.push(event);
+            if began.elapsed() >= FLUSH_AT_LEAST {
+                break;
             }
-            keep(kept, event);
-            waiting = receiver.try_recv().ok();
         }
         log.flush();
+        for event in written {
+            keep(kept, event);
+        }
         if last_round && idle {
             return;
         }
@@ -296,12 +307,13 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_is_reported_at_the_end_and_events_are_still_kept() {
+    fn a_full_disk_is_reported_at_once_and_events_are_still_kept() {
         let full = OpenOptions::new().write(true).open("/dev/full").unwrap();
         let recorder = Recorder::onto(full, "/dev/full".into());
         for (n, count) in (1..=3).zip(1..) {
             recorder.sink().send(event(n));
             assert_eq!(kept(&recorder, count).last(), Some(&n));
+            assert!(recorder.has_failed());
         }
         assert_eq!(recorder.events().len(), 3);
         assert!(matches!(recorder.finish(), Err(RecordError::Write { .. })));

@@ -1,6 +1,6 @@
 //! Prints errors together with their causes.
 
-use std::{error::Error, iter};
+use std::{error::Error, io, iter};
 
 /// Any error, for callers that only report it.
 pub type Failure = Box<dyn Error + Send + Sync>;
@@ -20,6 +20,13 @@ pub fn in_a_line(error: &(dyn Error + 'static)) -> String {
         }
     }
     words
+}
+
+/// Returns the cause of an error if it is a lack of room for a file.
+pub fn full_disk(error: &(dyn Error + 'static)) -> Option<io::ErrorKind> {
+    use io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
+    let mut kinds = chain(error).filter_map(|cause| cause.downcast_ref().map(io::Error::kind));
+    kinds.find(|kind| matches!(kind, StorageFull | QuotaExceeded | FileTooLarge))
 }
 
 /// Draws a diagnostic as people see it, without colour, 100 columns wide. For tests.

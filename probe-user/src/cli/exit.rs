@@ -4,7 +4,7 @@ use std::fmt;
 
 use miette::Diagnostic;
 
-use netsplit_model::causes::Failure;
+use netsplit_model::causes::{Failure, full_disk};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
@@ -15,7 +15,7 @@ pub enum ExitCode {
     ExpectationFailed = 1,
     /// Bad usage or a bad file.
     Usage = 2,
-    /// The host lacks a capability, a kernel feature or a dependency.
+    /// The host lacks a capability, a kernel feature, a dependency, or room on its disk.
     HostCannot = 3,
     /// The run is invalid: a cut never hit a packet that it had to hit, or leaked.
     RunInvalid = 4,
@@ -24,11 +24,12 @@ pub enum ExitCode {
 }
 
 impl ExitCode {
-    /// Returns the exit code of an error: those of `HostCannot` and `Interrupted` for these types, [`Self::Usage`] for all others.
+    /// Returns the exit code of an error: those of `HostCannot` and `Interrupted` for these types, the former also for a full disk,
+    /// and [`Self::Usage`] for all others.
     pub fn of(report: &miette::Report) -> Self {
         if report.is::<Interrupted>() {
             Self::Interrupted
-        } else if report.is::<HostCannot>() {
+        } else if report.is::<HostCannot>() || full_disk(report.as_ref()).is_some() {
             Self::HostCannot
         } else {
             Self::Usage

@@ -259,6 +259,9 @@ impl<'w, 's> Worker<'w, 's> {
         };
         let outcome = self.pool.run(cluster, job, &self.crew.directory.join(&job.directory), &mut listener);
         let took = began.elapsed();
+        if let Some(full) = outcome.as_ref().err().and_then(|error| error.ends_all(self.crew.directory)) {
+            self.shared().broken.get_or_insert(full);
+        }
         let outcome = outcome.map_err(|error| in_a_line(&error));
         let (lab, error) = (self.pool.name(cluster), outcome.as_ref().err().map(String::as_str));
         self.tell(CrewNotice::Ran { number, job, lab: Some(&lab), took, health, error });

@@ -210,7 +210,11 @@ impl<'h> Hunt<'h> {
         let _ = std::fs::remove_dir_all(&directory);
         // The notices of several runs at the same time are too much to read.
         let mut silent = |_: RunNotice<'_>| {};
-        let result = pool.run(&main, &job, &directory, &mut silent).map_err(|error| in_a_line(&error))?;
+        let result = pool.run(&main, &job, &directory, &mut silent);
+        if let Some(full) = result.as_ref().err().and_then(|error| error.ends_all(self.directory)) {
+            self.shared().broken.get_or_insert(full);
+        }
+        let result = result.map_err(|error| in_a_line(&error))?;
         let events = read_events(&directory.join(EVENTS_FILE)).map_err(|error| in_a_line(&error))?;
         let outcome = TrialOutcome::of(&result, &events)?;
         let mut shared = self.shared();

@@ -32,13 +32,14 @@ pub use cluster::{Cluster, Connect, Cutting};
 pub use live::{RunListener, RunNotice};
 
 use crate::{
+    journal::JournalError,
     recorder::{RecordError, Recorder},
     scenario::{Briefing, PreparedScenario, Scenario},
     verdict::{INVENTORY, RunResult, SCENARIO},
 };
 use netsplit_model::{
     agent::{Agent, HostFacts, RefusalReason, Refused, Request, StopCheck, TO_THE_END},
-    causes::{Failure, in_a_line},
+    causes::{Failure, full_disk, in_a_line},
     cluster::{Inventory, InventoryError, Observer, without_password},
     events::{Environment, Event, EventSink, StepMark},
     policy::Roles,
@@ -63,6 +64,13 @@ pub enum RunError {
     /// The reports cannot be written.
     #[error(transparent)]
     Report(Failure),
+}
+
+impl RunError {
+    /// Returns the error that ends all runs into this directory, if the disk is full.
+    pub(crate) fn ends_all(&self, directory: &Path) -> Option<JournalError> {
+        Some(JournalError::Write { path: directory.to_owned(), source: full_disk(self)?.into() })
+    }
 }
 
 /// Writes the reports of a run into its directory, from its result and events.
@@ -95,12 +103,18 @@ pub fn run(
     sink.send(event(environment));
 
     let outcome = agent.map_err(EarlyEnd::from).and_then(|agent| {
-        let mut attempt = Attempt::new(prepared, cluster, &recorder, &*agent, stop, progress);
+        // Nothing is done to a cluster that the record would not show.
+        let stop = || stop() || recorder.has_failed();
+        let mut attempt = Attempt::new(prepared, cluster, &recorder, &*agent, &stop, progress);
         let outcome = attempt.go(until);
         let ended = attempt.end(outcome.is_ok());
         outcome.and(ended)
     });
-    let error = outcome.err().map(|end| end.to_string());
+    let error = if recorder.has_failed() {
+        Some("the record could not be written".to_owned())
+    } else {
+        outcome.err().map(|end| end.to_string())
+    };
     let index = scenario.steps.len();
     let what = StepMark::END_OF_RUN.to_owned();
     let mark = StepMark { index, what, phase: "end".to_owned(), error, ..StepMark::default() };
@@ -113,8 +127,8 @@ pub fn run(
     };
     let id = directory.file_name().unwrap_or_default().to_string_lossy();
     let result = RunResult::of(&id, scenario, &events);
-    write_reports(directory, &result, &events).map_err(RunError::Report)?;
-    lost.map_or(Ok(result), |error| Err(error.into()))
+    let written = write_reports(directory, &result, &events).map_err(RunError::Report);
+    lost.map_or(written, |error| Err(error.into())).map(|()| result)
 }
 
 /// Connects to the hosts of a cluster. After an earlier run, a host may still boot, or no node may lead. So this waits until the moment by

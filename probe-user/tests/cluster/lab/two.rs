@@ -50,6 +50,7 @@ fn two_labs_live_side_by_side_one_over_the_socket_with_three_etcds() {
 
     a_client_writes_into_no_other_cluster(&first, &two, &leader);
     the_next_run_removes_the_table_of_a_killed_one(&one, &first);
+    a_full_disk_stops_a_suite_at_once(&first);
 
     first.down().unwrap();
     one.assert_gone();
@@ -124,6 +125,35 @@ fn the_next_run_removes_the_table_of_a_killed_one(name: &Name, lab: &Lab) {
     assert_eq!(run(SHORT, "next").wait().unwrap().code(), Some(0));
     names_it("next", "in the database `postgres`; this run has removed it");
     assert_eq!(name.sql(&leader, "SELECT to_regnamespace('netsplit')"), "");
+}
+
+fn a_full_disk_stops_a_suite_at_once(lab: &Lab) {
+    const TWO_CUTS: &str = "title = 't'\nexpect = [{ that = 'leader-unchanged' }]\nstep = [
+        { rule = [{ node = 'pg1', ports = [9], action = 'drop' }], name = 'first' }, { wait = '10m' },
+        { rule = [{ node = 'pg2', ports = [9], action = 'drop' }], name = 'second' }]";
+    let (folder, disk) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    // Only the run and its helper see the small disk. The helper fills it when the first cut is in force.
+    let fill = r#"mount -t tmpfs -o size=8m tmpfs "$0"
+        (for _ in $(seq 600); do grep -rqs '"applied"' "$0" && break; sleep 0.1; done; cat /dev/zero >"$0/filler") 2>/dev/null &
+        exec timeout 120 "$@""#;
+    let mut run = Command::new("unshare");
+    run.args(["--mount", "--propagation", "slave", "sh", "-c", fill]).arg(disk.path());
+    run.args([env!("CARGO_BIN_EXE_netsplit"), "run", "--repeat", "2"]).arg(write(
+        folder.path(),
+        "cuts",
+        TWO_CUTS,
+    ));
+    let run = run
+        .arg("--cluster")
+        .arg(lab.layout().inventory())
+        .arg("--out")
+        .arg(disk.path().join("out"))
+        .output()
+        .unwrap();
+    let said = String::from_utf8_lossy(&run.stderr);
+    assert!(run.status.code() == Some(3) && said.contains("cannot be written"), "{run:?}");
+    let targets = lab.layout().targets();
+    assert!(cut::status().unwrap().iter().all(|cut| !targets.contains(&cut.target)), "{said}");
 }
 
 /// A run without any fault, longer than a failover takes. Seconds count from the first action, and here that action does

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use comfy_table::Row;
 
+use super::output::say;
 use super::{
     agent::{refused, roles_of},
     cluster::{ClusterArgs, report},
@@ -35,10 +36,12 @@ pub(super) struct PolicyArgs {
 
 impl PolicyArgs {
     pub(super) fn policy(&self) -> miette::Result<Policy> {
-        Ok(match &self.policy {
+        let policy = match &self.policy {
             Some(path) => Policy::load(path)?,
             None => self.rule.policy()?,
-        })
+        };
+        policy.notices().for_each(|notice| say(&notice));
+        Ok(policy)
     }
 
     /// Returns the cluster, if the policy needs one or the command names one.

@@ -186,3 +186,34 @@ fn every_policy_of_the_project_is_good() {
     assert_eq!(output.status.code(), Some(0), "{}", transcript(&output));
     assert!(text(&output.stdout).contains("policies/cuts/primary-5432-drop.toml"), "{}", transcript(&output));
 }
+
+#[test]
+fn a_topology_that_cuts_only_tcp_says_so() {
+    let folder = tempfile::tempdir().unwrap();
+    let (file, scenario) = (folder.path().join("isolate.toml"), folder.path().join("scenario.toml"));
+    fs::write(&scenario, "title = 't'\nexpect = []\n[[step]]\napply = 'isolate.toml'").unwrap();
+    for (more, is_said) in
+        [("", true), ("protocol = 'tcp'", false), ("protocol = 'any'", false), ("ports = [22]", false)]
+    {
+        std::fs::write(
+            &file,
+            format!("[[topology]]\nkind = 'isolate'\nnode = 'pg1'\naction = 'drop'\n{more}"),
+        )
+        .unwrap();
+        for (verb, file) in [("check", &file), ("check", &scenario), ("explain", &file), ("apply", &file)] {
+            // Without an inventory, the last two end before they do anything.
+            let mut netsplit = Command::new(env!("CARGO_BIN_EXE_netsplit"));
+            netsplit.arg(verb).arg(file).args(if verb == "check" {
+                &[][..]
+            } else {
+                &["--cluster", "/none"]
+            });
+            let said = String::from_utf8(netsplit.output().unwrap().stderr).unwrap();
+            assert_eq!(
+                said.contains("topology 1 cuts only TCP, so ping and VRRP pass"),
+                is_said,
+                "{verb} {more}: {said}"
+            );
+        }
+    }
+}

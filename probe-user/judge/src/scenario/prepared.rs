@@ -52,6 +52,12 @@ impl PreparedScenario {
         self
     }
 
+    /// Returns a line for each cut that may do less than its author expects.
+    pub fn notices(&self) -> impl Iterator<Item = String> {
+        let cuts = (1..).zip(&self.policies).filter_map(|(step, policy)| Some((step, policy.as_ref()?)));
+        cuts.flat_map(|(step, policy)| policy.notices().map(move |notice| format!("step {step}: {notice}")))
+    }
+
     pub fn scenario(&self) -> &Scenario {
         &self.scenario
     }

@@ -23,6 +23,14 @@ pub struct Policy {
 }
 
 impl Policy {
+    /// Returns a line for each topology that cuts less than its author may expect.
+    pub fn notices(&self) -> impl Iterator<Item = String> {
+        self.topologies.iter().filter(|topology| topology.is_tcp_by_default).map(|topology| {
+            let part = self.part(topology.terms.origin);
+            format!("{part} cuts only TCP, so ping and VRRP pass; write protocol = \"any\" to cut all traffic, or \"tcp\"")
+        })
+    }
+
     /// Returns the name of a part of the policy in messages. Parts are counted from 0, the rules first, then the topologies.
     pub fn part(&self, origin: usize) -> String {
         match origin.checked_sub(self.rules.len()) {

@@ -8,6 +8,8 @@ use std::{
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::cli::output::say;
+use netsplit_judge::scenario::PreparedScenario;
 use netsplit_judge::{
     scenario::Scenario,
     suite::{Suite, SuiteError, SuiteFile},
@@ -90,7 +92,13 @@ pub(super) fn check(name: &str, file: Option<&Path>, text: &str) -> Result<Good,
     });
     let kind = kind.map_err(LoadError::from)?;
     if let (FileKind::Scenario | FileKind::Suite, Some(file)) = (kind, file) {
-        Suite::load(&[file.to_owned()])?;
+        let suite = Suite::load(&[file.to_owned()])?;
+        // The scenarios of a suite are checked as files of their own.
+        let scenario = suite.scenarios().next().filter(|_| kind == FileKind::Scenario);
+        scenario
+            .into_iter()
+            .flat_map(PreparedScenario::notices)
+            .for_each(|notice| say(&format!("{name}: {notice}")));
     }
     Ok(good(kind, name, text).map_err(LoadError::from)?)
 }
@@ -99,6 +107,7 @@ fn good(kind: FileKind, name: &str, text: &str) -> Result<Good, Rejected> {
     Ok(match kind {
         FileKind::Policy => {
             let policy = policy::parse(name, text)?;
+            policy.notices().for_each(|notice| say(&format!("{name}: {notice}")));
             let (size, topologies) = (policy.rules.len(), policy.topologies.len());
             Good { kind, size, topologies, description: policy.description }
         }

@@ -1,5 +1,6 @@
 //! Reads a `[[topology]]`: its shape and its members. Its other terms are read like those of a rule.
 
+use super::super::Action;
 use super::{
     rule,
     term::{ReadList, ReadValue, located},
@@ -31,9 +32,12 @@ fn one_topology(origin: usize, table: Table<'_>) -> Result<Topology, Reported> {
     let table = table.named(called(kind)).without(ENDS);
     let shape = shape(&table, kind);
     let draft = Draft::read(Ok(At { value: Role::All, span: table.span() }), &table);
+    let names_traffic =
+        ["protocol", "ports", "peer_ports", "flows", "tcp_flags"].iter().any(|key| table.has(key));
     table.finish();
     rule::check(&draft, problems);
-    Ok(Topology { terms: draft.rule(origin)?.terms, shape: shape? })
+    let terms = draft.rule(origin)?.terms;
+    Ok(Topology { is_tcp_by_default: !names_traffic && terms.action != Action::Reset, terms, shape: shape? })
 }
 
 fn called(kind: ShapeKind) -> &'static str {

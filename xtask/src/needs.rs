@@ -169,6 +169,7 @@ fn kernel(needs: &mut Needs) {
         ("tcpdump", &["tcpdump"]),
         ("tshark", &["tshark"]),
         ("python3", &["python3"]),
+        ("pytest", &["python3-pytest"]),
         ("dockerd", &["docker.io"]),
     ] {
         needs.program(program, packages);

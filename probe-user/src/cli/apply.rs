@@ -1,10 +1,14 @@
 //! `netsplit apply`.
 
-use std::{collections::BTreeMap, time::Duration};
+mod during;
+
+use std::{collections::BTreeMap, ffi::OsString, process, time::Duration};
 
 use miette::IntoDiagnostic;
 use schemars::JsonSchema;
 use serde::Serialize;
+
+use during::During;
 
 use super::{
     ExitCode,
@@ -29,11 +33,15 @@ use netsplit_model::{
 ///
 /// Returns when the kernel enforces it. The cut stays after the command ends, until its lease is over: then the kernel itself
 /// stops enforcing it, even if netsplit was killed.
+///
+/// With `-- COMMAND`, netsplit cuts, runs the command, and reverts the cut on every way out. The exit code is then the command's; it is 4
+/// if the cut hit nothing, or ended before the command.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit apply policies/cuts/primary-5432-drop.toml --for 60s
   netsplit apply policies/cuts/local-5432-drop.toml --on netns:db1 --dry-run
   netsplit apply --ports 5432 --action drop --for 30s
+  netsplit apply --ports 5432 --action drop -- pytest tests/failover
   netsplit apply --ports 5432 --action reset --on ssh:dba@db1
   netsplit apply --ports 5432 --action delay --with 'delay=\"100ms\"' --on netns:db1")]
 pub(super) struct Args {
@@ -63,6 +71,9 @@ pub(super) struct Args {
     /// How to print the result
     #[arg(long, value_enum, default_value_t)]
     format: Format,
+    /// A command to run while the cut is in force
+    #[arg(last = true, value_name = "COMMAND", conflicts_with = "format")]
+    command: Vec<OsString>,
 }
 
 /// The version of the JSON format.
@@ -101,6 +112,7 @@ pub(super) fn span(text: &str) -> Result<Duration, String> {
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let policy = args.policy.policy()?;
+    let mut during = During::of(&args.command)?;
     let cluster = args.policy.inventory(&policy)?;
     let plan = args.policy.plan(&policy, cluster.as_ref())?;
     // Probes start on the peers, so these must be on this machine, too.
@@ -134,9 +146,12 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         protect: args.protect.all(cluster.as_ref())?,
     };
     let edges = request.edges.clone();
-    let id: Result<CutId, _> = agent.call(Request::Prepare(Box::new(request)), TO_THE_END);
-    let cut = id.and_then(|id| agent.call::<Cut>(Request::Commit(id), TO_THE_END));
-    let mut cut = cut.map_err(|error| args.policy.refused(error))?;
+    let targets: Vec<_> = request.plan.nodes.iter().map(|node| node.target.clone()).collect();
+    let id = agent.call(Request::Prepare(Box::new(request)), TO_THE_END);
+    let id: CutId = id.map_err(|error| args.policy.refused(error))?;
+    during.iter_mut().try_for_each(|during| during.guard(&id, targets.iter()))?;
+    let mut cut: Cut =
+        agent.call(Request::Commit(id), TO_THE_END).map_err(|error| args.policy.refused(error))?;
     // If the id was not printed, the operator could not revert the cut. If the cut cannot be proven, it is not what the operator
     // asked for.
     let proven = if args.prove { prove(&*agent, &mut cut, edges) } else { Ok(()) };
@@ -149,6 +164,12 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         }));
     }
     let leaked = edges_of(&cut).any(|edge| edge.verdict == EdgeVerdict::Leaked);
+    if let Some(during) = during {
+        let code = during.run(&*agent, &cut, leaked)?;
+        drop(agent);
+        // The command can have any exit code, and `ExitCode` has only netsplit's own.
+        process::exit(code.into());
+    }
     Ok(if leaked { ExitCode::RunInvalid } else { ExitCode::Success })
 }
 
@@ -206,7 +227,8 @@ fn tell(args: &Args, cut: &Cut, lease: Duration) -> miette::Result<()> {
             for edge in edges_of(cut).filter(|_| args.prove) {
                 say(&format!("{} {edge}: {}", edge.verdict, edge.why));
             }
-            print(&format!("{}\n", cut.id))
+            // The command has the standard output for itself.
+            if args.command.is_empty() { print(&format!("{}\n", cut.id)) } else { Ok(()) }
         }
     }
 }

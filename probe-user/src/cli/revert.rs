@@ -209,11 +209,17 @@ fn no_such_cut(id: &CutId, on: &[Target]) -> Refused {
 
 /// Returns the command that ends cuts on the hosts of these targets.
 pub(super) fn revert_command<'t>(cuts: &str, targets: impl Iterator<Item = &'t Target>) -> String {
+    format!("netsplit {}", revert_words(cuts, targets).join(" "))
+}
+
+/// Returns the arguments of that command.
+pub(super) fn revert_words<'t>(cuts: &str, targets: impl Iterator<Item = &'t Target>) -> Vec<String> {
     let hosts: BTreeSet<Target> = targets.map(Target::host).collect();
-    if hosts.iter().all(Target::is_here) {
-        return format!("netsplit revert {cuts}");
+    let mut words = vec!["revert".to_owned(), cuts.to_owned()];
+    if !hosts.iter().all(Target::is_here) {
+        words.extend(["--on".to_owned(), listed(hosts, ",")]);
     }
-    format!("netsplit revert {cuts} --on {}", listed(hosts, ","))
+    words
 }
 
 fn tell(ended: &[CutStatus]) {
@@ -224,7 +230,7 @@ fn tell(ended: &[CutStatus]) {
     }
 }
 
-fn packets(cut: &CutStatus) -> u64 {
+pub(super) fn packets(cut: &CutStatus) -> u64 {
     cut.rules.iter().map(|rule| rule.packets).sum()
 }
 

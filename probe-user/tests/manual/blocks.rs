@@ -65,3 +65,15 @@ fn options_are_added_before_the_comment() {
     assert_eq!(with_behind("a --help b", "--help"), "a --help b");
     assert_eq!(with_behind("a b # c", ""), "a b # c");
 }
+
+#[test]
+fn the_page_on_tests_shows_the_examples_that_it_runs() {
+    let docs = crate::documentation::page::checkout().join("docs");
+    let shown = std::fs::read_to_string(docs.join("in-tests.md")).unwrap();
+    for example in ["cut.sh", "test_cut.py", "guard.rs"] {
+        assert!(
+            shown.contains(&std::fs::read_to_string(docs.join("examples").join(example)).unwrap()),
+            "{example}"
+        );
+    }
+}

@@ -85,6 +85,7 @@ impl Script {
             .current_dir(self.folder())
             .env("PATH", path())
             .env("NO_COLOR", "1")
+            .env("PYTHONDONTWRITEBYTECODE", "1")
             .env_remove("NETSPLIT_LOG")
             .stdin(process::Stdio::null())
             .output()

@@ -7,6 +7,7 @@ mod close;
 mod command_line;
 mod composition;
 mod delay;
+mod during;
 pub(crate) mod foreign;
 mod gray;
 mod killed;

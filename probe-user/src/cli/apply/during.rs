@@ -1,0 +1,169 @@
+//! `netsplit apply … -- COMMAND`: a cut that lasts while a command runs.
+
+use std::{
+    env,
+    ffi::{OsStr, OsString},
+    io::Write as _,
+    os::unix::{
+        fs::PermissionsExt,
+        process::{CommandExt, ExitStatusExt},
+    },
+    path::{Path, PathBuf},
+    process::{Child, Command, ExitStatus, Stdio},
+    thread,
+    time::{Duration, Instant},
+};
+
+use miette::{IntoDiagnostic, WrapErr};
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::cli::{
+    ExitCode,
+    agent::refused,
+    interrupt::Interrupt,
+    output::say,
+    revert::{packets, revert_words},
+};
+use netsplit_model::{
+    agent::{Agent, RefusalReason, Request, TO_THE_END},
+    cluster::Target,
+    cut::{Cut, CutId, CutStatus},
+};
+
+/// How often netsplit looks whether the command has ended.
+const GLANCE: Duration = Duration::from_millis(5);
+
+/// What an interrupted command gets if it does not end, and after how long. On a terminal, it has got Ctrl-C itself.
+const ESCALATION: [(Duration, Signal); 2] =
+    [(Duration::from_secs(1), Signal::TERM), (Duration::from_secs(10), Signal::KILL)];
+
+/// A command that waits for its cut.
+pub(super) struct During {
+    command: Command,
+    interrupt: Interrupt,
+    /// Reverts the cut if this process is killed.
+    deputy: Option<Child>,
+}
+
+impl During {
+    /// Fails if there is no such program. Returns `None` without a command.
+    pub(super) fn of(words: &[OsString]) -> miette::Result<Option<Self>> {
+        let [program, arguments @ ..] = words else { return Ok(None) };
+        miette::ensure!(
+            can_run(program),
+            help = "name a program in PATH, or an executable file; for a line of the shell, write `-- sh -c 'LINE'`",
+            "the command `{}` is not found, so nothing was cut",
+            program.display()
+        );
+        let mut command = Command::new(program);
+        command.args(arguments);
+        Ok(Some(Self { command, interrupt: Interrupt::catch().into_diagnostic()?, deputy: None }))
+    }
+
+    /// Starts a process that reverts the cut when its input ends without a line.
+    pub(super) fn guard<'t>(
+        &mut self,
+        id: &CutId,
+        targets: impl Iterator<Item = &'t Target>,
+    ) -> miette::Result<()> {
+        let mut deputy = Command::new("/bin/sh");
+        deputy.args(["-c", r#"read -r line || exec "$@""#, "sh"]).arg(env::current_exe().into_diagnostic()?);
+        deputy.args(revert_words(&id.to_string(), targets));
+        // A signal to netsplit's process group must not reach it.
+        let deputy = deputy.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).spawn();
+        self.deputy =
+            Some(deputy.into_diagnostic().wrap_err("the process that guards the cut cannot start")?);
+        Ok(())
+    }
+
+    /// Runs the command, reverts the cut, and returns the exit code. If the cut has `leaked`, the command does not run.
+    pub(super) fn run(mut self, agent: &dyn Agent, cut: &Cut, leaked: bool) -> miette::Result<u8> {
+        let starts = !leaked && !self.interrupt.came();
+        let mut child =
+            starts.then(|| self.command.env("NETSPLIT_CUT", cut.id.to_string()).spawn()).transpose();
+        let running = child.as_mut().ok().and_then(Option::as_mut);
+        let status = running.and_then(|child| wait(child, || self.interrupt.came()));
+        let ended = match agent.call(Request::Revert(cut.id.clone()), TO_THE_END) {
+            Err(refusal) if refusal.reason == RefusalReason::NoSuchCut => Ok(Vec::new()),
+            ended => ended,
+        };
+        if let (Ok(Some(child)), None) = (&mut child, status) {
+            end(child);
+        }
+        let ended: Vec<CutStatus> = ended.map_err(refused)?;
+        child.into_diagnostic().wrap_err("the command cannot start, so the cut was reverted")?;
+        let (code, said) = match status {
+            _ if leaked => (
+                ExitCode::RunInvalid as u8,
+                "reverted; an edge leaked, so the command did not run".to_owned(),
+            ),
+            Some(status) if !self.interrupt.came() => judge(cut, &ended, status),
+            _ => (ExitCode::Interrupted as u8, "reverted, because netsplit was interrupted".to_owned()),
+        };
+        say(&format!("{}: {said}", cut.id));
+        Ok(code)
+    }
+}
+
+impl Drop for During {
+    fn drop(&mut self) {
+        let Some(deputy) = &mut self.deputy else { return };
+        if let Some(input) = deputy.stdin.as_mut().filter(|_| !thread::panicking()) {
+            let _ = writeln!(input);
+        }
+        let _ = deputy.wait();
+    }
+}
+
+fn can_run(program: &OsStr) -> bool {
+    let folders = if program.as_encoded_bytes().contains(&b'/') {
+        vec![PathBuf::new()]
+    } else {
+        env::split_paths(&env::var_os("PATH").unwrap_or_else(|| "/bin:/usr/bin".into())).collect()
+    };
+    let is_program =
+        |file: &Path| file.metadata().is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0);
+    folders.iter().any(|folder| is_program(&folder.join(program)))
+}
+
+/// Waits until the command ends. Returns `None` if `gives_up` is true before that.
+fn wait(child: &mut Child, gives_up: impl Fn() -> bool) -> Option<ExitStatus> {
+    loop {
+        match child.try_wait() {
+            Ok(None) if !gives_up() => thread::sleep(GLANCE),
+            status => return status.ok().flatten(),
+        }
+    }
+}
+
+fn end(child: &mut Child) {
+    for (patience, signal) in ESCALATION {
+        let began = Instant::now();
+        if wait(child, || began.elapsed() > patience).is_some() {
+            return;
+        }
+        let _ = kill_process(Pid::from_child(child), signal);
+    }
+    let _ = child.wait();
+}
+
+/// Returns the exit code and what to say, from the cut as it was when the command began and when it had ended.
+fn judge(cut: &Cut, ended: &[CutStatus], status: ExitStatus) -> (u8, String) {
+    let own = status.code().or(status.signal().map(|signal| 128 + signal));
+    let own = own.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX);
+    let invalid =
+        |why: &str| (ExitCode::RunInvalid as u8, format!("{why}; the command's own exit code was {own}"));
+    if ended.iter().any(|part| part.expired) {
+        return invalid("its lease ended it before the command; write a longer `--for`");
+    }
+    let is_detached = |part: &CutStatus| part.hooks.iter().any(|hook| hook.detached);
+    if ended.len() < cut.nodes.len() || ended.iter().any(is_detached) {
+        return invalid("it ended before the command, by its lease or by another command");
+    }
+    // Packets before the command do not count, such as the probes of `--prove`.
+    let hits = ended.iter().map(packets).sum::<u64>().saturating_sub(cut.nodes.iter().map(packets).sum());
+    if hits == 0 && cut.closed_sockets.values().all(|sockets| *sockets == 0) {
+        return invalid("reverted; it hit no packet, so the command met no fault");
+    }
+    (own, format!("reverted, {hits} packets hit"))
+}

@@ -15,6 +15,6 @@ mod local;
 pub mod observe;
 mod serve;
 
-pub use act::{ServiceManager, Systemd};
+pub use act::{ServiceManager, Systemd, keep_link};
 pub use local::Local;
 pub use serve::{boot, serve};

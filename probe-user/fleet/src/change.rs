@@ -1,7 +1,7 @@
 //! The changes that actions made on a host. A killed agent undoes nothing, so the controller remembers the changes, too.
 
 use netsplit_model::{
-    agent::{ActionRequest, Operation, PatroniChange, Signal},
+    agent::{ActionRequest, LinkChange, Operation, PatroniChange, Signal},
     cluster::Server,
 };
 
@@ -12,6 +12,8 @@ pub(crate) enum UndoableChange {
     Server(String, Server),
     /// Maintenance mode was switched on.
     Maintenance,
+    /// A link of this node was taken down: the one with this name, or else the one with the node's address.
+    Link(String, Option<String>),
 }
 
 impl UndoableChange {
@@ -22,6 +24,14 @@ impl UndoableChange {
                 let Some(PatroniChange::Maintenance(on)) = request.change else { return None };
                 return Some((Self::Maintenance, on));
             }
+            Operation::Link(link) if link.change == LinkChange::Rehearsal => return None,
+            Operation::Link(link) => {
+                return Some((
+                    Self::Link(act.node.clone()?, link.interface.clone()),
+                    link.change != LinkChange::Up,
+                ));
+            }
+            Operation::PausePostmaster => (Server::Postgres, true),
             // Patroni starts PostgreSQL again, and SIGHUP ends no server.
             Operation::Stop(Server::Postgres)
             | Operation::Kill { server: Server::Postgres, .. }

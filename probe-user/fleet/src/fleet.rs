@@ -149,7 +149,11 @@ impl Fleet {
     }
 
     /// Carries out an action on the host that it is about.
-    fn act(&self, act: ActionRequest, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
+    fn act(&self, mut act: ActionRequest, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
+        if let Operation::Link(link) = &mut act.operation {
+            // The connections to other hosts may begin at this one, or pass through it.
+            link.ssh = self.members.0.iter().flat_map(|member| member.agent.way_in()).collect();
+        }
         let member = match &act.operation {
             // A program of the scenario runs where the scenario does.
             Operation::Run(_) => self.members.0.iter().find(|member| member.host.is_none()),

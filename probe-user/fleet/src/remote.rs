@@ -18,8 +18,8 @@ use super::{
 };
 use netsplit_model::{
     agent::{
-        ActionOutcome, ActionRequest, Agent, Answer, Operation, PutBack, RefusalReason, Refused, Request,
-        Reservation, StopCheck, TO_THE_END, Watching,
+        ActionOutcome, ActionRequest, Agent, Answer, LinkChange, LinkRequest, Operation, PutBack,
+        RefusalReason, Refused, Request, Reservation, StopCheck, TO_THE_END, Watching,
     },
     causes::in_a_line,
     clients::ClientsOrder,
@@ -408,9 +408,20 @@ impl Connection {
         all
     }
 
-    /// Makes a server go on that another agent has paused, or starts it.
+    /// Undoes what another agent has done: brings a link up, makes a server go on, or starts it.
     fn undo(&self, change: UndoableChange) -> Result<String, LeftBehind> {
         let Order { host, cluster, .. } = &self.order;
+        if let UndoableChange::Link(node, interface) = change {
+            let operation =
+                Operation::Link(LinkRequest { interface, change: LinkChange::Up, ssh: Vec::new() });
+            let act = ActionRequest { node: Some(node.clone()), timeout: START, operation };
+            let undone = self.call::<ActionOutcome>(Request::Act(act));
+            return undone.map(|outcome| outcome.said).map_err(|refused| LeftBehind {
+                what: format!("a link may still be down: {}", in_a_line(&refused)),
+                node: Some(node),
+                command: format!("netsplit revert --all --on ssh:{host}"),
+            });
+        }
         let UndoableChange::Server(node, server) = change else {
             // The whole cluster has this mode, so `Fleet` lets any host switch it off.
             let what = format!("maintenance mode may still be on, because the connection to {host} was lost");

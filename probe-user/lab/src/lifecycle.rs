@@ -221,6 +221,13 @@ pub(super) fn presence(layout: &Layout) -> Presence {
     }
 }
 
+impl Options {
+    /// Returns the inventory that a lab with these options will have.
+    pub fn inventory(&self) -> Inventory {
+        inventory_of(&Layout::of(&self.name), self)
+    }
+}
+
 /// Returns a lab's inventory.
 pub(super) fn inventory_of(layout: &Layout, options: &Options) -> Inventory {
     let at = |port| SocketAddr::new(LabMachine::Ha.address().into(), port);

@@ -9,7 +9,8 @@ mod discovered;
 mod refusal;
 
 pub use action::{
-    ActionOutcome, ActionRequest, Operation, PatroniChange, PatroniRequest, PutBack, Signal, Via,
+    ActionOutcome, ActionRequest, LinkChange, LinkRequest, Operation, PatroniChange, PatroniRequest, PutBack,
+    Signal, Via,
 };
 pub use check::{Ability, CheckResult};
 pub use discovered::{Discovered, FoundHaproxy, FoundPatroni, FoundPgbouncer, PatroniChoice};

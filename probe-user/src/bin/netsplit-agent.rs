@@ -23,6 +23,7 @@ fn main() -> ExitCode {
         Some("--version") => writeln!(io::stdout(), "netsplit-agent {}", env!("CARGO_PKG_VERSION")),
         // This program is its own holder of delayed packets, as `netsplit` is.
         Some("hold") => datapath::serve(io::stdin().lock(), io::stdout().lock()).map_err(io::Error::other),
+        Some("keep-link") => netsplit_agent::keep_link(),
         None if !io::stdin().is_terminal() => serve(),
         _ => Err(io::Error::other("`netsplit` starts this program on other hosts; run `netsplit --help`")),
     };

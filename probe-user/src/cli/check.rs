@@ -1,6 +1,7 @@
 //! `netsplit check`.
 
 mod file;
+mod fit;
 mod output;
 
 use std::path::PathBuf;
@@ -10,6 +11,7 @@ use output::{Format, Output};
 
 use super::ExitCode;
 use netsplit_judge::suite::SuiteError;
+use netsplit_model::cluster::Inventory;
 
 pub(super) use output::FileResults;
 
@@ -27,17 +29,25 @@ pub(super) struct Args {
     /// Files, folders (every .toml in them, hidden ones left out), or - for stdin
     #[arg(required = true, value_name = "FILE|DIR")]
     paths: Vec<PathBuf>,
+    /// Also compare the names in policies and scenarios with this inventory; no host is asked
+    #[arg(long, value_name = "FILE")]
+    cluster: Option<PathBuf>,
     /// How to print the result
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
+    let cluster = args.cluster.as_deref().map(Inventory::load).transpose()?;
     let mut output = Output::new(args.format);
     for path in &args.paths {
         for InputFile { name, file, text } in file::texts(path) {
             let verdict = text.map_err(SuiteError::from);
-            let verdict = verdict.and_then(|text| file::check(&name, file.as_deref(), &text));
+            let verdict = verdict.and_then(|text| {
+                let good = file::check(&name, file.as_deref(), &text)?;
+                fit::check(good.kind, &name, file.as_deref(), &text, cluster.as_ref())?;
+                Ok(good)
+            });
             output.tell(name, verdict)?;
         }
     }

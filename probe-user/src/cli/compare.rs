@@ -92,6 +92,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         print_lines(variants.iter().map(|variant| &variant.name))?;
         return Ok(ExitCode::Success);
     }
+    args.cluster.refuse_mistakes(variants.iter().map(|variant| &variant.prepared))?;
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
     let (mut labs, _occupied) = args.cluster.labs("compare", Some(args.labs), args.backend, &stop)?;

@@ -100,6 +100,9 @@ enum Verb {
     /// Hold the packets of rules that delay. `netsplit apply` starts it, and tells it what to do.
     #[command(hide = true)]
     Hold,
+    /// Keep a link down, and bring it up again. The step `link` starts it, and tells it what to do.
+    #[command(hide = true)]
+    KeepLink,
 }
 
 impl Cli {
@@ -131,6 +134,9 @@ impl Cli {
             Verb::Schema(args) => schema::run(&args),
             Verb::Man(args) => man::run(&args, Self::command()),
             Verb::Completions(args) => completions::run(&args, &mut Self::command()),
+            Verb::KeepLink => {
+                Ok(netsplit_agent::keep_link().map_or(ExitCode::HostCannot, |()| ExitCode::Success))
+            }
             Verb::Hold => match datapath::serve(io::stdin().lock(), io::stdout().lock()) {
                 Ok(()) => Ok(ExitCode::Success),
                 // The process that started this one has already received the error.

@@ -36,7 +36,7 @@ use netsplit_model::{agent::Agent, cluster::Inventory, cut::BackendChoice, visib
 use netsplit_report::{closing, suite::write as write_suite, terminal};
 
 pub(super) use briefing::DryRun;
-use briefing::dry_run;
+use briefing::{dry_run, refuse_unmet};
 pub(super) use cluster::RunClusterArgs;
 pub(super) use progress::ProgressOutput;
 pub(super) use reserve::reserve;
@@ -132,10 +132,13 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
     if args.preview.list {
         return list::list(&suite, args.format);
     }
+    args.cluster.refuse_mistakes(suite.scenarios())?;
     if args.preview.dry_run {
         let mut cluster = args.cluster.inventory()?;
         if cluster.lab.is_none() {
             fit(&mut suite, &mut cluster, None)?;
+        } else {
+            refuse_unmet(suite.scenarios(), &cluster, args.single())?;
         }
         return dry_run(suite.scenarios(), &cluster, args.format);
     }

@@ -13,7 +13,7 @@ use rustix::process::Signal;
 
 use crate::{
     fixture::{TestLab, result, shipped, write},
-    harness::{netsplit_command, poll_until, signal},
+    harness::{netsplit_command, poll_until, run_line, signal},
 };
 
 /// No failover is expected. Patroni restarts the PostgreSQL that was killed, and the paused one continues.
@@ -57,6 +57,58 @@ that = "writes-back"
 within = "30s"
 "#;
 
+/// Faults on several nodes at one moment. All are too short for a failover.
+const SEVERAL: &str = r#"
+title = "Several nodes, the postmaster, a link, and a rule on the load balancer"
+
+[[step]]
+pause = "postmaster"
+node = "@standby"
+[[step]]
+resume = "postmaster"
+node = "@standby"
+[[step]]
+as = "hup"
+kill = "patroni"
+signal = "HUP"
+node = "*"
+[[step]]
+link = "down"
+node = ["@any-replica", "@other-replica"]
+[[step]]
+run = ["sh", "-c", "ip -brief link show eth0 | grep -qw DOWN"]
+node = "@replica"
+[[step]]
+link = "up"
+node = "@any-replica"
+[[step]]
+run = ["sh", "-c", "ip link show eth0 up | grep -q eth0"]
+node = "@any-replica"
+[[step]]
+must_hit = false
+[[step.rule]]
+node = "@haproxy"
+peers = ["@dcs"]
+action = "drop"
+# No step brings the other link up: the end of the run does.
+
+[[expect]]
+that = "leader-unchanged"
+after = "hup"
+"#;
+
+/// The controller is killed while a link is down.
+const LINK_DOWN: &str = r#"
+title = "A link that nobody brings up"
+expect = []
+
+[[step]]
+link = "down"
+node = "mon"
+[[step]]
+wait = "300s"
+"#;
+
 /// Switchovers to a node that does not exist, and to a replica. Then a machine and a server that come back by themselves.
 const SWITCHOVERS: &str = r#"
 title = "Switchovers, a reboot and a stop"
@@ -92,6 +144,7 @@ required = true
 # A wrong expectation, which does not end the scenario.
 [[step]]
 switchover = "pg9"
+status = 200
 
 [[expect]]
 that = "new-leader"
@@ -278,11 +331,38 @@ node = "@any-replica"
 fn actions_on_a_real_cluster() {
     let (cluster, folder) = (TestLab::up("act"), tempfile::tempdir().unwrap());
     a_cluster_is_killed_paused_stopped_started_and_switched_over(&cluster, folder.path());
+    several_nodes_are_acted_on_at_one_moment(&cluster, folder.path());
+    a_link_comes_up_when_the_controller_is_killed(&cluster, folder.path());
     patroni_is_asked_by_either_way_and_everything_is_put_back(&cluster, folder.path());
     what_an_interrupted_run_left_is_put_back(&cluster, folder.path());
     a_switchover_through_the_dcs_counts(&cluster, folder.path());
     a_leader_without_time_to_start_is_replaced(&cluster, folder.path());
     what_cannot_be_put_back_stands_beside_the_verdict(folder.path());
+}
+
+fn several_nodes_are_acted_on_at_one_moment(cluster: &TestLab, folder: &Path) {
+    let (code, result) = cluster.run(&write(folder, "several", SEVERAL), &folder.join("several"));
+    assert_eq!((code, result.verdict), (Some(0), RunVerdict::Pass), "{result:#?}");
+    let acted = |step: usize| result.steps[step].action.clone().unwrap();
+    assert_eq!([0, 2, 3, 5].map(|step| acted(step).names().count()), [2, 3, 2, 1]);
+    assert_eq!(acted(0).outcome.unwrap().matches("its children go on").count(), 2);
+    assert_eq!(result.cuts[0].node, "ha");
+    let back = acted(result.steps.len() - 1).outcome.unwrap();
+    assert_eq!(back.matches("is up again").count(), 1, "{back}");
+}
+
+fn a_link_comes_up_when_the_controller_is_killed(cluster: &TestLab, folder: &Path) {
+    let mon = cluster.inventory().observed_from().to_string();
+    let mon = mon.trim_start_matches("netns:");
+    let is_up = || run_line(&format!("ip -n {mon} link show eth0 up")).contains("eth0");
+    let mut run = cluster.start(&write(folder, "link", LINK_DOWN), &folder.join("link"));
+    poll_until("the link is down", Duration::from_mins(2), || {
+        assert!(run.try_wait().unwrap().is_none(), "it never waits");
+        !is_up()
+    });
+    signal(run.id(), Signal::KILL);
+    run.wait().unwrap();
+    poll_until("the link is up", Duration::from_secs(20), is_up);
 }
 
 fn patroni_is_asked_by_either_way_and_everything_is_put_back(cluster: &TestLab, folder: &Path) {

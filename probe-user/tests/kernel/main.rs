@@ -19,6 +19,7 @@ mod datapath_log;
 mod doctor;
 mod explain;
 mod left_behind;
+mod link;
 mod manual;
 mod revert_all;
 mod verifier;

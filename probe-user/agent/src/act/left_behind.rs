@@ -20,7 +20,7 @@ pub(crate) fn left_behind(undo: bool) -> PutBack {
     left_in(Path::new(FOLDER), undo)
 }
 
-fn left_in(folder: &Path, undo: bool) -> PutBack {
+pub(super) fn left_in(folder: &Path, undo: bool) -> PutBack {
     let ended = if undo { end_abandoned(folder) } else { Vec::new() };
     let of_killed = orphans(folder).into_iter().map(|orphan| {
         let (note, change) = orphan?;
@@ -56,6 +56,7 @@ fn end_abandoned(folder: &Path) -> Vec<String> {
         let undone = changed.into_iter().filter(|change| in_force(change).is_none());
         let undone = undone.map(|change| match change {
             NotedChange::Server { server, node, .. } => format!("{server} on {} runs again", node.name),
+            NotedChange::Link { link } => format!("{link} is up again"),
             _ => "maintenance mode is off again".to_owned(),
         });
         let run =
@@ -101,6 +102,7 @@ pub(super) fn in_force(change: &NotedChange) -> Option<LeftBehind> {
             format!("{server} is paused")
         }
         NotedChange::Server { server, .. } => format!("{server} is stopped"),
+        NotedChange::Link { link } => format!("the link {} was taken down", link.interface),
         _ => "maintenance mode was switched on".to_owned(),
     };
     Some(LeftBehind { what, command: revert_command(), ..left })
@@ -118,6 +120,7 @@ fn put_back(change: &NotedChange, undo: bool) -> Undone {
             let systemd = systemd.map(|systemd| Arc::new(systemd) as Arc<dyn ServiceManager>);
             recover(*server, node, manager_of(node, systemd.as_ref()).as_deref(), undo)
         }
+        NotedChange::Link { link } => link.recover(undo),
         NotedChange::Maintenance { cluster } => end_maintenance(cluster, undo),
         // They end with the agent.
         NotedChange::Run { .. } | NotedChange::Agent { .. } => Ok(None),

@@ -5,6 +5,7 @@ mod context;
 mod error;
 mod holders;
 mod left_behind;
+mod link;
 mod notes;
 mod patroni;
 mod reboot;
@@ -21,6 +22,7 @@ use context::ActionContext;
 use error::ActError;
 pub(crate) use holders::Presence;
 pub(crate) use left_behind::left_behind;
+pub use link::keep_link;
 pub(crate) use reserve::reserve;
 pub use services::ServiceManager;
 pub use systemd::Systemd;
@@ -31,7 +33,7 @@ pub(crate) use undo::UntilEnd;
 use crate::host::{Program, within};
 use netsplit_model::{
     agent::{ActionOutcome, ActionRequest, Operation, StopCheck},
-    cluster::Inventory,
+    cluster::{Inventory, Server},
 };
 
 /// Performs an action on the cluster and returns when it is done, or early if `stop` returns true. Adds what must be
@@ -48,7 +50,9 @@ pub(crate) fn perform(
         ActionContext { cluster, services, node: node.as_ref(), timeout: act.timeout, stop, until_end };
     match &act.operation {
         Operation::Kill { server, signal } => server::kill(*server, *signal, &context),
-        Operation::Pause(server) => server::pause(*server, &context),
+        Operation::Pause(server) => server::pause(*server, false, &context),
+        Operation::PausePostmaster => server::pause(Server::Postgres, true, &context),
+        Operation::Link(request) => link::change(request, &context),
         Operation::Resume(server) => server::resume(*server, &context),
         Operation::Stop(server) => server::stop(*server, &context),
         Operation::Start(server) => server::start(*server, &context),

@@ -1,4 +1,4 @@
-//! Notes on this host of what agents have changed: servers that they have stopped or paused, and maintenance mode. If netsplit is killed
+//! Notes on this host of what agents have changed: servers that they have stopped or paused, links, and maintenance mode. If netsplit is killed
 //! before it undoes a change, the next command on the host learns that from the note. The nodes that a run has reserved have notes, too.
 //!
 //! Each note is a file, and its agent keeps it locked. So a note that is not locked is that of a killed agent. A stopped agent never
@@ -16,6 +16,7 @@ use std::{
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 
+use super::link::SavedLink;
 use crate::{
     backend::lock_holder,
     host::{Process, arguments, begin_of, file_name, is_own, observer},
@@ -41,6 +42,8 @@ pub(super) enum NotedChange {
         /// The systemd unit that ran it.
         unit: Option<String>,
     },
+    /// A link was taken down.
+    Link { link: Box<SavedLink> },
     /// Maintenance mode was switched on.
     Maintenance { cluster: Box<Inventory> },
     /// A run uses the node at this place. There is nothing to undo.
@@ -85,6 +88,7 @@ impl NotedChange {
     pub(super) fn file_name(&self) -> String {
         match self {
             Self::Server { server, node, .. } => format!("{}-{server}", node.transport),
+            Self::Link { link } => format!("{}-link-{}", link.place, link.interface),
             Self::Maintenance { cluster } => {
                 format!("{}-{}-maintenance", cluster.observed_from(), cluster.scope.replace('/', "-"))
             }
@@ -235,8 +239,12 @@ pub(super) fn orphans(folder: &Path) -> Vec<Result<(Note, NotedChange), LeftBehi
         }
     };
     let mut all: Vec<_> = notes.filter_map(|entry| read(entry.path())).collect();
-    // The login for Patroni's REST API is known only while Patroni runs here.
-    all.sort_by_key(|orphan| matches!(orphan, Ok((_, NotedChange::Maintenance { .. }))));
+    // Servers need their links. The login for Patroni's REST API is known only while Patroni runs here.
+    all.sort_by_key(|orphan| match orphan {
+        Ok((_, NotedChange::Link { .. })) => 0,
+        Ok((_, NotedChange::Maintenance { .. })) => 2,
+        _ => 1,
+    });
     all
 }
 
@@ -245,7 +253,7 @@ fn as_seen_here(node: &Node) -> Node {
     Node { transport: place_of(&node.transport), ..node.clone() }
 }
 
-fn place_of(target: &Target) -> Target {
+pub(super) fn place_of(target: &Target) -> Target {
     if is_own(target) { Target::Local } else { target.clone() }
 }
 

@@ -53,14 +53,19 @@ pub(super) fn kill(
     Ok(said(format!("SIG{name} was sent to {what}")))
 }
 
-/// Pauses a server and its children with SIGSTOP. They are resumed at the end of the run at the latest.
-pub(super) fn pause(server: Server, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
+/// Pauses a server with SIGSTOP: its first process `alone`, or its children, too. They are resumed at the end of the run at the latest.
+pub(super) fn pause(
+    server: Server,
+    alone: bool,
+    context: &ActionContext<'_>,
+) -> Result<ActionOutcome, ActError> {
     let node = home(server, context)?;
     let process = Process::of(server, node)?;
     let what = named(server, node, &process);
     let record = Note::of(&NotedChange::of_server(server, node, None), context.cluster);
-    let paused = process.pause()?;
+    let paused = if alone { process.pause_alone() } else { process.pause() }?;
     let stopped = match paused.count() {
+        _ if alone => format!("{what} is stopped, and its children go on"),
         1 => format!("{what} is stopped"),
         several => format!("{what} is stopped, {several} processes in all"),
     };

@@ -2,7 +2,7 @@
 
 use std::{iter, sync::Mutex};
 
-use super::notes::Note;
+use super::{link::DownLink, notes::Note};
 use netsplit_model::{agent::PutBack, events::LeftBehind, lock};
 
 /// The result of undoing something: what was done, `None` if there was nothing to do, or what could not be undone.
@@ -13,23 +13,28 @@ type Undo = Box<dyn FnOnce() -> Undone + Send>;
 
 /// What must be undone at the end of a run. Dropping it undoes everything, the last action first.
 #[derive(Default)]
-pub(crate) struct UntilEnd(Mutex<Vec<(Option<Note>, Undo)>>);
+pub(crate) struct UntilEnd {
+    actions: Mutex<Vec<(Option<Note>, Undo)>>,
+    /// The links that are down. They come up first, because servers and requests need them.
+    pub(super) links: Mutex<Vec<DownLink>>,
+}
 
 impl UntilEnd {
     /// Adds something to undo, even if its action fails. `note` is the change's note on this host. It stays if the change cannot be undone.
     pub(super) fn push(&self, note: Option<Note>, undo: impl FnOnce() -> Undone + Send + 'static) {
-        lock(&self.0).push((note, Box::new(undo)));
+        lock(&self.actions).push((note, Box::new(undo)));
     }
 
     /// Undoes everything, and returns what was done and what failed.
     pub(crate) fn undo(&self) -> PutBack {
-        summary(iter::from_fn(|| lock(&self.0).pop()).map(|(note, undo)| {
+        let links = iter::from_fn(|| lock(&self.links).pop()).map(DownLink::end);
+        summary(links.chain(iter::from_fn(|| lock(&self.actions).pop()).map(|(note, undo)| {
             let undone = undo();
             if let Some(note) = note {
                 note.close(undone.is_ok());
             }
             undone
-        }))
+        })))
     }
 
     /// Undoes everything, and logs what failed.

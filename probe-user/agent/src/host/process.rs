@@ -187,6 +187,12 @@ impl Process {
         Ok(paused)
     }
 
+    /// Stops the process, and lets its children run.
+    pub fn pause_alone(self) -> Result<Paused, ProcessError> {
+        self.signal(Signal::STOP)?;
+        Ok(Paused(vec![self]))
+    }
+
     /// Resumes the process and its children, and returns how many they are.
     pub fn resume(&self) -> Result<usize, ProcessError> {
         let children = self.children();

@@ -283,10 +283,9 @@ fn cuts<'event>(ordered: &[&'event Event]) -> impl Iterator<Item = &'event Event
 
 /// Returns the actions on nodes: the node, the beginning and the end.
 fn actions(ordered: &[&Event]) -> impl Iterator<Item = (String, BootInstant, BootInstant)> {
-    ordered.iter().filter_map(|event| {
-        let action = event.after::<StepMark>()?.action.as_ref()?;
-        Some((action.node.clone()?, action.began, event.boot_ns))
-    })
+    let all =
+        ordered.iter().filter_map(|event| Some((event.after::<StepMark>()?.action.as_ref()?, event.boot_ns)));
+    all.flat_map(|(action, end)| action.names().map(move |node| (node.to_owned(), action.began, end)))
 }
 
 /// Returns the nodes that were cut or that an action was done to.

@@ -157,7 +157,13 @@ impl Story {
     /// Adds an action that lasted from `began` to `at`. An empty `node` means no node.
     pub fn acted(self, began: f64, at: f64, node: &str) -> Self {
         let node = (!node.is_empty()).then(|| node.to_owned());
-        let action = Acted { began: boot(began), node, outcome: Some("done".to_owned()), request: None };
+        let action = Acted {
+            began: boot(began),
+            node,
+            nodes: Vec::new(),
+            outcome: Some("done".to_owned()),
+            request: None,
+        };
         let mark = StepMark { action: Some(action), ..mark(0, "an action", "end") };
         self.tell(at, "", Source::Scenario, mark)
     }

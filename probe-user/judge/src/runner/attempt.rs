@@ -6,7 +6,9 @@ use std::{
 };
 
 use super::{
-    PAUSE, clients,
+    PAUSE,
+    actions::{Disturbed, joined, rehearse},
+    clients,
     cluster::Cluster,
     cuts::Cuts,
     live::{LiveEvents, RunListener, RunNotice},
@@ -24,6 +26,7 @@ use crate::{
 };
 use netsplit_model::{
     agent::{self, ActionOutcome, Agent, PutBack, RefusalReason, Refused, Request, TO_THE_END, Watching},
+    at_once,
     causes::in_a_line,
     clock::BootInstant,
     cluster::{Inventory, PatroniSetup, Target},
@@ -82,6 +85,7 @@ pub(super) struct Attempt<'run> {
     acted: Option<Acted>,
     /// The roles when something was first done to the cluster.
     at_start: Option<RolesAtStart>,
+    disturbed: Disturbed,
     /// The cuts in force. Dropping them reverts them, also in a panic. The agent restores everything else when it ends.
     cuts: Cuts<'run>,
     is_watched: bool,
@@ -106,6 +110,7 @@ impl<'run> Attempt<'run> {
             sink: recorder.sink(),
             acted: None,
             at_start: None,
+            disturbed: Disturbed::default(),
             cuts: Cuts::new(agent, cluster, recorder),
             is_watched: false,
         }
@@ -127,6 +132,8 @@ impl<'run> Attempt<'run> {
             )));
         }
         self.baseline(until)?;
+        let roles = roles_now(&self.live.events, &mut None);
+        rehearse(self.prepared.scenario(), self.inventory, &roles, self.agent).map_err(EarlyEnd::Failed)?;
         self.start_clients()?;
         let setup = self.setup();
         let mut first = true;
@@ -229,7 +236,8 @@ impl<'run> Attempt<'run> {
             let mark = StepMark { index, what, phase: "begin".to_owned(), ..StepMark::default() };
             self.sink.send(event(mark.clone()).seen_at(began));
             let said = |words: &[String]| (!words.is_empty()).then(|| words.join("; "));
-            self.acted = Some(Acted { began, node: None, outcome: said(&done), request: None });
+            self.acted =
+                Some(Acted { began, node: None, nodes: Vec::new(), outcome: said(&done), request: None });
             let error = said(&failed.iter().map(ToString::to_string).collect::<Vec<_>>());
             self.mark(StepMark { phase: "end".to_owned(), error, left_behind: failed, ..mark });
         }
@@ -318,7 +326,7 @@ impl<'run> Attempt<'run> {
             StepKind::Revert(name) => {
                 self.until_booted(LONGEST_BOOT, |this| this.cuts.revert(name.as_deref())).map(|()| None)
             }
-            StepKind::Act(act) => self.act(act).map(|()| None),
+            StepKind::Act(act) => self.act(index, act).map(|()| None),
         }
     }
 
@@ -331,25 +339,29 @@ impl<'run> Attempt<'run> {
         let plan = resolve(policy, &targets, &roles).map_err(|error| EarlyEnd::Failed(in_a_line(&error)))?;
         let lease = match &step.lease {
             Some(lease) => self.span(lease)?,
-            None => self.rest_of_scenario(index, &step.name),
+            None => self.rest_of_scenario(index, Some(&step.name)),
         };
         Ok(self.cuts.apply(&step.name, &plan, lease)?)
     }
 
-    /// Returns the longest time that the scenario can take from a step to the revert of its cut, plus a margin.
-    fn rest_of_scenario(&self, index: usize, name: &str) -> Duration {
+    /// Returns the longest time that the scenario can take from a step to the revert of its cut, plus a margin. Without a cut's
+    /// name, that is the time to the end of the run.
+    fn rest_of_scenario(&self, index: usize, name: Option<&str>) -> Duration {
         let setup = self.setup();
         let rest = self.prepared.scenario().steps[index + 1..].iter().filter(|step| step.is_for(&setup));
-        let keeps_it = |step: &&Step| match &step.kind {
-            StepKind::Revert(reverted) => reverted.as_deref().is_some_and(|reverted| reverted != name),
+        let keeps_it = |step: &&Step| match (&step.kind, name) {
+            (StepKind::Revert(reverted), Some(name)) => {
+                reverted.as_deref().is_some_and(|reverted| reverted != name)
+            }
             _ => true,
         };
         let bounds = rest.clone().take_while(keeps_it).filter_map(Step::bound);
         // If no step reverts the cut, it stays in force while the run watches for the expectations.
         let stays = rest.clone().all(|step| keeps_it(&step));
         let checks = self.prepared.scenario().expectations.iter().map(|one| &one.check);
-        let windows =
-            checks.filter(|check| stays && !check.follows_the_revert()).filter_map(Check::watched_for);
+        let windows = checks
+            .filter(|check| stays && (name.is_none() || !check.follows_the_revert()))
+            .filter_map(Check::watched_for);
         let watched = windows.filter_map(|(_, span)| self.span(span).ok()).max().unwrap_or_default();
         // A span that is not known yet depends on the length of an earlier cut.
         bounds.map(|bound| self.span(bound).unwrap_or(DEFAULT_LEASE)).sum::<Duration>() + watched + MARGIN
@@ -402,21 +414,27 @@ impl<'run> Attempt<'run> {
         if step.required { Err(EarlyEnd::Failed(missed)) } else { Ok(Some(missed)) }
     }
 
-    fn act(&mut self, act: &ActionStep) -> Result<(), EarlyEnd> {
+    fn act(&mut self, index: usize, act: &ActionStep) -> Result<(), EarlyEnd> {
         let timeout = self.span(&act.timeout)?;
         self.live.look(self.progress);
         let roles = roles_now(&self.live.events, &mut self.at_start);
-        let context = StepContext { inventory: self.inventory, roles: &roles, node: None };
-        let node =
-            act.node.as_ref().map(|choice| context.name_of(choice)).transpose().map_err(EarlyEnd::Failed)?;
-        let acted = Acted { began: BootInstant::now(), node: node.clone(), outcome: None, request: None };
+        let rest = self.rest_of_scenario(index, None) + timeout;
+        let context = StepContext { rest, ..StepContext::new(self.inventory, &roles) };
+        let nodes = self.disturbed.nodes(act, &context).map_err(EarlyEnd::Failed)?;
+        let (node, several) = match nodes.as_slice() {
+            [only] => (only.clone(), Vec::new()),
+            several => (None, several.iter().flatten().cloned().collect()),
+        };
+        let acted = Acted { began: BootInstant::now(), node, nodes: several, outcome: None, request: None };
         let acted = self.acted.insert(acted);
-        let operation = act
-            .action
-            .operation(&StepContext { node: node.as_deref(), ..context })
-            .map_err(EarlyEnd::Failed)?;
-        let asked = Request::Act(agent::ActionRequest { node, timeout, operation });
-        match self.agent.call::<ActionOutcome>(asked, self.stop) {
+        let request = |node: Option<String>| {
+            let operation = act.action.operation(&StepContext { node: node.as_deref(), ..context })?;
+            Ok(Request::Act(agent::ActionRequest { node, timeout, operation }))
+        };
+        let requests =
+            nodes.into_iter().map(request).collect::<Result<Vec<_>, _>>().map_err(EarlyEnd::Failed)?;
+        let (agent, stop) = (self.agent, self.stop);
+        match joined(at_once(requests, |request| agent.call(request, stop))) {
             Ok(ActionOutcome { said, request }) => {
                 acted.outcome = Some(said);
                 acted.request = request;
@@ -425,7 +443,8 @@ impl<'run> Attempt<'run> {
             }
             Err(refused) => {
                 // Without such a node, nothing was done.
-                self.acted.take_if(|_| refused.reason == RefusalReason::NoSuchNode);
+                self.acted
+                    .take_if(|acted| acted.nodes.is_empty() && refused.reason == RefusalReason::NoSuchNode);
                 Err(refused.into())
             }
         }

@@ -9,6 +9,7 @@
 //! 4. The observers end; the client's rows are read back.
 //! 5. The record is judged and the caller writes the reports, even if the run failed.
 
+mod actions;
 mod attempt;
 mod clients;
 mod cluster;
@@ -27,6 +28,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+pub use actions::{needs_rehearsal, rehearse};
 use attempt::{Attempt, EarlyEnd, event, patience};
 pub use cluster::{Cluster, Connect, Cutting};
 pub use live::{RunListener, RunNotice};

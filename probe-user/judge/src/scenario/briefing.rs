@@ -70,6 +70,7 @@ impl Briefing {
         let outages = [false, true].map(|pooled| {
             longest_outage(scenario, cluster.timings, &PatroniSetup { pooled, ..setup.clone() })
         });
+        let machines = cluster.with_lab_machines();
         let mut steps = Vec::new();
         for (step, policy) in scenario.steps.iter().zip(&prepared.policies) {
             if !step.is_for(&setup) {
@@ -93,12 +94,22 @@ impl Briefing {
                         .map_err(|error| in_a_line(&error))
                 }
                 (StepKind::Act(act), _) => {
-                    let context = StepContext { inventory: cluster, roles, node: None };
-                    act.node.as_ref().map(|role| context.name_of(role)).transpose().map(|node| {
-                        let target = node.as_ref().and_then(|name| cluster.machine(name));
+                    let on = |node: Option<String>| {
+                        let target = node.as_ref().and_then(|name| machines.machine(name));
                         let target = target.map_or(Target::Local, |node| node.transport.clone());
-                        vec![BriefAction { node, target, what: act.in_words() }]
-                    })
+                        BriefAction { node, target, what: act.in_words() }
+                    };
+                    act.node.as_ref().map_or_else(
+                        || Ok(vec![on(None)]),
+                        |role| {
+                            Ok(StepContext::new(cluster, roles)
+                                .names_of(role)?
+                                .into_iter()
+                                .map(Some)
+                                .map(on)
+                                .collect())
+                        },
+                    )
                 }
                 _ => continue,
             };

@@ -5,6 +5,7 @@ mod briefing;
 mod expectation;
 mod expression;
 mod lexer;
+mod mistakes;
 mod model;
 mod node_condition;
 mod outage;
@@ -23,6 +24,7 @@ pub use expectation::{
 };
 pub use expression::{Expression, NotYetKnown, Scope};
 pub use lexer::ExpressionError;
+pub use mistakes::Impossible;
 pub use model::{Deviation, LabNeeds, Row, Scenario};
 pub use node_condition::{ExpectedState, Listed, Logged, Meets, NodeCondition, ProcessState, Rest};
 pub use prepared::{PreparedScenario, UnusablePolicy};

@@ -63,10 +63,17 @@ impl PreparedScenario {
             // A policy may need the same.
             return unmet;
         }
+        let mistakes = self.mistakes(Some(inventory));
+        if !mistakes.is_empty() {
+            return mistakes.iter().map(|mistake| format!("{mistake}; {}", mistake.fix)).collect();
+        }
         let setup = inventory.setup();
         let steps = self.scenario.steps.iter().zip(&self.policies).filter(|(step, _)| step.is_for(&setup));
         let impossible = steps.filter_map(|(step, policy)| {
-            let why = policy.as_ref()?.impossible_on(inventory)?;
+            let why = match &step.kind {
+                StepKind::Act(act) => act.unmet(inventory)?,
+                _ => policy.as_ref()?.impossible_on(inventory)?,
+            };
             Some(format!("the step `{}` cannot be done: {why}", step.in_words()))
         });
         impossible.collect()

@@ -14,7 +14,7 @@ pub(super) fn parsed(text: &str) -> Scenario {
 }
 
 /// Returns a cluster of this many nodes.
-fn cluster(nodes: u8) -> Inventory {
+pub(super) fn cluster(nodes: u8) -> Inventory {
     let node = |last| Node::new(&format!("pg{last}"), Target::Local, [10, 0, 0, last].into());
     Inventory::new("main", Timings::DEFAULT, (1..=nodes).map(node).collect())
 }

@@ -28,12 +28,12 @@ pub(super) fn judged(scenario: &Scenario, steps: &[StepRecord]) -> Vec<Judgement
 fn verdict(answer: &Answered) -> ExpectationVerdict {
     match answer.crash() {
         Some(_) => ExpectationVerdict::Error,
-        None if is_expected(answer) => ExpectationVerdict::Pass,
+        None if is_as_expected(answer) => ExpectationVerdict::Pass,
         None => ExpectationVerdict::Fail,
     }
 }
 
-fn is_expected(answer: &Answered) -> bool {
+pub(crate) fn is_as_expected(answer: &Answered) -> bool {
     let status = match (answer.expected, answer.expected_exit) {
         (Some(expected), _) => answer.status == Some(expected),
         // If the step expects only an exit code, any status is accepted.
@@ -137,7 +137,7 @@ mod tests {
         ]
         .iter()
         .map(|answer| {
-            let verdict = if is_expected(answer) { "pass" } else { "fail" };
+            let verdict = if is_as_expected(answer) { "pass" } else { "fail" };
             format!("{verdict}: {} ← {}", expected(answer), observed(answer))
         })
         .collect();

@@ -11,6 +11,7 @@ mod rebuild;
 mod result;
 mod troubles;
 
+pub(crate) use answers::is_as_expected;
 pub use deviation::deviations;
 pub(crate) use deviation::measured;
 pub use rebuild::{INVENTORY, RebuildError, SCENARIO, name, rebuild};

@@ -1,6 +1,6 @@
 //! Actions on a cluster, and their results.
 
-use std::time::Duration;
+use std::{net::SocketAddr, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -29,6 +29,10 @@ pub enum Operation {
     Kill { server: Server, signal: Signal },
     /// Stop a server and its children (SIGSTOP) until they are resumed, at the end of the run at the latest.
     Pause(Server),
+    /// Stop only PostgreSQL's first process. Open sessions and replication go on, and new connections hang.
+    PausePostmaster,
+    /// Take a network interface down, or bring it up again.
+    Link(LinkRequest),
     /// Let a server and its children go on (SIGCONT).
     Resume(Server),
     /// Shut a server down cleanly.
@@ -46,6 +50,28 @@ pub enum Operation {
     Run(Vec<String>),
     /// Send a request to Patroni.
     Patroni(Box<PatroniRequest>),
+}
+
+/// A change of a node's network interface.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LinkRequest {
+    /// `None` means the interface that has the node's address. For [`LinkChange::Up`], it means all that netsplit took down.
+    pub interface: Option<String>,
+    pub change: LinkChange,
+    /// The client's and the server's end of the SSH connections to all hosts. A link that carries one of them stays up.
+    pub ssh: Vec<(SocketAddr, SocketAddr)>,
+}
+
+/// What happens to a network interface.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum LinkChange {
+    /// It goes down, for this long at most.
+    Down(Duration),
+    /// It comes up again, with its addresses and routes.
+    Up,
+    /// Nothing. The request is refused if the interface cannot go down.
+    Rehearsal,
 }
 
 /// A signal that ends a server, or asks it to read its configuration again.

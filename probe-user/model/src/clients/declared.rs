@@ -258,5 +258,5 @@ impl DeclaredClient {
 }
 
 fn role(word: &str) -> Option<Role> {
-    ROLES.into_iter().find(|role| role.to_string() == word)
+    Role::known(word, crate::policy::Namer::Action).filter(|role| ROLES.contains(role))
 }

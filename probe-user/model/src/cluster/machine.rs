@@ -1,6 +1,8 @@
 //! Finds the machines of an inventory.
 
-use super::{Inventory, Node, Server, Target, node::Machine};
+use std::borrow::Cow;
+
+use super::{Inventory, Node, Server, Target, endpoint_address, node::Machine};
 
 impl Inventory {
     /// Returns the nodes, then the other machines that the inventory names. A machine with several servers comes once.
@@ -26,6 +28,29 @@ impl Inventory {
             (_, [only]) => Some(only),
             _ => None,
         })
+    }
+
+    /// Returns the inventory with a lab's machines `ha` and `dcs`, which a lab's file does not name. Their namespaces are named as those of
+    /// the nodes are.
+    pub fn with_lab_machines(&self) -> Cow<'_, Self> {
+        let prefix =
+            self.nodes.first().filter(|_| self.lab.is_some()).and_then(|node| match &node.transport {
+                Target::Netns(name) => name.strip_suffix(&node.name),
+                _ => None,
+            });
+        let Some(prefix) = prefix else { return Cow::Borrowed(self) };
+        let machine = |server: Server, address| {
+            let name = server.own_machine()?;
+            Some(Node::new(name, Target::Netns(format!("{prefix}{name}")), address))
+        };
+        let mut all = self.clone();
+        if let ([], [only]) = (self.etcd.on.as_slice(), self.etcd.endpoints.as_slice()) {
+            all.etcd.on.extend(endpoint_address(only).and_then(|address| machine(Server::Etcd, address)));
+        }
+        if let Some(haproxy) = all.haproxy.as_mut().filter(|haproxy| haproxy.on.is_empty()) {
+            haproxy.on.extend(machine(Server::Haproxy, haproxy.primary.ip()));
+        }
+        Cow::Owned(all)
     }
 
     /// Says that no machine has this name, with the fix.

@@ -96,11 +96,21 @@ pub struct Acted {
     pub began: BootInstant,
     /// The node that the action changed. `null` if the action is not for one node.
     pub node: Option<String>,
+    /// The nodes that the action changed at one moment. Missing unless they are several.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<String>,
     /// The result of the action, in words. `null` if the action failed.
     pub outcome: Option<String>,
     /// The request to Patroni, and its answer. Missing if the action was not a request to Patroni.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<Answered>,
+}
+
+impl Acted {
+    /// Returns the names of all nodes that the action changed.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.node.iter().chain(&self.nodes).map(String::as_str)
+    }
 }
 
 /// A request to Patroni, by its REST API or by `patronictl`, and its answer.

@@ -23,7 +23,7 @@ pub use narrow::Narrowing;
 pub use parse::RuleOptions;
 pub use parse::{parse, part, read_parts, reject_part, schema};
 pub use plan::{NodePlan, Plan};
-pub use resolve::{ResolveError, Targets, resolve};
+pub use resolve::{ResolveError, Targets, resolve, too_large};
 pub use role::{Namer, Role, Roles};
 pub use show::{PrintedPlan, rule_in_words};
 pub use terms::{PlannedRule, Rule, Terms};

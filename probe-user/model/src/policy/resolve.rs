@@ -1,12 +1,17 @@
 //! From policy to plan: names and roles become targets and addresses. Pure.
 
 mod error;
+#[cfg(test)]
+mod named;
+mod outside;
+mod room;
 mod targets;
 #[cfg(test)]
 mod tests;
 
 pub use error::ResolveError;
 pub(super) use error::Why;
+pub use room::too_large;
 pub use targets::Targets;
 
 use std::{
@@ -26,10 +31,13 @@ use targets::RuleTarget;
 /// of it last. Each node has its rules in the policy's order, then those of topologies. If a rule's only peer on a node is the
 /// node itself, that node does not get the rule. A rule that no node gets is an error, and so is a role that no node has.
 pub fn resolve(policy: &Policy, targets: &Targets<'_>, roles: &Roles) -> Result<Plan, ResolveError> {
+    // Topologies cut a lab's `ha` and `dcs` off on the nodes. Only a rule is enforced there.
+    let with_lab = targets.cluster.map(Inventory::with_lab_machines);
+    let of_rules = Targets { cluster: with_lab.as_deref(), local: targets.local.clone() };
     let mut planned: Vec<(RuleTarget<'_>, PlannedRule)> = Vec::new();
     let at = |origin| move |why: Why| why.in_part(policy, origin);
     for rule in &policy.rules {
-        planned.extend(placed(rule, targets, roles).map_err(at(rule.terms.origin))?);
+        planned.extend(placed(rule, &of_rules, roles).map_err(at(rule.terms.origin))?);
     }
     for topology in &policy.topologies {
         for rule in topology.rules(targets, roles).map_err(at(topology.terms.origin))? {
@@ -65,7 +73,18 @@ fn placed<'a>(
             placed.push((target, rule.terms.planned(peers, ports, peer_ports)));
         }
     }
-    if placed.is_empty() { Err(Why::OnlyItself { node: rule.node.clone() }) } else { Ok(placed) }
+    if !placed.is_empty() {
+        return Ok(placed);
+    }
+    let without_host = rule.terms.peers.iter().find_map(|peer| match peer {
+        Peer::Node(named)
+            if named.is_outside() && targets.outside(named).is_ok_and(|hosts| hosts.is_empty()) =>
+        {
+            Some(Why::NoHost { role: named.clone() })
+        }
+        _ => None,
+    });
+    Err(without_host.unwrap_or_else(|| Why::OnlyItself { node: rule.node.clone() }))
 }
 
 /// Returns the rule's peers as prefixes, in its order and without repetition: empty for everyone, `None` if the only peer is the
@@ -83,6 +102,17 @@ fn prefixes_of(
     for peer in &rule.peers {
         match peer {
             Peer::Prefix(prefix) => prefixes.push(*prefix),
+            Peer::Node(named) if named.is_outside() => {
+                let is_own =
+                    |host: &IpAddr| own.node.is_some_and(|own| own.addresses().any(|it| it == *host));
+                for host in targets.outside(named)? {
+                    if !is_own(&host) {
+                        prefixes.push(host.into());
+                    } else if rule.loopback {
+                        prefixes.extend(own.node.into_iter().flat_map(own_prefixes));
+                    }
+                }
+            }
             Peer::Node(named) => {
                 for node in targets.peers(named, own, roles, rule.loopback)? {
                     if own.is(node) {

@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 
 use crate::{
     document::{Reported, Value, did_you_mean},
-    schema::named,
+    schema::{named, one_or_more},
 };
 
 /// Nodes by their role, or one node by its name.
@@ -39,6 +39,14 @@ pub enum Role {
     All,
     /// A node by its name in the inventory.
     Name(String),
+    /// `@dcs`: the hosts of etcd that the inventory names, except those that are nodes.
+    Dcs,
+    /// `@haproxy`: the hosts of `HAProxy` that the inventory names, except those that are nodes.
+    Haproxy,
+    /// `@source`: the servers that a standby cluster replays.
+    Source,
+    /// A list in `node`: all that its entries mean. It has two or more, and none of them is a list or `local`.
+    Several(Vec<Self>),
 }
 
 /// The place that names a role. It decides which roles are allowed.
@@ -46,47 +54,125 @@ pub enum Role {
 pub enum Namer {
     /// A rule or a topology.
     Policy,
-    /// A step that does something to one node.
+    /// A key of an action that takes one node, such as the candidate of a switchover.
     Action,
+    /// The `node` of an action, which can be several.
+    Step,
     /// An expectation, or a condition to wait for.
     Expectation,
 }
 
-use Namer::{Action, Expectation, Policy};
+use Namer::{Action, Expectation, Policy, Step};
 
 /// The roles with their words, and the places that can name them.
-const WORDS: [(&str, Role, &[Namer]); 10] = [
-    ("@leader", Role::Leader, &[Policy, Action, Expectation]),
-    ("@old-leader", Role::OldLeader, &[Action, Expectation]),
-    ("@new-leader", Role::NewLeader, &[Action, Expectation]),
-    ("@replica", Role::Replica, &[Policy, Expectation]),
-    ("@any-replica", Role::AnyReplica, &[Policy, Action, Expectation]),
-    ("@other-replica", Role::OtherReplica, &[Policy, Action, Expectation]),
-    ("@sync", Role::Sync, &[Policy]),
+const WORDS: [(&str, Role, &[Namer]); 13] = [
+    ("@leader", Role::Leader, &[Policy, Action, Step, Expectation]),
+    ("@old-leader", Role::OldLeader, &[Action, Step, Expectation]),
+    ("@new-leader", Role::NewLeader, &[Action, Step, Expectation]),
+    ("@replica", Role::Replica, &[Policy, Step, Expectation]),
+    ("@any-replica", Role::AnyReplica, &[Policy, Action, Step, Expectation]),
+    ("@other-replica", Role::OtherReplica, &[Policy, Action, Step, Expectation]),
+    ("@sync", Role::Sync, &[Policy, Action, Step, Expectation]),
     ("@any", Role::Any, &[Policy]),
+    ("@dcs", Role::Dcs, &[Policy, Step]),
+    ("@haproxy", Role::Haproxy, &[Policy, Step]),
+    ("@source", Role::Source, &[Policy]),
     // Where a policy can name these two depends on the key.
-    ("*", Role::All, &[Expectation]),
+    ("*", Role::All, &[Step, Expectation]),
     ("local", Role::Local, &[]),
+];
+
+/// Other words for the same roles.
+const SYNONYMS: [(&str, &str); 5] = [
+    ("@primary", "@leader"),
+    ("@master", "@leader"),
+    ("@standby", "@replica"),
+    ("@secondary", "@replica"),
+    ("@slave", "@replica"),
 ];
 
 impl Role {
     /// What to write for the node of an expectation.
     pub const HELP: &'static str = "write @leader (the leader when the cut was applied, like @old-leader), \
-        @new-leader, @replica, @any-replica, @other-replica, \"*\" or a node's name";
+        @new-leader, @replica, @any-replica, @other-replica, @sync, \"*\" or a node's name";
 
     /// Returns the words of the roles that can be named there.
     pub fn words(namer: Namer) -> impl Iterator<Item = &'static str> {
         WORDS.iter().filter(move |(.., namers)| namers.contains(&namer)).map(|(word, ..)| *word)
     }
 
-    /// Returns the role that a word means there.
+    /// Returns these words, and their synonyms.
+    pub fn spellings(namer: Namer) -> impl Iterator<Item = &'static str> {
+        let synonyms = SYNONYMS.iter().map(|(synonym, _)| *synonym);
+        Self::words(namer).chain(synonyms.filter(move |synonym| Self::known(synonym, namer).is_some()))
+    }
+
+    /// Returns the role that a word or its synonym means there, in upper or lower case.
     pub fn known(text: &str, namer: Namer) -> Option<Self> {
+        let text = text.to_ascii_lowercase();
+        let text = SYNONYMS.iter().find(|(synonym, _)| *synonym == text).map_or(&*text, |(_, word)| word);
         let known = WORDS.iter().find(|(word, _, namers)| *word == text && namers.contains(&namer));
         known.map(|(_, role, _)| role.clone())
     }
 
     /// Reads the node of an action or of an expectation.
     pub fn read(value: &Value<'_>, namer: Namer) -> Result<Self, Reported> {
+        if namer == Step {
+            return Self::read_several(value, |entry| Self::read_one(entry, namer));
+        }
+        Self::read_one(value, namer)
+    }
+
+    /// Reads one role with `one`, or a list of them.
+    pub(super) fn read_several(
+        value: &Value<'_>,
+        one: impl Fn(&Value<'_>) -> Result<Self, Reported>,
+    ) -> Result<Self, Reported> {
+        if value.as_text().is_some() {
+            return one(value);
+        }
+        let entries = value.list()?;
+        let read = |entry: &Value<'_>| match one(entry)? {
+            Self::Local if entries.len() > 1 => Err(entry.refuse(
+                "`local` cannot be in a list of nodes",
+                "names no node",
+                "write the node's name, or a separate rule with node = \"local\"",
+            )),
+            role => Ok(role),
+        };
+        let mut roles = Vec::new();
+        // Every entry is read before the first error is returned, so that every problem is reported.
+        for role in entries.iter().map(read).collect::<Vec<_>>() {
+            let role = role?;
+            if !roles.contains(&role) {
+                roles.push(role);
+            }
+        }
+        match roles.as_slice() {
+            [] => Err(value.refuse(
+                format!("no node is in `{}`", value.key()),
+                "empty",
+                "name nodes, or write \"*\" for all of them",
+            )),
+            [only] => Ok(only.clone()),
+            _ => Ok(Self::Several(roles)),
+        }
+    }
+
+    /// Returns the entries of a list, or else the role itself.
+    pub fn entries(&self) -> &[Self] {
+        match self {
+            Self::Several(roles) => roles,
+            one => std::slice::from_ref(one),
+        }
+    }
+
+    /// Returns whether the role means hosts that are not nodes.
+    pub fn is_outside(&self) -> bool {
+        matches!(self, Self::Dcs | Self::Haproxy | Self::Source)
+    }
+
+    fn read_one(value: &Value<'_>, namer: Namer) -> Result<Self, Reported> {
         let text = value.text()?;
         if let Some(role) = Self::known(text, namer) {
             return Ok(role);
@@ -94,18 +180,25 @@ impl Role {
         if !text.is_empty() && !text.starts_with('@') && !never(namer).contains(&text) {
             return Ok(Self::Name(text.to_owned()));
         }
-        let (label, help) = if namer == Action {
-            let roles = Self::words(namer).collect::<Vec<_>>().join(", ");
-            ("not one node", format!("an action needs exactly one node: write {roles} or a node's name"))
-        } else {
-            ("unknown role", did_you_mean(text, Self::words(namer)).unwrap_or_else(|| Self::HELP.to_owned()))
+        let roles = Self::words(namer).collect::<Vec<_>>().join(", ");
+        let similar = did_you_mean(text, Self::spellings(namer));
+        let (label, help) = match namer {
+            Action => {
+                ("not one node", format!("this key needs exactly one node: write {roles} or a node's name"))
+            }
+            Step => (
+                "unknown role",
+                similar.unwrap_or_else(|| format!("write {roles}, a node's name, or a list of them")),
+            ),
+            Policy | Expectation => ("unknown role", similar.unwrap_or_else(|| Self::HELP.to_owned())),
         };
         Err(value.refuse(format!("`{}` cannot be `{text}`", value.key()), label, help))
     }
 
     /// Returns the JSON schema of what [`Self::read`] reads.
     pub fn schema(description: &str, namer: Namer) -> Json {
-        named(description, &Self::words(namer).collect::<Vec<_>>(), never(namer))
+        let one = named(description, &Self::spellings(namer).collect::<Vec<_>>(), never(namer));
+        if namer == Step { one_or_more(description, &one) } else { one }
     }
 
     /// Returns whether the role means any one node of a group.
@@ -116,13 +209,18 @@ impl Role {
 
 /// Returns the words that cannot be a node's name there.
 fn never(namer: Namer) -> &'static [&'static str] {
-    if namer == Action { &["*", "local"] } else { &[] }
+    match namer {
+        Action => &["*", "local"],
+        Step => &["local"],
+        Policy | Expectation => &[],
+    }
 }
 
 impl fmt::Display for Role {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Name(name) => f.pad(name),
+            Self::Several(roles) => f.pad(&roles.iter().map(Self::to_string).collect::<Vec<_>>().join(", ")),
             role => f.pad(WORDS.iter().find(|(_, known, _)| known == role).map_or("", |(word, ..)| word)),
         }
     }
@@ -192,7 +290,10 @@ impl Roles {
             Role::Sync => among(&|node| self.sync.contains(node)),
             Role::Any | Role::All => nodes.to_vec(),
             Role::Name(name) => vec![name],
-            Role::Local => Vec::new(),
+            Role::Several(roles) => {
+                among(&|node| roles.iter().any(|role| self.nodes(role, nodes).contains(&node)))
+            }
+            Role::Local | Role::Dcs | Role::Haproxy | Role::Source => Vec::new(),
         }
     }
 }

@@ -13,14 +13,14 @@ use netsplit_judge::{
     record::{Transition, TransitionKind},
     verdict::RunResult,
 };
-use netsplit_model::events::{ClientWrite, Event, EventKind, WriteOutcome};
+use netsplit_model::events::{Acted, ClientWrite, Event, EventKind, WriteOutcome};
 
 /// The numbers that are sums over the nodes that had a cut or an action. Such a time can be longer than the run.
 const SUMS: [&str; 3] = ["open sessions ended", "new connections met", "REST API requests met"];
 
 /// Returns the metrics as rows of a name and a value. A sum over several nodes names them.
 pub(crate) fn rows(result: &RunResult) -> Vec<(&'static str, String)> {
-    let acted_on = result.steps.iter().filter_map(|step| step.action.as_ref()?.node.as_deref());
+    let acted_on = result.steps.iter().filter_map(|step| step.action.as_ref()).flat_map(Acted::names);
     let mut nodes: BTreeSet<&str> = result.cuts.iter().map(|cut| cut.node.as_str()).chain(acted_on).collect();
     // Machines without PostgreSQL add nothing.
     nodes.retain(|node| result.environment.as_ref().is_none_or(|on| on.nodes.iter().any(|own| own == node)));

@@ -40,7 +40,10 @@ pub(super) fn bands(record: &Record<'_>) -> Vec<Band> {
         from_s: record.zero.seconds(action.began),
         to_s: record.at(event),
         kind: BandKind::Action,
-        words: action.node.as_ref().map_or_else(|| what.clone(), |node| format!("{what} ({node})")),
+        words: match action.names().collect::<Vec<_>>().as_slice() {
+            [] => what.clone(),
+            nodes => format!("{what} ({})", nodes.join(", ")),
+        },
     })
     .collect()
 }

@@ -20,15 +20,19 @@ use serde::Serialize;
 use super::reserve::no_run;
 use crate::cli::{
     ExitCode,
-    agent::{refused, roles_of},
+    agent::{HostConnector, refused, roles_of},
     doctor::joined,
     exit::Interrupted,
     output::{Format, say, width},
 };
-use netsplit_judge::scenario::{Briefing, PreparedScenario};
+use netsplit_judge::{
+    runner::{Connect, needs_rehearsal, rehearse},
+    scenario::{Briefing, PreparedScenario},
+};
 use netsplit_model::{
     agent::{Ability, Agent, CheckResult, Request, StopCheck, TO_THE_END},
     cluster::Inventory,
+    events::EventSink,
     policy::Roles,
 };
 use netsplit_report::table::columns;
@@ -73,9 +77,43 @@ pub(super) fn dry_run<'p>(
     cluster: &Inventory,
     format: Format,
 ) -> miette::Result<ExitCode> {
-    let dry_run = DryRun::of(scenarios, cluster, roles_of(cluster).map_err(refused)?);
+    let (scenarios, roles): (Vec<_>, _) = (scenarios.collect(), roles_of(cluster).map_err(refused)?);
+    if scenarios.iter().any(|prepared| needs_rehearsal(prepared.scenario(), cluster)) {
+        let agent = HostConnector.connect(cluster, EventSink::discard()).map_err(refused)?;
+        rehearse_all(&scenarios, cluster, &roles, &*agent)?;
+    }
+    let dry_run = DryRun::of(scenarios.into_iter(), cluster, roles);
     format.print(&dry_run, |_| in_words(&dry_run, width()))?;
     Ok(ExitCode::Success)
+}
+
+fn rehearse_all(
+    scenarios: &[&PreparedScenario],
+    cluster: &Inventory,
+    roles: &Roles,
+    agent: &dyn Agent,
+) -> miette::Result<()> {
+    scenarios.iter().map(|prepared| prepared.scenario()).try_for_each(|scenario| {
+        rehearse(scenario, cluster, roles, agent)
+            .map_err(|why| miette!("`{}` cannot run: {why}", scenario.id))
+    })
+}
+
+/// Fails if a `single` run would refuse this lab. A suite goes on with its other scenarios, and makes the labs that their `[lab]` asks for.
+pub(super) fn refuse_unmet<'p>(
+    scenarios: impl Iterator<Item = &'p PreparedScenario>,
+    lab: &Inventory,
+    single: bool,
+) -> miette::Result<()> {
+    for prepared in scenarios.filter(|prepared| single || prepared.scenario().lab.unmet(lab).is_empty()) {
+        let unmet = prepared.unmet(lab);
+        if !unmet.is_empty() {
+            let why = format!("`{}` cannot run on this lab: {}", prepared.scenario().id, unmet.join("; "));
+            miette::ensure!(!single, "{why}");
+            say(&why);
+        }
+    }
+    Ok(())
 }
 
 fn in_words(dry_run: &DryRun, width: u16) -> String {
@@ -204,7 +242,9 @@ pub(super) fn agreed<'p>(
         Err(_) if yes => Roles::default(),
         roles => roles.map_err(refused)?,
     };
-    let dry_run = DryRun::of(scenarios, cluster, roles);
+    let scenarios: Vec<_> = scenarios.collect();
+    rehearse_all(&scenarios, cluster, &roles, agent)?;
+    let dry_run = DryRun::of(scenarios.into_iter(), cluster, roles);
     for line in summary(&dry_run, cluster) {
         say(&line);
     }
@@ -280,6 +320,10 @@ fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
     lines.extend(named(true).map(|nodes| format!("  cut packets on {nodes}")));
     lines
         .extend(named(false).map(|nodes| format!("  stop, start, kill or reboot servers or hosts: {nodes}")));
+    let steps = dry_run.scenarios.iter().flat_map(|one| &one.steps);
+    let of_links: BTreeSet<_> =
+        steps.map(|step| &step.step).filter(|step| step.starts_with("link ")).collect();
+    lines.extend(of_links.into_iter().map(|step| format!("  {step}")));
     lines.extend(dry_run.writes.then(|| format!("  run these clients: {}", dry_run.clients.join(", "))));
     lines.extend(dry_run.writes.then(|| format!("  write {}", WRITES.replace("removes", "remove"))));
     lines.push(

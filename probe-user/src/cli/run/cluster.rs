@@ -82,6 +82,25 @@ impl RunClusterArgs {
         asked.map_or(Ok(true), |(cluster, agent, stop)| agreed(scenarios, cluster, agent, self.yes, stop))
     }
 
+    /// Refuses scenarios with a name that the cluster does not have, or with cuts that do not fit. Asks no host, and makes no lab.
+    pub(in crate::cli) fn refuse_mistakes<'p>(
+        &self,
+        scenarios: impl Iterator<Item = &'p PreparedScenario>,
+    ) -> miette::Result<()> {
+        let cluster = match self.options("run")? {
+            Some(options) => options.inventory(),
+            None => self.inventory()?,
+        };
+        let mut all = scenarios.flat_map(|prepared| {
+            prepared.mistakes(Some(&cluster)).into_iter().map(|mistake| (&prepared.scenario().id, mistake))
+        });
+        let Some((id, first)) = all.next() else { return Ok(()) };
+        let more = all.filter(|(other, mistake)| *other != id || *mistake != first);
+        let more: Vec<_> =
+            more.map(|(id, mistake)| format!("\nalso in `{id}`, {mistake}; {}", mistake.fix)).collect();
+        Err(miette!(help = format!("{}{}", first.fix, more.concat()), "`{id}` cannot run: {first}"))
+    }
+
     /// Returns the existing cluster.
     pub(in crate::cli) fn inventory(&self) -> miette::Result<Inventory> {
         let inventory = Inventory::load(&self.standing.inventory().map_err(report)?)?;

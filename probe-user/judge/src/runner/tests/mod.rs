@@ -143,7 +143,7 @@ fn a_paused_server_continues_when_the_run_ends() {
 fn an_action_that_cannot_be_done_says_why() {
     for (step, reason) in [
         ("kill = 'postgres'\nnode = '@leader'", "add `data_dir` to its [[node]]"),
-        ("stop = 'patroni'\nnode = 'pg9'", "the inventory has no node `pg9`; it has pg1, pg2"),
+        ("stop = 'patroni'\nnode = 'pg9'", "the inventory has no node `pg9`; write `pg1` or `pg2`"),
     ] {
         let text = format!("title = 'x'\nexpect = []\n[[step]]\n{step}\n");
         let result = go(&MadeUp::default(), &text);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::{
-    ClusterAction, patroni, process, reboot, run,
+    ClusterAction, link, patroni, process, reboot, run,
     spec::{ActionSpec, NodeField},
 };
 use crate::scenario::Expression;
@@ -16,7 +16,7 @@ use netsplit_model::{
 };
 
 /// Every action.
-const ACTIONS: [ActionSpec; 13] = [
+const ACTIONS: [ActionSpec; 15] = [
     run::RUN,
     process::KILL,
     process::PAUSE,
@@ -27,15 +27,17 @@ const ACTIONS: [ActionSpec; 13] = [
     patroni::FAILOVER,
     patroni::RESTART,
     patroni::REINITIALISE,
+    patroni::REINITIALIZE,
     patroni::MAINTENANCE,
     reboot::CLEAN,
     reboot::POWER,
+    link::LINK,
 ];
 
 /// A step that does something to the cluster.
 #[derive(Clone, Debug)]
 pub struct ActionStep {
-    /// The node that the action is for.
+    /// The nodes that the action is for.
     pub node: Option<Role>,
     /// The longest time that the action may take.
     pub timeout: Expression,
@@ -45,7 +47,7 @@ pub struct ActionStep {
 impl ActionStep {
     /// Lists an example of every action for help texts.
     pub(in crate::scenario) fn examples() -> String {
-        ACTIONS.map(|spec| spec.example).join(", ")
+        ACTIONS.iter().map(|spec| spec.example).filter(|it| !it.is_empty()).collect::<Vec<_>>().join(", ")
     }
 
     /// Lists the fields that select an action.
@@ -62,9 +64,9 @@ impl ActionStep {
         let spec = ACTIONS.iter().find(|spec| table.has(spec.key)).unwrap_or(&ACTIONS[0]);
         let required = || {
             let help = "say where: \"@leader\", \"@old-leader\", \"@any-replica\" or a node's name";
-            Some(table.required("node", help).and_then(|value| Role::read(&value, Namer::Action)))
+            Some(table.required("node", help).and_then(|value| Role::read(&value, Namer::Step)))
         };
-        let optional = || table.optional("node").map(|value| Role::read(&value, Namer::Action));
+        let optional = || table.optional("node").map(|value| Role::read(&value, Namer::Step));
         let node = match spec.node {
             NodeField::Required => required(),
             NodeField::Optional => optional(),
@@ -88,14 +90,14 @@ impl ActionStep {
 
     /// Returns all roles that the step names.
     pub(in crate::scenario) fn roles(&self) -> Vec<&Role> {
-        self.node.iter().chain(self.action.roles()).collect()
+        self.node.iter().flat_map(Role::entries).chain(self.action.roles()).collect()
     }
 }
 
 fn kinds(spec: &ActionSpec) -> Vec<TableKind> {
-    let about = "The node of the action: a name, or a role such as `@leader`.";
-    let required = Key::required("node", Role::schema(about, Namer::Action));
-    let optional = Key::optional("node", Role::schema(about, Namer::Action));
+    let about = "The nodes of the action: a name, a role such as `@leader`, `*` for every node, or a list. The action begins on all of them at one moment.";
+    let required = Key::required("node", Role::schema(about, Namer::Step));
+    let optional = Key::optional("node", Role::schema(about, Namer::Step));
     let kind = |when, node: Option<&Key>| {
         let timeout = netsplit_model::schema::expression(&format!(
             "The longest time that the action may take. The default is {}.",

@@ -92,13 +92,17 @@ pub(super) const REINITIALISE: ActionSpec = ActionSpec {
     example: "reinitialise = true",
     node: NodeField::Required,
     timeout: "60s",
-    read: read_reinitialise,
-    keys: || {
-        keys([
-            Key::required("reinitialise", only_true("Patroni rebuilds the replica.")),
-            Key::optional("force", flag("Whether Patroni cancels its current task on the node.")),
-        ])
-    },
+    read: |table| read_reinitialise(table, "reinitialise"),
+    keys: || reinitialise_keys("reinitialise"),
+};
+
+/// The same action, as Patroni spells it.
+pub(super) const REINITIALIZE: ActionSpec = ActionSpec {
+    key: "reinitialize",
+    example: "",
+    read: |table| read_reinitialise(table, "reinitialize"),
+    keys: || reinitialise_keys("reinitialize"),
+    ..REINITIALISE
 };
 
 pub(super) const MAINTENANCE: ActionSpec = ActionSpec {
@@ -118,11 +122,18 @@ pub(super) const MAINTENANCE: ActionSpec = ActionSpec {
     },
 };
 
-fn read_reinitialise(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
+fn reinitialise_keys(key: &'static str) -> Vec<Key> {
+    keys([
+        Key::required(key, only_true("Patroni rebuilds the replica.")),
+        Key::optional("force", flag("Whether Patroni cancels its current task on the node.")),
+    ])
+}
+
+fn read_reinitialise(table: &Table<'_>, key: &'static str) -> Result<Box<dyn ClusterAction>, Reported> {
     let fields = RequestFields::read(table);
     let field = table.optional("force");
     let force = field.map(|value| value.boolean()).transpose();
-    wanted(table, "reinitialise")?;
+    wanted(table, key)?;
     let (fields, force) = (fields?, force?);
     if let Some(field) = field
         && force == Some(false)
@@ -234,6 +245,11 @@ impl ClusterAction for RequestStep {
     fn roles(&self) -> Vec<&Role> {
         let leader = if let Request::Switchover { leader, .. } = &self.request { Some(leader) } else { None };
         leader.into_iter().chain(self.candidate()).collect()
+    }
+
+    fn expects_an_answer(&self) -> bool {
+        let RequestFields { status, any, body, exit, via: _ } = &self.fields;
+        *any || status.is_some() || body.is_some() || exit.is_some()
     }
 }
 

@@ -12,8 +12,13 @@ use netsplit_model::{
     schema::{Key, one_of},
 };
 
-const SERVERS: [(&str, Server); 4] = [
+/// The word for PostgreSQL's first process. Only `pause` tells it from the whole server.
+const POSTMASTER: &str = "postmaster";
+
+/// The servers. Those after the first two can be started.
+const SERVERS: [(&str, Server); 5] = [
     ("postgres", Server::Postgres),
+    (POSTMASTER, Server::Postgres),
     ("patroni", Server::Patroni),
     ("etcd", Server::Etcd),
     ("haproxy", Server::Haproxy),
@@ -35,8 +40,13 @@ const fn spec(key: &'static str, example: &'static str, timeout: &'static str) -
 pub(super) const KILL: ActionSpec = spec("kill", "kill = \"postgres\"", "10s");
 
 pub(super) const PAUSE: ActionSpec = ActionSpec {
-    read: |table| simple(table, "pause", Operation::Pause),
-    keys: || vec![key("pause", "The server that netsplit pauses, with its child processes (SIGSTOP).")],
+    read: read_pause,
+    keys: || {
+        vec![key(
+            "pause",
+            "The server that netsplit pauses, with its child processes (SIGSTOP). `postmaster` is only the first process of PostgreSQL.",
+        )]
+    },
     ..spec("pause", "pause = \"postgres\"", "10s")
 };
 
@@ -54,7 +64,7 @@ pub(super) const STOP: ActionSpec = ActionSpec {
 
 pub(super) const START: ActionSpec = ActionSpec {
     read: read_start,
-    keys: || vec![Key::required("start", one_of("The server that netsplit starts.", &SERVERS[1..]))],
+    keys: || vec![Key::required("start", one_of("The server that netsplit starts.", &SERVERS[2..]))],
     ..spec("start", "start = \"patroni\"", "30s")
 };
 
@@ -87,6 +97,13 @@ fn simple(
     Ok(Box::new(ToServer { verb, server, operation: operation(server), signal: None }))
 }
 
+fn read_pause(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
+    let words = SERVERS.map(|(word, server)| (word, (server, word == POSTMASTER)));
+    let (server, alone) = table.required("pause", "name the server")?.keyword(&words)?;
+    let operation = if alone { Operation::PausePostmaster } else { Operation::Pause(server) };
+    Ok(Box::new(ToServer { verb: "pause", server, operation, signal: None }))
+}
+
 fn read_kill(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
     let server = server(table, "kill");
     let words = SIGNALS.map(|(word, signal)| (word, (word, signal)));
@@ -103,14 +120,17 @@ fn kill_keys() -> Vec<Key> {
 
 fn read_start(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
     let value = table.required("start", "name the server: start = \"patroni\", \"etcd\" or \"haproxy\"")?;
-    if value.as_text() == Some("postgres") {
+    if value
+        .as_text()
+        .is_some_and(|text| SERVERS[..2].iter().any(|(word, _)| word.eq_ignore_ascii_case(text)))
+    {
         return Err(value.refuse(
             "PostgreSQL is started by Patroni",
             "not by a scenario",
             "leave the step out, or write start = \"patroni\" if Patroni was stopped",
         ));
     }
-    let server = value.keyword(&SERVERS[1..])?;
+    let server = value.keyword(&SERVERS[2..])?;
     Ok(Box::new(ToServer { verb: "start", server, operation: Operation::Start(server), signal: None }))
 }
 
@@ -122,12 +142,15 @@ pub(super) fn with_own_machine() -> Vec<&'static str> {
 /// Returns the lab's machine that belongs only to this step's server.
 pub(super) fn own_machine(table: &Table<'_>, key: &'static str) -> Option<Role> {
     let word = table.optional(key)?.as_text()?;
-    let (_, server) = SERVERS.iter().find(|(known, _)| *known == word)?;
+    let (_, server) = SERVERS.iter().find(|(known, _)| known.eq_ignore_ascii_case(word))?;
     server.own_machine().map(|name| Role::Name(name.to_owned()))
 }
 
 impl ClusterAction for ToServer {
     fn in_words(&self, place: &str) -> String {
+        if self.operation == Operation::PausePostmaster {
+            return format!("pause only the postmaster{place}");
+        }
         let with = self.signal.map(|signal| format!(" with SIG{signal}")).unwrap_or_default();
         format!("{} {}{place}{with}", self.verb, self.server)
     }

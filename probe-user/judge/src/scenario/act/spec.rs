@@ -1,6 +1,6 @@
 //! What every action has: its keys in scenario files, its words, and its operation.
 
-use std::fmt;
+use std::{fmt, time::Duration};
 
 use netsplit_model::{
     agent::Operation,
@@ -23,7 +23,7 @@ pub trait ClusterAction: fmt::Debug + Send + Sync {
         None
     }
 
-    /// Returns whether the action only lets a server run again.
+    /// Returns whether the action only lets a server run again, or brings a link up.
     fn restores(&self) -> bool {
         false
     }
@@ -32,6 +32,16 @@ pub trait ClusterAction: fmt::Debug + Send + Sync {
     fn roles(&self) -> Vec<&Role> {
         Vec::new()
     }
+
+    /// Returns whether the step says which answer it expects. It may then name a member that does not exist, to see Patroni refuse it.
+    fn expects_an_answer(&self) -> bool {
+        false
+    }
+
+    /// Returns an operation that changes nothing, and fails if the host would refuse the action.
+    fn rehearsal(&self) -> Option<Operation> {
+        None
+    }
 }
 
 /// An action as it is written in scenario files.
@@ -39,7 +49,7 @@ pub trait ClusterAction: fmt::Debug + Send + Sync {
 pub(super) struct ActionSpec {
     /// The field that selects it.
     pub(super) key: &'static str,
-    /// An example for help texts.
+    /// An example for help texts; empty for another spelling of an action.
     pub(super) example: &'static str,
     pub(super) node: NodeField,
     /// The default timeout.
@@ -78,9 +88,50 @@ pub struct StepContext<'a> {
     pub roles: &'a Roles,
     /// The node that the step names.
     pub node: Option<&'a str>,
+    /// The longest time that the rest of the run can take.
+    pub rest: Duration,
 }
 
-impl StepContext<'_> {
+impl<'a> StepContext<'a> {
+    /// Returns the context of a step that names no node, and has no time left.
+    pub fn new(inventory: &'a Inventory, roles: &'a Roles) -> Self {
+        Self { inventory, roles, node: None, rest: Duration::ZERO }
+    }
+
+    /// Returns the names of all nodes that a role or a list means, at least one and each once, or why there are none.
+    pub fn names_of(&self, role: &Role) -> Result<Vec<String>, String> {
+        let mut names = Vec::new();
+        for entry in role.entries() {
+            for name in self.group(entry)? {
+                if !names.contains(&name) {
+                    names.push(name);
+                }
+            }
+        }
+        Ok(names)
+    }
+
+    fn group(&self, role: &Role) -> Result<Vec<String>, String> {
+        let Roles { leader, new_leader, old_leader, .. } = self.roles;
+        let mut nodes = self.inventory.names();
+        match role {
+            _ if role.is_outside() => return self.inventory.machines_of(role),
+            Role::All => {}
+            Role::Sync => nodes.retain(|node| self.roles.sync.contains(*node)),
+            Role::Replica => {
+                // While the leader key is not held, the node that had it is still not meant.
+                let leader = [leader, new_leader, old_leader].into_iter().flatten().next();
+                let leader = leader.ok_or("@replica means no node: the leader key is not held")?;
+                nodes.retain(|node| node != leader);
+            }
+            _ => nodes.clear(),
+        }
+        if nodes.is_empty() {
+            return Ok(vec![self.name_of(role)?]);
+        }
+        Ok(nodes.into_iter().map(str::to_owned).collect())
+    }
+
     /// Returns the name of the node with this role, or why there is none. A literal name is returned even if it is not in the
     /// inventory, because a lab has machines that only its agent knows.
     pub fn name_of(&self, role: &Role) -> Result<String, String> {
@@ -93,6 +144,7 @@ impl StepContext<'_> {
                 Role::Leader => "the leader key is not held",
                 Role::OldLeader => "no node held the leader key before",
                 Role::NewLeader => "no other node has held the leader key since",
+                Role::Sync => "the cluster has no synchronous standby",
                 Role::OtherReplica => "there is only one other node than the leader",
                 _ => "there is no other node than the leader",
             };

@@ -49,6 +49,12 @@ fn actions_in_the_words_of_the_timeline() {
         "reinitialise = true\nnode = '@any-replica'\nvia = 'patronictl'",
         "maintenance = true",
         "maintenance = false\nvia = 'patronictl'",
+        "reinitialize = true\nnode = '@Standby'",
+        "kill = 'postgres'\nnode = ['@PRIMARY', 'pg3']",
+        "stop = 'patroni'\nnode = '*'",
+        "pause = 'postmaster'\nnode = '@sync'",
+        "link = 'down'\nnode = '@master'\nfor = 'ttl'",
+        "link = 'up'\nnode = ['pg1']\ninterface = 'eth1'",
     ];
     let lines = steps.map(|text| {
         let act = action(text);
@@ -79,7 +85,8 @@ fn requests_name_their_members_and_need_no_questions() {
         ("maintenance = false", r#"pg2 pg1: PATCH /config {"pause":null}; resume main --wait"#),
     ] {
         let act = action(text);
-        let context = StepContext { inventory, roles, node: act.node.as_ref().map(|_| "pg1") };
+        let context =
+            StepContext { node: act.node.as_ref().map(|_| "pg1"), ..StepContext::new(inventory, roles) };
         let Ok(Operation::Patroni(it)) = act.action.operation(&context) else { panic!("{text}") };
         let (members, arguments) = (it.members.join(" "), it.arguments.join(" "));
         assert_eq!(format!("{members}: {} {} {}; {arguments}", it.method, it.path, it.body), expected);
@@ -92,7 +99,10 @@ fn mistakes_in_actions_are_reported_with_a_fix() {
         "kill = 'postgress'\nnode = '@leader'",
         "kill = 'postgres'",
         "kill = 'postgres'\nnode = '@leader'\nsignal = 'STOP'",
-        "kill = 'postgres'\nnode = '@replica'",
+        "kill = 'postgres'\nnode = ['@replicas', 'local']",
+        "kill = 'postgres'\nnode = []",
+        "switchover = '@replica'",
+        "link = 'up'\nnode = 'pg1'\nfor = '5s'",
         "kill = 'postgres'\npause = 'postgres'\nnode = 'pg1'",
         "start = 'postgres'\nnode = 'pg1'",
         "switchover = false",

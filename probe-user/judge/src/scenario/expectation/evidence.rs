@@ -88,9 +88,9 @@ impl<'run> Evidence<'run> {
                 old_leader: leader.clone(),
                 leader,
                 new_leader,
+                sync: start.synchronous(),
                 old_sync: start.synchronous(),
                 nofailover: last.nofailover.clone(),
-                ..Roles::default()
             },
             start,
             last,

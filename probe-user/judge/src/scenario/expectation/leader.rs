@@ -1,8 +1,8 @@
 //! Expectations about the leader key.
 
-use super::{Evaluation, Evidence, Window, store};
+use super::{Evaluation, Evidence, TimeOrigin, Window, store};
 use crate::{
-    record::{Transition, TransitionKind},
+    record::{Transition, TransitionKind, View},
     scenario::Expression,
 };
 use netsplit_model::policy::Role;
@@ -44,18 +44,49 @@ pub(super) fn elected(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     evaluation
 }
 
-/// Checks that the same node held the leader key from the first cut on: for this long after the zero, or to the end.
-pub(super) fn unchanged(evidence: &Evidence<'_>, length: Option<&Expression>) -> Evaluation {
-    let Some(leader) = &evidence.roles.leader else { return no_leader("leader unchanged") };
-    let (expected, to) = match (length.map(|length| evidence.span(length)).transpose(), evidence.zero) {
-        (Err(why), _) => return Evaluation::unknown("leader unchanged", why),
-        (Ok(Some(length)), Some(zero)) => {
-            let expected = format!("{leader} holds the leader key for {:.1} s", length.as_secs_f64());
-            (expected, zero.at + length)
+/// Checks that the same node held the leader key from the first cut on, or from a later moment: for this long, or to the end.
+pub(super) fn unchanged(
+    evidence: &Evidence<'_>,
+    after: &TimeOrigin,
+    length: Option<&Expression>,
+) -> Evaluation {
+    const WHAT: &str = "leader unchanged";
+    let (leader, from, start, since) = if *after == TimeOrigin::Hit {
+        let Some(leader) = evidence.roles.leader.clone() else { return no_leader(WHAT) };
+        (leader, evidence.first_cut.unwrap_or_default(), evidence.zero.map(|zero| zero.at), String::new())
+    } else {
+        let since = format!(" after{after}");
+        let from = match after.moment(evidence) {
+            Ok(from) => from,
+            Err(why) => return Evaluation::unknown(WHAT, why),
+        };
+        let then = View::after(evidence.events.iter().copied().take_while(|event| event.boot_ns < from));
+        let expected = format!("one node holds the leader key throughout{since}");
+        let is_vague = |change: &Transition| {
+            (change.what.ends_a_leadership() || change.what == TransitionKind::LeaderElected)
+                && evidence.store_gaps.earliest(change.at).is_some_and(|earliest| earliest < from)
+        };
+        match then.leader {
+            // The key may have changed its holder before this moment, or after it.
+            _ if evidence.first_change(from, is_vague).is_some() => {
+                return Evaluation::unknown(
+                    expected,
+                    "unknown: netsplit did not see the configuration store then",
+                );
+            }
+            None => return Evaluation::unknown(expected, "the leader key was never seen"),
+            Some(None) => return evidence.seen_at(false, expected, "no node held the leader key", from),
+            Some(Some(leader)) => (leader, from, Some(from), since),
         }
-        _ => (format!("{leader} holds the leader key throughout"), evidence.end),
     };
-    let from = evidence.first_cut.unwrap_or_default();
+    let (expected, to) = match (length.map(|length| evidence.span(length)).transpose(), start) {
+        (Err(why), _) => return Evaluation::unknown(WHAT, why),
+        (Ok(Some(length)), Some(start)) => (
+            format!("{leader} holds the leader key for {:.1} s{since}", length.as_secs_f64()),
+            start + length,
+        ),
+        _ => (format!("{leader} holds the leader key throughout{since}"), evidence.end),
+    };
     let earliest = |change: &Transition| evidence.store_gaps.earliest(change.at);
     let may_be_in_time = |change: &Transition| earliest(change).unwrap_or(change.at) <= to;
     let Some(change) =

@@ -55,7 +55,9 @@ pub enum Check {
     NewLeader(Window),
     /// `leader-unchanged`: the same node holds the leader key from the first cut on, without a break.
     LeaderUnchanged {
-        /// For this long after the run's zero; otherwise to the end.
+        /// The moment from which it holds the key. It may be another node than `@leader` then.
+        after: TimeOrigin,
+        /// For this long after that moment; otherwise to the end.
         length: Option<Expression>,
     },
     /// `leader-is`: the node holds the leader key at the end.
@@ -125,7 +127,7 @@ impl Check {
             Self::WritesStop { window, .. }
             | Self::LogContains(_, window)
             | Self::Tracebacks { window, .. } => window.as_ref()?,
-            Self::LeaderUnchanged { length } => return Some((&TimeOrigin::Hit, length.as_ref()?)),
+            Self::LeaderUnchanged { after, length } => return Some((after, length.as_ref()?)),
             Self::Seen(_, Timing::Throughout(Stretch { after, end: Some(StretchEnd::For(span)), .. })) => {
                 return Some((after, span));
             }
@@ -136,7 +138,8 @@ impl Check {
 
     /// Returns whether the condition is about the time after the last revert.
     pub(crate) fn follows_the_revert(&self) -> bool {
-        matches!(self, Self::MemberBack(_)) || matches!(self.watched_for(), Some((TimeOrigin::Revert, _)))
+        matches!(self, Self::MemberBack(_) | Self::LeaderUnchanged { after: TimeOrigin::Revert, .. })
+            || matches!(self.watched_for(), Some((TimeOrigin::Revert, _)))
     }
 }
 
@@ -169,7 +172,7 @@ impl Expectation {
         match &self.check {
             Check::LeaderLost(window) => leader::lost(evidence, window),
             Check::NewLeader(window) => leader::elected(evidence, window),
-            Check::LeaderUnchanged { length } => leader::unchanged(evidence, length.as_ref()),
+            Check::LeaderUnchanged { after, length } => leader::unchanged(evidence, after, length.as_ref()),
             Check::LeaderIs(node) => leader::is(evidence, node),
             Check::Seen(condition, timing) => seen::seen(evidence, condition, timing),
             Check::MemberBack(window) => seen::members_back(evidence, window),

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{
-    Amount, Benign, Check, Expectation, Timing, Window,
+    Amount, Benign, Check, Expectation, TimeOrigin, Timing, Window,
     log::{BENIGN, OTHER},
     origin::Named,
 };
@@ -31,14 +31,15 @@ const EXPECTATIONS: [(&str, Reader, Kinds); 17] = [
     ("new-leader", |table, steps| Ok(Check::NewLeader(Window::read(table, steps)?)), in_window),
     (
         "leader-unchanged",
-        |table, _| {
-            let length = table.optional("for").map(Expression::read).transpose()?;
-            Ok(Check::LeaderUnchanged { length })
+        |table, steps| {
+            let length = table.optional("for").map(Expression::read).transpose();
+            let after = TimeOrigin::after(table, steps);
+            Ok(Check::LeaderUnchanged { after: after?, length: length? })
         },
         |when| {
-            let about = "How long the same node must hold the leader key, from the first packet hit or action on. \
+            let about = "How long the same node must hold the leader key, counted from the moment in `after`. \
                  The default is until the end of the run.";
-            kind(when, vec![Key::optional("for", expression(about))])
+            kind(when, vec![Key::optional("for", expression(about)), after()])
         },
     ),
     (
@@ -315,14 +316,14 @@ fn window(required: bool) -> Vec<Key> {
             "not_before",
             expression("The earliest time for the condition, counted from the moment in `after`."),
         ),
-        Key::optional(
-            "after",
-            text(
-                "The moment from which times count: `hit` (the default), `revert`, or a step's `as`. `hit` \
-                 is the first packet that a cut hits, or the first action.",
-            ),
-        ),
+        after(),
     ]
+}
+
+fn after() -> Key {
+    let about = "The moment from which times count: `hit` (the default), `revert`, or a step's `as`. `hit` \
+                 is the first packet that a cut hits, or the first action.";
+    Key::optional("after", text(about))
 }
 
 /// Returns the keys for the time of a condition: at one moment, or throughout.

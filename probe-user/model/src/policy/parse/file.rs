@@ -5,7 +5,7 @@ use std::{convert::Infallible, path::Path};
 use super::{rule, shadow, term::located, topology, word, word::At};
 use crate::{
     document::{self, LoadError, Problem, Rejected, Reported, Span, Table, Value},
-    policy::{Policy, Rule, Topology, terms::Draft},
+    policy::{Policy, Role, Rule, Topology, terms::Draft},
 };
 
 /// Reads a policy. `name` is the text's name in messages, usually its path. It is also the description of a policy that has none.
@@ -95,7 +95,10 @@ fn one_rule(origin: usize, table: Table<'_>) -> Result<(Span, Rule), Reported> {
     }
     let node = table
         .required("node", "say where the rule is enforced, as in node = \"@leader\" or node = \"local\"")
-        .and_then(|value| Ok(At { value: located(&value, word::node(value.text()?))?, span: value.span() }));
+        .and_then(|value| {
+            let node = Role::read_several(&value, |entry| located(entry, word::node(entry.text()?)));
+            Ok(At { value: node?, span: value.span() })
+        });
     let draft = Draft::read(node, &table);
     table.finish();
     rule::check(&draft, problems);

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::topology::ENDS;
 use crate::{
-    policy::{Member, Namer, Role, ShapeKind, Terms},
+    policy::{Namer, Role, ShapeKind, Terms},
     schema::{
         Key, TableKind, also, node, one_of, one_or_more, party, says, some_of, table, table_of_kinds, text,
     },
@@ -52,10 +52,10 @@ pub fn topologies() -> Value {
 }
 
 fn rule() -> Value {
-    let words: Vec<_> = Role::words(Namer::Policy).chain(["local", "*"]).collect();
+    let words: Vec<_> = Role::spellings(Namer::Policy).chain(["local", "*"]).collect();
     let about = "The node on which netsplit enforces the rule: its name in the inventory, a role, `*` for every node, or \
-                 `local` for the target that the command names.";
-    let mut keys = vec![Key::required("node", node(about, &words))];
+                 `local` for the target that the command names. A list names several nodes.";
+    let mut keys = vec![Key::required("node", one_or_more(about, &node(about, &words)))];
     keys.extend(Terms::keys());
     table("One rule: which packets of a node it matches, and what happens to them.", &keys)
 }
@@ -120,14 +120,13 @@ fn keys(kind: ShapeKind) -> Vec<Key> {
 }
 
 fn one_node(description: &str) -> Value {
-    let mut schema = node(description, &Role::words(Namer::Policy).collect::<Vec<_>>());
+    let mut schema = node(description, &Role::spellings(Namer::Policy).collect::<Vec<_>>());
     schema["not"] = json!({"const": "local"});
     schema
 }
 
 fn member() -> Value {
-    let outside = Member::OUTSIDE.iter().map(|(word, _)| *word);
-    party(&Role::words(Namer::Policy).chain(["*"]).chain(outside).collect::<Vec<_>>())
+    party(&Role::spellings(Namer::Policy).chain(["*"]).collect::<Vec<_>>())
 }
 
 fn members(description: &str) -> Value {

@@ -188,7 +188,7 @@ impl Entry for Peer {
     }
 
     fn schema() -> serde_json::Value {
-        schema::party(&Role::words(Namer::Policy).chain(["*"]).collect::<Vec<_>>())
+        schema::party(&Role::spellings(Namer::Policy).chain(["*"]).collect::<Vec<_>>())
     }
 }
 

@@ -59,7 +59,7 @@ fn shape(table: &Table<'_>, kind: ShapeKind) -> Result<Shape, Reported> {
         ShapeKind::Isolate => {
             let (node, from) = (node(table, "is alone"), members(table, "from"));
             let (node, from) = (node?, from?);
-            let itself = At { value: Member::Node(node.value.clone()), span: node.span };
+            let itself = At { value: Member::from(node.value.clone()), span: node.span };
             twice([&itself].into_iter().chain(&from.value), problems);
             Ok(Shape::Isolate { node: node.value, from: plain(from.value) })
         }
@@ -80,7 +80,7 @@ fn shape(table: &Table<'_>, kind: ShapeKind) -> Result<Shape, Reported> {
             let node = node(table, "hears both sides");
             let groups = groups(table, 2..=2, "groups = [[\"pg1\"], [\"pg2\"]]");
             let (node, groups) = (node?, groups?);
-            let bridge = At { value: Member::Node(node.value.clone()), span: node.span };
+            let bridge = At { value: Member::from(node.value.clone()), span: node.span };
             twice([&bridge].into_iter().chain(groups.iter().flatten()), problems);
             Ok(Shape::Bridge { node: node.value, groups: groups.into_iter().map(plain).collect() })
         }
@@ -188,13 +188,11 @@ fn read_members(value: &Value<'_>) -> Result<Vec<At<Member>>, Reported> {
 
 fn member(value: &Value<'_>) -> ReadValue<Member> {
     let text = value.text()?;
-    let outside = Member::OUTSIDE.iter().find(|(word, _)| *word == text);
-    let read = match (outside, text) {
-        (Some((_, member)), _) => Ok(member.clone()),
-        (None, "local") => Err(local()),
-        (None, _) => word::peer(text).map(|who| match who {
+    let read = match text {
+        "local" => Err(local()),
+        _ => word::peer(text).map(|who| match who {
             None => Member::Node(Role::All),
-            Some(Peer::Node(role)) => Member::Node(role),
+            Some(Peer::Node(role)) => Member::from(role),
             Some(Peer::Prefix(prefix)) => Member::Prefix(prefix),
         }),
     };

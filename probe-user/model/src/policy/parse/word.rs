@@ -83,12 +83,7 @@ fn role(text: &str) -> Result<Role, Wrong> {
         return Ok(role);
     }
     let known = || Role::words(Namer::Policy);
-    // Other names for the same roles.
-    let meant = match text {
-        "@primary" | "@master" => Some("@leader"),
-        "@standby" | "@secondary" | "@slave" => Some("@replica"),
-        _ => nearest(text, known()),
-    };
+    let meant = nearest(text, Role::spellings(Namer::Policy));
     let help = match meant {
         Some(meant) => format!("did you mean `{meant}`?"),
         None => format!("the roles are {}", list_of(known(), "and")),

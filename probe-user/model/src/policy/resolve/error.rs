@@ -30,6 +30,10 @@ pub(in crate::policy) enum Why {
     UnknownNode { name: String, known: Vec<String> },
     #[error("no node is `{role}`")]
     NoNode { role: Role },
+    #[error("the inventory has no host for `{role}` that is not a node")]
+    NoHost { role: Role },
+    #[error("`{role}` is {address}, and the inventory does not say how to enter this host")]
+    NoWayIn { role: Role, address: IpAddr },
     #[error("it would cut `{node}` only from itself")]
     OnlyItself { node: Role },
     #[error("it includes `lo` on {node}, but none of its peers can send there")]
@@ -77,7 +81,7 @@ impl Why {
         ResolveError { origin, part: policy.part(origin), why: self }
     }
 
-    fn fix(&self) -> String {
+    pub(super) fn fix(&self) -> String {
         match self {
             Self::NoCluster { .. } => {
                 "give the cluster's inventory with --cluster FILE, or write node = \"local\" and addresses as peers, \
@@ -93,6 +97,17 @@ impl Why {
             }
             Self::NoNode { role: Role::Sync } => "turn synchronous_mode on in Patroni, or name another role",
             Self::NoNode { .. } => "name another role, or a node",
+            Self::NoHost { role: Role::Dcs } => {
+                "etcd runs on the nodes, and `@dcs` never means nodes: name them; a rule with direction = \"out\", \
+                 peer_ports = [\"store\"] and loopback = true, without `peers`, cuts a node from etcd wherever it runs"
+            }
+            Self::NoHost { role: Role::Haproxy } => {
+                "add [haproxy] to the inventory; if HAProxy runs on nodes, name them, because `@haproxy` never means nodes"
+            }
+            Self::NoHost { .. } => "only a standby cluster has a source: write the addresses of the hosts",
+            Self::NoWayIn { .. } => {
+                "add its machine to the inventory, in [[etcd.on]] or [[haproxy.on]], or cut on the nodes and name it in `peers`"
+            }
             Self::OnlyItself { .. } => "name other peers; for what a node sends to itself, set loopback = true",
             Self::NothingOnLoopback { address, .. } => {
                 return format!("add \"{address}\" or \"127.0.0.0/8\" to the peers, or write a separate rule without loopback");

@@ -43,7 +43,10 @@ impl<'a> Targets<'a> {
         if *role == Role::Local {
             return Ok(vec![self.local_target()]);
         }
-        let nodes = self.meant(role, roles)?;
+        let mut nodes = Vec::new();
+        for entry in role.entries() {
+            nodes.extend(self.meant(entry, roles)?);
+        }
         let inventory = self.cluster_for(role)?.machines().into_iter().enumerate();
         Ok(inventory
             .filter(|(_, node)| nodes.iter().any(|chosen| chosen.name == node.name))
@@ -68,6 +71,14 @@ impl<'a> Targets<'a> {
     /// Returns the nodes that a role means or chooses from, at least one.
     fn group(&self, role: &Role, roles: &Roles) -> Result<Vec<&'a Node>, Why> {
         let cluster = self.cluster_for(role)?;
+        if role.is_outside() {
+            return self.outside_machines(role);
+        }
+        if let Role::Name(name) = role
+            && let Some(machine) = cluster.machine(name)
+        {
+            return Ok(vec![machine]);
+        }
         let by_leader = match role {
             Role::Leader | Role::Replica => true,
             Role::AnyReplica | Role::OtherReplica => roles.old_leader.is_none(),
@@ -125,7 +136,13 @@ impl Policy {
 
     /// Returns whether resolving the policy needs the cluster's current roles.
     pub fn needs_roles(&self) -> bool {
-        self.roles().any(|role| !matches!(role, Role::Local | Role::Any | Role::All | Role::Name(_)))
+        let is_fixed = |role: &Role| matches!(role, Role::Local | Role::Any | Role::All | Role::Name(_));
+        self.roles().any(|role| !is_fixed(role) && !role.is_outside())
+    }
+
+    /// Returns the names of nodes and machines that the policy has.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.roles().filter_map(|role| if let Role::Name(name) = role { Some(name.as_str()) } else { None })
     }
 
     fn roles(&self) -> impl Iterator<Item = &Role> {
@@ -135,7 +152,7 @@ impl Policy {
                 Peer::Node(role) => Some(role),
                 Peer::Prefix(_) => None,
             });
-            std::iter::once(&rule.node).chain(peers)
+            rule.node.entries().iter().chain(peers)
         });
         rules.chain(shapes)
     }

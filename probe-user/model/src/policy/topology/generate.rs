@@ -58,7 +58,7 @@ impl Topology {
                 Unheard::split(&distinct(sides)?)
             }
             Shape::Isolate { node, from } => {
-                let node = one(resolver, &Member::Node(node.clone()))?;
+                let node = one(resolver, &Member::from(node.clone()))?;
                 let mut others =
                     if from.is_empty() { resolver.everyone()? } else { resolver.members(from)? };
                 others.retain(|other| *other != node);
@@ -72,7 +72,7 @@ impl Topology {
                 ])?)
             }
             Shape::Bridge { node, groups } => {
-                let bridge = one(resolver, &Member::Node(node.clone()))?;
+                let bridge = one(resolver, &Member::from(node.clone()))?;
                 let mut sides = groups_of(resolver, groups)?;
                 everyone_placed(resolver, &sides, Some(&bridge))?;
                 sides.push(("`node`".into(), vec![bridge]));

@@ -1,6 +1,6 @@
 //! Finds the nodes and hosts that a topology's members mean now.
 
-use std::{fmt, net::IpAddr};
+use std::fmt;
 
 use ipnet::IpNet;
 
@@ -8,7 +8,7 @@ use super::{
     super::{Peer, Role, Roles, Targets, resolve::Why},
     Member,
 };
-use crate::cluster::{Node, endpoint_address};
+use crate::cluster::Node;
 
 /// A host that a member of a topology means.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -85,41 +85,16 @@ impl MemberResolver<'_> {
             let has_it = |machine: &&Node| machine.addresses().any(|own| IpNet::from(own) == address);
             cluster.machines().into_iter().find(has_it).map(ResolvedMember::node)
         };
-        let outside = |address: IpAddr| {
-            let is_node = cluster.nodes.iter().flat_map(Node::addresses).any(|own| own == address);
-            (!is_node).then(|| machine_at(address.into()).unwrap_or(ResolvedMember::Outside(address.into())))
+        let host = |prefix: IpNet| machine_at(prefix).unwrap_or(ResolvedMember::Outside(prefix));
+        let outside = |role| -> Result<Vec<_>, Why> {
+            Ok(self.targets.outside(&role)?.into_iter().map(|address| host(address.into())).collect())
         };
         match member {
             Member::Node(role) => self.nodes(role),
-            Member::Prefix(prefix) => {
-                Ok(vec![machine_at(*prefix).unwrap_or(ResolvedMember::Outside(*prefix))])
-            }
-            Member::Haproxy => {
-                let Some(haproxy) = &cluster.haproxy else { return Ok(Vec::new()) };
-                // Clients may know a virtual address, but `HAProxy` connects to the nodes from its machine's own.
-                let own: Vec<_> = haproxy.on.iter().map(|machine| machine.address).collect();
-                let hosts = if own.is_empty() { vec![haproxy.primary.ip()] } else { own };
-                Ok(hosts.into_iter().filter_map(outside).collect())
-            }
-            // Without this error and the next one, the cut would leave these hosts out silently.
-            Member::Source if cluster.patroni.standby_cluster.as_ref().is_some_and(Vec::is_empty) => {
-                Err(Why::OnlyArchive)
-            }
-            Member::Source => {
-                let sources = cluster.patroni.standby_cluster.iter().flatten();
-                Ok(sources.filter_map(|address| outside(*address)).collect())
-            }
-            // An inventory names only the hosts of etcd, and of no other store.
-            Member::Dcs if cluster.etcd.is_empty() => Err(Why::UnknownStore),
-            Member::Dcs => {
-                let endpoints = cluster.etcd.endpoints.iter().map(|endpoint| {
-                    endpoint_address(endpoint)
-                        .ok_or_else(|| Why::NamedEndpoint { endpoint: endpoint.clone() })
-                });
-                let machines = cluster.etcd.on.iter().map(|machine| Ok(machine.address));
-                let hosts = endpoints.chain(machines).collect::<Result<Vec<_>, _>>()?;
-                Ok(hosts.into_iter().filter_map(outside).collect())
-            }
+            Member::Prefix(prefix) => Ok(vec![host(*prefix)]),
+            Member::Haproxy => outside(Role::Haproxy),
+            Member::Source => outside(Role::Source),
+            Member::Dcs => outside(Role::Dcs),
         }
     }
 }

@@ -76,6 +76,17 @@ impl Member {
         &[("@dcs", Self::Dcs), ("@haproxy", Self::Haproxy), ("@source", Self::Source)];
 }
 
+impl From<Role> for Member {
+    fn from(role: Role) -> Self {
+        match role {
+            Role::Dcs => Self::Dcs,
+            Role::Haproxy => Self::Haproxy,
+            Role::Source => Self::Source,
+            role => Self::Node(role),
+        }
+    }
+}
+
 impl fmt::Display for Member {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeSet,
-    fs,
     io::{BufRead, BufReader, Write},
     os::unix::process::CommandExt,
     process::{ChildStdin, Command, Stdio},
@@ -17,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::{Ending, HoldError, READY};
 use crate::{
     backend::datapath::{DatapathError, Pins, RuleRecord, banks},
-    host::Program,
+    host::give_scope,
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -61,7 +60,7 @@ impl Holder {
         BufReader::new(answer).read_line(&mut line).map_err(HoldError::Start)?;
         match line.trim() {
             READY => {
-                give_scope(pid);
+                give_scope("hold", pid);
                 Ok(Self { words })
             }
             "" => Err(HoldError::Failed("the process that holds them ended at once".to_owned())),
@@ -72,26 +71,6 @@ impl Holder {
     /// Sends the holder its deadline. The holder holds packets until then, and ends by itself.
     pub(in super::super) fn engage(mut self, deadline: BootInstant) -> Result<(), HoldError> {
         writeln!(self.words, "{}", deadline.ns).map_err(HoldError::Start)
-    }
-}
-
-/// How long systemd may take to answer.
-const PATIENCE: Duration = Duration::from_secs(2);
-
-/// Asks systemd for a scope of the holder's own. Otherwise, systemd may end the holder together with the SSH session or the service that
-/// applied the cut (`KillUserProcesses=` in logind.conf(5), `KillMode=` in systemd.kill(5)).
-fn give_scope(holder: u32) {
-    // A systemd outside this PID namespace would take the number for that of another process.
-    if fs::read_to_string("/proc/1/comm").is_ok_and(|name| name.trim_end() == "systemd") {
-        let (scope, pid) = (format!("netsplit-hold-{holder}.scope"), holder.to_string());
-        let mut busctl = Command::new("busctl");
-        busctl
-            .args(["--allow-interactive-authorization=no", "call", "org.freedesktop.systemd1"])
-            .args(["/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager", "StartTransientUnit"])
-            .args(["ssa(sv)a(sa(sv))", &scope, "fail", "1", "PIDs", "au", "1", &pid, "0"]);
-        if let Err(error) = Program::new(busctl).succeed(PATIENCE, &|| false) {
-            tracing::debug!(%error, "systemd may end the process that holds delayed packets too early");
-        }
     }
 }
 

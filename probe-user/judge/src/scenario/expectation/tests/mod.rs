@@ -71,6 +71,8 @@ fn a_failover() {
             (r#"that = "leader-lost"; within = "60s"; not_before = "25s""#, Fail, "after 20.0 s"),
             (r#"that = "new-leader"; within = "ttl + 5s""#, Pass, "pg2 after 22.0 s"),
             (r#"that = "leader-unchanged""#, Fail, "no node held the leader key after 20.0 s"),
+            (r#"that = "leader-unchanged"; after = "revert""#, Pass, "pg2 kept the leader key"),
+            (r#"that = "leader-unchanged"; after = "revert"; for = "1s""#, Pass, "pg2 kept the leader key"),
             (
                 r#"that = "server"; node = "@leader"; proxy = "primary"; status = "DOWN"; within = "15s""#,
                 Pass,

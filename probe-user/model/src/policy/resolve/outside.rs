@@ -1,0 +1,61 @@
+//! Which hosts `@dcs`, `@haproxy` and `@source` mean.
+
+use std::net::IpAddr;
+
+use super::{super::Role, Targets, error::Why};
+use crate::cluster::{Inventory, Node, Target, endpoint_address};
+
+impl<'a> Targets<'a> {
+    /// Returns the addresses of the hosts that such a role means. Nodes are never among them, so there may be none.
+    pub(in crate::policy) fn outside(&self, role: &Role) -> Result<Vec<IpAddr>, Why> {
+        let cluster = self.cluster_for(role)?;
+        let own = |machines: &[Node]| machines.iter().map(|machine| machine.address).collect::<Vec<_>>();
+        let mut hosts = match (role, &cluster.haproxy) {
+            (Role::Haproxy, Some(haproxy)) if haproxy.on.is_empty() => vec![haproxy.primary.ip()],
+            // Clients may know a virtual address, but `HAProxy` connects to the nodes from its machine's own.
+            (Role::Haproxy, Some(haproxy)) => own(&haproxy.on),
+            (Role::Source, _) => match &cluster.patroni.standby_cluster {
+                // Without this error and the next one, the cut would leave these hosts out silently.
+                Some(sources) if sources.is_empty() => return Err(Why::OnlyArchive),
+                sources => sources.clone().unwrap_or_default(),
+            },
+            // An inventory names only the hosts of etcd, and of no other store.
+            (Role::Dcs, _) if cluster.etcd.is_empty() => return Err(Why::UnknownStore),
+            (Role::Dcs, _) => {
+                let endpoints = cluster.etcd.endpoints.iter().map(|endpoint| {
+                    endpoint_address(endpoint)
+                        .ok_or_else(|| Why::NamedEndpoint { endpoint: endpoint.clone() })
+                });
+                [endpoints.collect::<Result<Vec<_>, _>>()?, own(&cluster.etcd.on)].concat()
+            }
+            _ => Vec::new(),
+        };
+        hosts.retain(|host| cluster.nodes.iter().flat_map(Node::addresses).all(|own| own != *host));
+        Ok(hosts)
+    }
+
+    /// Returns the machines of these hosts, at least one. Fails if netsplit cannot enter one of them.
+    pub(super) fn outside_machines(&self, role: &Role) -> Result<Vec<&'a Node>, Why> {
+        let machines = self.cluster_for(role)?.machines();
+        let mut found: Vec<&Node> = Vec::new();
+        for address in self.outside(role)? {
+            let machine = machines.iter().find(|machine| machine.addresses().any(|own| own == address));
+            let machine = *machine.ok_or_else(|| Why::NoWayIn { role: role.clone(), address })?;
+            if !found.contains(&machine) {
+                found.push(machine);
+            }
+        }
+        if found.is_empty() { Err(Why::NoHost { role: role.clone() }) } else { Ok(found) }
+    }
+}
+
+impl Inventory {
+    /// Returns the names of the machines that `@dcs` or `@haproxy` means, or why there are none, with the fix.
+    pub fn machines_of(&self, role: &Role) -> Result<Vec<String>, String> {
+        let cluster = self.with_lab_machines();
+        match (Targets { cluster: Some(&cluster), local: Target::Local }).outside_machines(role) {
+            Ok(machines) => Ok(machines.into_iter().map(|machine| machine.name.clone()).collect()),
+            Err(why) => Err(format!("{why}; {}", why.fix())),
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Checks that the cuts of a file without mistakes fit into the kernel's tables, and that a cluster has the names in it.
+
+use std::path::Path;
+
+use super::file::FileKind;
+use netsplit_judge::{
+    scenario::{Impossible, PreparedScenario, Scenario},
+    suite::{Suite, SuiteError},
+};
+use netsplit_model::{
+    cluster::Inventory,
+    document::{LoadError, Problem, Problems},
+    policy::{self, too_large},
+};
+
+pub(super) fn check(
+    kind: FileKind,
+    name: &str,
+    file: Option<&Path>,
+    text: &str,
+    cluster: Option<&Inventory>,
+) -> Result<(), SuiteError> {
+    let problem = |Impossible { why, fix }| Problem::new(why).help(fix);
+    let found: Vec<Problem> = match (kind, file) {
+        (FileKind::Inventory, _) | (FileKind::Suite, None) => Vec::new(),
+        (FileKind::Policy, _) => {
+            let policy = policy::parse(name, text).map_err(LoadError::from)?;
+            let large = too_large(&[&policy], cluster).map(|(why, fix)| Problem::new(why).help(fix));
+            let impossible = cluster.and_then(|cluster| policy.impossible_on(cluster)).map(Problem::new);
+            large.into_iter().chain(impossible).collect()
+        }
+        (FileKind::Scenario, None) => {
+            let scenario = Scenario::parse(name, "stdin", text).map_err(LoadError::from)?;
+            // On stdin, there is no folder with the files that it names.
+            let prepared = PreparedScenario::reading(scenario, |_| Ok(policy::Policy::default()))?;
+            prepared.mistakes(cluster).into_iter().map(problem).collect()
+        }
+        (FileKind::Scenario | FileKind::Suite, Some(file)) => {
+            let suite = Suite::load(&[file.to_owned()])?;
+            let of_one = |prepared: &PreparedScenario| {
+                let within = if kind == FileKind::Suite {
+                    format!("in `{}`, ", prepared.scenario().id)
+                } else {
+                    String::new()
+                };
+                let mistakes = prepared.mistakes(cluster).into_iter();
+                mistakes.map(move |it| problem(Impossible { why: format!("{within}{it}"), ..it }))
+            };
+            suite.scenarios().flat_map(of_one).collect()
+        }
+    };
+    let problems = Problems::default();
+    for problem in found {
+        problems.report(problem);
+    }
+    Ok(problems.conclude(name, text, Ok(())).map_err(LoadError::from)?)
+}

@@ -10,7 +10,7 @@ use jiff::SignedDuration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::document::{Problem, Reported, Value};
+use crate::document::{NoSpan, Problem, Reported, Scalar, Value, any_time_span};
 
 /// The limits for an acceptable result. If a limit is missing, the next table decides. The order is: scenario, suite, inventory, default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -40,7 +40,7 @@ pub struct Accept {
 
 /// The longest acceptable time: a time span such as `30s`, or `any` for no limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
+#[serde(try_from = "Scalar", into = "String")]
 #[schemars(with = "String", extend("examples" = ["30s", "1m 30s", "any"]))]
 pub enum TimeLimit {
     /// The longest acceptable time.
@@ -50,7 +50,7 @@ pub enum TimeLimit {
 }
 
 /// The largest acceptable number: a whole number, or `any` for no limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize)]
 #[serde(untagged)]
 pub enum CountLimit {
     /// The largest acceptable number.
@@ -68,8 +68,10 @@ pub enum Any {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is neither a time span, as in `30s` or `1m 30s`, nor `any`")]
-pub struct NoTime(String);
+#[error("{why}: {}", why.fix())]
+pub struct NoTime {
+    why: NoSpan,
+}
 
 const NO_REASON: &str = "`[accept]` allows lost writes or two writable nodes without a reason";
 const REASON: &str = "add because = \"…\": the reports show the reason beside the figures";
@@ -77,9 +79,9 @@ const REASON: &str = "add because = \"…\": the reports show the reason beside 
 impl Accept {
     pub fn read(value: &Value<'_>) -> Result<Self, Reported> {
         let table = value.table("`[accept]`")?;
-        let span = |key| table.optional(key).map(|value| value.parse(TIME)).transpose();
+        let span = |key| table.optional(key).map(|value| value.own()).transpose();
         let (outage, split_brain) = (span("outage"), span("split_brain"));
-        let number = |key| table.optional(key).map(|value| count(&value)).transpose();
+        let number = |key| table.optional(key).map(|value| value.own()).transpose();
         let (lost_writes, anywhere) = (number("lost_writes"), number("lost_writes_anywhere"));
         let stale_reads = span("stale_reads");
         let because = table.optional("because").map(|value| value.text()).transpose();
@@ -165,12 +167,22 @@ impl Accept {
     }
 }
 
-const TIME: &str = "write a time span, as in \"30s\" or \"1m 30s\", or \"any\"";
+impl FromStr for CountLimit {
+    type Err = &'static str;
 
-fn count(value: &Value<'_>) -> Result<CountLimit, Reported> {
-    match value.as_text() {
-        Some(_) => value.keyword(&[("any", CountLimit::Any(Any::Any))]),
-        None => value.integer(0..=i64::MAX).map(CountLimit::AtMost),
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        if text.trim().eq_ignore_ascii_case("any") {
+            return Ok(Self::Any(Any::Any));
+        }
+        // The fix does not name `any`: that switches the limit off.
+        let most = text.trim().trim_end_matches(".0").parse();
+        most.map(Self::AtMost).map_err(|_| "not a number of writes: write a whole number, such as 0")
+    }
+}
+
+impl<'de> Deserialize<'de> for CountLimit {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Scalar::deserialize(deserializer)?.0.parse().map_err(serde::de::Error::custom)
     }
 }
 
@@ -197,19 +209,18 @@ impl FromStr for TimeLimit {
     type Err = NoTime;
 
     fn from_str(text: &str) -> Result<Self, NoTime> {
-        if text == "any" {
+        if text.trim().eq_ignore_ascii_case("any") {
             return Ok(Self::Any);
         }
-        let span = text.parse::<SignedDuration>().ok().and_then(|span| Duration::try_from(span).ok());
-        span.map(Self::AtMost).ok_or_else(|| NoTime(text.to_owned()))
+        any_time_span(text).map(Self::AtMost).map_err(|why| NoTime { why })
     }
 }
 
-impl TryFrom<String> for TimeLimit {
+impl TryFrom<Scalar> for TimeLimit {
     type Error = NoTime;
 
-    fn try_from(text: String) -> Result<Self, NoTime> {
-        text.parse()
+    fn try_from(text: Scalar) -> Result<Self, NoTime> {
+        text.0.parse()
     }
 }
 
@@ -257,6 +268,10 @@ mod tests {
     #[test]
     fn more_than_the_default_needs_a_reason() {
         assert_eq!(limits(&accept("outage = '1m 30s'").unwrap())[0], Some(90.0));
+        assert_eq!(
+            limits(&accept("outage = 'ANY'\nlost_writes = '0'").unwrap()),
+            [None, Some(0.0), Some(0.0)]
+        );
         for (more, limits_then) in [
             ("lost_writes = 3", [None, Some(3.0), Some(0.0)]),
             ("lost_writes = 'any'", [None, None, Some(0.0)]),
@@ -274,9 +289,9 @@ mod tests {
     fn invalid_limits_are_refused_at_their_place() {
         for (text, said) in [
             ("outage = 'soon'", "`outage` cannot be `soon`"),
-            ("outage = 30", "`outage` must be a text"),
-            ("lost_writes = 'all'", "write `any`"),
-            ("lost_writes = -1", "`lost_writes` is out of range"),
+            ("outage = 30", "for seconds"),
+            ("lost_writes = 'all'", "such as 0"),
+            ("lost_writes = -1", "`lost_writes` cannot be `-1`"),
             ("split_brian = '0s'", "did you mean `split_brain`"),
         ] {
             let refused = accept(text).unwrap_err();

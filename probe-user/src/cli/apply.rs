@@ -92,8 +92,8 @@ pub(super) struct Applied<'a> {
 
 /// Reads a time span that is not zero.
 pub(super) fn span(text: &str) -> Result<Duration, String> {
-    let span = text.parse::<jiff::SignedDuration>().map_err(|error| error.to_string())?;
-    match Duration::try_from(span) {
+    match netsplit_model::document::time_span(text) {
+        Err(why) => Err(format!("{why}; {}", why.fix())),
         Ok(span) if !span.is_zero() => Ok(span),
         _ => Err("it must be longer than 0 s, as in 30s or 10m".to_owned()),
     }

@@ -26,6 +26,7 @@ mod revert;
 mod run;
 mod schema;
 mod status;
+mod typed;
 mod watch;
 
 use std::{env, io};
@@ -105,10 +106,10 @@ enum Verb {
 impl Cli {
     /// Reads the command line. Ends the process if the operator asks for help, or if the arguments are invalid.
     pub fn read() -> Self {
-        Self::try_parse().unwrap_or_else(|error| {
+        typed::parse(env::args_os()).unwrap_or_else(|error| {
             // clap repeats arguments as they are, escape sequences included.
             let shown = env::args_os().map(|word| visible(&word.to_string_lossy()).into_owned());
-            Self::try_parse_from(shown).err().unwrap_or(error).exit()
+            typed::parse(shown.map(Into::into)).err().unwrap_or(error).exit()
         })
     }
 

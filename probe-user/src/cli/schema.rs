@@ -6,6 +6,7 @@
 //! The schemas are committed in `probe-user/schema`, for editors and for readers without netsplit.
 
 mod document;
+mod spelling;
 #[cfg(test)]
 pub(super) mod tests;
 

@@ -106,7 +106,7 @@ fn stdin_is_a_file() {
 fn unreadable_files_are_reported_and_the_others_are_checked() {
     let project = project();
     fs::create_dir(project.path().join("empty")).expect("a folder");
-    fs::write(project.path().join("binary.toml"), [0xff, 0xfe]).expect("a file");
+    fs::write(project.path().join("binary.toml"), [0xff, 0xff, 0]).expect("a file");
     let paths = ["missing.toml", "empty", "binary.toml", "lab.toml"];
     let output = netsplit(project.path()).args(paths).output().expect("netsplit");
     insta::assert_snapshot!(transcript(&output));

@@ -4,7 +4,7 @@
 //! sum      = product { ("+" | "-") product }
 //! product  = factor { "*" factor }
 //! factor   = number | span | name | "(" sum ")"
-//! span     = number ("ms" | "s" | "m" | "h")
+//! span     = what `document::time_span` reads, such as 30s, 30 seconds or 1m 30s
 //! name     = "ttl" | "loop_wait" | "retry_timeout" | "cut"
 //! ```
 //!
@@ -13,10 +13,10 @@
 
 use std::{fmt, time::Duration};
 
-use super::lexer::{ExpressionError, Lexer, Symbol, Token};
+use super::lexer::{ExpressionError, Lexer, Symbol, Token, UNITS};
 use netsplit_model::{
     cluster::Timings,
-    document::{Problem, Reported, Span, Value, nearest},
+    document::{LONGEST_SPAN, NoSpan, Problem, Reported, Span, Value, nearest, time_span},
 };
 
 /// A time span as it is written in the file.
@@ -66,25 +66,45 @@ enum Tree {
 }
 
 impl Expression {
+    /// The length of the longest expression in bytes, so that no file can exhaust the stack.
+    pub const LONGEST_TEXT: usize = 1000;
+
     pub fn parse(text: &str) -> Result<Self, ExpressionError> {
+        let whole =
+            |what: String, help: String| ExpressionError { what, help, offset: 0, length: text.len() };
+        let no_span = |why: NoSpan| whole(why.to_string(), why.fix());
+        if text.len() > Self::LONGEST_TEXT {
+            let what = format!("longer than {} bytes, which is the limit", Self::LONGEST_TEXT);
+            return Err(whole(what, "write it with fewer parts".to_owned()));
+        }
         let mut parser = Parser { lexer: Lexer::new(text) };
         let (tree, unit) = parser.sum(0)?;
         match parser.lexer.next()? {
-            Some(token) => Err(token.error("not expected here", "put `+`, `-` or `*` between two parts")),
-            None if unit == Unit::Number => Err(ExpressionError {
-                what: "a number without a unit".to_owned(),
-                help: "add `s` for seconds, as in 10s".to_owned(),
-                offset: 0,
-                length: text.len(),
-            }),
-            None => Ok(Self { text: text.trim().to_owned(), tree }),
+            Some(token @ Token { symbol: Symbol::Word(word), .. }) if name(word).is_none() => {
+                return Err(token.error("unknown unit", UNITS));
+            }
+            Some(token) => {
+                return Err(token.error("not expected here", "put `+`, `-` or `*` between two parts"));
+            }
+            None => {}
         }
+        // The cluster's timings are not known yet. `evaluate` limits what larger ones would give.
+        let usual = Scope { timings: Timings::DEFAULT, cut: Some(Timings::DEFAULT.ttl()) };
+        let seconds = tree.value(&usual).unwrap_or_default();
+        if seconds.is_nan() || seconds > LONGEST_SPAN.as_secs_f64() {
+            return Err(no_span(NoSpan::TooLong));
+        }
+        // Zero needs no unit.
+        if unit == Unit::Number {
+            time_span(&seconds.to_string()).map_err(no_span)?;
+        }
+        Ok(Self { text: text.trim().to_owned(), tree })
     }
 
     /// Reads a time span that may use the cluster's timings.
     pub(super) fn read(value: Value<'_>) -> Result<Self, Reported> {
-        let text = value.text()?;
-        Self::parse(text).map_err(|error| {
+        let text = value.text_or_number()?;
+        Self::parse(&text).map_err(|error| {
             // The value's position includes its quotes. An error can be located within the text only if the text has no escapes.
             let inside = value.span().len() == text.len() + 2;
             let span = if inside {
@@ -104,7 +124,7 @@ impl Expression {
 
     pub fn evaluate(&self, scope: &Scope) -> Result<Duration, NotYetKnown> {
         let seconds = self.tree.value(scope)?;
-        Ok(Duration::try_from_secs_f64(seconds.max(0.0)).unwrap_or(Duration::MAX))
+        Ok(Duration::try_from_secs_f64(seconds.max(0.0)).unwrap_or(LONGEST_SPAN).min(LONGEST_SPAN))
     }
 
     pub fn needs_cut(&self) -> bool {
@@ -208,8 +228,8 @@ impl Parser<'_> {
         match token.symbol {
             Symbol::Number(value) => Ok((Tree::Number(value), Unit::Number)),
             Symbol::Span(seconds) => Ok((Tree::Span(seconds), Unit::Time)),
-            Symbol::Word(word) => match NAMES.iter().find(|(name, _)| *name == word) {
-                Some((_, name)) => Ok((Tree::Name(*name), Unit::Time)),
+            Symbol::Word(word) => match name(word) {
+                Some(name) => Ok((Tree::Name(name), Unit::Time)),
                 None => Err(unknown_name(&token, word)),
             },
             Symbol::Open if depth == DEEPEST => {
@@ -225,6 +245,10 @@ impl Parser<'_> {
             _ => Err(token.error("a time span is missing here", "write one, as in 10s or `ttl`")),
         }
     }
+}
+
+fn name(word: &str) -> Option<Name> {
+    NAMES.iter().find(|(name, _)| name.eq_ignore_ascii_case(word)).map(|(_, name)| *name)
 }
 
 fn unknown_name(token: &Token<'_>, word: &str) -> ExpressionError {
@@ -266,6 +290,12 @@ mod tests {
             ("5s - ttl", 0.0),
             ("cut + 60s", 100.0),
             (" ttl ", 20.0),
+            ("30 s", 30.0),
+            ("TTL + 1m 30s", 110.0),
+            ("2 * 1.5 Minutes", 180.0),
+            ("00:01:30", 90.0),
+            ("PT30S", 30.0),
+            ("0", 0.0),
         ] {
             assert!((seconds(text) - expected).abs() < 1e-9, "{text}: {}", seconds(text));
         }
@@ -282,8 +312,12 @@ mod tests {
             ("ttl * loop_wait", "two time spans cannot be multiplied", 4),
             ("(ttl", "this parenthesis is never closed", 0),
             ("ttl 5s", "not expected here", 4),
-            ("5 parsecs", "not expected here", 2),
-            ("5days", "unknown unit", 1),
+            ("5 parsecs", "unknown unit", 2),
+            ("5moons", "unknown unit", 1),
+            ("1,000ms", "the comma may separate thousands or a fraction", 0),
+            ("ttl + 99999999999999999999h", "longer than 3650 days, which is the limit", 6),
+            ("99999999999 * ttl", "longer than 3650 days, which is the limit", 0),
+            (&("1s+".repeat(100_000) + "1s"), "longer than 1000 bytes, which is the limit", 0),
             ("ttl / 2", "not expected here", 4),
             ("ttl + é", "a time span is missing here", 6),
             ("1.2.3s", "not a number", 0),

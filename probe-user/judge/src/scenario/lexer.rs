@@ -1,5 +1,7 @@
 //! Splits an expression into tokens with their positions.
 
+use netsplit_model::document::{NoSpan, time_span};
+
 /// The error in an expression, and its position.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}")]
@@ -11,6 +13,8 @@ pub struct ExpressionError {
     /// Its length in bytes.
     pub length: usize,
 }
+
+pub(super) const UNITS: &str = "the units are `ms`, `s`, `m`, `h` and `d`";
 
 /// A token and its position.
 #[derive(Clone, Copy, Debug)]
@@ -80,6 +84,9 @@ impl<'text> Lexer<'text> {
         self.offset += rest.len() - rest.trim_start().len();
         let rest = rest.trim_start();
         let Some(first) = rest.chars().next() else { return Ok(None) };
+        if let Some(span) = self.span(rest)? {
+            return Ok(Some(span));
+        }
         let symbol = match first {
             '+' => Symbol::Plus,
             '-' => Symbol::Minus,
@@ -94,6 +101,31 @@ impl<'text> Lexer<'text> {
             _ => Symbol::Other,
         };
         Ok(Some(self.token(symbol, first.len_utf8())))
+    }
+
+    /// Reads all up to the next operator as one time span, if it is one.
+    fn span(&mut self, rest: &'text str) -> Result<Option<Token<'text>>, ExpressionError> {
+        let text = prefix(rest, |c| !"+-*()".contains(c)).trim_end();
+        if text.parse::<f64>().is_ok() {
+            return Ok(None);
+        }
+        let place = Token { symbol: Symbol::Other, offset: self.offset, length: text.len() };
+        match time_span(text) {
+            Ok(_)
+                if text
+                    .split(',')
+                    .skip(1)
+                    .any(|behind| prefix(behind, |c| c.is_ascii_digit()).len() == 3) =>
+            {
+                Err(place.error(
+                    "the comma may separate thousands or a fraction",
+                    "leave it out, or write a point",
+                ))
+            }
+            Ok(span) => Ok(Some(self.token(Symbol::Span(span.as_secs_f64()), text.len()))),
+            Err(why @ NoSpan::TooLong) => Err(place.error(&why.to_string(), &why.fix())),
+            Err(_) => Ok(None),
+        }
     }
 
     fn number(&mut self, rest: &'text str) -> Result<Token<'text>, ExpressionError> {
@@ -112,7 +144,7 @@ impl<'text> Lexer<'text> {
             "h" => Symbol::Span(value * 3600.0),
             _ => {
                 let place = place(self.offset + digits.len(), unit.len());
-                return Err(place.error("unknown unit", "the units are `ms`, `s`, `m` and `h`"));
+                return Err(place.error("unknown unit", UNITS));
             }
         };
         Ok(self.token(symbol, digits.len() + unit.len()))

@@ -1,6 +1,6 @@
 //! Reads a [`Scenario`] from a file's text, and describes such files in a JSON schema.
 
-use std::path::Path;
+use std::{collections::HashSet, path::Path};
 
 use serde_json::{Value as Json, json};
 
@@ -294,10 +294,11 @@ fn expectations(file: &Table<'_>, steps: Option<&[&Step]>) -> Result<Vec<Expecta
     for index in 1..expectations.len() {
         let (earlier, rest) = expectations.split_at_mut(index);
         let when = rest[0].when.clone();
-        let taken = |name: &str| earlier.iter().any(|other| other.name == name && when.overlaps(&other.when));
+        let rivals = earlier.iter().filter(|other| when.overlaps(&other.when));
+        let taken: HashSet<&str> = rivals.map(|other| other.name.as_str()).collect();
         let base = rest[0].name.clone();
         let mut count = 1;
-        while taken(&rest[0].name) {
+        while taken.contains(rest[0].name.as_str()) {
             count += 1;
             rest[0].name = format!("{base}-{count}");
         }

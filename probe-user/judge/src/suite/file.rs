@@ -1,13 +1,16 @@
 //! `suite.toml`: the title, sections and order of a folder's scenarios.
 
-use std::path::Path;
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
 
 use schemars::JsonSchema;
 
 use super::natural;
 use netsplit_model::{
     accept::Accept,
-    document::{self, Problem, Rejected, Reported, Table, Value, nearest, not_a_file_name},
+    document::{self, Problem, Rejected, Reported, Table, Value, nearest, not_a_file_name, toml_stem},
 };
 
 pub const SUITE_FILE: &str = "suite.toml";
@@ -42,18 +45,39 @@ pub struct SectionFile {
 }
 
 /// Lists the scenario files in a folder, without `.toml`, in natural order (`row-2` before `row-10`).
-pub fn scenario_names(folder: &Path) -> std::io::Result<Vec<String>> {
+pub fn scenario_names(folder: &Path) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        if name == SUITE_FILE || name.starts_with('.') || path.is_dir() {
-            continue;
+        if !name.starts_with('.') && !path.is_dir() {
+            names.extend(toml_stem(&name).map(str::to_owned));
         }
-        names.extend(name.strip_suffix(".toml").map(str::to_owned));
     }
+    names.sort();
+    if let Some([name, _]) = names.windows(2).find(|pair| pair[0] == pair[1]) {
+        let why = format!("two files are called {name}.toml, in upper and lower case; rename one of them");
+        return Err(io::Error::other(why));
+    }
+    names.retain(|name| Some(name.as_str()) != toml_stem(SUITE_FILE));
     names.sort_by(|one, other| natural::compare(one, other));
     Ok(names)
+}
+
+/// Returns whether the file is a `suite.toml`, with its ending in any case.
+pub(super) fn is_suite_file(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| toml_stem(&name.to_string_lossy()) == toml_stem(SUITE_FILE))
+}
+
+/// Returns the path of a file in the folder, whose ending `.toml` may be in another case.
+pub(super) fn in_any_case(folder: &Path, name: &str) -> PathBuf {
+    let usual = folder.join(name);
+    if usual.exists() {
+        return usual;
+    }
+    let mut entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    let found = entries.find(|entry| toml_stem(&entry.file_name().to_string_lossy()) == toml_stem(name));
+    found.map_or(usual, |entry| entry.path())
 }
 
 impl SuiteFile {
@@ -142,7 +166,7 @@ impl<'d> Names<'d, '_> {
         if folder.iter().any(|known| known == name) {
             return Ok(name.to_owned());
         }
-        let bare = name.strip_suffix(".toml").unwrap_or(name);
+        let bare = toml_stem(name).unwrap_or(name);
         let meant = folder.iter().find(|known| *known == bare).map(String::as_str);
         let help = match meant.or_else(|| nearest(name, folder.iter().map(String::as_str))) {
             Some(meant) => format!("did you mean `{meant}`?"),

@@ -5,7 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{LeftOut, SUITE_FILE, SectionFile, SuiteFile, scenario_names};
+use super::{
+    LeftOut, SUITE_FILE, SectionFile, SuiteFile,
+    file::{in_any_case, is_suite_file},
+    scenario_names,
+};
 use crate::{
     scenario::{PreparedScenario, Scenario, UnusablePolicy},
     verdict::name,
@@ -61,9 +65,7 @@ impl Suite {
     pub fn load(paths: &[PathBuf]) -> Result<Self, SuiteError> {
         let suite = match paths {
             [folder] if folder.is_dir() => Self::folder(folder)?,
-            [file] if file.file_name().is_some_and(|name| name == SUITE_FILE) => {
-                Self::folder(folder_of(file))?
-            }
+            [file] if is_suite_file(file) => Self::folder(folder_of(file))?,
             paths => Self::of_several(paths)?,
         };
         let mut ids: Vec<&str> = suite.scenarios().map(|prepared| prepared.scenario().id.as_str()).collect();
@@ -86,7 +88,7 @@ impl Suite {
         if names.is_empty() {
             return Err(SuiteError::Empty { path: folder.to_owned() });
         }
-        let path = folder.join(SUITE_FILE);
+        let path = in_any_case(folder, SUITE_FILE);
         if !path.exists() {
             let title = folder.display().to_string();
             let scenarios = read(folder, &names)?;
@@ -134,7 +136,7 @@ impl Suite {
 }
 
 fn read(folder: &Path, names: &[String]) -> Result<Vec<PreparedScenario>, SuiteError> {
-    names.iter().map(|name| prepare(&folder.join(format!("{name}.toml")))).collect()
+    names.iter().map(|name| prepare(&in_any_case(folder, &format!("{name}.toml")))).collect()
 }
 
 fn prepare(file: &Path) -> Result<PreparedScenario, SuiteError> {

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::{APP, BESIDE, NEW_CONNECTIONS, PATIENT, READER};
 use crate::{
     cluster::{Inventory, Target},
-    document::{Reported, Table, Value},
-    policy::{Role, Roles},
+    document::{NoSpan, Reported, Scalar, Table, Value, time_span},
+    policy::{Namer, Role, Roles},
 };
 
 /// A client that behaves as one of your applications. It counts for the verdict.
@@ -78,12 +78,13 @@ pub enum OnTimeout {
 
 /// How long a client waits for an answer: a time span such as `2s`, or `never` for no limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
+#[serde(try_from = "Scalar", into = "String")]
 #[schemars(with = "String", extend("examples" = ["2s", "never"]))]
 pub struct Patience(pub Option<Duration>);
 
 impl Patience {
     pub const USUAL: Duration = Duration::from_secs(2);
+    pub const LONGEST: Duration = Duration::from_hours(24);
     pub const NEVER: Self = Self(None);
 }
 
@@ -97,24 +98,22 @@ impl FromStr for Patience {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        if text == "never" {
+        if text.trim().eq_ignore_ascii_case("never") {
             return Ok(Self::NEVER);
         }
-        let span = text.parse::<SignedDuration>().ok().and_then(|span| Duration::try_from(span).ok());
-        match span {
-            Some(span) if !span.is_zero() && span <= Duration::from_hours(24) => Ok(Self(Some(span))),
-            _ => {
-                Err(format!("`{text}` is neither a time span above 0 and up to 24h, as in `2s`, nor `never`"))
-            }
+        match time_span(text) {
+            Ok(span) if !span.is_zero() && span <= Self::LONGEST => Ok(Self(Some(span))),
+            Err(why @ NoSpan::NoUnit(_)) => Err(format!("{why}: {}", why.fix())),
+            _ => Err("not a time span above 0 and up to 24h: write \"2s\", or \"never\"".to_owned()),
         }
     }
 }
 
-impl TryFrom<String> for Patience {
+impl TryFrom<Scalar> for Patience {
     type Error = String;
 
-    fn try_from(text: String) -> Result<Self, String> {
-        text.parse()
+    fn try_from(text: Scalar) -> Result<Self, String> {
+        text.0.parse()
     }
 }
 
@@ -173,9 +172,7 @@ impl DeclaredClient {
         let (from, connect) = (text("from"), text("connect"));
         let does = word(&table, "does", &[("write", Does::Write), ("read", Does::Read)]);
         let session = word(&table, "session", &[("kept", Session::Kept), ("new", Session::New)]);
-        let timeout = table
-            .optional("timeout")
-            .map_or(Ok(Patience::default()), |value| value.parse("write \"2s\", or \"never\""));
+        let timeout = table.optional("timeout").map_or(Ok(Patience::default()), |value| value.own());
         let on_timeout =
             word(&table, "on_timeout", &[("close", OnTimeout::Close), ("cancel", OnTimeout::Cancel)]);
         let read = || {
@@ -258,5 +255,5 @@ impl DeclaredClient {
 }
 
 fn role(word: &str) -> Option<Role> {
-    ROLES.into_iter().find(|role| role.to_string() == word)
+    Role::known(word, Namer::Policy).filter(|role| ROLES.contains(role))
 }

@@ -19,7 +19,7 @@ use super::{
 use crate::{
     accept::Accept,
     clients::DeclaredClient,
-    document::{self, Problem, Problems, Rejected, not_a_file_name},
+    document::{self, LONGEST_SPAN, Problem, Problems, Rejected, not_a_file_name},
     visible::is_hidden,
 };
 
@@ -126,7 +126,7 @@ impl Inventory {
     }
 
     pub fn load(path: &Path) -> Result<Self, InventoryError> {
-        let text = fs::read_to_string(path)
+        let text = document::text_of_file(path)
             .map_err(|source| InventoryError::Read { path: path.to_owned(), source })?;
         Ok(Self::parse(&text, &path.display().to_string())?)
     }
@@ -284,6 +284,18 @@ impl Inventory {
             let help = "copy the timings from `patronictl show-config`, in seconds";
             report("`ttl` and `loop_wait` cannot be 0".to_owned(), help, "timings");
         }
+        let Timings { ttl, loop_wait, retry_timeout } = self.timings;
+        let start = self.patroni.primary_start_timeout.unwrap_or_default();
+        for seconds in
+            [ttl, loop_wait, retry_timeout, start].into_iter().filter(|&it| it > LONGEST_SPAN.as_secs())
+        {
+            let help = "copy the timings from `patronictl show-config`, in seconds";
+            report(
+                format!("{seconds} seconds are {}", document::NoSpan::TooLong),
+                help,
+                &seconds.to_string(),
+            );
+        }
         if let Some((message, help)) = self.accept.mistake() {
             report(message.to_owned(), help, "[accept]");
         }
@@ -398,14 +410,15 @@ address = "10.0.0.2"
             ("http:", "tcp:", "`tcp://10.0.0.9:2379` is not an etcd endpoint", "\"tcp:"),
             ("ttl = 30", "ttl = 0", "`ttl` and `loop_wait` cannot be 0", "timings"),
             ("netns:b", "b", "`b` is not a target", "\"b\""),
-            ("scope =", "protect = ['db1']\nscope =", "`db1` is not an address to protect", "['db1']"),
+            ("scope =", "protect = ['db1']\nscope =", "`db1` is not an address to protect", "'db1'"),
             (
                 "[etcd]",
                 "[accept]\nlost_writes = 5\n[etcd]",
                 "`[accept]` allows lost writes or two writable nodes without a reason",
                 "[accept]",
             ),
-            ("ttl = 30", "ttk = 30", "unknown field `ttk`", "ttk"),
+            ("ttl = 30", "ttk = 30", "`timings` has no field `ttk`", "ttk"),
+            ("ttl = 30", "ttl = 9000000000000000000", "9000000000000000000 seconds are longer", "9000"),
         ] {
             let text = GOOD.replace(from, to);
             let rejected = Inventory::parse(&text, "x.toml").unwrap_err();

@@ -2,7 +2,10 @@
 //!
 //! [`read`] parses the text and passes its [`Table`] to a builder. The builder asks for fields, and each [`Value`] converts
 //! itself or reports a [`Problem`]. A builder that gets a [`Reported`] knows that the file will be rejected, and may go on to
-//! find more:
+//! find more.
+//!
+//! A [`Value`] accepts every spelling that has only one meaning, so no builder has to: a keyword in upper case, a number in quotes, a
+//! single value for a list, and a list of one for a single value.
 //!
 //! ```
 //! use netsplit_model::document::read;
@@ -15,19 +18,29 @@
 //! assert_eq!(pause.unwrap().as_secs(), 90);
 //! ```
 
+mod characters;
+mod file;
 mod name;
 mod problem;
 mod reader;
 mod source;
+mod syntax;
 mod table;
 #[cfg(test)]
 pub(crate) mod tests;
+mod time;
+mod typed;
 mod value;
 
+pub use file::{LARGEST_FILE, LoadError, load, text_of, text_of_file, toml_stem};
 pub use miette::SourceSpan as Span;
 pub use name::{did_you_mean, list_of, nearest, not_a_file_name, not_a_name};
 pub use problem::{Problem, Problems, Rejected, Reported, TextPosition};
-pub use reader::{LoadError, deserialize, load, read};
+pub use reader::{deserialize, read};
 pub use source::QuotedText;
+pub use syntax::with_quotes;
 pub use table::Table;
-pub use value::Value;
+pub(crate) use time::any_time_span;
+pub use time::{LONGEST_SPAN, NoSpan, time_span};
+pub use typed::Scalar;
+pub use value::{MOST_TABLES, SYNONYMS, Value};

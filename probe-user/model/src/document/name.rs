@@ -33,7 +33,9 @@ pub fn nearest<'w>(written: &str, words: impl IntoIterator<Item = &'w str>) -> O
     let tolerated = (written.chars().count() / 3).max(1);
     words
         .into_iter()
-        .map(|word| (strsim::damerau_levenshtein(&written, word), word))
+        // Comparing takes time for each pair of letters, and a word of quite another length is never near.
+        .filter(|word| written.len() <= 8 * (word.len() + 1))
+        .map(|word| (strsim::damerau_levenshtein(&written, &word.to_lowercase()), word))
         .filter(|(distance, _)| *distance <= tolerated)
         .min_by_key(|(distance, _)| *distance)
         .map(|(_, word)| word)

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 
 use miette::{Diagnostic, LabeledSpan, NamedSource};
 
-use super::{QuotedText, Span};
+use super::{QuotedText, Span, characters::deceptive};
 
 /// One thing that is wrong with a text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Diagnostic)]
@@ -54,6 +54,15 @@ impl Problem {
         for label in &mut self.labels {
             let quotable = text.quotable(*label.inner());
             *label = LabeledSpan::new_with_span(label.label().map(str::to_owned), quotable);
+        }
+    }
+
+    /// Adds to the label if the problem's own place has a character that a reader cannot tell from another.
+    fn name_deceptive(&mut self, text: &str) {
+        let Some(label) = self.labels.first_mut() else { return };
+        if let Some(named) = text.get(label.offset()..label.offset() + label.len()).and_then(deceptive) {
+            let said = format!("{}; {named}", label.label().unwrap_or_default());
+            *label = LabeledSpan::new_with_span(Some(said), *label.inner());
         }
     }
 
@@ -111,6 +120,7 @@ impl Problems {
                 let text = QuotedText::new(text);
                 for problem in &mut problems {
                     problem.shorten(&text);
+                    problem.name_deceptive(text.text());
                 }
                 Err(Rejected { text: NamedSource::new(name, text), found, problems })
             }

@@ -1,16 +1,14 @@
 //! Turns a text into a table.
 
-use std::{
-    fs, io,
-    ops::RangeInclusive,
-    path::{Path, PathBuf},
+use std::{marker::PhantomData, ops::RangeInclusive};
+
+use serde::de::DeserializeOwned;
+use toml::{
+    Spanned,
+    de::{DeTable, DeValue},
 };
 
-use miette::Diagnostic;
-use serde::de::DeserializeOwned;
-use toml::{Spanned, de::DeTable};
-
-use super::{Problem, Problems, Rejected, Reported, Span, Table, did_you_mean, source::line_of};
+use super::{Problems, Rejected, Reported, Span, Table, Value, source::line_of, syntax, typed};
 
 /// The most syntax errors to report. A text with more was not meant to be TOML.
 const MOST_ERRORS: usize = 10;
@@ -26,7 +24,7 @@ pub fn read<T>(
 ) -> Result<T, Rejected> {
     let problems = Problems::default();
     let built = parse(text, &problems)
-        .and_then(|root| builder(Table::new("the file", root.get_ref(), (0, 0).into(), &problems)));
+        .and_then(|root| builder(Table::new("the file", "", root.get_ref(), (0, 0).into(), &problems)));
     problems.conclude(name, text, built)
 }
 
@@ -39,7 +37,10 @@ pub fn deserialize<T: DeserializeOwned>(
 ) -> Result<T, Rejected> {
     let problems = Problems::default();
     let built = parse(text, &problems)
-        .and_then(|_| toml::from_str(text).map_err(|error| problems.report(typed(&error))))
+        .and_then(|root| {
+            let root = Spanned::new(0..0, DeValue::Table(root.into_inner()));
+            typed::read(PhantomData::<T>, Value::new("", "", &root, &problems))
+        })
         .inspect(|built| check(built, &problems));
     problems.conclude(name, text, built)
 }
@@ -57,54 +58,13 @@ fn parse<'t>(text: &'t str, problems: &Problems) -> Result<Spanned<DeTable<'t>>,
         line = Some(found.start..=found.end);
         true
     });
-    let reported = first_of_line.take(MOST_ERRORS).map(|error| problems.report(syntax(error))).last();
+    let reported = first_of_line
+        .take(MOST_ERRORS)
+        .map(|error| problems.report(syntax::problem(text, span(error), error.message())))
+        .last();
     reported.map_or(Ok(root), Err)
-}
-
-fn syntax(error: &toml::de::Error) -> Problem {
-    Problem::new("this is not TOML")
-        .at(span(error), error.message())
-        .help("put texts in quotes, lists in brackets, and each field on its own line")
-}
-
-/// Turns serde's message, as in "unknown field x, expected one of a, b", into a problem with a fix.
-fn typed(error: &toml::de::Error) -> Problem {
-    let (message, expected) = match error.message().split_once(", expected ") {
-        Some((message, expected)) => (message, Some(expected)),
-        None => (error.message(), None),
-    };
-    let written = quoted(message).next().unwrap_or_default();
-    let help = match expected {
-        Some(expected) => did_you_mean(written, quoted(expected))
-            .unwrap_or_else(|| format!("what is expected here: {}", expected.trim_start_matches("one of "))),
-        None if message.starts_with("missing field") => format!("add `{written}` here"),
-        None => "correct it as the message says".to_owned(),
-    };
-    Problem::new(message).at(span(error), "this will not do").help(help)
-}
-
-/// Returns the words in backticks.
-fn quoted(sentence: &str) -> impl Iterator<Item = &str> {
-    sentence.split('`').skip(1).step_by(2)
 }
 
 fn span(error: &toml::de::Error) -> Span {
     error.span().unwrap_or_default().into()
-}
-
-#[derive(Debug, thiserror::Error, Diagnostic)]
-pub enum LoadError {
-    #[error("{} cannot be read", path.display())]
-    Unreadable {
-        path: PathBuf,
-        /// What the kernel said, or that the text is not UTF-8.
-        source: io::Error,
-    },
-    #[error(transparent)]
-    #[diagnostic(transparent)]
-    Rejected(#[from] Rejected),
-}
-
-pub fn load(path: &Path) -> Result<String, LoadError> {
-    fs::read_to_string(path).map_err(|source| LoadError::Unreadable { path: path.to_owned(), source })
 }

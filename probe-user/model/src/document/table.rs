@@ -11,6 +11,8 @@ use super::{Problem, Problems, Reported, Span, Value, did_you_mean, list_of};
 #[derive(Debug)]
 pub struct Table<'d> {
     what: &'static str,
+    /// The key whose value the table is. It is empty for the whole file.
+    key: &'d str,
     fields: &'d DeTable<'d>,
     span: Span,
     problems: &'d Problems,
@@ -22,11 +24,12 @@ impl<'d> Table<'d> {
     /// `what` is what messages call the table, such as `a rule`.
     pub(super) fn new(
         what: &'static str,
+        key: &'d str,
         fields: &'d DeTable<'d>,
         span: Span,
         problems: &'d Problems,
     ) -> Self {
-        Self { what, fields, span, problems, unknown: &[], asked: RefCell::default() }
+        Self { what, key, fields, span, problems, unknown: &[], asked: RefCell::default() }
     }
 
     /// Returns the same table with another name for messages, such as `a policy`.
@@ -74,7 +77,7 @@ impl<'d> Table<'d> {
             asked.push(key);
         }
         let (_, value) = self.fields.get_key_value(key)?;
-        Some(Value::new(key, value, self.problems))
+        Some(Value::new(self.key, key, value, self.problems))
     }
 
     /// Returns a field that must be there; `help` says what to write.
@@ -96,13 +99,21 @@ impl<'d> Table<'d> {
             if asked.contains(&name) {
                 continue;
             }
-            let help = did_you_mean(name, asked.iter().copied())
-                .unwrap_or_else(|| format!("{} has {}", self.what, list_of(asked.iter().copied(), "and")));
-            self.problems.report(
-                Problem::new(format!("{} has no field `{name}`", self.what))
-                    .at(key.span().into(), "unknown field")
-                    .help(help),
-            );
+            let has = |key: &str| self.fields.contains_key(key);
+            self.problems.report(unknown_field(self.what, name, key.span().into(), &asked, has));
         }
     }
+}
+
+/// Makes the problem of a field that is not `known`. Never suggests a field that the table `has` already.
+pub(super) fn unknown_field(
+    what: &str,
+    name: &str,
+    place: Span,
+    known: &[&'static str],
+    has: impl Fn(&str) -> bool,
+) -> Problem {
+    let help = did_you_mean(name, known.iter().copied().filter(|key| !has(key)))
+        .unwrap_or_else(|| format!("{what} has {}", list_of(known.iter().copied(), "and")));
+    Problem::new(format!("{what} has no field `{name}`")).at(place, "unknown field").help(help)
 }

@@ -29,10 +29,10 @@ pub struct Delay {
     pub reorder: bool,
 }
 
-/// The longest delay. An attempt to connect by TCP gives up well before that.
-const LONGEST: Duration = Duration::from_mins(10);
-
 impl Delay {
+    /// The longest delay. An attempt to connect by TCP gives up well before that.
+    pub const LONGEST: Duration = Duration::from_mins(10);
+
     /// Its key in a rule.
     pub(super) const KEY: &'static str = "delay";
 
@@ -111,7 +111,7 @@ const fn is_zero(ns: &u64) -> bool {
 
 fn late(value: &Value<'_>) -> Result<u64, Reported> {
     let ns = nanoseconds(value)?;
-    if ns > 0 && Duration::from_nanos(ns) <= LONGEST {
+    if ns > 0 && Duration::from_nanos(ns) <= Delay::LONGEST {
         return Ok(ns);
     }
     Err(value.refuse(

@@ -54,8 +54,10 @@ pub enum Peer {
 #[serde(rename_all = "kebab-case")]
 pub enum Direction {
     /// Packets that arrive at the node.
+    #[cfg_attr(feature = "clap", value(alias = "input"))]
     In,
     /// Packets that leave the node.
+    #[cfg_attr(feature = "clap", value(alias = "output"))]
     Out,
     /// Packets in both directions.
     Both,

@@ -13,12 +13,6 @@ pub(super) fn written(ns: u64) -> String {
 
 /// Reads what [`written`] writes.
 pub(super) fn nanoseconds(value: &Value<'_>) -> Result<u64, Reported> {
-    let span = value.duration()?;
-    u64::try_from(span.as_nanos()).map_err(|_| {
-        value.refuse(
-            format!("`{}` is too long", value.key()),
-            "centuries",
-            "write a time span such as \"2s\"",
-        )
-    })
+    // The longest span fits.
+    Ok(u64::try_from(value.duration()?.as_nanos()).unwrap_or(u64::MAX))
 }

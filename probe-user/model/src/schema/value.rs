@@ -11,6 +11,17 @@ const NAME: &str = r"^[^\x00-,/:-@\[-^`{-\x7f]+$";
 /// An address or a prefix, checked by its characters only.
 const ADDRESS: &str = "^[0-9A-Fa-f:.]+(/[0-9]+)?$";
 
+/// Returns a pattern for these words in upper and lower case, and with `-` or `_` between their parts.
+pub fn any_case(words: &[&str]) -> String {
+    let letter = |letter: char| match letter {
+        'a'..='z' | 'A'..='Z' => format!("[{}{}]", letter.to_ascii_uppercase(), letter.to_ascii_lowercase()),
+        '-' | '_' => "[-_]".to_owned(),
+        '*' | '.' | '+' | '?' => format!("[{letter}]"),
+        _ => letter.to_string(),
+    };
+    words.iter().map(|word| word.chars().map(letter).collect()).collect::<Vec<String>>().join("|")
+}
+
 pub fn text(description: &str) -> Value {
     json!({"type": "string", "description": description})
 }
@@ -51,7 +62,7 @@ pub fn one_of<T>(description: &str, words: &[(&'static str, T)]) -> Value {
 /// A time span such as `"1m 30s"`.
 pub fn span(description: &str) -> Value {
     json!({
-        "type": "string", "pattern": "^[^-]*[0-9][^-]*[A-Za-zµμ:][^-]*$", "description": description,
+        "type": ["string", "integer"], "minimum": 0, "maximum": 0, "pattern": "^([^-]*[0-9][^-]*[A-Za-zµμ:][^-]*|0)$", "description": description,
         "examples": ["10s", "1m 30s", "500ms"],
     })
 }
@@ -59,7 +70,7 @@ pub fn span(description: &str) -> Value {
 /// A time span in terms of the cluster's timings, as scenarios write it.
 pub fn expression(description: &str) -> Value {
     json!({
-        "type": "string", "pattern": r"^[\sA-Za-z0-9_.+*()-]+$", "description": description,
+        "type": ["string", "integer"], "minimum": 0, "maximum": 0, "pattern": r"^[\sA-Za-zµμ0-9_.,:+*()-]+$", "description": description,
         "examples": ["10s", "ttl + loop_wait + 5s", "2 * ttl", "cut + 60s"],
     })
 }
@@ -78,7 +89,7 @@ pub fn one_or_more(description: &str, entry: &Value) -> Value {
 pub fn port() -> Value {
     json!({"anyOf": [
         {"type": "integer", "minimum": 1, "maximum": 65535},
-        {"type": "string", "pattern": "^\\s*([0-9]+\\s*(-\\s*[0-9]+\\s*)?|postgres|patroni|store)\\s*$", "examples": ["5432-5440"]},
+        {"type": "string", "pattern": format!("^\\s*([0-9]+\\s*(-\\s*[0-9]+\\s*)?|{})\\s*$", any_case(&["postgres", "patroni", "store"])), "examples": ["5432-5440"]},
     ]})
 }
 

@@ -160,7 +160,7 @@ impl InputFile {
 pub(super) fn texts(path: &Path) -> Vec<InputFile> {
     if path == Path::new("-") {
         let stdin = Path::new("stdin");
-        return vec![match io::read_to_string(io::stdin().lock()) {
+        return vec![match document::text_of(io::stdin().lock()) {
             Ok(text) => InputFile { name: stdin.display().to_string(), file: None, text: Ok(text) },
             Err(source) => InputFile::unreadable(stdin, source),
         }];
@@ -191,7 +191,7 @@ fn walk(folder: &Path, found: &mut Vec<InputFile>) {
         // A link to a folder is not followed: it may lead back here.
         if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
             walk(&path, found);
-        } else if path.extension().is_some_and(|extension| extension == "toml") && !path.is_dir() {
+        } else if document::toml_stem(&entry.file_name().to_string_lossy()).is_some() && !path.is_dir() {
             found.push(InputFile::read(path));
         }
     }

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value};
 
+use super::spelling::with_all_spellings;
 use crate::cli::{apply, check, doctor, explain, run, status, watch};
 use netsplit_judge::{
     compare, hunt, scenario,
@@ -40,12 +41,12 @@ impl Document {
 
 /// Returns all documents: files first, in the order in which they are written, then the output of the verbs.
 pub(super) fn documents() -> Vec<Document> {
-    let document = |name, title, make| Document { name, title, make };
+    let document = |name, title, make: fn() -> Value| Document { name, title, make };
     vec![
-        document("policy", "A netsplit policy", policy::schema::policy),
-        document("scenario", "A netsplit scenario", scenario::schema),
-        document("suite", "A netsplit suite (suite.toml)", read::<SuiteFile>),
-        document("inventory", "A netsplit inventory", read::<Inventory>),
+        document("policy", "A netsplit policy", || with_all_spellings(policy::schema::policy())),
+        document("scenario", "A netsplit scenario", || with_all_spellings(scenario::schema())),
+        document("suite", "A netsplit suite (suite.toml)", || with_all_spellings(read::<SuiteFile>())),
+        document("inventory", "A netsplit inventory", || with_all_spellings(read::<Inventory>())),
         document("event", "A line of a run's events.jsonl", written::<Event>),
         document("result", "A run's result.json", written::<RunResult>),
         document("suite-journal", "A line of a suite's suite.jsonl", written::<SuiteJournalEntry>),

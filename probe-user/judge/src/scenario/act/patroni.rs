@@ -280,7 +280,7 @@ impl RequestFields {
     fn read(table: &Table<'_>) -> Result<Self, Reported> {
         let via = table.optional("via").map_or(Ok(Via::Rest), |value| value.keyword(&VIAS));
         let status = table.optional("status");
-        let any = status.is_some_and(|value| value.as_text() == Some("any"));
+        let any = status.is_some_and(|value| value.says("any"));
         let status = status.filter(|_| !any).map(|value| value.integer(STATUS)).transpose();
         let body = table.optional("body").map(|value| value.text().map(str::to_owned)).transpose();
         let exit = table.optional("exit");

@@ -103,7 +103,7 @@ fn kill_keys() -> Vec<Key> {
 
 fn read_start(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
     let value = table.required("start", "name the server: start = \"patroni\", \"etcd\" or \"haproxy\"")?;
-    if value.as_text() == Some("postgres") {
+    if value.says("postgres") {
         return Err(value.refuse(
             "PostgreSQL is started by Patroni",
             "not by a scenario",
@@ -121,8 +121,8 @@ pub(super) fn with_own_machine() -> Vec<&'static str> {
 
 /// Returns the lab's machine that belongs only to this step's server.
 pub(super) fn own_machine(table: &Table<'_>, key: &'static str) -> Option<Role> {
-    let word = table.optional(key)?.as_text()?;
-    let (_, server) = SERVERS.iter().find(|(known, _)| *known == word)?;
+    let value = table.optional(key)?;
+    let (_, server) = SERVERS.iter().find(|(known, _)| value.says(known))?;
     server.own_machine().map(|name| Role::Name(name.to_owned()))
 }
 

@@ -26,7 +26,8 @@ struct RunProgram(Vec<String>);
 fn read(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
     let help = "name a program and its arguments, as in run = [\"patronictl\", \"list\"]";
     let run = table.required("run", help)?;
-    let command: Result<Vec<_>, _> = run.list()?.iter().map(|word| word.text().map(str::to_owned)).collect();
+    let command: Result<Vec<_>, _> =
+        run.command()?.iter().map(|word| word.text().map(str::to_owned)).collect();
     let command = command?;
     if command.is_empty() {
         return Err(run.refuse("there is nothing to run", "an empty list", help));

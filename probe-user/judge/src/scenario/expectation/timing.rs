@@ -89,7 +89,7 @@ impl Stretch {
                 ));
             }
             (Some(length), None) => Some(StretchEnd::For(length)),
-            (None, Some(until)) if until.as_text() == Some("end") => Some(StretchEnd::Run),
+            (None, Some(until)) if until.says("end") => Some(StretchEnd::Run),
             (None, Some(until)) => Some(StretchEnd::At(TimeOrigin::read(&until, steps)?)),
             (None, None) => None,
         };

@@ -304,7 +304,7 @@ fn role(value: &Value<'_>) -> Result<Role, Reported> {
 }
 
 fn rest(value: &Value<'_>) -> Result<Rest, Reported> {
-    match value.as_text() {
+    match value.as_word() {
         Some(_) => value.keyword(&[("any", Rest::Any), ("silent", Rest::Silent)]),
         None => value.integer(100..=599).map(Rest::Status),
     }

@@ -33,6 +33,18 @@ fn load(folder: &Path) -> Result<Suite, crate::suite::SuiteError> {
 }
 
 #[test]
+fn a_file_is_found_whatever_the_case_of_its_ending() {
+    let one = scenario("x", "");
+    let files = folder(&[("a.toml", &one), ("b.TOML", &one)]);
+    assert_eq!(ids(&load(files.path()).unwrap()), [["a", "b"]]);
+    let suite = "title = 'x'\n[[section]]\ntitle = 'x'\nscenarios = ['b', 'a']";
+    fs::write(files.path().join("suite.TOML"), suite).unwrap();
+    assert_eq!(ids(&load(files.path()).unwrap()), [["b", "a"]]);
+    fs::write(files.path().join("b.toml"), &one).unwrap();
+    assert!(drawn(&load(files.path()).unwrap_err()).contains("two files are called b.toml"));
+}
+
+#[test]
 fn a_suite_file_says_what_is_tested_and_in_what_order() {
     let text = "title = 'HA'\ndescription = ' more '\nsource = 'a page'\n\
                 [[section]]\ntitle = 'Two'\nscenarios = ['b-2', 'b-10']\n[[section]]\ntitle = 'One'\nscenarios = ['a']\n";

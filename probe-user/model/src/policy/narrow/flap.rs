@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Narrow;
 use crate::{
-    document::{Reported, Table, Value},
+    document::{Reported, Table, Value, time_span},
     policy::span::{nanoseconds, written},
     schema::{Key, between, span, table},
 };
@@ -32,7 +32,7 @@ fn on(table: &Table<'_>) -> Result<On, Reported> {
         (None, Some(on)) => nanoseconds(&on).map(On::Span),
         (duty, None) => {
             let duty = duty.map_or(Ok(0.5), |duty| {
-                let share = duty.number()?;
+                let share = duty.share()?;
                 let help = "write the share of a period in which the rule is on, such as 0.5";
                 if share > 0.0 && share < 1.0 {
                     Ok(share)
@@ -54,6 +54,15 @@ impl Narrow for Flap {
     const KEY: &'static str = "flap";
 
     fn read(value: &Value<'_>) -> Result<Self, Reported> {
+        if !value.is_table() {
+            let period = value.as_text().filter(|text| time_span(text).is_ok_and(|span| !span.is_zero()));
+            let help = format!("write {{ period = \"{}\", duty = 0.5 }}", period.unwrap_or("2s"));
+            return Err(value.refuse(
+                "`flap` must be a table",
+                "says neither the period nor the time on",
+                help,
+            ));
+        }
         let table = value.table("`flap`")?;
         let period = table
             .required("period", "say how long one cycle of on and off takes: period = \"2s\"")

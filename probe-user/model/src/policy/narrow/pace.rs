@@ -8,8 +8,8 @@ use serde_json::json;
 
 use super::Narrow;
 use crate::{
-    document::{Reported, Table, Value},
-    schema::{Key, table},
+    document::{Reported, Value},
+    schema::{Key, any_case, table},
 };
 
 /// A rate limit. Only packets that exceed it match.
@@ -27,7 +27,7 @@ const SIZES: &[(&str, u64)] = &[("mb", 1_000_000), ("kb", 1_000), ("b", 1)];
 
 /// Reads a number with its unit. It is at most 10^12, so that a byte takes at least a few picoseconds.
 fn amount(value: &Value<'_>, units: &[(&str, u64)], help: &str) -> Result<u64, Reported> {
-    let text = value.text()?.trim().to_ascii_lowercase();
+    let text = value.text_or_number()?.trim().to_ascii_lowercase().replace("bit/s", "bit");
     let read = units.iter().find_map(|(unit, factor)| {
         let number: f64 = text.strip_suffix(unit)?.trim_end().parse().ok()?;
         #[expect(clippy::cast_precision_loss, reason = "a round number")]
@@ -36,33 +36,37 @@ fn amount(value: &Value<'_>, units: &[(&str, u64)], help: &str) -> Result<u64, R
         (1.0..=1e12).contains(&amount).then_some(amount.round() as u64)
     });
     read.ok_or_else(|| {
-        value.refuse(format!("`{}` is not understood", value.key()), "a number and a unit", help)
+        let label = if text.ends_with("bps") {
+            "`bps` means bytes to tc, and bits to most people"
+        } else {
+            "not a number with a known unit, or out of range"
+        };
+        value.refuse(format!("`{}` is not understood", value.key()), label, help)
     })
 }
 
-fn rate(table: &Table<'_>) -> Result<u64, Reported> {
-    const HELP: &str = "write bits a second, as in \"500kbit\", \"1Mbit\" or \"1Gbit\"";
-    amount(&table.required("rate", HELP)?, RATES, HELP)
-}
+const RATE: &str = "write bits a second, as in \"500kbit\", \"1Mbit\" or \"1Gbit\"";
 
-/// Returns a pattern for these words in upper and lower case.
-fn any_case(words: &[&str]) -> String {
-    let letter = |letter: char| format!("[{}{letter}]", letter.to_ascii_uppercase());
-    words.iter().map(|word| word.chars().map(letter).collect()).collect::<Vec<String>>().join("|")
+/// Reads the rate and the burst. A rate alone needs no table.
+fn rate_and_burst(value: &Value<'_>) -> Result<(u64, Option<u64>), Reported> {
+    if !value.is_table() {
+        return Ok((amount(value, RATES, RATE)?, None));
+    }
+    let table = value.table("`above_rate`")?;
+    let rate = table.required("rate", RATE).and_then(|rate| amount(&rate, RATES, RATE));
+    let burst = table
+        .optional("burst")
+        .map(|value| amount(&value, SIZES, "write bytes, as in \"1500B\", \"16kB\" or \"1MB\""))
+        .transpose();
+    table.finish();
+    Ok((rate?, burst?))
 }
 
 impl Narrow for AboveRate {
     const KEY: &'static str = "above_rate";
 
     fn read(value: &Value<'_>) -> Result<Self, Reported> {
-        let table = value.table("`above_rate`")?;
-        let rate = rate(&table);
-        let burst = table
-            .optional("burst")
-            .map(|value| amount(&value, SIZES, "write bytes, as in \"1500B\", \"16kB\" or \"1MB\""))
-            .transpose();
-        table.finish();
-        let (bits_per_second, burst) = (rate?, burst?);
+        let (bits_per_second, burst) = rate_and_burst(value)?;
         // A tenth of a second at this rate, but at least the largest piece that the network stack passes on at once.
         let burst_bytes = burst.unwrap_or_else(|| (bits_per_second / 80).max(65_536));
         Ok(Self { bits_per_second, burst_bytes })
@@ -72,7 +76,7 @@ impl Narrow for AboveRate {
         // Upper and lower case, and a space before the unit, are allowed, as in `amount`.
         let amount = |about: &str, units: &[(&str, u64)], example: &str| {
             let units: Vec<_> = units.iter().map(|(unit, _)| *unit).collect();
-            let pattern = format!("^\\s*[+.0-9Ee-]+\\s*(?:{})\\s*$", any_case(&units));
+            let pattern = format!("^\\s*[+.0-9Ee-]+\\s*(?:{})(?:/[Ss])?\\s*$", any_case(&units));
             json!({"type": "string", "pattern": pattern, "description": about, "examples": [example]})
         };
         let keys = [
@@ -82,7 +86,8 @@ impl Narrow for AboveRate {
                 amount("The number of bytes that may pass at once above the rate.", SIZES, "16kB"),
             ),
         ];
-        table("A rate limit. Only packets that exceed it match.", &keys)
+        let about = "A rate limit. Only packets that exceed it match.";
+        json!({"description": about, "anyOf": [amount(about, RATES, "1Mbit"), table(about, &keys)]})
     }
 
     fn phrase(&self) -> String {

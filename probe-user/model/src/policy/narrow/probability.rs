@@ -54,7 +54,7 @@ impl Narrow for Probability {
     const KEY: &'static str = "probability";
 
     fn read(value: &Value<'_>) -> Result<Self, Reported> {
-        Self::new(value.number()?).ok_or_else(|| {
+        Self::new(value.share()?).ok_or_else(|| {
             let help =
                 "write a share, such as 0.3 for three packets of ten; leave it out to match all packets";
             value.refuse("`probability` must be between 0 and 1", "not a share of the packets", help)

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Narrow;
 use crate::{
-    document::{Reported, Value, did_you_mean},
+    document::{Reported, Value, nearest},
     schema::some_of,
 };
 
@@ -39,10 +39,14 @@ impl TcpFlags {
     /// Adds one bit by its name, with `!` before it if it must not be set. `Err` says what is wrong.
     fn with(mut self, word: &str) -> Result<Self, String> {
         let (name, set) = word.strip_prefix('!').map_or((word, true), |name| (name, false));
-        let Some((_, bit)) = BITS.iter().find(|(known, _)| *known == name) else {
+        let Some((_, bit)) = BITS.iter().find(|(known, _)| known.eq_ignore_ascii_case(name.trim())) else {
             let known = || BITS.iter().map(|(known, _)| *known);
             let names = known().collect::<Vec<_>>().join(", ");
-            return Err(did_you_mean(name, known()).unwrap_or_else(|| format!("the names are {names}")));
+            let meant = nearest(name, known())
+                .map(|meant| format!("did you mean `{}{meant}`?", if set { "" } else { "!" }));
+            return Err(meant.unwrap_or_else(|| {
+                format!("write a list with one name in each entry; the names are {names}")
+            }));
         };
         if self.mask & bit != 0 {
             return Err(format!("`{name}` is named twice"));

@@ -58,7 +58,8 @@ pub struct RuleOptions {
 impl RuleOptions {
     /// Returns a policy with this one rule, on the node `local`. Problems point at the options.
     pub fn policy(&self) -> Result<Policy, Rejected> {
-        let (narrowing, delay) = document::read("--with", &self.with.join("\n"), |table| {
+        let with: Vec<_> = self.with.iter().map(|field| document::with_quotes(field)).collect();
+        let (narrowing, delay) = document::read("--with", &with.join("\n"), |table| {
             let narrowing = Narrowing::read(&table);
             let delay = table.optional(Delay::KEY).map(|value| Delay::read(&value)).transpose();
             table.finish();

@@ -11,7 +11,7 @@ const BOUNDS: &str = "ports go from 1 to 65535; leave the field out for all of t
 /// Reads a number, a range, or the word for a server's port.
 pub(super) fn port(text: &str) -> Result<Port, Wrong> {
     let text = text.trim();
-    if let Some((_, port)) = Port::WORDS.iter().find(|(word, _)| *word == text) {
+    if let Some((_, port)) = Port::WORDS.iter().find(|(word, _)| word.eq_ignore_ascii_case(text)) {
         return Ok(*port);
     }
     let begins_with_letter = text.starts_with(|first: char| first.is_ascii_alphabetic());

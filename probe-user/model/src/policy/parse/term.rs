@@ -204,5 +204,12 @@ fn optional<'d, T: Default>(
 
 /// Reports what is wrong with a value at its place.
 pub(super) fn located<T>(value: &Value<'_>, read: Result<T, Wrong>) -> Result<T, Reported> {
-    read.map_err(|wrong| wrong.report(value.span(), value.problems()))
+    read.map_err(|wrong| match value.as_text().filter(|text| text.contains(',')) {
+        Some(text) => {
+            let entries: Vec<_> = text.split(',').map(|entry| format!("\"{}\"", entry.trim())).collect();
+            let help = format!("give each its own quotes, in a list: [{}]", entries.join(", "));
+            value.refuse(format!("`{}` has several values in one text", value.key()), "has a comma", help)
+        }
+        None => wrong.report(value.span(), value.problems()),
+    })
 }

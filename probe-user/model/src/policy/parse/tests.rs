@@ -120,15 +120,14 @@ fn mistakes_in_the_file_are_reported_with_a_fix() {
         ("not TOML", "description = oops\n[[rule]\nnode = \"@leader\"\n".to_owned()),
         ("an empty file", String::new()),
         ("no rules", "description = \"none\"\nrule = []\n".to_owned()),
-        ("one table", "[rule]\nnode = \"@leader\"\naction = \"drop\"\n".to_owned()),
         ("an empty rule", "[[rule]]\n".to_owned()),
         ("a misspelt heading", with("").replace("[[rule]]", "[[rules]]")),
         ("unknown fields", with("prots = [5432]\ntimeout = \"10s\"")),
         ("missing fields", "[[rule]]\nports = [5432]\n".to_owned()),
-        ("wrong types", with("ports = 5432\npeers = \"*\"\nloopback = \"yes\"\ndirection = 1")),
+        ("wrong types", with("ports = true\npeers = 1\nloopback = \"yes\"\ndirection = 1")),
         (
             "unknown words",
-            with("direction = \"inn\"\nprotocol = \"icmp\"\naction = \"Drop\"\nflows = \"some\""),
+            with("direction = \"inn\"\nprotocol = \"icmp\"\naction = \"Dorp\"\nflows = \"some\""),
         ),
     ];
     insta::assert_snapshot!(files.map(|(name, text)| rejected(name, &text)).join("\n"));
@@ -147,7 +146,7 @@ fn mistakes_in_words_are_reported_with_a_fix() {
     let lines = [
         "ports = []\npeers = []",
         "ports = [0, 65536, -1, \"0-10\"]",
-        "ports = [\"5440-5432\", \"5432:5440\", \"postgresql\", \"\", \"-\", 5432.0]",
+        "ports = [\"5440-5432\", \"5432:5440\", \"postgresql\", \"\", \"-\", 5432.5]",
         "peers = [\"10.0.0.1/8\", \"10.0.0.0/33\", \"10.0.0.0/255.0.0.0\", \"10.0.0\", \"10.0.0.1:5432\"]",
         "peers = [\"fd00::1/64\", \"fd00:::1\", \"fe80::1%eth0\", \"::ffff:10.0.0.1\", \"0.0.0.0\", \"::\"]",
         "peers = [\"@leadr\", \"@primary\", \"@nobody\", \"local\", \"\", \"pg 1\"]",

@@ -188,7 +188,7 @@ fn read_members(value: &Value<'_>) -> Result<Vec<At<Member>>, Reported> {
 
 fn member(value: &Value<'_>) -> ReadValue<Member> {
     let text = value.text()?;
-    let outside = Member::OUTSIDE.iter().find(|(word, _)| *word == text);
+    let outside = Member::OUTSIDE.iter().find(|(word, _)| value.says(word));
     let read = match (outside, text) {
         (Some((_, member)), _) => Ok(member.clone()),
         (None, "local") => Err(local()),

@@ -43,8 +43,12 @@ fn every_schema_is_valid_and_describes_every_key() {
 
 /// Finds properties without a description, here and in the schema that they refer to.
 fn undescribed(schema: &serde_json::Value, path: &str, silent: &mut Vec<String>) {
-    let is_described =
-        |schema: &serde_json::Value| schema["description"].is_string() || !schema["$ref"].is_null();
+    // The usual spelling of a value is the first choice.
+    let is_described = |schema: &serde_json::Value| {
+        schema["description"].is_string()
+            || !schema["$ref"].is_null()
+            || !schema["anyOf"][0]["$ref"].is_null()
+    };
     match schema {
         serde_json::Value::Object(keys) => {
             for (key, value) in keys {

@@ -68,7 +68,6 @@ fn schemas_and_readers_know_the_same_keys_in_the_same_tables() {
 
 fn is_unknown(message: &str, key: &str) -> bool {
     message.ends_with(&format!("has no field `{key}`"))
-        || message.starts_with(&format!("unknown field `{key}`"))
 }
 
 /// Removes or replaces every value of every table. If the reader accepts the result, the schema must, too. Lists everything that

@@ -4,6 +4,7 @@ mod committed;
 mod files;
 mod recorded;
 mod samples;
+mod typed;
 
 use std::collections::BTreeSet;
 

@@ -140,8 +140,8 @@ fn value(text: &str) -> Option<String> {
     }
     let bare = text.trim_matches(['"', '\'', '`']);
     Some(match text.to_ascii_lowercase().as_str() {
-        "true" | "yes" | "on" => "true".to_owned(),
-        "false" | "no" | "off" => "false".to_owned(),
+        "true" | "yes" => "true".to_owned(),
+        "false" | "no" => "false".to_owned(),
         _ if is_number(text) => text.parse::<u64>().ok()?.to_string(),
         // Two fields in one line, or a text of several lines.
         _ if bare.contains('"') && bare.contains('=') || bare.is_empty() => return None,

@@ -28,7 +28,9 @@ fn widen(schema: &mut Value, definitions: &Value) {
             }
             ("$defs", Value::Object(named)) => named.values_mut().for_each(|one| widen(one, definitions)),
             ("allOf" | "anyOf" | "oneOf", Value::Array(all)) => {
-                all.iter_mut().for_each(|one| widen(one, definitions))
+                for one in all {
+                    widen(one, definitions);
+                }
             }
             ("items" | "additionalProperties" | "if" | "then" | "else", one) => widen(one, definitions),
             _ => {}

@@ -32,7 +32,11 @@ fn widen(schema: &mut Value, definitions: &Value) {
                     widen(one, definitions);
                 }
             }
-            ("items" | "additionalProperties" | "if" | "then" | "else", one) => widen(one, definitions),
+            ("additionalProperties", field) => {
+                widen(field, definitions);
+                either_list_or_value(field, definitions);
+            }
+            ("items" | "if" | "then" | "else", one) => widen(one, definitions),
             _ => {}
         }
     }

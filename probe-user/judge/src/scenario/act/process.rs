@@ -141,8 +141,8 @@ pub(super) fn with_own_machine() -> Vec<&'static str> {
 
 /// Returns the lab's machine that belongs only to this step's server.
 pub(super) fn own_machine(table: &Table<'_>, key: &'static str) -> Option<Role> {
-    let word = table.optional(key)?.as_text()?;
-    let (_, server) = SERVERS.iter().find(|(known, _)| known.eq_ignore_ascii_case(word))?;
+    let value = table.optional(key)?;
+    let (_, server) = SERVERS.iter().find(|(known, _)| value.says(known))?;
     server.own_machine().map(|name| Role::Name(name.to_owned()))
 }
 

@@ -106,7 +106,7 @@ const fn tc_answer(verdict: PacketVerdict) -> i32 {
     }
 }
 
-/// Answers a parked packet with an ICMP port unreachable, through the interface where it arrived (`XDP_TX`).
+/// Answers a parked packet with an ICMP destination unreachable, through the interface where it arrived (`XDP_TX`).
 #[xdp]
 pub fn xdp_reject(ctx: XdpContext) -> u32 {
     let loopback = interface(&ctx) == LOOPBACK_IFINDEX;
@@ -132,7 +132,7 @@ fn send_back(answered: Option<Way>) -> u32 {
     if answered.is_some() { xdp_action::XDP_TX } else { xdp_action::XDP_DROP }
 }
 
-/// Answers a parked packet with an ICMP port unreachable.
+/// Answers a parked packet with an ICMP destination unreachable.
 #[classifier]
 pub fn tc_reject(ctx: TcContext) -> i32 {
     let frame = SocketBuffer::new(ctx);

@@ -7,13 +7,15 @@ use crate::{
         Carries, Hook, LOOPBACK_IFINDEX, MAX_CLASSES, MAX_DEADLINES, MAX_NARROWED, MAX_RULES, RuleMask,
         Ruleset, Way, situation,
     },
-    decode::{Packet, protocol, tcp_flag},
+    decode::{Family, Packet, protocol, tcp_flag},
 };
 
 /// The checks that need more than the ruleset. They cost time, so they are made only if a rule needs them.
 pub trait Surroundings {
     /// Returns the rules that name the packet's peer.
     fn peer_rules(&self) -> RuleMask;
+    /// Returns the rules that name the node's own address in the packet.
+    fn address_rules(&self) -> RuleMask;
     /// Returns the rules that name the packet's interface.
     fn interface_rules(&self) -> RuleMask;
     /// Returns whether the narrowed rule of this rank hits the packet. Call it at most once for each packet
@@ -46,6 +48,8 @@ pub const fn carries(packet: &Packet) -> Carries {
         }
         protocol::TCP => Carries::TcpEstablished,
         protocol::UDP => Carries::Udp,
+        protocol::ICMP if matches!(packet.family, Family::V4) => Carries::Icmp,
+        protocol::ICMPV6 if matches!(packet.family, Family::V6) => Carries::Icmp,
         _ => Carries::Other,
     }
 }
@@ -119,6 +123,9 @@ fn matching(
     let mut rules = candidates.and(&ruleset.situations[situation(point.way, carries(packet))]).and(place);
     if !rules.without(&ruleset.any_peer).is_empty() {
         rules = rules.and(&surroundings.peer_rules().or(&ruleset.any_peer));
+    }
+    if !rules.without(&ruleset.any_address).is_empty() {
+        rules = rules.and(&surroundings.address_rules().or(&ruleset.any_address));
     }
     if !rules.without(&ruleset.any_interface).is_empty() {
         rules = rules.and(&surroundings.interface_rules().or(&ruleset.any_interface));

@@ -14,11 +14,11 @@ pub use delay::{DelayRoute, DelayRouteKey, MAX_DELAY_ROUTES, Origin, Return};
 pub use mask::RuleMask;
 pub use ruleset::{Entry, MAX_DEADLINES, NEVER_NS, Ruleset, SITUATIONS, situation};
 
-pub use crate::narrow::{Chance, FlagPattern, Flap, FlowLength, Length, Pace, Position, Sieve};
+pub use crate::narrow::{Chance, FlagPattern, Flap, FlowLength, Length, Nth, Pace, Position, Sieve};
 
 /// The version of these types, of the maps, and of their meaning. Raise it with every change: user space
 /// refuses a datapath of another version.
-pub const ABI_VERSION: u32 = 7;
+pub const ABI_VERSION: u32 = 8;
 
 /// The maximum number of rules in a namespace, over all its cuts.
 pub const MAX_RULES: usize = 256;
@@ -79,8 +79,10 @@ pub enum Carries {
     /// A later fragment of a TCP segment, which does not contain the flags.
     TcpFragment = 2,
     Udp = 3,
+    /// ICMP in IPv4, and `ICMPv6` in IPv6.
+    Icmp = 4,
     /// Any other protocol.
-    Other = 4,
+    Other = 5,
 }
 
 /// What happens to a packet that a rule hits.
@@ -89,7 +91,7 @@ pub enum Carries {
 pub enum Action {
     /// The packet is dropped.
     Drop = 0,
-    /// The packet is dropped, and its sender gets an ICMP port unreachable.
+    /// The packet is dropped, and its sender gets an ICMP destination unreachable, with the codes of its [`Entry`].
     Reject = 1,
     /// The packet is dropped, and its sender gets a RST.
     Reset = 2,
@@ -252,11 +254,14 @@ pub struct Hit {
 #[repr(C)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerKey {
-    /// The bank, 0 or 1.
+    /// The bank, 0 or 1. [`OWN_ADDRESSES`] is added if the address is the node's own.
     pub bank: u32,
     /// The address in network byte order. IPv4 addresses are mapped into IPv6.
     pub address: [u8; 16],
 }
+
+/// Added to [`PeerKey::bank`] for the prefixes that rules name as the node's own addresses.
+pub const OWN_ADDRESSES: u32 = 2;
 
 /// The number of bits of a [`PeerKey`] before its address.
 pub const PEER_KEY_BANK_BITS: u32 = 32;
@@ -310,7 +315,7 @@ const _: () = {
     assert!(size_of::<Hit>() == 56);
     assert!(size_of::<PeerKey>() == 20);
     assert!(size_of::<InterfaceKey>() == 8);
-    assert!(size_of::<Sieve>() == 80);
+    assert!(size_of::<Sieve>() == 88);
     assert!(size_of::<RuleState>() == 16);
     assert!(size_of::<FlowKey>() == 56);
     assert!(size_of::<FlowLength>() == 16);

@@ -5,12 +5,12 @@ use core::mem::size_of;
 use super::{Carries, MAX_CLASSES, MAX_RULES, RuleMask, Sieve, Way};
 
 /// The number of situations: each [`Way`] with each [`Carries`].
-pub const SITUATIONS: usize = 10;
+pub const SITUATIONS: usize = 12;
 
 /// Returns the index into [`Ruleset::situations`].
 #[inline(always)]
 pub const fn situation(way: Way, carries: Carries) -> usize {
-    way as usize * 5 + carries as usize
+    way as usize * 6 + carries as usize
 }
 
 /// The rules of one bank, as sets for each property of a packet. The rules that match a packet are the
@@ -36,6 +36,8 @@ pub struct Ruleset {
     pub loopback: RuleMask,
     /// The rules that name no peer. `PEERS` has the others.
     pub any_peer: RuleMask,
+    /// The rules that name none of the node's own addresses. `PEERS` has the others.
+    pub any_address: RuleMask,
     /// The rules that name no interface. `INTERFACES` has the others.
     pub any_interface: RuleMask,
     /// The narrowed rules. They hit only some of the packets that they match, as `sieves` says.
@@ -70,13 +72,14 @@ impl Ruleset {
         wire: RuleMask::EMPTY,
         loopback: RuleMask::EMPTY,
         any_peer: RuleMask::EMPTY,
+        any_address: RuleMask::EMPTY,
         any_interface: RuleMask::EMPTY,
         narrowed: RuleMask::EMPTY,
         narrowed_by_xdp: RuleMask::EMPTY,
         first_deadline_ns: NEVER_NS,
         deadlines_ns: [NEVER_NS; MAX_DEADLINES],
         live: [RuleMask::EMPTY; MAX_DEADLINES],
-        entries: [Entry { counter: 0, action: 0, hook: 0, reserved: 0 }; MAX_RULES],
+        entries: [Entry { counter: 0, action: 0, hook: 0, icmp_codes: [0; 2] }; MAX_RULES],
         sieves: [Sieve::OPEN; MAX_RULES],
     };
 }
@@ -98,8 +101,8 @@ pub struct Entry {
     pub action: u8,
     /// The [`Hook`] that enforces the rule, as a number.
     pub hook: u8,
-    /// Always zero.
-    pub reserved: u16,
+    /// The codes of "destination unreachable" with which the rule rejects: in ICMP, and in `ICMPv6`.
+    pub icmp_codes: [u8; 2],
 }
 
 const _: () = {
@@ -108,10 +111,10 @@ const _: () = {
         size_of::<Ruleset>()
             == 2 * 131_072
                 + 2 * 32 * MAX_CLASSES
-                + 32 * (7 + SITUATIONS)
+                + 32 * (8 + SITUATIONS)
                 + 8
                 + (8 + 32) * MAX_DEADLINES
-                + (8 + 80) * MAX_RULES
+                + (8 + 88) * MAX_RULES
     );
 };
 
@@ -123,9 +126,14 @@ mod tests {
     fn every_situation_has_a_place_of_its_own() {
         let mut seen = [false; SITUATIONS];
         for way in [Way::Ingress, Way::Egress] {
-            for carries in
-                [Carries::TcpNew, Carries::TcpEstablished, Carries::TcpFragment, Carries::Udp, Carries::Other]
-            {
+            for carries in [
+                Carries::TcpNew,
+                Carries::TcpEstablished,
+                Carries::TcpFragment,
+                Carries::Udp,
+                Carries::Icmp,
+                Carries::Other,
+            ] {
                 assert!(!core::mem::replace(&mut seen[situation(way, carries)], true));
             }
         }

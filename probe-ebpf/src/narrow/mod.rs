@@ -10,6 +10,7 @@ mod chance;
 mod flags;
 mod flap;
 mod length;
+mod nth;
 mod pace;
 mod position;
 
@@ -17,6 +18,7 @@ pub use chance::{Chance, mix};
 pub use flags::FlagPattern;
 pub use flap::Flap;
 pub use length::Length;
+pub use nth::Nth;
 pub use pace::Pace;
 pub use position::{FlowLength, Position};
 
@@ -34,12 +36,14 @@ pub struct Sieve {
     pub pace: Pace,
     /// Hits a random share of the packets.
     pub chance: Chance,
+    /// Hits one packet of every so many.
+    pub nth: Nth,
     /// Hits only long packets.
     pub length: Length,
     /// Hits only packets with certain control bits of TCP.
     pub flags: FlagPattern,
-    /// Always zero.
-    pub reserved: u16,
+    /// Hits only packets of fewer bytes than this, counted as for `length`.
+    pub shorter_than: u16,
 }
 
 impl Sieve {
@@ -50,9 +54,10 @@ impl Sieve {
         position: Position { packet: 0, byte: 0 },
         pace: Pace { ps_per_byte: 0, burst_ns: 0 },
         chance: Chance { seed: 0, of_2_32: 0 },
+        nth: Nth { every: 0, packet: 0 },
         length: Length { longer_than: 0 },
         flags: FlagPattern { mask: 0, value: 0 },
-        reserved: 0,
+        shorter_than: 0,
     };
 }
 
@@ -85,9 +90,16 @@ pub trait Memory {
 #[inline(always)]
 pub fn hits(sieve: &Sieve, sample: &Sample, memory: &impl Memory) -> bool {
     sieve.length.hits(sample.segment_bytes)
+        && (sieve.shorter_than == 0 || sample.segment_bytes < u32::from(sieve.shorter_than))
         && sieve.flags.hits(sample.tcp_flags)
         && sieve.flap.hits(sample.now_ns.wrapping_sub(sieve.since_ns))
         && (sieve.position.is_open() || sieve.position.hits(memory.advance(sample.bytes)))
         && (sieve.pace.is_open() || !memory.keeps_pace(&sieve.pace, sample.bytes, sample.now_ns))
-        && (sieve.chance.is_open() || sieve.chance.hits(memory.throws()))
+        && (sieve.chance.is_open() && sieve.nth.is_open() || is_chosen(sieve, memory.throws()))
+}
+
+/// Returns whether the rule chooses the packet that has so many before it.
+#[inline(always)]
+fn is_chosen(sieve: &Sieve, before: u64) -> bool {
+    sieve.nth.hits(before) && (sieve.chance.is_open() || sieve.chance.hits(before))
 }

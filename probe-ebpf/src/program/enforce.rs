@@ -6,8 +6,8 @@ use aya_ebpf::maps::lpm_trie::Key;
 use aya_log_ebpf::debug;
 use probe_ebpf::{
     abi::{
-        Action, DatapathEvent, Entry, Hit, InterfaceKey, JOINED, MAX_RULES, NARROWED, PEER_KEY_BANK_BITS,
-        PeerKey, RuleMask, Ruleset, Way, has_started,
+        Action, DatapathEvent, Entry, Hit, InterfaceKey, JOINED, MAX_RULES, NARROWED, OWN_ADDRESSES,
+        PEER_KEY_BANK_BITS, PeerKey, RuleMask, Ruleset, Way, has_started,
     },
     decode::{Malformed, decode},
     verdict::{HookPoint, RuleMatch, Surroundings, first_look, first_that_hits, judge},
@@ -18,7 +18,7 @@ use super::{
     frame::Frame,
     maps::{CONTROL, COUNTERS, HELD_UNTIL, HITS, INTERFACES, OBSERVED, PEERS, RULESETS, SEEN, STARTS_AT},
     memory::narrowed_rule_hits,
-    parked::{PARKED, Parked, park, park_counter},
+    parked::{PARKED, Parked, park, park_entry},
 };
 
 /// What the program does with the packet.
@@ -98,7 +98,7 @@ fn carry_out<F: Frame>(
     }
     record(frame, parked, entry, now_ns, CONTROL.get(0)?.recording != 0);
     if action != Action::Drop {
-        park_counter(entry.counter);
+        park_entry(entry);
         // The tail call ends this program. It returns only if the program for the action is missing.
         frame.hand_over(action as u32);
         observe(DatapathEvent::Unanswered);
@@ -206,6 +206,15 @@ impl Surroundings for Lookups<'_> {
         let key = Key::new(
             PEER_KEY_BANK_BITS + 128,
             PeerKey { bank: self.parked.bank, address: *self.parked.peer() },
+        );
+        PEERS.get(&key).copied().unwrap_or(RuleMask::EMPTY)
+    }
+
+    #[inline(always)]
+    fn address_rules(&self) -> RuleMask {
+        let key = Key::new(
+            PEER_KEY_BANK_BITS + 128,
+            PeerKey { bank: self.parked.bank | OWN_ADDRESSES, address: *self.parked.ends().0 },
         );
         PEERS.get(&key).copied().unwrap_or(RuleMask::EMPTY)
     }

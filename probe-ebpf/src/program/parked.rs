@@ -3,7 +3,7 @@
 
 use aya_ebpf::{macros::map, maps::PerCpuArray};
 use probe_ebpf::{
-    abi::{RuleMask, Ruleset, Way},
+    abi::{Entry, RuleMask, Ruleset, Way},
     decode::Packet,
     narrow::Sample,
 };
@@ -28,6 +28,8 @@ pub(super) struct Parked {
     pub(super) segment_bytes: u32,
     /// The counter of the rule that decided. The program that carries out the action needs it.
     pub(super) counter: u32,
+    /// The ICMP codes of that rule.
+    pub(super) icmp_codes: [u8; 2],
 }
 
 /// The parked packet of each processor.
@@ -54,19 +56,31 @@ pub(super) fn park<F: Frame>(
         0 => bytes,
         data => (packet.data - packet.network) as u32 + data,
     };
-    let parked =
-        Parked { packet, candidates, source, destination, way, bank, bytes, segment_bytes, counter: 0 };
+    let parked = Parked {
+        packet,
+        candidates,
+        source,
+        destination,
+        way,
+        bank,
+        bytes,
+        segment_bytes,
+        counter: 0,
+        icmp_codes: [0; 2],
+    };
     // SAFETY: each processor has its own element, and no other program uses it while this one runs.
     unsafe { place.write(parked) };
     Some(())
 }
 
-/// Adds the counter of the rule that decided.
+/// Adds what the action needs of the rule that decided.
 #[inline(always)]
-pub(super) fn park_counter(counter: u32) {
+pub(super) fn park_entry(entry: Entry) {
     if let Some(place) = PARKED.get_ptr_mut(0) {
         // SAFETY: as in `park`.
-        unsafe { (*place).counter = counter }
+        let place = unsafe { &mut *place };
+        place.counter = entry.counter;
+        place.icmp_codes = entry.icmp_codes;
     }
 }
 

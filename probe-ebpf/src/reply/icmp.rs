@@ -1,4 +1,4 @@
-//! Builds ICMP port unreachable messages: type 3 code 3 (RFC 792), and `ICMPv6` type 1 code 4 (RFC 4443 3.1).
+//! Builds ICMP destination unreachable messages: type 3 (RFC 792), and `ICMPv6` type 1 (RFC 4443 3.1).
 //!
 //! The answer quotes the refused packet from its IP header on. The whole answer has at most 576 bytes for
 //! IPv4 (RFC 1812 4.3.2.3), and at most 1280 bytes, the minimum MTU, for IPv6 (RFC 4443 2.4 (c)). The quoted
@@ -34,17 +34,18 @@ pub fn quoted_length(packet: &Packet, available: usize) -> usize {
 pub fn unreachable_v4(
     source: [u8; 4],
     destination: [u8; 4],
+    code: u8,
     quote: Checksum,
     length: u16,
 ) -> [u8; ICMPV4_LENGTH] {
-    const TYPE_AND_CODE: u16 = 0x0303;
     // ICMP errors have precedence 6, "internetwork control" (RFC 1812 4.3.2.5).
     const SERVICE: u8 = 0xc0;
+    let type_and_code = u16::from_be_bytes([3, code]);
     let mut out = [0; ICMPV4_LENGTH];
     let total = 28 + length;
     out[..20].copy_from_slice(&ip::ipv4_header(source, destination, protocol::ICMP, SERVICE, total));
-    out[20..22].copy_from_slice(&TYPE_AND_CODE.to_be_bytes());
-    out[22..24].copy_from_slice(&quote.word(TYPE_AND_CODE).finish());
+    out[20..22].copy_from_slice(&type_and_code.to_be_bytes());
+    out[22..24].copy_from_slice(&quote.word(type_and_code).finish());
     out
 }
 
@@ -55,20 +56,21 @@ pub fn unreachable_v4(
 pub fn unreachable_v6(
     source: &[u8; 16],
     destination: &[u8; 16],
+    code: u8,
     quote: Checksum,
     length: u16,
 ) -> [u8; ICMPV6_LENGTH] {
-    const TYPE_AND_CODE: u16 = 0x0104;
+    let type_and_code = u16::from_be_bytes([1, code]);
     let mut out = [0; ICMPV6_LENGTH];
     let payload = 8 + length;
     out[..40].copy_from_slice(&ip::ipv6_header(source, destination, protocol::ICMPV6, payload));
-    out[40..42].copy_from_slice(&TYPE_AND_CODE.to_be_bytes());
+    out[40..42].copy_from_slice(&type_and_code.to_be_bytes());
     let sum = quote
         .bytes(source)
         .bytes(destination)
         .word(payload)
         .word(protocol::ICMPV6.into())
-        .word(TYPE_AND_CODE);
+        .word(type_and_code);
     out[42..44].copy_from_slice(&sum.finish());
     out
 }

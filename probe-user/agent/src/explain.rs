@@ -187,12 +187,15 @@ impl Bench<'_> {
     /// Returns a rule that matches some packets of this kind, but did not match this one.
     fn spared_by(&self, frame: &[u8], way: Way, packet: &Packet) -> Option<String> {
         let decoded = decode(frame).ok()??;
-        let peer = if way == Way::Ingress { packet.source } else { packet.destination };
-        let context = PacketContext { way, peer, loopback: over_loopback(packet), narrowed_hit: true };
-        let named = met_on(self.node, packet);
-        let here = |rule: &&PlannedRule| {
-            rule.interfaces.is_empty() || named.as_ref().is_some_and(|name| rule.interfaces.contains(name))
+        let (peer, own) = if way == Way::Ingress {
+            (packet.source, packet.destination)
+        } else {
+            (packet.destination, packet.source)
         };
+        let context =
+            PacketContext { way, peer, own: Some(own), loopback: over_loopback(packet), narrowed_hit: true };
+        let named = met_on(self.node, packet);
+        let here = |rule: &&PlannedRule| rule.is_on(named.as_deref());
         let rules: Vec<PlannedRule> = self.node.rules.iter().filter(here).cloned().collect();
         let compiled = Compiled::new(&rules).ok()?;
         compiled.rule(&decoded, &context).map(ToString::to_string)

@@ -53,8 +53,8 @@ fn answer(frame: &[u8], by_reset: bool, loopback: bool) -> Option<Vec<u8>> {
     });
     let length = u16::try_from(quote.len()).unwrap();
     match packet.family {
-        Family::V4 => out.extend(unreachable_v4(last_four(destination), last_four(source), sum, length)),
-        Family::V6 => out.extend(unreachable_v6(&destination, &source, sum, length)),
+        Family::V4 => out.extend(unreachable_v4(last_four(destination), last_four(source), 3, sum, length)),
+        Family::V6 => out.extend(unreachable_v6(&destination, &source, 4, sum, length)),
     }
     out.extend(quote);
     Some(out)

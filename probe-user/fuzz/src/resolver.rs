@@ -55,12 +55,21 @@ fn holds(policy: &Policy, place: &Targets<'_>, plan: &Plan) {
     );
     let enforced: BTreeSet<_> =
         plan.nodes.iter().flat_map(|node| &node.rules).map(|rule| rule.origin).collect();
-    assert!(enforced.into_iter().eq(0..policy.rules.len()), "a rule is enforced nowhere: {plan:?}");
+    assert!(
+        enforced.into_iter().eq(0..policy.rules.last().map_or(0, |rule| rule.terms.origin + 1)),
+        "a rule is enforced nowhere: {plan:?}"
+    );
     for node in &plan.nodes {
         assert!(!node.rules.is_empty() && node.rules.is_sorted_by_key(|rule| rule.origin), "{plan:?}");
         let Some(itself) = place.cluster.and_then(|cluster| cluster.node(&node.node)) else { continue };
         for planned in &node.rules {
-            let rule = &policy.rules[planned.origin].terms;
+            let mut written =
+                policy.rules.iter().map(|rule| &rule.terms).filter(|rule| rule.origin == planned.origin);
+            // Exceptions change the ports and the peers, and lines of iptables can make several rules.
+            let (Some(rule), None) = (written.next(), written.next()) else { continue };
+            if !rule.except.0.is_empty() {
+                continue;
+            }
             assert_eq!(
                 rule.peers.is_empty(),
                 planned.peers.is_empty(),

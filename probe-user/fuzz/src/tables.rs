@@ -82,5 +82,5 @@ fn segment(bytes: &mut Unstructured<'_>) -> Result<(Frame, PacketContext)> {
         }
         _ => unreachable!("the frame is of the peer's family"),
     }
-    Ok((frame, PacketContext { way, peer, loopback: bytes.arbitrary()?, narrowed_hit: true }))
+    Ok((frame, PacketContext { way, peer, own: None, loopback: bytes.arbitrary()?, narrowed_hit: true }))
 }

@@ -21,7 +21,7 @@ use netsplit_report::table::columns;
 /// The policy and the place that it is resolved in.
 #[derive(Debug, clap::Args)]
 pub(super) struct PolicyArgs {
-    /// The policy; or give one rule with --action and its options
+    /// The policy; or give one rule with --action and its options, or lines with --iptables
     #[arg(value_name = "POLICY", required_unless_present = "rule", conflicts_with = "rule")]
     policy: Option<PathBuf>,
     #[command(flatten)]
@@ -111,6 +111,13 @@ pub(super) fn plan_table(plan: &Plan, width: u16) -> String {
 }
 
 fn interfaces(rule: &PlannedRule) -> String {
+    if !rule.spared_interfaces.is_empty() {
+        return format!(
+            "all but {}{}",
+            if rule.loopback { "" } else { "lo, " },
+            rule.spared_interfaces.0.join(", ")
+        );
+    }
     match (rule.interfaces.as_slice(), rule.loopback) {
         ([], false) => "all but lo".to_owned(),
         ([], true) => "all and lo".to_owned(),

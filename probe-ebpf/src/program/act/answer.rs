@@ -29,7 +29,7 @@ pub(crate) fn reset_sender<F: Frame>(frame: &F, loopback: bool) -> Option<Way> {
     answer(frame, loopback, reset_due, put_reset)
 }
 
-/// Turns the parked packet into an ICMP port unreachable for its sender.
+/// Turns the parked packet into an ICMP destination unreachable for its sender.
 #[inline(always)]
 pub(crate) fn reject_sender<F: Frame>(frame: &F, loopback: bool) -> Option<Way> {
     answer(frame, loopback, icmp_due, put_unreachable)
@@ -93,7 +93,7 @@ fn put_reset<F: Frame>(frame: &F, parked: &Parked) -> Option<()> {
 
 #[inline(never)]
 fn put_unreachable<F: Frame>(frame: &F, parked: &Parked) -> Option<()> {
-    let Parked { packet, source, destination, .. } = parked;
+    let Parked { packet, source, destination, icmp_codes, .. } = parked;
     let network = packet.network;
     let quoted = quoted_length(packet, frame.length().checked_sub(network)?);
     let sum = sum(frame, network, quoted)?;
@@ -103,12 +103,15 @@ fn put_unreachable<F: Frame>(frame: &F, parked: &Parked) -> Option<()> {
         Family::V4 => {
             frame.grow_front::<{ ICMPV4_LENGTH as u32 }>()?;
             move_link_header(frame, ICMPV4_LENGTH, network)?;
-            frame.store(network, &unreachable_v4(last_four(destination), last_four(source), sum, length))
+            frame.store(
+                network,
+                &unreachable_v4(last_four(destination), last_four(source), icmp_codes[0], sum, length),
+            )
         }
         Family::V6 => {
             frame.grow_front::<{ ICMPV6_LENGTH as u32 }>()?;
             move_link_header(frame, ICMPV6_LENGTH, network)?;
-            frame.store(network, &unreachable_v6(destination, source, sum, length))
+            frame.store(network, &unreachable_v6(destination, source, icmp_codes[1], sum, length))
         }
     }
 }

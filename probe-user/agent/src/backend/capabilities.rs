@@ -63,6 +63,8 @@ impl Capabilities {
             narrowing:
                 Narrowing {
                     longer_than,
+                    shorter_than,
+                    nth,
                     tcp_flags: _,
                     flap,
                     from_packet,
@@ -81,6 +83,10 @@ impl Capabilities {
             close_sockets: _,
             loopback: _,
             interfaces: _,
+            spared_interfaces: _,
+            addresses: _,
+            except: _,
+            reject_with: _,
         } = rule;
         let refuse = |why: &str, fix: &str| {
             Err(UnsupportedRule {
@@ -99,7 +105,7 @@ impl Capabilities {
         for (can, asked, why) in [
             (
                 self.segments,
-                longer_than.is_some(),
+                longer_than.is_some() || shorter_than.is_some(),
                 "it cannot see the length of each segment when the stack sends several in one piece",
             ),
             (self.alters, !action.stops(), "it cannot copy, change or delay packets"),
@@ -116,7 +122,7 @@ impl Capabilities {
             }
         }
         if self.backend == Backend::Nft
-            && probability.is_some()
+            && (probability.is_some() || nth.is_some())
             && *action == Action::Drop
             && *direction != Direction::In
         {

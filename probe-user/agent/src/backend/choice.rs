@@ -23,7 +23,8 @@ use netsplit_model::{
     policy::{Action, Direction, PlannedRule},
 };
 
-/// Returns the interfaces on which a rule applies: those that it names, or else all that are up.
+/// Returns the interfaces on which a rule applies: those that it names, or else all that are up. Those that it spares are
+/// among them, because it may spare all; `bound_to` keeps the rule from their packets.
 pub fn holds_on<'a>(
     target: &Target,
     rule: &'a PlannedRule,

@@ -125,12 +125,25 @@ fn xdp_state(attributes: &[LinkXdp], ours: Option<u32>) -> XdpState {
     }
 }
 
-/// Returns the interfaces that a rule names, if they exist.
+/// Returns the interfaces that a rule names, if they exist. A rule that spares some names all others.
 pub(super) fn named<'a>(
     rule: &'a PlannedRule,
     present: &'a [Interface],
 ) -> impl Iterator<Item = &'a Interface> {
-    present.iter().filter(|interface| rule.interfaces.contains(&interface.name))
+    let is_bound = !rule.interfaces.is_empty() || !rule.spared_interfaces.is_empty();
+    let is_spared_lo =
+        |interface: &Interface| interface.name == "lo" && rule.interfaces.is_empty() && !rule.loopback;
+    present
+        .iter()
+        .filter(move |interface| is_bound && rule.is_on(Some(&interface.name)) && !is_spared_lo(interface))
+}
+
+/// Returns the indexes of the interfaces that a rule is bound to. An empty list means every interface.
+pub(super) fn bound_to(rule: &PlannedRule, present: &[Interface]) -> Vec<u32> {
+    /// The highest index, which the kernel would give last.
+    const NO_INTERFACE: u32 = i32::MAX.unsigned_abs();
+    let indexes: Vec<_> = named(rule, present).map(|interface| interface.index).collect();
+    if indexes.is_empty() && !rule.spared_interfaces.is_empty() { vec![NO_INTERFACE] } else { indexes }
 }
 
 #[cfg(test)]

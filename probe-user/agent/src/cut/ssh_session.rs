@@ -73,7 +73,13 @@ fn would_cut(node: &NodePlan, tables: &Tables, session: &SshSession) -> Option<(
     ] {
         let loopback = client.ip().is_loopback() || client.ip() == server.ip();
         let segment = PacketQuery {
-            context: PacketContext { way, peer: client.ip(), loopback, narrowed_hit: true },
+            context: PacketContext {
+                way,
+                peer: client.ip(),
+                own: Some(server.ip()),
+                loopback,
+                narrowed_hit: true,
+            },
             carries: Carries::TcpEstablished,
             ports: Some((server.port(), client.port())),
         };

@@ -1,6 +1,7 @@
 //! Finds the field that a key of `--vary` names, and sets its value.
 
-use toml_edit::{Item, TableLike, Value};
+use netsplit_model::policy::iptables_as_toml;
+use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, TableLike, Value};
 
 use super::VariantError;
 
@@ -106,12 +107,17 @@ fn path(key: &str, segments: &[&str]) -> Result<Vec<Segment>, VariantError> {
 pub(super) fn put(table: &mut dyn TableLike, path: &[Segment], value: &Value) -> usize {
     match path {
         [Segment::Key(key)] => {
+            // Only `reject` has a kind.
+            if key == "action" && value.as_str().is_some_and(|action| !action.eq_ignore_ascii_case("reject"))
+            {
+                table.remove("reject_with");
+            }
             table.insert(key, Item::Value(value.clone()));
             1
         }
         [Segment::Key(key), rest @ ..] => {
             if !table.contains_key(key) && matches!(rest, [Segment::Key(_)]) {
-                table.insert(key, Item::Table(toml_edit::Table::new()));
+                table.insert(key, Item::Table(Table::new()));
             }
             table.get_mut(key).map_or(0, |item| within(item, rest, value))
         }
@@ -133,6 +139,44 @@ fn within(item: &mut Item, path: &[Segment], value: &Value) -> usize {
     let values = item.as_array_mut().map(|array| array.iter_mut().enumerate()).into_iter().flatten();
     let chosen = values.filter(|(index, _)| wanted(index));
     chosen.filter_map(|(_, one)| one.as_inline_table_mut().map(|table| put(table, rest, value))).sum()
+}
+
+/// Replaces the lines of iptables in a policy or a scenario by the rules that they mean, if the path leads to a key that only those have.
+pub(super) fn spell_out(file: &mut Table, path: &[Segment]) {
+    let is_key = |segment: &Segment, keys: &[&str]| matches!(segment, Segment::Key(key) if keys.contains(&key.as_str()));
+    let is_beside_lines =
+        path.last().is_some_and(|last| is_key(last, &["node", "iptables", "close_sockets"]));
+    if is_beside_lines || !path.iter().any(|segment| is_key(segment, &["rule"])) {
+        return;
+    }
+    if let Some(rules) = file.get_mut("rule")
+        && let Ok(tables) = rules.clone().into_array_of_tables()
+        && tables.iter().any(|table| table.contains_key("iptables"))
+    {
+        let plain =
+            tables.iter().flat_map(|table| rules_of_lines(table).unwrap_or_else(|| vec![table.clone()]));
+        // New tables have no place in the text, so they stay in this order.
+        let unplaced = plain.map(|table| table.into_iter().collect::<Table>());
+        *rules = Item::ArrayOfTables(unplaced.collect::<ArrayOfTables>());
+    }
+    let steps = file.get_mut("step").and_then(Item::as_array_of_tables_mut);
+    steps.into_iter().flat_map(ArrayOfTables::iter_mut).for_each(|step| spell_out(step, path));
+}
+
+/// Returns the rules that a table's lines of iptables mean, if it has such lines.
+fn rules_of_lines(table: &Table) -> Option<Vec<Table>> {
+    let lines = table.get("iptables")?;
+    let lines = match lines.as_array() {
+        Some(lines) => lines.iter().filter_map(Value::as_str).collect(),
+        None => vec![lines.as_str()?],
+    };
+    let close_sockets = table.get("close_sockets").and_then(Item::as_bool).unwrap_or_default();
+    let policy: DocumentMut = iptables_as_toml(&lines, close_sockets)?.parse().ok()?;
+    let mut rules: Vec<Table> = policy.get("rule")?.as_array_of_tables()?.iter().cloned().collect();
+    for rule in &mut rules {
+        rule.insert("node", table.get("node")?.clone());
+    }
+    Some(rules)
 }
 
 /// Reads a TOML value; anything else is text without quotes.

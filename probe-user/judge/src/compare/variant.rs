@@ -13,7 +13,7 @@ use toml_edit::{Array, DocumentMut, Value};
 use super::{
     Factor,
     design::combinations,
-    field::{FieldPath, LAB, SETTINGS, Segment, put, setting_of, value_of},
+    field::{FieldPath, LAB, SETTINGS, Segment, put, setting_of, spell_out, value_of},
 };
 use crate::scenario::{CutSource, PreparedScenario, Scenario, StepKind};
 use netsplit_model::{
@@ -221,6 +221,7 @@ impl Texts {
         let mut edit = |text: &mut String, steps: &[Segment]| {
             // This cannot fail: the parsers have already read this text, or the one it was edited from.
             let Ok(mut document) = text.parse::<DocumentMut>() else { return };
+            spell_out(document.as_table_mut(), steps);
             let here = put(document.as_table_mut(), steps, value);
             if here > 0 {
                 set += here;
@@ -297,6 +298,29 @@ mod tests {
             rule.terms.ports.iter().map(ToString::to_string).collect::<Vec<_>>().join("+")
         };
         rules.map(|rule| format!("{} {}", rule.terms.action, ports(rule))).collect::<Vec<_>>().join(", ")
+    }
+
+    #[test]
+    fn the_terms_of_iptables_lines_can_be_varied() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let file = folder.path().join("s.toml");
+        let lines =
+            "iptables = ['-A INPUT -p tcp --dport 7 -j REJECT', '-A INPUT -p tcp --dport 9 -j REJECT']";
+        let steps = format!(
+            "[[step]]\nwait = '1s'\n[[step]]\n[[step.rule]]\nnode = '@leader'\n{lines}\n[[step]]\nrevert = true"
+        );
+        fs::write(&file, format!("title = 'x'\nexpect = []\n{steps}")).expect("room");
+        let varied = |factor: &str| variants(&file, &[factor.parse().expect("a factor")]).expect("variants");
+        assert_eq!(
+            varied("action=drop,reset").iter().map(cuts).collect::<Vec<_>>(),
+            ["drop 7, drop 9", "reset 7, reset 9"]
+        );
+        let kinds = varied("reject_with=host-unreachable,icmp-admin-prohibited").into_iter().map(|variant| {
+            variant.prepared.policies.iter().flatten().find_map(|policy| policy.rules[1].terms.reject_with)
+        });
+        assert!(
+            kinds.eq([policy::RejectWith::HostUnreachable, policy::RejectWith::AdminProhibited].map(Some))
+        );
     }
 
     #[test]

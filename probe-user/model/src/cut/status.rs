@@ -150,7 +150,7 @@ impl HookStatus {
         } else {
             named.contains(&self.interface)
         };
-        if !holds {
+        if !holds || !rule.rule.is_on(Some(&self.interface)) {
             return false;
         }
         let leaves = self.hook.sees_departures();

@@ -169,7 +169,7 @@ impl<'r> Judge<'r> {
         let (first, later) = match class.protocol {
             protocol::TCP => (Carries::TcpNew, Carries::TcpEstablished),
             protocol::UDP => (Carries::Udp, Carries::Udp),
-            _ => (Carries::Other, Carries::Other),
+            _ => (Carries::Icmp, Carries::Icmp),
         };
         Cell { new: effect(first, later), open: effect(later, later) }
     }
@@ -185,7 +185,13 @@ impl<'r> Judge<'r> {
     ) -> Option<MatchedRule> {
         let (client, server) = ((from, self.callers_port), (to, class.port(&self.rules)));
         let hop = |(at, own_port): (&Party, u16), way, (peer, peer_port): (&Party, u16), is_answer: bool| {
-            let context = PacketContext { way, peer: peer.address, loopback: from == to, narrowed_hit };
+            let context = PacketContext {
+                way,
+                peer: peer.address,
+                own: Some(at.address),
+                loopback: from == to,
+                narrowed_hit,
+            };
             let carries = if is_answer { answer } else { request };
             let query = PacketQuery { context, carries, ports: Some((own_port, peer_port)) };
             let rule = self.places.get(at.target.as_ref()?)?.rule(&query.packet(), &context)?;

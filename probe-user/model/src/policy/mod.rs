@@ -1,10 +1,13 @@
 //! Policies: the file, its meaning, and the plan that it becomes.
 
 mod delay;
+mod except;
+mod iptables;
 mod model;
 pub mod narrow;
 mod parse;
 mod plan;
+mod reject;
 mod resolve;
 mod role;
 mod show;
@@ -16,6 +19,8 @@ mod topology;
 mod words;
 
 pub use delay::Delay;
+pub use except::{Exception, Exceptions, SparedInterfaces};
+pub use iptables::iptables_as_toml;
 pub(crate) use model::LOOPBACK;
 pub use model::{Action, Direction, Flows, Peer, Policy, Port, PortRange, Protocol};
 pub use narrow::Narrowing;
@@ -23,6 +28,7 @@ pub use narrow::Narrowing;
 pub use parse::RuleOptions;
 pub use parse::{parse, part, read_parts, reject_part, schema};
 pub use plan::{NodePlan, Plan};
+pub use reject::RejectWith;
 pub use resolve::{ResolveError, Targets, resolve};
 pub use role::{Namer, Role, Roles};
 pub use show::{PrintedPlan, rule_in_words};

@@ -25,7 +25,7 @@ pub struct Policy {
 impl Policy {
     /// Returns the name of a part of the policy in messages. Parts are counted from 0, the rules first, then the topologies.
     pub fn part(&self, origin: usize) -> String {
-        match origin.checked_sub(self.rules.len()) {
+        match origin.checked_sub(Rule::tables(&self.rules)) {
             Some(topology) => format!("topology {}", topology + 1),
             None => format!("rule {}", origin + 1),
         }
@@ -70,6 +70,10 @@ pub enum Protocol {
     Tcp,
     /// UDP (RFC 768).
     Udp,
+    /// ICMP (RFC 792) and `ICMPv6` (RFC 4443), without neighbour discovery.
+    Icmp,
+    /// Every IP protocol besides TCP, UDP and ICMP, such as VRRP.
+    Other,
     /// Every IP protocol. IPv6 neighbour discovery still passes, as ARP does for IPv4. In a rule with ports: TCP and UDP.
     Any,
 }
@@ -94,7 +98,7 @@ pub enum Flows {
 pub enum Action {
     /// The packet is lost, and the sender gets no answer.
     Drop,
-    /// The sender gets ICMP or `ICMPv6` port unreachable (RFC 792, RFC 4443 3.1).
+    /// The sender gets ICMP or `ICMPv6` destination unreachable (RFC 792, RFC 4443 3.1).
     Reject,
     /// The sender gets a TCP RST (RFC 9293 3.10.7.1).
     Reset,

@@ -3,7 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Action, Direction, Flows, Narrowing, PlannedRule, PortRange, Protocol};
+use super::{
+    Action, Direction, Exceptions, Flows, Narrowing, PlannedRule, PortRange, Protocol, SparedInterfaces,
+};
 use crate::cluster::Target;
 
 /// The exact rules of each node, with addresses instead of names and roles.
@@ -50,6 +52,10 @@ impl PlannedRule {
             narrowing: Narrowing::default(),
             action: Action::Drop,
             delay: None,
+            addresses: Vec::new(),
+            except: Exceptions::default(),
+            reject_with: None,
+            spared_interfaces: SparedInterfaces::default(),
             close_sockets: false,
             loopback: true,
             interfaces: Vec::new(),

@@ -1,6 +1,7 @@
 //! From policy to plan: names and roles become targets and addresses. Pure.
 
 mod error;
+mod except;
 mod targets;
 #[cfg(test)]
 mod tests;
@@ -62,8 +63,13 @@ fn placed<'a>(
             let ports = port_numbers(&rule.terms.ports, target.node.as_slice(), targets);
             // The peers' ports are those of all nodes. They are most often the same on each.
             let peer_ports = port_numbers(&rule.terms.peer_ports, &nodes, targets);
-            placed.push((target, rule.terms.planned(peers, ports, peer_ports)));
+            let names = except::OnTarget { rule, target: &target, nodes: &nodes, targets, roles };
+            let plain = rule.terms.planned(peers, ports, peer_ports).plain(&names)?;
+            placed.extend(plain.into_iter().map(|planned| (target, planned)));
         }
+    }
+    if placed.is_empty() && !rule.terms.except.0.is_empty() {
+        return Err(Why::AllExcepted);
     }
     if placed.is_empty() { Err(Why::OnlyItself { node: rule.node.clone() }) } else { Ok(placed) }
 }

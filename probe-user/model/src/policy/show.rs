@@ -2,10 +2,11 @@
 
 use std::fmt::{self, Display};
 
+use ipnet::IpNet;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{Direction, Flows, Peer, Plan, PlannedRule, Protocol};
+use super::{Direction, Flows, Peer, Plan, PlannedRule, Protocol, except::other_addresses};
 
 const SCHEMA: &str = "netsplit/plan/1";
 
@@ -46,11 +47,18 @@ impl Display for PlannedRule {
             close_sockets,
             loopback,
             interfaces,
+            addresses,
+            reject_with,
+            spared_interfaces,
+            // A plan has no exceptions.
+            except: _,
         } = self;
         let with_ports = !ports.is_empty() || !peer_ports.is_empty();
         let protocol = match protocol {
             Protocol::Tcp => "tcp",
             Protocol::Udp => "udp",
+            Protocol::Icmp => "icmp",
+            Protocol::Other => "other protocols",
             Protocol::Any if with_ports => "tcp and udp",
             Protocol::Any => "any protocol",
         };
@@ -63,17 +71,12 @@ impl Display for PlannedRule {
             Direction::Out => " to ",
             Direction::Both => " with ",
         })?;
-        if peers.is_empty() {
-            f.write_str("everyone")?;
-        } else {
-            let shown: Vec<_> = peers.iter().take(MOST_PEERS).map(|peer| Peer::Prefix(*peer)).collect();
-            f.write_str(&joined(&shown))?;
-            if peers.len() > shown.len() {
-                write!(f, " and {} more", peers.len() - shown.len())?;
-            }
-        }
+        f.write_str(&prefixes_in_words(peers))?;
         if !peer_ports.is_empty() {
             write!(f, " port {}", joined(peer_ports))?;
+        }
+        if !addresses.is_empty() {
+            write!(f, ", own address {}", prefixes_in_words(addresses))?;
         }
         match flows {
             Flows::All => {}
@@ -81,6 +84,9 @@ impl Display for PlannedRule {
             Flows::Established => f.write_str(", established connections")?,
         }
         write!(f, "{narrowing}: {action}")?;
+        if let Some(kind) = reject_with {
+            write!(f, " with {kind}")?;
+        }
         if let Some(delay) = delay {
             delay.fmt(f)?;
         }
@@ -88,6 +94,9 @@ impl Display for PlannedRule {
             [] if *loopback => f.write_str(", also on lo")?,
             [] => {}
             named => write!(f, ", only on {}", joined(named))?,
+        }
+        if !spared_interfaces.is_empty() {
+            write!(f, ", not on {}", joined(&spared_interfaces.0))?;
         }
         if *close_sockets {
             f.write_str(", open sockets closed")?;
@@ -101,6 +110,8 @@ pub fn rule_in_words(rule: &PlannedRule) -> String {
     let protocol = match rule.protocol {
         Protocol::Tcp => "tcp",
         Protocol::Udp => "udp",
+        Protocol::Icmp => "icmp",
+        Protocol::Other => "other protocols",
         Protocol::Any => "everything",
     };
     let direction = match rule.direction {
@@ -114,7 +125,14 @@ pub fn rule_in_words(rule: &PlannedRule) -> String {
         words.extend([", peer ports ", &joined(&rule.peer_ports)]);
     }
     if !rule.peers.is_empty() {
-        words.extend([", peers ", &joined(&rule.peers)]);
+        let peers = all_but(&rule.peers).unwrap_or_else(|| joined(&rule.peers));
+        words.extend([", peers ", &peers]);
+    }
+    if !rule.addresses.is_empty() {
+        words.extend([", own address ", &prefixes_in_words(&rule.addresses)]);
+    }
+    if let Some(kind) = rule.reject_with {
+        words.extend([", with ", &kind.to_string()]);
     }
     match rule.flows {
         Flows::All => {}
@@ -130,7 +148,41 @@ pub fn rule_in_words(rule: &PlannedRule) -> String {
         [] => {}
         named => words.extend([", only on ", &joined(named)]),
     }
+    if !rule.spared_interfaces.is_empty() {
+        words.extend([", not on ", &joined(&rule.spared_interfaces.0)]);
+    }
     words
+}
+
+fn prefixes_in_words(prefixes: &[IpNet]) -> String {
+    if prefixes.is_empty() {
+        return "everyone".to_owned();
+    }
+    all_but(prefixes).unwrap_or_else(|| first_of(prefixes))
+}
+
+fn first_of(prefixes: &[IpNet]) -> String {
+    let shown: Vec<_> = prefixes.iter().take(MOST_PEERS).map(|peer| Peer::Prefix(*peer)).collect();
+    match prefixes.len() - shown.len() {
+        0 => joined(&shown),
+        more => format!("{} and {more} more", joined(&shown)),
+    }
+}
+
+/// Names the addresses that are left out, if that is shorter. An exception of one address leaves dozens of prefixes.
+fn all_but(prefixes: &[IpNet]) -> Option<String> {
+    // What an exception leaves has at least a quarter of a family in one prefix, unless it excepts very much.
+    if prefixes.len() < 4 || prefixes.iter().all(|prefix| prefix.prefix_len() > 2) {
+        return None;
+    }
+    let mut others = other_addresses(prefixes);
+    let missing = others.iter().position(|prefix| prefix.prefix_len() == 0).map(|place| others.remove(place));
+    let all = match missing {
+        None => "everyone",
+        Some(IpNet::V4(_)) => "all of IPv6",
+        Some(IpNet::V6(_)) => "all of IPv4",
+    };
+    (1..prefixes.len()).contains(&others.len()).then(|| format!("{all} but {}", first_of(&others)))
 }
 
 fn joined(entries: &[impl Display]) -> String {
@@ -158,6 +210,7 @@ mod tests {
             close_sockets: true,
             loopback: false,
             interfaces: vec!["eth0".into(), "eth1".into()],
+            ..PlannedRule::sample()
         }
     }
 

@@ -8,7 +8,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Action, Delay, Direction, Flows, Narrowing, Peer, Port, PortRange, Protocol, Role,
+    Action, Delay, Direction, Exceptions, Flows, Narrowing, Peer, Port, PortRange, Protocol, RejectWith,
+    Role, SparedInterfaces,
     parse::{ReadValue, Term},
 };
 use crate::{
@@ -111,6 +112,12 @@ terms! {
     "The peers that the node is cut from: node names, roles, IPv4 and IPv6 addresses or prefixes, or `*` for every address. \
      The default is `*`.";
 
+    /// The node's own addresses, as prefixes. An empty list means every address.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<String>")]
+    addresses: Vec<IpNet>,
+    "The node's own addresses, such as a virtual address: IPv4 and IPv6 addresses or prefixes. The default is every address.";
+
     /// The packets of a flow that the rule matches.
     flows: Flows,
     "The packets of a flow that the rule matches: `all` (the default), `new` (SYN without ACK) or `established` (every other \
@@ -121,11 +128,21 @@ terms! {
     narrowing: Narrowing,
     "";
 
+    /// The packets that the rule leaves alone. A plan has none: it has plain rules for the packets that remain.
+    #[serde(skip)]
+    except: Exceptions,
+    "The packets that the rule leaves alone: a table with keys of a rule, or a list of such tables.";
+
     /// What happens to a packet that meets all conditions of the rule.
     action: Action,
-    "What happens to a packet. `drop` discards it without an answer. `reject` discards it and sends ICMP port unreachable to \
+    "What happens to a packet. `drop` discards it without an answer. `reject` discards it and sends an ICMP error to \
      its sender. `reset` discards it and sends a TCP RST to its sender. `duplicate` passes it on twice. `corrupt` passes it \
      on with changed data. `delay` passes it on later.";
+
+    /// The answer of the action `reject`. Missing for the default, port unreachable, and for other actions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    reject_with: Option<RejectWith>,
+    "The answer of the action `reject`, as `--reject-with` of iptables names it. The default is `port-unreachable`.";
 
     /// The time by which the action `delay` delays packets. Other actions have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -145,7 +162,12 @@ terms! {
     /// is `true`.
     interfaces: Vec<String>,
     "The interfaces on which the rule applies. The default is every interface that is up, but `lo` only if `loopback` is \
-     `true`.";
+     `true`. `*` means every interface, `lo` included.";
+
+    /// The interfaces on which a rule without `interfaces` does not apply.
+    #[serde(default, skip_serializing_if = "SparedInterfaces::is_empty")]
+    spared_interfaces: SparedInterfaces,
+    "";
 }
 
 /// One line of a policy.
@@ -154,6 +176,13 @@ pub struct Rule {
     pub node: Role,
     /// The rule's terms. No peers means everyone, `"*"` in the file.
     pub terms: Terms<Peer, Port>,
+}
+
+impl Rule {
+    /// Returns the number of tables that these rules come from. A table with lines of iptables can make several rules.
+    pub(super) fn tables(rules: &[Self]) -> usize {
+        rules.last().map_or(0, |rule| rule.terms.origin + 1)
+    }
 }
 
 /// One rule with everything resolved.

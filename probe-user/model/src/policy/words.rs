@@ -28,7 +28,7 @@ macro_rules! words {
 }
 
 words!(Direction: "in" => In, "out" => Out, "both" => Both; Ok(Self::In));
-words!(Protocol: "tcp" => Tcp, "udp" => Udp, "any" => Any; Ok(Self::Tcp));
+words!(Protocol: "tcp" => Tcp, "udp" => Udp, "icmp" => Icmp, "other" => Other, "any" => Any; Ok(Self::Tcp));
 words!(Flows: "all" => All, "new" => New, "established" => Established; Ok(Self::All));
 words!(Action: "drop" => Drop, "reject" => Reject, "reset" => Reset, "duplicate" => Duplicate, "corrupt" => Corrupt,
     "delay" => Delay; Err("say what happens to packets: action = \"drop\", \"reject\" or \"reset\""));

@@ -141,7 +141,7 @@ fn in_words(met: &ProbeMet) -> &'static str {
         ProbeMet::Late { .. } => "an answer as late as the rule says",
         ProbeMet::Silence => "silence",
         ProbeMet::Reset => "a RST",
-        ProbeMet::Rejected => "ICMP port unreachable",
+        ProbeMet::Rejected => "an ICMP rejection",
         ProbeMet::NobodyListens => "no server",
         ProbeMet::NoWay => "no way there",
         ProbeMet::Failed(_) => "an error",

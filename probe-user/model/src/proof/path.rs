@@ -156,6 +156,7 @@ impl Rules {
             context: PacketContext {
                 way,
                 peer: peer.0,
+                own: Some(own.0),
                 loopback: path.client.target == *path.server,
                 narrowed_hit: true,
             },

@@ -162,7 +162,12 @@ impl RuleOnNode<'_> {
         let ports: Vec<u16> = if at_server.is_empty() {
             vec![any]
         } else {
-            at_server.iter().map(|range| range.first).collect()
+            // What an exception leaves of all ports is probed at the service's port, if it has that.
+            let is_rest = |range: &PortRange| range.first == 1 || range.last == u16::MAX;
+            let port = |range: &PortRange| {
+                if is_rest(range) && (range.first..=range.last).contains(&any) { any } else { range.first }
+            };
+            at_server.iter().map(port).collect()
         };
         let from_port = match at_client.as_slice() {
             [] => None,

@@ -2,7 +2,7 @@
 //!
 //! | Rule | A probe | CONFIRMED |
 //! |---|---|---|
-//! | `probability`, `flap` | is repeated at once, a few times, until it meets the fault | if one probe met the fault and was hit; otherwise nothing is known |
+//! | `probability`, `nth`, `flap` | is repeated at once, a few times, until it meets the fault | if one probe met the fault and was hit; otherwise nothing is known |
 //! | `tcp_flags` | sends segments with these flags: the handshake, or the end of a connection | as for other rules; nothing is known of flags that no probe sends |
 //! | `longer_than` (40 bytes or more), `from_packet`, `from_byte`, `above_rate` | is never hit, because it is short and the first of its flow | if the rule drops, has only this edge, and hit packets of others |
 //! | `delay` | gets its answer late, by the time less the jitter at least | if that is at most five seconds, and the probe is a connection |
@@ -22,24 +22,35 @@ const LATEST_NS: u64 = 5_000_000_000;
 /// From this `longer_than` on, a rule hits no probe: the length of IPv4 and TCP headers without options.
 const SHORTEST: u32 = 40;
 
+/// The length of the longest probe: a SYN with its options, in IPv6.
+const LONGEST: u16 = 80;
+
 impl PlannedRule {
     /// Returns why the rule hits no probe, if that is so.
     pub(super) fn spares_probes(&self) -> Option<&'static str> {
         // This names every condition, so that a new one does not compile until it is decided here whether a probe can meet it.
         let Narrowing {
             longer_than,
+            shorter_than,
             from_packet,
             from_byte,
             above_rate,
             // `tries` repeats a probe for these.
             probability: _,
             flap: _,
+            nth: _,
             seed: _,
             // `names_flags` compares these with the probe's.
             tcp_flags: _,
         } = &self.narrowing;
         if longer_than.is_some_and(|length| length.0 >= SHORTEST) {
             Some("the rule matches only long packets, and a probe is short")
+        } else if shorter_than.is_some_and(|length| length.0 <= LONGEST) {
+            Some("the rule matches only short packets, and a probe may be longer")
+        } else if matches!(self.protocol, Protocol::Icmp | Protocol::Other) {
+            Some("a probe is TCP or UDP")
+        } else if !self.spared_interfaces.is_empty() {
+            Some("the rule leaves interfaces out, and a probe may take one of them")
         } else if from_packet.is_some() || from_byte.is_some() {
             Some("the rule matches only later packets of a flow, and a probe is the first")
         } else if above_rate.is_some() {
@@ -53,7 +64,9 @@ impl PlannedRule {
 
     /// Returns how often a probe is tried until it meets the rule's fault.
     pub(super) fn tries(&self) -> u32 {
-        let chance = self.narrowing.probability.is_some() || self.narrowing.flap.is_some();
+        let chance = self.narrowing.probability.is_some()
+            || self.narrowing.flap.is_some()
+            || self.narrowing.nth.is_some();
         if chance { TRIES } else { 1 }
     }
 

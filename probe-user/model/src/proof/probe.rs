@@ -63,7 +63,7 @@ pub enum ProbeMet {
     },
     /// The answer was a TCP RST.
     Reset,
-    /// The answer was the ICMP or `ICMPv6` error "port unreachable".
+    /// The answer was the ICMP or `ICMPv6` error "port unreachable", or another "destination unreachable" from the probed address.
     Rejected,
     /// No server listens on the port. So there was no connection that the rule could cut.
     NobodyListens,

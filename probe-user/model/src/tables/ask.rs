@@ -1,8 +1,12 @@
 //! Asks compiled tables about a packet without a kernel. It calls the same functions as the eBPF programs, on the same tables,
 //! but does the look-ups in user space.
 
-use std::net::{IpAddr, SocketAddr};
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, SocketAddr},
+};
 
+use ipnet::Ipv6Net;
 use probe_ebpf::{
     abi::{Carries, Hook, LOOPBACK_IFINDEX, RuleMask, Way},
     decode::{
@@ -15,12 +19,17 @@ use probe_ebpf::{
 use super::Tables;
 use crate::clock::BootInstant;
 
+/// The protocol that stands for all others (RFC 5798).
+const VRRP: u8 = 112;
+
 /// Where a packet is seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PacketContext {
     /// Which way it goes, seen from the node.
     pub way: Way,
     pub peer: IpAddr,
+    /// The node's own address. If it is unknown, every rule that names such addresses counts.
+    pub own: Option<IpAddr>,
     pub loopback: bool,
     /// Whether narrowed rules, which hit only some of the packets that they match, hit this one.
     pub narrowed_hit: bool,
@@ -52,7 +61,8 @@ impl PacketQuery {
             Carries::TcpFragment => format!("fragment of tcp {from} > {to}"),
             Carries::Udp if self.ports.is_some() => format!("udp {from} > {to}"),
             Carries::Udp => format!("fragment of udp {from} > {to}"),
-            Carries::Other => format!("icmp {from} > {to}"),
+            Carries::Icmp => format!("icmp {from} > {to}"),
+            Carries::Other => format!("vrrp {from} > {to}"),
         }
     }
 
@@ -73,11 +83,12 @@ impl PacketQuery {
             end: 0,
             protocol: match (self.carries, family) {
                 (Carries::Udp, _) => protocol::UDP,
-                (Carries::Other, Family::V4) => protocol::ICMP,
-                (Carries::Other, Family::V6) => protocol::ICMPV6,
+                (Carries::Other, _) => VRRP,
+                (Carries::Icmp, Family::V4) => protocol::ICMP,
+                (Carries::Icmp, Family::V6) => protocol::ICMPV6,
                 _ => protocol::TCP,
             },
-            later_fragment: self.ports.is_none() && self.carries != Carries::Other,
+            later_fragment: self.ports.is_none() && !matches!(self.carries, Carries::Icmp | Carries::Other),
             source_port,
             destination_port,
             tcp_flags: match self.carries {
@@ -120,6 +131,16 @@ impl Tables {
     }
 }
 
+/// Returns the rules of the longest prefix that has the address.
+fn rules_of(prefixes: &BTreeMap<Ipv6Net, RuleMask>, address: IpAddr) -> RuleMask {
+    let address = match address {
+        IpAddr::V4(address) => address.to_ipv6_mapped(),
+        IpAddr::V6(address) => address,
+    };
+    let containing = prefixes.iter().filter(|(prefix, _)| prefix.contains(&address));
+    containing.max_by_key(|(prefix, _)| prefix.prefix_len()).map_or(RuleMask::EMPTY, |(_, mask)| *mask)
+}
+
 struct Lookups<'a> {
     tables: &'a Tables,
     context: &'a PacketContext,
@@ -127,13 +148,13 @@ struct Lookups<'a> {
 
 impl Surroundings for Lookups<'_> {
     fn peer_rules(&self) -> RuleMask {
-        let peer = match self.context.peer {
-            IpAddr::V4(peer) => peer.to_ipv6_mapped(),
-            IpAddr::V6(peer) => peer,
-        };
-        let containing = self.tables.peers.iter().filter(|(prefix, _)| prefix.contains(&peer));
-        let longest = containing.max_by_key(|(prefix, _)| prefix.prefix_len());
-        longest.map_or(RuleMask::EMPTY, |(_, mask)| *mask)
+        rules_of(&self.tables.peers, self.context.peer)
+    }
+
+    fn address_rules(&self) -> RuleMask {
+        let addresses = &self.tables.addresses;
+        let all = || addresses.values().fold(RuleMask::EMPTY, |all, rules| all.or(rules));
+        self.context.own.map_or_else(all, |own| rules_of(addresses, own))
     }
 
     fn interface_rules(&self) -> RuleMask {

@@ -51,6 +51,8 @@ pub struct Tables {
     pub ruleset: Box<Ruleset>,
     /// IPv6 prefixes, and IPv4 prefixes mapped into IPv6, with the peer-bound rules that each matches.
     pub peers: BTreeMap<Ipv6Net, RuleMask>,
+    /// The same for the node's own addresses.
+    pub addresses: BTreeMap<Ipv6Net, RuleMask>,
     /// Interface indexes with the interface-bound rules that each matches.
     pub interfaces: BTreeMap<u32, RuleMask>,
 }
@@ -114,12 +116,17 @@ pub fn compile(rules: &[RankedRule<'_>]) -> Result<Tables, CompileError> {
             ports,
             peer_ports,
             peers,
+            addresses,
+            reject_with,
             loopback,
             narrowing,
             action: acts,
             // `ways` and `bound_to` come from these.
             direction: _,
             interfaces: _,
+            spared_interfaces: _,
+            // A plan has no exceptions.
+            except: _,
             // The process that holds packets reads the delay. The others match no packets.
             delay: _,
             close_sockets: _,
@@ -132,7 +139,7 @@ pub fn compile(rules: &[RankedRule<'_>]) -> Result<Tables, CompileError> {
                 Way::Ingress => ranked.ingress as u8,
                 Way::Egress => Hook::Tc as u8,
             },
-            reserved: 0,
+            icmp_codes: reject_with.unwrap_or_default().codes(),
         };
         if ports.is_empty() && peer_ports.is_empty() {
             ruleset.portless.insert(rank);
@@ -147,6 +154,9 @@ pub fn compile(rules: &[RankedRule<'_>]) -> Result<Tables, CompileError> {
         ruleset.wire.insert(rank);
         if peers.is_empty() {
             ruleset.any_peer.insert(rank);
+        }
+        if addresses.is_empty() {
+            ruleset.any_address.insert(rank);
         }
         if ranked.bound_to.is_empty() {
             ruleset.any_interface.insert(rank);
@@ -171,8 +181,13 @@ pub fn compile(rules: &[RankedRule<'_>]) -> Result<Tables, CompileError> {
     classify(own, &mut ruleset.own_class, &mut ruleset.own_ports)?;
     let peer = entrants.iter().map(|entrant| entrant.ranked.rule.peer_ports.as_slice());
     classify(peer, &mut ruleset.peer_class, &mut ruleset.peer_ports)?;
+    let addresses = peers(entrants.iter().map(|entrant| entrant.ranked.rule.addresses.as_slice()))?;
     let peers = peers(entrants.iter().map(|entrant| entrant.ranked.rule.peers.as_slice()))?;
-    Ok(Tables { ruleset, peers, interfaces })
+    // Both are in one map.
+    if peers.len() + addresses.len() > MAX_PEERS as usize / 2 {
+        return Err(CompileError::TooManyPeers(peers.len() + addresses.len()));
+    }
+    Ok(Tables { ruleset, peers, addresses, interfaces })
 }
 
 fn ways(direction: Direction) -> &'static [Way] {
@@ -184,9 +199,11 @@ fn ways(direction: Direction) -> &'static [Way] {
 }
 
 fn payloads(protocol: Protocol, flows: Flows) -> &'static [Carries] {
-    use Carries::{Other, TcpEstablished, TcpFragment, TcpNew, Udp};
+    use Carries::{Icmp, Other, TcpEstablished, TcpFragment, TcpNew, Udp};
     match (protocol, flows) {
-        (Protocol::Any, Flows::All) => &[TcpNew, TcpEstablished, TcpFragment, Udp, Other],
+        (Protocol::Any, Flows::All) => &[TcpNew, TcpEstablished, TcpFragment, Udp, Icmp, Other],
+        (Protocol::Icmp, _) => &[Icmp],
+        (Protocol::Other, _) => &[Other],
         (Protocol::Udp, _) => &[Udp],
         (_, Flows::New) => &[TcpNew],
         (_, Flows::Established) => &[TcpEstablished],

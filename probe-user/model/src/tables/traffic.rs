@@ -123,7 +123,7 @@ impl Search<'_> {
 
     /// Looks at later fragments, and at protocols without ports. A fragment may belong to any port.
     fn without_ports(&self, port: Option<u16>) -> Option<(usize, PacketQuery)> {
-        let other = port.is_none().then_some(Carries::Other);
+        let other = [Carries::Icmp, Carries::Other].into_iter().filter(|_| port.is_none());
         [Carries::TcpFragment, Carries::Udp].into_iter().chain(other).find_map(|carries| {
             let rank = self.first_matching(&self.tables.ruleset.portless, carries)?;
             self.example(rank, carries, None)
@@ -153,7 +153,8 @@ impl Search<'_> {
     ) -> Option<(usize, PacketQuery)> {
         let any_peer = self.tables.ruleset.any_peer.contains(rank);
         let peer = self.classes.iter().find(|class| any_peer || class.rules.contains(rank))?.like;
-        let context = PacketContext { way: self.way, peer, loopback: self.loopback, narrowed_hit: true };
+        let context =
+            PacketContext { way: self.way, peer, own: None, loopback: self.loopback, narrowed_hit: true };
         let example = PacketQuery { context, carries, ports };
         self.tables.answer(&example).map(|rank| (rank, example))
     }

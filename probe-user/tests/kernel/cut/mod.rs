@@ -9,6 +9,7 @@ mod composition;
 mod delay;
 pub(crate) mod foreign;
 mod gray;
+mod iptables_lines;
 mod killed;
 mod lease;
 mod netns_exec;

@@ -8,7 +8,7 @@ use netsplit_model::{
     cluster::Inventory,
     cut::{BackendChoice, Cut, CutRequest, DEFAULT_LEASE},
     events::ProbeMet,
-    policy::{Action, Direction, Flows, NodePlan, Plan, PlannedRule, Protocol},
+    policy::{Action, Direction, Flows, NodePlan, Plan, PlannedRule, Protocol, RejectWith},
     proof::{Edge, EdgeVerdict, PlannedEdge, edges as judged, planned_edges},
 };
 use serde_json::Value;
@@ -82,6 +82,18 @@ fn every_kind_of_fault_is_confirmed() {
             let (_guard, edges) = proven(&pair, v6, choice, vec![PlannedRule { action, ..rule() }]);
             let expected = [("lo", Confirmed), ("pg2", Confirmed)];
             assert_eq!(verdicts(&edges), expected, "{choice:?} {action:?} {v6} {edges:?}");
+        }
+        for kind in [RejectWith::HostUnreachable, RejectWith::AdminProhibited]
+            .into_iter()
+            .filter(|_| action == Action::Reject)
+        {
+            let (_guard, edges) =
+                proven(&pair, v6, choice, vec![PlannedRule { action, reject_with: Some(kind), ..rule() }]);
+            assert_eq!(
+                verdicts(&edges),
+                [("lo", Confirmed), ("pg2", Confirmed)],
+                "{choice:?} {kind} {v6} {edges:?}"
+            );
         }
     });
 }

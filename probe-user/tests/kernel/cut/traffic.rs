@@ -39,7 +39,7 @@ pub(crate) enum Met {
 }
 
 impl Met {
-    fn error(error: &std::io::Error) -> Self {
+    pub(crate) fn error(error: &std::io::Error) -> Self {
         match error.kind() {
             ErrorKind::TimedOut | ErrorKind::WouldBlock => Self::Silence,
             ErrorKind::ConnectionRefused => Self::Refused,

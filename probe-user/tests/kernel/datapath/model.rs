@@ -68,20 +68,20 @@ fn carried(rule: &PlannedRule, frame: &Frame) -> bool {
     match frame.transport {
         Transport::Tcp { flags, .. } => {
             let new = flags & (SYN | ACK) == SYN;
-            rule.protocol != Protocol::Udp
+            matches!(rule.protocol, Protocol::Tcp | Protocol::Any)
                 && match rule.flows {
                     Flows::All => true,
                     Flows::New => !later && new,
                     Flows::Established => !later && !new,
                 }
         }
-        Transport::Udp { .. } => rule.protocol != Protocol::Tcp,
+        Transport::Udp { .. } => matches!(rule.protocol, Protocol::Udp | Protocol::Any),
         Transport::Icmp(kind) => {
             let discovery =
                 matches!(frame.network, Network::V6 { .. }) && (133..=137).contains(&kind) && !later;
-            rule.protocol == Protocol::Any && !discovery
+            matches!(rule.protocol, Protocol::Icmp | Protocol::Any) && !discovery
         }
-        Transport::Other(_) => rule.protocol == Protocol::Any,
+        Transport::Other(_) => matches!(rule.protocol, Protocol::Other | Protocol::Any),
     }
 }
 

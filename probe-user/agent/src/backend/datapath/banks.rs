@@ -8,7 +8,7 @@ use aya::{
 };
 use probe_ebpf::abi::{
     ABI_VERSION, Control, Counter, InterfaceKey, JOINED, JOURNAL_PAGE_BYTES, JournalPage, MAX_JOURNAL_PAGES,
-    NO_START, PEER_KEY_BANK_BITS, PeerKey, RuleMask, RuleState, Ruleset, has_started,
+    NO_START, OWN_ADDRESSES, PEER_KEY_BANK_BITS, PeerKey, RuleMask, RuleState, Ruleset, has_started,
 };
 use rustix::thread::{CpuSet, MembarrierCommand, membarrier, sched_getaffinity, sched_setaffinity};
 use serde::{Serialize, de::DeserializeOwned};
@@ -157,11 +157,12 @@ pub(super) fn commit(lock: &Lock, pins: &Pins) -> Result<(), DatapathError> {
 fn stage_peers(pins: &Pins, bank: u32, tables: &Tables) -> Result<(), DatapathError> {
     const MAP: &str = "PEERS";
     let mut peers: LpmTrie<MapData, PeerKey, RuleMask> = open(pins, MAP, Map::LpmTrie)?;
-    let old: Vec<_> = peers.keys().filter_map(Result::ok).filter(|key| key.data().bank == bank).collect();
+    let old: Vec<_> = peers.keys().filter_map(Result::ok).filter(|key| key.data().bank & 1 == bank).collect();
     for key in old {
         peers.remove(&key).map_err(written(MAP))?;
     }
-    for (prefix, mask) in &tables.peers {
+    let own = tables.addresses.iter().map(|entry| (bank | OWN_ADDRESSES, entry));
+    for (bank, (prefix, mask)) in tables.peers.iter().map(|entry| (bank, entry)).chain(own) {
         let data = PeerKey { bank, address: prefix.network().octets() };
         let key = Key::new(PEER_KEY_BANK_BITS + u32::from(prefix.prefix_len()), data);
         peers.insert(&key, mask, 0).map_err(written(MAP))?;

@@ -12,8 +12,8 @@ use super::{
     object::{Task, ready},
 };
 use crate::backend::{
-    Attachment, BackendOptions, CutError, Interface, XdpMode, XdpState, choose, holds_on, interface::named,
-    interfaces, one_mode_each,
+    Attachment, BackendOptions, CutError, Interface, XdpMode, XdpState, choose, holds_on,
+    interface::bound_to, interfaces, one_mode_each,
 };
 use netsplit_model::{
     cluster::Target,
@@ -47,7 +47,7 @@ pub(super) fn prepare_rules(
             rule: rule.clone(),
             xdp: enforcement.ingress == Hook::Xdp,
             counter: counters.next().ok_or_else(|| CutError::NoCounter(node.target.clone()))?,
-            bound_to: indexes(named(rule, &found)),
+            bound_to: bound_to(rule, &found),
         };
         delayed.extend(delay_orders(&record, &indexes(on.into_iter())));
         rules.push(record);
@@ -72,7 +72,7 @@ pub(super) fn prepare_rules(
     }
     repair(&datapath.pins, &mut installed, &found, &attachments).map_err(&at)?;
     for record in journal.cuts.iter_mut().flat_map(|cut| &mut cut.rules) {
-        let bound_to = indexes(named(&record.rule, &found));
+        let bound_to = bound_to(&record.rule, &found);
         // With an empty list, the rule would apply everywhere.
         if !bound_to.is_empty() {
             record.bound_to = bound_to;

@@ -6,10 +6,11 @@
 use ipnet::IpNet;
 use probe_ebpf::{
     abi::LOOPBACK_IFINDEX,
-    decode::protocol::{TCP, UDP},
+    decode::protocol::{ICMP, ICMPV6, TCP, UDP},
 };
 use serde::{Deserialize, Serialize};
 
+use super::shared::reject_chain;
 use crate::backend::datapath::RuleRecord;
 use netsplit_model::{
     cut::HookKind,
@@ -22,17 +23,14 @@ pub(super) fn clauses(record: &RuleRecord, hook: Hook, counter: &str) -> Vec<Str
     if !Hook::of(&record.rule).contains(&hook) {
         return Vec::new();
     }
-    let Some(verdict) = verdict(record.rule.action, hook, counter) else { return Vec::new() };
+    let Some(verdict) = verdict(&record.rule, hook, counter) else { return Vec::new() };
     let (interface, protocol) = (interface(record, hook), protocol(&record.rule));
     let after = after_peers(&record.rule, hook);
     let clause = |peers: &str| {
         let parts: [&str; _] = [&interface, &protocol, peers, &after, &verdict];
         parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
     };
-    if record.rule.peers.is_empty() {
-        return vec![clause("")];
-    }
-    peers(&record.rule.peers, hook).iter().map(|peers| clause(peers)).collect()
+    addresses(&record.rule, hook).iter().map(|addresses| clause(addresses)).collect()
 }
 
 /// Returns the rule for later fragments, if they can match. Those fragments show neither ports nor whether a flow is
@@ -48,13 +46,16 @@ pub(super) fn of_later_fragments(record: &RuleRecord) -> Option<RuleRecord> {
 }
 
 /// Returns what happens to packets that match the clause.
-fn verdict(action: Action, hook: Hook, counter: &str) -> Option<String> {
+fn verdict(rule: &PlannedRule, hook: Hook, counter: &str) -> Option<String> {
     let name = hook.name();
-    Some(match (action, hook) {
+    Some(match (rule.action, hook) {
         // The packet is dropped and counted at the egress hook.
         (Action::Drop, Hook::Sending) => "accept".to_owned(),
         (Action::Drop, _) => format!("counter name {counter} drop"),
-        (Action::Reject, _) => format!("counter name {counter} goto reject_{name}"),
+        (Action::Reject, _) => format!(
+            "counter name {counter} goto {}",
+            reject_chain(hook, rule.reject_with.unwrap_or_default())
+        ),
         (Action::Reset, _) => format!("counter name {counter} goto reset_{name}"),
         (Action::Duplicate | Action::Corrupt | Action::Delay, _) => return None,
     })
@@ -72,29 +73,37 @@ fn protocol(rule: &PlannedRule) -> String {
     match rule.protocol {
         Protocol::Tcp => format!("meta l4proto {TCP}"),
         Protocol::Udp => format!("meta l4proto {UDP}"),
+        Protocol::Icmp => format!("meta l4proto {{ {ICMP}, {ICMPV6} }}"),
+        Protocol::Other => format!("meta l4proto != {{ {TCP}, {UDP}, {ICMP}, {ICMPV6} }}"),
         Protocol::Any if rule.ports.is_empty() && rule.peer_ports.is_empty() => String::new(),
         Protocol::Any => format!("meta l4proto {{ {TCP}, {UDP} }}"),
     }
 }
 
-/// Returns one condition for each IP family that the rule names.
-fn peers(peers: &[IpNet], hook: Hook) -> Vec<String> {
-    let field = if hook.is_arriving() { "saddr" } else { "daddr" };
-    // nft refuses overlapping prefixes.
-    let apart = IpNet::aggregate(&peers.to_vec());
-    let (v4, v6): (Vec<_>, Vec<_>) = apart.into_iter().partition(|peer| matches!(peer, IpNet::V4(_)));
-    [("ip", v4), ("ip6", v6)]
-        .into_iter()
-        .filter(|(_, prefixes)| !prefixes.is_empty())
-        .map(|(family, prefixes)| {
-            // nft does not accept a prefix of length 0 either.
-            if prefixes.iter().any(|prefix| prefix.prefix_len() == 0) {
-                format!("meta protocol {family}")
-            } else {
-                format!("{family} {field} {}", list(&prefixes))
-            }
+/// Returns one condition for each IP family whose packets the rule can match; a single empty one if it names no address.
+fn addresses(rule: &PlannedRule, hook: Hook) -> Vec<String> {
+    let (own, peer) = if hook.is_arriving() { ("daddr", "saddr") } else { ("saddr", "daddr") };
+    let mut ends = vec![(peer, &rule.peers), (own, &rule.addresses)];
+    ends.retain(|(_, prefixes)| !prefixes.is_empty());
+    let condition = |family: &str, field: &str, prefixes: &Vec<IpNet>| {
+        // nft refuses overlapping prefixes.
+        let mut apart = IpNet::aggregate(prefixes);
+        apart.retain(|prefix| prefix.addr().is_ipv4() == (family == "ip"));
+        // nft does not accept a prefix of length 0 either.
+        Some(if apart.first()?.prefix_len() == 0 {
+            format!("meta protocol {family}")
+        } else {
+            format!("{family} {field} {}", list(&apart))
         })
-        .collect()
+    };
+    let of_family = |family| {
+        let conditions: Option<Vec<_>> =
+            ends.iter().map(|(field, prefixes)| condition(family, field, prefixes)).collect();
+        conditions.map(|conditions| conditions.join(" "))
+    };
+    let mut all: Vec<_> = ["ip", "ip6"].into_iter().filter_map(of_family).collect();
+    all.dedup();
+    all
 }
 
 fn after_peers(rule: &PlannedRule, hook: Hook) -> String {
@@ -108,7 +117,9 @@ fn after_peers(rule: &PlannedRule, hook: Hook) -> String {
             Narrowing {
                 tcp_flags,
                 probability,
+                nth,
                 longer_than: _,
+                shorter_than: _,
                 flap: _,
                 from_packet: _,
                 from_byte: _,
@@ -122,7 +133,11 @@ fn after_peers(rule: &PlannedRule, hook: Hook) -> String {
         peers: _,
         loopback: _,
         interfaces: _,
+        spared_interfaces: _,
+        addresses: _,
+        reject_with: _,
         // These match no packets.
+        except: _,
         origin: _,
         delay: _,
         close_sockets: _,
@@ -141,6 +156,9 @@ fn after_peers(rule: &PlannedRule, hook: Hook) -> String {
     }
     if let Some(flags) = tcp_flags {
         parts.push(format!("tcp flags & {:#x} == {:#x}", flags.mask, flags.value));
+    }
+    if let Some(nth) = nth {
+        parts.push(format!("numgen inc mod {} == {}", nth.every, nth.packet));
     }
     // Last, so that the random choice applies only to packets that match everything else.
     if let Some(probability) = probability {

@@ -16,7 +16,7 @@ use crate::{
     backend::{
         BackendOptions, Capabilities, Cleared, CutError, CutNamespace, Enforcer, Held, HostId, Interface,
         Meter, NamespaceLock, PreparedNode, RevertScope, Stamp, datapath::RuleRecord, holds_on,
-        interface::named, interfaces,
+        interface::bound_to, interfaces,
     },
     host::{namespace_file, namespace_files, namespace_id, namespace_of, target_of, within, within_file},
 };
@@ -237,7 +237,7 @@ impl NamespaceLock for Lock {
                 };
                 hook_points.extend(Hook::of(rule).iter().map(point));
             }
-            let bound_to = named(rule, &present).map(|interface| interface.index).collect();
+            let bound_to = bound_to(rule, &present);
             rules.push(RuleRecord { rule: rule.clone(), xdp: false, counter, bound_to });
         }
         hook_points.sort_unstable();

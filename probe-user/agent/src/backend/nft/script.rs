@@ -17,7 +17,7 @@ use super::{
     clause::{HOOKS, Hook, clauses, of_later_fragments},
     layout::Layout,
     record::{NftCutRecord, NftHookPoint},
-    shared::{LATER, answer_sets, answers, chain, parse},
+    shared::{LATER, answer_chains, answer_sets, answers, chain, parse},
 };
 use crate::backend::datapath::RuleRecord;
 use netsplit_model::{clock::BootInstant, cut::CutId};
@@ -139,7 +139,7 @@ fn shared(all: &[&NftCutRecord], layout: Layout) -> String {
         let mut chains = vec![format!("judge_{name}"), format!("judge_{name}_{LATER}")];
         let mut rules = parse(hook);
         if hook != Hook::Leaving {
-            chains.extend([format!("reset_{name}"), format!("reject_{name}")]);
+            chains.extend(answer_chains(hook));
             rules += &answers(hook);
         }
         chains.push(format!("parse_{name}"));

@@ -4,6 +4,7 @@
 
 use std::fmt::Write;
 
+use netsplit_model::policy::RejectWith;
 use probe_ebpf::{
     abi::{LOOPBACK_IFINDEX, REPLY_MARK},
     decode::protocol::{ICMP, ICMPV6, TCP, UDP},
@@ -47,10 +48,8 @@ pub(super) fn parse(hook: Hook) -> String {
         rules.extend([
             format!("tcp flags & rst == rst ip saddr . th sport . ip daddr . th dport @resets4 {own}"),
             format!("tcp flags & rst == rst ip6 saddr . th sport . ip6 daddr . th dport @resets6 {own}"),
-            format!("icmp type destination-unreachable icmp code port-unreachable ip daddr @refusals4 {own}"),
-            format!(
-                "icmpv6 type destination-unreachable icmpv6 code port-unreachable ip6 daddr @refusals6 {own}"
-            ),
+            format!("icmp type destination-unreachable ip daddr @refusals4 {own}"),
+            format!("icmpv6 type destination-unreachable ip6 daddr @refusals6 {own}"),
         ]);
     } else {
         rules.push(format!("meta mark {REPLY_MARK:#x} accept"));
@@ -105,11 +104,41 @@ pub(super) fn answers(hook: Hook) -> String {
         "icmpv6 type { 0-127, 137 } drop",
         "update @refusals4 { ip saddr }",
         "update @refusals6 { ip6 saddr }",
-        "reject with icmpx type port-unreachable",
     ];
     let both =
         |own: &[&str]| guards.iter().cloned().chain(own.iter().map(ToString::to_string)).collect::<Vec<_>>();
-    chain(&format!("reset_{name}"), &both(&reset)) + &chain(&format!("reject_{name}"), &both(&reject))
+    let mut text =
+        chain(&format!("reset_{name}"), &both(&reset)) + &chain(&format!("refusable_{name}"), &both(&reject));
+    for kind in icmp_kinds() {
+        let [v4, v6] = kind.codes();
+        let rules = [
+            format!("jump refusable_{name}"),
+            format!("reject with icmp type {v4}"),
+            format!("reject with icmpv6 type {v6}"),
+        ];
+        text += &chain(&reject_chain(hook, kind), &rules);
+    }
+    text
+}
+
+/// Returns the names of the chains of [`answers`].
+pub(super) fn answer_chains(hook: Hook) -> impl Iterator<Item = String> {
+    let shared = ["reset", "refusable"].map(|chain| format!("{chain}_{}", hook.name()));
+    shared.into_iter().chain(icmp_kinds().map(move |kind| reject_chain(hook, kind)))
+}
+
+/// Returns the name of the chain that rejects packets with this answer.
+pub(super) fn reject_chain(hook: Hook, kind: RejectWith) -> String {
+    let [v4, v6] = kind.codes();
+    if kind == RejectWith::default() {
+        format!("reject_{}", hook.name())
+    } else {
+        format!("reject_{}_{v4}_{v6}", hook.name())
+    }
+}
+
+fn icmp_kinds() -> impl Iterator<Item = RejectWith> {
+    RejectWith::WORDS.iter().map(|(_, kind)| *kind).filter(|kind| *kind != RejectWith::TcpReset)
 }
 
 /// Returns a chain in the form that a table's braces need.

@@ -73,16 +73,20 @@ impl<'a> Closers<'a> {
 impl OnInterface {
     fn of(node: &NodePlan, interface: Option<&str>) -> Result<Self, CutError> {
         let mut rules = node.clone();
-        rules.rules.retain(|rule| {
-            rule.interfaces.is_empty() || rule.interfaces.iter().any(|name| Some(name.as_str()) == interface)
-        });
+        rules.rules.retain(|rule| rule.is_on(interface));
         Ok(Self { tables: protect::tables(&rules)?, rules })
     }
 
     fn closes(&self, own: &SocketAddr, other: &SocketAddr, loopback: bool) -> bool {
         [Way::Ingress, Way::Egress].into_iter().any(|way| {
             let segment = PacketQuery {
-                context: PacketContext { way, peer: other.ip(), loopback, narrowed_hit: false },
+                context: PacketContext {
+                    way,
+                    peer: other.ip(),
+                    own: Some(own.ip()),
+                    loopback,
+                    narrowed_hit: false,
+                },
                 carries: Carries::TcpEstablished,
                 ports: Some((own.port(), other.port())),
             };

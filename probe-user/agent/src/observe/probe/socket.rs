@@ -221,10 +221,16 @@ fn state(socket: &OwnedFd) -> Result<u8, Errno> {
 
 /// Returns the ICMP error in the socket's error queue, if there is one.
 fn icmp(socket: &OwnedFd) -> Option<ProbeMet> {
-    let error = queued_error(socket)?;
-    // Port unreachable: RFC 792 and RFC 4443 3.1.
+    let (error, from_the_peer) = queued_error(socket)?;
+    // Destination unreachable: RFC 792, RFC 1812 5.2.7.1 and RFC 4443 3.1.
     Some(match (error.ee_origin, error.ee_type, error.ee_code) {
-        (libc::SO_EE_ORIGIN_ICMP, 3, 3) | (libc::SO_EE_ORIGIN_ICMP6, 1, 4) => ProbeMet::Rejected,
+        (libc::SO_EE_ORIGIN_ICMP, 3, 2 | 3 | 9 | 10 | 13) | (libc::SO_EE_ORIGIN_ICMP6, 1, 1 | 4..=6) => {
+            ProbeMet::Rejected
+        }
+        // A router, or the sender's own host, says the same when there is no way.
+        (libc::SO_EE_ORIGIN_ICMP, 3, 0 | 1) | (libc::SO_EE_ORIGIN_ICMP6, 1, 0 | 3) if from_the_peer => {
+            ProbeMet::Rejected
+        }
         (libc::SO_EE_ORIGIN_ICMP | libc::SO_EE_ORIGIN_ICMP6 | libc::SO_EE_ORIGIN_LOCAL, ..) => {
             ProbeMet::NoWay
         }
@@ -232,7 +238,12 @@ fn icmp(socket: &OwnedFd) -> Option<ProbeMet> {
     })
 }
 
-fn queued_error(socket: &OwnedFd) -> Option<libc::sock_extended_err> {
+/// The bytes of a `sockaddr_in` or a `sockaddr_in6`, up to the end of its address.
+type SocketAddress = [u8; 24];
+
+/// Returns the next error, and whether it came from the address that the packet was sent to.
+fn queued_error(socket: &OwnedFd) -> Option<(libc::sock_extended_err, bool)> {
+    let mut destination = SocketAddress::default();
     let mut data = [0_u8; 256];
     // Room for the error and for the address of its sender, aligned as control messages are.
     let mut control = [0_u64; 64];
@@ -240,6 +251,8 @@ fn queued_error(socket: &OwnedFd) -> Option<libc::sock_extended_err> {
     // SAFETY: a header of zeros refers to no buffers; those that it refers to below live until the end of this
     // function.
     let mut message: libc::msghdr = unsafe { mem::zeroed() };
+    message.msg_name = destination.as_mut_ptr().cast();
+    message.msg_namelen = length_of::<SocketAddress>();
     message.msg_iov = &raw mut part;
     message.msg_iovlen = 1;
     message.msg_control = control.as_mut_ptr().cast();
@@ -255,8 +268,14 @@ fn queued_error(socket: &OwnedFd) -> Option<libc::sock_extended_err> {
         // SAFETY: it points to a whole header within `control`.
         let kind = unsafe { ((*header).cmsg_level, (*header).cmsg_type) };
         if kind == (libc::SOL_IP, libc::IP_RECVERR) || kind == (libc::SOL_IPV6, libc::IPV6_RECVERR) {
-            // SAFETY: a message of this kind begins with such an error (`ip(7)`).
-            return Some(unsafe { ptr::read_unaligned(libc::CMSG_DATA(header).cast()) });
+            // SAFETY: a message of this kind has such an error, and then its sender's address (`ip(7)`). `control` has room for both.
+            let (error, sender) = unsafe {
+                let error = libc::CMSG_DATA(header);
+                let sender = error.add(size_of::<libc::sock_extended_err>());
+                (ptr::read_unaligned(error.cast()), ptr::read_unaligned(sender.cast::<SocketAddress>()))
+            };
+            let address = if kind.0 == libc::SOL_IP { 4..8 } else { 8..24 };
+            return Some((error, sender[address.clone()] == destination[address]));
         }
         // SAFETY: as above.
         header = unsafe { libc::CMSG_NXTHDR(&raw const message, header) };

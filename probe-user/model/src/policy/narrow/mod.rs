@@ -5,16 +5,19 @@
 
 mod flap;
 mod length;
+mod nth;
 mod pace;
 mod position;
 mod probability;
 mod seed;
+mod shorter;
 mod tcp_flags;
 
 use std::fmt;
 
 pub use flap::Flap;
 pub use length::LongerThan;
+pub use nth::Nth;
 pub use pace::AboveRate;
 pub use position::{FromByte, FromPacket};
 pub use probability::Probability;
@@ -22,6 +25,7 @@ use probe_ebpf::abi::Sieve;
 use schemars::JsonSchema;
 pub use seed::Seed;
 use serde::{Deserialize, Serialize};
+pub use shorter::ShorterThan;
 pub use tcp_flags::TcpFlags;
 
 use crate::document::{Reported, Table, Value};
@@ -104,6 +108,8 @@ macro_rules! narrowing {
 narrowing! {
     /// The number of bytes that an IP packet must exceed to match.
     longer_than: LongerThan,
+    /// The number of bytes that an IP packet must stay below to match.
+    shorter_than: ShorterThan,
     /// The control bits that must be set, or not set, in a TCP segment.
     tcp_flags: TcpFlags,
     /// The periods in which the rule is on and off, measured by the kernel's clock.
@@ -114,6 +120,8 @@ narrowing! {
     from_byte: FromByte,
     /// The rate limit. Only packets that exceed it match.
     above_rate: AboveRate,
+    /// The one packet of every so many that the rule hits.
+    nth: Nth,
     /// The share of the packets that the rule hits, chosen at random.
     probability: Probability,
     /// The seed of the rule's random choices.

@@ -11,6 +11,8 @@ fn read(text: &str) -> Result<Narrowing, document::Rejected> {
 
 const ALL: &str = r#"
 longer_than = 1400
+shorter_than = 9000
+nth = { every = 3, packet = 1 }
 tcp_flags = ["fin", "!syn"]
 flap = { period = "2s", duty = 0.25 }
 from_packet = 10

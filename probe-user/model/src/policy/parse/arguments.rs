@@ -3,13 +3,16 @@
 use std::fmt;
 
 use super::{
-    port, rule,
-    term::{ReadList, ReadValue},
+    address, except, lines, port, rule, shadow,
+    term::{ReadList, ReadValue, Term},
     word::{self, At, Wrong},
 };
 use crate::{
     document::{self, Problem, Problems, Rejected, Span},
-    policy::{Action, Delay, Direction, Flows, Narrowing, Policy, Protocol, Role, terms::Draft},
+    policy::{
+        Action, Delay, Direction, Exceptions, Flows, Narrowing, Policy, Protocol, Role, SparedInterfaces,
+        terms::Draft,
+    },
 };
 
 const HEADING: &str = "One rule instead of a policy";
@@ -19,9 +22,19 @@ const HEADING: &str = "One rule instead of a policy";
 #[derive(Debug, clap::Args)]
 #[group(id = "rule", multiple = true)]
 pub struct RuleOptions {
+    /// A line of iptables or ip6tables, such as '-A INPUT -p tcp --dport 5432 -j DROP', instead of the other options; repeat it for
+    /// more lines
+    #[arg(long, value_name = "LINE", allow_hyphen_values = true, help_heading = HEADING, conflicts_with_all = [
+        "action", "reject_with", "ports", "peer_ports", "peers", "addresses", "direction", "protocol", "flows", "with", "loopback",
+        "interfaces",
+    ])]
+    iptables: Vec<String>,
     /// What happens to packets
     #[arg(long, value_enum, help_heading = HEADING)]
     action: Option<Action>,
+    /// The answer of --action reject, as iptables names it, such as admin-prohibited; port-unreachable if not given
+    #[arg(long, value_name = "KIND", help_heading = HEADING)]
+    reject_with: Option<String>,
     /// The node's own ports, such as 5432,6000-6010; all if not given
     #[arg(long, value_name = "PORT,…", value_delimiter = ',', help_heading = HEADING)]
     ports: Vec<String>,
@@ -31,6 +44,9 @@ pub struct RuleOptions {
     /// Addresses and prefixes, IPv4 or IPv6, and with --cluster nodes and roles; everyone if not given
     #[arg(long, value_name = "PEER,…", value_delimiter = ',', help_heading = HEADING)]
     peers: Vec<String>,
+    /// The node's own addresses and prefixes; all if not given
+    #[arg(long, value_name = "ADDRESS,…", value_delimiter = ',', help_heading = HEADING)]
+    addresses: Vec<String>,
     /// Which way the packets go, seen from the node; in if not given
     #[arg(long, value_enum, help_heading = HEADING)]
     direction: Option<Direction>,
@@ -40,7 +56,7 @@ pub struct RuleOptions {
     /// Which packets of a flow; all if not given
     #[arg(long, value_enum, help_heading = HEADING)]
     flows: Option<Flows>,
-    /// Another key of a rule, written as in a file, such as `delay="100ms"`, or for only some of these packets
+    /// Another key of a rule, written as in a file, such as `except={ports=[22]}` or `delay="100ms"`, or for only some of these packets
     /// `probability=0.3`, `longer_than=1400` or `flap={period="2s",duty=0.5}`
     #[arg(long, value_name = "KEY=VALUE", help_heading = HEADING)]
     with: Vec<String>,
@@ -56,35 +72,66 @@ pub struct RuleOptions {
 }
 
 impl RuleOptions {
+    /// Returns whether the options are lines of iptables.
+    pub fn has_lines(&self) -> bool {
+        !self.iptables.is_empty()
+    }
+
+    fn policy_of_lines(&self) -> Result<Policy, Rejected> {
+        let problems = Problems::default();
+        let mut all = Line { text: String::new(), problems: &problems };
+        let given: Vec<_> = self.iptables.iter().map(|line| (all.word(line, "; "), line.as_str())).collect();
+        let text = all.text;
+        let rules = lines::read(&given, (0, text.len()).into(), self.close_sockets, &problems);
+        let description = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let policy = rules.map(|rules| Policy { description, rules, ..Policy::default() });
+        problems.conclude("the command line", &text, policy)
+    }
+
     /// Returns a policy with this one rule, on the node `local`. Problems point at the options.
     pub fn policy(&self) -> Result<Policy, Rejected> {
-        let (narrowing, delay) = document::read("--with", &self.with.join("\n"), |table| {
+        if self.has_lines() {
+            return self.policy_of_lines();
+        }
+        let (narrowing, delay, except) = document::read("--with", &self.with.join("\n"), |table| {
             let narrowing = Narrowing::read(&table);
             let delay = table.optional(Delay::KEY).map(|value| Delay::read(&value)).transpose();
+            let except = Exceptions::read(&table, "except");
             table.finish();
-            Ok((narrowing?, delay?))
+            Ok((narrowing?, delay?, except?.value))
         })?;
         let problems = Problems::default();
-        let (line, draft) = self.draft(narrowing, delay, &problems);
+        let (line, draft) = self.draft(narrowing, delay, except, &problems);
         rule::check(&draft, &problems);
-        let policy = draft.rule(0).map(|rule| Policy {
-            description: line.clone(),
-            rules: vec![rule],
-            ..Policy::default()
-        });
+        let rule =
+            draft.rule(0).inspect(|rule| shadow::check(&[((0, line.len()).into(), rule.clone())], &problems));
+        let policy =
+            rule.map(|rule| Policy { description: line.clone(), rules: vec![rule], ..Policy::default() });
         problems.conclude("the command line", &line, policy)
     }
 
-    fn draft(&self, narrowing: Narrowing, delay: Option<Delay>, problems: &Problems) -> (String, Draft) {
+    fn draft(
+        &self,
+        narrowing: Narrowing,
+        delay: Option<Delay>,
+        except: Exceptions,
+        problems: &Problems,
+    ) -> (String, Draft) {
         let mut line = Line { text: String::new(), problems };
         let action = self.action.map(|action| line.choice("--action", Some(action), action));
         let mut draft = Draft {
             node: Ok(At { value: Role::Local, span: nowhere() }),
+            reject_with: line
+                .list("--reject-with", self.reject_with.as_slice(), except::reject_with)
+                .map(|kinds| At { value: kinds.value.first().map(|kind| kind.value), span: kinds.span }),
+            except: Ok(At { value: except, span: nowhere() }),
+            spared_interfaces: Ok(At { value: SparedInterfaces::default(), span: nowhere() }),
             direction: Ok(line.choice("--direction", self.direction, Direction::In)),
             protocol: Ok(line.choice("--protocol", self.protocol, Protocol::Tcp)),
             ports: line.list("--ports", &self.ports, port::port),
             peer_ports: line.list("--peer-ports", &self.peer_ports, port::port),
             peers: line.list("--peers", &self.peers, word::peer),
+            addresses: line.list("--addresses", &self.addresses, address::prefix),
             flows: Ok(line.choice("--flows", self.flows, Flows::All)),
             narrowing: Ok(line.with(&self.with, narrowing)),
             delay: Ok(At { value: delay, span: nowhere() }),

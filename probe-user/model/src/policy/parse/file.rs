@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, path::Path};
 
-use super::{rule, shadow, term::located, topology, word, word::At};
+use super::{lines, rule, shadow, term::located, topology, word, word::At};
 use crate::{
     document::{self, LoadError, Problem, Rejected, Reported, Span, Table, Value},
     policy::{Policy, Rule, Topology, terms::Draft},
@@ -66,7 +66,7 @@ pub fn read_parts(file: &Table<'_>) -> Result<(Vec<Rule>, Vec<Topology>), Report
         None if file.has("topology") => Ok(Vec::new()),
         None => file.required("rule", "begin each rule with [[rule]] on its own line").map(|_| Vec::new()),
     };
-    let before = rules.as_ref().map_or(0, Vec::len);
+    let before = rules.as_ref().map_or(0, |rules| Rule::tables(rules));
     let topologies =
         file.optional("topology").map_or(Ok(Vec::new()), |value| topology::topologies(&value, before));
     Ok((rules?, topologies?))
@@ -79,12 +79,18 @@ fn rules(value: &Value<'_>) -> Result<Vec<Rule>, Reported> {
     }
     let problems = value.problems();
     let rules: Vec<_> = (0..).zip(tables).map(|(origin, table)| one_rule(origin, table)).collect();
-    let readable: Vec<_> = rules.iter().filter_map(|rule| rule.as_ref().ok()).cloned().collect();
+    let readable: Vec<_> = rules.iter().flatten().flatten().cloned().collect();
     shadow::check(&readable, problems);
-    rules.into_iter().map(|rule| rule.map(|(_, rule)| rule)).collect()
+    Ok(rules
+        .into_iter()
+        .collect::<Result<Vec<_>, _>>()?
+        .into_iter()
+        .flatten()
+        .map(|(_, rule)| rule)
+        .collect())
 }
 
-fn one_rule(origin: usize, table: Table<'_>) -> Result<(Span, Rule), Reported> {
+fn one_rule(origin: usize, table: Table<'_>) -> Result<Vec<(Span, Rule)>, Reported> {
     let (span, problems) = (table.span(), table.problems());
     if table.is_empty() {
         return Err(problems.report(
@@ -96,8 +102,11 @@ fn one_rule(origin: usize, table: Table<'_>) -> Result<(Span, Rule), Reported> {
     let node = table
         .required("node", "say where the rule is enforced, as in node = \"@leader\" or node = \"local\"")
         .and_then(|value| Ok(At { value: located(&value, word::node(value.text()?))?, span: value.span() }));
+    if let Some(value) = table.optional(lines::KEY) {
+        return lines::rules(origin, node, &value, table);
+    }
     let draft = Draft::read(node, &table);
     table.finish();
     rule::check(&draft, problems);
-    Ok((span, draft.rule(origin)?))
+    Ok(vec![(span, draft.rule(origin)?)])
 }

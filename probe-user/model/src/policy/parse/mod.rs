@@ -5,7 +5,9 @@
 mod address;
 #[cfg(feature = "clap")]
 mod arguments;
+mod except;
 mod file;
+mod lines;
 mod port;
 mod rule;
 pub mod schema;
@@ -20,3 +22,8 @@ mod word;
 pub use arguments::RuleOptions;
 pub use file::{parse, part, read_parts, reject_part};
 pub(super) use term::{Keyword, ReadValue, Term};
+pub(super) use {
+    except::reject_with,
+    shadow::without_covered,
+    word::{Wrong, interface, peer},
+};

@@ -7,12 +7,16 @@ use ipnet::IpNet;
 use super::{term::ReadList, word::At};
 use crate::{
     document::{Problem, Problems, Span},
-    policy::{Action, Flows, LOOPBACK, Peer, Protocol, Role, terms::Draft},
+    policy::{
+        Action, Flows, LOOPBACK, Peer, Protocol, RejectWith, Role, except::EVERY_INTERFACE, terms::Draft,
+    },
 };
 
 /// Reports every contradiction within one rule.
 pub(super) fn check(draft: &Draft, problems: &Problems) {
     protocol(draft, problems);
+    portless(draft, problems);
+    answer(draft, problems);
     data(draft, problems);
     chance(draft, problems);
     delay(draft, problems);
@@ -47,6 +51,16 @@ fn protocol(draft: &Draft, problems: &Problems) {
             "choose protocol tcp, or action drop or reject",
         );
     }
+    if let Ok(kind) = &draft.reject_with
+        && kind.value == Some(RejectWith::TcpReset)
+    {
+        report(
+            "only TCP can be reset",
+            kind.span,
+            "answers with a TCP RST",
+            "choose protocol tcp, or leave `reject_with` out",
+        );
+    }
     if let Ok(narrowing) = &draft.narrowing
         && let Some(key) = narrowing.value.tcp_only()
     {
@@ -69,14 +83,47 @@ fn protocol(draft: &Draft, problems: &Problems) {
     }
 }
 
+/// Reports ports of a protocol that has none.
+fn portless(draft: &Draft, problems: &Problems) {
+    let Ok(protocol @ At { value: Protocol::Icmp | Protocol::Other, .. }) = &draft.protocol else { return };
+    for ports in
+        [&draft.ports, &draft.peer_ports].into_iter().flatten().filter(|ports| !ports.value.is_empty())
+    {
+        problems.report(
+            Problem::new("only TCP and UDP have ports")
+                .at(ports.span, "no packet can match these")
+                .at(protocol.span, format!("the protocol is {}", protocol.value))
+                .help("choose protocol tcp, udp or any, or leave the ports out"),
+        );
+    }
+}
+
+/// Reports `reject_with` in a rule that does not reject.
+fn answer(draft: &Draft, problems: &Problems) {
+    let (Ok(action), Ok(kind)) = (&draft.action, &draft.reject_with) else { return };
+    if kind.value.is_some() && action.value != Action::Reject {
+        problems.report(
+            Problem::new("`reject_with` works only with the action reject")
+                .at(kind.span, "how packets are answered")
+                .at(action.span, format!("the action is {}", action.value))
+                .help("choose action reject, or leave `reject_with` out"),
+        );
+    }
+}
+
+/// Returns whether the rule has `interfaces = ["*"]`.
+fn is_on_every_interface(draft: &Draft) -> bool {
+    draft.interfaces.as_ref().is_ok_and(|all| all.value.iter().any(|one| one.value == EVERY_INTERFACE))
+}
+
 /// Reports `corrupt` for any protocol: to change data, the datapath must know where they are.
 fn data(draft: &Draft, problems: &Problems) {
     let (Ok(protocol), Ok(action)) = (&draft.protocol, &draft.action) else { return };
-    if action.value == Action::Corrupt && protocol.value == Protocol::Any {
+    if action.value == Action::Corrupt && !matches!(protocol.value, Protocol::Tcp | Protocol::Udp) {
         problems.report(
             Problem::new("only TCP and UDP packets can be corrupted")
                 .at(action.span, "changes a bit of the data, and the checksum")
-                .at(protocol.span, "the protocol is any")
+                .at(protocol.span, format!("the protocol is {}", protocol.value))
                 .help("choose protocol tcp or udp"),
         );
     }
@@ -117,7 +164,7 @@ fn delay(draft: &Draft, problems: &Problems) {
         _ => {}
     }
     if let Ok(loopback) = &draft.loopback
-        && loopback.value
+        && (loopback.value || is_on_every_interface(draft))
         && action.value == Action::Delay
     {
         problems.report(
@@ -127,7 +174,7 @@ fn delay(draft: &Draft, problems: &Problems) {
                     action.span,
                     "sends packets through the stack again, which rejects its own address as a source",
                 )
-                .help("leave `loopback` out"),
+                .help(if loopback.value { "leave `loopback` out" } else { "leave `interfaces` out" }),
         );
     }
 }
@@ -143,12 +190,12 @@ fn sockets(draft: &Draft, problems: &Problems) {
         problems.report(problem.help(help));
     };
     if let Ok(protocol) = &draft.protocol
-        && protocol.value == Protocol::Udp
+        && !matches!(protocol.value, Protocol::Tcp | Protocol::Any)
     {
         report(
             "only TCP has connections to close",
             protocol.span,
-            "the protocol is udp",
+            &format!("the protocol is {}", protocol.value),
             "choose protocol tcp or any, or leave `close_sockets` out",
         );
     }
@@ -187,7 +234,7 @@ fn sockets(draft: &Draft, problems: &Problems) {
 /// Reports `interfaces` that name `lo` without `loopback`, or leave it out with `loopback`.
 fn interfaces(draft: &Draft, problems: &Problems) {
     let (Ok(loopback), Ok(interfaces)) = (&draft.loopback, &draft.interfaces) else { return };
-    if interfaces.value.is_empty() {
+    if interfaces.value.is_empty() || is_on_every_interface(draft) {
         return;
     }
     let lo = interfaces.value.iter().find(|interface| interface.value == "lo");
@@ -221,6 +268,9 @@ fn own_traffic(draft: &Draft, problems: &Problems) {
                     )),
             );
         }
+        return;
+    }
+    if is_on_every_interface(draft) {
         return;
     }
     for who in &peers.value {

@@ -5,11 +5,12 @@
 
 use serde_json::{Value, json};
 
-use super::topology::ENDS;
+use super::{except, lines, topology::ENDS};
 use crate::{
     policy::{Member, Namer, Role, ShapeKind, Terms},
     schema::{
-        Key, TableKind, also, node, one_of, one_or_more, party, says, some_of, table, table_of_kinds, text,
+        Key, TableKind, also, has, node, one_of, one_or_more, party, says, some_of, table, table_of_kinds,
+        text,
     },
 };
 
@@ -34,7 +35,7 @@ pub fn policy() -> Value {
 
 /// Returns the definitions that [`rules`] and [`topologies`] refer to.
 pub fn definitions() -> Value {
-    json!({"rule": rule(), "topology": topology()})
+    json!({"rule": rule(), "topology": topology(), "exception": except::schema()})
 }
 
 /// Returns the schema of the `[[rule]]` tables of a policy, or of another file that contains one.
@@ -56,8 +57,17 @@ fn rule() -> Value {
     let about = "The node on which netsplit enforces the rule: its name in the inventory, a role, `*` for every node, or \
                  `local` for the target that the command names.";
     let mut keys = vec![Key::required("node", node(about, &words))];
+    let line = text("A line of iptables or ip6tables, such as `-A INPUT -p tcp --dport 5432 -j DROP`.");
+    keys.push(Key::optional(
+        lines::KEY,
+        one_or_more("The rule as lines of iptables, instead of the other keys.", &line),
+    ));
     keys.extend(Terms::keys());
-    table("One rule: which packets of a node it matches, and what happens to them.", &keys)
+    let mut schema = table("One rule: which packets of a node it matches, and what happens to them.", &keys);
+    schema["required"] = json!(["node"]);
+    let beside_lines = json!({"propertyNames": {"enum": ["node", lines::KEY, "close_sockets"]}});
+    also(&mut schema, json!({"if": has(lines::KEY), "then": beside_lines, "else": has("action")}));
+    schema
 }
 
 /// Describes a `[[topology]]`. Its shape decides which keys it has.

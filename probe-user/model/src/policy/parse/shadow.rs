@@ -11,11 +11,18 @@ use crate::{
 
 /// Reports every rule that a single earlier one covers; rules come with their places.
 pub(super) fn check(rules: &[(Span, Rule)], problems: &Problems) {
-    if rules.len() < 2 {
+    if matches!(rules, [(_, only)] if only.terms.except.0.is_empty()) {
         return;
     }
     let peers: Vec<_> = rules.iter().map(|(_, rule)| Peers::of(rule)).collect();
     for (index, (span, rule)) in rules.iter().enumerate() {
+        if !rule.terms.except.0.is_empty() && rule.terms.matches_nothing() {
+            problems.report(
+                Problem::new("a rule that can never match")
+                    .at(*span, "its exceptions match all its packets")
+                    .help("make an exception narrower, or leave it out"),
+            );
+        }
         let mut before = rules.iter().zip(&peers).take(index);
         let Some(((earlier, _), _)) = before.find(|((_, earlier), peers)| covers(earlier, peers, rule))
         else {
@@ -30,19 +37,32 @@ pub(super) fn check(rules: &[(Span, Rule)], problems: &Problems) {
     }
 }
 
+/// Returns the rules that [`check`] would not report.
+pub(in crate::policy) fn without_covered(rules: Vec<Rule>) -> Vec<Rule> {
+    let mut kept: Vec<Rule> = Vec::new();
+    for rule in rules {
+        if !kept.iter().any(|earlier| covers(earlier, &Peers::of(earlier), &rule)) {
+            kept.push(rule);
+        }
+    }
+    kept
+}
+
 /// Returns whether `earlier` matches every packet that `rule` matches, whatever the cluster's roles are.
 fn covers(earlier: &Rule, peers: &Peers<'_>, rule: &Rule) -> bool {
     let on_all_its_nodes = role_covers(&earlier.node, &rule.node);
     let (earlier, rule) = (&earlier.terms, &rule.terms);
     // A narrowed rule does not hit every packet that it matches, so later rules can still decide some.
     earlier.narrowing.is_open()
+        && earlier.except.0.is_empty()
         && on_all_its_nodes
+        && list_covers(&earlier.addresses, &rule.addresses, |earlier, own| earlier.contains(own))
         && (earlier.direction == Direction::Both || earlier.direction == rule.direction)
         && (earlier.protocol == Protocol::Any || earlier.protocol == rule.protocol)
         && ports_cover(&earlier.ports, &rule.ports)
         && ports_cover(&earlier.peer_ports, &rule.peer_ports)
         && (earlier.flows == Flows::All || earlier.flows == rule.flows)
-        && (earlier.loopback || !rule.loopback)
+        && (earlier.loopback || !rule.loopback && !rule.is_on_every_interface())
         && list_covers(&earlier.interfaces, &rule.interfaces, |earlier, interface| earlier == interface)
         && peers.cover(&rule.peers)
 }

@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// The terms that a topology cannot have, because its shape decides them for each edge.
-pub(super) const ENDS: &[&str] = &["direction", "peers"];
+pub(super) const ENDS: &[&str] = &["direction", "peers", "addresses"];
 
 /// Reads a list of `[[topology]]` tables. `rules` is the number of rules before them.
 pub(super) fn topologies(value: &Value<'_>, rules: usize) -> Result<Vec<Topology>, Reported> {

@@ -15,14 +15,18 @@ pub(in crate::policy) struct At<T> {
 }
 
 /// What is wrong with a word, before its place is known.
-pub(super) struct Wrong {
+pub(in crate::policy) struct Wrong {
     message: String,
     label: String,
     help: String,
 }
 
 impl Wrong {
-    pub(super) fn new(message: impl Into<String>, label: impl Into<String>, help: impl Into<String>) -> Self {
+    pub(in crate::policy) fn new(
+        message: impl Into<String>,
+        label: impl Into<String>,
+        help: impl Into<String>,
+    ) -> Self {
         Self { message: message.into(), label: label.into(), help: help.into() }
     }
 
@@ -47,7 +51,7 @@ pub(super) fn node(text: &str) -> Result<Role, Wrong> {
 }
 
 /// Reads an entry of `peers`; `None` is `*`, everyone.
-pub(super) fn peer(text: &str) -> Result<Option<Peer>, Wrong> {
+pub(in crate::policy) fn peer(text: &str) -> Result<Option<Peer>, Wrong> {
     match text {
         "*" => Ok(None),
         "local" => Err(Wrong::new(
@@ -62,7 +66,7 @@ pub(super) fn peer(text: &str) -> Result<Option<Peer>, Wrong> {
 }
 
 /// Reads the name of a network interface as the kernel takes it (`dev_valid_name` in `net/core/dev.c`).
-pub(super) fn interface(text: &str) -> Result<String, Wrong> {
+pub(in crate::policy) fn interface(text: &str) -> Result<String, Wrong> {
     let label = if text.is_empty() {
         "empty"
     } else if text.len() > 15 {

@@ -32,6 +32,8 @@ pub(in crate::policy) enum Why {
     NoNode { role: Role },
     #[error("it would cut `{node}` only from itself")]
     OnlyItself { node: Role },
+    #[error("its exceptions leave no packet to match")]
+    AllExcepted,
     #[error("it includes `lo` on {node}, but none of its peers can send there")]
     NothingOnLoopback { node: String, address: IpAddr },
     #[error(
@@ -94,6 +96,7 @@ impl Why {
             Self::NoNode { role: Role::Sync } => "turn synchronous_mode on in Patroni, or name another role",
             Self::NoNode { .. } => "name another role, or a node",
             Self::OnlyItself { .. } => "name other peers; for what a node sends to itself, set loopback = true",
+            Self::AllExcepted => "make an exception narrower, or leave the rule out",
             Self::NothingOnLoopback { address, .. } => {
                 return format!("add \"{address}\" or \"127.0.0.0/8\" to the peers, or write a separate rule without loopback");
             }

@@ -131,12 +131,20 @@ impl Policy {
     fn roles(&self) -> impl Iterator<Item = &Role> {
         let shapes = self.topologies.iter().flat_map(|topology| topology.shape.roles());
         let rules = self.rules.iter().flat_map(|rule| {
-            let peers = rule.terms.peers.iter().filter_map(|peer| match peer {
+            let excepted = rule.terms.except.all().into_iter().flat_map(|one| &one.peers);
+            let peers = rule.terms.peers.iter().chain(excepted).filter_map(|peer| match peer {
                 Peer::Node(role) => Some(role),
                 Peer::Prefix(_) => None,
             });
             std::iter::once(&rule.node).chain(peers)
         });
-        rules.chain(shapes)
+        let excepted = self
+            .topologies
+            .iter()
+            .flat_map(|topology| topology.terms.except.all())
+            .flat_map(|one| &one.peers);
+        rules
+            .chain(shapes)
+            .chain(excepted.filter_map(|peer| if let Peer::Node(role) = peer { Some(role) } else { None }))
     }
 }

@@ -42,6 +42,7 @@ impl Topology {
                 // Seen from the sending node, the receiver's own ports are the peer's.
                 ports: self.terms.peer_ports.clone(),
                 peer_ports: self.terms.ports.clone(),
+                except: self.terms.except.at_the_other_end(),
                 loopback: false,
                 ..self.terms.clone()
             },

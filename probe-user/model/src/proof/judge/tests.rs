@@ -68,7 +68,7 @@ fn the_result_of_a_probe_decides_the_verdict() {
     for (expect, met, hits, verdict, words) in [
         (Silence, Silence, 1, Confirmed, "met silence, and was hit"),
         (Reset, Reset, 4, Confirmed, "met a RST"),
-        (Rejected, Rejected, 1, Confirmed, "met ICMP port unreachable"),
+        (Rejected, Rejected, 1, Confirmed, "met an ICMP rejection"),
         (LATE, LATE, 1, Confirmed, "an answer as late as the rule says, and was hit"),
         (LATE, LATE, 0, Leaked, "something else is slow"),
         (LATE, Passes, 1, Leaked, "without delay; the rule was hit 1 times"),
@@ -80,7 +80,7 @@ fn the_result_of_a_probe_decides_the_verdict() {
         (Silence, Passes, 0, Leaked, "got through; the rule was not hit"),
         (Silence, Passes, 3, Leaked, "got through; the rule was hit 3 times"),
         (Silence, Reset, 0, Leaked, "a RST instead of silence"),
-        (Rejected, Reset, 1, Leaked, "a RST instead of ICMP port unreachable"),
+        (Rejected, Reset, 1, Leaked, "a RST instead of an ICMP rejection"),
         (Reset, Silence, 1, Leaked, "silence instead of a RST"),
         // Results that prove nothing.
         (Silence, NoWay, 0, NoTraffic, "the network has no route there"),

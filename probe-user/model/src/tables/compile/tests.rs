@@ -20,8 +20,13 @@ fn tables(rules: &[PlannedRule]) -> Tables {
 }
 
 fn decided(tables: &Tables, port: u16, peer: &str, now_ns: u64) -> Option<usize> {
-    let context =
-        PacketContext { way: Way::Ingress, peer: peer.parse().unwrap(), loopback: false, narrowed_hit: true };
+    let context = PacketContext {
+        way: Way::Ingress,
+        peer: peer.parse().unwrap(),
+        own: None,
+        loopback: false,
+        narrowed_hit: true,
+    };
     let query = PacketQuery { context, carries: Carries::TcpNew, ports: Some((port, 40000)) };
     tables.decide(&query.packet(), &context, BootInstant { ns: now_ns })
 }

@@ -27,7 +27,7 @@ fn any_by_force(tables: &Tables, traffic: &Traffic) -> bool {
         for (way, &loopback) in
             [Way::Ingress, Way::Egress].iter().flat_map(|way| places.iter().map(move |lo| (*way, lo)))
         {
-            let context = PacketContext { way, peer, loopback, narrowed_hit: true };
+            let context = PacketContext { way, peer, own: None, loopback, narrowed_hit: true };
             let asked = |carries, ports| tables.answer(&PacketQuery { context, carries, ports }).is_some();
             let carrying = [Carries::TcpNew, Carries::TcpEstablished, Carries::Udp];
             if pairs.iter().any(|&pair| carrying.iter().any(|&carries| asked(carries, Some(pair))))

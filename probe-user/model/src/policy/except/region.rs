@@ -1,0 +1,243 @@
+//! Packets as a set of values for each of their properties.
+
+use ipnet::IpNet;
+use probe_ebpf::decode::tcp_flag::{ACK, SYN};
+
+use super::{EVERY_INTERFACE, Exception, Names, SparedInterfaces, set::Set};
+use crate::policy::{
+    Direction, Flows, Narrowing, PlannedRule, PortRange, Protocol,
+    narrow::{LongerThan, ShorterThan, TcpFlags},
+};
+
+/// The packets whose every property is in its set: direction, protocol, interface, own address, peer, own port, peer's port, control
+/// bits, and length.
+///
+/// The protocol comes before the ports and the control bits. So [`Region::without`] divides only those packets by them that have them.
+#[derive(Clone, Debug)]
+pub(super) struct Region([Set; 9]);
+
+const PROTOCOLS: [Protocol; 4] = [Protocol::Tcp, Protocol::Udp, Protocol::Icmp, Protocol::Other];
+const PORTS: (u128, u128) = (1, 65_535);
+
+/// The number of `lo`, and that of all interfaces without a name here. The others follow, by their place among the names.
+const LO: u128 = 0;
+const UNNAMED: u128 = 1;
+
+fn number_of(name: &str, interfaces: &[String]) -> u128 {
+    let place = (UNNAMED + 1..).zip(interfaces).find(|(_, known)| *known == name);
+    if name == "lo" { LO } else { place.map_or(UNNAMED, |(number, _)| number) }
+}
+
+impl Region {
+    /// Returns these packets with their exceptions included. `interfaces` has every name that occurs.
+    pub(super) fn of<N: Names>(
+        packets: &Exception,
+        interfaces: &[String],
+        names: &N,
+    ) -> Result<Self, N::Error> {
+        let Exception {
+            direction,
+            protocol,
+            ports,
+            peer_ports,
+            peers,
+            addresses,
+            interfaces: listed,
+            flows,
+            narrowing,
+            except: _,
+        } = packets;
+        let flows = flows.unwrap_or(Flows::All);
+        let ways = match direction {
+            Some(Direction::In) => (0, 0),
+            Some(Direction::Out) => (1, 1),
+            Some(Direction::Both) | None => (0, 1),
+        };
+        let last_possible = if flows != Flows::All || narrowing.tcp_flags.is_some() {
+            0
+        } else if ports.is_empty() && peer_ports.is_empty() {
+            3
+        } else {
+            1
+        };
+        let is_meant = |one: Protocol| protocol.is_none_or(|said| said == one || said == Protocol::Any);
+        let protocols = (0..=last_possible).zip(PROTOCOLS).filter(|(_, one)| is_meant(*one));
+        let places = if listed.is_empty() || listed.iter().any(|name| name == EVERY_INTERFACE) {
+            Set::each(
+                interfaces
+                    .iter()
+                    .filter(|name| *name != EVERY_INTERFACE)
+                    .map(|name| number_of(name, interfaces))
+                    .chain([LO, UNNAMED]),
+            )
+        } else {
+            Set::each(listed.iter().map(|name| number_of(name, interfaces)))
+        };
+        let numbers = |ports: &[_], own| {
+            let ranges =
+                names.ports(ports, own)?.into_iter().map(|range| (range.first.into(), range.last.into()));
+            Ok::<_, N::Error>(if ports.is_empty() { Set::of([PORTS]) } else { Set::of(ranges) })
+        };
+        let shortest = narrowing.longer_than.map_or(0, |length| u128::from(length.0) + 1);
+        let longest = narrowing.shorter_than.map_or(u128::MAX, |length| length.0.saturating_sub(1).into());
+        Ok(Self([
+            Set::of([ways]),
+            Set::each(protocols.map(|(number, _)| number)),
+            places,
+            if addresses.is_empty() { Set::all() } else { Set::of_prefixes(addresses) },
+            if peers.is_empty() { Set::all() } else { Set::of_prefixes(&names.peers(peers)?) },
+            numbers(ports, true)?,
+            numbers(peer_ports, false)?,
+            segments(flows, narrowing.tcp_flags),
+            Set::of([(shortest, longest)]),
+        ]))
+    }
+
+    pub(super) fn overlaps(&self, other: &Self) -> bool {
+        self.0.iter().zip(&other.0).all(|(one, other)| !one.and(other).is_empty())
+    }
+
+    /// Returns what remains without these regions, as regions that do not overlap.
+    pub(super) fn without(self, holes: impl Iterator<Item = Self>) -> Vec<Self> {
+        let whole = if self.0.iter().any(Set::is_empty) { Vec::new() } else { vec![self] };
+        holes.fold(whole, |rest, hole| rest.into_iter().flat_map(|region| region.around(&hole)).collect())
+    }
+
+    fn around(mut self, hole: &Self) -> Vec<Self> {
+        if !self.overlaps(hole) {
+            return vec![self];
+        }
+        let mut pieces = Vec::new();
+        for (property, inside) in hole.0.iter().enumerate() {
+            let outside = self.0[property].without(inside);
+            if !outside.is_empty() {
+                let mut piece = self.clone();
+                piece.0[property] = outside;
+                pieces.push(piece);
+                self.0[property] = self.0[property].and(inside);
+            }
+        }
+        pieces
+    }
+
+    /// Returns rules that do to these packets what `rule` does.
+    pub(super) fn rules(&self, rule: &PlannedRule, interfaces: &[String]) -> Vec<PlannedRule> {
+        let [ways, protocols, places, addresses, peers, ports, peer_ports, flags, lengths] = &self.0;
+        let (addresses, peers) = (prefixes(addresses), prefixes(peers));
+        if !share_a_family(&addresses, &peers) {
+            return Vec::new();
+        }
+        let listed = |wanted: bool| {
+            let mut all = interfaces.to_vec();
+            all.retain(|name| {
+                places.has(number_of(name, interfaces)) == wanted && name != "lo" && name != EVERY_INTERFACE
+            });
+            all.sort_unstable();
+            all.dedup();
+            all
+        };
+        let (named, spared) = if places.has(UNNAMED) {
+            (Vec::new(), listed(false))
+        } else {
+            (listed(true).into_iter().chain(places.has(LO).then(|| "lo".to_owned())).collect(), Vec::new())
+        };
+        let common = PlannedRule {
+            direction: match (ways.has(0), ways.has(1)) {
+                (true, true) => Direction::Both,
+                (true, false) => Direction::In,
+                (false, _) => Direction::Out,
+            },
+            ports: port_ranges(ports),
+            peer_ports: port_ranges(peer_ports),
+            peers,
+            addresses,
+            loopback: places.has(LO),
+            interfaces: named,
+            spared_interfaces: SparedInterfaces(spared),
+            ..rule.clone()
+        };
+        let mut protocols: Vec<_> =
+            (0..).zip(PROTOCOLS).filter(|(number, _)| protocols.has(*number)).map(|(_, one)| one).collect();
+        let has_ports = !common.ports.is_empty() || !common.peer_ports.is_empty();
+        if protocols.len() == if has_ports { 2 } else { PROTOCOLS.len() } {
+            protocols = vec![Protocol::Any];
+        }
+        let mut rules = Vec::new();
+        for (flows, tcp_flags) in patterns(flags) {
+            for &(shortest, longest) in lengths.ranges() {
+                let narrowing = Narrowing {
+                    tcp_flags,
+                    longer_than: shortest
+                        .checked_sub(1)
+                        .and_then(|bytes| bytes.try_into().ok())
+                        .map(LongerThan),
+                    shorter_than: longest
+                        .checked_add(1)
+                        .and_then(|bytes| bytes.try_into().ok())
+                        .map(ShorterThan),
+                    ..rule.narrowing.clone()
+                };
+                rules.extend(protocols.iter().map(|&protocol| PlannedRule {
+                    protocol,
+                    flows,
+                    narrowing: narrowing.clone(),
+                    close_sockets: rule.close_sockets
+                        && matches!(protocol, Protocol::Tcp | Protocol::Any)
+                        && flows != Flows::New
+                        && narrowing.is_open(),
+                    ..common.clone()
+                }));
+            }
+        }
+        rules
+    }
+}
+
+/// Returns whether one packet can have both addresses.
+fn share_a_family(own: &[IpNet], peers: &[IpNet]) -> bool {
+    let has = |prefixes: &[IpNet], v4| {
+        prefixes.is_empty() || prefixes.iter().any(|prefix| prefix.addr().is_ipv4() == v4)
+    };
+    [true, false].into_iter().any(|v4| has(own, v4) && has(peers, v4))
+}
+
+fn prefixes(addresses: &Set) -> Vec<IpNet> {
+    if *addresses == Set::all() { Vec::new() } else { addresses.prefixes() }
+}
+
+fn port_ranges(ports: &Set) -> Vec<PortRange> {
+    let range = |&(first, last): &(u128, u128)| {
+        Some(PortRange { first: first.try_into().ok()?, last: last.try_into().ok()? })
+    };
+    ports.ranges().iter().filter(|range| **range != PORTS).filter_map(range).collect()
+}
+
+/// Returns the control bits of the segments that meet both conditions.
+fn segments(flows: Flows, pattern: Option<TcpFlags>) -> Set {
+    let matches = |flags: &u8| {
+        (flows == Flows::All || (flags & (SYN | ACK) == SYN) == (flows == Flows::New))
+            && pattern.is_none_or(|pattern| flags & pattern.mask == pattern.value)
+    };
+    Set::each((0..=u8::MAX).filter(matches).map(u128::from))
+}
+
+/// Describes a set of control bits by conditions of rules. No segment meets two of them.
+fn patterns(flags: &Set) -> Vec<(Flows, Option<TcpFlags>)> {
+    let members: Vec<u8> = (0..=u8::MAX).filter(|bits| flags.has((*bits).into())).collect();
+    let Some(&first) = members.first() else { return Vec::new() };
+    let constant = !members.iter().fold(0, |varying, bits| varying | (bits ^ first));
+    let pattern = |mask: u8| (mask != 0).then_some(TcpFlags { mask, value: first & mask });
+    let simple =
+        [(Flows::New, None), (Flows::All, pattern(constant)), (Flows::Established, pattern(constant))];
+    if let Some(found) = simple.into_iter().find(|(flows, pattern)| segments(*flows, *pattern) == *flags) {
+        return vec![found];
+    }
+    // The set is no single pattern, so a bit varies that also decides what belongs to it.
+    let decides =
+        |bit: &u8| constant & bit == 0 && members.iter().any(|bits| !flags.has((bits ^ bit).into()));
+    let mask = (0..8).map(|place| 1 << place).find(decides).unwrap_or(SYN);
+    [0, mask]
+        .into_iter()
+        .flat_map(|value| patterns(&flags.and(&segments(Flows::All, Some(TcpFlags { mask, value })))))
+        .collect()
+}

@@ -1,0 +1,129 @@
+//! Lines of iptables as rules.
+//!
+//! A line that drops or rejects becomes a rule. A line that accepts becomes an exception of the rules behind it, and a `!` becomes an
+//! exception of its own line.
+
+mod line;
+mod options;
+mod print;
+#[cfg(test)]
+mod tests;
+mod values;
+
+use super::{
+    Direction, Exception, Flows, Peer, Policy, Protocol, Role, Rule, SparedInterfaces, Terms,
+    except::EVERY_INTERFACE,
+    parse::{Wrong, without_covered},
+};
+use line::{Line, Place, Target};
+
+/// Returns the rules that these texts mean on the node `local`, or each mistake with the number of its text. A text can have several
+/// lines.
+pub(super) fn rules(texts: &[&str], close_sockets: bool) -> Result<Vec<Rule>, Vec<(usize, Wrong)>> {
+    let (mut lines, mut mistakes) = (Vec::new(), Vec::new());
+    for (number, text) in texts.iter().enumerate() {
+        for text in text.replace("\\\r\n", " ").replace("\\\n", " ").lines() {
+            match line::read(text) {
+                Ok(line) => lines.extend(line),
+                Err(wrong) => mistakes.push((number, wrong)),
+            }
+        }
+    }
+    if !mistakes.is_empty() {
+        return Err(mistakes);
+    }
+    let (mut accepted, mut rules) = (Vec::<Exception>::new(), Vec::new());
+    for line in in_order(lines) {
+        for packets in line.packets.iter().filter(|packets| !packets.is_nothing()) {
+            if line.target == Target::Accept {
+                accepted.push(packets.clone());
+                continue;
+            }
+            let mut packets = packets.clone();
+            let before = accepted.iter().filter(|earlier| earlier.may_overlap(&packets));
+            // These have the rule's direction.
+            let before: Vec<_> =
+                before.map(|earlier| Exception { direction: None, ..earlier.clone() }).collect();
+            if before.contains(&Exception::default()) {
+                continue;
+            }
+            packets.except.0.extend(before);
+            rules.push(rule(packets, line.target, close_sockets));
+        }
+    }
+    rules.retain(|rule| !rule.terms.matches_nothing());
+    let mut rules = without_covered(rules);
+    for (origin, rule) in rules.iter_mut().enumerate() {
+        rule.terms.origin = origin;
+    }
+    Ok(rules)
+}
+
+/// Returns a policy with the rules that these lines mean on the node `local`; `None` if they have a mistake.
+pub fn iptables_as_toml(lines: &[&str], close_sockets: bool) -> Option<String> {
+    let rules = rules(lines, close_sockets).ok()?;
+    Some(Policy { rules, ..Policy::default() }.lines_as_toml())
+}
+
+/// Returns the lines in the order in which a packet meets them.
+fn in_order(lines: Vec<Line>) -> Vec<Line> {
+    let (mut chains, mut policies) = (Vec::<Line>::new(), Vec::new());
+    for line in lines {
+        match line.place {
+            Place::End => chains.push(line),
+            Place::At(number) => {
+                let mut same = chains.iter().enumerate().filter(|(_, other)| other.is_in_the_chain_of(&line));
+                let place = same.nth(number - 1).map_or(chains.len(), |(place, _)| place);
+                chains.insert(place, line);
+            }
+            // A later policy replaces an earlier one.
+            Place::Policy => policies.insert(0, line),
+        }
+    }
+    chains.extend(policies);
+    chains
+}
+
+fn rule(packets: Exception, target: Target, close_sockets: bool) -> Rule {
+    let Exception {
+        direction,
+        protocol,
+        ports,
+        peer_ports,
+        peers,
+        addresses,
+        mut interfaces,
+        flows,
+        narrowing,
+        except,
+    } = packets;
+    let (protocol, flows) = (protocol.unwrap_or(Protocol::Any), flows.unwrap_or(Flows::All));
+    // iptables sees `lo` as any other interface. `loopback` would also claim that one of the peers is the node itself.
+    let is_family = |peer: &Peer| matches!(peer, Peer::Prefix(prefix) if prefix.prefix_len() == 0);
+    let loopback = if interfaces.is_empty() { peers.iter().all(is_family) } else { interfaces == ["lo"] };
+    if interfaces.is_empty() && !loopback {
+        interfaces.push(EVERY_INTERFACE.to_owned());
+    }
+    let (action, reject_with) = target.action();
+    let has_connections = matches!(protocol, Protocol::Tcp | Protocol::Any) && flows != Flows::New;
+    let terms = Terms {
+        origin: 0,
+        direction: direction.unwrap_or(Direction::Both),
+        protocol,
+        ports,
+        peer_ports,
+        peers,
+        addresses,
+        flows,
+        close_sockets: close_sockets && has_connections && narrowing.is_open(),
+        narrowing,
+        except,
+        action,
+        reject_with,
+        delay: None,
+        loopback,
+        interfaces,
+        spared_interfaces: SparedInterfaces::default(),
+    };
+    Rule { node: Role::Local, terms }
+}

@@ -5,6 +5,7 @@ mod error;
 mod named;
 mod outside;
 mod room;
+mod except;
 mod targets;
 #[cfg(test)]
 mod tests;
@@ -70,11 +71,16 @@ fn placed<'a>(
             let ports = port_numbers(&rule.terms.ports, target.node.as_slice(), targets);
             // The peers' ports are those of all nodes. They are most often the same on each.
             let peer_ports = port_numbers(&rule.terms.peer_ports, &nodes, targets);
-            placed.push((target, rule.terms.planned(peers, ports, peer_ports)));
+            let names = except::OnTarget { rule, target: &target, nodes: &nodes, targets, roles };
+            let plain = rule.terms.planned(peers, ports, peer_ports).plain(&names)?;
+            placed.extend(plain.into_iter().map(|planned| (target, planned)));
         }
     }
     if !placed.is_empty() {
         return Ok(placed);
+    }
+    if !rule.terms.except.0.is_empty() {
+        return Err(Why::AllExcepted);
     }
     let without_host = rule.terms.peers.iter().find_map(|peer| match peer {
         Peer::Node(named)

@@ -10,6 +10,7 @@ mod delay;
 mod during;
 pub(crate) mod foreign;
 mod gray;
+mod iptables_lines;
 mod killed;
 mod lease;
 mod netns_exec;

@@ -36,6 +36,8 @@ pub(in crate::policy) enum Why {
     NoWayIn { role: Role, address: IpAddr },
     #[error("it would cut `{node}` only from itself")]
     OnlyItself { node: Role },
+    #[error("its exceptions leave no packet to match")]
+    AllExcepted,
     #[error("it includes `lo` on {node}, but none of its peers can send there")]
     NothingOnLoopback { node: String, address: IpAddr },
     #[error(
@@ -109,6 +111,7 @@ impl Why {
                 "add its machine to the inventory, in [[etcd.on]] or [[haproxy.on]], or cut on the nodes and name it in `peers`"
             }
             Self::OnlyItself { .. } => "name other peers; for what a node sends to itself, set loopback = true",
+            Self::AllExcepted => "make an exception narrower, or leave the rule out",
             Self::NothingOnLoopback { address, .. } => {
                 return format!("add \"{address}\" or \"127.0.0.0/8\" to the peers, or write a separate rule without loopback");
             }

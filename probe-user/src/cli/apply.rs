@@ -25,7 +25,7 @@ use netsplit_model::{
     cluster::{Inventory, Node},
     cut::{BackendChoice, Cut, CutId, CutRequest, CutStatus, DEFAULT_LEASE, PlannedHooks, TcFlavour},
     events::{closed_in_words, within_in_words},
-    policy::{NodePlan, Plan, Policy},
+    policy::{NodePlan, Plan, Policy, too_large},
     proof::{Edge, EdgeVerdict, PlannedEdge, planned_edges},
 };
 
@@ -115,6 +115,12 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let mut during = During::of(&args.command)?;
     let cluster = args.policy.inventory(&policy)?;
     let plan = args.policy.plan(&policy, cluster.as_ref())?;
+    // nft has no such tables.
+    if let Some((why, fix)) =
+        too_large(&[&policy], cluster.as_ref()).filter(|_| args.backend != BackendChoice::Nft)
+    {
+        miette::bail!(help = fix, "the cut does not fit: {why}");
+    }
     // Probes start on the peers, so these must be on this machine, too.
     let is_entered = |node: &&Node| args.prove || plan.nodes.iter().any(|planned| planned.node == node.name);
     check_whereabouts(cluster.iter().flat_map(Inventory::machines).filter(is_entered))?;
@@ -252,7 +258,14 @@ fn dry_run(args: &Args, agent: &dyn Agent, policy: &Policy, plan: &Plan) -> miet
         print(&(plan.to_json().into_diagnostic()? + "\n"))?;
         return Ok(ExitCode::Success);
     }
-    print(&format!("{}\n", plan_table(plan, width())))?;
+    let table = plan_table(plan, width());
+    if let Some(file) = args.policy.lines_as_toml(policy) {
+        // Only the file goes to stdout, so that it can be saved.
+        print(&file)?;
+        say(&table);
+    } else {
+        print(&format!("{table}\n"))?;
+    }
     for (node, hooks) in hooks {
         for (rule, hooks) in node.rules.iter().zip(hooks) {
             say(&format!("{}: {} by {hooks}", node.node, policy.part(rule.origin)));

@@ -44,6 +44,11 @@ impl PolicyArgs {
         Ok(policy)
     }
 
+    /// Returns the policy as a file, if the command has it as lines of iptables.
+    pub(super) fn lines_as_toml(&self, policy: &Policy) -> Option<String> {
+        self.rule.has_lines().then(|| policy.lines_as_toml())
+    }
+
     /// Returns the cluster, if the policy needs one or the command names one.
     pub(super) fn inventory(&self, policy: &Policy) -> miette::Result<Option<Inventory>> {
         if !policy.needs_cluster() && !self.cluster.is_named() {

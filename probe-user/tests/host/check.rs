@@ -195,11 +195,8 @@ fn a_topology_that_cuts_only_tcp_says_so() {
     for (more, is_said) in
         [("", true), ("protocol = 'tcp'", false), ("protocol = 'any'", false), ("ports = [22]", false)]
     {
-        std::fs::write(
-            &file,
-            format!("[[topology]]\nkind = 'isolate'\nnode = 'pg1'\naction = 'drop'\n{more}"),
-        )
-        .unwrap();
+        fs::write(&file, format!("[[topology]]\nkind = 'isolate'\nnode = 'pg1'\naction = 'drop'\n{more}"))
+            .unwrap();
         for (verb, file) in [("check", &file), ("check", &scenario), ("explain", &file), ("apply", &file)] {
             // Without an inventory, the last two end before they do anything.
             let mut netsplit = Command::new(env!("CARGO_BIN_EXE_netsplit"));

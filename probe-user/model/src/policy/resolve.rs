@@ -1,11 +1,11 @@
 //! From policy to plan: names and roles become targets and addresses. Pure.
 
 mod error;
+mod except;
 #[cfg(test)]
 mod named;
 mod outside;
 mod room;
-mod except;
 mod targets;
 #[cfg(test)]
 mod tests;

@@ -14,12 +14,12 @@ pub(crate) fn assert_stays_text<R: Serialize + DeserializeOwned>(
 ) {
     let result = serde_json::to_value(result).expect("plain data");
     let mut places = BTreeSet::new();
-    each_text(&mut result.clone(), "", &mut |place, _| drop(places.insert(place.to_owned())));
+    each_text(&mut result.clone(), "", &mut |place, _| _ = places.insert(place.to_owned()));
     let mut shown = 0;
     for wanted in places {
         let mut changed = result.clone();
         each_text(&mut changed, "", &mut |place, text| {
-            text.push_str(if place == wanted { LIVE } else { "" })
+            text.push_str(if place == wanted { LIVE } else { "" });
         });
         // Keywords and times cannot have such text.
         let Ok(changed) = serde_json::from_value(changed) else { continue };
@@ -39,7 +39,7 @@ fn each_text(value: &mut Value, place: &str, visit: &mut dyn FnMut(&str, &mut St
         Value::String(text) => visit(place, text),
         Value::Array(all) => all.iter_mut().for_each(|one| each_text(one, place, visit)),
         Value::Object(all) => {
-            all.iter_mut().for_each(|(key, one)| each_text(one, &format!("{place}/{key}"), visit))
+            all.iter_mut().for_each(|(key, one)| each_text(one, &format!("{place}/{key}"), visit));
         }
         _ => {}
     }

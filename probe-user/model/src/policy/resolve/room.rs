@@ -22,8 +22,10 @@ pub fn too_large(policies: &[&Policy], cluster: Option<&Inventory>) -> Option<(S
     // A topology gives a node at most two rules.
     let shapes = policies.iter().flat_map(|policy| &policy.topologies).flat_map(|shape| [&shape.terms; 2]);
     let all: Vec<_> = rules().map(|rule| &rule.terms).chain(shapes).map(|it| sketch(it, &targets)).collect();
-    // Nearly always, one node would have room for everything.
-    overflow("", &all)?;
+    // Nearly always, one node would have room for everything. But exceptions can make several rules of one.
+    if rules().all(|rule| rule.terms.except.0.is_empty()) {
+        overflow("", &all)?;
+    }
     let Some(cluster) = cluster else {
         let mut nodes: Vec<&Role> = Vec::new();
         for node in rules().flat_map(|rule| rule.node.entries()) {

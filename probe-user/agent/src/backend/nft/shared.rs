@@ -110,7 +110,7 @@ pub(super) fn answers(hook: Hook) -> String {
     let mut text =
         chain(&format!("reset_{name}"), &both(&reset)) + &chain(&format!("refusable_{name}"), &both(&reject));
     for kind in icmp_kinds() {
-        let [v4, v6] = kind.codes();
+        let [v4, v6] = code_names(kind);
         let rules = [
             format!("jump refusable_{name}"),
             format!("reject with icmp type {v4}"),
@@ -134,6 +134,21 @@ pub(super) fn reject_chain(hook: Hook, kind: RejectWith) -> String {
         format!("reject_{}", hook.name())
     } else {
         format!("reject_{}_{v4}_{v6}", hook.name())
+    }
+}
+
+/// Returns nft's names for the codes of an answer, in ICMP and in `ICMPv6`. nft 0.9.8 takes no numbers.
+const fn code_names(kind: RejectWith) -> [&'static str; 2] {
+    match kind {
+        RejectWith::NetUnreachable => ["net-unreachable", "no-route"],
+        RejectWith::HostUnreachable => ["host-unreachable", "addr-unreachable"],
+        RejectWith::ProtoUnreachable => ["prot-unreachable", "port-unreachable"],
+        RejectWith::PortUnreachable | RejectWith::TcpReset => ["port-unreachable", "port-unreachable"],
+        RejectWith::NetProhibited => ["net-prohibited", "admin-prohibited"],
+        RejectWith::HostProhibited => ["host-prohibited", "admin-prohibited"],
+        RejectWith::AdminProhibited => ["admin-prohibited", "admin-prohibited"],
+        RejectWith::PolicyFail => ["admin-prohibited", "policy-fail"],
+        RejectWith::RejectRoute => ["admin-prohibited", "reject-route"],
     }
 }
 

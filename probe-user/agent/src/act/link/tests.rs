@@ -18,11 +18,11 @@ fn ip(line: &str) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// Runs a test on a node with the links `data` and `admin`, and the bridge `br` with its port `port`.
+/// Runs a test on a node with the links `data` and `admin`, and the bridge `sw0` with its port `port`.
 fn on_a_node(test: impl FnOnce(&Node) + Send) {
     let set_up = || {
         ip("link set lo up");
-        ip("link add br up type bridge");
+        ip("link add sw0 up type bridge");
         for name in ["data", "admin", "port"] {
             ip(&format!("link add {name} type veth peer name {name}-end"));
             for end in [name.to_owned(), format!("{name}-end")] {
@@ -31,12 +31,12 @@ fn on_a_node(test: impl FnOnce(&Node) + Send) {
             }
         }
         for line in [
-            "link set port master br",
+            "link set port master sw0",
             "addr add 10.1.0.1/24 dev data",
             "addr add fd01::1/64 dev data nodad",
             "addr add fd01::7/64 dev data nodad",
             "addr add 10.2.0.1/24 dev admin",
-            "addr add 10.3.0.1/24 dev br",
+            "addr add 10.3.0.1/24 dev sw0",
             "route add 10.9.0.1 dev data",
             "route add default via 10.9.0.1 metric 7 mtu 1300",
             "route add 10.8.0.0/16 via 10.7.0.1 dev data onlink table 100",

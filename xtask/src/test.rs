@@ -43,7 +43,7 @@ enum TestPart {
 }
 
 /// The tests of each part, in nextest's filter language. `.config/nextest.toml` has nextest's settings.
-const KERNEL: &str = "binary(kernel) | test(/^backend::nft::lock::/)";
+const KERNEL: &str = "binary(kernel) | test(/^(backend::nft::lock|act::link::tests)::/)";
 const CLUSTER: &str = "binary(cluster)";
 const BROWSER: &str = "binary(page)";
 

@@ -142,6 +142,6 @@ mod tests {
     fn text_from_a_log_stays_text() {
         let result = demoted(" <b>[x](https://example.org)");
         assert!(in_html(&result).into_string().contains("&lt;b&gt;[x](https://example.org)"));
-        assert!(in_markdown(&result).concat().contains(r"\<b>\[x]"));
+        assert!(in_markdown(&result).concat().contains(r"&lt;b>\[x\]"));
     }
 }

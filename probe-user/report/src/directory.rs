@@ -43,8 +43,12 @@ pub(super) fn json(result: &impl Serialize) -> Result<String, ReportError> {
 /// Returns the relative link to a file in a run's directory. Escapes the directory's name, which can have any character:
 /// unescaped, `javascript:…` would be a script.
 pub(super) fn link(directory: &str, file: &str) -> String {
+    format!("{}/{}", encoded(directory), encoded(file))
+}
+
+fn encoded(name: &str) -> String {
     let mut address = String::new();
-    for byte in directory.bytes() {
+    for byte in name.bytes() {
         if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
             address.push(byte.into());
         } else {
@@ -52,7 +56,7 @@ pub(super) fn link(directory: &str, file: &str) -> String {
             let _ = write!(address, "%{byte:02X}");
         }
     }
-    format!("{address}/{file}")
+    address
 }
 
 /// Writes texts into the files with these names. Makes control characters visible, because people also read reports in terminals.

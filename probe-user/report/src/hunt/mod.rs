@@ -72,7 +72,8 @@ fn markdown(result: &HuntResult) -> String {
             plain(&find.harm.story)
         ));
         let run = link(&find.directory, "report.md");
-        lines.push(format!("{}. [The scenario]({}), [its worst run]({run}).\n", times(find), file(find)));
+        let scenario = link("finds", &format!("{}.toml", find.id));
+        lines.push(format!("{}. [The scenario]({scenario}), [its worst run]({run}).\n", times(find)));
         lines
             .extend(rows(&find.figures).iter().map(|row| format!("- {}: {}", row.name, plain(&row.value()))));
         if !find.variants.is_empty() {

@@ -102,6 +102,8 @@ fn what(info: &str, line: usize, inside: &[&str]) -> Result<BlockContent, String
     Ok(match words.as_slice() {
         ["console", rest @ ..] => console(rest, line, inside)?,
         ["toml", name] => BlockContent::File { name: (*name).to_owned(), text: inside.join("\n") + "\n" },
+        // A script of `docs/examples`, which a console block runs.
+        ["sh", "example"] => BlockContent::Other,
         ["sh" | "bash" | "shell", ..] => {
             return Err("is not run by this test: call it `console`".to_owned());
         }

@@ -3,7 +3,7 @@
 set -u
 
 netsplit apply --ports 9000 --loopback --action drop -- \
-    timeout 1 python3 -c 'import socket; socket.create_connection(("127.0.0.1", 9000))'
+    timeout 2 bash -c ': </dev/tcp/127.0.0.1/9000'
 case $? in
     124) echo "the client hangs: it needs a timeout of its own" ;;
     4) echo "the test says nothing: the client sent no packet into the cut" && exit 1 ;;

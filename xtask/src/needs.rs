@@ -120,8 +120,9 @@ fn of_cargo(missing: &mut Missing, name: &'static str, version: &'static str) {
 }
 
 fn tests(needs: &mut Needs) {
-    let lacking: Vec<_> = TOOLS.iter().filter(|(program, _)| tool(program).is_none()).collect();
-    if !lacking.is_empty() {
+    // Set-up replaces the environment, so it needs all tools that the user has not installed.
+    let lacking: Vec<_> = TOOLS.iter().filter(|(program, _)| find(program).is_none()).collect();
+    if lacking.iter().any(|(program, _)| tool(program).is_none()) {
         let what = lacking.iter().map(|(program, _)| *program).collect::<Vec<_>>().join(" and ");
         let packages = lacking.iter().map(|(_, package)| (*package).to_owned()).collect();
         needs.venv(&what, packages, tools());

@@ -21,7 +21,7 @@ def cut():
 def test_a_client_is_refused_only_during_the_cut(cut):
     with socket.create_server(("127.0.0.1", 0)) as server:
         address = server.getsockname()
-        with cut("--ports", str(address[1]), "--loopback", "--action", "reset"):
-            with pytest.raises(ConnectionRefusedError):
-                socket.create_connection(address)
+        reset = cut("--ports", str(address[1]), "--loopback", "--action", "reset")
+        with reset, pytest.raises(ConnectionRefusedError):
+            socket.create_connection(address)
         socket.create_connection(address).close()

@@ -1,3 +1,4 @@
+#!/bin/sh
 # Makes the certificates and keys of the tests in the current folder, with OpenSSL 3.0. Later versions make no certificates of version 1.
 # The keys protect nothing. Their password is `secret`.
 set -eu
@@ -39,6 +40,7 @@ sign() {
     esac
     openssl req -new -subj "/CN=$2" -key "$work/$1.key" -out "$work/request"
     if [ "$4" = self ]; then by="-selfsign -keyfile $work/$1.key"; else by="-cert $4.crt -keyfile $work/$4.key"; fi
+    # shellcheck disable=SC2086 # These variables hold several words.
     openssl ca -batch -notext -config "$work/config" -in "$work/request" -out "$1.crt" $by \
         -startdate 20200101000000Z -enddate "${5}0101000000Z" ${6:+-extensions $6} 2> /dev/null
 }

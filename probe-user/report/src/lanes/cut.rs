@@ -20,12 +20,17 @@ struct Enforced<'e> {
     span: Span,
 }
 
+/// Events by their cut and their node.
+type ByCut<'e> = BTreeMap<(&'e str, Option<&'e str>), Vec<&'e Event>>;
+
 fn enforced<'e>(record: &Record<'e>) -> Vec<Enforced<'e>> {
+    let mut ends = ByCut::new();
+    for (event, reverted) in record.of::<Reverted>() {
+        ends.entry((reverted.cut.as_str(), event.node.as_deref())).or_default().push(event);
+    }
     let begun = record.of::<Applied>().map(|(event, applied)| {
-        let ends = |(revert, reverted): &(&Event, &Reverted)| {
-            revert.node == event.node && revert.boot_ns >= event.boot_ns && reverted.cut == applied.cut
-        };
-        let reverted = record.of().find(ends).map(|(revert, _)| record.at(revert));
+        let mut ends = ends.get(&(applied.cut.as_str(), event.node.as_deref())).into_iter().flatten();
+        let reverted = ends.find(|end| end.boot_ns >= event.boot_ns).map(|end| record.at(end));
         let from_s = record.at(event);
         let to_s = reverted.unwrap_or(record.zero.seconds(applied.deadline).min(record.end_s())).max(from_s);
         let words = applied.rules.iter().map(rule_in_words).collect::<Vec<_>>().join("; ");
@@ -37,8 +42,15 @@ fn enforced<'e>(record: &Record<'e>) -> Vec<Enforced<'e>> {
 
 /// Returns one lane for each cut and node.
 pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
+    let mut counters = ByCut::new();
+    for &event in record.events {
+        if let Some(hit) = hits(event).next() {
+            counters.entry((hit.cut.as_str(), event.node.as_deref())).or_default().push(event);
+        }
+    }
     let lane = |Enforced { cut, node, span }| {
-        let mut points = counted(record, cut, node);
+        let events = counters.get(&(cut, Some(node))).map(Vec::as_slice).unwrap_or_default();
+        let mut points = counted(record, events);
         if let Some(last) = points.last().copied() {
             points.push(Point { at_s: last.at_s.max(span.to_s), ..last });
         }
@@ -59,17 +71,12 @@ pub(super) fn bands(record: &Record<'_>) -> Vec<Band> {
     bands.into_values().collect()
 }
 
-/// Returns the counter of a cut on a node over time, as the sum of all its rules.
-fn counted(record: &Record<'_>, cut: &str, node: &str) -> Vec<Point> {
+/// Returns the counter of a cut on a node over time, as the sum of all its rules. `events` have its counters.
+fn counted(record: &Record<'_>, events: &[&Event]) -> Vec<Point> {
     let mut rules: BTreeMap<usize, &HitSummary> = BTreeMap::new();
     let mut points: Vec<Point> = Vec::new();
-    let here = record.events.iter().filter(|event| event.node.as_deref() == Some(node));
-    for event in here {
-        let of_cut: Vec<_> = hits(event).filter(|hit| hit.cut == cut).collect();
-        if of_cut.is_empty() {
-            continue;
-        }
-        for hit in of_cut {
+    for event in events {
+        for hit in hits(event) {
             let first = hit.first.map(|at| record.zero.seconds(at));
             if let Some(at_s) = first.filter(|_| points.is_empty()) {
                 points.push(Point { at_s, count: 0 });

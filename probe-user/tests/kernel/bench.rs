@@ -36,7 +36,7 @@ fn a_quick_run_has_every_figure_and_leaves_nothing_behind() {
     let mut cargo = Command::new(env::var_os("CARGO").unwrap());
     for (name, _) in env::vars_os() {
         let text = name.to_string_lossy();
-        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") || text == "OUT_DIR" {
             cargo.env_remove(&name);
         }
     }

@@ -129,8 +129,8 @@ fn the_next_run_removes_the_table_of_a_killed_one(name: &Name, lab: &Lab) {
 
 fn a_full_disk_stops_a_suite_at_once(lab: &Lab) {
     const TWO_CUTS: &str = "title = 't'\nexpect = [{ that = 'leader-unchanged' }]\nstep = [
-        { rule = [{ node = 'pg1', ports = [9], action = 'drop' }], name = 'first' }, { wait = '10m' },
-        { rule = [{ node = 'pg2', ports = [9], action = 'drop' }], name = 'second' }]";
+        { rule = [{ node = 'pg1', ports = [9], action = 'drop' }], as = 'first' }, { wait = '10m' },
+        { rule = [{ node = 'pg2', ports = [9], action = 'drop' }], as = 'second' }]";
     let (folder, disk) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     // Only the run and its helper see the small disk. The helper fills it when the first cut is in force.
     let fill = r#"mount -t tmpfs -o size=8m tmpfs "$0"

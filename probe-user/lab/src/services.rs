@@ -51,6 +51,7 @@ impl ServiceManager for LabServices {
             Server::Postgres | Server::Patroni => lab.start_patroni(host),
             Server::Etcd => lab.start_etcd(host),
             Server::Haproxy => lab.start_haproxy(),
+            Server::Named(name) => return Err(format!("the lab `{}` has no server `{name}`", self.0).into()),
         }?)
     }
 

@@ -30,7 +30,7 @@ use crate::{
     clock::BootInstant,
     cluster::{Misplaced, Node, Target},
     cut::{self, BackendChoice, Cut, CutId, CutStatus, PlannedHooks},
-    events::{EdgeProbe, HostSeen, ProbeMet},
+    events::{EdgeProbe, HostSeen, NodeRole, ProbeMet},
     explain::Decision,
     packet::Packet,
     policy::{NodePlan, Roles},
@@ -70,6 +70,17 @@ pub enum Request {
     Describe,
     /// Ask the configuration store which node has which role now. Answer: [`Roles`].
     Roles,
+    /// Run the system's `role` on each node that the agent can enter. Answer: a [`NodeRole`] for each.
+    NodeRoles,
+    /// Run the system's `read` on a node. Answer: the ids that it printed.
+    ReadIds {
+        node: String,
+        /// The value of `NETSPLIT_RUN`.
+        run: String,
+        within: Duration,
+    },
+    /// Run these commands again and again on the nodes that the agent can enter, and send their results as events. They end with the observers.
+    Repeat(Vec<RepeatedCommand>),
     /// Ask the Patronis from the observer's place which cluster they manage. Answer: its [`ClusterIdentity`].
     ClusterIdentity,
     /// Let clients use only the cluster with this identity. Their host may reach nothing but a load balancer, and so cannot ask for it.
@@ -177,6 +188,8 @@ pub enum Answer {
     Done,
     Host(HostFacts),
     Roles(Roles),
+    NodeRoles(BTreeMap<String, NodeRole>),
+    Ids(Vec<u64>),
     Identity(ClusterIdentity),
     Hooks(Vec<PlannedHooks>),
     Decisions(Vec<Decision>),
@@ -193,6 +206,14 @@ pub enum Answer {
     Removed(Removed),
     Outcome(ActionOutcome),
     PutBack(PutBack),
+}
+
+/// A command of a scenario, and a node on which it runs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RepeatedCommand {
+    pub node: String,
+    pub command: String,
+    pub timeout: Duration,
 }
 
 /// What an agent reports about its host.

@@ -26,7 +26,7 @@ pub use link::keep_link;
 pub(crate) use reserve::reserve;
 pub use services::ServiceManager;
 pub use systemd::Systemd;
-pub(crate) use systemd::unit_of;
+pub(crate) use systemd::{unit_of, unit_of_process};
 use undo::Undone;
 pub(crate) use undo::UntilEnd;
 

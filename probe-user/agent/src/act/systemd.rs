@@ -124,7 +124,12 @@ fn systemctl(arguments: &[&str]) -> Command {
 
 /// Returns the service in which a process runs.
 pub(crate) fn unit_of(process: &Process) -> Option<String> {
-    let groups = fs::read_to_string(format!("/proc/{}/cgroup", process.pid())).ok()?;
+    unit_of_process(process.pid())
+}
+
+/// Does the same for a process that is only looked at.
+pub(crate) fn unit_of_process(pid: u32) -> Option<String> {
+    let groups = fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?;
     unit_in(&groups).map(str::to_owned)
 }
 

@@ -2,6 +2,7 @@
 
 mod address;
 mod container;
+mod described;
 #[cfg(test)]
 pub(crate) mod fakes;
 mod namespace;
@@ -11,14 +12,17 @@ mod patroni;
 mod process;
 mod program;
 mod scope;
+mod shell;
 mod stat;
 mod threads;
+mod user;
 mod versions;
 
 pub use address::names_of;
 pub(crate) use address::{address_towards, resolve, resolve_beside};
 pub(crate) use container::{Container, command_of, names_of_containers};
 pub use container::{ContainerError, path_on};
+pub use described::note_process;
 pub(crate) use namespace::has_address;
 pub(crate) use namespace::within_new;
 pub use namespace::{
@@ -32,6 +36,8 @@ pub(crate) use process::{arguments, file_name};
 pub(crate) use program::Program;
 pub use program::ProgramError;
 pub(crate) use scope::give_scope;
+pub(crate) use shell::last_line;
+pub use shell::{Ended, NoResult, Shell};
 pub use stat::is_stopped;
 pub(crate) use stat::{begin_of, environment_of, ids_of, parent_of};
 pub(crate) use threads::{block_on, on_own_thread};

@@ -16,7 +16,7 @@ use rustix::{
 use super::{
     NamespaceError,
     container::ContainerError,
-    namespace_file, namespace_id, namespace_of_process, path_on, pids,
+    described, namespace_file, namespace_id, namespace_of_process, path_on, pids,
     stat::{begin_of, ids_of, is_stopped, parent_of},
 };
 use crate::access::PatroniConfig;
@@ -53,7 +53,11 @@ pub enum ProcessError {
     #[error(
         "several processes on {node} are {server} ({}), so netsplit touches none of them{}",
         .pids.iter().map(u32::to_string).collect::<Vec<_>>().join(", "),
-        if *.server == Server::Patroni { ": add `data_dir` or `patroni_config` to its [[node]]" } else { "" }
+        match .server {
+            Server::Patroni => ": add `data_dir` or `patroni_config` to its [[node]]",
+            Server::Named(_) => ": name its `unit` or its `program` in [system.server]",
+            _ => "",
+        }
     )]
     Several { server: Server, node: String, pids: Vec<u32> },
     #[error("process {pid} cannot be signalled")]
@@ -85,9 +89,15 @@ impl Process {
     pub fn of(server: Server, node: &Node) -> Result<Self, ProcessError> {
         let not_running = || ProcessError::NotRunning { server, node: node.name.clone() };
         let home = Home::of(node)?.ok_or_else(not_running)?;
+        let is_by_file = server == Server::Postgres && node.data_dir.is_some();
+        if let Some(spec) = node.described(server).filter(|_| !is_by_file) {
+            let pid =
+                only(server, node, described::first_processes(server, spec, node, &|pid| home.has(pid)))?;
+            return pid.and_then(Self::open).filter(|process| home.has(process.pid)).ok_or_else(not_running);
+        }
         let pid = match server {
             Server::Postgres => postmaster(node, &home)?,
-            Server::Patroni | Server::Etcd | Server::Haproxy => the_one(server, node, &home)?,
+            _ => the_one(server, node, &home)?,
         };
         let process = pid.and_then(Self::open).ok_or_else(not_running)?;
         // Checked again now that the pidfd holds the process.
@@ -290,6 +300,10 @@ fn the_one(server: Server, node: &Node, home: &Home) -> Result<Option<u32>, Proc
         let wanted = judged.iter().any(|(_, is_own)| *is_own == Some(true)).then_some(true);
         found = judged.into_iter().filter(|(_, is_own)| *is_own == wanted).map(|(pid, _)| pid).collect();
     }
+    only(server, node, found)
+}
+
+fn only(server: Server, node: &Node, found: Vec<u32>) -> Result<Option<u32>, ProcessError> {
     match found.as_slice() {
         [] => Ok(None),
         [pid] => Ok(Some(*pid)),
@@ -319,6 +333,7 @@ fn is_server(server: Server, arguments: &[String]) -> bool {
         Server::Patroni => is_patroni(arguments),
         Server::Etcd => is_program(arguments, &["etcd"]),
         Server::Haproxy => is_program(arguments, &["haproxy"]),
+        Server::Named(_) => false,
     }
 }
 

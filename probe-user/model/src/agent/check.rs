@@ -38,6 +38,9 @@ impl CheckResult {
     /// The name of the check whether a node leads.
     pub const LEADER_KEY: &str = "leader key";
 
+    /// The name of the check whether a node says its role, in a system that Patroni does not manage.
+    pub const ROLE: &str = "role";
+
     /// The name of the check whether Patroni is in maintenance mode.
     pub const MAINTENANCE: &str = "maintenance mode";
 

@@ -10,6 +10,7 @@ use crate::{
     cluster::{Inventory, Node, Target, without_password},
     events::ClientReady,
     policy::Roles,
+    system::{RunNumber, System},
 };
 
 /// The client that keeps one session on the applications' route.
@@ -72,6 +73,15 @@ pub enum Route {
     Standbys,
     /// By the Unix socket of this node.
     Beside(String),
+    /// By the commands of `[system]`.
+    Commands {
+        /// The only node that the client uses, if it is beside one.
+        node: Option<String>,
+        /// The value of `NETSPLIT_CONNECT`.
+        connect: Option<String>,
+        /// The names of all clients of the run. A client's place among them is a part of its ids.
+        clients: Vec<String>,
+    },
 }
 
 /// A client for an agent to start.
@@ -97,6 +107,9 @@ impl Inventory {
         if self.why_no_client().is_some() {
             return Ok(Vec::new());
         }
+        if !self.kind().has_sql() {
+            return self.clients_by_commands(roles);
+        }
         let on_route = |name, sessions: &[Session], timeout, counts| {
             let mut client = self.order(name, self.written_from(), Route::Connect(self.written_to()));
             client.plan = ClientPlan { sessions: sessions.to_vec(), timeout, counts, ..client.plan };
@@ -107,10 +120,50 @@ impl Inventory {
             on_route(NEW_CONNECTIONS, &[Session::New], Patience::default(), Counts::Always),
             on_route(PATIENT, &[Session::Kept, Session::New], Patience::NEVER, Counts::Shown),
         ];
-        all.extend(self.nodes.iter().filter(|node| node.socket_dir.is_some()).map(|node| self.beside(node)));
+        let has_socket = |node: &&Node| node.socket_dir.is_some() || self.system.is_some();
+        all.extend(self.nodes.iter().filter(has_socket).map(|node| self.beside(node)));
         all.extend((self.nodes.len() > 1).then(|| self.reader()));
         for client in &self.clients {
             all.push(self.declared(client, roles)?);
+        }
+        Ok(all)
+    }
+
+    /// Returns the clients of a system that commands describe. Each operation is a process, so no client keeps a session.
+    fn clients_by_commands(&self, roles: &Roles) -> Result<Vec<ClientOrder>, String> {
+        let beside = self.nodes.iter().map(|node| format!("{BESIDE}{}", node.name));
+        let declared = self.clients.iter().map(|client| client.name.clone());
+        let names: Vec<_> = [APP.to_owned()].into_iter().chain(beside).chain(declared).collect();
+        if names.len() > RunNumber::MOST_CLIENTS {
+            return Err(format!(
+                "a run can have {} clients, one for each node included",
+                RunNumber::MOST_CLIENTS
+            ));
+        }
+        let timeout = Patience(self.system.as_ref().map(System::timeout));
+        let order = |name: &str, from: &Target, node: Option<&Node>, connect: Option<String>| {
+            let route =
+                Route::Commands { node: node.map(|it| it.name.clone()), connect, clients: names.clone() };
+            let mut client = self.order(name, from, route);
+            // The events of `app` name no session, and so mean its usual one.
+            let session = if name == APP { Session::Kept } else { Session::New };
+            client.plan = ClientPlan { timeout, sessions: vec![session], ..client.plan };
+            client
+        };
+        let connect = self.client.as_ref().map(|client| client.connect.clone());
+        let mut all = vec![order(APP, self.written_from(), None, connect.clone())];
+        for (node, name) in self.nodes.iter().zip(&names[1..]) {
+            let mut client = order(name, &node.transport, Some(node), None);
+            client.plan.machine = Some(node.name.clone());
+            client.plan.counts = Counts::WithLostWritesAnywhere;
+            all.push(client);
+        }
+        for declared in &self.clients {
+            let connect = declared.connect.clone().or_else(|| connect.clone());
+            let mut client = order(&declared.name, &declared.place(self, roles)?, None, connect);
+            client.plan.does = declared.does;
+            client.plan.timeout = declared.timeout;
+            all.push(client);
         }
         Ok(all)
     }
@@ -142,6 +195,8 @@ impl Inventory {
                 Route::Reads(address, _) => format!("host={} port={}", address.ip(), address.port()),
                 Route::Standbys => "directly to each standby".to_owned(),
                 Route::Beside(node) => format!("the Unix socket of {node}"),
+                Route::Commands { node: Some(node), .. } => format!("the system's commands, to {node} alone"),
+                Route::Commands { .. } => "the system's commands, to one node after the other".to_owned(),
             },
             does: Does::Write,
             sessions: vec![Session::Kept],

@@ -19,7 +19,8 @@ use super::{
 use crate::{
     accept::Accept,
     clients::DeclaredClient,
-    document::{self, LONGEST_SPAN, Problem, Problems, Rejected, not_a_file_name},
+    document::{self, LONGEST_SPAN, Problems, Rejected, not_a_file_name},
+    system::{System, SystemKind},
     visible::is_hidden,
 };
 
@@ -27,7 +28,8 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Inventory {
-    /// Patroni's `scope`: the cluster's name.
+    /// The cluster's name. Under Patroni, it is Patroni's `scope`, and is required.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub scope: String,
     /// Patroni's `namespace`: the prefix of its keys in the configuration store, such as `/service/`.
     #[serde(default = "default_namespace")]
@@ -45,7 +47,11 @@ pub struct Inventory {
     /// The acceptable outage (RTO), lost writes (RPO) and split brain, for limits that neither the scenario nor the suite sets.
     #[serde(default, skip_serializing_if = "Accept::is_default")]
     pub accept: Accept,
-    /// Patroni's own timings. Scenarios use them in their time limits, such as `ttl + loop_wait + 5s`.
+    /// The system, if Patroni does not manage the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub system: Option<System>,
+    /// Patroni's own timings. Scenarios use them in their time limits, such as `ttl + loop_wait + 5s`. They are required under Patroni.
+    #[serde(default = "Timings::none", skip_serializing_if = "Timings::is_none")]
     pub timings: Timings,
     /// Patroni's settings, as far as they are known.
     #[serde(default, skip_serializing_if = "PatroniSetup::is_unknown")]
@@ -77,7 +83,7 @@ pub struct Inventory {
     /// The options of the lab. Only a cluster that netsplit made as a lab has this table.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lab: Option<LabFacts>,
-    /// The PostgreSQL nodes.
+    /// The nodes.
     #[serde(rename = "node")]
     #[schemars(length(min = 1))]
     pub nodes: Vec<Node>,
@@ -110,6 +116,7 @@ impl Inventory {
             citus_group: None,
             protect: Vec::new(),
             accept: Accept::default(),
+            system: None,
             timings,
             patroni: PatroniSetup::default(),
             observer: None,
@@ -139,9 +146,25 @@ impl Inventory {
     /// Writes the whole file, or leaves the old one unchanged.
     pub fn save(&self, path: &Path) -> Result<(), InventoryError> {
         let write = |source| InventoryError::Write { path: path.to_owned(), source };
-        let text = toml::to_string_pretty(self).map_err(|error| write(io::Error::other(error)))?;
+        let text = self.to_toml().map_err(|error| write(io::Error::other(error)))?;
         let draft = path.with_extension("toml.new");
         fs::write(&draft, text).and_then(|()| fs::rename(&draft, path)).map_err(write)
+    }
+
+    /// Returns the file's text. It has no default value of a key that the cluster's kind does not use.
+    fn to_toml(&self) -> Result<String, toml::ser::Error> {
+        if self.kind() == SystemKind::Patroni {
+            return toml::to_string_pretty(self);
+        }
+        let mut file = toml::Table::try_from(self)?;
+        file.remove("namespace");
+        let nodes = file.get_mut("node").and_then(toml::Value::as_array_mut).into_iter().flatten();
+        for node in nodes.filter_map(toml::Value::as_table_mut) {
+            node.retain(|key, value| {
+                key != "rest_port" && (key, value.as_integer()) != ("postgres_port", Some(5432))
+            });
+        }
+        toml::to_string_pretty(&file)
     }
 
     /// Returns the inventory as the agent of another host needs it. Places on the controller's machine are other hosts there.
@@ -177,6 +200,9 @@ impl Inventory {
     pub fn why_no_client(&self) -> Option<&'static str> {
         if self.patroni.standby_cluster.is_some() {
             return Some("clients cannot write to a standby cluster");
+        }
+        if let Some(why) = self.system_facts().and_then(|system| system.why_no_client()) {
+            return Some(why);
         }
         let left_out = self.client.as_ref().filter(|client| client.connect.is_empty());
         left_out.map(|_| "`connect` in [client] is empty")
@@ -216,6 +242,9 @@ impl Inventory {
 
     /// Returns the configuration store in words, and how netsplit watches it if it cannot watch it itself.
     pub fn store_in_words(&self) -> String {
+        if self.kind() != SystemKind::Patroni {
+            return String::new();
+        }
         let store = self.setup().store;
         let store =
             store.map_or_else(|| "an unknown configuration store".to_owned(), |store| store.to_string());
@@ -239,18 +268,56 @@ impl Inventory {
         self.nodes.iter().find(|node| node.name == name)
     }
 
+    /// Reports the tables that the cluster's kind needs and lacks, or does not have.
+    fn check_kind(&self, report: &dyn Fn(String, &str, &str)) {
+        let of_patroni = [
+            ("[timings]", !self.timings.is_none()),
+            ("[patroni]", !self.patroni.is_unknown()),
+            ("[etcd]", !self.etcd.is_empty()),
+            ("citus_group", self.citus_group.is_some()),
+        ];
+        let mut of_patroni = of_patroni.into_iter().filter_map(|(table, is_there)| is_there.then_some(table));
+        let of_sql = [("[postgres]", self.postgres.is_some()), ("[haproxy]", self.haproxy.is_some())];
+        let mut of_sql = of_sql.into_iter().filter_map(|(table, is_there)| is_there.then_some(table));
+        let timings = "copy the timings from `patronictl show-config`, in seconds";
+        if let Some(system) = &self.system {
+            system.check(report);
+            for table in of_patroni {
+                report(format!("only Patroni has {table}"), "leave it out, or leave [system] out", table);
+            }
+            for table in of_sql.filter(|_| !self.kind().has_sql()) {
+                report(
+                    format!("kind = \"commands\" has no {table}"),
+                    "leave it out, or write kind = \"postgres\"",
+                    table,
+                );
+            }
+        } else if self.timings.is_none() {
+            if let Some(key) =
+                of_patroni.next().or(of_sql.next()).or((!self.scope.is_empty()).then_some("scope"))
+            {
+                let help = format!("{timings}; without Patroni, add [system], or write only [[node]] tables");
+                report(
+                    format!("the inventory has `{key}`, as one for Patroni does, but has no [timings]"),
+                    &help,
+                    key,
+                );
+            }
+        } else if self.scope.is_empty() {
+            let help = "copy `scope` from Patroni's configuration; without Patroni, leave [timings] out";
+            report("the inventory has Patroni's [timings], but has no `scope`".to_owned(), help, "[timings]");
+        } else if self.timings.ttl == 0 || self.timings.loop_wait == 0 {
+            report("`ttl` and `loop_wait` cannot be 0".to_owned(), timings, "timings");
+        }
+    }
+
     /// Reports values that no inventory may have.
     fn check(&self, text: &str, problems: &Problems) {
-        let report = |message: String, help: &str, value: &str| {
-            // Points at the last place with the value: of two equal values, the second is the mistake.
-            let quoted = format!("\"{value}\"");
-            let place = |value: &str| text.rfind(value).map(|at| (at, value.len()).into());
-            let span = place(&quoted).or_else(|| place(value)).unwrap_or_else(|| (0, 0).into());
-            problems.report(Problem::new(message).at(span, "here").help(help));
-        };
+        let report =
+            |message: String, help: &str, value: &str| problems.report_near(text, value, message, help);
         if self.nodes.is_empty() {
             let message = "an inventory needs at least one [[node]]".to_owned();
-            report(message, "add the PostgreSQL nodes", "node");
+            report(message, "add a [[node]] with `name`, `transport` and `address`", "node");
         }
         let (mut names, mut addresses) = (BTreeSet::new(), BTreeSet::new());
         for machine in self.machines() {
@@ -280,10 +347,7 @@ impl Inventory {
         for name in others.filter(|name| name.chars().any(is_hidden)) {
             report(format!("`{name}` cannot be a name"), "write it without control characters", name);
         }
-        if self.timings.ttl == 0 || self.timings.loop_wait == 0 {
-            let help = "copy the timings from `patronictl show-config`, in seconds";
-            report("`ttl` and `loop_wait` cannot be 0".to_owned(), help, "timings");
-        }
+        self.check_kind(&report);
         let Timings { ttl, loop_wait, retry_timeout } = self.timings;
         let start = self.patroni.primary_start_timeout.unwrap_or_default();
         for seconds in
@@ -334,7 +398,7 @@ pub struct Healed {
 /// Returns how long a cluster may take to become healthy again: two of its TTLs, plus two minutes. Connections that a long cut
 /// left stuck may wait that long for their next retransmission.
 pub fn healing_patience(cluster: Option<&Inventory>) -> Duration {
-    let ttl = cluster.map(|cluster| cluster.timings.ttl()).unwrap_or_default();
+    let ttl = cluster.map(Inventory::detection).unwrap_or_default();
     Duration::from_mins(2) + 2 * ttl
 }
 

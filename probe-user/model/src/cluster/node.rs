@@ -1,18 +1,19 @@
 //! The machines of a cluster: nodes, and those of etcd and `HAProxy`. Code that enters a machine uses a [`Node`] for it, with or
 //! without PostgreSQL.
 
-use std::{fmt, iter, net::IpAddr, path::PathBuf};
+use std::{collections::BTreeMap, fmt, iter, net::IpAddr, path::PathBuf};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Target;
+use crate::system::{ServerSpec, Word};
 
-/// One PostgreSQL node under Patroni.
+/// One node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Node {
-    /// The node's name, which is its member name in Patroni.
+    /// The node's name. Under Patroni, it is its member name.
     #[schemars(regex(pattern = "^[^@]"))]
     pub name: String,
     /// The place where the node runs. netsplit cuts the node's network there, and watches its processes there.
@@ -46,6 +47,12 @@ pub struct Node {
     /// Patronis run on the node's host, `data_dir` or this path says which one is the node's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub patroni_config: Option<PathBuf>,
+    /// The folder in which the commands of `[system]` run on this node. They get it as `NETSPLIT_DIR`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dir: Option<PathBuf>,
+    /// The servers that only this node has, and the keys in which its servers differ from `[system.server]`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub server: BTreeMap<Word, ServerSpec>,
 }
 
 impl Node {
@@ -63,6 +70,8 @@ impl Node {
             data_dir: None,
             patroni_log: None,
             patroni_config: None,
+            dir: None,
+            server: BTreeMap::new(),
         }
     }
 
@@ -76,7 +85,10 @@ impl Node {
     pub fn unit(&self, server: Server) -> String {
         match &self.patroni_log {
             Some(LogLocation::Journal(unit)) if server == Server::Patroni => unit.clone(),
-            _ => format!("{}.service", server.to_string().to_lowercase()),
+            _ => self
+                .described(server)
+                .and_then(ServerSpec::service)
+                .unwrap_or_else(|| format!("{}.service", server.word())),
         }
     }
 }
@@ -163,16 +175,44 @@ pub enum Server {
     Etcd,
     /// `HAProxy`.
     Haproxy,
+    /// A server of `[system.server]`, by its name there.
+    #[serde(untagged)]
+    Named(Word),
 }
 
 impl Server {
-    /// Every server.
+    /// The words for the servers that need no description.
+    pub const WORDS: [(&'static str, Self); 5] = [
+        ("postgres", Self::Postgres),
+        ("postmaster", Self::Postgres),
+        ("patroni", Self::Patroni),
+        ("etcd", Self::Etcd),
+        ("haproxy", Self::Haproxy),
+    ];
+
+    /// Returns the server with this name.
+    pub fn named(name: Word) -> Self {
+        Self::WORDS
+            .iter()
+            .find(|(word, _)| *word == name.as_str())
+            .map_or(Self::Named(name), |(_, server)| *server)
+    }
+
+    /// Returns the server's name in files.
+    pub fn word(&self) -> &str {
+        match self {
+            Self::Named(name) => name.as_str(),
+            known => Self::WORDS.iter().find(|(_, server)| server == known).map_or("", |(word, _)| word),
+        }
+    }
+
+    /// The servers that need no description.
     pub const ALL: [Self; 4] = [Self::Postgres, Self::Patroni, Self::Etcd, Self::Haproxy];
 
     /// Returns the machine that runs only this server, in a lab with one etcd.
     pub fn own_machine(self) -> Option<&'static str> {
         match self {
-            Self::Postgres | Self::Patroni => None,
+            Self::Postgres | Self::Patroni | Self::Named(_) => None,
             Self::Etcd => Some("dcs"),
             Self::Haproxy => Some("ha"),
         }
@@ -186,6 +226,7 @@ impl fmt::Display for Server {
             Self::Patroni => "Patroni",
             Self::Etcd => "etcd",
             Self::Haproxy => "HAProxy",
+            Self::Named(name) => name.as_str(),
         })
     }
 }

@@ -131,6 +131,20 @@ impl Timings {
     /// The shortest timings that Patroni 4 accepts: it requires `ttl` ≥ 20 and `loop_wait` + 2 × `retry_timeout` ≤ `ttl`.
     pub const FAST: Self = Self { ttl: 20, loop_wait: 1, retry_timeout: 3 };
 
+    /// Returns the timings of a cluster without Patroni.
+    pub const fn none() -> Self {
+        Self { ttl: 0, loop_wait: 0, retry_timeout: 0 }
+    }
+
+    pub fn is_none(&self) -> bool {
+        *self == Self::none()
+    }
+
+    /// Returns how long a failover may take: the leader key expires, a standby notices that in its next round, and then asks the others.
+    pub fn failover(&self) -> Duration {
+        Duration::from_secs(self.ttl.saturating_add(self.loop_wait).saturating_add(self.retry_timeout))
+    }
+
     pub fn ttl(&self) -> Duration {
         Duration::from_secs(self.ttl)
     }
@@ -176,22 +190,63 @@ fn not_negative(seconds: i64) -> u64 {
 
 /// The options that netsplit made the lab with.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(from = "LabTable", into = "LabTable")]
+#[schemars(with = "LabTable")]
 pub struct LabFacts {
-    /// The lab's name.
     pub name: String,
-    /// How Patroni connects to the PostgreSQL on its own node.
     pub local: LocalConnection,
-    /// The version of Patroni in the lab.
+    /// The version of Patroni. It is empty in the lab of another system, where `local` and `etcd_members` mean nothing.
     pub patroni: String,
-    /// The number of etcd members.
     pub etcd_members: u8,
-    /// Changes to Patroni's dynamic configuration, to `HAProxy` and to the clients, such as `synchronous_mode=true`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub set: Vec<String>,
+    pub tags: Vec<String>,
+}
+
+impl LabFacts {
+    /// Describes the lab of a system that Patroni does not manage.
+    pub fn of_system(name: String, set: Vec<String>) -> Self {
+        LabTable { name, local: None, patroni: None, etcd_members: None, set, tags: Vec::new() }.into()
+    }
+}
+
+/// The options that netsplit made the lab with.
+#[derive(JsonSchema, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "LabFacts")]
+struct LabTable {
+    /// The lab's name.
+    name: String,
+    /// How Patroni connects to the PostgreSQL on its own node. Missing in a lab without Patroni.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    local: Option<LocalConnection>,
+    /// The version of Patroni in the lab. Missing in a lab without Patroni.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    patroni: Option<String>,
+    /// The number of etcd members. Missing in a lab without Patroni.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    etcd_members: Option<u8>,
+    /// Changes to Patroni's dynamic configuration, to `HAProxy` and to the clients, such as `synchronous_mode=true`. For another system, changes
+    /// to its `env`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    set: Vec<String>,
     /// Patroni's tags on single nodes, such as `pg3.nofailover=true`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub tags: Vec<String>,
+    tags: Vec<String>,
+}
+
+impl From<LabTable> for LabFacts {
+    fn from(LabTable { name, local, patroni, etcd_members, set, tags }: LabTable) -> Self {
+        let (local, etcd_members) = (local.unwrap_or(LocalConnection::Tcp), etcd_members.unwrap_or_default());
+        Self { name, local, patroni: patroni.unwrap_or_default(), etcd_members, set, tags }
+    }
+}
+
+impl From<LabFacts> for LabTable {
+    fn from(LabFacts { name, local, patroni, etcd_members, set, tags }: LabFacts) -> Self {
+        let patroni = Some(patroni).filter(|version| !version.is_empty());
+        let (local, etcd_members) = patroni.is_some().then_some((local, etcd_members)).unzip();
+        Self { name, local, patroni, etcd_members, set, tags }
+    }
 }
 
 /// How Patroni connects to the PostgreSQL on its own node. This decides whether the cluster loses its leader when port 5432 is cut.
@@ -252,7 +307,7 @@ impl PatroniSetup {
     /// Adds what is known of a lab.
     #[must_use]
     pub fn or_of(self, lab: Option<&LabFacts>) -> Self {
-        let Some(lab) = lab else { return self };
+        let Some(lab) = lab.filter(|lab| !lab.patroni.is_empty()) else { return self };
         Self {
             version: self.version.or_else(|| Some(lab.patroni.clone())),
             local: self.local.or(Some(lab.local)),

@@ -163,6 +163,19 @@ fn count(problems: usize) -> String {
     }
 }
 
+impl Problems {
+    /// Reports a problem of a value whose place in the text is not known. Points at the last place with the value: of two equal values, the
+    /// second is the mistake.
+    pub(crate) fn report_near(&self, text: &str, value: &str, message: String, help: &str) {
+        // A leading line break only says that the value begins a line.
+        let skipped = value.len() - value.trim_start_matches('\n').len();
+        let place = |value: &str| text.rfind(value).map(|at| (at + skipped, value.len() - skipped).into());
+        let span: Span =
+            place(&format!("\"{value}\"")).or_else(|| place(value)).unwrap_or_else(|| (0, 0).into());
+        self.report(Problem::new(message).at(span, "here").help(help));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

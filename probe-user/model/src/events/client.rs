@@ -1,6 +1,6 @@
 //! Events of netsplit's clients, which write and read numbered rows as applications would.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -37,11 +37,11 @@ impl Payload for ClientWrite {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WriteOutcome {
-    /// PostgreSQL acknowledged the COMMIT. The row must never be lost.
+    /// The cluster acknowledged the write. The row must never be lost.
     Acknowledged,
     /// The write failed. The row was surely not written.
     Failed,
-    /// The client got no answer to its COMMIT. The row may have been written.
+    /// The client got no clear answer. The row may have been written.
     Unknown,
 }
 
@@ -56,6 +56,23 @@ pub struct RowsFound {
     pub duplicated: Vec<u64>,
     /// The numbers of the rows that are in the table although they were not acknowledged.
     pub unacknowledged: Vec<u64>,
+}
+
+impl RowsFound {
+    /// Compares the rows that were acknowledged with those that a store has.
+    pub fn of(acknowledged: &BTreeSet<u64>, ids: &[u64]) -> Self {
+        let mut times = BTreeMap::<u64, u64>::new();
+        for id in ids {
+            *times.entry(*id).or_default() += 1;
+        }
+        let found: BTreeSet<u64> = times.keys().copied().collect();
+        Self {
+            found: ids.len() as u64,
+            lost: acknowledged.difference(&found).copied().collect(),
+            duplicated: times.iter().filter(|(_, times)| **times > 1).map(|(id, _)| *id).collect(),
+            unacknowledged: found.difference(acknowledged).copied().collect(),
+        }
+    }
 }
 
 impl Payload for RowsFound {}

@@ -1,6 +1,6 @@
 //! The environment of a run.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,6 +9,7 @@ use super::Payload;
 use crate::{
     accept::Accept,
     cluster::{LabFacts, PatroniSetup, Timings},
+    system::{SystemFacts, SystemKind},
 };
 
 /// The environment of a run: its versions, timings, nodes and limits. `result.json` has it, too.
@@ -23,9 +24,13 @@ pub struct Environment {
     pub kernel: String,
     /// The known versions of the programs: `netsplit`, `patroni`, `postgresql`, `etcd`, `haproxy`.
     pub versions: BTreeMap<String, String>,
-    /// The cluster's name: Patroni's `scope`.
+    /// The cluster's name. Under Patroni, it is Patroni's `scope`.
     pub cluster: String,
-    /// Patroni's timings, in seconds.
+    /// The system. Missing if Patroni manages the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub system: Option<SystemFacts>,
+    /// Patroni's timings, in seconds. Missing for other systems.
+    #[serde(default = "Timings::none", skip_serializing_if = "Timings::is_none")]
     pub timings: Timings,
     /// What netsplit knew about Patroni's configuration.
     #[serde(default, skip_serializing_if = "PatroniSetup::is_unknown")]
@@ -49,9 +54,20 @@ pub struct Environment {
 impl Payload for Environment {}
 
 impl Environment {
+    pub fn kind(&self) -> SystemKind {
+        self.system.as_ref().map_or(SystemKind::Patroni, |system| system.kind)
+    }
+
+    /// Returns how long a failover may take.
+    pub fn failover(&self) -> Duration {
+        let of_system = self.system.as_ref().and_then(|system| system.failover);
+        of_system.map_or_else(|| self.timings.failover(), |span| span.0)
+    }
+
     /// Returns what was known of Patroni's configuration.
     pub fn setup(&self) -> PatroniSetup {
-        self.patroni.clone().or_of(self.lab.as_ref())
+        let setup = self.patroni.clone().or_of(self.lab.as_ref());
+        PatroniSetup { haproxy: setup.haproxy.or(self.system.as_ref().map(|_| false)), ..setup }
     }
 }
 

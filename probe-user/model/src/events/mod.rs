@@ -20,6 +20,7 @@ mod pgbouncer;
 mod postgres;
 mod state;
 mod step;
+mod system;
 
 pub use crate::proof::{EdgeProbe, ProbeMet};
 pub use address::HeldAddresses;
@@ -40,6 +41,7 @@ pub use postgres::{
 };
 pub use state::State;
 pub use step::{Acted, Answered, LeftBehind, StepMark};
+pub use system::{CommandResult, NOT_READ_BACK, NodeRole, Writable};
 
 use crate::clients::ClientPlan;
 use kind::{NOTHING, as_recorded, kinds};
@@ -58,6 +60,12 @@ kinds! {
     Hit(HitSummary),
     /// The result of a probe on an edge of the cut on `node`.
     Probe(EdgeProbe),
+    /// What `node` says of its own role, in a system that Patroni does not manage.
+    Role(NodeRole),
+    /// Whether `node` leads and acknowledges writes, in a system that commands describe.
+    Writable(Writable),
+    /// A command has ended on `node` in another way than before. `before` is about the same command.
+    Command(CommandResult),
     /// The key of the member `node` in the DCS. `null` while the key does not exist.
     MemberKey(Option<MemberKey>),
     /// What Patroni's REST API on `node` answers to `GET /patroni`.
@@ -156,6 +164,8 @@ pub enum Source {
     Pgbouncer,
     /// netsplit's clients, which write and read numbered rows as applications do.
     Client,
+    /// The commands of `[system]` and of the scenario, and the servers that `[system]` names.
+    System,
     /// netsplit's agent on a host, or the connection to the agent.
     Agent,
     /// One that this version of netsplit does not know.

@@ -171,6 +171,8 @@ pub enum Port {
     Patroni,
     /// `store`: the configuration store, between its members and for its clients.
     Store,
+    /// A name in `ports` of `[system]`.
+    Named(crate::system::Word),
 }
 
 impl Port {
@@ -194,10 +196,11 @@ impl Port {
         }
     }
 
-    /// Returns the ports on a node, at least one.
+    /// Returns the ports on a node: at least one, except for a name, which only `[system]` knows.
     pub fn on(self, node: &Node, store: Option<Store>) -> Vec<PortRange> {
         let ranges: &[(u16, u16)] = match (self, store) {
             (Self::Range(range), _) => return vec![range],
+            (Self::Named(_), _) => &[],
             (Self::Postgres, _) => &[(node.postgres_port, node.postgres_port)],
             (Self::Patroni, _) => &[(node.rest_port, node.rest_port)],
             // Patroni asks the Consul agent on its own host, on 8500. The agent asks the servers, on 8300.
@@ -217,6 +220,7 @@ impl fmt::Display for Port {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Range(range) => range.fmt(f),
+            Self::Named(name) => name.fmt(f),
             named => {
                 let word = Self::WORDS.iter().find(|(_, port)| port == named).map(|(word, _)| *word);
                 f.write_str(word.unwrap_or_default())

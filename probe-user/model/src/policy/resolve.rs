@@ -68,9 +68,9 @@ fn placed<'a>(
     let mut placed = Vec::new();
     for target in targets.of_rule(&rule.node, roles)? {
         if let Some(peers) = prefixes_of(&rule.terms, &target, targets, roles)? {
-            let ports = port_numbers(&rule.terms.ports, target.node.as_slice(), targets);
+            let ports = port_numbers(&rule.terms.ports, target.node.as_slice(), targets)?;
             // The peers' ports are those of all nodes. They are most often the same on each.
-            let peer_ports = port_numbers(&rule.terms.peer_ports, &nodes, targets);
+            let peer_ports = port_numbers(&rule.terms.peer_ports, &nodes, targets)?;
             let names = except::OnTarget { rule, target: &target, nodes: &nodes, targets, roles };
             let plain = rule.terms.planned(peers, ports, peer_ports).plain(&names)?;
             placed.extend(plain.into_iter().map(|planned| (target, planned)));
@@ -152,7 +152,8 @@ fn own_prefixes(node: &Node) -> impl Iterator<Item = IpNet> {
 }
 
 /// Returns the ports on these nodes, or the usual ones if there is none.
-fn port_numbers(ports: &[Port], nodes: &[&Node], targets: &Targets<'_>) -> Vec<PortRange> {
+fn port_numbers(ports: &[Port], nodes: &[&Node], targets: &Targets<'_>) -> Result<Vec<PortRange>, Why> {
+    let ports = &ports.iter().map(|port| of_system(*port, targets)).collect::<Result<Vec<_>, _>>()?;
     let usual = Node::new("", Target::Local, IpAddr::from([0; 4]));
     let nodes: &[&Node] = if nodes.is_empty() { &[&usual] } else { nodes };
     let store = targets.cluster.and_then(|cluster| cluster.setup().store);
@@ -170,7 +171,27 @@ fn port_numbers(ports: &[Port], nodes: &[&Node], targets: &Targets<'_>) -> Vec<P
             }
         }
     }
-    all
+    Ok(all)
+}
+
+/// Replaces a port's name by the number that `[system]` has for it. Fails if a name stays that means nothing on this cluster.
+fn of_system(port: Port, targets: &Targets<'_>) -> Result<Port, Why> {
+    let system = targets.cluster.and_then(|cluster| cluster.system.as_ref());
+    let mut known = system.iter().flat_map(|system| &system.ports);
+    if let Some((_, &number)) = known.find(|(name, _)| name.as_str() == port.to_string()) {
+        return Ok(Port::Range(PortRange { first: number, last: number }));
+    }
+    let has_sql = targets.cluster.is_some_and(|cluster| cluster.kind().has_sql());
+    match port {
+        Port::Range(_) => Ok(port),
+        Port::Postgres if has_sql => Ok(port),
+        Port::Postgres | Port::Patroni | Port::Store if system.is_none() => Ok(port),
+        _ => {
+            let known =
+                system.iter().flat_map(|system| system.ports.keys()).map(ToString::to_string).collect();
+            Err(Why::UnknownPort { name: port.to_string(), known })
+        }
+    }
 }
 
 /// Returns the ports that the inventory has for the configuration store. They may not be the usual ones.

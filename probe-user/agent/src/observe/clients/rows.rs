@@ -88,7 +88,7 @@ impl ReadBack {
         };
         if let Some(acknowledged) = of_app {
             let ids: Vec<u64> = rows.iter().filter(|(client, _)| client == APP).map(|(_, id)| *id).collect();
-            self.reporter.send(Some(&node), Source::Client, rows_found(acknowledged, &ids));
+            self.reporter.send(Some(&node), Source::Client, RowsFound::of(acknowledged, &ids));
         }
         let rows = rows.iter().map(|(client, id)| (client.as_str(), [*id, *id])).collect();
         self.reporter.send(Some(&node), Source::Client, RowsKept { database: self.database.clone(), rows });
@@ -219,20 +219,6 @@ impl Leader {
     }
 }
 
-fn rows_found(acknowledged: &BTreeSet<u64>, ids: &[u64]) -> RowsFound {
-    let mut times = BTreeMap::<u64, u64>::new();
-    for id in ids {
-        *times.entry(*id).or_default() += 1;
-    }
-    let found: BTreeSet<u64> = times.keys().copied().collect();
-    RowsFound {
-        found: ids.len() as u64,
-        lost: acknowledged.difference(&found).copied().collect(),
-        duplicated: times.iter().filter(|(_, times)| **times > 1).map(|(id, _)| *id).collect(),
-        unacknowledged: found.difference(acknowledged).copied().collect(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -249,7 +235,7 @@ mod tests {
             let acknowledged: BTreeSet<_> = acknowledged.into_iter().collect();
             let found = ids.len() as u64;
             let expected = RowsFound { found, lost, duplicated, unacknowledged };
-            assert_eq!(rows_found(&acknowledged, &ids), expected, "{acknowledged:?} {ids:?}");
+            assert_eq!(RowsFound::of(&acknowledged, &ids), expected, "{acknowledged:?} {ids:?}");
         }
     }
 }

@@ -19,7 +19,7 @@ pub(super) fn port(text: &str) -> Result<Port, Wrong> {
         let help = format!("did you mean \"{meant}\"?");
         return Err(Wrong::new(format!("`{text}` is not a port"), "no server has this name", help));
     }
-    range(text).map(Port::Range)
+    text.parse().map(Port::Named).or_else(|_| range(text).map(Port::Range))
 }
 
 pub(super) fn number(number: i64) -> Result<PortRange, Wrong> {

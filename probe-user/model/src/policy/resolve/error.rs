@@ -46,6 +46,8 @@ pub(in crate::policy) enum Why {
     NamedEndpoint { endpoint: String },
     #[error("it names `@dcs`, but the inventory does not say where the configuration store runs")]
     UnknownStore,
+    #[error("it names the port `{name}`, but the cluster has no port with this name")]
+    UnknownPort { name: String, known: Vec<String> },
     #[error("it names `@source`, but the standby cluster replays only an archive")]
     OnlyArchive,
     #[error("`{who}` is on two sides: in {first} and in {second}")]
@@ -118,6 +120,10 @@ impl Why {
             Self::NamedEndpoint { .. } => {
                 "write the endpoint's address in the inventory, or the addresses here instead of \"@dcs\""
             }
+            Self::UnknownPort { known, .. } if !known.is_empty() => {
+                return format!("write a number, or a name from `ports` in [system]: {}", known.join(", "));
+            }
+            Self::UnknownPort { .. } => "write a number such as 5432, or give the port its name in `ports` of [system]",
             Self::UnknownStore => {
                 "write the addresses of its hosts instead of \"@dcs\"; a rule with peer_ports = [\"store\"] and \
                  loopback = true cuts a node from it wherever it runs"

@@ -30,6 +30,6 @@ impl Names for OnTarget<'_> {
     }
 
     fn ports(&self, ports: &[Port], own: bool) -> Result<Vec<PortRange>, Why> {
-        Ok(port_numbers(ports, if own { self.target.node.as_slice() } else { self.nodes }, self.targets))
+        port_numbers(ports, if own { self.target.node.as_slice() } else { self.nodes }, self.targets)
     }
 }

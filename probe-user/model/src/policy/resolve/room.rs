@@ -63,7 +63,9 @@ fn sketch(terms: &Terms<Peer, Port>, targets: &Targets<'_>) -> PlannedRule {
         Peer::Prefix(prefix) => Some(*prefix),
         Peer::Node(_) => None,
     });
-    let [own, theirs] = [&terms.ports, &terms.peer_ports].map(|ports| port_numbers(ports, &[], targets));
+    // A name that is unknown here is reported when the rule is resolved.
+    let numbers = |ports: &Vec<Port>| port_numbers(ports, &[], targets).unwrap_or_default();
+    let [own, theirs] = [&terms.ports, &terms.peer_ports].map(numbers);
     terms.planned(prefixes.collect(), own, theirs)
 }
 

@@ -12,7 +12,7 @@ const OLDER: [&str; 5] = [
     ".ci/run",
     "docs/faults/meet.py",
     "probe-user/lab/src/hosts/world.sh",
-    "probe-user/lab/src/watchdog.py",
+    "probe-user/lab/src/patroni/watchdog.py",
     "xtask/src/kernels/init.sh",
 ];
 

@@ -4,6 +4,7 @@
 //! so set-up takes no time if nothing is missing.
 
 use std::{
+    fs,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -39,7 +40,7 @@ const DEBIAN_BPF_CORE: &str = "/usr/lib/rustlib/bpfel-unknown-none/lib";
 pub(crate) enum Group {
     /// To build the eBPF object.
     Ebpf,
-    /// The servers of the embedded cluster.
+    /// The servers of Patroni's lab, and of the systems in `policies/systems`.
     Servers,
     /// The Debian that `netsplit lab hosts` boots.
     Hosts,
@@ -89,7 +90,10 @@ pub(crate) fn missing(groups: &[Group], patroni: Option<&str>) -> Missing {
         let needs = &mut all.needs;
         match group {
             Group::Ebpf => ebpf(&mut all),
-            Group::Servers => needs.servers(patroni),
+            Group::Servers => {
+ needs.servers(patroni);
+ systems(needs);
+ }
             Group::Hosts => needs.hosts(),
             Group::Containers => containers(needs),
             Group::Tests => tests(needs),
@@ -117,6 +121,24 @@ fn of_cargo(missing: &mut Missing, name: &'static str, version: &'static str) {
     if find(name).is_none() {
         missing.tools.push(Tool::Crate { name, version });
     }
+}
+
+/// Adds the packages of the shipped systems. The tests of `probe-user` report a file that cannot be read.
+fn systems(needs: &mut Needs) {
+    let files = fs::read_dir(crate::root().join("policies/systems")).into_iter().flatten().flatten();
+    for (packages, units) in files.filter_map(|file| packages_in(&fs::read_to_string(file.path()).ok()?)) {
+        needs.system(&packages, &units);
+    }
+}
+
+/// Returns the packages in the file of a system, and the units of its servers.
+fn packages_in(text: &str) -> Option<(Vec<String>, Vec<String>)> {
+    let file: toml::Table = toml::from_str(text).ok()?;
+    let system = file.get("system")?;
+    let word = |value: &toml::Value| value.as_str().map(str::to_owned);
+    let packages = system.get("packages")?.as_array()?.iter().filter_map(word);
+    let units = system.get("server")?.as_table()?.values().filter_map(|server| word(server.get("unit")?));
+    Some((packages.collect(), units.collect()))
 }
 
 fn tests(needs: &mut Needs) {
@@ -258,6 +280,13 @@ pub(crate) fn ebpf_rustc() -> Option<EbpfRustc> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_file_of_a_system_names_packages_and_units() {
+        let text = "[system]\npackages = ['a', 'b']\n[system.server.x]\nunit = 'u'\n[system.server.y]";
+        let (packages, units) = packages_in(text).expect("a system");
+        assert_eq!((packages.join(" "), units.join(" ")), ("a b".to_owned(), "u".to_owned()));
+    }
 
     #[test]
     fn the_guests_need_no_package_that_conflicts_with_an_installed_qemu() {

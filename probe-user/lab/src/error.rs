@@ -55,6 +55,14 @@ pub enum LabError {
     },
     #[error("still waiting for {stage} after {waited_s} s: {seen}; the end of the log of {daemon}:\n{tail}")]
     Timeout { stage: StartupStage, waited_s: u64, seen: String, daemon: String, log: PathBuf, tail: String },
+    /// The lab of a `[system]` did not come up.
+    #[error("{what}")]
+    NoStart { what: String, fix: String },
+    /// The text names the fix.
+    #[error("{0}")]
+    Setting(String),
+    #[error("the lab `{lab}` has no machine `{name}`")]
+    NoMachine { lab: LabName, name: String, known: Vec<String> },
     #[error("interrupted; the incomplete lab was removed")]
     Interrupted,
     #[error("the lab `{name}` is not healthy after {waited_s} s: {}", .problems.join("; "))]
@@ -116,6 +124,8 @@ impl LabError {
             Self::Died { log, .. } | Self::Timeout { log, .. } => {
                 format!("everything was removed again; the whole log is kept in {}", log.display())
             }
+            Self::NoStart { fix, .. } => fix.clone(),
+            Self::NoMachine { known, .. } => format!("write {}", list_of(known.iter().map(String::as_str), "or")),
             Self::Unhealthy { name, .. } => format!(
                 "`netsplit status` names cuts that are still in force; `netsplit lab down{0}` and `netsplit lab \
                  up{0}` make a fresh one",
@@ -142,6 +152,8 @@ impl LabError {
                 | Self::SeveralUp(_)
                 | Self::Remains(_)
                 | Self::Occupied(_)
+                | Self::Setting(_)
+                | Self::NoMachine { .. }
                 | Self::Inventory(_)
         )
     }

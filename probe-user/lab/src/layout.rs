@@ -115,8 +115,13 @@ impl Layout {
         self.root().join("patronictl.yml")
     }
 
+    /// Returns the folder of the machine with this name.
+    pub(crate) fn folder(&self, machine: &str) -> PathBuf {
+        self.root().join(machine)
+    }
+
     pub fn home(&self, host: LabMachine) -> PathBuf {
-        self.root().join(host.name())
+        self.folder(host.name())
     }
 
     pub fn data_dir(&self, host: LabMachine) -> PathBuf {
@@ -153,14 +158,18 @@ impl Layout {
         self.namespace("sw")
     }
 
+    /// Returns the namespaces of Patroni's lab.
     pub fn targets(&self) -> Vec<Target> {
-        let mut targets = vec![self.switch()];
-        targets.extend(LabMachine::ALL.map(|host| self.target(host)));
-        targets
+        self.targets_of(&LabMachine::ALL.map(Into::into))
+    }
+
+    /// Returns the namespaces of a lab with these machines.
+    pub(crate) fn targets_of(&self, machines: &[Machine]) -> Vec<Target> {
+        [self.switch()].into_iter().chain(machines.iter().map(|it| self.namespace(&it.name))).collect()
     }
 
     /// Returns a namespace of this lab. The last part has no hyphen, so two labs never share a name.
-    fn namespace(&self, last: &str) -> Target {
+    pub(crate) fn namespace(&self, last: &str) -> Target {
         Target::Netns(if self.name.is_default() {
             format!("netsplit-{last}")
         } else {
@@ -169,7 +178,36 @@ impl Layout {
     }
 }
 
-/// A machine of the lab: a network namespace with an address of its own.
+/// A machine of any lab: a network namespace with an address of its own.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Machine {
+    pub name: String,
+    pub address: Ipv4Addr,
+}
+
+impl Machine {
+    /// The largest number of nodes in a system's lab.
+    pub(crate) const MOST_NODES: u8 = 9;
+
+    /// Returns the nodes of a system's lab: `n1`, `n2` and so on.
+    pub(crate) fn nodes(count: u8) -> impl Iterator<Item = Self> {
+        (1..=count.min(Self::MOST_NODES))
+            .map(|index| Self { name: format!("n{index}"), address: Ipv4Addr::new(10, 88, 0, 10 + index) })
+    }
+
+    /// Returns every machine that a lab can have.
+    pub(crate) fn possible() -> Vec<Self> {
+        LabMachine::ALL.into_iter().map(Into::into).chain(Self::nodes(Self::MOST_NODES)).collect()
+    }
+}
+
+impl From<LabMachine> for Machine {
+    fn from(machine: LabMachine) -> Self {
+        Self { name: machine.name().to_owned(), address: machine.address() }
+    }
+}
+
+/// A machine of Patroni's lab: a network namespace with an address of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, clap::ValueEnum)]
 pub enum LabMachine {
     /// The first PostgreSQL node.

@@ -1,13 +1,10 @@
 //! A lab that is up.
 
 use std::{
-    collections::BTreeMap,
     ffi::{OsStr, OsString},
     fs::{self, File},
     io,
-    net::SocketAddr,
     os::unix::process::CommandExt,
-    process::Command,
 };
 
 use rustix::{
@@ -17,13 +14,11 @@ use rustix::{
 };
 
 use super::{
-    LabError, LabMachine, LabName, Layout, Options, daemon, etcd, haproxy, network, patroni, remove,
-    servers::Servers, watchdog,
+    LabError, LabMachine, LabName, Layout, Options, layout::Machine, patroni, processes, remove,
+    system::SystemLab,
 };
 use netsplit_agent::host::within;
-use netsplit_model::cluster::{
-    EtcdEndpoints, HaproxyEndpoints, Inventory, LabFacts, LogLocation, Node, Observer, PatroniSetup, Postgres,
-};
+use netsplit_model::cluster::{Inventory, Target};
 
 /// An embedded cluster that is up.
 ///
@@ -32,16 +27,6 @@ use netsplit_model::cluster::{
 pub struct Lab {
     layout: Layout,
     inventory: Inventory,
-}
-
-/// The processes of one machine. `None` if the machine does not have the server, or it is not running.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Pids {
-    pub patroni: Option<u32>,
-    /// PostgreSQL's first process.
-    pub postmaster: Option<u32>,
-    pub etcd: Option<u32>,
-    pub haproxy: Option<u32>,
 }
 
 impl Lab {
@@ -65,6 +50,11 @@ impl Lab {
         &self.layout
     }
 
+    /// Returns the lab as that of a `[system]`, or `None` if it is Patroni's.
+    pub(crate) fn of_system(&self) -> Option<SystemLab<'_>> {
+        self.inventory.system.is_some().then(|| SystemLab::new(&self.layout, self.inventory.clone()))
+    }
+
     /// Removes the lab: every process in its namespaces, the namespaces, and its state.
     pub fn down(self) -> Result<(), LabError> {
         Self::remove(self.layout.name()).map(drop)
@@ -84,84 +74,6 @@ impl Lab {
         }
     }
 
-    /// Returns the processes of a machine. Each is checked to be in the machine's namespace.
-    pub fn pids(&self, host: LabMachine) -> Pids {
-        let target = self.layout.target(host);
-        let daemon = |name| daemon::pid_of(&self.layout.pid_file(host, name), &target);
-        Pids {
-            patroni: daemon("patroni"),
-            postmaster: daemon::pid_of(&self.layout.data_dir(host).join("postmaster.pid"), &target),
-            etcd: daemon("etcd"),
-            haproxy: daemon("haproxy"),
-        }
-    }
-
-    /// Sends a signal to a process if it runs on that machine, and returns whether it was sent.
-    pub fn signal(&self, host: LabMachine, pid: u32, signal: Signal) -> Result<bool, LabError> {
-        daemon::signal(pid, &[self.layout.target(host)], signal).map_err(|source| LabError::File {
-            what: "signal",
-            path: format!("/proc/{pid}").into(),
-            source,
-        })
-    }
-
-    /// Kills every process of a machine, as a power cut does.
-    pub fn kill_host(&self, host: LabMachine) -> Result<(), LabError> {
-        daemon::kill_all(&[self.layout.target(host)])
-    }
-
-    /// Switches a machine off. Its link goes down first, so that no peer notices the end of its processes.
-    pub fn power_off(&self, host: LabMachine) -> Result<(), LabError> {
-        network::switch_power(&self.layout.target(host), false)?;
-        self.kill_host(host)
-    }
-
-    /// Switches a PostgreSQL node on again: its link, etcd if it has a member, and Patroni.
-    pub fn power_on(&self, host: LabMachine) -> Result<(), LabError> {
-        network::switch_power(&self.layout.target(host), true)?;
-        if self.etcd_members() == super::EtcdMembers::Three {
-            self.start_etcd(host)?;
-        }
-        self.start_patroni(host)
-    }
-
-    /// Starts Patroni on a node. Patroni starts PostgreSQL, or manages the one that already runs.
-    pub fn start_patroni(&self, host: LabMachine) -> Result<(), LabError> {
-        let servers = self.servers()?;
-        let watched = daemon::pid_of(&self.layout.pid_file(host, watchdog::NAME), &self.layout.target(host));
-        if self.has_watchdog() && watched.is_none() {
-            watchdog::daemon(&self.layout, &servers, self.etcd_members(), host)
-                .start(&self.layout, &servers)?;
-        }
-        patroni::daemon(&self.layout, &servers, host).start(&self.layout, &servers).map(drop)
-    }
-
-    /// Starts the etcd member of a machine, with its existing data.
-    pub fn start_etcd(&self, host: LabMachine) -> Result<(), LabError> {
-        let servers = self.servers()?;
-        let members = self.etcd_members();
-        etcd::member(&self.layout, &servers, members, host).start(&self.layout, &servers).map(drop)
-    }
-
-    pub fn start_haproxy(&self) -> Result<(), LabError> {
-        let servers = self.servers()?;
-        haproxy::daemon(&self.layout, &servers).start(&self.layout, &servers).map(drop)
-    }
-
-    pub(super) fn servers(&self) -> Result<Servers, LabError> {
-        Servers::locate(self.inventory.lab.as_ref().map_or(Options::PATRONI, |lab| &lab.patroni))
-    }
-
-    pub(super) fn has_watchdog(&self) -> bool {
-        self.inventory.patroni.watchdog == Some(true)
-    }
-
-    pub(super) fn etcd_members(&self) -> super::EtcdMembers {
-        match self.inventory.lab.as_ref().map(|lab| lab.etcd_members) {
-            Some(3) => super::EtcdMembers::Three,
-            _ => super::EtcdMembers::One,
-        }
-    }
 }
 
 /// Returns the lab with this name if it is up. Without a name, returns the lab `default`, or else the only one.
@@ -210,9 +122,18 @@ fn whole(layout: &Layout) -> Result<(), LabError> {
     }
 }
 
+/// Returns the machines of a lab. The folders of the nodes show whether it is a system's, and how many it has.
+pub(crate) fn machines(layout: &Layout) -> Vec<Machine> {
+    let nodes: Vec<_> = Machine::nodes(Machine::MOST_NODES).filter(|it| layout.folder(&it.name).is_dir()).collect();
+    if nodes.is_empty() {
+        return LabMachine::ALL.map(Into::into).into();
+    }
+    nodes.into_iter().chain([LabMachine::Mon.into()]).collect()
+}
+
 /// Checks whether a lab's state and its namespaces exist.
 pub(super) fn presence(layout: &Layout) -> Presence {
-    let targets = layout.targets();
+    let targets = layout.targets_of(&machines(layout));
     let namespaces = targets.iter().filter(|target| target.namespace_path().exists()).count();
     match (layout.inventory().is_file(), namespaces) {
         (true, found) if found == targets.len() => Presence::Up,
@@ -224,46 +145,11 @@ pub(super) fn presence(layout: &Layout) -> Presence {
 impl Options {
     /// Returns the inventory that a lab with these options will have.
     pub fn inventory(&self) -> Inventory {
-        inventory_of(&Layout::of(&self.name), self)
-    }
-}
-
-/// Returns a lab's inventory.
-pub(super) fn inventory_of(layout: &Layout, options: &Options) -> Inventory {
-    let at = |port| SocketAddr::new(LabMachine::Ha.address().into(), port);
-    let proxies = ["primary", "replica"].map(|proxy| (proxy.to_owned(), proxy.to_owned()));
-    let nodes = LabMachine::POSTGRES.into_iter().map(|host| Node {
-        socket_dir: Some(layout.socket_dir(host)),
-        data_dir: Some(layout.data_dir(host)),
-        patroni_log: Some(LogLocation::File(layout.log(host, "patroni"))),
-        ..Node::new(host.name(), layout.target(host), host.address().into())
-    });
-    Inventory {
-        namespace: patroni::NAMESPACE.to_owned(),
-        observer: Some(Observer { transport: layout.target(LabMachine::Mon) }),
-        postgres: Some(Postgres {
-            user: patroni::SUPERUSER.username.to_owned(),
-            password: patroni::SUPERUSER.password.to_owned(),
-            database: "postgres".to_owned(),
-        }),
-        patroni: PatroniSetup { watchdog: options.watchdog.then_some(true), ..options.settings.setup() },
-        client: options.settings.client(),
-        etcd: EtcdEndpoints::at(options.etcd.endpoints()),
-        haproxy: Some(HaproxyEndpoints {
-            replica: Some(at(haproxy::REPLICA_PORT)),
-            stats_socket: Some(layout.haproxy_socket()),
-            proxies: BTreeMap::from(proxies),
-            ..HaproxyEndpoints::at(at(haproxy::PRIMARY_PORT))
-        }),
-        lab: Some(LabFacts {
-            name: layout.name().to_string(),
-            local: options.local,
-            patroni: options.patroni.clone(),
-            etcd_members: options.etcd.count(),
-            set: options.settings.dynamic.iter().map(ToString::to_string).collect(),
-            tags: options.settings.tags.iter().map(ToString::to_string).collect(),
-        }),
-        ..Inventory::new(patroni::SCOPE, options.timings, nodes.collect())
+        let layout = Layout::of(&self.name);
+        match &self.system {
+            Some(system) => system.inventory(&layout),
+            None => patroni::inventory(&layout, self),
+        }
     }
 }
 
@@ -286,49 +172,39 @@ impl Lab {
 }
 
 impl Lab {
-    /// Returns a command with everything that it needs on a machine. `PATH` has PostgreSQL and Patroni first, and
-    /// `psql`, `patronictl` and `etcdctl` need no arguments. On a PostgreSQL node `psql` uses the Unix socket;
-    /// elsewhere it connects through `HAProxy` to the primary. Start the command inside the machine's namespace.
-    pub fn command(&self, host: LabMachine, program: &OsStr, args: &[OsString]) -> Result<Command, LabError> {
-        let servers = self.servers()?;
-        let mut path = OsString::from(servers.path());
-        if let Some(old) = std::env::var_os("PATH") {
-            path.push(":");
-            path.push(old);
-        }
-        let login = patroni::SUPERUSER;
-        let mut command = Command::new(program);
-        command
-            .args(args)
-            .env("PATH", path)
-            .env("PGUSER", login.username)
-            .env("PGPASSWORD", login.password)
-            .env("PGDATABASE", "postgres")
-            .env("PATRONICTL_CONFIG_FILE", self.layout().patronictl_config())
-            .env("ETCDCTL_API", "3")
-            .env("ETCDCTL_ENDPOINTS", self.inventory().etcd.endpoints.join(","));
-        if LabMachine::POSTGRES.contains(&host) {
-            command.env("PGHOST", self.layout().socket_dir(host)).env("PGPORT", "5432");
-        } else {
-            let port = haproxy::PRIMARY_PORT.to_string();
-            command.env("PGHOST", LabMachine::Ha.address().to_string()).env("PGPORT", port);
-        }
-        Ok(command)
-    }
-
-    /// Replaces this process by that command on that machine, with the same pid, terminal and exit code. Returns only
-    /// on failure.
-    pub fn become_command(&self, host: LabMachine, program: &OsStr, args: &[OsString]) -> LabError {
-        let mut command = match self.command(host, program, args) {
+    /// Replaces this process by a command on the machine with this name, with the same pid, terminal and exit code. The command has the
+    /// variables with which it finds the cluster. Returns only on failure.
+    pub fn exec(&self, machine: &str, program: &OsStr, args: &[OsString]) -> LabError {
+        let known = machines(&self.layout);
+        let Some(found) = known.iter().find(|known| known.name == machine) else {
+            let known = known.into_iter().map(|known| known.name).collect();
+            return LabError::NoMachine { lab: self.layout.name().clone(), name: machine.to_owned(), known };
+        };
+        let command = match self.of_system() {
+            Some(system) => Ok(system.command(found, program, args)),
+            None => self.command(LabMachine::named(machine).unwrap_or(LabMachine::Mon), program, args),
+        };
+        let mut command = match command {
             Ok(command) => command,
             Err(error) => return error,
         };
         // `execve(2)` replaces the whole process, whichever thread calls it, and keeps that thread's namespace.
-        match within(&self.layout().target(host), || command.exec()) {
+        match within(&self.layout.namespace(machine), || command.exec()) {
             Ok(source) => LabError::Start { daemon: program.to_string_lossy().into_owned(), source },
             Err(error) => error.into(),
         }
     }
+
+    /// Does the same as [`Lab::exec`] on a machine of Patroni's lab.
+    pub fn become_command(&self, host: LabMachine, program: &OsStr, args: &[OsString]) -> LabError {
+        self.exec(host.name(), program, args)
+    }
+}
+
+/// Sends a signal to a process if it runs in that namespace, and returns whether it was sent.
+pub(crate) fn signal(target: &Target, pid: u32, signal: Signal) -> Result<bool, LabError> {
+    processes::signal(pid, std::slice::from_ref(target), signal)
+        .map_err(LabError::file("signal", format!("/proc/{pid}")))
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use super::{LabError, LabMachine, Layout};
+use super::{LabError, LabMachine, Layout, layout::Machine};
 use netsplit_model::cluster::Target;
 
 /// The interface of each machine.
@@ -14,14 +14,14 @@ const INTERFACE: &str = "eth0";
 /// Creates every namespace of the lab, and connects them.
 ///
 /// Both ends of each veth pair are created in the lab's namespaces, so they never appear in the caller's own.
-pub(super) fn create(layout: &Layout) -> Result<(), LabError> {
+pub(super) fn create(layout: &Layout, machines: &[Machine]) -> Result<(), LabError> {
     let switch = layout.switch();
     let namespaces: Vec<_> =
-        layout.targets().iter().map(|target| format!("netns add {}", name(target))).collect();
+        layout.targets_of(machines).iter().map(|target| format!("netns add {}", name(target))).collect();
     ip(&[], &namespaces)?;
     let mut ports = vec!["link add br0 type bridge".to_owned(), "link set br0 up".to_owned()];
-    for host in LabMachine::ALL {
-        let (machine, port, address) = (layout.target(host), format!("v-{host}"), host.address());
+    for Machine { name: host, address } in machines {
+        let (machine, port) = (layout.namespace(host), format!("v-{host}"));
         let link = [
             format!("link add {INTERFACE} type veth peer name {port} netns {}", name(&switch)),
             format!("address add {address}/{} dev {INTERFACE}", LabMachine::PREFIX),
@@ -35,8 +35,8 @@ pub(super) fn create(layout: &Layout) -> Result<(), LabError> {
 }
 
 /// Removes the lab's namespaces. A missing one is no error.
-pub(super) fn remove(layout: &Layout) -> Result<(), LabError> {
-    for target in layout.targets().iter().filter(|target| target.namespace_path().exists()) {
+pub(super) fn remove(targets: &[Target]) -> Result<(), LabError> {
+    for target in targets.iter().filter(|target| target.namespace_path().exists()) {
         ip(&[], &[format!("netns delete {}", name(target))])?;
     }
     Ok(())
@@ -58,6 +58,14 @@ pub(super) fn switch_power(target: &Target, up: bool) -> Result<(), LabError> {
 pub(super) fn switch_link(target: &Target, interface: &str, up: bool) -> Result<(), LabError> {
     let state = if up { "up" } else { "down" };
     ip(&["-n", name(target)], &[format!("link set {interface} {state}")]).map(drop)
+}
+
+/// Returns an event loop for one thread, which may be in another namespace than its process.
+pub(crate) fn runtime() -> Result<tokio::runtime::Runtime, LabError> {
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(|source| LabError::Network { what: "no event loop".to_owned(), source })
 }
 
 fn name(target: &Target) -> &str {

@@ -2,7 +2,7 @@
 
 use std::{fmt, time::Duration};
 
-use super::{LabName, Settings};
+use super::{LabName, Settings, SystemOptions};
 use netsplit_model::cluster::{LocalConnection, Timings};
 
 /// How many members etcd has.
@@ -38,6 +38,8 @@ pub struct Options {
     pub settings: Settings,
     /// Patroni's version. A virtual environment with that name must exist.
     pub patroni: String,
+    /// Another system than Patroni. With one, only `name` and `patience` of the other options count.
+    pub system: Option<SystemOptions>,
     /// How long the cluster may take to become healthy.
     pub patience: Duration,
 }
@@ -68,6 +70,7 @@ impl Default for Options {
             watchdog: false,
             settings: Settings::default(),
             patroni: Self::PATRONI.to_owned(),
+            system: None,
             patience: Duration::from_secs(90),
         }
     }
@@ -86,6 +89,10 @@ pub enum StartupStage {
     Replicas,
     /// `HAProxy` has found the primary and the replicas.
     Haproxy,
+    /// Another system's servers are initialised and started.
+    Servers,
+    /// One of its nodes leads, the others follow, and all are ready.
+    Health,
 }
 
 impl fmt::Display for StartupStage {
@@ -96,6 +103,8 @@ impl fmt::Display for StartupStage {
             Self::Leader => "a leader",
             Self::Replicas => "two streaming replicas",
             Self::Haproxy => "HAProxy",
+            Self::Servers => "the servers",
+            Self::Health => "a healthy cluster",
         })
     }
 }

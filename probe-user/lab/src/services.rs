@@ -2,7 +2,7 @@
 
 use std::{ffi::OsString, process::Command};
 
-use super::{EtcdMembers, Lab, LabMachine, LabName};
+use super::{EtcdMembers, Lab, LabMachine, LabName, lifecycle::machines};
 use netsplit_agent::ServiceManager;
 use netsplit_model::{
     causes::Failure,
@@ -18,22 +18,44 @@ impl LabServices {
         Self(name)
     }
 
-    fn host(&self, node: &Node) -> Result<(Lab, LabMachine), Failure> {
+    /// Returns the lab, if the node is one of its machines.
+    fn lab_of(&self, node: &Node) -> Result<Lab, Failure> {
         let lab = Lab::open(&self.0)?;
-        let host = LabMachine::named(&node.name).filter(|host| lab.layout().target(*host) == node.transport);
-        let host = host.ok_or_else(|| format!("{} is no machine of the lab `{}`", node.name, self.0))?;
-        Ok((lab, host))
+        let is_known = machines(lab.layout()).iter().any(|machine| machine.name == node.name);
+        if !is_known || lab.layout().namespace(&node.name) != node.transport {
+            return Err(self.no_machine(node));
+        }
+        Ok(lab)
+    }
+
+    fn of_patroni(&self, node: &Node) -> Result<LabMachine, Failure> {
+        LabMachine::named(&node.name).ok_or_else(|| self.no_machine(node))
+    }
+
+    fn no_machine(&self, node: &Node) -> Failure {
+        format!("{} is no machine of the lab `{}`", node.name, self.0).into()
+    }
+
+    fn has_system(&self) -> bool {
+        Lab::open(&self.0).is_ok_and(|lab| lab.inventory().system.is_some())
     }
 }
 
 impl ServiceManager for LabServices {
     fn machine(&self, name: &str) -> Option<Node> {
-        let (lab, host) = (Lab::open(&self.0).ok()?, LabMachine::named(name)?);
+        let lab = Lab::open(&self.0).ok()?;
+        if let Some(system) = lab.of_system() {
+            return system.machine(name);
+        }
+        let host = LabMachine::named(name)?;
         let node = Node::new(name, lab.layout().target(host), host.address().into());
         Some(Node { postgres_port: 0, rest_port: 0, ..node })
     }
 
     fn machines_with(&self, server: Server) -> Vec<&'static str> {
+        if self.has_system() {
+            return Vec::new();
+        }
         let one_etcd = Lab::open(&self.0).is_ok_and(|lab| lab.etcd_members() == EtcdMembers::One);
         match server.own_machine() {
             Some(name) if server == Server::Haproxy || one_etcd => vec![name],
@@ -42,11 +64,15 @@ impl ServiceManager for LabServices {
     }
 
     fn manages(&self, node: &Node) -> bool {
-        self.host(node).is_ok()
+        self.lab_of(node).is_ok()
     }
 
     fn start(&self, server: Server, node: &Node) -> Result<(), Failure> {
-        let (lab, host) = self.host(node)?;
+        let lab = self.lab_of(node)?;
+        if let Some(system) = lab.of_system() {
+            return Ok(system.start(server, &node.name).map(drop)?);
+        }
+        let host = self.of_patroni(node)?;
         Ok(match server {
             Server::Postgres | Server::Patroni => lab.start_patroni(host),
             Server::Etcd => lab.start_etcd(host),
@@ -56,17 +82,25 @@ impl ServiceManager for LabServices {
     }
 
     fn switch(&self, node: &Node, on: bool) -> Result<(), Failure> {
-        let (lab, host) = self.host(node)?;
+        let lab = self.lab_of(node)?;
+        if let Some(system) = lab.of_system() {
+            return Ok(system.switch(&node.name, on)?);
+        }
+        let host = self.of_patroni(node)?;
         Ok(if on { lab.power_on(host) } else { lab.power_off(host) }?)
     }
 
     fn patronictl(&self, _: &Node, arguments: &[String]) -> Result<Command, Failure> {
+        if self.has_system() {
+            return Err(format!("the lab `{}` has no Patroni", self.0).into());
+        }
         let arguments: Vec<OsString> = arguments.iter().map(OsString::from).collect();
         Ok(Lab::open(&self.0)?.command(LabMachine::Mon, "patronictl".as_ref(), &arguments)?)
     }
 
     fn remedy(&self, _: Server, _: &Node) -> String {
-        format!("netsplit lab down --name {0} && netsplit lab up --name {0}", self.0)
+        let system = if self.has_system() { " --system FILE" } else { "" };
+        format!("netsplit lab down --name {0} && netsplit lab up --name {0}{system}", self.0)
     }
 }
 

@@ -46,7 +46,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=1000))]
     repeat: u32,
     /// How many labs to use in parallel; each does one run at a time.
-    #[arg(long, value_name = "N", default_value_t = 1, requires = "lab", value_parser = clap::value_parser!(u32).range(1..=64))]
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "own_lab", value_parser = clap::value_parser!(u32).range(1..=64))]
     labs: u32,
     /// The seed for the random order of the runs; if not given, one is chosen.
     #[arg(long, value_name = "NUMBER")]

@@ -63,6 +63,13 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     Ok(ExitCode::Success)
 }
 
+/// Returns the shipped systems: the name and the text of each.
+pub(super) fn systems() -> impl Iterator<Item = (&'static str, &'static str)> {
+    SHIPPED.iter().filter_map(|(path, content)| {
+        Some((path.strip_prefix("systems/")?.strip_suffix(".toml")?, str::from_utf8(content).ok()?))
+    })
+}
+
 /// Writes the examples that a folder lacks.
 pub(super) fn complete(folder: &Path) -> miette::Result<()> {
     write(folder, false).map(drop)
@@ -106,7 +113,7 @@ fn create(path: &Path, content: &[u8]) -> io::Result<()> {
 }
 
 /// Returns a path as a user types it into a shell.
-fn shell_word(path: &Path) -> String {
+pub(super) fn shell_word(path: &Path) -> String {
     let text = path.display().to_string();
     let plain = text.chars().all(|one| one.is_alphanumeric() || "/._-".contains(one));
     if plain { text } else { format!("'{}'", text.replace('\'', "'\\''")) }

@@ -41,7 +41,7 @@ pub(super) struct Args {
     #[arg(long = "for", value_name = "SPAN", default_value = "30m", value_parser = span)]
     time: Duration,
     /// How many labs to use in parallel; each does one run at a time.
-    #[arg(long, value_name = "N", default_value_t = 1, requires = "lab", value_parser = clap::value_parser!(u32).range(1..=64))]
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "own_lab", value_parser = clap::value_parser!(u32).range(1..=64))]
     labs: u32,
     /// The seed for the random choices; if not given, one is chosen.
     #[arg(long, value_name = "NUMBER")]
@@ -50,7 +50,7 @@ pub(super) struct Args {
     #[arg(long)]
     by_chance: bool,
     /// Allow the hunt on a cluster that netsplit did not make. It can lose data there and leave it broken, so this must be its scope.
-    #[arg(long, value_name = "SCOPE", conflicts_with = "lab")]
+    #[arg(long, value_name = "SCOPE", conflicts_with = "own_lab")]
     may_destroy: Option<String>,
     #[command(flatten)]
     cluster: RunClusterArgs,

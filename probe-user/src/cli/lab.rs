@@ -3,11 +3,13 @@
 mod hosts;
 mod setup;
 mod status;
+mod system;
 mod up;
 
 use std::ffi::OsString;
 
 use clap::Subcommand;
+pub(super) use system::SystemArgs;
 use up::Name;
 pub(super) use up::Preset;
 
@@ -16,16 +18,18 @@ use super::{
     cluster::{LabArgs, report},
     output::{print, print_lines, say},
 };
-use netsplit_lab::{Lab, LabMachine};
+use netsplit_lab::Lab;
 
-/// Bring the embedded Patroni cluster up or down, and look into it.
+/// Bring a cluster on this machine up or down, and look into it.
 ///
 /// Three PostgreSQL nodes under Patroni (pg1, pg2, pg3), etcd (dcs), `HAProxy` (ha) and an observer (mon), each in a network
-/// namespace of its own. `netsplit lab setup` installs what they need. Other commands use the running lab as their cluster.
+/// namespace of its own. With `--system FILE`, the nodes (n1, n2, …) run the servers of that file. `netsplit lab setup`
+/// installs what they need. Other commands use the running lab as their cluster.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit lab setup
   netsplit lab up --timings fast
+  netsplit lab up --system redis-sentinel --name redis
   netsplit lab status
   netsplit lab exec mon -- patronictl list
   netsplit lab down")]
@@ -61,7 +65,8 @@ struct Down {
 
 /// Run a command on one of the lab's machines.
 ///
-/// It replaces netsplit, so its exit code is the command's. On a PostgreSQL node `psql` reaches the node's own server.
+/// It replaces netsplit, so its exit code is the command's. On a PostgreSQL node `psql` reaches the node's own server. In the lab of
+/// a system, the command has the variables of the file's commands, such as `NETSPLIT_DIR`.
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  netsplit lab exec pg1 -- psql\n  netsplit lab exec mon -- patronictl list\n  netsplit lab exec ha -- ss -tn"
@@ -69,8 +74,8 @@ struct Down {
 struct Exec {
     #[command(flatten)]
     lab: LabArgs,
-    /// The machine.
-    node: LabMachine,
+    /// The machine: pg1, pg2, pg3, dcs, ha or mon; in the lab of a system n1, n2, … or mon.
+    node: String,
     /// The command and its arguments; `psql`, `patronictl` and `etcdctl` need none.
     #[arg(last = true, required = true, value_name = "CMD")]
     command: Vec<OsString>,
@@ -100,7 +105,7 @@ fn down(args: &Name) -> miette::Result<ExitCode> {
 fn exec(args: &Exec) -> miette::Result<ExitCode> {
     let lab = args.lab.chosen().and_then(|name| Lab::open(&name)).map_err(report)?;
     let Some((program, rest)) = args.command.split_first() else { return Ok(ExitCode::Usage) };
-    Err(report(lab.become_command(args.node, program, rest)))
+    Err(report(lab.exec(&args.node, program, rest)))
 }
 
 fn list() -> miette::Result<ExitCode> {

@@ -4,7 +4,7 @@ use std::{
     hash::{DefaultHasher, Hash, Hasher},
     ops::ControlFlow,
     path::Path,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use super::agent::HostConnector;
@@ -32,6 +32,8 @@ pub(super) struct Labs<'s> {
     pub(super) given: Option<Inventory>,
     /// Extra labs, by the needs that they meet.
     beside: Vec<(LabNeeds, Lab)>,
+    /// The labs that have had a run since they were made.
+    used: Vec<LabNeeds>,
     pub(super) stop: &'s (dyn Fn() -> bool + Sync),
     pub(super) cutting: Cutting,
 }
@@ -50,19 +52,26 @@ impl<'s> Labs<'s> {
         let lab = LabName::of(&inventory).and_then(|name| Lab::open(&name).ok());
         let lab = lab.filter(|lab| lab.inventory().nodes == inventory.nodes);
         let main = lab.map(|lab| Main { options: lab.options(), lab: Some(lab), ours: false });
-        Self { main, given: Some(inventory), beside: Vec::new(), stop, cutting }
+        Self { main, given: Some(inventory), beside: Vec::new(), used: Vec::new(), stop, cutting }
     }
 
     /// Prepares a lab that [`Labs::make_main`] makes and that is removed at the end.
     pub(super) fn of(options: Options, cutting: Cutting, stop: &'s (dyn Fn() -> bool + Sync)) -> Self {
         let main = Some(Main { lab: None, options, ours: true });
-        Self { main, given: None, beside: Vec::new(), stop, cutting }
+        Self { main, given: None, beside: Vec::new(), used: Vec::new(), stop, cutting }
     }
 
     /// Returns the main cluster, if it exists.
     pub(super) fn main(&self) -> Option<&Inventory> {
         let Some(main) = &self.main else { return self.given.as_ref() };
         main.lab.as_ref().map(|lab| self.given.as_ref().unwrap_or_else(|| lab.inventory()))
+    }
+
+    /// Changes variables of the main lab's system, before that lab is made for a single scenario. Leaves Patroni's lab unchanged.
+    pub(super) fn set(&mut self, settings: &[String]) {
+        if let Some(system) = self.main.as_mut().and_then(|main| main.options.system.as_mut()) {
+            system.set.extend_from_slice(settings);
+        }
     }
 
     /// Makes the main lab, or replaces it if it exists. Leaves a cluster that is not a lab unchanged.
@@ -84,6 +93,14 @@ impl<'s> Labs<'s> {
         };
         let labs = self.beside.drain(..).map(|(_, lab)| lab).chain(main);
         labs.map(Lab::down).fold(Ok(()), Result::and)
+    }
+
+    /// Returns whether a lab is replaced after each run, and not repaired. A system's lab is up in seconds, and netsplit cannot know what
+    /// its servers remember of a run. A lab that was up before this command is the operator's, and keeps its data.
+    fn is_for_one_run(&self, cluster: &LabNeeds) -> bool {
+        self.main.as_ref().is_some_and(|main| {
+            main.options.system.is_some() && (main.ours || *cluster != LabNeeds::default())
+        })
     }
 
     fn lab(&self, cluster: &LabNeeds) -> Option<&Lab> {
@@ -117,12 +134,13 @@ impl ClusterPool for Labs<'_> {
 
     fn name(&self, cluster: &LabNeeds) -> String {
         match &self.main {
-            None => self.main().map(|cluster| cluster.scope.clone()).unwrap_or_default(),
+            None => self.main().map(|cluster| cluster.name().to_owned()).unwrap_or_default(),
             Some(Main { options, .. }) => like(options, cluster).name.to_string(),
         }
     }
 
     fn make(&mut self, cluster: &LabNeeds) -> Result<(), Failure> {
+        self.used.retain(|used| used != cluster);
         if *cluster == LabNeeds::default() {
             return self.make_main().map_err(with_help);
         }
@@ -133,6 +151,10 @@ impl ClusterPool for Labs<'_> {
         let Some(Main { options, .. }) = &self.main else {
             return Err("only a lab can have a second one beside it".into());
         };
+        let of_any_lab = LabNeeds { set: cluster.set.clone(), stays_off: cluster.stays_off, ..LabNeeds::default() };
+        if options.system.is_some() && *cluster != of_any_lab {
+            return Err("the scenario's [lab] asks for what only Patroni's lab has; use `--lab fast`".into());
+        }
         let lab = up(&like(options, cluster), self.stop).map_err(with_help)?;
         self.beside.push((cluster.clone(), lab));
         Ok(())
@@ -147,6 +169,11 @@ impl ClusterPool for Labs<'_> {
     }
 
     fn heal(&mut self, cluster: &LabNeeds, patience: Duration) -> Result<Healed, Failure> {
+        if self.is_for_one_run(cluster) && self.used.contains(cluster) {
+            let began = Instant::now();
+            self.make(cluster)?;
+            return Ok(Healed { took: began.elapsed(), repaired: vec!["made a new lab".to_owned()] });
+        }
         let lab = self.lab(cluster).ok_or("netsplit can repair only a lab")?;
         Ok(lab.heal(patience, self.stop)?)
     }
@@ -158,6 +185,9 @@ impl ClusterPool for Labs<'_> {
         directory: &Path,
         progress: &mut dyn RunListener,
     ) -> Result<RunResult, RunError> {
+        if !self.used.contains(cluster) {
+            self.used.push(cluster.clone());
+        }
         let inventory = self.inventory(cluster).unwrap_or_else(|| unreachable!("a run has a cluster"));
         let choice = job.backend.unwrap_or(self.cutting.choice);
         let cutting = Cutting { choice, ..self.cutting.clone() };
@@ -217,6 +247,9 @@ fn like(options: &Options, needs: &LabNeeds) -> Options {
         let more = Settings { dynamic, tags: Vec::new() };
         like.timings = more.timings(like.timings);
         like.settings.dynamic.extend(more.dynamic);
+        if let Some(system) = &mut like.system {
+            system.set.extend_from_slice(&needs.set);
+        }
         let mut hasher = DefaultHasher::new();
         needs.set.hash(&mut hasher);
         short.push(format!("{:06x}", hasher.finish() >> 40));
@@ -268,5 +301,18 @@ mod tests {
         assert_eq!(on.settings.dynamic, ["failsafe_mode=true".parse().expect("a setting")]);
         assert_ne!(on.name, off.name);
         assert_eq!(with("ttl=45").timings.ttl, 45);
+    }
+
+    #[test]
+    fn a_second_lab_of_a_system_has_the_variables_of_the_scenario() {
+        let text = "[system]\nkind = 'commands'\nfailover = '5s'\nenv = { A = '0', B = '0' }\nserver.s.start = 's'";
+        let system = netsplit_model::system::SystemFile::parse(text, "s.toml").expect("a good file");
+        let system = netsplit_lab::SystemOptions { system, set: vec!["A=1".to_owned()], file: String::new() };
+        let main = Options { system: Some(system), ..Options::default() };
+        let needs = LabNeeds { set: vec!["B=2".to_owned()], ..LabNeeds::default() };
+        let side = like(&main, &needs).inventory();
+        assert_eq!(needs.unmet(&side), [""; 0]);
+        assert_ne!(LabName::of(&side), Some(main.name));
+        assert!(side.system.expect("a system").env.values().eq(["1", "2"]));
     }
 }

@@ -77,7 +77,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
     repeat: u32,
     /// How many labs to use in parallel; each runs one scenario at a time.
-    #[arg(long, value_name = "N", default_value_t = 1, requires = "lab", value_parser = clap::value_parser!(u32).range(1..=64))]
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "own_lab", value_parser = clap::value_parser!(u32).range(1..=64))]
     labs: u32,
     /// End the suite after the first scenario that does not pass.
     #[arg(long)]
@@ -95,7 +95,7 @@ struct Preview {
     #[arg(long)]
     list: bool,
     /// Print what would be done on each host, and change nothing.
-    #[arg(long, conflicts_with_all = ["lab", "list"])]
+    #[arg(long, conflicts_with_all = ["own_lab", "list"])]
     dry_run: bool,
 }
 
@@ -196,6 +196,7 @@ fn one(
 ) -> miette::Result<ExitCode> {
     if labs.main().is_none() {
         say("making a lab for this run");
+        labs.set(&prepared.scenario().lab.set);
         match labs.make_main() {
             Err(error) if stop() => {
                 say(&error.to_string());

@@ -24,8 +24,8 @@ pub(crate) const NO_CLUSTER: (&str, &str) =
 /// Installs packages, and disables the `units` that they bring. Does not start services, create a PostgreSQL cluster or remove
 /// installed packages.
 pub(crate) fn install(
-    packages: &BTreeSet<&str>,
-    units: &BTreeSet<&str>,
+    packages: &BTreeSet<String>,
+    units: &BTreeSet<String>,
     Installer { say, stop }: Installer<'_>,
 ) -> Result<(), SetupError> {
     let _policy = Temporary::put(POLICY, 0o755, say)?;

@@ -3,6 +3,7 @@
 use std::{
     env, fs,
     path::{Path, PathBuf},
+    process::Command,
 };
 
 /// The folders that are searched after `PATH`. `sudo` leaves some of them out.
@@ -43,6 +44,29 @@ fn newest_postgres(root: &Path) -> Option<PathBuf> {
     installed.filter(|(_, bin)| bin.join("initdb").is_file()).max().map(|(_, bin)| bin)
 }
 
+/// Returns those of Debian's packages that are not installed, or `None` on a system without dpkg.
+pub fn missing_packages(packages: &[String]) -> Option<Vec<String>> {
+    let mut query = Command::new(program("dpkg-query")?);
+    query.args(["--show", "--showformat", "${db:Status-Status} ${Package} ${Provides}\n"]);
+    Some(not_listed(&crate::program::output(&mut query)?, packages))
+}
+
+/// Each line of `list` has a package's state, its name, and the names that it provides.
+fn not_listed(list: &str, packages: &[String]) -> Vec<String> {
+    let installed = list.lines().filter_map(|line| line.strip_prefix("installed "));
+    let names: Vec<_> = installed.flat_map(|names| names.split([' ', ','])).collect();
+    // A name can end with an architecture.
+    let is_there = |package: &str| names.contains(&package.split(':').next().unwrap_or(package));
+    packages.iter().filter(|package| !is_there(package)).cloned().collect()
+}
+
+/// Returns whether this machine has the file of a systemd service, or of its template.
+pub(crate) fn has_unit(unit: &str) -> bool {
+    let unit = unit.trim_end_matches(".service");
+    let file = unit.split_once('@').map_or_else(|| format!("{unit}.service"), |(name, _)| format!("{name}@.service"));
+    ["/etc", "/lib", "/usr/lib"].iter().any(|root| Path::new(root).join("systemd/system").join(&file).exists())
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct User {
     pub name: String,
@@ -71,6 +95,13 @@ fn parse_user(passwd: &str, name: &str) -> Option<User> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_package_is_there_if_it_is_installed_or_provided() {
+        let list = "installed a \nconfig-files b \ninstalled c d (= 1), e\n";
+        let asked = ["a:amd64", "b", "d", "e", "f"].map(str::to_owned);
+        assert_eq!(not_listed(list, &asked), ["b", "f"]);
+    }
 
     #[test]
     fn a_user_is_read_from_passwd() {

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::PathBuf};
 
 use crate::{
     IMAGE, SetupError, System, find, image, patroni,
-    servers::{Rpm, SERVERS, Server},
+    servers::{Rpm, SERVERS, Server, TOOLS},
     venv::{self, PYTHON, Venv},
 };
 
@@ -13,11 +13,11 @@ use crate::{
 pub struct Needs {
     /// Everything, in words.
     names: Vec<String>,
-    pub(crate) debs: BTreeSet<&'static str>,
+    pub(crate) debs: BTreeSet<String>,
     /// The same packages for RHEL and Fedora, as far as labs need them.
     rpms: Vec<Rpm>,
     /// The systemd units that the packages enable.
-    pub(crate) units: BTreeSet<&'static str>,
+    pub(crate) units: BTreeSet<String>,
     pub(crate) venvs: Vec<Venv>,
     /// Whether the Debian for hosts is missing.
     pub(crate) image: bool,
@@ -26,11 +26,27 @@ pub struct Needs {
 impl Needs {
     /// Adds what `netsplit lab up` needs, with one version of Patroni or with the usual ones.
     pub fn servers(&mut self, patroni: Option<&str>) {
-        for server in SERVERS.iter().filter(|server| !server.sign.is_there()) {
+        for server in SERVERS.iter().chain(TOOLS).filter(|server| !server.sign.is_there()) {
             self.server(server);
         }
         for version in patroni::wanted(patroni).into_iter().filter(|version| !patroni::works(version)) {
             self.venv(&format!("Patroni {version}"), patroni::packages(version), patroni::folder(version));
+        }
+    }
+
+    /// Adds what the lab of a `[system]` needs: its `packages`, and the tools of every lab. `units` are those of its servers.
+    pub fn system(&mut self, packages: &[String], units: &[String]) {
+        // Without dpkg, nothing shows that they are installed.
+        let missing = find::missing_packages(packages).unwrap_or_else(|| packages.to_vec());
+        for package in &missing {
+            self.packages(package, &[package]);
+        }
+        if !missing.is_empty() {
+            // A unit that exists already is the operator's.
+            self.units.extend(units.iter().filter(|unit| !find::has_unit(unit)).cloned());
+        }
+        for tool in TOOLS.iter().filter(|tool| !tool.sign.is_there()) {
+            self.server(tool);
         }
     }
 
@@ -46,16 +62,16 @@ impl Needs {
     }
 
     /// Adds Debian's packages, unless the program is there.
-    pub fn program(&mut self, program: &str, packages: &[&'static str]) {
+    pub fn program(&mut self, program: &str, packages: &[&str]) {
         if find::program(program).is_none() {
             self.packages(program, packages);
         }
     }
 
     /// Adds Debian's packages. The caller knows that they are missing.
-    pub fn packages(&mut self, what: &str, packages: &[&'static str]) {
+    pub fn packages(&mut self, what: &str, packages: &[&str]) {
         self.name(what);
-        self.debs.extend(packages);
+        self.debs.extend(packages.iter().map(ToString::to_string));
     }
 
     /// Adds a virtual environment with these packages from `PyPI`. The caller knows that it is missing.
@@ -71,7 +87,7 @@ impl Needs {
     fn server(&mut self, server: &Server) {
         self.packages(&server.sign.name(), &[server.deb]);
         self.rpms.push(server.rpm);
-        self.units.extend(server.unit);
+        self.units.extend(server.unit.map(str::to_owned));
     }
 
     fn name(&mut self, what: &str) {
@@ -125,7 +141,7 @@ impl Needs {
         if self.debs.is_empty() {
             return Vec::new();
         }
-        let debs = words(self.debs.iter().copied());
+        let debs = words(self.debs.iter().map(String::as_str));
         let rpms = words(self.rpms.iter().map(|(Rpm::Own(name) | Rpm::Extra(name))| *name));
         match system {
             System::Bookworm | System::Debian => {
@@ -156,7 +172,7 @@ pub(crate) mod tests {
     /// Returns the needs of a machine that has none of the servers.
     pub(crate) fn without_servers() -> Needs {
         let mut needs = Needs::default();
-        for server in SERVERS {
+        for server in SERVERS.iter().chain(TOOLS) {
             needs.server(server);
         }
         needs

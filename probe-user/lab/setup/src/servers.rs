@@ -36,6 +36,11 @@ pub(crate) const SERVERS: &[Server] = &[
     Server { sign: Sign::Program("etcd"),    deb: "etcd-server", rpm: Rpm::Extra("etcd"),            unit: Some("etcd") },
     Server { sign: Sign::Program("etcdctl"), deb: "etcd-client", rpm: Rpm::Extra("etcd"),            unit: None },
     Server { sign: Sign::Program("haproxy"), deb: "haproxy",     rpm: Rpm::Own("haproxy"),           unit: Some("haproxy") },
+];
+
+/// What every lab needs, whichever system it runs.
+#[rustfmt::skip]
+pub(crate) const TOOLS: &[Server] = &[
     Server { sign: Sign::Program("ip"),      deb: "iproute2",    rpm: Rpm::Own("iproute"),           unit: None },
     Server { sign: Sign::Program("setsid"),  deb: "util-linux",  rpm: Rpm::Own("util-linux"),        unit: None },
 ];

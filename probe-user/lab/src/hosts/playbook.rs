@@ -17,7 +17,10 @@ use rcgen::{
 use serde_json::{Value, json};
 
 use super::{BootedHosts, address, output, wait_until};
-use crate::{LabError, Settings, servers::Servers, watchdog};
+use crate::{
+    LabError, Settings,
+    patroni::{servers::Servers, watchdog},
+};
 use netsplit_model::{at_once, cluster::Timings};
 
 const FOLDER: &str = "/etc/orders";
@@ -391,7 +394,7 @@ fn hardened(host: &str, book: &Playbook) -> Value {
         config["tags"] = tags;
     }
     if book.watchdog {
-        config["watchdog"] = crate::patroni::watchdog(Path::new(WATCHDOG));
+        config["watchdog"] = crate::patroni::config::watchdog(Path::new(WATCHDOG));
     }
     let postgresql = &mut config["postgresql"];
     postgresql["listen"] = "0.0.0.0:5433".into();

@@ -1,8 +1,10 @@
 //! `netsplit lab setup`.
 
+use std::path::PathBuf;
+
 use miette::IntoDiagnostic;
 
-use super::{ExitCode, print, say};
+use super::{ExitCode, print, say, system};
 use crate::cli::{examples, exit::HostCannot, interrupt::Interrupt};
 use netsplit_lab::setup::{Installer, Needs, SetupError, System, patroni};
 
@@ -15,11 +17,15 @@ use netsplit_lab::setup::{Installer, Needs, SetupError, System, patroni};
   netsplit lab setup
   netsplit lab setup --dry-run
   netsplit lab setup --patroni 4.0.6
+  netsplit lab setup --system redis-sentinel
   netsplit lab setup --hosts")]
 pub(super) struct Args {
     /// Install this version of Patroni, instead of those that the examples need. Versions are installed side by side.
     #[arg(long, value_name = "VERSION", value_parser = patroni::version)]
     patroni: Option<String>,
+    /// Install the `packages` of this file with a table `[system]`, or of the shipped system with this name, instead of Patroni's lab.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["patroni", "hosts"])]
+    system: Option<PathBuf>,
     /// Also install the Debian that `netsplit lab hosts` boots (800 MB). Needs Debian 12.
     #[arg(long)]
     hosts: bool,
@@ -29,9 +35,9 @@ pub(super) struct Args {
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
-    let needs = args.needs();
+    let needs = args.needs()?;
     if args.dry_run {
-        needs.suit(System::own()).map_err(report)?;
+        needs.suit(System::own()).map_err(|error| report(error, args))?;
         print(&(needs.describe(System::own()) + "\n"))?;
         return Ok(ExitCode::Success);
     }
@@ -45,15 +51,19 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
                 say("interrupted; the next `netsplit lab setup` installs the rest");
                 return Ok(ExitCode::Interrupted);
             }
-            done => done.map_err(report)?,
+            done => done.map_err(|error| report(error, args))?,
         }
-        let left = args.needs();
+        let left = args.needs()?;
         if !left.is_empty() {
             let error =
                 std::io::Error::other(format!("installed, but does not work: {}", left.names().join(", ")));
-            return Err(HostCannot::new(error, Some(other_patroni())).into());
+            return Err(HostCannot::new(error, args.system.is_none().then(other_patroni)).into());
         }
         say(&format!("installed: {}", needs.names().join(", ")));
+    }
+    if let Some(file) = &args.system {
+        say(&format!("next: netsplit lab up --system {}", examples::shell_word(file)));
+        return Ok(ExitCode::Success);
     }
     let (folder, demo) = (examples::FOLDER, examples::DEMO);
     say(&format!("next: netsplit examples {folder} && netsplit run {folder}/{demo} --lab fast"));
@@ -61,18 +71,27 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
 }
 
 impl Args {
-    fn needs(&self) -> Needs {
+    fn needs(&self) -> miette::Result<Needs> {
         let mut needs = Needs::default();
+        if let Some(file) = &self.system {
+            let system = system::load(file)?;
+            let units: Vec<_> = system.server.values().filter_map(|server| server.unit.clone()).collect();
+            needs.system(&system.packages, &units);
+            return Ok(needs);
+        }
         needs.servers(self.patroni.as_deref());
         if self.hosts {
             needs.hosts();
         }
-        needs
+        Ok(needs)
     }
 }
 
-fn report(error: SetupError) -> miette::Report {
+fn report(error: SetupError, args: &Args) -> miette::Report {
     let help = match &error {
+        SetupError::NoApt { .. } if args.system.is_some() => {
+            Some("`netsplit lab up --system` works with the same programs from any source".to_owned())
+        }
         SetupError::NotRoot { .. } => Some("run it with sudo, or as root in a virtual machine".to_owned()),
         SetupError::NoApt { .. } => {
             Some("then run `netsplit lab setup` again; it installs the rest".to_owned())

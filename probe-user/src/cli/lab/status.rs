@@ -29,6 +29,30 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
 }
 
 fn in_words(status: &LabStatus, width: u16) -> String {
+    match &status.system {
+        Some(system) => of_system(system, status, width),
+        None => of_patroni(status, width),
+    }
+}
+
+fn of_system(system: &str, status: &LabStatus, width: u16) -> String {
+    let rows = status.hosts.iter().map(|host| {
+        let servers = host.servers.iter().map(|(name, pid)| match pid {
+            Some(pid) => format!("{name} {pid}"),
+            None => format!("{name} does not run"),
+        });
+        let servers = if host.servers.is_empty() { "-".to_owned() } else { Vec::from_iter(servers).join("\n") };
+        [host.name.clone(), host.address.clone(), host.role.as_deref().unwrap_or("-").to_owned(), servers]
+    });
+    let table = ruled(["machine", "address", "role", "processes"], rows, width);
+    let health = if status.healthy { "healthy" } else { "not healthy" };
+    let has_roles = status.hosts.iter().any(|host| host.role.is_some());
+    let leader = status.leader.as_deref().unwrap_or(if has_roles { "none" } else { "unknown" });
+    let head = format!("lab {}: {health}, leader {leader}, {system}\n{table}", status.name);
+    [std::slice::from_ref(&head), &status.problems].concat().join("\n")
+}
+
+fn of_patroni(status: &LabStatus, width: u16) -> String {
     let or_dash = |text: Option<&str>| text.unwrap_or("-").to_owned();
     let rows = status.hosts.iter().map(|host| {
         [
@@ -80,6 +104,23 @@ mod tests {
     use crate::cli::schema::tests::assert_fits;
 
     #[test]
+    fn a_system_shows_its_servers_and_its_problems() {
+        let servers = [("a".to_owned(), Some(7)), ("b".to_owned(), None)].into();
+        let node = HostStatus { name: "n1".to_owned(), role: Some("down".to_owned()), servers, ..HostStatus::default() };
+        let status = LabStatus {
+            schema: 1,
+            name: "x".to_owned(),
+            system: Some("store".to_owned()),
+            problems: vec!["no node says that it leads".to_owned()],
+            hosts: vec![node],
+            ..LabStatus::default()
+        };
+        let shown = in_words(&status, 120);
+        assert!(shown.starts_with("lab x: not healthy, leader none, store\n"), "{shown}");
+        assert!(["a 7", "b does not run", "\nno node says"].iter().all(|part| shown.contains(part)), "{shown}");
+    }
+
+    #[test]
     fn a_table_for_people() {
         let host = |name: &str, role: Option<&str>, patroni_pid, etcd_pid| HostStatus {
             name: name.to_owned(),
@@ -91,7 +132,7 @@ mod tests {
             patroni_pid,
             postgres_pid: patroni_pid.map(|pid: u32| pid + 1),
             etcd_pid,
-            haproxy_pid: None,
+            ..HostStatus::default()
         };
         let server = |proxy: &str, status: &str| ProxyServer {
             proxy: proxy.to_owned(),
@@ -113,6 +154,7 @@ mod tests {
                 host("dcs", None, None, Some(7)),
             ],
             haproxy: vec![server("primary", "UP"), server("replica", "DOWN")],
+..LabStatus::default()
         };
         assert_fits("lab-status", &status);
         insta::assert_snapshot!(in_words(&status, 120));

@@ -7,7 +7,7 @@ use std::{
 
 use miette::IntoDiagnostic;
 
-use super::{ExitCode, print, report, say};
+use super::{ExitCode, SystemArgs, print, report, say};
 use crate::cli::{interrupt::Interrupt, run::ProgressOutput};
 use netsplit_lab::{EtcdMembers, Lab, LabError, LabName, LabProgress, Options, Settings};
 use netsplit_model::cluster::{LocalConnection, Timings};
@@ -15,33 +15,38 @@ use netsplit_model::cluster::{LocalConnection, Timings};
 /// Start three PostgreSQL nodes under Patroni, etcd and `HAProxy`, each in its own network namespace.
 ///
 /// Returns when the cluster is healthy, some ten seconds later, and prints the leader and the inventory. The lab stays
-/// until `netsplit lab down`.
+/// until `netsplit lab down`. With `--system`, it starts the servers of that file instead.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit lab up
   netsplit lab up --timings fast --local socket
   netsplit lab up --name two --etcd 3
   netsplit lab up --watchdog --patroni 3.0.2
-  netsplit lab up --set synchronous_mode=true --tag pg3.nofailover=true")]
+  netsplit lab up --set synchronous_mode=true --tag pg3.nofailover=true
+  netsplit lab up --system redis-sentinel --nodes 5 --set MIN_REPLICAS=1
+  netsplit lab up --system policies/systems/etcd.toml")]
+#[command(mut_arg("system", |system| system.conflicts_with("tags")))]
 pub(super) struct Args {
     #[command(flatten)]
     lab: Name,
+    #[command(flatten)]
+    system: SystemArgs,
     /// Patroni's timings.
-    #[arg(long, value_enum, default_value = "default")]
+    #[arg(long, value_enum, default_value = "default", conflicts_with = "system")]
     timings: Preset,
     /// How Patroni reaches its own PostgreSQL; this decides whether a cut of port 5432 loses the leader.
-    #[arg(long, value_enum, default_value = "tcp")]
+    #[arg(long, value_enum, default_value = "tcp", conflicts_with = "system")]
     local: LocalConnection,
     /// etcd members: one on a machine of its own, or one beside each PostgreSQL.
-    #[arg(long, value_enum, default_value = "1")]
+    #[arg(long, value_enum, default_value = "1", conflicts_with = "system")]
     etcd: EtcdMembers,
     /// Reset a node whose leading Patroni hangs, as a hardware watchdog does.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "system")]
     watchdog: bool,
     #[command(flatten)]
     settings: Settings,
     /// Patroni's version, as installed under /var/lib/netsplit/patroni.
-    #[arg(long, default_value = Options::PATRONI, value_name = "VERSION")]
+    #[arg(long, default_value = Options::PATRONI, value_name = "VERSION", conflicts_with = "system")]
     patroni: String,
 }
 
@@ -80,6 +85,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         watchdog: args.watchdog,
         settings: args.settings.clone(),
         patroni: args.patroni.clone(),
+        system: args.system.options(&args.settings.dynamic)?,
         ..Options::default()
     };
     let output = ProgressOutput::begin("{spinner} {msg} {elapsed:.dim}", None);
@@ -99,7 +105,10 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     };
     let leader = lab.status().ok().and_then(|status| status.leader);
     let name = if args.lab.name.is_default() { String::new() } else { format!(" --name {}", args.lab.name) };
-    say(&format!("look: netsplit lab exec{name} mon -- patronictl list"));
+    say(&match options.system {
+        Some(_) => format!("look: netsplit lab status{name}"),
+        None => format!("look: netsplit lab exec{name} mon -- patronictl list"),
+    });
     say(&format!("end:  netsplit lab down{name}"));
     print(&format!(
         "leader    {}\ninventory {}\n",

@@ -6,7 +6,7 @@ use super::briefing::agreed;
 use crate::cli::{
     agent::check_whereabouts,
     cluster::{ClusterArgs, report},
-    lab::Preset,
+    lab::{Preset, SystemArgs},
     labs::Labs,
     protect::ProtectArgs,
 };
@@ -20,29 +20,32 @@ use netsplit_model::{
 
 /// The cluster, and the addresses on it that no cut may touch.
 #[derive(Debug, clap::Args)]
+#[command(group(clap::ArgGroup::new("own_lab").args(["lab", "system"]).conflicts_with("cluster")))]
 pub(in crate::cli) struct RunClusterArgs {
     #[command(flatten)]
     standing: ClusterArgs,
     /// Make a lab with these timings for this run, named by `--name`, and always remove it at the end.
-    #[arg(long, value_enum, value_name = "TIMINGS", conflicts_with = "cluster")]
+    #[arg(long, value_enum, value_name = "TIMINGS", conflicts_with = "nodes")]
     lab: Option<Preset>,
+    #[command(flatten)]
+    system: SystemArgs,
     /// With --lab: how Patroni reaches its own PostgreSQL.
-    #[arg(long, value_enum, requires = "lab")]
+    #[arg(long, value_enum, requires = "lab", conflicts_with = "system")]
     local: Option<LocalConnection>,
     /// With --lab: Patroni's version, as installed under /var/lib/netsplit/patroni.
-    #[arg(long, value_name = "VERSION", requires = "lab")]
+    #[arg(long, value_name = "VERSION", requires = "lab", conflicts_with = "system")]
     patroni: Option<String>,
     /// With --lab: reset a node whose leading Patroni hangs, as a hardware watchdog does.
-    #[arg(long, requires = "lab")]
+    #[arg(long, requires = "lab", conflicts_with = "system")]
     watchdog: bool,
     /// With --lab: the number of etcd members.
-    #[arg(long, value_enum, requires = "lab")]
+    #[arg(long, value_enum, requires = "lab", conflicts_with = "system")]
     etcd: Option<EtcdMembers>,
-    /// With --lab: a setting, as `netsplit lab up --set` takes it, for example `synchronous_mode=true`.
-    #[arg(long, value_name = "KEY=VALUE", requires = "lab")]
+    /// With --lab: a setting, as `netsplit lab up --set` takes it, for example `synchronous_mode=true`. With --system: a variable of its `env`.
+    #[arg(long, value_name = "KEY=VALUE", requires = "own_lab")]
     set: Vec<Setting>,
     /// With --lab: give a node one of Patroni's tags, for example `pg3.nofailover=true`.
-    #[arg(long, value_name = "NODE.TAG=VALUE", value_parser = Setting::tag, requires = "lab")]
+    #[arg(long, value_name = "NODE.TAG=VALUE", value_parser = Setting::tag, requires = "lab", conflicts_with = "system")]
     tag: Vec<Setting>,
     /// Begin without a question on a cluster that netsplit did not make.
     #[arg(long)]
@@ -52,7 +55,7 @@ pub(in crate::cli) struct RunClusterArgs {
 }
 
 impl RunClusterArgs {
-    /// Returns the existing cluster, and reserves it for this run if it is a lab. With `--lab`, returns a lab that is still to be
+    /// Returns the existing cluster, and reserves it for this run if it is a lab. With `--lab` or `--system`, returns a lab that is still to be
     /// made and is named after `purpose`, or several with numbered names.
     pub(in crate::cli) fn labs<'s>(
         &self,
@@ -91,7 +94,13 @@ impl RunClusterArgs {
             Some(options) => options.inventory(),
             None => self.inventory()?,
         };
-        let mut all = scenarios.flat_map(|prepared| {
+        let scenarios: Vec<_> = scenarios.collect();
+        for scenario in scenarios.iter().map(|prepared| prepared.scenario()) {
+            let Some(mut system) = cluster.system.clone() else { break };
+            let known = scenario.lab.set.iter().try_for_each(|setting| system.set(setting));
+            known.map_err(|why| miette!("`{}` cannot run: {why}", scenario.id))?;
+        }
+        let mut all = scenarios.into_iter().flat_map(|prepared| {
             prepared.mistakes(Some(&cluster)).into_iter().map(|mistake| (&prepared.scenario().id, mistake))
         });
         let Some((id, first)) = all.next() else { return Ok(()) };
@@ -117,9 +126,12 @@ impl RunClusterArgs {
         Ok((inventory, occupied))
     }
 
-    /// Returns the options of the lab for `--lab`. Without `--name` the lab is named after `purpose`.
+    /// Returns the options of the lab for `--lab` or `--system`. Without `--name` the lab is named after `purpose`.
     fn options(&self, purpose: &str) -> miette::Result<Option<Options>> {
-        let Some(preset) = self.lab else { return Ok(None) };
+        let system = self.system.options(&self.set)?;
+        if self.lab.is_none() && system.is_none() {
+            return Ok(None);
+        }
         let defaults = Options::default();
         let settings = Settings { dynamic: self.set.clone(), tags: self.tag.clone() };
         Ok(Some(Options {
@@ -129,7 +141,8 @@ impl RunClusterArgs {
                     .parse()
                     .map_err(|error: String| miette!(error))?,
             },
-            timings: settings.timings(preset.into()),
+            timings: settings.timings(self.lab.map_or(defaults.timings, Into::into)),
+            system,
             settings,
             etcd: self.etcd.unwrap_or(defaults.etcd),
             local: self.local.unwrap_or(defaults.local),

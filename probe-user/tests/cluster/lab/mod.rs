@@ -3,5 +3,6 @@
 mod half;
 mod heal;
 mod life;
+mod system;
 mod two;
 mod versions;

@@ -14,11 +14,12 @@ use std::{
     time::Duration,
 };
 
-use super::{LabMachine, Layout, daemon::Daemon, servers::Servers};
+use super::{daemon::Daemon, servers::Servers};
+use crate::{LabMachine, Layout};
 
-pub(super) const PRIMARY_PORT: u16 = 5000;
+pub(crate) const PRIMARY_PORT: u16 = 5000;
 
-pub(super) const REPLICA_PORT: u16 = 5001;
+pub(crate) const REPLICA_PORT: u16 = 5001;
 
 /// The state of a node in one of `HAProxy`'s proxies.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
@@ -44,7 +45,7 @@ impl ProxyServer {
 ///
 /// Between hosts on one kernel, an ICMP refusal arrives while `connect` still runs. Linux then reports an error on the socket, but
 /// goes on connecting for a second. Without edge-triggered polling, `HAProxy` asks again all that time, and takes a whole processor.
-pub(super) fn config(layout: &Layout, fast: bool, shuts_sessions_down: bool) -> String {
+pub(crate) fn config(layout: &Layout, fast: bool, shuts_sessions_down: bool) -> String {
     let on_down = if shuts_sessions_down { " on-marked-down shutdown-sessions" } else { "" };
     let (inter, check, connect) = if fast { ("500ms", "1s", "1s") } else { ("3s", "5s", "4s") };
     let socket = layout.haproxy_socket();
@@ -89,14 +90,14 @@ listen {proxy}
     text
 }
 
-pub(super) fn daemon(layout: &Layout, servers: &Servers) -> Daemon {
+pub(crate) fn daemon(layout: &Layout, servers: &Servers) -> Daemon {
     let config = layout.home(LabMachine::Ha).join("haproxy.cfg");
     let args = vec!["-db".into(), "-f".into(), config.into()];
     Daemon { name: "haproxy", host: LabMachine::Ha, program: servers.haproxy.clone(), args }
 }
 
 /// Asks the admin socket (`show stat`) for the state of every server.
-pub(super) fn servers(socket: &Path) -> io::Result<Vec<ProxyServer>> {
+pub(crate) fn servers(socket: &Path) -> io::Result<Vec<ProxyServer>> {
     let mut stream = UnixStream::connect(socket)?;
     stream.set_read_timeout(Some(Duration::from_secs(2)))?;
     stream.set_write_timeout(Some(Duration::from_secs(2)))?;
@@ -107,7 +108,7 @@ pub(super) fn servers(socket: &Path) -> io::Result<Vec<ProxyServer>> {
 }
 
 /// Returns what is missing until checks have found the leader as primary and the other nodes as replicas.
-pub(super) fn problems(servers: &[ProxyServer], leader: &str) -> Vec<String> {
+pub(crate) fn problems(servers: &[ProxyServer], leader: &str) -> Vec<String> {
     if servers.is_empty() {
         return vec!["HAProxy does not answer".to_owned()];
     }
@@ -151,7 +152,7 @@ mod tests {
 
     #[test]
     fn checks_follow_the_timings() {
-        let layout = Layout::of(&super::super::LabName::default());
+        let layout = Layout::of(&crate::LabName::default());
         insta::assert_snapshot!(config(&layout, false, true));
         let fast = config(&layout, true, false);
         assert!(fast.contains("default-server inter 500ms fall 3 rise 2\n"), "{fast}");

@@ -8,30 +8,31 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{EtcdMembers, LabMachine, Layout, Options, daemon::Daemon, servers::Servers};
+use super::{daemon::Daemon, servers::Servers};
+use crate::{EtcdMembers, LabMachine, Layout, Options};
 use netsplit_model::cluster::{LocalConnection, Timings, merge};
 
 /// The cluster's name in the DCS.
-pub(super) const SCOPE: &str = "netsplit";
+pub(crate) const SCOPE: &str = "netsplit";
 
 /// The prefix of its keys.
-pub(super) const NAMESPACE: &str = "/service/";
+pub(crate) const NAMESPACE: &str = "/service/";
 
 /// The role with which the lab and its users log in.
-pub(super) const SUPERUSER: Login = Login { username: "postgres", password: "netsplit" };
+pub(crate) const SUPERUSER: Login = Login { username: "postgres", password: "netsplit" };
 
 const REPLICATION: Login = Login { username: "replicator", password: "netsplit" };
 const REWIND: Login = Login { username: "rewinder", password: "netsplit" };
 
 #[derive(Clone, Copy, Debug, Serialize)]
-pub(super) struct Login {
+pub(crate) struct Login {
     pub username: &'static str,
     pub password: &'static str,
 }
 
 /// One node's `patroni.yml`.
 #[derive(Debug, Serialize)]
-pub(super) struct Config {
+pub(crate) struct Config {
     scope: &'static str,
     namespace: &'static str,
     name: &'static str,
@@ -47,7 +48,7 @@ pub(super) struct Config {
 
 /// The configuration of `patronictl`.
 #[derive(Debug, Serialize)]
-pub(super) struct CtlConfig {
+pub(crate) struct CtlConfig {
     scope: &'static str,
     namespace: &'static str,
     etcd3: Etcd,
@@ -94,7 +95,7 @@ struct Authentication {
 }
 
 impl Config {
-    pub(super) fn new(layout: &Layout, servers: &Servers, options: &Options, host: LabMachine) -> Self {
+    pub(crate) fn new(layout: &Layout, servers: &Servers, options: &Options, host: LabMachine) -> Self {
         let by_socket = options.local == LocalConnection::Socket;
         let mut dcs = json!({
             "maximum_lag_on_failover": 1 << 20,
@@ -176,7 +177,7 @@ impl Config {
 
 impl CtlConfig {
     /// Returns the configuration, which is the same for every machine.
-    pub(super) fn new(etcd: EtcdMembers) -> Self {
+    pub(crate) fn new(etcd: EtcdMembers) -> Self {
         Self { scope: SCOPE, namespace: NAMESPACE, etcd3: Etcd { hosts: etcd.addresses() } }
     }
 }
@@ -191,12 +192,12 @@ fn hurried(timings: Timings) -> Timings {
 const RETRY: &str = "wal_retrieve_retry_interval";
 
 /// Returns the change that gives a complete cluster its final settings.
-pub(super) fn settled(timings: Timings) -> Value {
+pub(crate) fn settled(timings: Timings) -> Value {
     json!({"loop_wait": timings.loop_wait, "postgresql": {"parameters": {RETRY: null}}})
 }
 
 /// Returns Patroni's configuration for the watchdog. With the driver `testing`, Patroni writes to a pipe what it would send to the kernel.
-pub(super) fn watchdog(device: &Path) -> Value {
+pub(crate) fn watchdog(device: &Path) -> Value {
     json!({"mode": "required", "driver": "testing", "device": device})
 }
 
@@ -211,11 +212,11 @@ fn pg_hba() -> Vec<String> {
     rules
 }
 
-pub(super) fn config_file(layout: &Layout, host: LabMachine) -> PathBuf {
+pub(crate) fn config_file(layout: &Layout, host: LabMachine) -> PathBuf {
     layout.home(host).join("patroni.yml")
 }
 
-pub(super) fn daemon(layout: &Layout, servers: &Servers, host: LabMachine) -> Daemon {
+pub(crate) fn daemon(layout: &Layout, servers: &Servers, host: LabMachine) -> Daemon {
     Daemon {
         name: "patroni",
         host,

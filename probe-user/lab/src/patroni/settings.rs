@@ -4,7 +4,8 @@ use std::{fmt, str::FromStr};
 
 use serde_json::{Map, Value, json};
 
-use super::{LabMachine, haproxy::PRIMARY_PORT};
+use super::haproxy::PRIMARY_PORT;
+use crate::LabMachine;
 use netsplit_model::cluster::{Client, LabFacts, PatroniSetup, Timings, lab_setting, merge};
 
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -13,6 +14,8 @@ pub struct Settings {
     ///
     /// A lab in network namespaces has three more: `haproxy.shutdown_sessions=false` lets `HAProxy` keep its sessions to a server that is
     /// down, `client.route=hosts` gives clients a list of all hosts instead of `HAProxy`, and `client.connect_timeout=SECONDS` is libpq's.
+    ///
+    /// With `--system`, it changes a variable of the file's `env`.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub dynamic: Vec<Setting>,
     /// Give a node one of Patroni's tags, for example `pg3.nofailover=true`.
@@ -63,13 +66,13 @@ impl Setting {
 
 impl Settings {
     /// Returns the settings of a lab that is up.
-    pub(super) fn of(lab: &LabFacts) -> Self {
+    pub(crate) fn of(lab: &LabFacts) -> Self {
         let read = |texts: &[String]| texts.iter().cloned().map(Setting).collect();
         Self { dynamic: read(&lab.set), tags: read(&lab.tags) }
     }
 
     /// Changes the dynamic configuration of a new cluster.
-    pub(super) fn change(&self, dynamic: &mut Value) {
+    pub(crate) fn change(&self, dynamic: &mut Value) {
         for setting in self.dynamic.iter().filter(|setting| !lab_setting::is_own(&setting.0)) {
             merge(dynamic, setting.nested());
         }
@@ -81,12 +84,12 @@ impl Settings {
     }
 
     /// Returns whether `HAProxy` ends its sessions to a server that it marks as down.
-    pub(super) fn shuts_sessions_down(&self) -> bool {
+    pub(crate) fn shuts_sessions_down(&self) -> bool {
         self.value(lab_setting::SHUTDOWN_SESSIONS) != Some("false")
     }
 
     /// Returns how clients connect, if that is not the default.
-    pub(super) fn client(&self) -> Option<Client> {
+    pub(crate) fn client(&self) -> Option<Client> {
         let timeout = self.value(lab_setting::CONNECT_TIMEOUT).filter(|seconds| seconds.parse() != Ok(0_u16));
         let timeout = timeout.map(|seconds| format!(" connect_timeout={seconds}"));
         let route = if self.value(lab_setting::ROUTE) == Some("hosts") {
@@ -104,7 +107,7 @@ impl Settings {
     }
 
     /// Returns the tags of all nodes that have some.
-    pub(super) fn by_node(&self) -> Map<String, Value> {
+    pub(crate) fn by_node(&self) -> Map<String, Value> {
         let mut all = json!({});
         for tag in &self.tags {
             merge(&mut all, tag.nested());
@@ -118,7 +121,7 @@ impl Settings {
     }
 
     /// Returns the settings that decide how Patroni reacts to a fault.
-    pub(super) fn setup(&self) -> PatroniSetup {
+    pub(crate) fn setup(&self) -> PatroniSetup {
         let mut setup = PatroniSetup::default();
         for (node, tags) in self.by_node() {
             setup.tag(&node, &tags);

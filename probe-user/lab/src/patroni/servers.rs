@@ -2,15 +2,15 @@
 
 use std::{fs, path::PathBuf};
 
-use super::LabError;
-pub(super) use netsplit_setup::find::User;
+use crate::LabError;
+pub(crate) use netsplit_setup::find::User;
 use netsplit_setup::{
     find::{postgres_bin, program, user},
     patroni::{FOLDER, bin as patroni_bin},
 };
 
 #[derive(Clone, Debug)]
-pub(super) struct Servers {
+pub(crate) struct Servers {
     /// The folder with `postgres`, `initdb`, `pg_rewind`.
     pub postgres_bin: PathBuf,
     pub etcd: PathBuf,
@@ -25,7 +25,7 @@ pub(super) struct Servers {
 
 impl Servers {
     /// Finds every program. The error names all that are missing.
-    pub(super) fn locate(patroni: &str) -> Result<Self, LabError> {
+    pub(crate) fn locate(patroni: &str) -> Result<Self, LabError> {
         let mut missing = Vec::new();
         let mut need = |what: String, found: Option<PathBuf>| {
             found.unwrap_or_else(|| {
@@ -51,7 +51,7 @@ impl Servers {
     }
 
     /// Returns the `PATH` of the lab's programs. An operator's command gets it before its own `PATH`.
-    pub(super) fn path(&self) -> String {
+    pub(crate) fn path(&self) -> String {
         format!("{}:{}", self.patroni_bin.display(), self.postgres_bin.display())
     }
 }
@@ -59,7 +59,7 @@ impl Servers {
 #[cfg(test)]
 impl Servers {
     /// Returns the paths on Debian.
-    pub(super) fn example() -> Self {
+    pub(crate) fn example() -> Self {
         Self {
             postgres_bin: "/usr/lib/postgresql/15/bin".into(),
             etcd: "/usr/bin/etcd".into(),

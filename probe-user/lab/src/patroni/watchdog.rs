@@ -5,16 +5,17 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::{EtcdMembers, LabMachine, Layout, daemon::Daemon, etcd, patroni, servers::Servers};
+use super::{config, daemon::Daemon, etcd, servers::Servers};
+use crate::{EtcdMembers, LabMachine, Layout};
 
-pub(super) const NAME: &str = "watchdog";
+pub(crate) const NAME: &str = "watchdog";
 
-pub(super) const PROGRAM: &str = include_str!("watchdog.py");
+pub(crate) const PROGRAM: &str = include_str!("watchdog.py");
 
 /// Returns the watchdog of a machine. It starts the machine's servers again after a reset.
-pub(super) fn daemon(layout: &Layout, servers: &Servers, members: EtcdMembers, host: LabMachine) -> Daemon {
+pub(crate) fn daemon(layout: &Layout, servers: &Servers, members: EtcdMembers, host: LabMachine) -> Daemon {
     let etcd = members.hosts().contains(&host).then(|| etcd::member(layout, servers, members, host));
-    let enabled = etcd.into_iter().chain([patroni::daemon(layout, servers, host)]);
+    let enabled = etcd.into_iter().chain([config::daemon(layout, servers, host)]);
     let commands: BTreeMap<_, Vec<_>> = enabled
         .map(|server| {
             let words = [server.program.into_os_string()].into_iter().chain(server.args);

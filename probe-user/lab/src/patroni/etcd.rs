@@ -2,7 +2,8 @@
 
 use std::fmt::Write;
 
-use super::{EtcdMembers, LabMachine, Layout, daemon::Daemon, servers::Servers};
+use super::{daemon::Daemon, servers::Servers};
+use crate::{EtcdMembers, LabMachine, Layout};
 
 const CLIENT_PORT: u16 = 2379;
 
@@ -10,7 +11,7 @@ const PEER_PORT: u16 = 2380;
 
 impl EtcdMembers {
     /// Returns the machines that run a member.
-    pub(super) fn hosts(self) -> &'static [LabMachine] {
+    pub(crate) fn hosts(self) -> &'static [LabMachine] {
         match self {
             Self::One => &[LabMachine::Dcs],
             Self::Three => &LabMachine::POSTGRES,
@@ -18,21 +19,21 @@ impl EtcdMembers {
     }
 
     /// Returns `ADDRESS:PORT` of each member.
-    pub(super) fn addresses(self) -> Vec<String> {
+    pub(crate) fn addresses(self) -> Vec<String> {
         self.hosts().iter().map(|host| format!("{}:{CLIENT_PORT}", host.address())).collect()
     }
 
-    pub(super) fn endpoints(self) -> Vec<String> {
+    pub(crate) fn endpoints(self) -> Vec<String> {
         self.hosts().iter().map(|host| endpoint(*host)).collect()
     }
 }
 
-pub(super) fn endpoint(host: LabMachine) -> String {
+pub(crate) fn endpoint(host: LabMachine) -> String {
     format!("http://{}:{CLIENT_PORT}", host.address())
 }
 
 /// Returns the daemon for the member on this machine.
-pub(super) fn member(layout: &Layout, servers: &Servers, members: EtcdMembers, host: LabMachine) -> Daemon {
+pub(crate) fn member(layout: &Layout, servers: &Servers, members: EtcdMembers, host: LabMachine) -> Daemon {
     let client = endpoint(host);
     let peer = format!("http://{}:{PEER_PORT}", host.address());
     let options = [

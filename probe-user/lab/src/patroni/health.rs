@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Lab, LabError, LabMachine, ProxyServer, haproxy};
+use super::haproxy;
+use crate::{HostStatus, Lab, LabError, LabMachine, LabStatus, network::runtime};
 use netsplit_agent::host::within;
 use netsplit_model::cluster::is_synchronous;
 
@@ -47,7 +47,7 @@ impl LabView {
     }
 
     /// Returns what is missing for that, in words.
-    pub(super) fn problems(&self) -> Vec<String> {
+    pub(crate) fn problems(&self) -> Vec<String> {
         let Some(leader) = self.leader() else { return vec!["no node is the leader".to_owned()] };
         let mut problems = Vec::new();
         if leader.state != "running" || leader.timeline.is_none() {
@@ -74,12 +74,12 @@ impl LabView {
     }
 
     /// Returns what is missing for writes that wait for a standby, in words.
-    pub(super) fn without_sync_standby(&self) -> Option<String> {
+    pub(crate) fn without_sync_standby(&self) -> Option<String> {
         let has_one = self.members.iter().any(|member| is_synchronous(&member.role));
         (!has_one).then(|| "no standby is synchronous".to_owned())
     }
 
-    pub(super) fn words(&self) -> String {
+    pub(crate) fn words(&self) -> String {
         let words: Vec<_> = self
             .members
             .iter()
@@ -89,25 +89,17 @@ impl LabView {
     }
 }
 
-/// Returns an event loop for one thread, which may be in another namespace than its process.
-pub(super) fn runtime() -> Result<tokio::runtime::Runtime, LabError> {
-    tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(|source| LabError::Network { what: "no event loop".to_owned(), source })
-}
-
 /// A client for the lab's HTTP servers. Its requests leave from the calling thread's namespace.
 #[derive(Clone, Debug)]
-pub(super) struct Probe {
+pub(crate) struct Probe {
     http: reqwest::Client,
 }
 
 impl Probe {
     /// Later answers count as none, because a hanging API is normal under a cut.
-    pub(super) const PATIENCE: Duration = Duration::from_secs(1);
+    pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
 
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let http = reqwest::Client::builder()
             .no_proxy()
             .timeout(Self::PATIENCE)
@@ -118,7 +110,7 @@ impl Probe {
     }
 
     /// Returns whether this etcd member has a leader and accepts requests.
-    pub(super) async fn etcd_is_ready(&self, endpoint: &str) -> bool {
+    pub(crate) async fn etcd_is_ready(&self, endpoint: &str) -> bool {
         #[derive(Deserialize)]
         struct Health {
             health: String,
@@ -128,7 +120,7 @@ impl Probe {
 
     /// Returns the members as the first node that answers lists them, with the replicas that stream according to the
     /// leader.
-    pub(super) async fn cluster(&self) -> Option<LabView> {
+    pub(crate) async fn cluster(&self) -> Option<LabView> {
         for host in LabMachine::POSTGRES {
             let url = format!("http://{}:8008/cluster", host.address());
             if let Some(mut view) = self.get::<LabView>(&url).await {
@@ -161,7 +153,7 @@ impl Probe {
 
     /// Returns the end of a node's WAL according to its Patroni (`GET /patroni`), in bytes: what a primary has written,
     /// or what a replica has received or replayed.
-    pub(super) async fn wal(&self, host: LabMachine) -> Option<u64> {
+    pub(crate) async fn wal(&self, host: LabMachine) -> Option<u64> {
         #[derive(Deserialize)]
         struct Node {
             xlog: Wal,
@@ -171,7 +163,7 @@ impl Probe {
     }
 
     /// Returns the version of a node's Patroni (`GET /patroni`), if it answers.
-    pub(super) async fn version(&self, host: LabMachine) -> Option<String> {
+    pub(crate) async fn version(&self, host: LabMachine) -> Option<String> {
         #[derive(Deserialize)]
         struct Node {
             patroni: Patroni,
@@ -185,13 +177,13 @@ impl Probe {
     }
 
     /// Returns whether this node's Patroni reports that its PostgreSQL runs (`GET /health`).
-    pub(super) async fn postgres_runs(&self, host: LabMachine) -> bool {
+    pub(crate) async fn postgres_runs(&self, host: LabMachine) -> bool {
         let url = format!("http://{}:8008/health", host.address());
         self.http.get(url).send().await.is_ok_and(|answer| answer.status().is_success())
     }
 
     /// Changes Patroni's dynamic configuration (`PATCH /config`). Every node applies it at once.
-    pub(super) async fn configure(&self, host: LabMachine, change: &serde_json::Value) -> bool {
+    pub(crate) async fn configure(&self, host: LabMachine, change: &serde_json::Value) -> bool {
         let url = format!("http://{}:8008/config", host.address());
         let answer = self.http.patch(url).json(change).send().await;
         answer.is_ok_and(|answer| answer.status().is_success())
@@ -216,57 +208,9 @@ impl Wal {
     }
 }
 
-/// The state of a lab at one moment.
-#[derive(Clone, Debug, JsonSchema, Serialize)]
-pub struct LabStatus {
-    /// The version of this format.
-    pub schema: u32,
-    /// The lab's name.
-    pub name: String,
-    /// The path of the lab's inventory.
-    pub inventory: String,
-    /// The member that holds the leader key. `null` if there is none, or if no Patroni answers.
-    pub leader: Option<String>,
-    /// The version of Patroni with which the lab was made.
-    pub patroni: String,
-    /// Whether Patroni is in maintenance mode. Then it promotes no node, and does not start a stopped PostgreSQL again.
-    pub paused: bool,
-    /// Whether the cluster is healthy: it has a leader, and two replicas stream from the leader on its timeline.
-    pub healthy: bool,
-    /// The machines of the lab.
-    pub hosts: Vec<HostStatus>,
-    /// The state of the nodes in `HAProxy`. Empty if `HAProxy` does not answer.
-    pub haproxy: Vec<ProxyServer>,
-}
-
-/// The state of one machine of the lab at one moment.
-#[derive(Clone, Debug, JsonSchema, Serialize)]
-pub struct HostStatus {
-    /// The machine's name.
-    pub name: String,
-    /// The machine's IP address.
-    pub address: String,
-    /// The machine's network namespace, such as `netns:netsplit-pg1`. `ip netns` shows the name without `netns:`.
-    pub namespace: String,
-    /// The node's role in Patroni's list of members. `null` if the list does not contain this machine.
-    pub role: Option<String>,
-    /// The node's state in Patroni's list of members. `null` if the list does not contain this machine.
-    pub state: Option<String>,
-    /// PostgreSQL's timeline in Patroni's list of members. `null` if the list does not contain it.
-    pub timeline: Option<u64>,
-    /// The process id of Patroni. `null` if it does not run on this machine.
-    pub patroni_pid: Option<u32>,
-    /// The process id of PostgreSQL's first process. `null` if it does not run on this machine.
-    pub postgres_pid: Option<u32>,
-    /// The process id of etcd. `null` if it does not run on this machine.
-    pub etcd_pid: Option<u32>,
-    /// The process id of `HAProxy`. `null` if it does not run on this machine.
-    pub haproxy_pid: Option<u32>,
-}
-
 impl Lab {
     /// Reads the state of every machine, Patroni's list and `HAProxy`'s view.
-    pub fn status(&self) -> Result<LabStatus, LabError> {
+    pub(crate) fn patroni_status(&self) -> Result<LabStatus, LabError> {
         let view = within(&self.layout().target(LabMachine::Mon), || {
             Ok::<_, LabError>(runtime()?.block_on(Probe::new().cluster()).unwrap_or_default())
         })??;
@@ -286,6 +230,7 @@ impl Lab {
                     postgres_pid: pids.postmaster,
                     etcd_pid: pids.etcd,
                     haproxy_pid: pids.haproxy,
+..HostStatus::default()
                 }
             })
             .collect();
@@ -299,6 +244,7 @@ impl Lab {
             healthy: view.is_healthy(),
             hosts,
             haproxy: haproxy::servers(&self.layout().haproxy_socket()).unwrap_or_default(),
+..LabStatus::default()
         })
     }
 }

@@ -1,0 +1,235 @@
+//! Creates Patroni's lab and starts its servers.
+
+use std::{fs, io, os::unix::fs::chown, path::Path};
+
+use serde::Serialize;
+
+use super::{
+    config,
+    daemon::Running,
+    etcd, haproxy,
+    health::Probe,
+    inventory,
+    servers::Servers,
+    watchdog,
+};
+use crate::{
+    LabError, LabMachine, LabView, Layout, Options, StartupStage,
+    create::{BEAT, Progress, make_folders, tail},
+    network, remove,
+};
+use netsplit_agent::host::within;
+use netsplit_model::cluster::Inventory;
+
+/// Makes the machines, starts the servers, and returns when the cluster is healthy.
+pub(crate) fn create(
+    layout: &Layout,
+    servers: Servers,
+    options: &Options,
+    progress: Progress<'_>,
+) -> Result<Inventory, LabError> {
+    Startup { layout, servers, options, progress, running: Vec::new() }.run()
+}
+
+/// A lab that is being created.
+struct Startup<'a, 'p> {
+    layout: &'a Layout,
+    servers: Servers,
+    options: &'a Options,
+    progress: Progress<'p>,
+    running: Vec<Running>,
+}
+
+/// The reason why a stage is not finished yet.
+struct Pending {
+    seen: String,
+    /// The daemon whose log to read if the stage never finishes.
+    blame: (&'static str, LabMachine),
+}
+
+impl Startup<'_, '_> {
+    fn run(&mut self) -> Result<Inventory, LabError> {
+        self.progress.report(StartupStage::Network)?;
+        let layout = self.layout;
+        network::create(layout, &LabMachine::ALL.map(Into::into))?;
+        self.write_files()?;
+        within(&layout.target(LabMachine::Mon), || network::runtime()?.block_on(self.start()))??;
+        Ok(inventory(layout, self.options))
+    }
+
+    /// Creates folders and configuration files.
+    fn write_files(&self) -> Result<(), LabError> {
+        let layout = self.layout;
+        for host in LabMachine::ALL {
+            self.folder(&layout.home(host))?;
+        }
+        for host in LabMachine::POSTGRES {
+            self.folder(&layout.socket_dir(host))?;
+            let config = config::Config::new(layout, &self.servers, self.options, host);
+            self.write_json(&config::config_file(layout, host), &config)?;
+        }
+        self.write_json(&layout.patronictl_config(), &config::CtlConfig::new(self.options.etcd))?;
+        let config =
+            haproxy::config(layout, self.options.is_fast(), self.options.settings.shuts_sessions_down());
+        self.write(&layout.home(LabMachine::Ha).join("haproxy.cfg"), &config)
+    }
+
+    async fn start(&mut self) -> Result<(), LabError> {
+        let probe = Probe::new();
+        let layout = self.layout;
+
+        self.progress.report(StartupStage::Etcd)?;
+        for host in self.options.etcd.hosts() {
+            let member = etcd::member(layout, &self.servers, self.options.etcd, *host);
+            self.running.push(member.start(layout, &self.servers)?);
+        }
+        // If Patroni finds no etcd, it sleeps for five seconds.
+        let endpoints = self.options.etcd.endpoints();
+        let members = self.options.etcd.hosts();
+        self.wait(StartupStage::Etcd, async || etcd_is_ready(&probe, &endpoints, members).await).await?;
+
+        for host in LabMachine::POSTGRES {
+            if self.options.watchdog {
+                let watchdog = watchdog::daemon(layout, &self.servers, self.options.etcd, host);
+                self.running.push(watchdog.start(layout, &self.servers)?);
+            }
+            let daemon = config::daemon(layout, &self.servers, host);
+            self.running.push(daemon.start(layout, &self.servers)?);
+        }
+        self.wait(StartupStage::Leader, async || has_leader(&probe.cluster().await.unwrap_or_default()))
+            .await?;
+        let settled = config::settled(self.options.timings);
+        let synchronous = self.options.settings.setup().synchronous == Some(true);
+        self.wait(StartupStage::Replicas, async || {
+            let view = probe.cluster().await.unwrap_or_default();
+            streams(&view)?;
+            if let Some(seen) = view.without_sync_standby().filter(|_| synchronous) {
+                return Err(Pending { seen, blame: ("patroni", LabMachine::Pg1) });
+            }
+            probe.configure(LabMachine::Pg1, &settled).await.then_some(()).ok_or_else(|| Pending {
+                seen: "Patroni does not take its timings".to_owned(),
+                blame: ("patroni", LabMachine::Pg1),
+            })
+        })
+        .await?;
+
+        self.check_version(&probe).await?;
+
+        // Started last, so that its first check already finds every server in its final state.
+        self.running.push(haproxy::daemon(layout, &self.servers).start(layout, &self.servers)?);
+        self.wait(StartupStage::Haproxy, async || {
+            let view = probe.cluster().await.unwrap_or_default();
+            haproxy_is_ready(&layout.haproxy_socket(), view.leader().map_or("no node", |leader| &leader.name))
+        })
+        .await
+    }
+
+    /// Checks that Patroni has the requested version, because the inventory will name it.
+    async fn check_version(&self, probe: &Probe) -> Result<(), LabError> {
+        let asked = &self.options.patroni;
+        match probe.version(LabMachine::Pg1).await {
+            Some(is) if is != *asked => Err(LabError::OtherPatroni {
+                asked: asked.clone(),
+                is,
+                folder: Path::new(Layout::PATRONIS).join(asked),
+            }),
+            _ => Ok(()),
+        }
+    }
+
+    /// Asks until the stage is finished, the lab is interrupted, a daemon has ended, or the timeout has passed.
+    async fn wait(
+        &mut self,
+        stage: StartupStage,
+        mut ask: impl AsyncFnMut() -> Result<(), Pending>,
+    ) -> Result<(), LabError> {
+        loop {
+            self.progress.report(stage)?;
+            if let Some((dead, status)) = self.running.iter().find_map(|d| Some((d, *d.exit.get()?))) {
+                return Err(LabError::Died {
+                    daemon: dead.daemon.clone(),
+                    status,
+                    log: remove::kept(self.layout, &dead.log),
+                    tail: tail(&dead.log),
+                });
+            }
+            let Err(pending) = ask().await else { return Ok(()) };
+            if self.progress.started.elapsed() > self.options.patience {
+                let (daemon, host) = pending.blame;
+                let log = self.layout.log(host, daemon);
+                return Err(LabError::Timeout {
+                    stage,
+                    waited_s: self.options.patience.as_secs(),
+                    seen: pending.seen,
+                    daemon: format!("{daemon} on {host}"),
+                    tail: tail(&log),
+                    log: remove::kept(self.layout, &log),
+                });
+            }
+            tokio::time::sleep(BEAT).await;
+        }
+    }
+
+    fn folder(&self, path: &Path) -> Result<(), LabError> {
+        make_folders(path)?;
+        self.give(path)
+    }
+
+    fn write(&self, path: &Path, text: &str) -> Result<(), LabError> {
+        fs::write(path, text).map_err(LabError::file("write", path))?;
+        self.give(path)
+    }
+
+    fn write_json(&self, path: &Path, value: &impl Serialize) -> Result<(), LabError> {
+        let text = serde_json::to_string_pretty(value)
+            .map_err(io::Error::from)
+            .map_err(LabError::file("write", path))?;
+        self.write(path, &text)
+    }
+
+    /// Gives a file to the servers' user.
+    fn give(&self, path: &Path) -> Result<(), LabError> {
+        chown(path, Some(self.servers.user.uid), Some(self.servers.user.gid))
+            .map_err(LabError::file("change the owner of", path))
+    }
+}
+
+async fn etcd_is_ready(probe: &Probe, endpoints: &[String], hosts: &[LabMachine]) -> Result<(), Pending> {
+    for (endpoint, host) in endpoints.iter().zip(hosts) {
+        if !probe.etcd_is_ready(endpoint).await {
+            return Err(Pending { seen: format!("{endpoint} is not ready"), blame: ("etcd", *host) });
+        }
+    }
+    Ok(())
+}
+
+fn has_leader(view: &LabView) -> Result<(), Pending> {
+    match view.leader() {
+        Some(leader) if leader.state == "running" => Ok(()),
+        leader => {
+            let host = leader.and_then(|leader| LabMachine::named(&leader.name)).unwrap_or(LabMachine::Pg1);
+            Err(Pending { seen: view.words(), blame: ("patroni", host) })
+        }
+    }
+}
+
+fn streams(view: &LabView) -> Result<(), Pending> {
+    if view.is_healthy() {
+        return Ok(());
+    }
+    let well = |host: &LabMachine| {
+        view.members.iter().any(|member| {
+            member.name == host.name() && (member.role == "leader" || view.streaming.contains(&member.name))
+        })
+    };
+    let late = LabMachine::POSTGRES.into_iter().find(|host| !well(host)).unwrap_or(LabMachine::Pg1);
+    Err(Pending { seen: view.words(), blame: ("patroni", late) })
+}
+
+fn haproxy_is_ready(socket: &Path, leader: &str) -> Result<(), Pending> {
+    let problems = haproxy::problems(&haproxy::servers(socket).unwrap_or_default(), leader);
+    if problems.is_empty() {
+        return Ok(());
+    }
+    Err(Pending { seen: problems.join(", "), blame: ("haproxy", LabMachine::Ha) })
+}

@@ -1,0 +1,197 @@
+//! Repairs Patroni's lab after a scenario, without changing what works.
+
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+use super::{
+    config::SUPERUSER,
+    etcd, haproxy,
+    health::Probe,
+};
+use crate::{Lab, LabError, LabMachine, LabView, create::BEAT, network, processes};
+use netsplit_agent::host::within;
+use netsplit_model::cluster::Healed;
+
+/// How long replication may take to continue by itself.
+const STUCK: Duration = Duration::from_secs(1);
+
+impl Lab {
+    /// Starts etcd, Patroni and `HAProxy` where they do not run, and ends maintenance mode. Then waits until a leader runs, two replicas
+    /// stream on its timeline and have received all that it had written, `HAProxy` has found all three, and all three accept logins over
+    /// the network. PostgreSQL is left to Patroni.
+    pub(crate) fn heal_patroni(
+        &self,
+        began: Instant,
+        mut repaired: Vec<String>,
+        patience: Duration,
+        stop: &(dyn Fn() -> bool + Sync),
+    ) -> Result<Healed, LabError> {
+        within(&self.layout().target(LabMachine::Mon), || {
+            network::runtime()?.block_on(async {
+                let probe = Probe::new();
+                self.start_missing(&probe, &mut repaired).await?;
+                let mut paused = false;
+                let mut written = None;
+                let (mut stuck, mut reconnected) = (None, false);
+                loop {
+                    if stop() {
+                        return Err(LabError::NotHealed);
+                    }
+                    let view = probe.cluster().await;
+                    if !paused && view.as_ref().is_some_and(|view| view.paused) {
+                        paused = end_maintenance(&probe).await;
+                        repaired.extend(paused.then(|| "ended maintenance mode".to_owned()));
+                        continue;
+                    }
+                    let mut problems = self.problems(&probe, view.as_ref()).await;
+                    if let Some(view) = view.filter(|_| problems.is_empty()) {
+                        let behind = behind(&probe, &view, &mut written).await;
+                        if let Ok(hosts) = &behind
+                            && !reconnected
+                            && stuck.get_or_insert_with(Instant::now).elapsed() > STUCK
+                        {
+                            reconnected = true;
+                            self.reconnect(hosts)?;
+                        }
+                        problems = match behind {
+                            Ok(hosts) => hosts
+                                .iter()
+                                .map(|host| format!("{host} lacks what the leader has written"))
+                                .collect(),
+                            Err(why) => vec![why],
+                        };
+                    }
+                    if problems.is_empty() {
+                        return Ok(Healed { took: began.elapsed(), repaired: std::mem::take(&mut repaired) });
+                    }
+                    if began.elapsed() > patience {
+                        let name = self.layout().name().clone();
+                        return Err(LabError::Unhealthy { name, waited_s: patience.as_secs(), problems });
+                    }
+                    tokio::time::sleep(BEAT).await;
+                }
+            })
+        })?
+    }
+
+    /// Makes standbys connect to the leader again. Otherwise a connection that was cut waits for TCP's next attempt, for half a minute or
+    /// more.
+    fn reconnect(&self, standbys: &[LabMachine]) -> Result<(), LabError> {
+        for host in standbys {
+            for pid in processes::titled(&self.layout().target(*host), "walreceiver") {
+                self.signal(*host, pid, Signal::TERM)?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn start_missing(&self, probe: &Probe, repaired: &mut Vec<String>) -> Result<(), LabError> {
+        let members = self.etcd_members();
+        let mut etcds = Vec::new();
+        for host in members.hosts() {
+            if self.pids(*host).etcd.is_none() {
+                self.start_etcd(*host)?;
+                repaired.push(format!("started etcd on {host}"));
+                etcds.push(etcd::endpoint(*host));
+            }
+        }
+        // If Patroni finds no etcd, it sleeps for five seconds.
+        let deadline = Instant::now() + Duration::from_secs(5);
+        for endpoint in etcds {
+            while !probe.etcd_is_ready(&endpoint).await && Instant::now() < deadline {
+                tokio::time::sleep(BEAT).await;
+            }
+        }
+        for host in LabMachine::POSTGRES {
+            if self.pids(host).patroni.is_none() {
+                self.start_patroni(host)?;
+                repaired.push(format!("started Patroni on {host}"));
+            }
+        }
+        if self.pids(LabMachine::Ha).haproxy.is_none() {
+            self.start_haproxy()?;
+            repaired.push("started HAProxy".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Returns what differs from the state after [`Lab::up`], in words.
+    async fn problems(&self, probe: &Probe, view: Option<&LabView>) -> Vec<String> {
+        let mut problems = Vec::new();
+        for host in self.etcd_members().hosts() {
+            if !probe.etcd_is_ready(&etcd::endpoint(*host)).await {
+                problems.push(format!("etcd on {host} is not ready"));
+            }
+        }
+        match view {
+            None => problems.push("no Patroni answers".to_owned()),
+            Some(view) => {
+                problems.extend(view.paused.then(|| "Patroni is in maintenance mode".to_owned()));
+                problems.extend(view.problems());
+                let synchronous = self.inventory().patroni.synchronous == Some(true);
+                problems.extend(view.without_sync_standby().filter(|_| synchronous));
+                let leader = view.leader().map_or("no node", |leader| &leader.name);
+                let servers = haproxy::servers(&self.layout().haproxy_socket()).unwrap_or_default();
+                problems.extend(haproxy::problems(&servers, leader));
+            }
+        }
+        let nodes = LabMachine::POSTGRES.map(async |host| {
+            let patroni = probe.postgres_runs(host).await;
+            let login = takes_logins(host).await;
+            let words = [
+                (patroni, format!("Patroni on {host} does not say that its PostgreSQL runs")),
+                (login, format!("PostgreSQL on {host} accepts no login over the network")),
+            ];
+            words.into_iter().filter(|(well, _)| !well).map(|(_, words)| words).collect::<Vec<_>>()
+        });
+        problems.extend(join_all(nodes).await.into_iter().flatten());
+        problems
+    }
+}
+
+/// Returns the replicas that have not yet received what the leader had written at the first call, or why this is unknown.
+///
+/// If packets no longer arrive, PostgreSQL still reports `streaming` until its timeout, a minute. So after a cut, replication may have
+/// stopped although everything looks healthy, and the next leader would lack what was written meanwhile.
+async fn behind(
+    probe: &Probe,
+    view: &LabView,
+    written: &mut Option<(LabMachine, u64)>,
+) -> Result<Vec<LabMachine>, String> {
+    let leader =
+        view.leader().and_then(|leader| LabMachine::named(&leader.name)).ok_or("no node is the leader")?;
+    if written.is_none_or(|(host, _)| host != leader) {
+        *written = probe.wal(leader).await.map(|end| (leader, end));
+    }
+    let (_, end) = written.ok_or_else(|| format!("Patroni on {leader} does not report its WAL position"))?;
+    let mut behind = Vec::new();
+    for host in LabMachine::POSTGRES.into_iter().filter(|host| *host != leader) {
+        if probe.wal(host).await.is_none_or(|received| received < end) {
+            behind.push(host);
+        }
+    }
+    Ok(behind)
+}
+
+/// Ends maintenance mode through the first Patroni that accepts the request. Returns whether one did.
+async fn end_maintenance(probe: &Probe) -> bool {
+    for host in LabMachine::POSTGRES {
+        if probe.configure(host, &json!({"pause": Value::Null})).await {
+            return true;
+        }
+    }
+    false
+}
+
+/// Returns whether PostgreSQL accepts a login of the lab's own role over the lab's network.
+async fn takes_logins(host: LabMachine) -> bool {
+    let mut config = tokio_postgres::Config::new();
+    config.user(SUPERUSER.username).password(SUPERUSER.password).dbname("postgres");
+    config.host(host.address().to_string()).application_name("netsplit");
+    let session = tokio::time::timeout(Probe::PATIENCE, config.connect(tokio_postgres::NoTls)).await;
+    // The session is dropped at once. PostgreSQL sees that the client has closed it.
+    session.is_ok_and(|session| session.is_ok())
+}

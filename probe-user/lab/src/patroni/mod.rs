@@ -1,0 +1,22 @@
+//! Patroni's lab: three PostgreSQL nodes under Patroni, etcd and `HAProxy`.
+
+pub(crate) mod config;
+mod create;
+mod daemon;
+mod etcd;
+mod haproxy;
+mod heal;
+mod health;
+mod inventory;
+mod machines;
+pub(crate) mod servers;
+mod settings;
+pub(crate) mod watchdog;
+
+pub(crate) use create::create;
+pub use haproxy::ProxyServer;
+pub use health::{LabView, MemberView};
+pub(crate) use inventory::inventory;
+pub use machines::Pids;
+pub(crate) use machines::kill_managers;
+pub use settings::{Setting, Settings};

@@ -1,0 +1,123 @@
+//! Finds and signals the processes in a lab's namespaces.
+
+use std::{
+    fs, io,
+    path::Path,
+    process::{Child, ExitStatus},
+    sync::{Arc, OnceLock},
+    thread,
+    time::{Duration, Instant},
+};
+
+use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
+
+use super::LabError;
+use netsplit_agent::host::{is_stopped, namespace_id, namespace_of_process, pids};
+use netsplit_model::{agent::NamespaceId, cluster::Target};
+
+/// The exit status of a child, once it has ended.
+pub(crate) type Exit = Arc<OnceLock<ExitStatus>>;
+
+/// Waits for a child as long as this process lives, so that its end is noticed and leaves no zombie.
+pub(crate) fn watch(mut child: Child) -> Exit {
+    let exit = Exit::default();
+    let noted = Arc::clone(&exit);
+    thread::spawn(move || {
+        if let Ok(status) = child.wait() {
+            let _ = noted.set(status);
+        }
+    });
+    exit
+}
+
+/// Returns every process whose main thread is in one of the namespaces.
+///
+/// Zombies are left out, because they have left their namespaces.
+fn pids_in(targets: &[Target]) -> Vec<u32> {
+    let namespaces: Vec<_> = targets.iter().filter_map(namespace_of).collect();
+    if namespaces.is_empty() {
+        return Vec::new();
+    }
+    pids().filter(|pid| namespace_of_process(*pid).is_some_and(|id| namespaces.contains(&id))).collect()
+}
+
+/// Returns the processes of a namespace that SIGSTOP has stopped.
+pub(crate) fn stopped_in(target: &Target) -> Vec<u32> {
+    let mut pids = pids_in(std::slice::from_ref(target));
+    pids.retain(|pid| is_stopped(*pid));
+    pids
+}
+
+/// Returns the processes of a namespace whose title contains this word.
+pub(crate) fn titled(target: &Target, word: &str) -> Vec<u32> {
+    let mut pids = pids_in(std::slice::from_ref(target));
+    pids.retain(|pid| {
+        fs::read_to_string(format!("/proc/{pid}/cmdline")).is_ok_and(|title| title.contains(word))
+    });
+    pids
+}
+
+/// Returns a process's name: for servers as people write it, for others the kernel's.
+pub(crate) fn name(pid: u32) -> String {
+    let kernel = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
+    match kernel.trim_end() {
+        "patroni" => "Patroni",
+        "postgres" => "PostgreSQL",
+        "haproxy" => "HAProxy",
+        other => other,
+    }
+    .to_owned()
+}
+
+pub(crate) fn is_in(pid: u32, target: &Target) -> bool {
+    namespace_of(target).is_some_and(|namespace| namespace_of_process(pid) == Some(namespace))
+}
+
+/// Sends a signal if the process is in one of the namespaces, and returns whether it was sent.
+///
+/// A pidfd holds the process while its namespace is checked, so the signal never reaches another process that reuses
+/// the id.
+pub(crate) fn signal(pid: u32, targets: &[Target], signal: Signal) -> io::Result<bool> {
+    let Some(raw) = i32::try_from(pid).ok().and_then(Pid::from_raw) else { return Ok(false) };
+    let Ok(process) = pidfd_open(raw, PidfdFlags::empty()) else { return Ok(false) };
+    if !targets.iter().any(|target| is_in(pid, target)) {
+        return Ok(false);
+    }
+    match pidfd_send_signal(&process, signal) {
+        Ok(()) => Ok(true),
+        Err(rustix::io::Errno::SRCH) => Ok(false),
+        Err(errno) => Err(errno.into()),
+    }
+}
+
+/// Kills processes until none is left in the namespaces. A daemon may fork while it is being killed.
+pub(crate) fn kill_all(targets: &[Target]) -> Result<(), LabError> {
+    let deadline = Instant::now() + Duration::from_secs(5);
+    loop {
+        let pids = pids_in(targets);
+        if pids.is_empty() {
+            return Ok(());
+        }
+        if Instant::now() > deadline {
+            return Err(LabError::Unkillable(pids));
+        }
+        for pid in pids {
+            if let Err(error) = signal(pid, targets, Signal::KILL) {
+                tracing::warn!(pid, %error, "a process of the lab cannot be killed");
+            }
+        }
+        thread::sleep(Duration::from_millis(10));
+    }
+}
+
+/// Returns the process id on the first line of a file, if that process is in the namespace.
+pub(crate) fn pid_of(file: &Path, target: &Target) -> Option<u32> {
+    let text = fs::read_to_string(file).ok()?;
+    let pid = text.lines().next()?.trim().parse().ok()?;
+    is_in(pid, target).then_some(pid)
+}
+
+fn namespace_of(target: &Target) -> Option<NamespaceId> {
+    // A lab's target is always a named namespace. Processes in this machine's own are never searched.
+    matches!(target, Target::Netns(_)).then(|| namespace_id(&target.namespace_path()))?
+}

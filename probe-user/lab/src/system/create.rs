@@ -1,0 +1,164 @@
+//! Creates a system's lab: runs each server's `init` and `start`, and waits until the cluster is healthy.
+
+use std::{
+    os::unix::fs::chown,
+    thread,
+    time::{Duration, Instant},
+};
+
+use super::{
+    SystemLab, SystemOptions,
+    servers::{named, runs},
+};
+use crate::{
+    LabError, LabMachine, Layout, StartupStage,
+    create::{BEAT, Progress, make_folders, tail},
+    network,
+    processes::{self, Exit},
+    remove,
+};
+use netsplit_agent::host::Shell;
+use netsplit_model::{
+    cluster::{Inventory, Node, Server},
+    document::list_of,
+};
+use netsplit_setup::find;
+
+/// How long the last server must have run before the lab is up. Without `role` and `ready`, nothing else shows a server that ends at once.
+const SETTLED: Duration = Duration::from_millis(500);
+
+/// How often netsplit looks whether an `init` has ended.
+const GLANCE: Duration = Duration::from_millis(10);
+
+/// Makes the machines, starts the servers, and returns when the cluster is healthy. `patience` limits each `init`, and the wait at the end.
+pub(crate) fn create(
+    layout: &Layout,
+    options: &SystemOptions,
+    patience: Duration,
+    mut progress: Progress<'_>,
+) -> Result<Inventory, LabError> {
+    progress.report(StartupStage::Network)?;
+    let mut inventory = options.inventory(layout);
+    let user = make_homes(layout, &inventory, options)?;
+    if let Some(system) = &mut inventory.system {
+        // The default depends on who calls netsplit, and the files stay those of this user.
+        system.user.get_or_insert_with(|| user.to_string());
+    }
+    network::create(layout, &options.nodes().chain([LabMachine::Mon.into()]).collect::<Vec<_>>())?;
+    let lab = SystemLab::new(layout, inventory.clone());
+    Startup { lab: &lab, options, patience, progress, started: Vec::new() }.run()?;
+    Ok(inventory)
+}
+
+/// Makes the folder of each node, and returns the id of the user who owns them.
+fn make_homes(layout: &Layout, cluster: &Inventory, options: &SystemOptions) -> Result<u32, LabError> {
+    let mut user = 0;
+    for node in &cluster.nodes {
+        let (uid, gid) = Shell::on(cluster, node).owner().map_err(|error| LabError::NoStart {
+            what: format!("the lab's servers {error}"),
+            fix: install(options).unwrap_or_else(|| "name a user that this machine has".to_owned()),
+        })?;
+        let home = layout.folder(&node.name);
+        make_folders(&home)?;
+        chown(&home, Some(uid), Some(gid)).map_err(LabError::file("change the owner of", &home))?;
+        user = uid;
+    }
+    Ok(user)
+}
+
+/// Returns how to install the system's packages, if some are missing. Only a failed start asks, because the programs may come from elsewhere.
+fn install(options: &SystemOptions) -> Option<String> {
+    let missing = find::missing_packages(&options.system.packages).filter(|missing| !missing.is_empty())?;
+    let missing = list_of(missing.iter().map(String::as_str), "and");
+    Some(format!("this machine lacks {missing}: run `netsplit lab setup --system {}`", options.file))
+}
+
+/// A lab whose servers are being started.
+struct Startup<'a, 'p> {
+    lab: &'a SystemLab<'a>,
+    options: &'a SystemOptions,
+    patience: Duration,
+    progress: Progress<'p>,
+    started: Vec<(Server, &'a Node, Exit)>,
+}
+
+impl Startup<'_, '_> {
+    fn run(&mut self) -> Result<(), LabError> {
+        let lab = self.lab;
+        for node in &lab.cluster.nodes {
+            for server in lab.servers(node) {
+                self.look(StartupStage::Servers)?;
+                self.init(server, node)?;
+                self.started.push((server, node, lab.start(server, &node.name)?));
+            }
+        }
+        let began = Instant::now();
+        loop {
+            thread::sleep(BEAT);
+            self.look(StartupStage::Health)?;
+            let problems = lab.health().problems;
+            if problems.is_empty() && began.elapsed() >= SETTLED {
+                return self.look(StartupStage::Health);
+            }
+            if began.elapsed() > self.patience {
+                let (waited, seen) = (self.patience.as_secs(), problems.join("\n    "));
+                let logs = lab.layout.failed();
+                let fix = format!(
+                    "compare `role` and `ready` with the servers' logs, which are kept in {}",
+                    logs.display()
+                );
+                return Err(LabError::NoStart {
+                    what: format!("the cluster is not healthy after {waited} s:\n    {seen}"),
+                    fix: install(self.options).unwrap_or(fix),
+                });
+            }
+        }
+    }
+
+    /// Runs a server's `init` to its end.
+    fn init(&mut self, server: Server, node: &Node) -> Result<(), LabError> {
+        let Some(init) = node.described(server).and_then(|spec| spec.init.as_ref()) else { return Ok(()) };
+        let (began, exit) = (Instant::now(), processes::watch(self.lab.spawn(init, server, node)?));
+        let (what, fix) = loop {
+            thread::sleep(GLANCE);
+            self.look(StartupStage::Servers)?;
+            match exit.get() {
+                Some(status) if status.success() => return Ok(()),
+                Some(status) => break (format!("failed ({status})"), "correct `init`"),
+                None if began.elapsed() > self.patience => {
+                    let fix = "`init` has to end, and only the servers before it run; a server belongs into `start`";
+                    break (format!("did not end within {} s", self.patience.as_secs()), fix);
+                }
+                None => {}
+            }
+        };
+        Err(self.failed(server, node, &format!("`init` of {} {what}", named(server, node)), fix))
+    }
+
+    /// Reports the progress. Returns an error if the lab is interrupted, or if a server has ended.
+    fn look(&mut self, stage: StartupStage) -> Result<(), LabError> {
+        self.progress.report(stage)?;
+        for (server, node, exit) in &self.started {
+            if let Some(status) = exit.get().filter(|_| !runs(*server, node)) {
+                let what = format!("{} ended ({status}) before the lab was up", named(*server, node));
+                let fix = if status.success() {
+                    "let `start` keep the server in the foreground, or name its process in `program`"
+                } else {
+                    "correct `start`, or what `init` writes for it"
+                };
+                return Err(self.failed(*server, node, &what, fix));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the error for a server, with the end of its log.
+    fn failed(&self, server: Server, node: &Node, what: &str, fix: &str) -> LabError {
+        let log = self.lab.log(server, node);
+        let fix = install(self.options).unwrap_or_else(|| fix.to_owned());
+        LabError::NoStart {
+            what: format!("{what}; the end of its log:\n{}", tail(&log)),
+            fix: format!("{fix}; the whole log is kept in {}", remove::kept(self.lab.layout, &log).display()),
+        }
+    }
+}

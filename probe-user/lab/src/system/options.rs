@@ -1,0 +1,116 @@
+//! The options of a system's lab, and the inventory that follows from them.
+
+use crate::{LabError, LabMachine, Layout, layout::Machine, postgres};
+use netsplit_model::{
+    cluster::{Inventory, LabFacts, Node, Observer, Postgres, Server, Timings},
+    system::{DeclaredKind, System},
+};
+
+/// The system of a lab.
+#[derive(Clone, Debug)]
+pub struct SystemOptions {
+    pub system: System,
+    /// Changes to the system's `env`, each as `NAME=VALUE`. The last one for a name counts.
+    pub set: Vec<String>,
+    /// The file as the user has named it, for the commands that errors propose.
+    pub file: String,
+}
+
+impl SystemOptions {
+    const USUAL_NODES: u8 = 3;
+
+    /// Returns the options with which the lab of this inventory was made, unless it is Patroni's.
+    pub(crate) fn of(inventory: &Inventory) -> Option<Self> {
+        let (system, set) = (inventory.system.clone()?, inventory.lab.as_ref()?.set.clone());
+        Some(Self { system, set, file: "FILE".to_owned() })
+    }
+
+    /// Checks that the system has a variable for each setting.
+    pub fn check(&self) -> Result<(), LabError> {
+        let mut system = self.system.clone();
+        self.set.iter().try_for_each(|setting| system.set(setting)).map_err(LabError::Setting)
+    }
+
+    pub(super) fn nodes(&self) -> impl Iterator<Item = Machine> {
+        Machine::nodes(self.system.nodes.unwrap_or(Self::USUAL_NODES))
+    }
+
+    pub(crate) fn inventory(&self, layout: &Layout) -> Inventory {
+        let mut system = self.system.clone();
+        for setting in &self.set {
+            // `check` reports an unknown name before a lab is made.
+            let _ = system.set(setting);
+        }
+        let has_sql = system.kind == DeclaredKind::Postgres;
+        let port = system.ports.iter().find(|(name, _)| name.as_str() == Server::Postgres.word());
+        let nodes = self.nodes().map(|machine| {
+            let dir = layout.folder(&machine.name);
+            let plain = Node::new(&machine.name, layout.namespace(&machine.name), machine.address.into());
+            Node {
+                data_dir: has_sql.then(|| postgres::data_dir(layout, &machine)),
+                socket_dir: has_sql.then(|| dir.clone()),
+                postgres_port: port.filter(|_| has_sql).map_or(plain.postgres_port, |(_, port)| *port),
+                dir: Some(dir),
+                ..plain
+            }
+        });
+        let nodes = nodes.collect();
+        Inventory {
+            observer: Some(Observer { transport: layout.target(LabMachine::Mon) }),
+            postgres: has_sql.then(|| Postgres {
+                user: "postgres".to_owned(),
+                password: "netsplit".to_owned(),
+                database: "postgres".to_owned(),
+            }),
+            lab: Some(LabFacts::of_system(layout.name().to_string(), self.set.clone())),
+            system: Some(system),
+            ..Inventory::new("", Timings::none(), nodes)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::LabName;
+    use netsplit_model::system::SystemFile;
+
+    fn options(keys: &str, set: &[&str]) -> SystemOptions {
+        let text = format!("[system]\nfailover = '5s'\n{keys}\n[system.server.a]\nstart = 'a'");
+        let system = SystemFile::parse(&text, "s.toml").expect("a good file");
+        SystemOptions { system, set: set.iter().map(ToString::to_string).collect(), file: String::new() }
+    }
+
+    #[test]
+    fn the_inventory_has_the_nodes_and_the_settings() {
+        let asked = options("kind = 'commands'\nnodes = 9\nenv = { MODE = 'a' }", &["MODE=b", "MODE=c"]);
+        let layout = Layout::of(&LabName::default());
+        let inventory = asked.inventory(&layout);
+        assert_eq!(inventory.nodes[8].transport.to_string(), "netns:netsplit-n9");
+        let all = inventory.variables(&inventory.nodes[8]);
+        assert_eq!(
+            ["MODE", "NETSPLIT_ADDRESS", "NETSPLIT_DIR"].map(|name| &all[name]),
+            ["c", "10.88.0.19", "/var/lib/netsplit/lab/default/n9"]
+        );
+        assert!(inventory.postgres.is_none() && inventory.nodes[0].data_dir.is_none());
+        let again = SystemOptions::of(&inventory).expect("a system's lab");
+        assert_eq!(again.inventory(&layout), inventory, "a lab that is made again is the same");
+    }
+
+    #[test]
+    fn postgres_has_its_data_and_its_socket_in_the_folder_of_the_node() {
+        let asked = options("kind = 'postgres'\nports = { postgres = 5433 }", &[]);
+        let inventory = asked.inventory(&Layout::of(&LabName::default()));
+        let (node, dir) = (&inventory.nodes[2], Path::new("/var/lib/netsplit/lab/default/n3"));
+        assert_eq!((node.data_dir.clone(), node.socket_dir.as_deref()), (Some(dir.join("data")), Some(dir)));
+        assert_eq!((inventory.nodes.len(), node.postgres_port), (3, 5433));
+    }
+
+    #[test]
+    fn a_setting_needs_a_variable() {
+        let refused = options("kind = 'commands'\nenv = { MODE = 'a' }", &["MOED=b"]).check();
+        assert!(refused.expect_err("no such variable").to_string().contains("did you mean `MODE`?"));
+    }
+}

@@ -1,0 +1,56 @@
+//! Asks the nodes of a lab with `kind = "postgres"` for their roles, and whether they stream.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use futures_util::future::join_all;
+use tokio_postgres::{Config, NoTls};
+
+use crate::{LabError, network::runtime};
+use netsplit_agent::host::within;
+use netsplit_model::{
+    causes::in_a_line,
+    cluster::{Inventory, Node, Target},
+    events::NodeRole,
+};
+
+const PATIENCE: Duration = Duration::from_secs(2);
+
+const ASK: &str = "SELECT pg_is_in_recovery(), EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')";
+
+/// Returns the role of each node, and names the standbys that do not stream. It asks over the network from `place`, as a run does.
+pub(super) fn ask(cluster: &Inventory, place: &Target) -> (BTreeMap<String, NodeRole>, Vec<String>) {
+    let all = || join_all(cluster.nodes.iter().map(|node| ask_node(cluster, node)));
+    let answers = within(place, || Ok(runtime()?.block_on(all()))).unwrap_or_else(|error| Err(error.into()));
+    let answers = answers.unwrap_or_else(|error: LabError| vec![Err(in_a_line(&error)); cluster.nodes.len()]);
+    let (mut roles, mut problems) = (BTreeMap::new(), Vec::new());
+    for (node, answer) in cluster.nodes.iter().zip(answers) {
+        if answer == Ok((true, false)) {
+            problems.push(format!("{} is a standby and does not stream", node.name));
+        }
+        let role = match answer {
+            Ok((true, _)) => NodeRole::Follower,
+            Ok((false, _)) => NodeRole::Leader,
+            Err(why) => NodeRole::Unknown(why),
+        };
+        roles.insert(node.name.clone(), role);
+    }
+    (roles, problems)
+}
+
+/// Returns whether a node is a standby, and whether it streams.
+async fn ask_node(cluster: &Inventory, node: &Node) -> Result<(bool, bool), String> {
+    let mut config = Config::new();
+    config.host(node.address.to_string()).port(node.postgres_port).application_name("netsplit");
+    if let Some(login) = &cluster.postgres {
+        config.user(&login.user).password(&login.password).dbname(&login.database);
+    }
+    let query = async {
+        let (client, connection) = config.connect(NoTls).await?;
+        tokio::spawn(connection);
+        let row = client.query_one(ASK, &[]).await?;
+        Ok((row.try_get(0)?, row.try_get(1)?))
+    };
+    let answer = tokio::time::timeout(PATIENCE, query).await;
+    let answer = answer.map_err(|_| format!("PostgreSQL did not answer within {} s", PATIENCE.as_secs()))?;
+    answer.map_err(|error: tokio_postgres::Error| in_a_line(&error))
+}

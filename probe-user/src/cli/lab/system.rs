@@ -1,0 +1,75 @@
+//! `--system FILE`: the lab of another system than Patroni.
+
+use std::path::{Path, PathBuf};
+
+use crate::cli::{cluster::report, examples};
+use netsplit_lab::{Setting, SystemOptions};
+use netsplit_model::{
+    document::list_of,
+    system::{System, SystemFile},
+};
+
+/// The system of a lab, and its size.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct SystemArgs {
+    /// Make the lab from this file with a table `[system]`, or from the shipped system with this name, instead of Patroni's.
+    #[arg(long, value_name = "FILE")]
+    system: Option<PathBuf>,
+    /// With --system: the number of nodes; if not given, the file's `nodes`, or 3.
+    #[arg(long, value_name = "N", requires = "system", value_parser = clap::value_parser!(u8).range(3..=9))]
+    nodes: Option<u8>,
+}
+
+impl SystemArgs {
+    /// Reads the system, if the command line names one, and checks the settings for it.
+    pub(in crate::cli) fn options(&self, set: &[Setting]) -> miette::Result<Option<SystemOptions>> {
+        let Some(file) = &self.system else { return Ok(None) };
+        let mut system = load(file)?;
+        system.nodes = self.nodes.or(system.nodes);
+        let set = set.iter().map(ToString::to_string).collect();
+        let options = SystemOptions { system, set, file: examples::shell_word(file) };
+        options.check().map_err(report)?;
+        Ok(Some(options))
+    }
+}
+
+/// Reads the file of a system. If there is no such file, a bare name means a shipped system.
+pub(super) fn load(file: &Path) -> miette::Result<System> {
+    let is_bare = file.extension().is_none() && file.components().count() == 1;
+    if !is_bare || (file.exists() && !file.is_dir()) {
+        return Ok(SystemFile::load(file)?);
+    }
+    let Some((name, text)) = examples::systems().find(|(name, _)| file == Path::new(name)) else {
+        let shipped = list_of(examples::systems().map(|(name, _)| name), "or");
+        miette::bail!(
+            help = format!("name a file with a table [system], or write {shipped}"),
+            "`{}` is neither a file nor a system that comes with netsplit",
+            file.display()
+        );
+    };
+    let mut system = SystemFile::parse(text, name)?;
+    system.name.get_or_insert_with(|| name.to_owned());
+    Ok(system)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_shipped_system_is_short_and_is_found_by_its_name() {
+        assert_eq!(examples::systems().count(), 3);
+        for (name, text) in examples::systems() {
+            let system = load(Path::new(name)).expect(name);
+            assert_eq!(system.name.as_deref(), Some(name));
+            assert!(!system.packages.is_empty() && system.server.values().all(|it| it.unit.is_some()), "{name}");
+            assert!(text.lines().count() <= 45, "{name}");
+        }
+    }
+
+    #[test]
+    fn an_unknown_name_gets_the_list_of_shipped_systems() {
+        let refused = load(Path::new("nothing")).expect_err("no such system");
+        assert!(refused.help().is_some_and(|help| help.to_string().contains("`redis-sentinel`")));
+    }
+}

@@ -16,14 +16,14 @@ use crate::{
     explain::{self, TrialError},
     host::{Process, check_whereabouts, identify, installed_servers, is_here, is_own},
     observe::{
-        HitCount, ObserveError, Watch, identity_now,
+        HitCount, ObserveError, Watch, identity_now, node_roles,
         probe::{ProbeHosts, Prover, ThisMachine, probe_edges},
-        roles_now,
+        read_ids, roles_now,
     },
 };
 use netsplit_model::{
     agent::{Agent, Answer, HostFacts, RefusalReason, Refused, Request, StopCheck, Watching},
-    clients::{ClientsOrder, ClusterIdentity},
+    clients::ClusterIdentity,
     clock::BootInstant,
     cluster::Inventory,
     cut::{CutId, CutStatus},
@@ -51,7 +51,7 @@ pub struct Local {
 impl Local {
     /// Creates an agent for a cluster whose nodes are in network namespaces of this machine.
     pub fn of(cluster: Inventory, services: Option<Arc<dyn ServiceManager>>, events: EventSink) -> Self {
-        Self { cluster: Some(cluster), services, ..Self::without_cluster(events) }
+        Self { cluster: Some(cluster.spelled_out()), services, ..Self::without_cluster(events) }
     }
 
     /// Creates an agent that can cut, but cannot watch or act.
@@ -88,7 +88,8 @@ impl Local {
         let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
         // If the cluster's servers run elsewhere, the programs on this machine say nothing about them.
         let runs_here = |cluster: &Inventory| {
-            cluster.lab.is_some() || cluster.machines().iter().any(|machine| is_own(&machine.transport))
+            let is_own = cluster.machines().iter().any(|machine| is_own(&machine.transport));
+            cluster.kind().has_sql() && (cluster.lab.is_some() || is_own)
         };
         let servers =
             if self.cluster.as_ref().is_some_and(runs_here) { installed_servers() } else { BTreeMap::new() };
@@ -152,7 +153,10 @@ impl Local {
 
     /// Returns the identity of the cluster, if the controller has named it or the observer's place is here.
     fn identity(&self) -> Option<ClusterIdentity> {
-        let observed_here = self.cluster.as_ref().filter(|cluster| is_here(cluster.observed_from()));
+        let observed_here = self
+            .cluster
+            .as_ref()
+            .filter(|cluster| cluster.kind().has_sql() && is_here(cluster.observed_from()));
         let expected = lock(&self.expected).clone();
         expected.or_else(|| identity_now(observed_here?).ok())
     }
@@ -163,10 +167,29 @@ impl Local {
         Ok(())
     }
 
-    fn start_clients(&self, order: &ClientsOrder) -> Result<(), Refused> {
-        let no_watch =
-            || Refused::of(RefusalReason::Request, "clients start only after the observers".to_owned());
-        Ok(lock(&self.watch).as_mut().ok_or_else(no_watch)?.start_clients(self.cluster()?, order)?)
+    /// Adds something to the observers that run.
+    fn add_to_watch(
+        &self,
+        add: impl FnOnce(&mut Watch, &Inventory) -> Result<(), ObserveError>,
+    ) -> Result<(), Refused> {
+        let no_watch = || Refused::of(RefusalReason::Request, "the observers must start first".to_owned());
+        Ok(add(lock(&self.watch).as_mut().ok_or_else(no_watch)?, self.cluster()?)?)
+    }
+
+    fn read_ids(
+        &self,
+        node: &str,
+        run: &str,
+        within: Duration,
+        stop: &StopCheck<'_>,
+    ) -> Result<Answer, Refused> {
+        let cluster = self.cluster()?;
+        let node = cluster
+            .node(node)
+            .ok_or_else(|| Refused::of(RefusalReason::NoSuchNode, cluster.unknown_machine(node)))?;
+        read_ids(cluster, node, run, within, stop)
+            .map(Answer::Ids)
+            .map_err(|why| Refused::of(RefusalReason::Host, why))
     }
 }
 
@@ -243,7 +266,14 @@ impl Agent for Local {
                     watch.ready(within)?;
                 }
             }
-            Request::StartClients(order) => self.start_clients(&order)?,
+            Request::StartClients(order) => {
+                self.add_to_watch(|watch, cluster| watch.start_clients(cluster, &order))?;
+            }
+            Request::Repeat(commands) => {
+                self.add_to_watch(|watch, cluster| watch.repeat(cluster, &commands))?;
+            }
+            Request::NodeRoles => return Ok(Answer::NodeRoles(node_roles(self.cluster()?))),
+            Request::ReadIds { node, run, within } => return self.read_ids(&node, &run, within, stop),
             Request::EndClients => lock(&self.watch).iter_mut().for_each(Watch::end_clients),
             Request::EndWatch { last_check } => {
                 let watch = lock(&self.watch).take();

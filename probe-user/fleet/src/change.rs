@@ -17,8 +17,9 @@ pub(crate) enum UndoableChange {
 }
 
 impl UndoableChange {
-    /// Returns the change that an action makes (`true`) or undoes (`false`); `None` if there is nothing to undo.
-    pub(crate) fn of(act: &ActionRequest) -> Option<(Self, bool)> {
+    /// Returns the change that an action makes (`true`) or undoes (`false`); `None` if there is nothing to undo. Patroni starts
+    /// PostgreSQL again by itself.
+    pub(crate) fn of(act: &ActionRequest, has_patroni: bool) -> Option<(Self, bool)> {
         let (server, made) = match &act.operation {
             Operation::Patroni(request) => {
                 let Some(PatroniChange::Maintenance(on)) = request.change else { return None };
@@ -32,12 +33,15 @@ impl UndoableChange {
                 ));
             }
             Operation::PausePostmaster => (Server::Postgres, true),
-            // Patroni starts PostgreSQL again, and SIGHUP ends no server.
-            Operation::Stop(Server::Postgres)
-            | Operation::Kill { server: Server::Postgres, .. }
-            | Operation::Kill { signal: Signal::Hup, .. }
-            | Operation::Reboot { .. }
-            | Operation::Run(_) => return None,
+            Operation::Stop(Server::Postgres) | Operation::Kill { server: Server::Postgres, .. }
+                if has_patroni =>
+            {
+                return None;
+            }
+            // SIGHUP ends no server.
+            Operation::Kill { signal: Signal::Hup, .. } | Operation::Reboot { .. } | Operation::Run(_) => {
+                return None;
+            }
             Operation::Stop(server) | Operation::Kill { server, .. } | Operation::Pause(server) => {
                 (*server, true)
             }
@@ -69,7 +73,7 @@ mod tests {
             (Operation::Reboot { clean: true, off: Duration::ZERO }, None),
         ] {
             let act = ActionRequest { node: Some("pg1".to_owned()), timeout: Duration::ZERO, operation };
-            assert_eq!(UndoableChange::of(&act), change, "{act:?}");
+            assert_eq!(UndoableChange::of(&act, true), change, "{act:?}");
         }
     }
 }

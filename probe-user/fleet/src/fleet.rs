@@ -23,8 +23,9 @@ use netsplit_model::{
     causes::in_a_line,
     clients::{ClientOrder, ClientsOrder},
     cluster::{Inventory, Node, Target},
-    events::{EventSink, HostSeen, LeftBehind},
+    events::{EventSink, HostSeen, LeftBehind, NodeRole},
     lock,
+    policy::Roles,
 };
 
 use super::members::{FleetMember, FleetMembers};
@@ -43,6 +44,8 @@ pub struct Fleet {
     machines: BTreeMap<String, Target>,
     /// The names of the nodes, which have Patroni.
     patronis: Vec<String>,
+    /// Whether netsplit watches the nodes by SQL. Otherwise each host runs the commands of its own nodes.
+    has_sql: bool,
     cuts: Cuts,
     /// Maintenance mode that no host could switch off yet.
     maintenance: Mutex<Option<LeftBehind>>,
@@ -66,6 +69,7 @@ impl Fleet {
             client: written.map(|cluster| cluster.written_from().clone()),
             machines: machines.map(|machine| (machine.name.clone(), machine.transport.clone())).collect(),
             patronis: cluster.iter().flat_map(|cluster| cluster.names()).map(str::to_owned).collect(),
+            has_sql: cluster.is_none_or(|cluster| cluster.kind().has_sql()),
             cuts: Cuts::new(Arc::clone(&members), events),
             maintenance: Mutex::default(),
             members,
@@ -105,6 +109,14 @@ impl Fleet {
         Ok(all)
     }
 
+    /// Asks each host for the roles of its own nodes.
+    fn node_roles(&self, stop: &StopCheck<'_>) -> Result<BTreeMap<String, NodeRole>, Refused> {
+        let ask = |_, member: &FleetMember| member.ask::<BTreeMap<_, _>>(Request::NodeRoles, stop);
+        let all: Result<Vec<_>, _> =
+            self.members.these(&self.members.with_machines(), ask).into_iter().collect();
+        Ok(all?.into_iter().flatten().collect())
+    }
+
     /// Sends a request without an answer to all hosts.
     fn tell_all(&self, request: &Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         let done = at_once(&self.members.0, |member| member.ask::<()>(request.clone(), stop));
@@ -116,6 +128,7 @@ impl Fleet {
         let places =
             self.client.as_ref().map(|client| [&self.observer, client].map(|it| self.members.of(it)));
         if let Some([Ok(observer), Ok(client)]) = places
+            && self.has_sql
             && observer.host != client.host
             && let Ok(identity) = observer.ask(Request::ClusterIdentity, stop)
         {
@@ -328,6 +341,11 @@ impl Agent for Fleet {
     fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         match request {
             Request::Describe => self.describe().map(Answer::Host),
+            Request::NodeRoles => self.node_roles(stop).map(Answer::NodeRoles),
+            Request::Roles if !self.has_sql => Ok(Answer::Roles(Roles::said_by(&self.node_roles(stop)?))),
+            Request::ReadIds { ref node, .. } => {
+                self.members.of(self.machines.get(node).unwrap_or(&Target::Local))?.agent.ask(request, stop)
+            }
             Request::Roles | Request::ClusterIdentity => {
                 self.members.of(&self.observer)?.agent.ask(request, stop)
             }
@@ -391,7 +409,7 @@ impl Agent for Fleet {
                 self.introduce_cluster(stop);
                 self.tell_all(&request, stop)
             }
-            Request::ExpectCluster(_) | Request::Seen { .. } | Request::EndClients => {
+            Request::ExpectCluster(_) | Request::Repeat(_) | Request::Seen { .. } | Request::EndClients => {
                 self.tell_all(&request, stop)
             }
             Request::StartClients(order) => self.start_clients(&order, stop),

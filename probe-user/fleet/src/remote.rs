@@ -58,6 +58,8 @@ struct Connection {
     watching: Mutex<Option<Watching>>,
     /// The clients that run on the host beside `app`, if any do.
     clients: Mutex<Option<ClientsOrder>>,
+    /// The commands that the agent runs again and again, if there are any.
+    repeated: Mutex<Option<Request>>,
     /// The run for which the host is reserved, if it is.
     reserved: Mutex<Option<Reservation>>,
     /// Whether the controller watches for a live view, not for the record of a run.
@@ -157,12 +159,17 @@ impl Connection {
             opening: Mutex::default(),
             watching: Mutex::default(),
             clients: Mutex::default(),
+            repeated: Mutex::default(),
             reserved: Mutex::default(),
             is_live_view: AtomicBool::new(false),
             cuts: Mutex::default(),
             changes: Mutex::default(),
             over: AtomicBool::new(false),
         }
+    }
+
+    fn has_patroni(&self) -> bool {
+        self.order.cluster.as_ref().is_none_or(|cluster| cluster.system.is_none())
     }
 
     fn session(&self) -> Arc<Session> {
@@ -258,7 +265,9 @@ impl Connection {
             order.restarts += 1;
             order.clone()
         });
-        let mut requests = whom.map(Request::Watch).into_iter().chain(clients.map(Request::StartClients));
+        let repeated = whom.and(lock(&self.repeated).clone());
+        let mut requests =
+            whom.map(Request::Watch).into_iter().chain(clients.map(Request::StartClients)).chain(repeated);
         requests.try_for_each(|request| self.session().ask(request, TO_THE_END).map(drop))
     }
 
@@ -434,13 +443,18 @@ impl Connection {
         };
         let undone = match ask(Operation::Resume(server)) {
             // Patroni starts PostgreSQL.
-            Err(_) if server != Server::Postgres => ask(Operation::Start(server)),
+            Err(_) if server != Server::Postgres || !self.has_patroni() => ask(Operation::Start(server)),
             resumed => resumed,
         };
         undone.map_err(|refused| LeftBehind {
             what: format!("{server} may still be stopped: {}", in_a_line(&refused)),
-            command: match cluster.as_ref().and_then(|cluster| cluster.machine(&node)) {
-                Some(known) if server != Server::Postgres => {
+            command: match cluster
+                .clone()
+                .map(Inventory::spelled_out)
+                .as_ref()
+                .and_then(|cluster| cluster.machine(&node))
+            {
+                Some(known) if !known.leaves_to_manager(server) => {
                     format!("systemctl restart {}", known.unit(server))
                 }
                 _ => "pkill -CONT postgres".to_owned(),
@@ -459,6 +473,7 @@ impl Agent for Remote {
                 *lock(&connection.watching) = Some(*whom);
             }
             Request::StartClients(order) => *lock(&connection.clients) = Some(order.clone()),
+            Request::Repeat(_) => *lock(&connection.repeated) = Some(request.clone()),
             Request::EndClients => *lock(&connection.clients) = None,
             Request::EndWatch { .. } => *lock(&connection.watching) = None,
             Request::Reserve(run) => *lock(&connection.reserved) = Some(run.clone()),
@@ -477,7 +492,11 @@ impl Agent for Remote {
         if needs_an_agent {
             connection.find_again(false)?;
         }
-        let change = if let Request::Act(act) = &request { UndoableChange::of(act) } else { None };
+        let change = if let Request::Act(act) = &request {
+            UndoableChange::of(act, connection.has_patroni())
+        } else {
+            None
+        };
         if let Some((change, true)) = &change {
             lock(&connection.changes).entry(change.clone()).or_insert(false);
         }

@@ -33,9 +33,11 @@ use netsplit_model::{
     clock::{BootInstant, on_clock_ahead},
     cluster::{Inventory, SshHost, Target},
     events::{
-        ClockOffset, Event, EventSink, HeldAddresses, InsideState, LostAgent, Payload, Source, Trouble,
+        ClockOffset, Event, EventSink, HeldAddresses, InsideState, LostAgent, NodeRole, Payload, Source,
+        Trouble, Writable,
     },
     lock,
+    system::SystemFacts,
     wire::{Hello, ToAgent},
 };
 
@@ -102,6 +104,8 @@ struct Link {
     nodes: Vec<String>,
     /// Whether the client writes from the host.
     has_client: bool,
+    /// The system, if Patroni does not manage the cluster.
+    system: Option<SystemFacts>,
     /// The machines of which the agent watches the virtual addresses.
     with_addresses: Mutex<BTreeSet<String>>,
     input: Mutex<Option<ChildStdin>>,
@@ -354,6 +358,7 @@ impl Link {
             host: host.to_string(),
             events: events.clone(),
             nodes: own.map(|node| node.name.clone()).collect(),
+            system: cluster.as_ref().and_then(Inventory::system_facts),
             has_client: cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(&here)),
             with_addresses: Mutex::default(),
             input: Mutex::new(input),
@@ -392,9 +397,8 @@ impl Link {
     }
 
     fn tell_silent(&self, since: BootInstant) {
-        for node in &self.nodes {
-            self.events.send(Event::now(Some(node), Source::Agent, None, InsideState::Silent).seen_at(since));
-        }
+        let down = NodeRole::Down("its host went down".to_owned());
+        self.tell_nodes(since, Source::Agent, &(InsideState::Silent, down, Writable::No));
         self.tell_addresses(since, Some(&HeldAddresses::default()));
     }
 
@@ -416,11 +420,34 @@ impl Link {
     fn tell_unseen(&self, since: BootInstant) {
         let why = self.tell_lost(since);
         self.trouble(why.clone());
-        for node in &self.nodes {
-            let unseen = InsideState::Unseen { unseen: why.clone() };
-            self.events.send(Event::now(Some(node), Source::Postgres, None, unseen).seen_at(since));
-        }
+        let unseen = (
+            InsideState::Unseen { unseen: why.clone() },
+            NodeRole::Unknown(why.clone()),
+            Writable::Unknown(why),
+        );
+        self.tell_nodes(since, Source::Postgres, &unseen);
         self.tell_addresses(since, None);
+    }
+
+    /// Records the state of the host's nodes when its agent cannot say it, in the events that their kind of system has.
+    fn tell_nodes(
+        &self,
+        since: BootInstant,
+        source: Source,
+        (inside, role, writable): &(InsideState, NodeRole, Writable),
+    ) {
+        let system = self.system.as_ref();
+        for node in self.nodes.iter().map(|node| Some(node.as_str())) {
+            let tell = |event: Event| self.events.send(event.seen_at(since));
+            if system.is_none_or(|system| system.kind.has_sql()) {
+                tell(Event::now(node, source, None, inside.clone()));
+            } else if system.is_some_and(|system| system.why_not_seen_writable().is_none()) {
+                tell(Event::now(node, Source::Agent, None, writable.clone()));
+            }
+            if system.is_some_and(|system| system.roles) {
+                tell(Event::now(node, Source::Agent, None, role.clone()));
+            }
+        }
     }
 
     fn trouble(&self, words: String) {

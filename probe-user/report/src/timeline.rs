@@ -140,6 +140,11 @@ pub fn line(transition: &Transition) -> Line {
             (Tone::Bad, format!("PostgreSQL does not answer inside, was {from}"))
         }
         TransitionKind::TimelineGrew => (Tone::Change, format!("WAL timeline {to}, was {from}")),
+        TransitionKind::RoleChanged => (Tone::Change, format!("{to}, was {from}")),
+        TransitionKind::NodeWritable => (Tone::Change, "leads, and acknowledges writes".to_owned()),
+        TransitionKind::NodeNotWritable => {
+            (Tone::Change, "no longer acknowledges writes as the leader".to_owned())
+        }
         TransitionKind::WritesStopped => (Tone::Bad, "writes stop".to_owned()),
         TransitionKind::WritesBack => (Tone::Good, format!("writes are back, {from}")),
         TransitionKind::TwoPrimariesBegin => (Tone::Alarm, format!("TWO WRITABLE PRIMARIES: {to}")),

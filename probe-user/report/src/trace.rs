@@ -59,6 +59,9 @@ fn kinds(what: TransitionKind) -> &'static [EventKind] {
             &[EventKind::Server, EventKind::LeaderKey]
         }
         TransitionKind::PostgresWritable
+        | TransitionKind::RoleChanged
+        | TransitionKind::NodeWritable
+        | TransitionKind::NodeNotWritable
         | TransitionKind::PostgresReadOnly
         | TransitionKind::PostgresStopped
         | TransitionKind::TimelineGrew

@@ -55,6 +55,9 @@ pub(crate) struct Access {
 impl Access {
     /// Reads what the inventory does not say from the configuration of this host's Patroni.
     pub(crate) fn of(cluster: &Inventory) -> Self {
+        if !cluster.kind().has_sql() {
+            return Self::default();
+        }
         let with_tls = cluster.etcd.endpoints.iter().any(|url| url.starts_with("https:"));
         let needed = cluster.postgres.is_none() || with_tls || cluster.patroni.https;
         // A host that has only etcd or `HAProxy` needs no login.
@@ -167,7 +170,8 @@ fn http(tls: Option<&Tls>) -> reqwest::ClientBuilder {
 /// Reads the configuration of a Patroni on this machine, preferably of the one on this host itself. If the first node's container is
 /// stopped, the next node has the same logins. The inventory of a lab has all of them.
 fn config_here(cluster: &Inventory) -> Option<Result<PatroniConfig, ConfigError>> {
-    let is_used = |node: &&Node| cluster.lab.is_none() && is_here(&node.transport);
+    let is_used =
+        |node: &&Node| cluster.lab.is_none() && cluster.system.is_none() && is_here(&node.transport);
     let mut here: Vec<&Node> = cluster.nodes.iter().filter(is_used).collect();
     here.sort_by_key(|node| !is_own(&node.transport));
     let mut configs = here.into_iter().map(PatroniConfig::of);
@@ -241,7 +245,7 @@ fn postgres(cluster: &Inventory, config: &PatroniConfig) -> Config {
     }
     let part = |part| config.text(&format!("{SUPERUSER}.{part}"));
     to.dbname("postgres");
-    if config.has("postgresql") {
+    if config.has("postgresql") || cluster.system.is_some() {
         to.user(part("username").unwrap_or_else(|| "postgres".to_owned()));
     }
     if let Some(password) = part("password") {

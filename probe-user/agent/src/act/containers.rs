@@ -39,6 +39,14 @@ fn succeed(command: Command) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Returns whether the container ends with this server: it is the container's first process, or the only server there.
+fn is_first_process(server: Server, node: &Node) -> bool {
+    let Target::Container(name) = &node.transport else { return false };
+    let first = Container::named(name).ok().map(|container| container.pid);
+    node.server.len() == 1
+        || first.is_some() && Process::of(server, node).ok().map(|process| process.pid()) == first
+}
+
 impl ServiceManager for Containers {
     fn manages(&self, node: &Node) -> bool {
         matches!(node.transport, Target::Container(_))
@@ -52,14 +60,20 @@ impl ServiceManager for Containers {
     fn stop(&self, server: Server, node: &Node) -> Option<Command> {
         let has_patroni = || Process::of(Server::Patroni, node).is_ok();
         let is_main = match server {
+            _ if node.described(server).is_some() => is_first_process(server, node),
             Server::Patroni => true,
-            Server::Postgres => false,
+            Server::Postgres | Server::Named(_) => false,
             Server::Etcd | Server::Haproxy => !has_patroni(),
         };
         is_main.then(|| command(node, ["stop", "-t", GRACE]).ok())?
     }
 
-    fn start(&self, _: Server, node: &Node) -> Result<(), Failure> {
+    fn start(&self, server: Server, node: &Node) -> Result<(), Failure> {
+        // Only the container's own command knows how to start one of its several servers.
+        let runs = matches!(&node.transport, Target::Container(name) if Container::named(name).is_ok());
+        if runs && node.described(server).is_some() {
+            return succeed(command(node, ["restart"])?);
+        }
         succeed(command(node, ["start"])?)
     }
 

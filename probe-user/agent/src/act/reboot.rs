@@ -37,10 +37,11 @@ pub(super) fn reboot(
 ) -> Result<ActionOutcome, ActError> {
     let node = context.named()?;
     let servers = context.cluster.servers_on(&node.name);
-    let Some(first) = servers.first().copied() else {
+    let first = servers.first().copied();
+    if first.is_none() && context.cluster.node(&node.name).is_none() {
         let why = format!("{} is a machine of a lab, and only the nodes there can reboot", node.name);
         return Err(ActError::Impossible(why));
-    };
+    }
     // On another host, the agent knows its own node by the name of that host.
     if node.transport == Target::Local {
         return Err(ActError::Impossible(format!(
@@ -90,7 +91,10 @@ pub(super) fn reboot(
     // What is registered here is needed if the run ends before the machine is on again.
     if clean {
         // Patroni stops first: it needs its etcd to release the leader key. `HAProxy` is the first server of a machine without them.
-        for server in [Server::Patroni, Server::Etcd, first] {
+        let of_patroni = [Server::Patroni, Server::Etcd].into_iter().chain(first);
+        let order: Vec<_> =
+            if node.server.is_empty() { of_patroni.collect() } else { servers.into_iter().rev().collect() };
+        for server in order {
             match Process::of(server, node) {
                 Err(ProcessError::NotRunning { .. }) => {}
                 process => {
@@ -99,7 +103,7 @@ pub(super) fn reboot(
                 }
             }
         }
-    } else {
+    } else if let Some(first) = first {
         runs_again(first, context, node);
     }
     if let Err(error) = manager.switch(node, false) {
@@ -113,6 +117,7 @@ pub(super) fn reboot(
         thread::sleep(GLANCE);
     }
     manager.switch(node, true)?;
+    let Some(first) = first else { return Ok(said(format!("{} is on again", node.name))) };
     let pid = started(first, node, context.timeout, context.stop)?;
     Ok(said(format!("{} is on again, and {first} (pid {pid}) is started", node.name)))
 }

@@ -101,9 +101,11 @@ pub(super) fn shut_down(
 ) -> Result<(), ActError> {
     let command = context.manager(node).and_then(|manager| manager.stop(server, node));
     match (server, command) {
+        (_, Some(command)) if !node.leaves_to_manager(server) => {
+            Program::new(command).succeed(context.timeout, context.stop)?;
+        }
         (Server::Postgres, _) => process.signal(Number::INT)?,
-        (_, Some(command)) => drop(Program::new(command).succeed(context.timeout, context.stop)?),
-        (_, None) => process.signal(Number::TERM)?,
+        _ => process.signal(Number::TERM)?,
     }
     context.wait_for_end(process, &named(server, node, process))
 }
@@ -111,7 +113,10 @@ pub(super) fn shut_down(
 /// Starts a server with the service manager. If the server runs already, that is a mistake, unless the manager may have started it.
 pub(super) fn start(server: Server, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
     let node = home(server, context)?;
-    let instead = "write a step such as run = [\"ssh\", \"HOST\", \"systemctl\", \"start\", \"patroni\"]";
+    let instead = &format!(
+        "write a step such as run = [\"ssh\", \"HOST\", \"systemctl\", \"start\", \"{}\"]",
+        server.word()
+    );
     let manager = context.needed_manager(&format!("start {server} there"), instead)?;
     if let Ok(process) = Process::of(server, node) {
         let runs = format!("{} runs already", named(server, node, &process));
@@ -129,6 +134,15 @@ fn named(server: Server, node: &Node, process: &Process) -> String {
 /// Returns the node on which the step's server runs.
 fn home<'a>(server: Server, context: &ActionContext<'a>) -> Result<&'a Node, ActError> {
     let node = context.named()?;
+    if node.described(server).is_some() {
+        return Ok(node);
+    }
+    if let Server::Named(name) = server {
+        return Err(ActError::Impossible(format!(
+            "{} has no server `{name}`: add [system.server.{name}]",
+            node.name
+        )));
+    }
     if matches!(server, Server::Postgres | Server::Patroni) {
         return context.member(&node.name);
     }
@@ -165,9 +179,9 @@ pub(super) fn started(
 }
 
 /// Registers that a server is started again at the end of the run, unless it is running then. Call it before the server
-/// is stopped. PostgreSQL is left to Patroni, which starts it.
+/// is stopped. Under Patroni, PostgreSQL is left to Patroni, which starts it.
 pub(super) fn runs_again(server: Server, context: &ActionContext<'_>, node: &Node) {
-    if server == Server::Postgres {
+    if node.leaves_to_manager(server) {
         return;
     }
     let manager = context.manager(node);
@@ -193,7 +207,7 @@ pub(super) fn recover(
         }
         Ok(_) => Err(left(format!("{server} is paused: netsplit paused it, and could not resume it"))),
         // Patroni starts it.
-        Err(ProcessError::NotRunning { .. }) if server == Server::Postgres => Ok(None),
+        Err(ProcessError::NotRunning { .. }) if node.leaves_to_manager(server) => Ok(None),
         Err(error) if error.is_without_node() => Ok(None),
         Err(ProcessError::NotRunning { .. }) if start => start_again(server, node, manager, None),
         Err(ProcessError::NotRunning { .. }) => {

@@ -1,4 +1,4 @@
-//! Tries once what a run needs of a cluster, for `netsplit doctor --cluster`. Nothing is written, stopped or cut.
+//! Tries once what a run needs of a cluster, for `netsplit doctor --cluster`. Nothing is stopped or cut.
 
 use std::{sync::Arc, time::Duration};
 
@@ -7,14 +7,14 @@ use tokio::time::{Instant, sleep};
 use tokio_postgres::Config;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::{log::log, settings::settings, streaming::streaming};
+use super::{commands::commands, log::log, settings::settings, streaming::streaming};
 use crate::{
     access::{self, Access, RestApi},
     act::{ServiceManager, left_behind, manager_of},
     host::{NamespaceError, Process, ProcessError, block_on, is_here, path_on, within},
     observe::{
-        KeySpace, Leader, ObserveError, OpenError, OwnCluster, PostgresSession, Roster, Unproven, gateways,
-        get_within, inspect_haproxy,
+        KeySpace, Leader, Members, ObserveError, OpenError, OwnCluster, PostgresSession, Roster, Unproven,
+        gateways, get_within, inspect_haproxy,
     },
 };
 use netsplit_model::{
@@ -24,6 +24,7 @@ use netsplit_model::{
     clients::ClusterIdentity,
     cluster::{Client, Inventory, Node, PatroniSetup, Server, Store, Target},
     events::LeftBehind,
+    system::SystemKind,
 };
 
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -47,14 +48,22 @@ pub(crate) fn inspect(
     let mut findings = Vec::new();
     for machine in cluster.machines().into_iter().filter(|machine| is_here(&machine.transport)) {
         let (mut found, mut has_session) = (Vec::new(), false);
-        if let Some(node) = cluster.node(&machine.name) {
+        if let Some(node) = cluster.node(&machine.name).filter(|_| cluster.kind().has_sql()) {
             let inside = block_on(from_inside(node, &access))?;
             has_session = inside.verdict == Ability::Works;
-            found.extend([inside, log(cluster, node)]);
+            found.push(inside);
+            found.extend((cluster.kind() == SystemKind::Patroni).then(|| log(cluster, node)));
         }
-        found.push(processes(machine, &cluster.servers_on(&machine.name), &left, has_session));
-        found.push(service_manager(machine, services));
+        let servers = cluster.servers_on(&machine.name);
+        if !servers.is_empty() {
+            found.push(processes(machine, &servers, &left, has_session));
+            found.push(service_manager(machine, services));
+        }
         findings.extend(found.into_iter().map(|finding| finding.of(&machine.name)));
+    }
+    findings.extend(commands(cluster));
+    if !cluster.kind().has_sql() {
+        return Ok(findings);
     }
     findings.extend(block_on(inspect_haproxy(cluster))?);
     // Without `[observer]`, a run watches from a node that its scenario does not touch, so each node must be able to.
@@ -152,7 +161,14 @@ fn processes(machine: &Node, servers: &[Server], left: &[LeftBehind], has_sessio
     }
     let left = left.iter().find(|left| left.node.as_ref() == Some(&machine.name));
     let fix = left.map_or_else(
-        || "start or resume them; if they run, correct `data_dir` and `transport`".to_owned(),
+        || {
+            let keys = if machine.server.is_empty() {
+                "`data_dir` and `transport`"
+            } else {
+                "`unit` or `program` in [system.server]"
+            };
+            format!("start or resume them; if they run, correct {keys}")
+        },
         |left| format!("a killed run had stopped them: `{}` lets them run again", left.command),
     );
     CheckResult::fails(WHAT, verdict, missing.join("; "), &fix)
@@ -178,6 +194,9 @@ pub(super) const NO_REST: &str = "start Patroni; if it runs, correct `address`, 
 /// Tries the views over the network. No run can begin if one of them is missing.
 async fn from_outside(cluster: &Inventory, access: &Access) -> Result<Vec<CheckResult>, ObserveError> {
     const WHAT: &str = CheckResult::REST;
+    if let Some(members) = Members::of(cluster, access) {
+        return Ok(roles_by_sql(&members).await);
+    }
     let mut findings = Vec::new();
     let (mut versions, mut current, mut answers) = (Vec::new(), None, Vec::new());
     for node in &cluster.nodes {
@@ -205,6 +224,24 @@ async fn from_outside(cluster: &Inventory, access: &Access) -> Result<Vec<CheckR
     findings.extend(settings(cluster, &versions, current.as_ref()));
     findings.push(store(cluster, access).await?);
     Ok(findings)
+}
+
+/// The fix for a node that does not answer a query over the network.
+const NO_SQL: &str = "start PostgreSQL; if it runs, correct `address` and `postgres_port`, or write a login into [postgres] that \
+    pg_hba.conf accepts from there";
+
+async fn roles_by_sql(members: &Members) -> Vec<CheckResult> {
+    let judged = |(name, answer): (String, Result<Option<u32>, String>)| match answer {
+        Ok(Some(_)) => CheckResult::works(CheckResult::ROLE, format!("{name} is the primary")),
+        Ok(None) => CheckResult::works(CheckResult::ROLE, format!("{name} is a standby")),
+        Err(why) => CheckResult::fails(CheckResult::ROLE, Ability::Missing, format!("{name}: {why}"), NO_SQL),
+    };
+    members
+        .ask()
+        .await
+        .into_iter()
+        .map(|(name, answer)| judged((name, answer.map(|member| member.timeline))))
+        .collect()
 }
 
 /// Returns what a Patroni answers, or `None` if it refuses or is silent.
@@ -323,6 +360,7 @@ async fn reach(
         let (verdict, fix) = match why {
             Unproven::Lost(why) => return missing(why),
             Unproven::Unknown(_) => (Ability::Missing, NO_REST),
+            Unproven::NoMember(_) => (Ability::Missing, NO_SQL),
             Unproven::Foreign { .. } => (Ability::Missing, OTHER_CLUSTER),
             Unproven::Refused(_) => (Ability::Lacking, NO_IDENTITY),
         };

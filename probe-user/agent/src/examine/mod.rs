@@ -2,6 +2,7 @@
 
 mod attempt;
 mod cluster;
+mod commands;
 mod log;
 mod settings;
 mod streaming;

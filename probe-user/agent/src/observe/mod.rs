@@ -10,13 +10,14 @@
 //! | `postgres_port` | each node's PostgreSQL port | outside | 1 s; 250 ms while it serves no client | 1 s |
 //! | `open_session` | a session with each PostgreSQL that is kept open | outside | 1 s | never |
 //! | `postgres_inside` | each PostgreSQL's own state, whether it streams, and the standbys that stream from it | Unix socket | 200 ms | 1 s |
-//! | `process` | the first process of PostgreSQL and of Patroni on each node | the kernel | 500 ms | – |
+//! | `process` | the first process of each server on each node | the kernel | 500 ms | – |
 //! | `peers` | the ports of the nodes on other hosts | each host of a cluster of several | 1 s | 1 s |
 //! | `haproxy` | `HAProxy`'s view of its servers | Unix socket, or its statistics page | 200 ms | 1 s |
 //! | `pgbouncer` | the clients of each pgbouncer that wait | Unix socket | 1 s | 1 s |
 //! | `log` | what Patroni writes to its log on each node | the file | 250 ms | – |
 //! | `kernel` | the hits of a cut's rules | the datapath's maps | 50 ms | – |
 //! | `address` | the virtual addresses that each machine holds | the kernel | 500 ms | – |
+//! | `commands` | each node's `role` and `ready`, and the commands of a scenario | the node | 200 ms to 1 s | 2 s |
 //! | `clients` | numbered writes and reads, as applications send them | each client's place | 100 ms to 2 s | each client's own |
 //!
 //! "Outside" is the place that the inventory names as observer. Cuts do not affect Unix sockets. An event has the time
@@ -30,14 +31,17 @@
 
 mod address;
 mod clients;
+mod commands;
 mod etcd;
 #[cfg(test)]
 pub(crate) mod fakes;
 mod haproxy;
 mod kernel;
 mod log;
+mod members;
 mod observers;
 mod open_session;
+mod pace;
 mod patroni;
 mod peers;
 mod pgbouncer;
@@ -49,88 +53,28 @@ mod process;
 mod reach;
 mod roles;
 mod subject;
+mod system;
 mod watch;
 
 pub(crate) use clients::{Leader, OwnCluster, Unproven, identity_now};
+pub(crate) use commands::{node_roles, read_ids};
 pub(crate) use etcd::{EtcdMember, KeySpace, gateways};
 pub(crate) use haproxy::inspect_haproxy;
 pub use kernel::HitCount;
 pub(crate) use log::journal_has;
+pub(crate) use members::Members;
 pub use observers::ObserveError;
 pub(crate) use pgbouncer::pgbouncer_of;
 pub(crate) use postgres_inside::{physical_slots, replication_peers};
 pub(crate) use postgres_session::{OpenError, PostgresSession};
 pub(crate) use reach::get_within;
-pub(crate) use roles::{Roster, roles_now};
+pub(crate) use roles::Roster;
+pub(crate) use system::roles_now;
 pub use watch::Watch;
 
-use netsplit_model::cluster::{Inventory, Node};
-
-use crate::{
-    access::Access,
-    host::{is_here, is_own},
-};
-use observers::Observers;
-use subject::Reporter;
+use netsplit_model::cluster::Node;
 
 /// Finds what the observers need to know of a node and Patroni's configuration does not say. `process` is any process of the node.
 pub(crate) async fn find(node: &mut Node, process: u32) {
     node.pgbouncer = pgbouncer::find(node, process).await;
-}
-
-/// Returns the observers that use the network, with or without that of the leader key's lease.
-fn outside_of(
-    reporter: &Reporter,
-    inventory: &Inventory,
-    access: &Access,
-    with_lease: bool,
-) -> Result<Observers, ObserveError> {
-    let mut observers = Observers::default();
-    for node in &inventory.nodes {
-        observers.add(patroni::RestObserver::new(reporter, node, access), patroni::RestObserver::run);
-        let port = postgres_port::PortObserver::new(reporter, node, access);
-        observers.add(port, postgres_port::PortObserver::run);
-        observers.add(open_session::KeptSession::new(reporter, node, access), open_session::KeptSession::run);
-    }
-    observers.add(patroni::Cluster::new(reporter, inventory, access), patroni::Cluster::run);
-    if !inventory.etcd.endpoints.is_empty() {
-        let gateways = gateways(inventory, access)?;
-        if with_lease {
-            observers.add(etcd::Lease::new(reporter, inventory, gateways.clone()), etcd::Lease::run);
-        }
-        observers.add(etcd::Keys::new(reporter, inventory, access, gateways), etcd::Keys::run);
-    }
-    Ok(observers)
-}
-
-/// Returns the observers of the nodes that this process can enter. Cuts do not affect Unix sockets and processes.
-fn inside(reporter: &Reporter, inventory: &Inventory, access: &Access) -> Observers {
-    let mut observers = Observers::default();
-    for node in inventory.nodes.iter().filter(|node| is_here(&node.transport)) {
-        if let Some(socket) = postgres_session::socket_of(node) {
-            let inside = postgres_inside::PostgresInside::new(reporter, node, access, socket);
-            observers.add(inside, postgres_inside::PostgresInside::run);
-        }
-        if let Some(socket) = &node.pgbouncer {
-            observers.add(pgbouncer::Pooler::new(reporter, node, socket), pgbouncer::Pooler::run);
-        }
-        for process in process::Processes::all(reporter, node) {
-            observers.add(process, process::Processes::run);
-        }
-        // If the node is this host itself, the observers here also check how it reaches its peers on other hosts.
-        if is_own(&node.transport) {
-            for peer in inventory.nodes.iter().filter(|peer| !is_here(&peer.transport)) {
-                for port in peers::PeerObserver::both(reporter, &node.name, peer, access) {
-                    observers.add(port, peers::PeerObserver::run);
-                }
-            }
-        }
-    }
-    for addresses in address::Addresses::all(reporter, inventory) {
-        observers.add(addresses, address::Addresses::run);
-    }
-    if let Some(servers) = haproxy::Servers::new(reporter, inventory) {
-        observers.add(servers, haproxy::Servers::run);
-    }
-    observers
 }

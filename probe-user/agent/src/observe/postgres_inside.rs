@@ -26,7 +26,7 @@ use super::{
 use crate::{access::Access, host::path_on};
 use netsplit_model::{
     cluster::{Node, Target},
-    events::{Inside, InsideState, Source, Standbys, Streaming, Trouble, WalPosition, WalReceiver},
+    events::{Inside, InsideState, NodeRole, Source, Standbys, Streaming, Trouble, WalPosition, WalReceiver},
 };
 
 const PERIOD: Duration = Duration::from_millis(200);
@@ -96,6 +96,8 @@ pub(super) struct PostgresInside {
     /// a server in recovery never returns to an older timeline.
     followed: u32,
     inside: Subject<InsideState>,
+    /// The role that follows from that, if no Patroni says who leads.
+    role: Option<Subject<NodeRole>>,
     replication: Subject<Option<Standbys>>,
     receiver: Subject<Option<WalReceiver>>,
     lsn: Subject<WalPosition>,
@@ -110,6 +112,7 @@ impl PostgresInside {
             socket: (node.transport.clone(), socket),
             session: None,
             followed: 0,
+            role: None,
             inside: reporter.subject(Some(&node.name), Source::Postgres),
             replication: reporter.subject(Some(&node.name), Source::Postgres),
             receiver: reporter.subject(Some(&node.name), Source::Postgres),
@@ -119,6 +122,25 @@ impl PostgresInside {
         }
     }
 
+    /// Makes it report the node's role, too.
+    pub(super) fn with_role(self, reporter: &Reporter, node: &Node) -> Self {
+        Self { role: Some(reporter.subject(Some(&node.name), Source::Postgres)), ..self }
+    }
+
+    fn saw(&mut self, state: InsideState) {
+        if let Some(role) = &mut self.role {
+            role.saw(match &state {
+                InsideState::Answers(inside) if inside.in_recovery => NodeRole::Follower,
+                InsideState::Answers(_) => NodeRole::Leader,
+                InsideState::Silent => NodeRole::Down("PostgreSQL does not answer".to_owned()),
+                InsideState::Refuses(why) | InsideState::Unseen { unseen: why } => {
+                    NodeRole::Unknown(why.clone())
+                }
+            });
+        }
+        self.inside.saw(state);
+    }
+
     pub(super) async fn run(mut self) {
         poll(PERIOD, async || {
             let answer = timeout(ANSWER_TIMEOUT, self.ask()).await;
@@ -126,7 +148,7 @@ impl PostgresInside {
                 Ok(row) => row,
                 Err(error) => {
                     self.session = None;
-                    self.inside.saw(match error {
+                    self.saw(match error {
                         OpenError::Down(_) => InsideState::Silent,
                         refused => InsideState::Refuses(refused.into()),
                     });
@@ -141,7 +163,7 @@ impl PostgresInside {
                         self.followed = self.followed.max(inside.timeline);
                         inside.timeline = self.followed;
                     }
-                    self.inside.saw(InsideState::Answers(inside));
+                    self.saw(InsideState::Answers(inside));
                     self.replication.saw(standbys);
                     self.receiver.saw(receiver(row.try_get(5).ok().flatten()));
                     if Instant::now() >= self.lsn_due {

@@ -9,7 +9,7 @@ use super::subject::{Reporter, Subject, poll};
 use crate::host::{Process, ProcessError};
 use netsplit_model::{
     causes::in_a_line,
-    cluster::{Node, Server},
+    cluster::{Inventory, Node, Server},
     events::{ServerProcess, Source, Trouble},
 };
 
@@ -26,9 +26,18 @@ pub(super) struct Processes {
 
 impl Processes {
     /// Returns an observer for each server of the node that the inventory describes well enough to find it.
-    pub(super) fn all(reporter: &Reporter, node: &Node) -> Vec<Self> {
-        let servers = [(Server::Patroni, Source::Patroni), (Server::Postgres, Source::Postgres)];
-        let known = |(server, _): &(Server, Source)| *server == Server::Patroni || node.data_dir.is_some();
+    pub(super) fn all(reporter: &Reporter, cluster: &Inventory, node: &Node) -> Vec<Self> {
+        let source = |server| match server {
+            Server::Patroni => Source::Patroni,
+            Server::Postgres => Source::Postgres,
+            _ => Source::System,
+        };
+        let servers = cluster.servers_on(&node.name).into_iter().map(|server| (server, source(server)));
+        let known = |(server, _): &(Server, Source)| match server {
+            _ if node.described(*server).is_some() => true,
+            Server::Postgres => node.data_dir.is_some(),
+            other => *other == Server::Patroni,
+        };
         let watched = |(server, source)| Self {
             node: node.clone(),
             server,
@@ -36,7 +45,7 @@ impl Processes {
             state: reporter.subject(Some(&node.name), source),
             trouble: reporter.trouble(Some(&node.name), source),
         };
-        servers.into_iter().filter(known).map(watched).collect()
+        servers.filter(known).map(watched).collect()
     }
 
     pub(super) async fn run(mut self) {
@@ -69,7 +78,8 @@ mod tests {
     fn a_process_is_seen_to_run_to_end_and_to_be_another() {
         let (reporter, events) = fakes::reporter();
         let (first, second) = (Postmaster::start(), Postmaster::start());
-        let mut processes = Processes::all(&reporter, &first.node());
+        let cluster = Inventory::new("main", netsplit_model::cluster::Timings::DEFAULT, vec![first.node()]);
+        let mut processes = Processes::all(&reporter, &cluster, &first.node());
         let mut postgres = processes.pop().expect("PostgreSQL is the last");
         postgres.look();
         postgres.look();

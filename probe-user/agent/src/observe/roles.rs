@@ -7,6 +7,7 @@ use serde::Deserialize;
 
 use super::{
     etcd::{Gateway, KeySpace, gateways},
+    members::Members,
     observers::ObserveError,
     patroni::{cluster_view, leader_of},
     reach::get_within,
@@ -39,6 +40,8 @@ pub(crate) struct Roster {
     keys: KeySpace,
     /// Asked for the roles only if the inventory has no etcd endpoints.
     patronis: Vec<RestApi>,
+    /// Asked instead of both, if the cluster has no Patroni.
+    members: Option<Members>,
     nofailover: BTreeSet<String>,
 }
 
@@ -48,12 +51,16 @@ impl Roster {
             gateways: gateways(inventory, access)?,
             keys: KeySpace::new(inventory),
             patronis: inventory.nodes.iter().map(|node| access.rest(node)).collect(),
+            members: Members::of(inventory, access),
             nofailover: inventory.patroni.nofailover.clone(),
         })
     }
 
     /// Returns the first answer, or the reason why no server answered.
     pub(crate) async fn roles(&self) -> Result<Roles, String> {
+        if let Some(members) = &self.members {
+            return Ok(Roles { leader: members.leader().await?, ..Roles::default() });
+        }
         let roles = if self.gateways.is_empty() { self.by_patroni().await } else { self.by_etcd().await };
         roles.map(|roles| Roles { nofailover: self.nofailover.clone(), ..roles })
     }

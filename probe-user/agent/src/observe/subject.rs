@@ -9,6 +9,7 @@ use std::{
 use tokio::time::{MissedTickBehavior, interval};
 
 use netsplit_model::{
+    clock::BootInstant,
     events::{Event, EventSink, OfKind, Source, Trouble},
     lock,
 };
@@ -52,6 +53,11 @@ impl Reporter {
     /// Sends an event without a previous state.
     pub(super) fn send(&self, node: Option<&str>, source: Source, after: impl OfKind) {
         self.sink.send(Event::now(node, source, None, after));
+    }
+
+    /// Does the same for what happened at an earlier moment.
+    pub(super) fn send_at(&self, at: BootInstant, node: Option<&str>, source: Source, after: impl OfKind) {
+        self.sink.send(Event::now(node, source, None, after).seen_at(at));
     }
 
     pub(super) fn awaited(&self) -> &Awaited {

@@ -7,25 +7,29 @@ use std::{
     time::{Duration, Instant},
 };
 
+use futures_util::future::join_all;
 use tokio::{sync::watch::Sender, task::LocalSet};
 
 use super::{
     clients::{App, Neighbours, OwnCluster},
-    inside,
+    commands::{CommandClient, Repeated, SharedRoles, run_app},
     log::{NodeLog, follow},
-    observers::{ObserveError, StopSignal},
-    outside_of,
+    observers::{ObserveError, Observers, StopSignal},
+    pace::WRITES,
     subject::Reporter,
+    system::{inside, outside_of},
 };
 use crate::{
     access::Access,
     host::{block_on, is_here, within},
 };
 use netsplit_model::{
-    agent::Watching,
+    agent::{RepeatedCommand, Watching},
     clients::{ClientsOrder, ClusterIdentity},
     cluster::{Inventory, Target},
     events::{EventSink, Source, Trouble},
+    policy::Roles,
+    system::RunNumber,
 };
 
 /// The running observers of a cluster. They end with [`Watch::stop`], or when this is dropped.
@@ -42,6 +46,7 @@ pub struct Watch {
     /// One channel for each thread of these clients. It closes when they have stopped.
     clients: Vec<mpsc::Receiver<()>>,
     reporter: Reporter,
+    roles: SharedRoles,
     threads: Vec<JoinHandle<()>>,
     begun: Instant,
 }
@@ -59,24 +64,27 @@ impl Watch {
         watching: Watching,
         identity: impl FnOnce() -> Option<ClusterIdentity>,
     ) -> Result<Self, ObserveError> {
+        let inventory = &inventory.clone().spelled_out();
         let (reporter, access) = (Reporter::new(sink), Access::of(inventory));
         let writes = watching != Watching::Live { writes: false }
             && is_here(inventory.written_from())
             && inventory.why_no_client().is_none();
-        let own = writes.then(|| OwnCluster::new(inventory, &access, identity()));
+        let by_sql = inventory.kind().has_sql();
+        let own = (writes && by_sql).then(|| OwnCluster::new(inventory, &access, identity()));
         let app = own.map(|own| App::new(&reporter, inventory, &access, &own, watching)).transpose()?;
         let mut watch = Self {
             stopper: Sender::new(None),
             clients_stopper: Sender::new(None),
             clients: Vec::new(),
             reporter,
+            roles: SharedRoles::default(),
             threads: Vec::new(),
             begun: Instant::now(),
         };
         for trouble in &access.troubles {
             watch.reporter.send(None, Source::Agent, Trouble(trouble.clone()));
         }
-        if is_here(inventory.observed_from()) {
+        if by_sql && is_here(inventory.observed_from()) {
             let reporter = watch.reporter.clone();
             let observers = outside_of(&reporter, inventory, &access, watching != Watching::Run)?;
             watch.spawn(inventory.observed_from(), async move |mut stop| {
@@ -86,16 +94,67 @@ impl Watch {
         if let Some(app) = app {
             watch.spawn(inventory.written_from(), |stop| app.run(stop))?;
         }
+        if writes && !by_sql {
+            watch.start_app_by_commands(inventory)?;
+        }
         watch.look_inside(inventory, &access)?;
         Ok(watch)
     }
 
+    /// Starts `app` of a system that commands describe. It stops with the other clients, because the controller reads the rows back.
+    fn start_app_by_commands(&mut self, inventory: &Inventory) -> Result<(), ObserveError> {
+        let alone = Inventory { clients: Vec::new(), ..inventory.clone() };
+        let orders = alone.clients_of_run(&Roles::default()).map_err(ObserveError::Client)?;
+        let new =
+            |app| CommandClient::new(app, (RunNumber::random(), 0), &self.reporter, inventory, &self.roles);
+        let Some(app) = orders.first().and_then(new) else { return Ok(()) };
+        self.reporter.awaited().expect(WRITES);
+        let (stop, runs) = self.client_thread();
+        self.spawn(&Target::Local, |end| run_app(app, stop, || drop(runs), end))
+    }
+
+    /// Returns the signal that stops the clients of a new thread, and what that thread drops when they have stopped.
+    fn client_thread(&mut self) -> (StopSignal, mpsc::Sender<()>) {
+        let (runs, has_stopped) = mpsc::channel();
+        self.clients.push(has_stopped);
+        (StopSignal(self.clients_stopper.subscribe()), runs)
+    }
+
+    /// Starts to run these commands again and again, on the nodes that this process can enter.
+    pub(crate) fn repeat(
+        &mut self,
+        inventory: &Inventory,
+        commands: &[RepeatedCommand],
+    ) -> Result<(), ObserveError> {
+        let (reporter, mut observers) = (self.reporter.clone(), Observers::default());
+        for order in commands {
+            if let Some(node) = inventory.machine(&order.node).filter(|node| is_here(&node.transport)) {
+                observers.add(Repeated::new(&reporter, inventory, node, order), Repeated::run);
+            }
+        }
+        self.spawn(&Target::Local, async move |mut stop| observers.attend(&reporter, stop.asked()).await)
+    }
+
     /// Starts the clients that join `app`. This process must be able to enter their places.
     pub fn start_clients(&mut self, inventory: &Inventory, order: &ClientsOrder) -> Result<(), ObserveError> {
+        if !inventory.kind().has_sql() {
+            let run = order
+                .app
+                .table
+                .parse()
+                .map_err(|_| ObserveError::Client("`app` has no run number".to_owned()))?;
+            let new = |client| {
+                CommandClient::new(client, (run, order.restarts), &self.reporter, inventory, &self.roles)
+            };
+            let mut clients: Vec<_> = order.clients.iter().filter_map(new).collect();
+            let (stop, runs) = self.client_thread();
+            return self.spawn(&Target::Local, async move |_| {
+                join_all(clients.iter_mut().map(|client| client.work(stop.clone()))).await;
+                drop(runs);
+            });
+        }
         for (place, neighbours) in Neighbours::of(order, &self.reporter, inventory, &Access::of(inventory))? {
-            let stop = StopSignal(self.clients_stopper.subscribe());
-            let (runs, has_stopped) = mpsc::channel();
-            self.clients.push(has_stopped);
+            let (stop, runs) = self.client_thread();
             self.spawn(&place, |end| neighbours.run(stop, || drop(runs), end))?;
         }
         Ok(())
@@ -112,7 +171,7 @@ impl Watch {
     /// Starts the observers of the nodes that this process can enter.
     fn look_inside(&mut self, inventory: &Inventory, access: &Access) -> Result<(), ObserveError> {
         let reporter = self.reporter.clone();
-        let inside = inside(&reporter, inventory, access);
+        let inside = inside(&reporter, inventory, access, &self.roles);
         let here = inventory.nodes.iter().filter(|node| is_here(&node.transport));
         let mut logs: Vec<_> = here.filter_map(|node| NodeLog::new(&reporter, node)).collect();
         self.spawn(&Target::Local, async move |mut stop| {

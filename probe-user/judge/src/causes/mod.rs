@@ -5,6 +5,7 @@
 
 mod command;
 mod patroni;
+mod roles;
 mod run;
 #[cfg(test)]
 mod tests;
@@ -12,7 +13,11 @@ mod tests;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use netsplit_model::system::SystemKind;
 pub(crate) use run::Run;
+
+/// A function that returns a cause if the record has its evidence.
+type Finder = fn(&Run<'_>) -> Option<Cause>;
 
 /// The reason for a figure or for a failed expectation.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -54,7 +59,11 @@ pub struct Advice {
 
 /// Returns the causes of a run, in the order of their first events.
 pub(crate) fn causes(run: &Run<'_>) -> Vec<Cause> {
-    let mut causes: Vec<Cause> = patroni::CAUSES.iter().filter_map(|find| find(run)).collect();
+    let finders: &[Finder] = match run.environment.kind() {
+        SystemKind::Patroni => &patroni::CAUSES,
+        SystemKind::Postgres | SystemKind::Commands | SystemKind::Nodes => &roles::CAUSES,
+    };
+    let mut causes: Vec<Cause> = finders.iter().filter_map(|find| find(run)).collect();
     for cause in &mut causes {
         cause.events.sort_by(|one, other| one.at_s.total_cmp(&other.at_s));
     }

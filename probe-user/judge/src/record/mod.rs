@@ -1,8 +1,8 @@
 //! The record of a run: events as observers saw them, and the transitions that follow from them.
 
+mod claims;
 mod clients;
 mod figures;
-mod health;
 mod history;
 mod holders;
 mod metrics;
@@ -12,25 +12,26 @@ mod primaries;
 pub mod story;
 #[cfg(any(test, feature = "made-up"))]
 mod story_of_clients;
+mod system;
 #[cfg(test)]
 mod tests;
-mod traceback;
 mod transition;
 mod transitions;
 mod view;
 mod writes;
 mod zero;
 
+pub use claims::Claims;
 pub use clients::ClientsMet;
 pub use figures::{Accepted, ClientResult, CutOff, Figure, Figures, Uncounted, stale_reads};
-pub(crate) use health::lacks_now;
 pub use history::{ClientHistory, History, Read, RoleHistory, Write};
 pub(crate) use history::{as_app, blind_spots, unseen};
 pub use holders::{AddressHolders, HANDOVER, two_holders};
 pub use metrics::{AllClients, Metrics, TwoHolders, TwoWritable, metrics};
 pub(crate) use metrics::{before, member_back};
+pub use patroni::traceback::{Traceback, traceback};
 pub use primaries::{TwoPrimaries, two_primaries};
-pub use traceback::{Traceback, traceback};
+pub(crate) use system::lacks_now;
 pub use transition::{Transition, TransitionKind};
 pub use transitions::{FLAP, Follower, transitions};
 pub(crate) use view::new_leader;

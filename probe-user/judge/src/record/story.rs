@@ -114,6 +114,7 @@ impl Story {
 
     pub fn environment(self, at: f64) -> Self {
         let environment = Environment {
+            system: None,
             scenario: "story".to_owned(),
             file: None,
             kernel: "6.1.0-test".to_owned(),

@@ -57,12 +57,18 @@ pub enum TransitionKind {
     CutsUnknown,
     /// netsplit knows which cuts are in force on the node, after a time in which it did not. Only `netsplit watch` reports this change.
     CutsKnown,
-    /// The leader key is gone: no node is the leader.
+    /// No node is the leader. Under Patroni, the leader key is gone.
     LeaderLost,
-    /// A node holds the leader key again. `from` is the last node that held it before.
+    /// A node leads again. `from` is the last node that led before.
     LeaderElected,
-    /// The leader key went directly from one node to another.
+    /// The lead went directly from one node to another.
     LeaderMoved,
+    /// The node says another role: `leader` or `follower`, or it is `down` or `unknown`, with the reason.
+    RoleChanged,
+    /// The node says that it leads, and the client beside it gets acknowledgements.
+    NodeWritable,
+    /// The node no longer leads, or acknowledges no write.
+    NodeNotWritable,
     /// The node's member key is gone.
     MemberLost,
     /// The node's member key exists again.
@@ -152,6 +158,7 @@ impl TransitionKind {
             Self::LeaderLost
                 | Self::LeaderElected
                 | Self::LeaderMoved
+                | Self::RoleChanged
                 | Self::MemberLost
                 | Self::MemberBack
                 | Self::RestRole

@@ -18,7 +18,11 @@ mod addresses;
 mod changes;
 mod log;
 
-use std::{collections::BTreeSet, net::IpAddr, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    time::Duration,
+};
 
 use super::{
     AddressHolders, Outage, Transition, TransitionKind, View,
@@ -29,8 +33,9 @@ use super::{
 use netsplit_model::{
     clock::BootInstant,
     cluster::PatroniSetup,
-    events::{Applied, Event, InsideState, Reverted, closed_in_words, within_in_words},
+    events::{Applied, Event, InsideState, NodeRole, Reverted, Writable, closed_in_words, within_in_words},
     policy::rule_in_words,
+    system::SystemKind,
 };
 
 /// A probe's change that is taken back within this time is no change.
@@ -56,6 +61,8 @@ pub struct Follower {
     /// Transitions that were not returned yet, in the order in which they were found.
     transitions: Vec<Transition>,
     view: View,
+    /// The last role that each node was known to have.
+    known_roles: BTreeMap<String, NodeRole>,
     /// The node that held the leader key when it was last lost.
     lost_leader: Option<String>,
     /// The last time in which `HAProxy` had no primary although a node led: its beginning, and when it was last seen.
@@ -84,6 +91,11 @@ impl Follower {
     /// Takes what the inventory says of Patroni, for a live view. In a record, an event says it.
     pub fn set_up(&mut self, patroni: &PatroniSetup) {
         self.view.set_up(patroni);
+    }
+
+    /// Takes the kind of the system, for a live view. In a record, an event says it.
+    pub fn set_kind(&mut self, kind: SystemKind) {
+        self.view.kind = kind;
     }
 
     pub fn take(&mut self, event: &Event) {
@@ -190,6 +202,7 @@ impl Follower {
             && let Some(end) = window.end
             // A node that is no longer seen may still be writable.
             && !matches!(event.after(), Some(InsideState::Unseen { .. }))
+            && !matches!(event.after(), Some(Writable::Unknown(_)))
         {
             let lasted = format!("{:.1} s", end.since(window.begin).as_secs_f64());
             let nodes = window.nodes.join(" and ");

@@ -2,19 +2,30 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::Claims;
 use netsplit_model::{
     clock::BootInstant,
     cluster::{PatroniSetup, Server},
     events::{
-        ClientWrite, ClusterView, Environment, EtcdState, Event, EventKind, Inside, InsideState, LeaderKey,
-        MemberKey, Observation, PortState, RestState, ServerState, Standbys, WalReceiver,
+        ClientWrite, ClusterView, CommandResult, Environment, EtcdState, Event, EventKind, Inside,
+        InsideState, MemberKey, NodeRole, Observation, PortState, RestState, ServerState, Standbys,
+        WalReceiver, Writable,
     },
+    system::SystemKind,
 };
 
 /// The last known state of everything. A map has no entry for what was not seen yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct View {
-    /// The node that holds the leader key; `Some(None)` if there is none.
+    /// The kind of the system.
+    pub kind: SystemKind,
+    /// What each node says of its role, in a system that Patroni does not manage.
+    pub roles: Claims,
+    /// Whether each node leads and acknowledges writes, in a system that commands describe.
+    pub accepts: BTreeMap<String, Writable>,
+    /// How each repeated command last ended, by node and command.
+    pub commands: BTreeMap<(String, String), CommandResult>,
+    /// The node that leads; `Some(None)` if there is none. Under Patroni, it holds the leader key.
     pub leader: Option<Option<String>>,
     /// Member keys; `None` when the key is gone.
     pub members: BTreeMap<String, Option<MemberKey>>,
@@ -57,6 +68,9 @@ impl View {
             kind,
             EventKind::Environment
                 | EventKind::LeaderKey
+                | EventKind::Role
+                | EventKind::Writable
+                | EventKind::Command
                 | EventKind::EtcdReachable
                 | EventKind::List
                 | EventKind::Replication
@@ -77,7 +91,10 @@ impl View {
                 self.leader = Some(key.after.as_ref().map(|key| key.holder.clone()));
             }
             Observation::EtcdReachable(etcd) => self.etcd = Some(etcd.after == EtcdState::Reachable),
-            Observation::Environment(on) => self.set_up(&on.after.patroni),
+            Observation::Environment(on) => {
+                self.kind = on.after.kind();
+                self.set_up(&on.after.patroni);
+            }
             Observation::List(list) => {
                 // Without a leader, the list does not show what kind of cluster it is.
                 let mut roles = list.after.0.members.values().map(|member| member.role.as_str());
@@ -106,6 +123,17 @@ impl View {
 
     fn take_of(&mut self, node: String, observation: &Observation) {
         match observation {
+            Observation::Role(role) => {
+                self.roles.take(&node, &role.after);
+                // The followers may speak first. That is no time without a leader.
+                if self.leader.is_some() || self.roles.leader().is_some() {
+                    self.leader = Some(self.roles.leader().map(str::to_owned));
+                }
+            }
+            Observation::Writable(state) => drop(self.accepts.insert(node, state.after.clone())),
+            Observation::Command(result) => {
+                drop(self.commands.insert((node, result.after.command.clone()), result.after.clone()));
+            }
             Observation::MemberKey(key) => drop(self.members.insert(node, key.after.clone())),
             Observation::Rest(rest) => drop(self.rest.insert(node, rest.after.clone())),
             Observation::Port(port) => drop(self.ports.insert(node, port.after.clone())),
@@ -163,12 +191,14 @@ impl View {
         self.inside.get(node).filter(|_| !self.unseen.contains(node))
     }
 
-    /// Returns the nodes whose PostgreSQL would accept a write, as far as netsplit sees them, sorted by name.
+    /// Returns the nodes that would accept a write, as far as netsplit sees them, sorted by name.
     pub fn writable(&self) -> Vec<String> {
         let writable = |node: &&String| {
             self.inside_now(node).is_some_and(|inside| inside.as_ref().is_some_and(Inside::writable))
         };
-        self.inside.keys().filter(writable).cloned().collect()
+        let by_commands =
+            self.accepts.iter().filter(|(_, state)| **state == Writable::Yes).map(|(node, _)| node);
+        self.inside.keys().filter(writable).chain(by_commands).cloned().collect()
     }
 
     /// Returns the nodes that `HAProxy` sends writes to: those that are UP in its proxy `primary`. `None` if that proxy is not
@@ -187,11 +217,13 @@ impl View {
     }
 
     /// Returns whether the node takes part in the cluster, as far as it is watched: its member key exists, its REST API answers 200, and it
-    /// is UP in at least one proxy of `HAProxy`.
+    /// is UP in at least one proxy of `HAProxy`. Without Patroni, it leads or follows.
     pub fn takes_part(&self, node: &str) -> bool {
         let key = self.members.get(node).is_none_or(Option::is_some);
         let rest = self.rest.get(node).is_none_or(|rest| rest.status() == Some(200));
-        key && rest && self.up_somewhere(node)
+        let has_role =
+            self.roles.of(node).is_none_or(|role| matches!(role, NodeRole::Leader | NodeRole::Follower));
+        key && rest && has_role && self.up_somewhere(node)
     }
 
     /// Returns whether the node is UP in at least one proxy of `HAProxy`, as far as it is watched. A node that needs no clients counts as UP.
@@ -224,9 +256,13 @@ pub fn setup(events: &[&Event]) -> PatroniSetup {
     }
 }
 
-/// Returns the first node other than `old` that held the leader key at or after `from`.
+/// Returns the first node other than `old` that began to lead at or after `from`.
 pub(crate) fn new_leader(ordered: &[&Event], from: BootInstant, old: Option<&str>) -> Option<String> {
-    let later = ordered.iter().filter(|event| event.boot_ns >= from);
-    let keys = later.filter_map(|event| event.after::<Option<LeaderKey>>()?.as_ref());
-    keys.map(|key| key.holder.clone()).find(|holder| Some(holder.as_str()) != old)
+    let mut view = View::default();
+    let mut changes =
+        ordered.iter().filter(|event| matches!(event.kind(), EventKind::LeaderKey | EventKind::Role));
+    changes.find_map(|event| {
+        view.take(event);
+        view.holder().filter(|holder| event.boot_ns >= from && Some(*holder) != old).map(str::to_owned)
+    })
 }

@@ -13,6 +13,7 @@ use super::{
     cuts::Cuts,
     live::{LiveEvents, RunListener, RunNotice},
     roles::{RolesAtStart, roles_now},
+    system,
     undecided::{Undecided, cuts_have_ended, undecided},
 };
 use crate::{
@@ -29,19 +30,19 @@ use netsplit_model::{
     at_once,
     causes::in_a_line,
     clock::BootInstant,
-    cluster::{Inventory, PatroniSetup, Target},
+    cluster::{Inventory, Setup, Target},
     cut::DEFAULT_LEASE,
     events::{Acted, Answered, Event, EventKind, EventSink, LeftBehind, OfKind, Source, StepMark, Trouble},
     policy::{Targets, resolve},
 };
 
 /// How often a waiting step reads the record.
-const GLANCE: Duration = Duration::from_millis(250);
+pub(super) const GLANCE: Duration = Duration::from_millis(250);
 
 /// The time limit for the observers to see everything once.
 const READY: Duration = Duration::from_secs(30);
 
-/// The time limit for a cluster to become healthy, in addition to its ttl. The clusters of unit tests need none.
+/// The time limit for a cluster to become healthy, in addition to the time in which it notices a failure. The clusters of unit tests need none.
 const HEALTHY: Duration = if cfg!(test) { Duration::ZERO } else { Duration::from_mins(1) };
 
 /// How long a cut may stay in force while a step waits for writes, if no client writes.
@@ -74,13 +75,13 @@ pub(super) enum EarlyEnd {
 }
 
 pub(super) struct Attempt<'run> {
-    prepared: &'run PreparedScenario,
-    inventory: &'run Inventory,
-    agent: &'run dyn Agent,
-    stop: &'run (dyn Fn() -> bool + Sync),
-    progress: &'run mut dyn RunListener,
-    live: LiveEvents<'run>,
-    sink: EventSink,
+    pub(super) prepared: &'run PreparedScenario,
+    pub(super) inventory: &'run Inventory,
+    pub(super) agent: &'run dyn Agent,
+    pub(super) stop: &'run (dyn Fn() -> bool + Sync),
+    pub(super) progress: &'run mut dyn RunListener,
+    pub(super) live: LiveEvents<'run>,
+    pub(super) sink: EventSink,
     /// The result of the current step's action.
     acted: Option<Acted>,
     /// The roles when something was first done to the cluster.
@@ -89,6 +90,8 @@ pub(super) struct Attempt<'run> {
     /// The cuts in force. Dropping them reverts them, also in a panic. The agent restores everything else when it ends.
     cuts: Cuts<'run>,
     is_watched: bool,
+    /// Whether the controller reads the rows back, and has seen that work.
+    can_read_back: bool,
 }
 
 impl<'run> Attempt<'run> {
@@ -113,13 +116,14 @@ impl<'run> Attempt<'run> {
             disturbed: Disturbed::default(),
             cuts: Cuts::new(agent, cluster, recorder),
             is_watched: false,
+            can_read_back: false,
         }
     }
 
-    /// Returns what is known of the cluster. Only its record shows how the client reaches PostgreSQL.
-    fn setup(&self) -> PatroniSetup {
-        let PatroniSetup { pooled, .. } = setup(&in_order(&self.live.events));
-        PatroniSetup { pooled, ..self.inventory.setup() }
+    /// Returns what is known of the cluster. Only its record shows whether the client goes through a pooler.
+    fn setup(&self) -> Setup {
+        let Setup { pooled, .. } = setup(&in_order(&self.live.events));
+        Setup { pooled, ..self.inventory.setup() }
     }
 
     /// Waits for a healthy cluster until this moment, then runs the steps.
@@ -135,6 +139,8 @@ impl<'run> Attempt<'run> {
         let roles = roles_now(&self.live.events, &mut None);
         rehearse(self.prepared.scenario(), self.inventory, &roles, self.agent).map_err(EarlyEnd::Failed)?;
         self.start_clients()?;
+        self.start_commands(&roles)?;
+        self.can_read_back = self.try_reading_back();
         let setup = self.setup();
         let mut first = true;
         for (index, step) in self.prepared.scenario().steps.iter().enumerate() {
@@ -197,7 +203,12 @@ impl<'run> Attempt<'run> {
         }
         let last_check = if is_complete && restored.is_ok() { LAST_CHECK } else { HASTY_CHECK };
         let watched = if std::mem::take(&mut self.is_watched) {
-            self.progress.notice(RunNotice::Phase("reading the rows back"));
+            if self.inventory.system_facts().is_none_or(|system| system.why_unread().is_none()) {
+                self.progress.notice(RunNotice::Phase("reading the rows back"));
+            }
+            if self.can_read_back {
+                self.read_back(last_check);
+            }
             self.agent.call(Request::EndWatch { last_check }, TO_THE_END).map_err(EarlyEnd::from)
         } else {
             Ok(())
@@ -265,7 +276,7 @@ impl<'run> Attempt<'run> {
         if self.inventory.why_no_client().is_none() {
             self.wait(READY, |events| events.iter().any(|event| event.kind() == EventKind::Write))?;
         }
-        self.check_maintenance()?;
+        self.check_system()?;
         self.progress.notice(RunNotice::Waiting("waiting for a healthy cluster"));
         if self.wait_for(&Condition::Healthy, until.saturating_duration_since(Instant::now()))? {
             return Ok(());
@@ -291,8 +302,11 @@ impl<'run> Attempt<'run> {
         }
         self.agent.call::<()>(Request::StartClients(order), self.stop)?;
         self.wait_for_arrival(|events| events.iter().any(|event| event.kind() == EventKind::Client));
-        let writable = View::after(in_order(&self.live.events)).writable();
-        self.wait(clients::FIRST_OPERATION, |events| clients::not_working(events, &writable).is_empty())?;
+        let writable = system::must_be_writable(&View::after(in_order(&self.live.events)));
+        let all_work = |events: &[Event]| {
+            clients::not_working(events, &writable).is_empty() && system::knows_who_is_writable(events)
+        };
+        self.wait(clients::FIRST_OPERATION, all_work)?;
         let missing = clients::not_working(&self.live.events, &writable);
         if let Some(why) = clients::refusal(&missing, self.inventory, &self.live.events) {
             return Err(EarlyEnd::Failed(why));
@@ -303,22 +317,6 @@ impl<'run> Attempt<'run> {
             self.sink.send(event(Trouble(format!("the client `{name}` did not work before the first step"))));
         }
         Ok(())
-    }
-
-    /// Refuses a cluster in maintenance mode, because Patroni would not repair there what the scenario breaks.
-    fn check_maintenance(&mut self) -> Result<(), EarlyEnd> {
-        self.wait_for_arrival(|events| View::after(in_order(events)).list.is_some());
-        if View::after(in_order(&self.live.events)).list.is_none_or(|list| !list.paused) {
-            return Ok(());
-        }
-        let in_lab = self.inventory.lab.as_ref().map(|lab| {
-            format!(" (in this lab: `netsplit lab exec --name {} mon -- patronictl resume`)", lab.name)
-        });
-        Err(EarlyEnd::Failed(format!(
-            "Patroni is in maintenance mode, so the run did not start. In this mode, Patroni neither starts PostgreSQL again nor \
-             promotes a standby. `patronictl resume` ends it{}",
-            in_lab.unwrap_or_default()
-        )))
     }
 
     /// Runs a step. Returns a note if the step went on without the event that it waited for.
@@ -461,7 +459,11 @@ impl<'run> Attempt<'run> {
         self.wait(within, |events| condition.holds(events, &nodes, timings))
     }
 
-    fn wait(&mut self, within: Duration, holds: impl Fn(&[Event]) -> bool) -> Result<bool, EarlyEnd> {
+    pub(super) fn wait(
+        &mut self,
+        within: Duration,
+        holds: impl Fn(&[Event]) -> bool,
+    ) -> Result<bool, EarlyEnd> {
         let deadline = Instant::now() + within;
         loop {
             self.live.look(self.progress);
@@ -477,7 +479,7 @@ impl<'run> Attempt<'run> {
     }
 
     /// Waits until an event that was already sent has reached the record. An interrupt does not end this.
-    fn wait_for_arrival(&mut self, has_arrived: impl Fn(&[Event]) -> bool) {
+    pub(super) fn wait_for_arrival(&mut self, has_arrived: impl Fn(&[Event]) -> bool) {
         let deadline = Instant::now() + ARRIVAL;
         loop {
             self.live.look(self.progress);
@@ -501,7 +503,7 @@ impl<'run> Attempt<'run> {
         let scope = if expression.needs_cut() {
             Evidence::new(&self.live.events, self.inventory.timings).scope
         } else {
-            Scope { timings: self.inventory.timings, cut: None }
+            Scope::of(self.inventory)
         };
         expression.evaluate(&scope).map_err(|error| EarlyEnd::Failed(error.to_string()))
     }
@@ -527,7 +529,7 @@ impl From<Refused> for EarlyEnd {
 
 /// Returns how long a run waits until all hosts answer, a node leads, and the cluster is healthy.
 pub(super) fn patience(inventory: &Inventory) -> Duration {
-    inventory.timings.ttl() + HEALTHY
+    inventory.detection() + HEALTHY
 }
 
 fn mark_of(index: usize, step: &Step, phase: &str, error: Option<String>) -> StepMark {

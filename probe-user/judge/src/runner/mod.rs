@@ -1,6 +1,6 @@
 //! The runner: executes a scenario, and always reverts its cuts.
 //!
-//! 1. The cluster must have what the scenario needs, be watched, be healthy, and not be in maintenance mode. Then all clients start.
+//! 1. The cluster must have what the scenario needs, be watched, be healthy, and react to faults. Then all clients start.
 //! 2. The steps run in order. If a step waits for an event that does not come, the run goes on and the expectations judge it,
 //!    unless the step is `required`. After the last step, the run watches until each expectation is decided.
 //! 3. Every cut is reverted, and the effects of actions are undone (paused processes continue, stopped ones are started,
@@ -13,15 +13,17 @@ mod actions;
 mod attempt;
 mod clients;
 mod cluster;
+mod commands;
 mod cuts;
 mod live;
+mod patroni;
 mod roles;
+mod system;
 #[cfg(test)]
 mod tests;
 mod undecided;
 
 use std::{
-    collections::BTreeMap,
     fs, io,
     path::{Path, PathBuf},
     thread,
@@ -42,8 +44,8 @@ use crate::{
 use netsplit_model::{
     agent::{Agent, HostFacts, RefusalReason, Refused, Request, StopCheck, TO_THE_END},
     causes::{Failure, full_disk, in_a_line},
-    cluster::{Inventory, InventoryError, Observer, without_password},
-    events::{Environment, Event, EventSink, StepMark},
+    cluster::{Inventory, InventoryError, Observer},
+    events::{Event, EventSink, StepMark},
     policy::Roles,
 };
 
@@ -101,7 +103,7 @@ pub fn run(
     let sink = recorder.sink();
     let agent = connector.connect(cluster, &sink);
     let facts = agent.as_ref().ok().and_then(|agent| agent.call(Request::Describe, TO_THE_END).ok());
-    let environment = environment(scenario, cluster.inventory, facts.unwrap_or_default());
+    let environment = system::environment(scenario, cluster.inventory, facts.unwrap_or_default());
     sink.send(event(environment));
 
     let outcome = agent.map_err(EarlyEnd::from).and_then(|agent| {
@@ -191,7 +193,11 @@ fn place_observer(
     let roles = || agent.call::<Roles>(Request::Roles, TO_THE_END).ok();
     let mut now = roles()?;
     // Before a node leads, it is unknown which nodes the scenario touches.
-    while now.leader.is_none() && !(connector.stop)() && connector.waits("waiting for a leader".to_owned()) {
+    while now.leader.is_none()
+        && cluster.inventory.why_no_roles().is_none()
+        && !(connector.stop)()
+        && connector.waits("waiting for a leader".to_owned())
+    {
         now = roles()?;
     }
     let facts: HostFacts = agent.call(Request::Describe, TO_THE_END).ok()?;
@@ -203,44 +209,5 @@ fn place_observer(
 fn keep(directory: &Path, scenario: &Scenario, inventory: &Inventory) -> Result<(), RunError> {
     let path = directory.join(SCENARIO);
     fs::write(&path, &scenario.text).map_err(|source| RunError::Keep { path, source })?;
-    let mut inventory = inventory.clone();
-    if let Some(client) = &mut inventory.client {
-        client.connect = client.without_password();
-    }
-    for connect in inventory.clients.iter_mut().filter_map(|client| client.connect.as_mut()) {
-        *connect = without_password(connect);
-    }
-    if let Some(login) = &mut inventory.postgres {
-        "(not kept)".clone_into(&mut login.password);
-    }
-    if let Some(login) = &mut inventory.etcd.login {
-        "(not kept)".clone_into(&mut login.password);
-    }
-    Ok(inventory.save(&directory.join(INVENTORY))?)
-}
-
-/// Returns the versions and settings of the run's environment.
-fn environment(scenario: &Scenario, inventory: &Inventory, host: HostFacts) -> Environment {
-    let mut versions = BTreeMap::from([("netsplit".to_owned(), env!("CARGO_PKG_VERSION").to_owned())]);
-    versions.extend(inventory.setup().version.map(|version| ("patroni".to_owned(), version)));
-    versions.extend(host.servers);
-    // A host can have an etcd that the cluster does not use.
-    if inventory.setup().store.is_some_and(|store| !store.is_etcd()) {
-        versions.remove("etcd");
-    }
-    Environment {
-        scenario: scenario.id.clone(),
-        file: scenario.file.clone(),
-        kernel: host.kernel,
-        versions,
-        cluster: inventory.scope.clone(),
-        timings: inventory.timings,
-        // What is known of a lab follows from `lab`.
-        patroni: if inventory.lab.is_some() { inventory.patroni.clone() } else { inventory.setup() },
-        store: inventory.store_in_words(),
-        lab: inventory.lab.clone(),
-        nodes: inventory.nodes.iter().map(|node| node.name.clone()).collect(),
-        hosts: host.hosts,
-        accept: Some(scenario.accept.or(&inventory.accept)),
-    }
+    Ok(inventory.clone().without_passwords().save(&directory.join(INVENTORY))?)
 }

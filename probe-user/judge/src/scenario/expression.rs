@@ -5,7 +5,7 @@
 //! product  = factor { "*" factor }
 //! factor   = number | span | name | "(" sum ")"
 //! span     = what `document::time_span` reads, such as 30s, 30 seconds or 1m 30s
-//! name     = "ttl" | "loop_wait" | "retry_timeout" | "cut"
+//! name     = "ttl" | "loop_wait" | "retry_timeout" | "failover" | "cut"
 //! ```
 //!
 //! Numbers multiply spans; the whole is a span. `cut` is how long the cut lasted, known after its revert.
@@ -15,8 +15,9 @@ use std::{fmt, time::Duration};
 
 use super::lexer::{ExpressionError, Lexer, Symbol, Token, UNITS};
 use netsplit_model::{
-    cluster::Timings,
+    cluster::{Inventory, Timings},
     document::{LONGEST_SPAN, NoSpan, Problem, Reported, Span, Value, nearest, time_span},
+    system::SystemKind,
 };
 
 /// A time span as it is written in the file.
@@ -30,8 +31,22 @@ pub struct Expression {
 #[derive(Clone, Copy, Debug)]
 pub struct Scope {
     pub timings: Timings,
+    /// How long a failover may take.
+    pub failover: Duration,
     /// How long the cut lasted; `None` before its revert.
     pub cut: Option<Duration>,
+}
+
+impl Scope {
+    /// Returns the values on a cluster, before a revert.
+    pub fn of(cluster: &Inventory) -> Self {
+        Self { timings: cluster.timings, failover: cluster.failover(), cut: None }
+    }
+
+    /// Returns the values under Patroni with these timings, before a revert.
+    pub fn with(timings: Timings) -> Self {
+        Self { timings, failover: timings.failover(), cut: None }
+    }
 }
 
 /// The error for a name that has no value yet.
@@ -44,13 +59,15 @@ enum Name {
     Ttl,
     LoopWait,
     RetryTimeout,
+    Failover,
     Cut,
 }
 
-const NAMES: [(&str, Name); 4] = [
+const NAMES: [(&str, Name); 5] = [
     ("ttl", Name::Ttl),
     ("loop_wait", Name::LoopWait),
     ("retry_timeout", Name::RetryTimeout),
+    ("failover", Name::Failover),
     ("cut", Name::Cut),
 ];
 
@@ -89,7 +106,7 @@ impl Expression {
             None => {}
         }
         // The cluster's timings are not known yet. `evaluate` limits what larger ones would give.
-        let usual = Scope { timings: Timings::DEFAULT, cut: Some(Timings::DEFAULT.ttl()) };
+        let usual = Scope { cut: Some(Timings::DEFAULT.ttl()), ..Scope::with(Timings::DEFAULT) };
         let seconds = tree.value(&usual).unwrap_or_default();
         if seconds.is_nan() || seconds > LONGEST_SPAN.as_secs_f64() {
             return Err(no_span(NoSpan::TooLong));
@@ -127,6 +144,16 @@ impl Expression {
         Ok(Duration::try_from_secs_f64(seconds.max(0.0)).unwrap_or(LONGEST_SPAN).min(LONGEST_SPAN))
     }
 
+    /// Returns a name in it that has no value on this kind of cluster.
+    pub(super) fn unknown_on(&self, kind: SystemKind) -> Option<&'static str> {
+        let has_value = |name: Name| match name {
+            Name::Ttl | Name::LoopWait | Name::RetryTimeout => kind == SystemKind::Patroni,
+            Name::Failover => kind != SystemKind::Nodes,
+            Name::Cut => true,
+        };
+        NAMES.iter().find(|(_, name)| !has_value(*name) && self.tree.names(*name)).map(|(word, _)| *word)
+    }
+
     pub fn needs_cut(&self) -> bool {
         self.tree.names(Name::Cut)
     }
@@ -146,6 +173,7 @@ impl Tree {
             Self::Name(Name::Ttl) => scope.timings.ttl as f64,
             Self::Name(Name::LoopWait) => scope.timings.loop_wait as f64,
             Self::Name(Name::RetryTimeout) => scope.timings.retry_timeout as f64,
+            Self::Name(Name::Failover) => scope.failover.as_secs_f64(),
             Self::Name(Name::Cut) => scope.cut.ok_or(NotYetKnown)?.as_secs_f64(),
             Self::Add(left, right) => left.value(scope)? + right.value(scope)?,
             Self::Subtract(left, right) => left.value(scope)? - right.value(scope)?,
@@ -254,7 +282,7 @@ fn name(word: &str) -> Option<Name> {
 fn unknown_name(token: &Token<'_>, word: &str) -> ExpressionError {
     let help = match nearest(word, NAMES.iter().map(|(name, _)| *name)) {
         Some(meant) => format!("did you mean `{meant}`?"),
-        None => "the names are `ttl`, `loop_wait`, `retry_timeout` and `cut`".to_owned(),
+        None => "the names are `ttl`, `loop_wait`, `retry_timeout`, `failover` and `cut`".to_owned(),
     };
     token.error("unknown name", &help)
 }
@@ -268,7 +296,7 @@ mod tests {
     const FAST: Timings = Timings { ttl: 20, loop_wait: 1, retry_timeout: 3 };
 
     fn seconds(text: &str) -> f64 {
-        let scope = Scope { timings: FAST, cut: Some(Duration::from_secs(40)) };
+        let scope = Scope { cut: Some(Duration::from_secs(40)), ..Scope::with(FAST) };
         Expression::parse(text).expect(text).evaluate(&scope).expect(text).as_secs_f64()
     }
 
@@ -329,7 +357,7 @@ mod tests {
 
     #[test]
     fn the_cut_has_no_length_before_it_was_reverted() {
-        let scope = Scope { timings: FAST, cut: None };
+        let scope = Scope::with(FAST);
         let expression = Expression::parse("cut + 5s").expect("valid");
         assert!(expression.needs_cut());
         assert_eq!(expression.evaluate(&scope), Err(NotYetKnown));

@@ -7,6 +7,7 @@ use netsplit_model::{
     cluster::{Inventory, Server, Timings},
     document::{did_you_mean, list_of},
     policy::{Policy, Role, too_large},
+    system::SystemKind,
 };
 
 /// The machines of every lab, besides its nodes.
@@ -27,12 +28,13 @@ impl PreparedScenario {
     pub fn mistakes(&self, cluster: Option<&Inventory>) -> Vec<Impossible> {
         let mut all = cluster.map(|cluster| self.unknown_names(cluster)).unwrap_or_default();
         all.dedup();
+        all.extend(cluster.iter().flat_map(|cluster| self.foreign_parts(cluster)));
         all.extend(self.overflow(cluster));
         all
     }
 
     /// Returns the steps for this cluster, each with its number and its policy.
-    fn steps_for(
+    pub(super) fn steps_for(
         &self,
         cluster: Option<&Inventory>,
     ) -> impl Iterator<Item = (usize, &Step, Option<&Policy>)> {
@@ -47,6 +49,11 @@ impl PreparedScenario {
         let machines = cluster.with_lab_machines();
         let machines: Vec<_> = machines.machines().into_iter().map(|it| it.name.as_str()).collect();
         let mut all = Vec::new();
+        let (of_a_lab, a_node): (&[&str], _) = match (&cluster.lab, cluster.kind()) {
+            (Some(_), SystemKind::Patroni) => (&OF_A_LAB, "a node with PostgreSQL"),
+            (None, SystemKind::Patroni) => (&[], "a node with PostgreSQL"),
+            (lab, _) => (if lab.is_some() { &["mon"] } else { &[] }, "a node"),
+        };
         let mut check = |part: &str, name: &str, known: &[&str]| {
             if !known.contains(&name) {
                 let there = format!("write {}", list_of(known.iter().copied(), "or"));
@@ -54,8 +61,8 @@ impl PreparedScenario {
                 let similar = lower.map(|it| format!("did you mean `{it}`?"));
                 let similar =
                     similar.or_else(|| did_you_mean(name, known.iter().copied()).filter(|_| known.len() > 8));
-                let why = if machines.contains(&name) || cluster.lab.is_some() && OF_A_LAB.contains(&name) {
-                    format!("{part} cannot name `{name}`, which is not a node with PostgreSQL")
+                let why = if machines.contains(&name) || of_a_lab.contains(&name) {
+                    format!("{part} cannot name `{name}`, which is not {a_node}")
                 } else {
                     format!("{part} names `{name}`, but the inventory has no node `{name}`")
                 };
@@ -63,7 +70,9 @@ impl PreparedScenario {
             }
         };
         // A cluster without a machine of its own for etcd or `HAProxy` is another kind of cluster.
-        let is_of_server = |name: &str| Server::ALL.iter().any(|server| server.own_machine() == Some(name));
+        let is_of_server = |name: &str| {
+            cluster.kind().has_sql() && Server::ALL.iter().any(|server| server.own_machine() == Some(name))
+        };
         for (number, step, policy) in self.steps_for(Some(cluster)) {
             let part = format!("step {number} (`{}`)", step.in_words());
             for name in policy.iter().flat_map(|policy| policy.names()).filter(|name| !is_of_server(name)) {
@@ -73,11 +82,12 @@ impl PreparedScenario {
                 names(step.roles()).for_each(|name| check(&part, name, &nodes));
                 continue;
             };
-            let needs_a_node = matches!(act.action.server(), Some(Server::Postgres | Server::Patroni));
+            let needs_a_node =
+                matches!(act.action.server(), Some(Server::Postgres | Server::Patroni | Server::Named(_)));
             for name in names(act.node.iter().flat_map(Role::entries)) {
                 if needs_a_node {
                     check(&part, name, &nodes);
-                } else if !(is_of_server(name) || cluster.lab.is_some() && OF_A_LAB.contains(&name)) {
+                } else if !(is_of_server(name) || of_a_lab.contains(&name)) {
                     check(&part, name, &machines);
                 }
             }
@@ -101,7 +111,7 @@ impl PreparedScenario {
 
     /// Finds the first cut that does not fit beside those that are in force then.
     fn overflow(&self, cluster: Option<&Inventory>) -> Option<Impossible> {
-        let scope = Scope { timings: cluster.map_or(Timings::DEFAULT, |it| it.timings), cut: None };
+        let scope = cluster.map_or(Scope::with(Timings::DEFAULT), Scope::of);
         // Each cut with its name, its step's condition, and what is left of its lease.
         let mut in_force: Vec<(&str, &When, &Policy, Duration)> = Vec::new();
         for (number, step, policy) in self.steps_for(cluster) {

@@ -12,6 +12,7 @@ mod outage;
 mod prepared;
 mod read;
 mod step;
+mod system;
 #[cfg(test)]
 mod tests;
 mod when;
@@ -26,8 +27,11 @@ pub use expression::{Expression, NotYetKnown, Scope};
 pub use lexer::ExpressionError;
 pub use mistakes::Impossible;
 pub use model::{Deviation, LabNeeds, Row, Scenario};
-pub use node_condition::{ExpectedState, Listed, Logged, Meets, NodeCondition, ProcessState, Rest};
+pub use node_condition::{
+    ExpectedCommand, ExpectedRole, ExpectedState, Listed, Logged, Meets, NodeCondition, ProcessState, Rest,
+};
 pub use prepared::{PreparedScenario, UnusablePolicy};
 pub use read::schema;
 pub use step::{ApplyStep, Condition, CutSource, Step, StepKind, UntilStep};
+pub use system::Needs;
 pub use when::When;

@@ -11,6 +11,7 @@ use netsplit_model::{
     clients::{BESIDE, DeclaredClient},
     cluster::{Inventory, LocalConnection, PatroniSetup, Server, Store, lab_setting},
     policy::Role,
+    system::SystemKind,
 };
 
 /// The allowed number of etcd members.
@@ -52,6 +53,9 @@ impl Scenario {
     /// Returns the settings that the inventory does not name and on which the scenario depends, by their keys in `[patroni]`. Without them,
     /// netsplit would leave out steps and expectations that are for the cluster.
     pub fn undecided(&self, inventory: &Inventory) -> BTreeSet<&'static str> {
+        if inventory.kind() != SystemKind::Patroni {
+            return BTreeSet::new();
+        }
         let setup = inventory.setup();
         let patroni = self.lab.patroni.as_ref().and_then(|version| format!("={version}").parse().ok());
         let needs = When { local: self.lab.local, patroni, ..When::default() };
@@ -185,6 +189,17 @@ impl LabNeeds {
     /// name, see [`Scenario::undecided`].
     pub fn unmet(&self, inventory: &Inventory) -> Vec<String> {
         let mut unmet = Vec::new();
+        let of_any_system = Self {
+            stays_off: self.stays_off,
+            haproxy: self.haproxy,
+            set: self.set.clone(),
+            ..Self::default()
+        };
+        if inventory.kind() != SystemKind::Patroni && *self != of_any_system {
+            return vec![
+                "its [lab] describes a cluster under Patroni, but this cluster has no Patroni".to_owned(),
+            ];
+        }
         let setup = inventory.setup();
         match (self.standby_cluster, setup.standby_cluster.is_some()) {
             (true, false) => unmet.push(

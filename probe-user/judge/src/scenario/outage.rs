@@ -15,7 +15,7 @@ pub(super) fn latest_moments<'s>(
     let mut now = Duration::ZERO;
     for step in steps {
         // A cut cannot have lasted longer than all steps before.
-        let scope = Scope { timings, cut: Some(now) };
+        let scope = Scope { cut: Some(now), ..Scope::with(timings) };
         let bound = step.bound().and_then(|bound| bound.evaluate(&scope).ok());
         now = now.saturating_add(bound.unwrap_or_default());
         moments.push(now);
@@ -41,7 +41,7 @@ pub(super) fn longest_outage(scenario: &Scenario, timings: Timings, setup: &Patr
     // Without such a step, cuts last until the end.
     let revert =
         steps.iter().rposition(|step| matches!(step.kind, StepKind::Revert(None))).unwrap_or(steps.len());
-    let scope = Scope { timings, cut: Some(moments[revert]) };
+    let scope = Scope { cut: Some(moments[revert]), ..Scope::with(timings) };
     let moment = |origin: &TimeOrigin| match origin {
         TimeOrigin::Hit => Some(0),
         TimeOrigin::Revert => Some(revert),

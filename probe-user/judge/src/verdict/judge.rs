@@ -15,7 +15,7 @@ use crate::{
     scenario::{Evidence, ExpectationVerdict, Judgement, Scenario, StepKind},
 };
 use netsplit_model::{
-    cluster::{PatroniSetup, Timings},
+    cluster::{Setup, Timings},
     events::{Environment, Event, HitSummary, LeftBehind, Observation, StepMark},
     policy::rule_in_words,
 };
@@ -26,8 +26,7 @@ impl RunResult {
         let ordered = in_order(events);
         let environment = ordered.iter().find_map(|event| event.after::<Environment>());
         // Without an environment, the timings are unknown. Every span is then zero, and the verdict is `error` anyway.
-        let timings = environment
-            .map_or(Timings { ttl: 0, loop_wait: 0, retry_timeout: 0 }, |environment| environment.timings);
+        let timings = environment.map_or(Timings::none(), |environment| environment.timings);
         let evidence = Evidence::new(events, timings);
         let record = steps_and_cuts(scenario, &ordered, zero(events));
         let setup = setup(&ordered);
@@ -35,7 +34,7 @@ impl RunResult {
         let mut expectations: Vec<_> = meant.map(|expectation| expectation.judge(&evidence)).collect();
         expectations.extend(answers::judged(scenario, &record.steps));
         let recorded = environment.and_then(|environment| environment.accept.as_ref());
-        let accept = recorded.unwrap_or(&scenario.accept);
+        let accept = &recorded.unwrap_or(&scenario.accept).on(environment.and_then(|it| it.system.as_ref()));
         let history = evidence.zero.map(|zero| (History::of(&ordered, zero), zero));
         let history = history.as_ref().map(|(history, zero)| (history, *zero));
         let clients =
@@ -209,7 +208,7 @@ fn with_left_behind(left: &[LeftBehind], (verdict, reason): Judged) -> Judged {
 fn verdict(
     scenario: &Scenario,
     record: &StepsAndCuts,
-    setup: Option<&PatroniSetup>,
+    setup: Option<&Setup>,
     expectations: &[Judgement],
 ) -> Option<Judged> {
     let error = |reason: &str| Some((RunVerdict::Error, Some(reason.to_owned())));

@@ -15,6 +15,12 @@ pub struct ClusterIdentity {
 }
 
 impl ClusterIdentity {
+    /// Takes the values as SQL has them. SQL has only signed numbers, and Patroni prints the same bits without a sign.
+    pub fn of_sql(number: &str, name: &str) -> Self {
+        let unsigned = number.parse().map(|number: i64| number.cast_unsigned().to_string());
+        Self { system_identifier: unsigned.unwrap_or_else(|_| number.to_owned()), name: name.to_owned() }
+    }
+
     /// Returns whether a server with the identity `server` belongs to this cluster. `is_node` says whether it has a node's address. Then its
     /// name does not matter: PostgreSQL keeps an earlier name until it restarts.
     pub fn includes(&self, server: &Self, is_node: bool) -> bool {

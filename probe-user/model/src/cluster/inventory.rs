@@ -167,6 +167,22 @@ impl Inventory {
         toml::to_string_pretty(&file)
     }
 
+    /// Returns the inventory as a run's directory keeps it.
+    #[must_use]
+    pub fn without_passwords(mut self) -> Self {
+        if let Some(client) = &mut self.client {
+            client.connect = client.without_password();
+        }
+        for connect in self.clients.iter_mut().filter_map(|client| client.connect.as_mut()) {
+            *connect = super::without_password(connect);
+        }
+        let of_postgres = self.postgres.iter_mut().map(|login| &mut login.password);
+        for password in of_postgres.chain(self.etcd.login.iter_mut().map(|login| &mut login.password)) {
+            "(not kept)".clone_into(password);
+        }
+        Self { system: self.system.map(System::without_secrets), ..self }
+    }
+
     /// Returns the inventory as the agent of another host needs it. Places on the controller's machine are other hosts there.
     #[must_use]
     pub fn as_seen_elsewhere(&self) -> Self {

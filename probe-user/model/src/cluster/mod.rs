@@ -26,3 +26,6 @@ pub use setup::{
     LabFacts, LocalConnection, PatroniSetup, Store, Timings, is_on, is_synchronous, merge, replayed_hosts,
 };
 pub use target::{SshHost, Target, TargetError, endpoint_address};
+
+/// What is known of a cluster's settings. It decides which steps and expectations are for the cluster (`when`).
+pub type Setup = PatroniSetup;

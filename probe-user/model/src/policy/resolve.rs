@@ -202,6 +202,18 @@ fn store_ports(cluster: &Inventory) -> impl Iterator<Item = PortRange> {
 }
 
 impl Policy {
+    /// Returns why a port's name in the policy means nothing on this cluster, and the fix.
+    pub fn unknown_port(&self, cluster: &Inventory) -> Option<(String, String)> {
+        let targets = Targets { cluster: Some(cluster), local: Target::Local };
+        let all = self
+            .rules
+            .iter()
+            .map(|rule| &rule.terms)
+            .chain(self.topologies.iter().map(|topology| &topology.terms));
+        let mut ports = all.flat_map(|terms| terms.ports.iter().chain(&terms.peer_ports));
+        ports.find_map(|port| of_system(*port, &targets).err()).map(|why| (why.to_string(), why.fix()))
+    }
+
     /// Returns why the policy can never be resolved on this cluster, whichever node leads, and the fix. So a run can be refused before it
     /// begins.
     pub fn impossible_on(&self, cluster: &Inventory) -> Option<String> {

@@ -81,6 +81,9 @@ fn lane_of(transition: &Transition) -> (String, String) {
         | TransitionKind::BenignTraceback => (node(), RestState::LANE),
         TransitionKind::PortAccepts | TransitionKind::PortFails => (node(), PortState::LANE),
         TransitionKind::PostgresWritable
+        | TransitionKind::RoleChanged
+        | TransitionKind::NodeWritable
+        | TransitionKind::NodeNotWritable
         | TransitionKind::PostgresReadOnly
         | TransitionKind::PostgresStopped
         | TransitionKind::TimelineGrew

@@ -22,10 +22,10 @@ use std::{
 };
 
 use futures_util::future::{LocalBoxFuture, join_all};
-use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
 
 use super::{
     observers::{ObserveError, StopSignal},
+    pace::{Pace, WRITES, trouble, unless_stopped},
     subject::Reporter,
 };
 use crate::access::{self, Access};
@@ -36,19 +36,13 @@ use netsplit_model::{
         Session,
     },
     cluster::{Inventory, Target},
-    events::{ClientReady, Source, Trouble},
+    events::{ClientReady, Source},
 };
 use reader::Reader;
 use rows::ReadBack;
 use table::Table;
 use way::Way;
 use writer::{Late, Writer};
-
-/// The watch is ready when this was seen: a table, and one completed write of `app`.
-const WRITES: &str = "client write";
-
-/// How long a running operation may continue after its client is stopped.
-const LAST_GRACE: Duration = Duration::from_millis(400);
 
 /// How many rows a client can write before its numbers meet those of the next agent on its host.
 const ROWS_OF_AN_AGENT: u64 = 1_000_000_000;
@@ -177,6 +171,7 @@ impl Setting<'_> {
                 vec![by_string(login)?.to(*address); sessions]
             }
             Route::Standbys => inventory.nodes.iter().map(|node| Way::to_node(own(), node, access)).collect(),
+            Route::Commands { .. } => return Err("it is a client of another kind of system".to_owned()),
             Route::Beside(name) => {
                 let way = inventory.node(name).and_then(|node| Way::by_socket(own(), node));
                 vec![way.ok_or_else(|| format!("the inventory has no `socket_dir` for {name}"))?]
@@ -269,51 +264,4 @@ fn period(name: &str, does: Does, session: Session) -> Duration {
         (Does::Write, Session::Kept) if name != PATIENT => 100,
         _ => 1000,
     })
-}
-
-/// The pace of a client's operations.
-struct Pace(Interval);
-
-impl Pace {
-    fn new(period: Duration) -> Self {
-        let mut ticks = interval(period);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        ticks.reset();
-        Self(ticks)
-    }
-
-    /// Waits for the next period, or for `pause` after a failure. Returns `false` if the client is stopped.
-    async fn next(&mut self, pause: Option<Duration>, stop: &mut StopSignal) -> bool {
-        let due = async {
-            match pause {
-                Some(pause) => {
-                    sleep(pause).await;
-                    self.0.reset();
-                }
-                None => drop(self.0.tick().await),
-            }
-        };
-        tokio::select! {
-            biased;
-            () = stop.asked() => false,
-            () = due => true,
-        }
-    }
-}
-
-/// Waits for `work`, and only a little longer after the client is stopped.
-async fn unless_stopped<T>(mut stop: StopSignal, work: impl Future<Output = T>) -> Option<T> {
-    let stopped = async {
-        stop.asked().await;
-        sleep(LAST_GRACE).await;
-    };
-    tokio::select! {
-        done = work => Some(done),
-        () = stopped => None,
-    }
-}
-
-/// Reports a problem of a client that says nothing about the cluster.
-fn trouble(client: &str, what: &str) -> Trouble {
-    Trouble(format!("the client `{client}` {what}"))
 }

@@ -14,6 +14,7 @@ use futures_util::{StreamExt, stream::FuturesUnordered};
 use serde_json::Value;
 
 use super::super::{
+    members::Members,
     observers::ObserveError,
     postgres_session::{PostgresSession, StatementError},
     reach::get_within,
@@ -35,6 +36,8 @@ const WHO_ARE_YOU: &str = "SELECT system_identifier, current_setting('cluster_na
 pub(crate) struct OwnCluster {
     identity: Arc<OnceLock<ClusterIdentity>>,
     patronis: Vec<RestApi>,
+    /// Asked instead of the Patronis, if there are none.
+    members: Option<Members>,
     nodes: BTreeMap<IpAddr, String>,
 }
 
@@ -59,6 +62,8 @@ pub(crate) enum Unproven {
     Lost(String),
     #[error("no Patroni says the cluster's system identifier: {0}")]
     Unknown(String),
+    #[error("the nodes do not say the cluster's system identifier: {0}")]
+    NoMember(String),
 }
 
 impl From<Unproven> for String {
@@ -80,6 +85,7 @@ impl OwnCluster {
     pub(crate) fn new(inventory: &Inventory, access: &Access, known: Option<ClusterIdentity>) -> Self {
         Self {
             identity: Arc::new(known.map_or_else(OnceLock::new, OnceLock::from)),
+            members: Members::of(inventory, access),
             patronis: inventory.nodes.iter().map(|node| access.rest(node)).collect(),
             nodes: inventory.nodes.iter().map(|node| (node.address, node.name.clone())).collect(),
         }
@@ -114,10 +120,7 @@ impl OwnCluster {
         let [Some(number), Some(name), Some(database), address, Some(read_only)] = answer else {
             return Err(Unproven::Refused("its answer is incomplete".to_owned()));
         };
-        // SQL has only signed numbers. Patroni prints the same bits without a sign.
-        let unsigned = number.parse().map(|number: i64| number.cast_unsigned().to_string());
-        let system_identifier = unsigned.unwrap_or_else(|_| number.to_owned());
-        let server = ClusterIdentity { system_identifier, name: name.to_owned() };
+        let server = ClusterIdentity::of_sql(number, name);
         let node = address.and_then(|address| self.node_at(address));
         if !own.includes(&server, node.is_some()) {
             return Err(Unproven::Foreign { server, address: address.map(str::to_owned), own: own.clone() });
@@ -129,6 +132,10 @@ impl OwnCluster {
     async fn identity(&self) -> Result<&ClusterIdentity, Unproven> {
         if let Some(known) = self.identity.get() {
             return Ok(known);
+        }
+        if let Some(members) = &self.members {
+            let found = members.identity().await.map_err(Unproven::NoMember)?;
+            return Ok(self.identity.get_or_init(|| found));
         }
         let asking = self.patronis.iter().map(async |api| {
             let answer = get_within(PATIENCE, api, "/patroni").await;

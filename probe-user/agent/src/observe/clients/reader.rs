@@ -137,7 +137,7 @@ impl Reader {
             other => Failure::Down(other.into()),
         })?;
         let reached = self.own.prove(&session, limit(self.plan.timeout)).await.map_err(|why| match why {
-            Unproven::Lost(_) | Unproven::Unknown(_) => Failure::Down(why.into()),
+            Unproven::Lost(_) | Unproven::Unknown(_) | Unproven::NoMember(_) => Failure::Down(why.into()),
             Unproven::Foreign { .. } | Unproven::Refused(_) => Failure::Refused(why.into()),
         })?;
         if !std::mem::replace(&mut self.is_ready, true) {

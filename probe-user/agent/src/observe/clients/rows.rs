@@ -24,7 +24,7 @@ use crate::access::Access;
 use netsplit_model::{
     clients::APP,
     cluster::Inventory,
-    events::{RowsFound, RowsKept, Source, TableRemoved, Trouble},
+    events::{NOT_READ_BACK, RowsFound, RowsKept, Source, TableRemoved, Trouble},
 };
 
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
@@ -80,7 +80,7 @@ impl ReadBack {
         let found = timeout(limit, asking).await;
         let Ok((node, rows)) = found else {
             let words = format!(
-                "whether acknowledged rows were lost is unknown: the leader's rows could not be read back \
+                "{NOT_READ_BACK}the leader's rows could not be read back \
                  within {} s: {why}",
                 limit.as_secs_f64()
             );

@@ -197,7 +197,9 @@ fn lost_writes(history: &History, clients: &[&ClientResult]) -> Figure {
     }
     let Some(lost) = writers.iter().filter_map(|client| client.lost_writes).reduce(|one, other| one + other)
     else {
-        return Figure::unknown("the client's rows were not read back after the run");
+        return Figure::unknown(
+            history.unread.as_deref().unwrap_or("the client's rows were not read back after the run"),
+        );
     };
     let at_least = |why: String| Figure::at_least(lost as f64, why);
     if let Some(unread) = writers.iter().find(|client| client.lost_writes.is_none()) {
@@ -281,6 +283,10 @@ fn split_brain((history, zero): (&History, Zero)) -> Figure {
             let why = "and netsplit did not watch the cluster that this standby cluster replays";
             Figure::unknown(format!("{node} was writable, {why}"))
         }
+        (Ok(seconds), _) if roles.by_clients => Figure::exactly(
+            seconds,
+            format!("the role of all {} nodes, and a client beside each", roles.members),
+        ),
         (Ok(seconds), _) => {
             Figure::exactly(seconds, format!("all {} members were watched from inside", roles.members))
         }

@@ -25,6 +25,8 @@ pub struct History {
     pub no_client: &'static str,
     /// The rows that each store had after the run. A store that was not read is missing.
     pub kept: BTreeMap<String, Rows>,
+    /// Why the rows were not read back, if a system's own description or commands are the reason.
+    pub unread: Option<String>,
     pub roles: RoleHistory,
     /// The times in which a cut was in force.
     pub cuts: Vec<(BootInstant, BootInstant)>,
@@ -82,6 +84,8 @@ pub struct Read {
 pub struct RoleHistory {
     /// How many members the cluster has.
     pub members: usize,
+    /// Whether a client beside each member showed which were writable. Otherwise the members said it themselves.
+    pub by_clients: bool,
     /// The members whose role was not seen all the time, each with the reason.
     pub unseen: Vec<String>,
     /// The times in which several nodes were writable.

@@ -10,8 +10,9 @@ use netsplit_model::{
     cluster::Target,
     events::{
         Change, ClientWrite, Environment, Event, EventKind, HeldAddresses, Inside, InsideState, LostAgent,
-        NamedWrite, Observation, OfKind, Payload, Reverted,
+        NOT_READ_BACK, NamedWrite, Observation, OfKind, Payload, Reverted, Trouble, Writable,
     },
+    system::SystemFacts,
 };
 
 impl History {
@@ -19,6 +20,7 @@ impl History {
     pub fn of(ordered: &[&Event], zero: Zero) -> Self {
         let mut history = Self {
             no_client: no_client(ordered),
+            unread: unread(ordered),
             roles: roles(ordered, zero),
             cuts: cuts(ordered),
             // If a cut ends with a reset of its host, that is the cluster's own reaction.
@@ -159,9 +161,15 @@ fn roles(ordered: &[&Event], zero: Zero) -> RoleHistory {
         ordered.iter().filter(is_unseen).filter_map(|it| it.node.clone()).collect();
     RoleHistory {
         members: members(ordered).len(),
+        by_clients: !view.kind.has_sql(),
         unseen: unseen(ordered, zero),
         two_writable: two_primaries(ordered).unwrap_or_default(),
-        last_seen_writable: view.unseen.iter().find(was_writable).cloned(),
+        last_seen_writable: view
+            .unseen
+            .iter()
+            .find(was_writable)
+            .cloned()
+            .or_else(|| last_seen_writable(ordered, &view)),
         writable_in_a_copy: first_writable
             .filter(|_| on_standby_cluster(ordered))
             .map(|(node, _)| node.to_owned()),
@@ -170,9 +178,39 @@ fn roles(ordered: &[&Event], zero: Zero) -> RoleHistory {
     }
 }
 
+/// Returns a node that does not lead, and that acknowledged writes when netsplit last knew its role.
+fn last_seen_writable(ordered: &[&Event], view: &View) -> Option<String> {
+    let was_writable = |node: &String| {
+        let mut states = ordered
+            .iter()
+            .rev()
+            .filter(|event| event.node.as_ref() == Some(node))
+            .filter_map(|event| event.after());
+        states.find(|state| !matches!(state, Writable::Unknown(_))) == Some(&Writable::Yes)
+    };
+    let unknown = view.accepts.iter().filter(|(_, state)| matches!(state, Writable::Unknown(_)));
+    unknown
+        .map(|(node, _)| node)
+        .find(|node| view.holder() != Some(node.as_str()) && was_writable(node))
+        .cloned()
+}
+
+fn system<'e>(ordered: &[&'e Event]) -> Option<&'e SystemFacts> {
+    ordered.iter().find_map(|event| event.after::<Environment>())?.system.as_ref()
+}
+
+fn unread(ordered: &[&Event]) -> Option<String> {
+    let said =
+        || ordered.iter().rev().find_map(|event| event.after::<Trouble>()?.0.strip_prefix(NOT_READ_BACK));
+    system(ordered)?.why_unread().or_else(said).map(str::to_owned)
+}
+
 /// Returns the node that an event is about, and whether it is seen to be writable from now on. Returns `None` if the event does not
 /// change that.
 pub(in crate::record) fn writable_now(event: &Event) -> Option<(&str, bool)> {
+    if let Some(state) = event.after::<Writable>() {
+        return Some((event.node.as_deref()?, *state == Writable::Yes));
+    }
     let is_writable = match event.after()? {
         InsideState::Answers(inside) => inside.writable(),
         InsideState::Silent | InsideState::Unseen { .. } => false,
@@ -190,6 +228,9 @@ fn on_standby_cluster(ordered: &[&Event]) -> bool {
 
 /// Returns why a record has no writes.
 fn no_client(ordered: &[&Event]) -> &'static str {
+    if let Some(why) = system(ordered).and_then(SystemFacts::why_no_client) {
+        return why;
+    }
     if on_standby_cluster(ordered) { "clients cannot write to a standby cluster" } else { "no client wrote" }
 }
 
@@ -199,7 +240,7 @@ pub(crate) fn blind_spots(ordered: &[&Event]) -> Vec<String> {
     let now = ordered.last().map(|event| event.boot_ns).unwrap_or_default();
     let mut spots = Vec::new();
     if !ordered.iter().any(|event| event.kind() == EventKind::Write) {
-        let fix = if on_standby_cluster(ordered) {
+        let fix = if on_standby_cluster(ordered) || system(ordered).is_some_and(|system| !system.writes) {
             ""
         } else {
             "; `netsplit doctor --cluster` says why, and [client] in the inventory says where clients write"
@@ -209,13 +250,19 @@ pub(crate) fn blind_spots(ordered: &[&Event]) -> Vec<String> {
             no_client(ordered)
         ));
     }
+    if let Some(why) = unread(ordered).filter(|_| spots.is_empty()) {
+        spots.push(format!("whether acknowledged writes are lost (RPO): {why}"));
+    }
     let unseen = unseen(ordered, Zero { at: now, from: ZeroFrom::Start });
     if !unseen.is_empty() {
         let why = unseen.join("; ");
-        spots.push(format!(
-            "whether two nodes are writable at the same time (split brain): {why}; the inventory needs a [[node]] with its \
-             `socket_dir` for each member"
-        ));
+        let has_sql = system(ordered).is_none_or(|system| system.kind.has_sql());
+        let fix = if has_sql {
+            "; the inventory needs a [[node]] with its `socket_dir` for each member"
+        } else {
+            ""
+        };
+        spots.push(format!("whether two nodes are writable at the same time (split brain): {why}{fix}"));
     }
     spots
 }
@@ -238,6 +285,11 @@ fn members(ordered: &[&Event]) -> BTreeSet<String> {
 /// Returns the members whose PostgreSQL was not watched from inside since the zero, each with the reason. If nothing was done to
 /// the cluster, it is enough that they were watched at some time.
 pub(crate) fn unseen(ordered: &[&Event], zero: Zero) -> Vec<String> {
+    if let Some(system) = system(ordered).filter(|system| !system.kind.has_sql()) {
+        let of_each =
+            || members(ordered).iter().filter_map(|member| unseen_by_client(ordered, member, zero)).collect();
+        return system.why_not_seen_writable().map_or_else(of_each, |why| vec![why.to_owned()]);
+    }
     let why = |member: &String| {
         let here = ordered.iter().filter(|event| event.node.as_ref() == Some(member));
         let mut looks =
@@ -262,4 +314,21 @@ pub(crate) fn unseen(ordered: &[&Event], zero: Zero) -> Vec<String> {
         return vec!["the record does not name the cluster's members".to_owned()];
     }
     members.iter().filter_map(why).collect()
+}
+
+/// Returns why the client beside a member did not show all the time whether the member was writable.
+fn unseen_by_client(ordered: &[&Event], member: &String, zero: Zero) -> Option<String> {
+    let here = ordered.iter().filter(|event| event.node.as_ref() == Some(member));
+    let mut states = here.filter_map(|event| Some((event.boot_ns, event.after::<Writable>()?))).peekable();
+    match states.peek() {
+        None => return Some(format!("no client wrote beside {member}")),
+        Some((first, _)) if zero.from != ZeroFrom::Start && *first > zero.at => {
+            return Some(format!("the client beside {member} began too late"));
+        }
+        Some(_) => {}
+    }
+    states.find_map(|(_, state)| match state {
+        Writable::Unknown(why) => Some(format!("{member} was not watched all the time: {why}")),
+        Writable::Yes | Writable::No => None,
+    })
 }

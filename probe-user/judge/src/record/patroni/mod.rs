@@ -3,3 +3,5 @@
 mod decision;
 
 pub(crate) use decision::{Decision, Demotion, Refusal, decision, is_settled};
+mod health;
+pub(super) mod traceback;

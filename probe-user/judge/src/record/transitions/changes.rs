@@ -1,12 +1,15 @@
 //! Compares the view of the cluster before and after an event, and finds the changes.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, mem::discriminant};
 
 use super::Follower;
 use crate::record::{FLAP, TransitionKind, View};
 use netsplit_model::{
     clock::BootInstant,
-    events::{ClusterView, Event, Inside, Observation, PortState, RestState, Standbys, inside_in_words},
+    events::{
+        ClusterView, Event, Inside, NodeRole, Observation, PortState, RestState, Standbys, Writable,
+        inside_in_words,
+    },
 };
 
 impl Follower {
@@ -16,6 +19,32 @@ impl Follower {
         let node = event.node.as_deref().unwrap_or_default();
         match &event.observation {
             Observation::LeaderKey(_) => self.leader(at, before, view),
+            Observation::Role(role) => {
+                // A role that is unknown is no reaction of the cluster.
+                let is_known = |role: &&NodeRole| !matches!(role, NodeRole::Unknown(_));
+                if let Some(is) = Some(&role.after).filter(is_known)
+                    && let Some(was) = self.known_roles.insert(node.to_owned(), is.clone())
+                    && discriminant(&was) != discriminant(is)
+                {
+                    self.push(
+                        at,
+                        node,
+                        TransitionKind::RoleChanged,
+                        Some(was.to_string()),
+                        Some(is.to_string()),
+                    );
+                }
+                self.leader(at, before, view);
+            }
+            Observation::Writable(is) => match (before.accepts.get(node), &is.after) {
+                (Some(Writable::No), Writable::Yes) => {
+                    self.push(at, node, TransitionKind::NodeWritable, None, None);
+                }
+                (Some(Writable::Yes), Writable::No) => {
+                    self.push(at, node, TransitionKind::NodeNotWritable, None, None);
+                }
+                _ => {}
+            },
             Observation::EtcdReachable(etcd) => match (before.etcd, view.etcd) {
                 (Some(true), Some(false)) => {
                     let why = etcd.after.clone().into();

@@ -58,6 +58,10 @@ impl LinkStep {
 }
 
 impl ClusterAction for LinkStep {
+    fn span(&self) -> Option<&Expression> {
+        self.lease.as_ref()
+    }
+
     fn in_words(&self, place: &str) -> String {
         let name = self.interface.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
         let lease = self.lease.as_ref().map(|lease| format!(", for {lease}")).unwrap_or_default();
@@ -68,7 +72,7 @@ impl ClusterAction for LinkStep {
         if self.up {
             return Ok(self.request(LinkChange::Up));
         }
-        let scope = Scope { timings: context.inventory.timings, cut: None };
+        let scope = Scope::of(context.inventory);
         let lease = self.lease.as_ref().map_or(Ok(context.rest), |lease| lease.evaluate(&scope));
         Ok(self.request(LinkChange::Down(lease.map_err(|error| error.to_string())?)))
     }

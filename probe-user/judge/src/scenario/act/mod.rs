@@ -13,4 +13,5 @@ mod spec;
 mod tests;
 
 pub use model::ActionStep;
+pub(super) use process::{read_server, server_schema};
 pub use spec::{ClusterAction, StepContext};

@@ -8,6 +8,7 @@ use super::{
     ClusterAction, StepContext,
     spec::{ActionSpec, NodeField, wanted},
 };
+use crate::scenario::Needs;
 use netsplit_model::{
     agent::{Operation, PatroniChange, PatroniRequest, Via},
     document::{Reported, Table},
@@ -169,6 +170,10 @@ fn candidate_key(key: &'static str) -> Key {
 }
 
 impl ClusterAction for RequestStep {
+    fn needs(&self) -> Needs {
+        Needs::Patroni
+    }
+
     fn in_words(&self, place: &str) -> String {
         let to = self.candidate().map(|candidate| format!(" to {candidate}")).unwrap_or_default();
         let request = match &self.request {

@@ -1,28 +1,23 @@
 //! `kill`, `pause`, `resume`, `stop` and `start`: actions on one server.
 
+use serde_json::{Value as Json, json};
+
 use super::{
     ClusterAction, StepContext,
     spec::{ActionSpec, NodeField},
 };
+use crate::scenario::Needs;
 use netsplit_model::{
     agent::{Operation, Signal},
     cluster::Server,
-    document::{Reported, Table},
+    document::{Reported, Table, Value, nearest},
     policy::Role,
     schema::{Key, one_of},
+    system::Word,
 };
 
 /// The word for PostgreSQL's first process. Only `pause` tells it from the whole server.
 const POSTMASTER: &str = "postmaster";
-
-/// The servers. Those after the first two can be started.
-const SERVERS: [(&str, Server); 5] = [
-    ("postgres", Server::Postgres),
-    (POSTMASTER, Server::Postgres),
-    ("patroni", Server::Patroni),
-    ("etcd", Server::Etcd),
-    ("haproxy", Server::Haproxy),
-];
 
 const SIGNALS: [(&str, Signal); 6] = [
     ("TERM", Signal::Term),
@@ -63,8 +58,10 @@ pub(super) const STOP: ActionSpec = ActionSpec {
 };
 
 pub(super) const START: ActionSpec = ActionSpec {
-    read: read_start,
-    keys: || vec![Key::required("start", one_of("The server that netsplit starts.", &SERVERS[2..]))],
+    read: |table| simple(table, "start", Operation::Start),
+    keys: || {
+        vec![key("start", "The server that netsplit starts. Under Patroni, only Patroni starts PostgreSQL.")]
+    },
     ..spec("start", "start = \"patroni\"", "30s")
 };
 
@@ -79,13 +76,29 @@ struct ToServer {
 }
 
 fn server(table: &Table<'_>, key: &'static str) -> Result<Server, Reported> {
-    let help = format!("name the server: {key} = \"postgres\", \"patroni\", \"etcd\" or \"haproxy\"");
-    table.required(key, &help)?.keyword(&SERVERS)
+    let help = format!(
+        "name the server: {key} = \"postgres\", \"patroni\", \"etcd\", \"haproxy\", or a name of [system.server]"
+    );
+    read_server(&table.required(key, &help)?)
+}
+
+/// Reads the name of a server. One that is nearly a known name is a typing error.
+pub(in crate::scenario) fn read_server(value: &Value<'_>) -> Result<Server, Reported> {
+    let is_own = |text: &&str| nearest(text, Server::WORDS.map(|(word, _)| word)).is_none();
+    let own = value.as_text().filter(is_own).and_then(|text| text.parse().ok());
+    own.map_or_else(|| value.keyword(&Server::WORDS), |name| Ok(Server::Named(name)))
+}
+
+/// Returns the schema of what [`read_server`] reads.
+pub(in crate::scenario) fn server_schema(description: &str) -> Json {
+    let own =
+        json!({"type": "string", "pattern": Word::PATTERN, "description": "A name of `[system.server]`."});
+    json!({"anyOf": [one_of("A server that needs no description.", &Server::WORDS), own], "description": description})
 }
 
 /// Returns the key that [`server`] reads.
 fn key(key: &'static str, description: &str) -> Key {
-    Key::required(key, one_of(description, &SERVERS))
+    Key::required(key, server_schema(description))
 }
 
 fn simple(
@@ -98,8 +111,8 @@ fn simple(
 }
 
 fn read_pause(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
-    let words = SERVERS.map(|(word, server)| (word, (server, word == POSTMASTER)));
-    let (server, alone) = table.required("pause", "name the server")?.keyword(&words)?;
+    let server = server(table, "pause")?;
+    let alone = table.optional("pause").is_some_and(|value| value.says(POSTMASTER));
     let operation = if alone { Operation::PausePostmaster } else { Operation::Pause(server) };
     Ok(Box::new(ToServer { verb: "pause", server, operation, signal: None }))
 }
@@ -118,31 +131,15 @@ fn kill_keys() -> Vec<Key> {
     vec![key("kill", "The server whose first process gets the signal."), Key::optional("signal", signal)]
 }
 
-fn read_start(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
-    let value = table.required("start", "name the server: start = \"patroni\", \"etcd\" or \"haproxy\"")?;
-    if value
-        .as_text()
-        .is_some_and(|text| SERVERS[..2].iter().any(|(word, _)| word.eq_ignore_ascii_case(text)))
-    {
-        return Err(value.refuse(
-            "PostgreSQL is started by Patroni",
-            "not by a scenario",
-            "leave the step out, or write start = \"patroni\" if Patroni was stopped",
-        ));
-    }
-    let server = value.keyword(&SERVERS[2..])?;
-    Ok(Box::new(ToServer { verb: "start", server, operation: Operation::Start(server), signal: None }))
-}
-
 /// Lists the servers that have their own machine in a lab with one etcd. Their steps need no `node`.
 pub(super) fn with_own_machine() -> Vec<&'static str> {
-    SERVERS.iter().filter(|(_, server)| server.own_machine().is_some()).map(|(word, _)| *word).collect()
+    Server::WORDS.iter().filter(|(_, server)| server.own_machine().is_some()).map(|(word, _)| *word).collect()
 }
 
 /// Returns the lab's machine that belongs only to this step's server.
 pub(super) fn own_machine(table: &Table<'_>, key: &'static str) -> Option<Role> {
     let value = table.optional(key)?;
-    let (_, server) = SERVERS.iter().find(|(known, _)| value.says(known))?;
+    let (_, server) = Server::WORDS.iter().find(|(known, _)| value.says(known))?;
     server.own_machine().map(|name| Role::Name(name.to_owned()))
 }
 
@@ -161,6 +158,13 @@ impl ClusterAction for ToServer {
 
     fn server(&self) -> Option<Server> {
         Some(self.server)
+    }
+
+    fn needs(&self) -> Needs {
+        match self.operation {
+            Operation::Start(Server::Postgres) => Needs::OwnStart,
+            _ => Needs::Server(self.server),
+        }
     }
 
     fn restores(&self) -> bool {

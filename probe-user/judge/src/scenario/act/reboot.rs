@@ -69,13 +69,17 @@ fn keys(key: &'static str, description: &str) -> Vec<Key> {
 }
 
 impl ClusterAction for Reboot {
+    fn span(&self) -> Option<&Expression> {
+        Some(&self.off)
+    }
+
     fn in_words(&self, place: &str) -> String {
         let what = if self.clean { "reboot" } else { "power failure" };
         format!("{what}{place}, off for {}", self.off)
     }
 
     fn operation(&self, context: &StepContext<'_>) -> Result<Operation, String> {
-        let scope = Scope { timings: context.inventory.timings, cut: None };
+        let scope = Scope::of(context.inventory);
         let off = self.off.evaluate(&scope).map_err(|error| error.to_string())?;
         Ok(Operation::Reboot { clean: self.clean, off })
     }

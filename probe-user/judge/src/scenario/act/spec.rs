@@ -2,12 +2,14 @@
 
 use std::{fmt, time::Duration};
 
+use crate::scenario::{Expression, Needs};
 use netsplit_model::{
     agent::Operation,
     cluster::{Inventory, Server},
     document::{Reported, Table},
     policy::{Role, Roles},
     schema::Key,
+    system::SystemKind,
 };
 
 /// An action on the cluster.
@@ -17,6 +19,16 @@ pub trait ClusterAction: fmt::Debug + Send + Sync {
 
     /// Returns the operation for the agent, or why there is none.
     fn operation(&self, context: &StepContext<'_>) -> Result<Operation, String>;
+
+    /// Returns what a cluster must have for the action.
+    fn needs(&self) -> Needs {
+        self.server().map_or(Needs::Nothing, Needs::Server)
+    }
+
+    /// Returns the time span that the action has beside its timeout, if it has one.
+    fn span(&self) -> Option<&Expression> {
+        None
+    }
 
     /// Returns the server that the action is about, if there is one.
     fn server(&self) -> Option<Server> {
@@ -121,7 +133,7 @@ impl<'a> StepContext<'a> {
             Role::Replica => {
                 // While the leader key is not held, the node that had it is still not meant.
                 let leader = [leader, new_leader, old_leader].into_iter().flatten().next();
-                let leader = leader.ok_or("@replica means no node: the leader key is not held")?;
+                let leader = leader.ok_or_else(|| format!("@replica means no node: {}", self.no_leader()))?;
                 nodes.retain(|node| node != leader);
             }
             _ => nodes.clear(),
@@ -132,6 +144,14 @@ impl<'a> StepContext<'a> {
         Ok(nodes.into_iter().map(str::to_owned).collect())
     }
 
+    fn no_leader(&self) -> &'static str {
+        if self.inventory.kind() == SystemKind::Patroni {
+            "the leader key is not held"
+        } else {
+            "no node leads"
+        }
+    }
+
     /// Returns the name of the node with this role, or why there is none. A literal name is returned even if it is not in the
     /// inventory, because a lab has machines that only its agent knows.
     pub fn name_of(&self, role: &Role) -> Result<String, String> {
@@ -140,8 +160,11 @@ impl<'a> StepContext<'a> {
         }
         let nodes = self.roles.nodes(role, &self.inventory.names());
         nodes.first().map(|name| (*name).to_owned()).ok_or_else(|| {
+            let has_key = self.inventory.kind() == SystemKind::Patroni;
             let why = match role {
-                Role::Leader => "the leader key is not held",
+                Role::Leader => self.no_leader(),
+                Role::OldLeader if !has_key => "no node led before",
+                Role::NewLeader if !has_key => "no other node has led since",
                 Role::OldLeader => "no node held the leader key before",
                 Role::NewLeader => "no other node has held the leader key since",
                 Role::Sync => "the cluster has no synchronous standby",

@@ -18,6 +18,7 @@ use netsplit_model::{
     cluster::Timings,
     events::{Environment, Event, EventKind},
     policy::{Role, Roles},
+    system::SystemKind,
 };
 
 /// The record of one run, prepared once for all its expectations.
@@ -68,6 +69,9 @@ impl<'run> Evidence<'run> {
         let mut nodes: Vec<String> = named.chain(seen).collect();
         nodes.sort_unstable();
         nodes.dedup();
+        let environment = ordered.iter().find_map(|event| event.after::<Environment>());
+        let failover =
+            environment.filter(|it| it.system.is_some()).map_or(timings.failover(), Environment::failover);
         let store_gaps = StoreGaps::of(&ordered);
         let mut metrics = metrics(events);
         // The time of a change that was seen late is unknown.
@@ -95,7 +99,11 @@ impl<'run> Evidence<'run> {
             start,
             last,
             nodes,
-            scope: Scope { timings, cut: first_cut.zip(revert).map(|(begin, end)| end.since(begin)) },
+            scope: Scope {
+                timings,
+                failover,
+                cut: first_cut.zip(revert).map(|(begin, end)| end.since(begin)),
+            },
             events: ordered,
         }
     }
@@ -103,6 +111,20 @@ impl<'run> Evidence<'run> {
     /// Evaluates a time span for this run, from the cluster's timings and the length of the cut.
     pub fn span(&self, expression: &Expression) -> Result<Duration, String> {
         expression.evaluate(&self.scope).map_err(|error| error.to_string())
+    }
+
+    /// Returns what a leader has, in the words of the system.
+    pub(super) fn lead(&self) -> &'static str {
+        if self.last.kind == SystemKind::Patroni { "the leader key" } else { "the lead" }
+    }
+
+    /// Returns what shows who leads, in the words of the system.
+    pub(super) fn source_of_roles(&self) -> &'static str {
+        if self.last.kind == SystemKind::Patroni {
+            "the configuration store"
+        } else {
+            "the roles of all nodes"
+        }
     }
 
     /// Returns the seconds from the run's zero.

@@ -1,4 +1,4 @@
-//! Expectations about the leader key.
+//! Expectations about the leader.
 
 use super::{Evaluation, Evidence, TimeOrigin, Window, store};
 use crate::{
@@ -8,8 +8,9 @@ use crate::{
 use netsplit_model::policy::Role;
 
 pub(super) fn lost(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
-    let Some(leader) = &evidence.roles.leader else { return no_leader("leader lost") };
-    let what = format!("{leader} loses the leader key");
+    let Some(leader) = &evidence.roles.leader else { return no_leader(evidence, "leader lost") };
+    let lead = evidence.lead();
+    let what = format!("{leader} loses {lead}");
     first(evidence, window, &what, |change| change.what.ends_a_leadership())
 }
 
@@ -29,7 +30,7 @@ fn first(
 }
 
 pub(super) fn elected(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
-    let Some(leader) = &evidence.roles.leader else { return no_leader("new leader") };
+    let Some(leader) = &evidence.roles.leader else { return no_leader(evidence, "new leader") };
     let what = format!("another leader than {leader}");
     let mut evaluation = first(evidence, window, &what, |change| change.elects_another_than(Some(leader)));
     if let (Some(at_s), Some(holder)) = (evaluation.at_s, &evidence.roles.new_leader) {
@@ -51,8 +52,9 @@ pub(super) fn unchanged(
     length: Option<&Expression>,
 ) -> Evaluation {
     const WHAT: &str = "leader unchanged";
+    let lead = evidence.lead();
     let (leader, from, start, since) = if *after == TimeOrigin::Hit {
-        let Some(leader) = evidence.roles.leader.clone() else { return no_leader(WHAT) };
+        let Some(leader) = evidence.roles.leader.clone() else { return no_leader(evidence, WHAT) };
         (leader, evidence.first_cut.unwrap_or_default(), evidence.zero.map(|zero| zero.at), String::new())
     } else {
         let since = format!(" after{after}");
@@ -61,7 +63,7 @@ pub(super) fn unchanged(
             Err(why) => return Evaluation::unknown(WHAT, why),
         };
         let then = View::after(evidence.events.iter().copied().take_while(|event| event.boot_ns < from));
-        let expected = format!("one node holds the leader key throughout{since}");
+        let expected = format!("one node holds {lead} throughout{since}");
         let is_vague = |change: &Transition| {
             (change.what.ends_a_leadership() || change.what == TransitionKind::LeaderElected)
                 && evidence.store_gaps.earliest(change.at).is_some_and(|earliest| earliest < from)
@@ -71,21 +73,20 @@ pub(super) fn unchanged(
             _ if evidence.first_change(from, is_vague).is_some() => {
                 return Evaluation::unknown(
                     expected,
-                    "unknown: netsplit did not see the configuration store then",
+                    format!("unknown: netsplit did not see {} then", evidence.source_of_roles()),
                 );
             }
-            None => return Evaluation::unknown(expected, "the leader key was never seen"),
-            Some(None) => return evidence.seen_at(false, expected, "no node held the leader key", from),
+            None => return Evaluation::unknown(expected, format!("{lead} was never seen")),
+            Some(None) => return evidence.seen_at(false, expected, &format!("no node held {lead}"), from),
             Some(Some(leader)) => (leader, from, Some(from), since),
         }
     };
     let (expected, to) = match (length.map(|length| evidence.span(length)).transpose(), start) {
         (Err(why), _) => return Evaluation::unknown(WHAT, why),
-        (Ok(Some(length)), Some(start)) => (
-            format!("{leader} holds the leader key for {:.1} s{since}", length.as_secs_f64()),
-            start + length,
-        ),
-        _ => (format!("{leader} holds the leader key throughout{since}"), evidence.end),
+        (Ok(Some(length)), Some(start)) => {
+            (format!("{leader} holds {lead} for {:.1} s{since}", length.as_secs_f64()), start + length)
+        }
+        _ => (format!("{leader} holds {lead} throughout{since}"), evidence.end),
     };
     let earliest = |change: &Transition| evidence.store_gaps.earliest(change.at);
     let may_be_in_time = |change: &Transition| earliest(change).unwrap_or(change.at) <= to;
@@ -95,12 +96,12 @@ pub(super) fn unchanged(
         return match evidence.store_gaps.unseen(evidence, &expected, to) {
             Some(unseen) => unseen,
             None if to > evidence.end => Evaluation::too_early(evidence, expected, to),
-            None => Evaluation::met(true, expected, format!("{leader} kept the leader key")),
+            None => Evaluation::met(true, expected, format!("{leader} kept {lead}")),
         };
     };
-    let now = format!("{} held the leader key", change.to.as_deref().unwrap_or("no node"));
+    let now = format!("{} held {lead}", change.to.as_deref().unwrap_or("no node"));
     let Some(earliest) = earliest(change) else { return evidence.seen_at(false, expected, &now, change.at) };
-    let observed = format!("{leader} lost the leader key {}", store::between(evidence, earliest, change.at));
+    let observed = format!("{leader} lost {lead} {}", store::between(evidence, earliest, change.at));
     if change.at <= to {
         Evaluation::met(false, expected, observed)
     } else {
@@ -110,25 +111,26 @@ pub(super) fn unchanged(
 
 /// Checks that the node holds the leader key at the end of the run.
 pub(super) fn is(evidence: &Evidence<'_>, node: &Role) -> Evaluation {
-    let nodes = evidence.nodes_of(node);
+    let (nodes, lead) = (evidence.nodes_of(node), evidence.lead());
     if nodes.is_empty() {
         let observed = format!("no node was {node} in this run");
-        return Evaluation::unknown(format!("{node} holds the leader key at the end"), observed);
+        return Evaluation::unknown(format!("{node} holds {lead} at the end"), observed);
     }
-    let expected = format!("{} holds the leader key at the end", nodes.join(" or "));
+    let expected = format!("{} holds {lead} at the end", nodes.join(" or "));
     let Some(holder) = &evidence.last.leader else {
-        return Evaluation::unknown(expected, "the leader key was never seen");
+        return Evaluation::unknown(expected, format!("{lead} was never seen"));
     };
-    if let Some(unseen) = evidence.store_gaps.unseen(evidence, &expected, evidence.end) {
+    if let Some(unseen) = evidence.store_gaps.still_unseen(evidence, &expected, evidence.end) {
         return unseen;
     }
     let mut changes = evidence.transitions.iter();
     let since = changes.rfind(|it| it.what.ends_a_leadership() || it.what == TransitionKind::LeaderElected);
     let met = holder.as_ref().is_some_and(|holder| nodes.contains(holder));
-    let observed = format!("{} held the leader key at the end", holder.as_deref().unwrap_or("no node"));
+    let observed = format!("{} held {lead} at the end", holder.as_deref().unwrap_or("no node"));
     Evaluation::met(met, expected, observed).at(since.map(|since| since.at_s))
 }
 
-fn no_leader(expected: &str) -> Evaluation {
-    Evaluation::unknown(expected, "no node was seen to hold the leader key when the cut was applied")
+fn no_leader(evidence: &Evidence<'_>, expected: &str) -> Evaluation {
+    let lead = evidence.lead();
+    Evaluation::unknown(expected, format!("no node was seen to hold {lead} when the cut was applied"))
 }

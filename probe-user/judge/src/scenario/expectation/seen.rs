@@ -52,13 +52,14 @@ fn within(
     let moment = match evidence.first_time(bounds.from, |view| condition.all(&evidence.start, view, nodes)) {
         FirstTime::At(moment) => Some(moment),
         FirstTime::Never => None,
-        FirstTime::NotSeen => return not_seen(condition, nodes, what, "was never seen"),
+        FirstTime::NotSeen => return not_seen(evidence, condition, nodes, what, "was never seen"),
     };
     if moment.is_none_or(|moment| moment > bounds.to()) {
         let in_window = evidence.events.iter().copied().take_while(|event| event.boot_ns <= bounds.to());
         if condition.all(&evidence.start, &View::after(in_window), nodes).is_none() {
             // A host that boots can still be seen in time.
-            return not_seen(condition, nodes, what, "was not seen to the end").open(evidence, bounds.to());
+            return not_seen(evidence, condition, nodes, what, "was not seen to the end")
+                .open(evidence, bounds.to());
         }
     }
     let mut evaluation = if is_stored(condition) {
@@ -93,8 +94,8 @@ fn throughout(
     let expected = format!("{what} {}", stretch.in_words(extent));
     let to = evidence.first_effect(extent.to).max(extent.from);
     match stay(evidence, condition, nodes, Extent { to, ..extent }) {
-        Stay::NotSeen => not_seen(condition, nodes, expected, "was never seen"),
-        Stay::SeenInPart => not_seen(condition, nodes, expected, "was not seen all the time"),
+        Stay::NotSeen => not_seen(evidence, condition, nodes, expected, "was never seen"),
+        Stay::SeenInPart => not_seen(evidence, condition, nodes, expected, "was not seen all the time"),
         Stay::Whole
             if is_stored(condition)
                 && let Some(unseen) = evidence.store_gaps.unseen(evidence, &expected, to) =>
@@ -155,7 +156,14 @@ fn stay(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String], ex
 }
 
 /// Returns the evaluation for a record that does not show the condition. `why` says what was not seen of the nodes.
-fn not_seen(condition: &NodeCondition, nodes: &[String], expected: String, why: &str) -> Evaluation {
-    let observed = format!("{} of {} {why}", condition.watched(), nodes.join(" and "));
+fn not_seen(
+    evidence: &Evidence<'_>,
+    condition: &NodeCondition,
+    nodes: &[String],
+    expected: String,
+    why: &str,
+) -> Evaluation {
+    let cause = condition.why_unknown(evidence, nodes).map(|cause| format!(": {cause}")).unwrap_or_default();
+    let observed = format!("{} of {} {why}{cause}", condition.watched(), nodes.join(" and "));
     Evaluation::unknown(expected, observed)
 }

@@ -1,13 +1,13 @@
-//! The times in which netsplit did not see the configuration store, and what they leave unknown.
+//! The times in which netsplit did not see who leads: Patroni's configuration store, or the role of a node. And what they leave unknown.
 //!
 //! netsplit sees a change from such a time only when the store answers again. The change then happened at some moment of that time.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use super::{Evaluation, Evidence, ExpectationVerdict, Window, window::Bounds};
 use netsplit_model::{
     clock::{BootInstant, in_seconds},
-    events::{EtcdState, Event, Observation, Reverted, StepMark, UNSEEN_LEADER},
+    events::{EtcdState, Event, NodeRole, Observation, Reverted, StepMark, UNSEEN_LEADER},
 };
 
 /// A shorter gap is ignored. etcd needs about this long to elect its own leader.
@@ -26,6 +26,8 @@ pub(super) struct StoreGaps {
     closed: Vec<(BootInstant, BootInstant)>,
     /// The beginning of the gap in which the record ends.
     open: Option<BootInstant>,
+    /// Whether a change that was taken back within a gap stays unseen. A store reports it later, but a node does not.
+    forgets: bool,
     /// The last revert or action.
     last_change: BootInstant,
 }
@@ -36,6 +38,7 @@ impl StoreGaps {
         let mut gaps = Self::default();
         // Patroni can answer from an old copy of the store. So what etcd adds when it is back is late, too.
         let mut without_etcd = None;
+        let mut unknown_roles = BTreeSet::new();
         for event in ordered {
             let at = event.boot_ns;
             let ended = match &event.observation {
@@ -49,6 +52,16 @@ impl StoreGaps {
                 Observation::EtcdReachable(_) => {
                     without_etcd.get_or_insert(at);
                     None
+                }
+                Observation::Role(role) if matches!(role.after, NodeRole::Unknown(_)) => {
+                    unknown_roles.insert(&event.node);
+                    gaps.forgets = true;
+                    gaps.open.get_or_insert(at);
+                    None
+                }
+                Observation::Role(_) => {
+                    unknown_roles.remove(&event.node);
+                    gaps.open.take_if(|_| unknown_roles.is_empty())
                 }
                 Observation::LeaderKey(_) => {
                     without_etcd = without_etcd.map(|_| at);
@@ -71,8 +84,26 @@ impl StoreGaps {
         late.map(|(since, _)| *since).min()
     }
 
-    /// Returns the evaluation for a record that has not shown the store since some moment before `to`.
+    /// Returns the evaluation for a record in which a change before `to` may have stayed unseen.
     pub(super) fn unseen(
+        &self,
+        evidence: &Evidence<'_>,
+        expected: &str,
+        to: BootInstant,
+    ) -> Option<Evaluation> {
+        let zero = evidence.zero.map(|zero| zero.at).unwrap_or_default();
+        let forgotten = self.closed.iter().find(|(since, end)| self.forgets && *since < to && *end > zero);
+        let unknown = |&(since, end)| {
+            Evaluation::unknown(
+                expected,
+                format!("unknown: it may have changed {}", between(evidence, since, end)),
+            )
+        };
+        self.still_unseen(evidence, expected, to).or_else(|| forgotten.map(unknown))
+    }
+
+    /// Returns the evaluation for a record that has not shown who leads since some moment before `to`.
+    pub(super) fn still_unseen(
         &self,
         evidence: &Evidence<'_>,
         expected: &str,
@@ -80,7 +111,7 @@ impl StoreGaps {
     ) -> Option<Evaluation> {
         let since = self.open.filter(|since| *since < to)?;
         let since = in_seconds(evidence.seconds(since).unwrap_or_default());
-        let why = format!("unknown: netsplit did not see the configuration store from {since} on");
+        let why = format!("unknown: netsplit did not see {} from {since} on", evidence.source_of_roles());
         let window_end = if to > evidence.end { to } else { BootInstant::default() };
         Some(Evaluation::unknown(expected, why).open(evidence, window_end.max(self.last_change + RETURN)))
     }
@@ -114,5 +145,5 @@ pub(super) fn judge(
 /// Describes the moment of a change that was seen late.
 pub(super) fn between(evidence: &Evidence<'_>, earliest: BootInstant, seen: BootInstant) -> String {
     let [earliest, seen] = [earliest, seen].map(|at| in_seconds(evidence.seconds(at).unwrap_or_default()));
-    format!("between {earliest} and {seen}, while netsplit did not see the configuration store")
+    format!("between {earliest} and {seen}, while netsplit did not see {}", evidence.source_of_roles())
 }

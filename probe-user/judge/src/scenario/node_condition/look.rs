@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use super::{ExpectedState, NodeCondition, ProcessState, Rest};
+use super::{ExpectedRole, ExpectedState, NodeCondition, ProcessState, Rest};
 use crate::{
     record::{FLAP, View},
     scenario::Evidence,
 };
 use netsplit_model::{
     cluster::Server,
-    events::{Inside, PortState, Streaming, inside_in_words},
+    events::{Inside, NodeRole, Observation, PortState, Streaming, WalReceiver, inside_in_words},
 };
 
 impl NodeCondition {
@@ -30,6 +30,18 @@ impl NodeCondition {
             }
             ExpectedState::MemberKey { present } => view.members.get(node)?.is_some() == *present,
             ExpectedState::Listed(listed) => listed.is(view.list.as_ref()?.members.get(node)),
+            ExpectedState::Command(command) => {
+                command.is(view.commands.get(&(node.to_owned(), command.text.clone()))?)?
+            }
+            ExpectedState::Role(wanted) => {
+                *wanted
+                    == match role(view, node)? {
+                        NodeRole::Leader => ExpectedRole::Leader,
+                        NodeRole::Follower => ExpectedRole::Follower,
+                        NodeRole::Down(_) => ExpectedRole::Down,
+                        NodeRole::Unknown(_) => return None,
+                    }
+            }
             ExpectedState::Replication { streaming } => streams(view, node)? == *streaming,
             ExpectedState::Inside { writable } => {
                 view.inside_now(node)?.as_ref().is_some_and(Inside::writable) == *writable
@@ -54,6 +66,10 @@ impl NodeCondition {
                 let server = view.servers.get(&(node.to_owned(), proxy.clone()))?;
                 format!("{} ({})", server.status, server.check)
             }
+            ExpectedState::Command(command) => {
+                view.commands.get(&(node.to_owned(), command.text.clone()))?.outcome()
+            }
+            ExpectedState::Role(_) => role(view, node)?.to_string(),
             ExpectedState::Rest(_) => view.rest.get(node)?.to_string(),
             ExpectedState::Port(_) => view.ports.get(node)?.to_string(),
             ExpectedState::MemberKey { .. } => match view.members.get(node)? {
@@ -96,6 +112,30 @@ impl NodeCondition {
         all
     }
 
+    /// Returns why a command or a role was last unknown on one of these nodes.
+    pub(in crate::scenario) fn why_unknown(
+        &self,
+        evidence: &Evidence<'_>,
+        nodes: &[String],
+    ) -> Option<String> {
+        let mut here = evidence
+            .events
+            .iter()
+            .rev()
+            .filter(|event| event.node.as_ref().is_some_and(|node| nodes.contains(node)));
+        here.find_map(|event| match (&self.state, &event.observation) {
+            (ExpectedState::Command(wanted), Observation::Command(is))
+                if is.after.command == wanted.text && is.after.exit.is_none() =>
+            {
+                Some(is.after.said.clone())
+            }
+            (ExpectedState::Role(_), Observation::Role(is)) if let NodeRole::Unknown(why) = &is.after => {
+                Some(why.clone())
+            }
+            _ => None,
+        })
+    }
+
     /// Returns whether the condition is true at the end of the record so far.
     pub(in crate::scenario) fn now(&self, evidence: &Evidence<'_>) -> bool {
         let nodes = evidence.nodes_of(&self.node);
@@ -114,6 +154,17 @@ impl NodeCondition {
     }
 }
 
+/// Returns what the node says of its role. Under Patroni, its PostgreSQL says that.
+fn role(view: &View, node: &str) -> Option<NodeRole> {
+    view.roles.of(node).cloned().or_else(|| {
+        Some(match view.inside_now(node)? {
+            Some(inside) if inside.in_recovery => NodeRole::Follower,
+            Some(_) => NodeRole::Leader,
+            None => NodeRole::Down("PostgreSQL does not answer".to_owned()),
+        })
+    })
+}
+
 /// Returns whether the node streams from the holder of the leader key. If no node holds the key, no node streams. The leader can list a
 /// standby for a minute after its end, so the standby's own state comes first.
 fn streams(view: &View, node: &str) -> Option<bool> {
@@ -122,6 +173,14 @@ fn streams(view: &View, node: &str) -> Option<bool> {
         || view.ports.get(node).is_some_and(|port| *port != PortState::Accepts);
     if view.denies_streaming(node) || view.inside_now(node) == Some(&None) && is_gone {
         return Some(false);
+    }
+    // Another manager than Patroni may give its standbys other names than their nodes have.
+    if !view.roles.is_empty() {
+        return view
+            .receivers
+            .get(node)?
+            .filter(|it| *it != WalReceiver::Hidden)
+            .map(|it| it == WalReceiver::Streaming);
     }
     let Some(leader) = view.leader.as_ref()? else { return Some(false) };
     let standbys = view.replication.get(leader).filter(|_| !view.unseen.contains(leader))?;

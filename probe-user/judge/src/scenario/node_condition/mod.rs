@@ -3,12 +3,15 @@
 //! A new condition needs an arm of [`ExpectedState`] and an entry in `CONDITIONS` in `model`, and its check of a
 //! [`View`](crate::record::View) in `look`. Log entries are not a state, so they have their own file.
 
+mod command;
 mod listed;
 pub(super) mod log;
 mod look;
 mod model;
 
+pub use command::ExpectedCommand;
 pub use listed::Listed;
 pub use log::Logged;
+pub use model::ExpectedRole;
 pub(super) use model::{ConditionSpec, node, node_or_every, words};
 pub use model::{ExpectedState, Meets, NodeCondition, ProcessState, Rest};

@@ -4,7 +4,11 @@ use std::fmt;
 
 use serde_json::json;
 
-use super::{Listed, listed};
+use super::{ExpectedCommand, Listed, listed};
+use crate::scenario::{
+    Needs,
+    act::{read_server, server_schema},
+};
 use netsplit_model::{
     cluster::{PatroniSetup, Server},
     document::{Reported, Table, Value},
@@ -39,7 +43,22 @@ pub enum ExpectedState {
     Inside { writable: bool },
     /// `process`: the first process of a server, compared with the run's zero.
     Process { server: Server, state: ProcessState },
+    /// `role`: what it says of itself.
+    Role(ExpectedRole),
+    /// `command`: how a command ends on it.
+    Command(ExpectedCommand),
 }
+
+/// A role that a node can be expected to have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExpectedRole {
+    Leader,
+    Follower,
+    Down,
+}
+
+const ROLES: [(&str, ExpectedRole); 3] =
+    [("leader", ExpectedRole::Leader), ("follower", ExpectedRole::Follower), ("down", ExpectedRole::Down)];
 
 /// The behaviour of a REST API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,6 +144,10 @@ impl NodeCondition {
                 format!("the member key of {nodes} is {}", if *present { "there" } else { "gone" })
             }
             ExpectedState::Listed(listed) => listed.in_words(nodes),
+            ExpectedState::Command(command) => command.in_words(nodes),
+            ExpectedState::Role(ExpectedRole::Leader) => format!("{nodes} says that it leads"),
+            ExpectedState::Role(ExpectedRole::Follower) => format!("{nodes} says that it follows"),
+            ExpectedState::Role(ExpectedRole::Down) => format!("{nodes} is down"),
             ExpectedState::Replication { streaming: true } => format!("{nodes} streams from the leader"),
             ExpectedState::Replication { streaming: false } => {
                 format!("{nodes} does not stream from the leader")
@@ -157,6 +180,23 @@ impl NodeCondition {
             ExpectedState::Replication { .. } => "the replication",
             ExpectedState::Inside { .. } => "PostgreSQL",
             ExpectedState::Process { .. } => "the process",
+            ExpectedState::Role(_) => "the role",
+            ExpectedState::Command(_) => "the command's result",
+        }
+    }
+
+    /// Returns what a cluster must have for the condition. One about a load balancer is left out where there is none.
+    pub(in crate::scenario) fn needs(&self) -> Needs {
+        match self.state {
+            ExpectedState::Rest(_) | ExpectedState::MemberKey { .. } | ExpectedState::Listed(_) => {
+                Needs::Patroni
+            }
+            ExpectedState::Port(_) | ExpectedState::Replication { .. } | ExpectedState::Inside { .. } => {
+                Needs::Postgres
+            }
+            ExpectedState::Process { server, .. } => Needs::Process(server),
+            ExpectedState::Role(_) => Needs::Roles,
+            ExpectedState::Server { .. } | ExpectedState::Command(_) => Needs::Nothing,
         }
     }
 }
@@ -172,9 +212,6 @@ const SERVERS: [(&str, bool); 2] = [("UP", true), ("DOWN", false)];
 
 const MEMBER_KEY: [(&str, bool); 2] = [("present", true), ("absent", false)];
 
-/// The servers whose first process can be watched.
-const PROCESSES: [(&str, Server); 2] = [("postgres", Server::Postgres), ("patroni", Server::Patroni)];
-
 /// The states of a process.
 const STATES: [(&str, ProcessState); 3] =
     [("same", ProcessState::Same), ("another", ProcessState::Another), ("gone", ProcessState::Gone)];
@@ -189,7 +226,7 @@ pub(in crate::scenario) struct ConditionSpec {
     keys: fn() -> Vec<Key>,
 }
 
-static CONDITIONS: [ConditionSpec; 8] = [
+static CONDITIONS: [ConditionSpec; 10] = [
     ConditionSpec {
         word: "server",
         read: |table| {
@@ -273,17 +310,33 @@ static CONDITIONS: [ConditionSpec; 8] = [
         word: "process",
         read: |table| {
             let server = table
-                .required("server", "name which: server = \"postgres\" or \"patroni\"")
-                .and_then(|value| value.keyword(&PROCESSES));
+                .required(
+                    "server",
+                    "name which: server = \"postgres\" or \"patroni\", or a name of [system.server]",
+                )
+                .and_then(|value| read_server(&value));
             let state =
                 table.optional("state").map_or(Ok(ProcessState::Same), |value| value.keyword(&STATES));
             Ok(ExpectedState::Process { server: server?, state: state? })
         },
         keys: || {
-            let server = one_of("The server whose first process is meant.", &PROCESSES);
+            let server = server_schema("The server whose first process is meant.");
             let state = "What happened to the process since the first cut or action. The default is `same`.";
             vec![Key::required("server", server), Key::optional("state", one_of(state, &STATES))]
         },
+    },
+    ConditionSpec {
+        word: "role",
+        read: |table| {
+            let role = table.required("is", "say is = \"leader\", \"follower\" or \"down\"")?;
+            Ok(ExpectedState::Role(role.keyword(&ROLES)?))
+        },
+        keys: || vec![Key::required("is", one_of("What the node says of its own role.", &ROLES))],
+    },
+    ConditionSpec {
+        word: "command",
+        read: |table| Ok(ExpectedState::Command(ExpectedCommand::read(table)?)),
+        keys: ExpectedCommand::keys,
     },
 ];
 

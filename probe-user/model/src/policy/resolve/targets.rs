@@ -145,7 +145,8 @@ impl Policy {
         self.roles().filter_map(|role| if let Role::Name(name) = role { Some(name.as_str()) } else { None })
     }
 
-    fn roles(&self) -> impl Iterator<Item = &Role> {
+    /// Returns all roles and names that the policy has.
+    pub fn roles(&self) -> impl Iterator<Item = &Role> {
         let shapes = self.topologies.iter().flat_map(|topology| topology.shape.roles());
         let rules = self.rules.iter().flat_map(|rule| {
             let excepted = rule.terms.except.all().into_iter().flat_map(|one| &one.peers);

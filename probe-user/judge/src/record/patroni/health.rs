@@ -1,22 +1,10 @@
-//! Decides whether a cluster is healthy, and lists what it lacks.
+//! Decides whether a cluster under Patroni is healthy, and lists what it lacks.
 
-use super::{View, writing};
-use netsplit_model::events::{Event, EventKind, LostAgent, PortState, Streaming, WalReceiver};
+use crate::record::View;
+use netsplit_model::events::{PortState, Streaming, WalReceiver};
 
 /// How Patroni lists a PostgreSQL that replays another one. Before version 3.0.4, it lists it as `running`.
 const REPLAYING: [&str; 2] = ["streaming", "in archive recovery"];
-
-/// Returns what the cluster of these nodes lacks to be healthy after these events: what [its view lacks](View::lacks), and a fresh
-/// acknowledged write if a client writes. Commits can wait for a standby while everything else looks well. `ordered` must be in order.
-pub(crate) fn lacks_now(ordered: &[&Event], nodes: &[&str]) -> Vec<String> {
-    let mut lacks = View::after(ordered.iter().copied()).lacks(nodes);
-    let is_gone = ordered.iter().any(|event| event.after::<LostAgent>().is_some_and(|lost| lost.observer));
-    let writes = !is_gone && ordered.iter().any(|event| event.kind() == EventKind::Write);
-    if writes && writing(ordered).is_none() {
-        lacks.push("the client's writes are not acknowledged".to_owned());
-    }
-    lacks
-}
 
 impl View {
     /// Returns whether the node itself says that it receives no WAL.
@@ -24,17 +12,12 @@ impl View {
         self.inside_now(node).is_some() && self.receivers.get(node) == Some(&Some(WalReceiver::NotStreaming))
     }
 
-    /// Returns whether the cluster of these nodes is healthy: it lacks [nothing](Self::lacks).
-    pub fn healthy(&self, nodes: &[&str]) -> bool {
-        self.lacks(nodes).is_empty()
-    }
-
     /// Returns, in words, what this cluster lacks to be healthy. In a healthy cluster one node holds the leader key and is the
     /// only writable one, every node takes part and runs, every standby streams, one of them synchronously if Patroni is set up for it,
     /// and etcd answers. In a healthy standby cluster no node is writable, and the leader replays the other cluster.
     /// Conditions that are not watched are ignored, but the leader key and every node must have been seen.
     /// Maintenance mode is ignored, too, because a scenario can switch it on and then wait for a healthy cluster.
-    pub fn lacks(&self, nodes: &[&str]) -> Vec<String> {
+    pub(in crate::record) fn lacks_under_patroni(&self, nodes: &[&str]) -> Vec<String> {
         let mut lacks = Vec::new();
         let leader = self.holder();
         match leader {

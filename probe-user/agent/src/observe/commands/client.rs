@@ -1,0 +1,311 @@
+//! A client that writes or reads by the system's commands.
+//!
+//! It behaves as an application with a list of nodes: it stays with a node while that works, and else takes the next one. The client beside a
+//! node has only this node.
+
+use std::{pin::pin, sync::Arc, time::Duration};
+
+use tokio::time::{sleep, timeout};
+
+use super::{
+    super::{
+        observers::StopSignal,
+        pace::{Pace, WRITES, trouble, unless_stopped},
+        subject::Reporter,
+    },
+    SharedRoles, read, run,
+    writable::Writability,
+};
+use crate::host::{Ended, NoResult, Shell, last_line};
+use netsplit_model::{
+    clients::{APP, ClientOrder, ClientPlan, Does, Patience, Route},
+    clock::BootInstant,
+    cluster::{Inventory, Node},
+    events::{ClientRead, ClientReady, ClientWrite, NamedWrite, NodeRole, Source, Writable, WriteOutcome},
+    lock,
+    system::{RunNumber, System},
+};
+
+/// The pause after a failure.
+const BACK_OFF: Duration = Duration::from_millis(200);
+
+/// The time between two reads, and between two writes to a node that does not lead.
+const SLOW_PACE: Duration = Duration::from_secs(1);
+
+/// A node whose write has waited this long no longer counts as writable, unless the write is acknowledged after all.
+const STALL: Duration = Duration::from_millis(400);
+
+/// The time limit for `prepare` and for `clean`.
+const CHORE: Duration = Duration::from_secs(10);
+
+/// How many rows a client can write before its numbers meet those of the next agent on its host.
+const ROWS_OF_AN_AGENT: u64 = 1_000_000;
+
+pub(in crate::observe) struct CommandClient {
+    plan: ClientPlan,
+    system: System,
+    run: RunNumber,
+    /// The names of all clients of the run, and this one's place among them.
+    clients: (Vec<String>, usize),
+    /// The nodes that it can use, each with the shell for commands about it.
+    nodes: Vec<(Node, Shell)>,
+    current: usize,
+    last_row: u64,
+    /// For a client beside a node: the roles that this host sees.
+    roles: Option<SharedRoles>,
+    writable: Writability,
+    reporter: Reporter,
+}
+
+/// How a write has ended, the node that acknowledged it, and the error.
+type Written = (WriteOutcome, Option<String>, Option<String>);
+
+impl CommandClient {
+    /// `restarts` says how many agents have run this client before. Returns `None` for a client that does not use commands.
+    pub(in crate::observe) fn new(
+        order: &ClientOrder,
+        (run, restarts): (RunNumber, u64),
+        reporter: &Reporter,
+        cluster: &Inventory,
+        roles: &SharedRoles,
+    ) -> Option<Self> {
+        let ClientOrder { plan, route: Route::Commands { node: only, connect, clients } } = order else {
+            return None;
+        };
+        let shell = |node: &Node| {
+            let shell = if only.is_some() {
+                Shell::on(cluster, node)
+            } else {
+                Shell::towards(cluster, node, &plan.from)
+            };
+            let shell =
+                shell.with("NETSPLIT_RUN", run.to_string()).with("NETSPLIT_CLIENT", plan.name.clone());
+            shell.with("NETSPLIT_CONNECT", connect.clone().unwrap_or_default())
+        };
+        let nodes = cluster.nodes.iter().filter(|node| only.as_ref().is_none_or(|only| *only == node.name));
+        let nodes: Vec<_> = nodes.map(|node| (node.clone(), shell(node))).collect();
+        Some(Self {
+            plan: plan.clone(),
+            system: cluster.system.clone()?,
+            run,
+            clients: (clients.clone(), clients.iter().position(|name| *name == plan.name)?),
+            // An application on a node begins with that node.
+            current: nodes.iter().position(|(node, _)| node.transport == plan.from).unwrap_or_default(),
+            nodes: Some(nodes).filter(|nodes| !nodes.is_empty())?,
+            last_row: restarts * ROWS_OF_AN_AGENT,
+            roles: only.is_some().then(|| Arc::clone(roles)),
+            writable: Writability::default(),
+            reporter: reporter.clone(),
+        })
+    }
+
+    /// Writes or reads until it is stopped.
+    pub(in crate::observe) async fn work(&mut self, mut stop: StopSignal) {
+        let (client, database) = (self.plan.name.clone(), "the cluster".to_owned());
+        let ready = ClientReady { client, database, table: self.run.to_string(), made: false, cluster: None };
+        self.reporter.send(None, Source::Client, ready);
+        let mut pace = Pace::new(if self.plan.does == Does::Write { self.system.every() } else { SLOW_PACE });
+        loop {
+            let pause = match self.plan.does {
+                Does::Write => self.write_next(&stop).await,
+                Does::Read => self.read_next(&stop).await,
+            };
+            if !pace.next(pause, &mut stop).await {
+                return;
+            }
+        }
+    }
+
+    fn limit(&self) -> Duration {
+        self.plan.timeout.0.unwrap_or(Patience::LONGEST)
+    }
+
+    fn next_node(&mut self) {
+        self.current = (self.current + 1) % self.nodes.len();
+    }
+
+    /// Returns the role of the node that the client is beside.
+    fn role(&self) -> Option<NodeRole> {
+        lock(self.roles.as_ref()?).get(&self.nodes[0].0.name).cloned()
+    }
+
+    /// Returns the pause before the next write, if it is not the usual one.
+    async fn write_next(&mut self, stop: &StopSignal) -> Option<Duration> {
+        let (begin, row) = (BootInstant::now(), self.last_row + 1);
+        self.last_row = row;
+        let mut writable = std::mem::take(&mut self.writable);
+        let written = {
+            let mut writing = pin!(unless_stopped(stop.clone(), self.write(row)));
+            if let Ok(written) = timeout(STALL, &mut writing).await {
+                written
+            } else {
+                self.report(writable.stalls());
+                writing.await
+            }
+        };
+        let (outcome, node, error) =
+            written.unwrap_or_else(|| (WriteOutcome::Unknown, None, Some("the run ended first".to_owned())));
+        let (end, role) = (BootInstant::now(), self.role());
+        self.report(role.as_ref().and_then(|role| writable.wrote(role, outcome, [begin, end])));
+        self.writable = writable;
+        let follows = matches!(role, Some(NodeRole::Follower | NodeRole::Down(_)));
+        // A follower that refuses a write does what it should.
+        if !follows || outcome == WriteOutcome::Acknowledged {
+            self.record(
+                node.as_deref(),
+                ClientWrite { id: row, outcome, took_ms: milliseconds(begin), pooled: false, error },
+            );
+        }
+        if outcome != WriteOutcome::Acknowledged {
+            self.next_node();
+        }
+        if follows {
+            self.wait_while_following(stop.clone()).await;
+        }
+        (outcome != WriteOutcome::Acknowledged && !follows).then_some(BACK_OFF)
+    }
+
+    async fn wait_while_following(&self, mut stop: StopSignal) {
+        let leads = async {
+            while self.role() != Some(NodeRole::Leader) {
+                sleep(Duration::from_millis(50)).await;
+            }
+        };
+        tokio::select! {
+            _ = timeout(SLOW_PACE, leads) => {}
+            () = stop.asked() => {}
+        }
+    }
+
+    fn report(&self, change: Option<(Writable, BootInstant)>) {
+        if let Some((state, at)) = change {
+            self.reporter.send_at(at, Some(&self.nodes[0].0.name), Source::Client, state);
+        }
+    }
+
+    fn record(&self, node: Option<&str>, write: ClientWrite) {
+        if self.plan.name == APP {
+            self.reporter.send(node, Source::Client, write);
+            self.reporter.awaited().seen(WRITES);
+        } else {
+            let session = self.plan.sessions.first().copied().unwrap_or_default();
+            self.reporter.send(
+                node,
+                Source::Client,
+                NamedWrite { client: self.plan.name.clone(), session, write },
+            );
+        }
+    }
+
+    async fn write(&self, row: u64) -> Written {
+        let (node, shell) = match self.destination().await {
+            Ok(found) => found,
+            Err(why) => return (WriteOutcome::Failed, None, Some(why)),
+        };
+        let shell = shell.with("NETSPLIT_ID", self.run.id(self.clients.1, row).to_string());
+        match run(shell, self.system.write.as_deref().unwrap_or("exit 1"), self.limit()).await {
+            Ok(Ended { code: 0, .. }) => (WriteOutcome::Acknowledged, node, None),
+            Ok(ended @ Ended { code: 1, .. }) => (WriteOutcome::Failed, None, Some(ended.why())),
+            Ok(ended) => (WriteOutcome::Unknown, None, Some(ended.why())),
+            Err(why @ NoResult::NoPlace(_)) => (WriteOutcome::Failed, None, Some(format!("`write` {why}"))),
+            Err(why) => (WriteOutcome::Unknown, None, Some(format!("`write` {why}"))),
+        }
+    }
+
+    /// Returns the node to write to, if it is one, and the shell with its address.
+    async fn destination(&self) -> Result<(Option<String>, Shell), String> {
+        let (node, shell) = self.nodes[self.current].clone();
+        let Some(lookup) = self.system.lookup.as_ref().filter(|_| self.roles.is_none()) else {
+            return Ok((Some(node.name), shell));
+        };
+        let ended =
+            run(shell.clone(), lookup, self.limit()).await.map_err(|why| format!("`lookup` {why}"))?;
+        if ended.code != 0 {
+            return Err(format!("`lookup` failed: {}", ended.why()));
+        }
+        let [address] = ended.stdout.split_whitespace().collect::<Vec<_>>()[..] else {
+            return Err(format!(
+                "`lookup` printed `{}`, and not one address",
+                last_line(&ended.stdout.replace('\n', " "))
+            ));
+        };
+        let found =
+            self.nodes.iter().find(|(node, _)| node.name == address || node.address.to_string() == address);
+        Ok(found.map_or_else(
+            || (None, shell.with("NETSPLIT_ADDRESS", address.to_owned())),
+            |(node, shell)| (Some(node.name.clone()), shell.clone()),
+        ))
+    }
+
+    async fn read_next(&mut self, stop: &StopSignal) -> Option<Duration> {
+        let (begin, (node, shell)) = (BootInstant::now(), self.nodes[self.current].clone());
+        let reading = run(shell, self.system.read.as_deref().unwrap_or("exit 1"), self.limit());
+        let ids = match unless_stopped(stop.clone(), reading).await? {
+            Ok(Ended { code: 0, stdout, .. }) => read::parse(&stdout),
+            Ok(failed) => Err(failed.why()),
+            Err(why) => Err(format!("`read` {why}")),
+        };
+        let rows = ids.as_ref().ok().map(|ids| self.run.rows(&self.clients.0, ids));
+        let (client, answered) = (self.plan.name.clone(), rows.is_some().then_some(node.name));
+        let read = ClientRead { client, took_ms: milliseconds(begin), rows, error: ids.err() };
+        self.reporter.send(answered.as_deref(), Source::Client, read);
+        if answered.is_none() {
+            self.next_node();
+        }
+        answered.is_none().then_some(BACK_OFF)
+    }
+
+    /// Runs a command about one node after the other, until it succeeds. Tries each node once.
+    async fn on_any_node(&mut self, command: &str) -> Result<(), String> {
+        let mut why = String::new();
+        for _ in 0..self.nodes.len() {
+            why = match self.destination().await {
+                Ok((_, shell)) => match run(shell, command, CHORE).await {
+                    Ok(Ended { code: 0, .. }) => return Ok(()),
+                    Ok(failed) => format!("failed: {}", failed.why()),
+                    Err(why) => why.to_string(),
+                },
+                Err(why) => format!("did not run: {why}"),
+            };
+            self.next_node();
+        }
+        Err(why)
+    }
+}
+
+/// Lets `app` prepare the cluster, and write until `stop`. Then calls `stopped`, and cleans up when the watch ends (`end`).
+pub(in crate::observe) async fn run_app(
+    mut app: CommandClient,
+    mut stop: StopSignal,
+    stopped: impl FnOnce(),
+    mut end: StopSignal,
+) {
+    let mut problem = app.reporter.trouble(None, Source::Client);
+    let preparing = async {
+        let Some(prepare) = app.system.prepare.clone() else { return };
+        while let Err(why) = app.on_any_node(&prepare).await {
+            problem.saw(trouble(APP, &format!("does not write, because `prepare` {why}")));
+            sleep(SLOW_PACE).await;
+        }
+    };
+    let is_prepared = tokio::select! {
+        () = preparing => true,
+        () = stop.asked() => false,
+    };
+    if is_prepared {
+        app.work(stop).await;
+    }
+    stopped();
+    end.asked().await;
+    let Some(clean) = app.system.clean.clone().filter(|_| is_prepared) else { return };
+    let limit = end.last_check().clamp(Patience::USUAL, CHORE);
+    let cleaned = timeout(limit, app.on_any_node(&clean)).await;
+    if let Err(why) = cleaned.unwrap_or_else(|_| Err(NoResult::Late(limit).to_string())) {
+        problem
+            .saw(format!("the ids that begin with {} may still be in the cluster: `clean` {why}", app.run));
+    }
+}
+
+fn milliseconds(since: BootInstant) -> u64 {
+    u64::try_from(BootInstant::now().since(since).as_millis()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,78 @@
+//! Runs a command again and again on a node, and reports how it ends.
+
+use std::time::Duration;
+
+use super::{
+    super::subject::{Reporter, Subject, poll},
+    run,
+};
+use crate::host::Shell;
+use netsplit_model::{
+    agent::RepeatedCommand,
+    cluster::{Inventory, Node},
+    events::{CommandResult, Source},
+};
+
+const PERIOD: Duration = Duration::from_millis(500);
+
+/// A run needs `ready` only before its first step, and when a step waits for a healthy cluster.
+const PERIOD_OF_READY: Duration = Duration::from_secs(1);
+
+/// How many bytes at the end of a command's output the record keeps.
+const KEPT: usize = 4096;
+
+pub(in crate::observe) struct Repeated {
+    shell: Shell,
+    command: String,
+    /// What stands for the command in the record.
+    shown: String,
+    timeout: Duration,
+    period: Duration,
+    state: Subject<CommandResult>,
+}
+
+impl Repeated {
+    pub(in crate::observe) fn new(
+        reporter: &Reporter,
+        cluster: &Inventory,
+        node: &Node,
+        order: &RepeatedCommand,
+    ) -> Self {
+        Self {
+            shell: Shell::on(cluster, node),
+            command: order.command.clone(),
+            shown: order.command.clone(),
+            timeout: order.timeout,
+            period: PERIOD,
+            state: reporter.optional(Some(&node.name), Source::System),
+        }
+    }
+
+    /// Returns the observer of the system's `ready`, if it has one.
+    pub(in crate::observe) fn ready(reporter: &Reporter, cluster: &Inventory, node: &Node) -> Option<Self> {
+        let system = cluster.system.as_ref()?;
+        Some(Self {
+            command: system.ready.clone()?,
+            shell: Shell::on(cluster, node),
+            shown: CommandResult::READY.to_owned(),
+            timeout: system.timeout(),
+            period: PERIOD_OF_READY,
+            state: reporter.subject(Some(&node.name), Source::System),
+        })
+    }
+
+    pub(in crate::observe) async fn run(mut self) {
+        poll(self.period, async || {
+            let (exit, output, said) = match run(self.shell.clone(), &self.command, self.timeout).await {
+                Ok(ended) => {
+                    let all = ended.stdout.trim_end();
+                    let kept = &all[all.ceil_char_boundary(all.len().saturating_sub(KEPT))..];
+                    (Some(ended.code), kept.to_owned(), ended.said)
+                }
+                Err(why) => (None, String::new(), format!("the command {why}")),
+            };
+            self.state.saw(CommandResult { command: self.shown.clone(), exit, output, said });
+        })
+        .await;
+    }
+}

@@ -1,0 +1,133 @@
+//! Asks each node for its role, by the system's command `role`.
+
+use std::{
+    collections::BTreeMap,
+    mem::discriminant,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use super::{
+    super::subject::{Reporter, Subject, poll},
+    run,
+};
+use crate::host::{Ended, NoResult, Process, Shell, is_here, last_line};
+use netsplit_model::{
+    at_once,
+    cluster::{Inventory, Node, Server},
+    events::{NodeRole, Source},
+    lock,
+};
+
+/// The last role of each node on this host. The clients beside the nodes read it.
+pub(in crate::observe) type SharedRoles = Arc<Mutex<BTreeMap<String, NodeRole>>>;
+
+/// The observer of one node's role.
+pub(in crate::observe) struct RoleObserver {
+    node: Node,
+    shell: Shell,
+    command: String,
+    timeout: Duration,
+    period: Duration,
+    shared: SharedRoles,
+    state: Subject<NodeRole>,
+}
+
+impl RoleObserver {
+    /// Returns `None` if the system has no `role`.
+    pub(in crate::observe) fn new(
+        reporter: &Reporter,
+        cluster: &Inventory,
+        node: &Node,
+        shared: &SharedRoles,
+    ) -> Option<Self> {
+        let system = cluster.system.as_ref()?;
+        Some(Self {
+            command: system.role.clone()?,
+            node: node.clone(),
+            shell: Shell::on(cluster, node),
+            timeout: system.timeout(),
+            period: 2 * system.every(),
+            shared: Arc::clone(shared),
+            state: reporter.subject(Some(&node.name), Source::System),
+        })
+    }
+
+    pub(in crate::observe) async fn run(mut self) {
+        poll(self.period, async || {
+            let role = role_in(run(self.shell.clone(), &self.command, self.timeout).await, &self.node);
+            let before = lock(&self.shared).insert(self.node.name.clone(), role.clone());
+            // A message can have a time or a port in it, and so differ each time.
+            if before.is_none_or(|before| discriminant(&before) != discriminant(&role)) {
+                self.state.saw(role);
+            }
+        })
+        .await;
+    }
+}
+
+/// Asks all nodes that this process can enter, once and at the same time.
+pub(crate) fn node_roles(cluster: &Inventory) -> BTreeMap<String, NodeRole> {
+    let Some((system, command)) = cluster.system.as_ref().and_then(|it| Some((it, it.role.as_ref()?))) else {
+        return BTreeMap::new();
+    };
+    let here = cluster.nodes.iter().filter(|node| is_here(&node.transport));
+    let ask = |node: &Node| role_in(Shell::on(cluster, node).run(command, system.timeout(), &|| false), node);
+    at_once(here, |node| (node.name.clone(), ask(node))).into_iter().collect()
+}
+
+fn role_in(result: Result<Ended, NoResult>, node: &Node) -> NodeRole {
+    let ended = match result {
+        Ok(ended) => ended,
+        Err(NoResult::NoPlace(why)) => return NodeRole::Down(why),
+        Err(NoResult::Late(_)) if let Some(server) = paused(node) => {
+            return NodeRole::Down(format!("{server} is paused"));
+        }
+        Err(why) => return NodeRole::Unknown(format!("`role` {why}")),
+    };
+    match ended.stdout.trim().to_ascii_lowercase().as_str() {
+        "leader" => NodeRole::Leader,
+        "follower" => NodeRole::Follower,
+        _ if ended.code != 0 => NodeRole::Down(ended.why()),
+        "" | "down" if ended.said.is_empty() => NodeRole::Down("`role` names no role".to_owned()),
+        "" | "down" => NodeRole::Down(ended.said),
+        _ => {
+            let printed = last_line(&ended.stdout.split_whitespace().collect::<Vec<_>>().join(" "));
+            NodeRole::Unknown(format!("`role` printed `{printed}`, and not `leader` or `follower`"))
+        }
+    }
+}
+
+/// Returns a server of the node that a signal has stopped. That explains a command that hangs.
+fn paused(node: &Node) -> Option<Server> {
+    let mut servers = node.server.keys().map(|name| Server::named(*name));
+    servers.find(|server| Process::of(*server, node).is_ok_and(|process| process.is_paused()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::cluster::Target;
+
+    #[test]
+    fn a_failure_is_down_and_nonsense_is_unknown() {
+        let node = Node::new("a", Target::Local, [127, 0, 0, 1].into());
+        let ended = |code, stdout: &str, said: &str| {
+            Ok(Ended { code, stdout: stdout.to_owned(), said: said.to_owned() })
+        };
+        for (result, expected) in [
+            (ended(0, " Leader\r\n", ""), "leader"),
+            (ended(0, "follower\n", "a warning"), "follower"),
+            (ended(1, "no server", ""), "down: no server (exit code 1)"),
+            (ended(0, "", "refused"), "down: refused"),
+            (
+                ended(0, "master\n42\n", ""),
+                "unknown: `role` printed `master 42`, and not `leader` or `follower`",
+            ),
+            (Err(NoResult::Late(Duration::from_secs(2))), "unknown: `role` did not end within 2 s"),
+            (Err(NoResult::Unusable("x: not found".to_owned())), "unknown: `role` cannot run: x: not found"),
+        ] {
+            assert_eq!(role_in(result, &node).to_string(), expected);
+        }
+    }
+}

@@ -91,9 +91,9 @@ pub(crate) fn missing(groups: &[Group], patroni: Option<&str>) -> Missing {
         match group {
             Group::Ebpf => ebpf(&mut all),
             Group::Servers => {
- needs.servers(patroni);
- systems(needs);
- }
+                needs.servers(patroni);
+                systems(needs);
+            }
             Group::Hosts => needs.hosts(),
             Group::Containers => containers(needs),
             Group::Tests => tests(needs),

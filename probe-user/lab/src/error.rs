@@ -125,7 +125,9 @@ impl LabError {
                 format!("everything was removed again; the whole log is kept in {}", log.display())
             }
             Self::NoStart { fix, .. } => fix.clone(),
-            Self::NoMachine { known, .. } => format!("write {}", list_of(known.iter().map(String::as_str), "or")),
+            Self::NoMachine { known, .. } => {
+                format!("write {}", list_of(known.iter().map(String::as_str), "or"))
+            }
             Self::Unhealthy { name, .. } => format!(
                 "`netsplit status` names cuts that are still in force; `netsplit lab down{0}` and `netsplit lab \
                  up{0}` make a fresh one",

@@ -73,7 +73,6 @@ impl Lab {
             Err(source) => Err(LabError::File { what: "remove", path: layout.failed(), source }),
         }
     }
-
 }
 
 /// Returns the lab with this name if it is up. Without a name, returns the lab `default`, or else the only one.
@@ -124,7 +123,8 @@ fn whole(layout: &Layout) -> Result<(), LabError> {
 
 /// Returns the machines of a lab. The folders of the nodes show whether it is a system's, and how many it has.
 pub(crate) fn machines(layout: &Layout) -> Vec<Machine> {
-    let nodes: Vec<_> = Machine::nodes(Machine::MOST_NODES).filter(|it| layout.folder(&it.name).is_dir()).collect();
+    let nodes: Vec<_> =
+        Machine::nodes(Machine::MOST_NODES).filter(|it| layout.folder(&it.name).is_dir()).collect();
     if nodes.is_empty() {
         return LabMachine::ALL.map(Into::into).into();
     }

@@ -27,7 +27,8 @@ pub(crate) fn stop(layout: &Layout, machines: &[Machine]) {
     let mut waiting = Vec::new();
     for machine in machines {
         let target = layout.namespace(&machine.name);
-        let send = |pid, signal| processes::signal(pid, std::slice::from_ref(&target), signal).unwrap_or(false);
+        let send =
+            |pid, signal| processes::signal(pid, std::slice::from_ref(&target), signal).unwrap_or(false);
         if let Some(postmaster) = processes::pid_of(&pid_file(layout, machine), &target) {
             send(postmaster, Signal::QUIT);
             // A scenario may have paused it.

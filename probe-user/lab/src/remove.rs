@@ -38,7 +38,8 @@ pub(super) fn keep_logs(layout: &Layout) {
     for machine in Machine::possible() {
         for entry in fs::read_dir(layout.folder(&machine.name)).into_iter().flatten().flatten() {
             let from = entry.path();
-            let worth = from.extension().is_some_and(|e| ["log", "yml", "cfg", "conf"].iter().any(|it| e == *it));
+            let worth =
+                from.extension().is_some_and(|e| ["log", "yml", "cfg", "conf"].iter().any(|it| e == *it));
             if worth && let Err(error) = keep(&from, &kept(layout, &from)) {
                 tracing::warn!(file = %from.display(), %error, "a log of the failed lab is lost");
             }
@@ -57,4 +58,3 @@ fn keep(from: &Path, to: &Path) -> io::Result<()> {
 pub(super) fn kept(layout: &Layout, log: &Path) -> PathBuf {
     layout.failed().join(log.strip_prefix(layout.root()).unwrap_or(log))
 }
-

@@ -151,7 +151,8 @@ impl ClusterPool for Labs<'_> {
         let Some(Main { options, .. }) = &self.main else {
             return Err("only a lab can have a second one beside it".into());
         };
-        let of_any_lab = LabNeeds { set: cluster.set.clone(), stays_off: cluster.stays_off, ..LabNeeds::default() };
+        let of_any_lab =
+            LabNeeds { set: cluster.set.clone(), stays_off: cluster.stays_off, ..LabNeeds::default() };
         if options.system.is_some() && *cluster != of_any_lab {
             return Err("the scenario's [lab] asks for what only Patroni's lab has; use `--lab fast`".into());
         }
@@ -305,7 +306,8 @@ mod tests {
 
     #[test]
     fn a_second_lab_of_a_system_has_the_variables_of_the_scenario() {
-        let text = "[system]\nkind = 'commands'\nfailover = '5s'\nenv = { A = '0', B = '0' }\nserver.s.start = 's'";
+        let text =
+            "[system]\nkind = 'commands'\nfailover = '5s'\nenv = { A = '0', B = '0' }\nserver.s.start = 's'";
         let system = netsplit_model::system::SystemFile::parse(text, "s.toml").expect("a good file");
         let system = netsplit_lab::SystemOptions { system, set: vec!["A=1".to_owned()], file: String::new() };
         let main = Options { system: Some(system), ..Options::default() };

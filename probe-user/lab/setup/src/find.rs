@@ -63,8 +63,12 @@ fn not_listed(list: &str, packages: &[String]) -> Vec<String> {
 /// Returns whether this machine has the file of a systemd service, or of its template.
 pub(crate) fn has_unit(unit: &str) -> bool {
     let unit = unit.trim_end_matches(".service");
-    let file = unit.split_once('@').map_or_else(|| format!("{unit}.service"), |(name, _)| format!("{name}@.service"));
-    ["/etc", "/lib", "/usr/lib"].iter().any(|root| Path::new(root).join("systemd/system").join(&file).exists())
+    let file = unit
+        .split_once('@')
+        .map_or_else(|| format!("{unit}.service"), |(name, _)| format!("{name}@.service"));
+    ["/etc", "/lib", "/usr/lib"]
+        .iter()
+        .any(|root| Path::new(root).join("systemd/system").join(&file).exists())
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,15 +4,7 @@ use std::{fs, io, os::unix::fs::chown, path::Path};
 
 use serde::Serialize;
 
-use super::{
-    config,
-    daemon::Running,
-    etcd, haproxy,
-    health::Probe,
-    inventory,
-    servers::Servers,
-    watchdog,
-};
+use super::{config, daemon::Running, etcd, haproxy, health::Probe, inventory, servers::Servers, watchdog};
 use crate::{
     LabError, LabMachine, LabView, Layout, Options, StartupStage,
     create::{BEAT, Progress, make_folders, tail},

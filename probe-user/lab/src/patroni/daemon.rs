@@ -91,4 +91,3 @@ impl fmt::Display for Daemon {
         write!(f, "{} on {}", self.name, self.host)
     }
 }
-

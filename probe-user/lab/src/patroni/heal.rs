@@ -6,11 +6,7 @@ use futures_util::future::join_all;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use super::{
-    config::SUPERUSER,
-    etcd, haproxy,
-    health::Probe,
-};
+use super::{config::SUPERUSER, etcd, haproxy, health::Probe};
 use crate::{Lab, LabError, LabMachine, LabView, create::BEAT, network, processes};
 use netsplit_agent::host::within;
 use netsplit_model::cluster::Healed;

@@ -230,7 +230,7 @@ impl Lab {
                     postgres_pid: pids.postmaster,
                     etcd_pid: pids.etcd,
                     haproxy_pid: pids.haproxy,
-..HostStatus::default()
+                    ..HostStatus::default()
                 }
             })
             .collect();
@@ -244,7 +244,7 @@ impl Lab {
             healthy: view.is_healthy(),
             hosts,
             haproxy: haproxy::servers(&self.layout().haproxy_socket()).unwrap_or_default(),
-..LabStatus::default()
+            ..LabStatus::default()
         })
     }
 }

@@ -61,7 +61,8 @@ impl Lab {
     /// Starts Patroni on a node. Patroni starts PostgreSQL, or manages the one that already runs.
     pub fn start_patroni(&self, host: LabMachine) -> Result<(), LabError> {
         let servers = self.servers()?;
-        let watched = processes::pid_of(&self.layout().pid_file(host, watchdog::NAME), &self.layout().target(host));
+        let watched =
+            processes::pid_of(&self.layout().pid_file(host, watchdog::NAME), &self.layout().target(host));
         if self.has_watchdog() && watched.is_none() {
             watchdog::daemon(self.layout(), &servers, self.etcd_members(), host)
                 .start(self.layout(), &servers)?;

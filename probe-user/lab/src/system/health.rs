@@ -67,7 +67,8 @@ impl SystemLab<'_> {
             Err(_) => (!runs(server, node)).then(|| format!("{} does not run", named(server, node))),
         };
         let of_ready = self.cluster.system.as_ref().and_then(|system| {
-            let ended = Shell::on(&self.cluster, node).succeed(system.ready.as_ref()?, system.timeout(), &|| false);
+            let ended =
+                Shell::on(&self.cluster, node).succeed(system.ready.as_ref()?, system.timeout(), &|| false);
             Some(format!("`ready` on {} {}", node.name, ended.err()?))
         });
         self.servers(node).into_iter().filter_map(of_server).chain(of_ready).collect()

@@ -15,7 +15,8 @@ use netsplit_model::{
 
 const PATIENCE: Duration = Duration::from_secs(2);
 
-const ASK: &str = "SELECT pg_is_in_recovery(), EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')";
+const ASK: &str =
+    "SELECT pg_is_in_recovery(), EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')";
 
 /// Returns the role of each node, and names the standbys that do not stream. It asks over the network from `place`, as a run does.
 pub(super) fn ask(cluster: &Inventory, place: &Target) -> (BTreeMap<String, NodeRole>, Vec<String>) {

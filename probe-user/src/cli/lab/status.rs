@@ -41,7 +41,8 @@ fn of_system(system: &str, status: &LabStatus, width: u16) -> String {
             Some(pid) => format!("{name} {pid}"),
             None => format!("{name} does not run"),
         });
-        let servers = if host.servers.is_empty() { "-".to_owned() } else { Vec::from_iter(servers).join("\n") };
+        let servers =
+            if host.servers.is_empty() { "-".to_owned() } else { servers.collect::<Vec<_>>().join("\n") };
         [host.name.clone(), host.address.clone(), host.role.as_deref().unwrap_or("-").to_owned(), servers]
     });
     let table = ruled(["machine", "address", "role", "processes"], rows, width);
@@ -106,7 +107,12 @@ mod tests {
     #[test]
     fn a_system_shows_its_servers_and_its_problems() {
         let servers = [("a".to_owned(), Some(7)), ("b".to_owned(), None)].into();
-        let node = HostStatus { name: "n1".to_owned(), role: Some("down".to_owned()), servers, ..HostStatus::default() };
+        let node = HostStatus {
+            name: "n1".to_owned(),
+            role: Some("down".to_owned()),
+            servers,
+            ..HostStatus::default()
+        };
         let status = LabStatus {
             schema: 1,
             name: "x".to_owned(),
@@ -117,7 +123,10 @@ mod tests {
         };
         let shown = in_words(&status, 120);
         assert!(shown.starts_with("lab x: not healthy, leader none, store\n"), "{shown}");
-        assert!(["a 7", "b does not run", "\nno node says"].iter().all(|part| shown.contains(part)), "{shown}");
+        assert!(
+            ["a 7", "b does not run", "\nno node says"].iter().all(|part| shown.contains(part)),
+            "{shown}"
+        );
     }
 
     #[test]
@@ -154,7 +163,7 @@ mod tests {
                 host("dcs", None, None, Some(7)),
             ],
             haproxy: vec![server("primary", "UP"), server("replica", "DOWN")],
-..LabStatus::default()
+            ..LabStatus::default()
         };
         assert_fits("lab-status", &status);
         insta::assert_snapshot!(in_words(&status, 120));

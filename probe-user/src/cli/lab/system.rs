@@ -62,7 +62,10 @@ mod tests {
         for (name, text) in examples::systems() {
             let system = load(Path::new(name)).expect(name);
             assert_eq!(system.name.as_deref(), Some(name));
-            assert!(!system.packages.is_empty() && system.server.values().all(|it| it.unit.is_some()), "{name}");
+            assert!(
+                !system.packages.is_empty() && system.server.values().all(|it| it.unit.is_some()),
+                "{name}"
+            );
             assert!(text.lines().count() <= 45, "{name}");
         }
     }

@@ -21,6 +21,7 @@ use netsplit_model::{
 /// The cluster, and the addresses on it that no cut may touch.
 #[derive(Debug, clap::Args)]
 #[command(group(clap::ArgGroup::new("own_lab").args(["lab", "system"]).conflicts_with("cluster")))]
+#[command(mut_arg("nodes", |nodes| nodes.conflicts_with("cluster")))]
 pub(in crate::cli) struct RunClusterArgs {
     #[command(flatten)]
     standing: ClusterArgs,

@@ -7,7 +7,10 @@ use tokio::time::{Instant, sleep};
 use tokio_postgres::Config;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::{commands::commands, log::log, settings::settings, streaming::streaming};
+use super::{
+    commands::commands,
+    patroni::{log::log, settings::settings, streaming::streaming},
+};
 use crate::{
     access::{self, Access, RestApi},
     act::{ServiceManager, left_behind, manager_of},

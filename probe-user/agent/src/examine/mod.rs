@@ -3,9 +3,7 @@
 mod attempt;
 mod cluster;
 mod commands;
-mod log;
-mod settings;
-mod streaming;
+mod patroni;
 mod trial;
 
 use crate::backend::{

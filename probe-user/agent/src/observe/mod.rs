@@ -30,45 +30,34 @@
 //! cost.
 
 mod address;
-mod clients;
 mod commands;
-mod etcd;
 #[cfg(test)]
 pub(crate) mod fakes;
-mod haproxy;
 mod kernel;
-mod log;
-mod members;
 mod observers;
-mod open_session;
 mod pace;
 mod patroni;
-mod peers;
-mod pgbouncer;
-mod postgres_inside;
-mod postgres_port;
-mod postgres_session;
+mod postgres;
 pub mod probe;
 mod process;
 mod reach;
-mod roles;
 mod subject;
 mod system;
 mod watch;
 
-pub(crate) use clients::{Leader, OwnCluster, Unproven, identity_now};
 pub(crate) use commands::{node_roles, read_ids};
-pub(crate) use etcd::{EtcdMember, KeySpace, gateways};
-pub(crate) use haproxy::inspect_haproxy;
 pub use kernel::HitCount;
-pub(crate) use log::journal_has;
-pub(crate) use members::Members;
 pub use observers::ObserveError;
-pub(crate) use pgbouncer::pgbouncer_of;
-pub(crate) use postgres_inside::{physical_slots, replication_peers};
-pub(crate) use postgres_session::{OpenError, PostgresSession};
+pub(crate) use patroni::etcd::{EtcdMember, KeySpace, gateways};
+pub(crate) use patroni::log::journal_has;
+pub(crate) use patroni::roles::Roster;
+pub(crate) use postgres::clients::{Leader, OwnCluster, Unproven, identity_now};
+pub(crate) use postgres::haproxy::inspect_haproxy;
+pub(crate) use postgres::inside::{physical_slots, replication_peers};
+pub(crate) use postgres::members::Members;
+pub(crate) use postgres::pgbouncer::pgbouncer_of;
+pub(crate) use postgres::session::{OpenError, PostgresSession};
 pub(crate) use reach::get_within;
-pub(crate) use roles::Roster;
 pub(crate) use system::roles_now;
 pub use watch::Watch;
 
@@ -76,5 +65,5 @@ use netsplit_model::cluster::Node;
 
 /// Finds what the observers need to know of a node and Patroni's configuration does not say. `process` is any process of the node.
 pub(crate) async fn find(node: &mut Node, process: u32) {
-    node.pgbouncer = pgbouncer::find(node, process).await;
+    node.pgbouncer = postgres::pgbouncer::find(node, process).await;
 }

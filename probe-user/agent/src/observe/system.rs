@@ -3,17 +3,13 @@
 use super::{
     address::Addresses,
     commands::{Repeated, RoleObserver, SharedRoles, node_roles},
-    etcd, haproxy,
     observers::{ObserveError, Observers},
-    open_session::KeptSession,
-    patroni,
-    peers::PeerObserver,
-    pgbouncer::Pooler,
-    postgres_inside::PostgresInside,
-    postgres_port::PortObserver,
-    postgres_session::socket_of,
+    patroni::{etcd, rest, roles},
+    postgres::{
+        haproxy, inside::PostgresInside, open_session::KeptSession, peers::PeerObserver, pgbouncer::Pooler,
+        port::PortObserver, session::socket_of,
+    },
     process::Processes,
-    roles,
     subject::Reporter,
 };
 use crate::{
@@ -60,9 +56,9 @@ fn of_patroni(
     with_lease: bool,
 ) -> Result<(), ObserveError> {
     for node in &inventory.nodes {
-        observers.add(patroni::RestObserver::new(reporter, node, access), patroni::RestObserver::run);
+        observers.add(rest::RestObserver::new(reporter, node, access), rest::RestObserver::run);
     }
-    observers.add(patroni::Cluster::new(reporter, inventory, access), patroni::Cluster::run);
+    observers.add(rest::Cluster::new(reporter, inventory, access), rest::Cluster::run);
     if !inventory.etcd.endpoints.is_empty() {
         let gateways = etcd::gateways(inventory, access)?;
         if with_lease {
@@ -122,10 +118,10 @@ fn of_postgres(
     }
     // If the node is this host itself, the observers here also check how it reaches its peers on other hosts.
     for peer in inventory.nodes.iter().filter(|peer| is_own(&node.transport) && !is_here(&peer.transport)) {
-        let [postgres, rest] = PeerObserver::both(reporter, &node.name, peer, access);
+        let [postgres, patroni] = PeerObserver::both(reporter, &node.name, peer, access);
         observers.add(postgres, PeerObserver::run);
         if has_patroni {
-            observers.add(rest, PeerObserver::run);
+            observers.add(patroni, PeerObserver::run);
         }
     }
 }

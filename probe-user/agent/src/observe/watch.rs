@@ -11,11 +11,11 @@ use futures_util::future::join_all;
 use tokio::{sync::watch::Sender, task::LocalSet};
 
 use super::{
-    clients::{App, Neighbours, OwnCluster},
     commands::{CommandClient, Repeated, SharedRoles, run_app},
-    log::{NodeLog, follow},
     observers::{ObserveError, Observers, StopSignal},
     pace::WRITES,
+    patroni::log::{NodeLog, follow},
+    postgres::clients::{App, Neighbours, OwnCluster},
     subject::Reporter,
     system::{inside, outside_of},
 };

@@ -3,7 +3,6 @@
 //! Causes are a pure function of the record. Each kind is a function that looks for its own evidence, and returns nothing without it. It also
 //! returns nothing if neither a figure nor a failed expectation needs it. The causes of one system are in a folder with its name.
 
-mod command;
 mod patroni;
 mod roles;
 mod run;

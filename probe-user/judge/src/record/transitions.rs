@@ -16,7 +16,7 @@
 
 mod addresses;
 mod changes;
-mod log;
+mod patroni;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -72,7 +72,7 @@ pub struct Follower {
     /// Cuts that have hit a packet, by id and node.
     hit: BTreeSet<(String, String)>,
     /// The decisions and tracebacks that were reported, and that Patroni may repeat.
-    repeatable: Vec<log::Repeatable>,
+    repeatable: Vec<patroni::log::Repeatable>,
     pace: Pace,
     /// Whether the current outage was reported.
     outage_reported: bool,

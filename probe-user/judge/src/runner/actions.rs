@@ -16,7 +16,7 @@ use netsplit_model::{
 
 /// The nodes that `@replica` and `@sync` meant in the last step that disturbed them.
 ///
-/// A fault changes these groups: Patroni replaces a synchronous standby that is paused. The step that ends the fault means the same nodes.
+/// A fault changes these groups: a manager replaces a synchronous standby that is paused. The step that ends the fault means the same nodes.
 #[derive(Default)]
 pub(super) struct Disturbed(HashMap<Role, Vec<String>>);
 
@@ -45,7 +45,7 @@ impl Disturbed {
     }
 }
 
-/// Joins the outcomes on all nodes. The step is judged by the first answer of Patroni that is not as expected.
+/// Joins the outcomes on all nodes. The step is judged by the first answer that is not as expected.
 pub(super) fn joined(answers: Vec<Result<ActionOutcome, Refused>>) -> Result<ActionOutcome, Refused> {
     let count = answers.len();
     let said: Vec<_> = answers

@@ -9,6 +9,7 @@ mod mistakes;
 mod model;
 mod node_condition;
 mod outage;
+mod patroni;
 mod prepared;
 mod read;
 mod step;
@@ -26,10 +27,11 @@ pub use expectation::{
 pub use expression::{Expression, NotYetKnown, Scope};
 pub use lexer::ExpressionError;
 pub use mistakes::Impossible;
-pub use model::{Deviation, LabNeeds, Row, Scenario};
+pub use model::{Deviation, Row, Scenario};
 pub use node_condition::{
     ExpectedCommand, ExpectedRole, ExpectedState, Listed, Logged, Meets, NodeCondition, ProcessState, Rest,
 };
+pub use patroni::LabNeeds;
 pub use prepared::{PreparedScenario, UnusablePolicy};
 pub use read::schema;
 pub use step::{ApplyStep, Condition, CutSource, Step, StepKind, UntilStep};

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::{
     Deviation, Expectation, LabNeeds, Row, Scenario, Step, StepKind, When,
-    model::{MEMBERS, SECONDS},
+    patroni::{MEMBERS, SECONDS},
 };
 use netsplit_model::{
     accept::Accept,

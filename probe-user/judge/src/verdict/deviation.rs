@@ -2,7 +2,7 @@
 
 use super::{DeviationRecord, RunResult};
 use crate::scenario::{Judgement, Scenario};
-use netsplit_model::cluster::PatroniSetup;
+use netsplit_model::cluster::Setup;
 
 /// Returns what was observed for each expectation, such as `leader lost: after 21.3 s`.
 pub(crate) fn measured(result: &RunResult) -> Vec<String> {
@@ -43,7 +43,7 @@ fn in_words(judged: &Judgement) -> String {
 }
 
 /// Returns the scenario's deviations for this cluster.
-pub(super) fn recorded(scenario: &Scenario, setup: &PatroniSetup) -> Vec<DeviationRecord> {
+pub(super) fn recorded(scenario: &Scenario, setup: &Setup) -> Vec<DeviationRecord> {
     let here = scenario.deviations.iter().filter(|deviation| deviation.when.holds(setup));
     here.map(|deviation| DeviationRecord {
         claim: deviation.claim.clone().or_else(|| scenario.document.clone()),

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{
-    NOT_AS_EXPECTED, RuleResult, RunResult, RunVerdict, SCHEMA, StepRecord, answers, deviation, figures,
-    proof, result::INTERRUPTED, troubles,
+    NOT_AS_EXPECTED, RuleResult, RunResult, RunVerdict, SCHEMA, StepRecord, deviation, figures, proof,
+    result::INTERRUPTED, system, troubles,
 };
 use crate::{
     causes::{Run, causes},
@@ -32,7 +32,7 @@ impl RunResult {
         let setup = setup(&ordered);
         let meant = scenario.expectations.iter().filter(|expectation| expectation.is_for(&setup, &evidence));
         let mut expectations: Vec<_> = meant.map(|expectation| expectation.judge(&evidence)).collect();
-        expectations.extend(answers::judged(scenario, &record.steps));
+        expectations.extend(system::judged(scenario, &record.steps));
         let recorded = environment.and_then(|environment| environment.accept.as_ref());
         let accept = &recorded.unwrap_or(&scenario.accept).on(environment.and_then(|it| it.system.as_ref()));
         let history = evidence.zero.map(|zero| (History::of(&ordered, zero), zero));

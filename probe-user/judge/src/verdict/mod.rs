@@ -2,18 +2,19 @@
 //!
 //! It follows from `events.jsonl` and the scenario alone, and [`RunResult::of`] is pure.
 
-mod answers;
 mod deviation;
 pub mod figures;
 mod judge;
+mod patroni;
 pub mod proof;
 mod rebuild;
 mod result;
+mod system;
 mod troubles;
 
-pub(crate) use answers::is_as_expected;
 pub use deviation::deviations;
 pub(crate) use deviation::measured;
 pub use rebuild::{INVENTORY, RebuildError, SCENARIO, name, rebuild};
 pub(crate) use result::INTERRUPTED;
 pub use result::{DeviationRecord, NOT_AS_EXPECTED, RuleResult, RunResult, RunVerdict, SCHEMA, StepRecord};
+pub(crate) use system::is_as_expected;

@@ -1,6 +1,5 @@
 //! The cluster under test, as its inventory describes it.
 
-mod dynamic;
 mod endpoints;
 mod haproxy;
 mod inventory;
@@ -8,12 +7,10 @@ pub mod lab_setting;
 mod machine;
 mod misplaced;
 mod node;
+mod patroni;
 mod protected;
-mod setup;
 mod target;
-mod written;
 
-pub use dynamic::is_truthy;
 pub use endpoints::{
     Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Login, Observer, Postgres, without_password,
 };
@@ -21,10 +18,11 @@ pub use haproxy::{HaproxyConfig, HaproxyRoute, HaproxySection, HaproxyServer};
 pub use inventory::{Healed, Inventory, InventoryError, healing_patience};
 pub use misplaced::Misplaced;
 pub use node::{LogLocation, Node, Server};
-pub use protected::{Protected, ProtectedError};
-pub use setup::{
+pub use patroni::dynamic::is_truthy;
+pub use patroni::setup::{
     LabFacts, LocalConnection, PatroniSetup, Store, Timings, is_on, is_synchronous, merge, replayed_hosts,
 };
+pub use protected::{Protected, ProtectedError};
 pub use target::{SshHost, Target, TargetError, endpoint_address};
 
 /// What is known of a cluster's settings. It decides which steps and expectations are for the cluster (`when`).

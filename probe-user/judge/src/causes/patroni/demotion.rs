@@ -2,7 +2,7 @@
 
 use super::{Said, log};
 use crate::{
-    causes::{Advice, Cause, Run, command::Varied, run::later},
+    causes::{Advice, Cause, Run, patroni::command::Varied, run::later},
     record::patroni::{Decision, Demotion},
 };
 use netsplit_model::cluster::Timings;

@@ -6,7 +6,7 @@ use super::log;
 use crate::{
     causes::{
         Advice, Cause, Run,
-        command::Varied,
+        patroni::command::Varied,
         run::{lasted, later},
     },
     record::patroni::{Decision, Refusal},

@@ -53,3 +53,4 @@ impl Said<'_> {
         run.witness(self.event, format!("{} logs: {}", self.node, in_short(line, LONGEST)))
     }
 }
+pub(super) mod command;

@@ -4,7 +4,7 @@ use super::{Said, log};
 use crate::{
     causes::{
         Cause, Run,
-        command::Varied,
+        patroni::command::Varied,
         run::{Takeover, lasted, later},
     },
     record::{patroni::Decision, two_primaries},

@@ -4,7 +4,7 @@ use super::log;
 use crate::{
     causes::{
         Cause, Run,
-        command::Varied,
+        patroni::command::Varied,
         run::{lasted, later},
     },
     record::{Outage, patroni::Decision},

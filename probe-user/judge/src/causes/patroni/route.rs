@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::{
     causes::{
         Cause, Run, Witness,
-        command::Varied,
+        patroni::command::Varied,
         run::{lasted, later},
     },
     record::{ClientHistory, Write},

@@ -6,8 +6,8 @@
 mod evidence;
 mod freshness;
 mod leader;
-mod log;
 mod origin;
+mod patroni;
 mod postgres;
 mod seen;
 mod store;
@@ -21,8 +21,9 @@ mod writes;
 use evidence::FirstTime;
 pub use evidence::{Evaluation, Evidence, ExpectationVerdict, Judgement, uninterrupted};
 pub use freshness::Amount;
-pub use log::Benign;
 pub use origin::TimeOrigin;
+use patroni::log;
+pub use patroni::log::Benign;
 pub use timing::{Stretch, StretchEnd, Timing};
 pub use window::Window;
 

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use super::{
     Amount, Benign, Check, Expectation, TimeOrigin, Timing, Window,
-    log::{BENIGN, OTHER},
     origin::Named,
+    patroni::log::{BENIGN, OTHER},
 };
 use crate::scenario::{
     Expression, Logged, NodeCondition, When,

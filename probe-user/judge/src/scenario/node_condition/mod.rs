@@ -4,14 +4,14 @@
 //! [`View`](crate::record::View) in `look`. Log entries are not a state, so they have their own file.
 
 mod command;
-mod listed;
-pub(super) mod log;
 mod look;
 mod model;
+mod patroni;
 
 pub use command::ExpectedCommand;
-pub use listed::Listed;
-pub use log::Logged;
 pub use model::ExpectedRole;
 pub(super) use model::{ConditionSpec, node, node_or_every, words};
 pub use model::{ExpectedState, Meets, NodeCondition, ProcessState, Rest};
+pub use patroni::listed::Listed;
+pub use patroni::log::Logged;
+pub(super) use patroni::log::{LEVELS, entries};

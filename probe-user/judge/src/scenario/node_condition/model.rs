@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde_json::json;
 
-use super::{ExpectedCommand, Listed, listed};
+use super::{ExpectedCommand, Listed, patroni::listed};
 use crate::scenario::{
     Needs,
     act::{read_server, server_schema},

@@ -1,0 +1,5 @@
+//! The checks of `netsplit doctor` that only a cluster under Patroni has.
+
+pub(super) mod log;
+pub(super) mod settings;
+pub(super) mod streaming;

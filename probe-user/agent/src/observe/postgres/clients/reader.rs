@@ -1,0 +1,164 @@
+//! One session of a client that reads the newest rows, and records which rows it saw.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout};
+
+use super::{
+    OwnCluster, Pace, Unproven,
+    table::{Table, rows_in},
+    trouble, unless_stopped,
+    way::{Way, limit},
+};
+use crate::observe::{
+    observers::StopSignal,
+    postgres::session::{OpenError, PostgresSession, StatementError},
+    subject::Reporter,
+};
+use netsplit_model::{
+    clients::{ClientPlan, OnTimeout, Session},
+    events::{ClientRead, ClientReady, Rows, Source},
+};
+
+/// The pause after a failure. A server logs each connection that it refuses while it starts.
+const BACK_OFF: Duration = Duration::from_secs(1);
+
+/// The pause after a server has refused the login or the query. Each refusal is an error in its log.
+const REFUSED: Duration = Duration::from_secs(30);
+
+pub(super) struct Reader {
+    plan: ClientPlan,
+    way: Way,
+    table: Table,
+    own: OwnCluster,
+    reporter: Reporter,
+    session: Option<PostgresSession>,
+    /// Whether it has said which database it reads.
+    is_ready: bool,
+    reads: u64,
+    pub(super) reads_per_session: u64,
+    /// Whether it reads only while its server is a standby.
+    pub(super) only_standbys: bool,
+}
+
+/// Why a read has no answer.
+enum Failure {
+    Down(String),
+    Refused(String),
+}
+
+impl From<StatementError> for Failure {
+    fn from(error: StatementError) -> Self {
+        match error {
+            // A standby cancels a query that is in the way of its recovery, and accepts the next one.
+            StatementError::Refused(code, words) if code.code().starts_with("42") => Self::Refused(words),
+            other => Self::Down(other.into()),
+        }
+    }
+}
+
+impl Reader {
+    pub(super) fn new(
+        plan: &ClientPlan,
+        reporter: &Reporter,
+        own: &OwnCluster,
+        way: Way,
+        table: Table,
+    ) -> Self {
+        Self {
+            plan: plan.clone(),
+            way,
+            table,
+            own: own.clone(),
+            reporter: reporter.clone(),
+            session: None,
+            is_ready: false,
+            reads: 0,
+            reads_per_session: if plan.sessions.contains(&Session::New) { 1 } else { u64::MAX },
+            only_standbys: false,
+        }
+    }
+
+    /// Reads until the client is stopped.
+    pub(super) async fn read(mut self, period: Duration, mut stop: StopSignal) {
+        let mut pace = Pace::new(period);
+        let mut problem = self.reporter.trouble(None, Source::Client);
+        loop {
+            let began = Instant::now();
+            let Some(answer) = unless_stopped(stop.clone(), self.read_next()).await else { return };
+            let (seen, pause) = match answer {
+                Ok(seen) => (seen.map(Ok), None),
+                Err(Failure::Down(why)) => (Some(Err(why)), Some(BACK_OFF)),
+                Err(Failure::Refused(why)) => {
+                    problem.saw(trouble(&self.plan.name, &format!("cannot read: {why}")));
+                    (Some(Err(why)), Some(REFUSED))
+                }
+            };
+            if let Some(seen) = seen {
+                self.record(seen, began);
+            }
+            let goes_on = pace.next(pause, &mut stop).await;
+            if !goes_on {
+                return self.session.into_iter().for_each(PostgresSession::close);
+            }
+        }
+    }
+
+    /// Returns the node that answered, and the rows. Returns `None` if the client does not read from this server now.
+    async fn read_next(&mut self) -> Result<Option<(Option<String>, Rows)>, Failure> {
+        let session = match self.session.take().filter(|session| !session.is_over()) {
+            Some(kept) => kept,
+            None => self.open().await?,
+        };
+        let look = timeout(limit(self.plan.timeout), self.table.look(&session)).await;
+        let look = look.map_err(|_| StatementError::late())??;
+        let rows = if self.only_standbys && !look.is_standby {
+            None
+        } else if look.has_table {
+            let cancels = self.plan.on_timeout == OnTimeout::Cancel;
+            let answer = self.way.ask(&session, &self.table.newest(), self.plan.timeout, cancels).await;
+            Some(rows_in(&answer.rows?).map_err(Failure::Refused)?)
+        } else {
+            Some(Rows::default())
+        };
+        self.reads += 1;
+        if self.reads.is_multiple_of(self.reads_per_session) {
+            session.close();
+        } else {
+            self.session = Some(session);
+        }
+        Ok(rows.map(|rows| (self.own.node_at(&look.address), rows)))
+    }
+
+    /// Opens a session with a server of the cluster.
+    async fn open(&mut self) -> Result<PostgresSession, Failure> {
+        let session = self.way.open().await.map_err(|error| match error {
+            OpenError::NoLogin(why) => Failure::Refused(why),
+            other => Failure::Down(other.into()),
+        })?;
+        let reached = self.own.prove(&session, limit(self.plan.timeout)).await.map_err(|why| match why {
+            Unproven::Lost(_) | Unproven::Unknown(_) | Unproven::NoMember(_) => Failure::Down(why.into()),
+            Unproven::Foreign { .. } | Unproven::Refused(_) => Failure::Refused(why.into()),
+        })?;
+        if !std::mem::replace(&mut self.is_ready, true) {
+            let (client, table) = (self.plan.name.clone(), self.table.name().to_owned());
+            let (database, cluster) = (reached.database, self.own.known());
+            self.reporter.send(
+                None,
+                Source::Client,
+                ClientReady { client, database, table, made: false, cluster },
+            );
+        }
+        Ok(session)
+    }
+
+    fn record(&self, seen: Result<(Option<String>, Rows), String>, began: Instant) {
+        let took_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let (node, rows, error) = match seen {
+            Ok((node, rows)) => (node, Some(rows), None),
+            Err(why) => (None, None, Some(why)),
+        };
+        let read = ClientRead { client: self.plan.name.clone(), took_ms, rows, error };
+        self.reporter.send(node.as_deref(), Source::Client, read);
+    }
+}

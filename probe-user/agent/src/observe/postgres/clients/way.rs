@@ -1,0 +1,139 @@
+//! How a client reaches PostgreSQL, and how it waits for an answer.
+
+use std::{net::SocketAddr, path::PathBuf, time::Duration};
+
+use tokio::time::timeout;
+use tokio_postgres::{CancelToken, Config, NoTls, SimpleQueryRow, config::TargetSessionAttrs};
+use tokio_postgres_rustls::MakeRustlsConnect;
+
+use crate::{
+    access::{Access, CONNECT, connector, without_hosts},
+    host::path_on,
+    observe::{
+        postgres::session::{OpenError, PostgresSession, StatementError, socket_of, stream_to},
+        subject::Reporter,
+    },
+};
+use netsplit_model::{
+    clients::Patience,
+    cluster::Node,
+    events::{Source, Trouble},
+};
+
+/// Stands for no limit. The kernel gives a connection up long before.
+const FOR_EVER: Duration = Duration::from_hours(24 * 365);
+
+/// A way to PostgreSQL, with the login.
+#[derive(Clone)]
+pub(super) struct Way {
+    config: Config,
+    tls: MakeRustlsConnect,
+    /// The node, and its Unix socket as the node sees it. Without them, `config` names the hosts.
+    socket: Option<(Node, PathBuf)>,
+}
+
+/// The answer to a statement.
+pub(super) struct Answer {
+    pub(super) rows: Result<Vec<SimpleQueryRow>, StatementError>,
+    /// Whether the client had asked the server to cancel the statement.
+    pub(super) was_cancelled: bool,
+}
+
+impl Way {
+    /// Reads an application's connection string.
+    pub(super) fn by_string(connect: &str, access: &Access, reporter: &Reporter) -> Result<Self, String> {
+        let (config, tls, no_password) = access.client(connect)?;
+        if let Some(why) = no_password {
+            reporter.send(None, Source::Client, Trouble(why));
+        }
+        Ok(Self { config, tls, socket: None })
+    }
+
+    pub(super) fn to_node(login: Config, node: &Node, access: &Access) -> Self {
+        Self { config: login, tls: access.connector(), socket: None }
+            .to((node.address, node.postgres_port).into())
+    }
+
+    /// Returns `None` if the node's socket is unknown.
+    pub(super) fn by_socket(login: Config, node: &Node) -> Option<Self> {
+        let socket = Some((node.clone(), socket_of(node)?));
+        Some(Self { config: login, tls: connector(), socket })
+    }
+
+    /// Returns the way with the same login to any server at this address.
+    pub(super) fn to(self, address: SocketAddr) -> Self {
+        let mut config = without_hosts(&self.config);
+        config.host(address.ip().to_string()).port(address.port());
+        config.target_session_attrs(TargetSessionAttrs::Any);
+        config.connect_timeout(self.config.get_connect_timeout().copied().unwrap_or(CONNECT));
+        Self { config, ..self }
+    }
+
+    /// Sets how long each host may take to accept a connection.
+    pub(super) fn waiting(mut self, patience: Patience) -> Self {
+        self.config.connect_timeout(limit(patience));
+        self
+    }
+
+    /// Returns the name of the node, if the way is its Unix socket.
+    pub(super) fn node(&self) -> Option<&str> {
+        self.socket.as_ref().map(|(node, _)| node.name.as_str())
+    }
+
+    /// Returns the login, without a host.
+    pub(super) fn login(&self) -> (Config, MakeRustlsConnect) {
+        (without_hosts(&self.config), self.tls.clone())
+    }
+
+    pub(super) async fn open(&self) -> Result<PostgresSession, OpenError> {
+        match self.socket_now() {
+            Some(socket) => PostgresSession::open_inside(&self.config, &socket?, CONNECT).await,
+            None => PostgresSession::open(&self.config, &self.tls).await,
+        }
+    }
+
+    /// Returns where the socket is now. A container that was started again has its files elsewhere.
+    fn socket_now(&self) -> Option<Result<PathBuf, OpenError>> {
+        let (node, socket) = self.socket.as_ref()?;
+        Some(path_on(&node.transport, socket).map_err(|error| OpenError::Down(error.to_string())))
+    }
+
+    /// Runs a statement. If the answer takes too long and `cancels` is set, asks the server to cancel it, and waits a little longer.
+    pub(super) async fn ask(
+        &self,
+        session: &PostgresSession,
+        sql: &str,
+        patience: Patience,
+        cancels: bool,
+    ) -> Answer {
+        let late = || Err(StatementError::late());
+        let running = session.run(sql);
+        tokio::pin!(running);
+        match timeout(limit(patience), &mut running).await {
+            Ok(rows) => Answer { rows, was_cancelled: false },
+            Err(_) if cancels => {
+                self.cancel(session);
+                let rows = timeout(Patience::USUAL, running).await.unwrap_or_else(|_| late());
+                Answer { rows, was_cancelled: true }
+            }
+            Err(_) => Answer { rows: late(), was_cancelled: false },
+        }
+    }
+
+    /// Asks the server by another connection to cancel the session's statement. The server does not say whether it did.
+    pub(super) fn cancel(&self, session: &PostgresSession) {
+        let (way, token) = (self.clone(), session.cancel_token());
+        tokio::spawn(timeout(Patience::USUAL, async move { way.send_cancel(&token).await }));
+    }
+
+    async fn send_cancel(&self, token: &CancelToken) -> Option<()> {
+        match self.socket_now() {
+            Some(socket) => token.cancel_query_raw(stream_to(&socket.ok()?).ok()?, NoTls).await.ok(),
+            None => token.cancel_query(self.tls.clone()).await.ok(),
+        }
+    }
+}
+
+pub(super) fn limit(patience: Patience) -> Duration {
+    patience.0.unwrap_or(FOR_EVER)
+}

@@ -1,0 +1,166 @@
+//! Keeps a session with each PostgreSQL open, as an application's pool does.
+//!
+//! The observer keeps one session as long as it lives, and sends `SELECT 1` every second. This is needed because the
+//! kernel treats an open connection differently from a new one. If an answer takes more than a second, the session
+//! hangs. The observer then waits for the answer or the end of the connection, as an application without a timeout
+//! does. An ICMP refusal does not end the session: for an established TCP connection it is a soft error (RFC 1122,
+//! 4.2.3.9), which Linux does not report. After the end of a session, the observer tries every second to open a new
+//! one. An event's time is accurate to 1 s.
+
+use std::{io, time::Duration};
+
+use tokio::time::{sleep, timeout};
+use tokio_postgres::{Client, Config};
+use tokio_postgres_rustls::MakeRustlsConnect;
+
+use crate::{
+    access::{Access, connect},
+    observe::{
+        reach::port_state,
+        subject::{Reporter, Subject},
+    },
+};
+use netsplit_model::{
+    causes::{chain, in_a_line},
+    clock::BootInstant,
+    cluster::Node,
+    events::{OpenSession, PortState, Source, Trouble},
+};
+
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// If an answer takes longer, the session hangs.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+/// How long opening a session may take.
+const OPENING: Duration = Duration::from_secs(2);
+
+/// The text for a session that ended without a reason.
+const CLOSED: &str = "closed the session";
+
+/// The observer that keeps a session with one node.
+pub(in crate::observe) struct KeptSession {
+    config: Config,
+    tls: MakeRustlsConnect,
+    state: Subject<OpenSession>,
+    trouble: Subject<Trouble>,
+}
+
+impl KeptSession {
+    pub(in crate::observe) fn new(reporter: &Reporter, node: &Node, access: &Access) -> Self {
+        let mut config = access.postgres();
+        config.host(node.address.to_string()).port(node.postgres_port);
+        Self {
+            config,
+            tls: access.connector(),
+            state: reporter.subject(Some(&node.name), Source::Postgres),
+            trouble: reporter.trouble(Some(&node.name), Source::Postgres),
+        }
+    }
+
+    /// Opens a session, keeps it while it lives, then opens the next one. Never returns.
+    pub(in crate::observe) async fn run(mut self) {
+        loop {
+            match timeout(OPENING, connect(&self.config, self.tls.clone())).await {
+                Err(_) => self.state.saw(OpenSession::Ended(PortState::TimesOut)),
+                Ok(Err(error)) => self.ended(&error),
+                Ok(Ok((client, connection))) => {
+                    self.state.saw(OpenSession::Answers);
+                    // The connection is polled first, because only it knows why it ended.
+                    let end = tokio::select! {
+                        biased;
+                        end = connection => end.err(),
+                        error = keep_asking(&client, &mut self.state) => Some(error),
+                    };
+                    match end {
+                        Some(error) => self.ended(&error),
+                        None => {
+                            self.state.saw(OpenSession::Ended(PortState::Answers(CLOSED.to_owned())));
+                        }
+                    }
+                }
+            }
+            sleep(PERIOD).await;
+        }
+    }
+
+    fn ended(&mut self, error: &tokio_postgres::Error) {
+        match why(error) {
+            Some(state) => self.state.saw(OpenSession::Ended(state)),
+            None => self.trouble.saw(format!("no session can be kept: {}", in_a_line(error))),
+        }
+    }
+}
+
+/// Sends queries until one fails.
+async fn keep_asking(client: &Client, state: &mut Subject<OpenSession>) -> tokio_postgres::Error {
+    loop {
+        let asked = BootInstant::now();
+        let answer = client.simple_query("SELECT 1");
+        tokio::pin!(answer);
+        let answered = if let Ok(answered) = timeout(PATIENCE, &mut answer).await {
+            answered
+        } else {
+            state.saw(OpenSession::Hangs { since: asked });
+            answer.await
+        };
+        match answered {
+            Ok(_) => state.saw(OpenSession::Answers),
+            Err(error) => return error,
+        }
+        sleep(PERIOD).await;
+    }
+}
+
+/// Returns what ended a session, or `None` if the error does not concern the server.
+fn why(error: &tokio_postgres::Error) -> Option<PortState> {
+    if let Some(said) = error.as_db_error() {
+        return Some(PortState::Answers(said.message().to_owned()));
+    }
+    match chain(error).find_map(|cause| cause.downcast_ref::<io::Error>()) {
+        Some(error) => port_state(error),
+        None => Some(PortState::Answers(CLOSED.to_owned())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::observe::fakes::{self, LOGGED_IN, STARTING_UP};
+
+    /// Returns the states reported for this server, in the time after which a hanging session must be reported.
+    async fn reported(server: &fakes::Fake) -> Vec<OpenSession> {
+        let (reporter, events) = fakes::reporter();
+        let mut config = Config::new();
+        config.host("127.0.0.1").port(server.address.port()).user("postgres").password("secret");
+        config.ssl_mode(tokio_postgres::config::SslMode::Disable);
+        let kept = KeptSession {
+            tls: crate::access::connector(),
+            config,
+            state: reporter.subject(Some("pg1"), Source::Postgres),
+            trouble: reporter.trouble(Some("pg1"), Source::Postgres),
+        };
+        let ran = timeout(PATIENCE + PERIOD / 2, kept.run()).await;
+        assert!(ran.is_err(), "it goes on forever");
+        events.try_iter().filter_map(|event| event.after().cloned()).collect()
+    }
+
+    #[tokio::test]
+    async fn each_state_of_a_session_is_reported() {
+        use OpenSession::{Answers, Ended, Hangs};
+        let servers = [
+            fakes::refuses(),
+            fakes::resets(),
+            fakes::says(STARTING_UP),
+            fakes::says(LOGGED_IN),
+            fakes::says_and_hangs(&[LOGGED_IN]),
+        ];
+        let reported = futures_util::future::join_all(servers.iter().map(reported)).await;
+        let [refused, reset, starting, closed, hung] = reported.try_into().expect("one each");
+        assert_eq!(refused[0], Ended(PortState::Refused));
+        assert_eq!(reset[0], Ended(PortState::Reset));
+        assert_eq!(starting[0], Ended(PortState::Answers("the database system is starting up".to_owned())));
+        assert!(matches!(closed[..], [Answers, Ended(_), ..]), "{closed:?}");
+        assert!(matches!(hung[..], [Answers, Hangs { .. }]), "{hung:?}");
+    }
+}

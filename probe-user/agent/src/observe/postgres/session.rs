@@ -1,0 +1,348 @@
+//! A session with PostgreSQL that the caller can end at any time.
+
+use std::{
+    fs::File,
+    io,
+    os::{
+        fd::AsRawFd,
+        unix::{fs::MetadataExt, net},
+    },
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use rustix::{
+    fs::{Mode, OFlags, open},
+    process::Uid,
+    thread::set_thread_res_uid,
+};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::UnixStream,
+    task::JoinHandle,
+    time::{Instant, timeout},
+};
+use tokio_postgres::{
+    CancelToken, Config, Connection, Error, NoTls, SimpleQueryMessage, SimpleQueryRow,
+    config::{SslMode, TargetSessionAttrs},
+    error::{Severity, SqlState},
+};
+use tokio_postgres_rustls::MakeRustlsConnect;
+
+use crate::{
+    access::{CONNECT, connect, each_address, each_host},
+    host::on_own_thread,
+};
+use netsplit_model::{causes::in_a_line, cluster::Node};
+
+/// How long the end of a session may take.
+const FAREWELL: Duration = Duration::from_secs(1);
+
+/// A session with PostgreSQL or pgbouncer. Dropping it closes the socket at once, even while a statement runs.
+#[derive(Debug)]
+pub(crate) struct PostgresSession {
+    client: tokio_postgres::Client,
+    connection: Driver,
+}
+
+/// The task that drives a connection. Dropping it ends the task.
+#[derive(Debug)]
+struct Driver(JoinHandle<()>);
+
+/// Why a statement has no result. Shows whether it may have been executed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum StatementError {
+    /// The server answered with an error: the statement was rolled back.
+    Refused(SqlState, String),
+    /// The session ended before an answer: the statement may have been executed.
+    Lost(String),
+}
+
+impl StatementError {
+    pub(crate) fn late() -> Self {
+        Self::Lost("no answer in time".to_owned())
+    }
+}
+
+impl From<StatementError> for String {
+    fn from(error: StatementError) -> Self {
+        match error {
+            StatementError::Refused(_, words) | StatementError::Lost(words) => words,
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum OpenError {
+    /// No server answers in time, or the server is starting up or shutting down. Other clients cannot open a session either.
+    Down(String),
+    /// The server runs and refuses this session, for example because it has too many.
+    Refused(String),
+    /// The server does not accept netsplit's login, for example because of a wrong password.
+    NoLogin(String),
+    /// One host does not accept netsplit's login, and another one failed in another way. That one may be the next primary.
+    NoLoginYet(String),
+}
+
+impl From<OpenError> for String {
+    fn from(error: OpenError) -> Self {
+        match error {
+            OpenError::Down(words)
+            | OpenError::Refused(words)
+            | OpenError::NoLogin(words)
+            | OpenError::NoLoginYet(words) => words,
+        }
+    }
+}
+
+/// The errors of a server that accepts no sessions at the moment.
+const NOT_NOW: [SqlState; 3] =
+    [SqlState::CANNOT_CONNECT_NOW, SqlState::ADMIN_SHUTDOWN, SqlState::CRASH_SHUTDOWN];
+
+/// The errors of a server that does not accept the login.
+const NO_LOGIN: [SqlState; 3] = [
+    SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
+    SqlState::INVALID_PASSWORD,
+    SqlState::INSUFFICIENT_PRIVILEGE,
+];
+
+/// The library's messages if the server asks for a password that netsplit does not have, or for a kind of login that the library does not
+/// know. The library marks these errors in no other way.
+const CANNOT_LOG_IN: [&str; 2] = ["invalid configuration", "authentication error"];
+
+impl PostgresSession {
+    /// Connects over the network and logs in. As libpq does, it tries each address of each host in turn, and each of them may take
+    /// the whole `connect_timeout`, login included. Returns the last error, or a refused login if there was one: if a standby accepts the
+    /// login later, its error only says that it is no primary.
+    pub(crate) async fn open(config: &Config, tls: &MakeRustlsConnect) -> Result<Self, OpenError> {
+        let limit = config.get_connect_timeout().copied().unwrap_or(CONNECT);
+        let (mut no_login, mut other) = (None, None);
+        let mut failed = |error| match error {
+            OpenError::NoLogin(words) => no_login = Some(words),
+            error => other = Some(error),
+        };
+        for host in each_host(config) {
+            let found = timeout(limit, each_address(&host)).await;
+            match found.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
+                Ok(servers) => {
+                    for server in servers {
+                        match Self::open_one(server, tls, limit).await {
+                            Ok(session) => return Ok(session),
+                            Err(error) => failed(error),
+                        }
+                    }
+                }
+                Err(error) => failed(OpenError::Down(format!("the host's name is not resolved: {error}"))),
+            }
+        }
+        Err(match (no_login, other) {
+            (Some(words), None) => OpenError::NoLogin(words),
+            (Some(words), Some(_)) => OpenError::NoLoginYet(words),
+            (None, other) => other.unwrap_or_else(|| OpenError::Down("no host is named".to_owned())),
+        })
+    }
+
+    /// Connects to one server. The library would leave a server of the wrong kind without a word, and a server with TLS logs that as an
+    /// error. So this function checks `target_session_attrs` itself.
+    async fn open_one(
+        mut server: Config,
+        tls: &MakeRustlsConnect,
+        limit: Duration,
+    ) -> Result<Self, OpenError> {
+        let (began, wanted) = (Instant::now(), server.get_target_session_attrs());
+        server.target_session_attrs(TargetSessionAttrs::Any);
+        let session = Self::within(limit, connect(&server, tls.clone())).await?;
+        if wanted == TargetSessionAttrs::Any {
+            return Ok(session);
+        }
+        let is_writable = timeout(limit.saturating_sub(began.elapsed()), session.is_writable()).await;
+        let is_writable = is_writable.map_err(|_| OpenError::Down("no session in time".to_owned()))?;
+        let is_writable = is_writable.map_err(|error| OpenError::Down(error.into()))?;
+        if is_writable == (wanted == TargetSessionAttrs::ReadWrite) {
+            return Ok(session);
+        }
+        session.close();
+        let why = if is_writable { "database is not read only" } else { "database does not allow writes" };
+        Err(OpenError::Down(why.to_owned()))
+    }
+
+    /// Connects to a server's Unix socket and logs in.
+    pub(crate) async fn open_inside(
+        config: &Config,
+        socket: &Path,
+        limit: Duration,
+    ) -> Result<Self, OpenError> {
+        let stream = stream_to(socket).map_err(|error| OpenError::Down(error.to_string()))?;
+        // PostgreSQL has no TLS there, even if the login over the network requires it.
+        let mut config = config.clone();
+        config.ssl_mode(SslMode::Disable);
+        Self::within(limit, config.connect_raw(stream, NoTls)).await
+    }
+
+    async fn within<S, T>(
+        limit: Duration,
+        connecting: impl Future<Output = Result<(tokio_postgres::Client, Connection<S, T>), Error>>,
+    ) -> Result<Self, OpenError>
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let connected = timeout(limit, connecting).await;
+        let connected = connected.map_err(|_| OpenError::Down("no session in time".to_owned()))?;
+        let (client, connection) = connected.map_err(|error| match error.code() {
+            Some(code) if NO_LOGIN.contains(code) => OpenError::NoLogin(words_of(&error)),
+            Some(code) if !NOT_NOW.contains(code) => OpenError::Refused(words_of(&error)),
+            None if CANNOT_LOG_IN.contains(&&*error.to_string()) => OpenError::NoLogin(words_of(&error)),
+            _ => OpenError::Down(words_of(&error)),
+        })?;
+        // The caller that waits for a statement gets the connection's errors.
+        let connection = tokio::spawn(async {
+            let _ = connection.await;
+        });
+        Ok(Self { client, connection: Driver(connection) })
+    }
+
+    /// Tells the server that the session ends, and closes the socket after that. The caller does not wait for it.
+    pub(crate) fn close(self) {
+        let Self { client, mut connection } = self;
+        drop(client);
+        tokio::spawn(async move {
+            let _ = timeout(FAREWELL, &mut connection.0).await;
+            drop(connection);
+        });
+    }
+
+    pub(crate) fn cancel_token(&self) -> CancelToken {
+        self.client.cancel_token()
+    }
+
+    /// Returns whether the server would accept a write in this session.
+    pub(crate) async fn is_writable(&self) -> Result<bool, StatementError> {
+        let rows = self.run("SHOW transaction_read_only").await?;
+        Ok(rows.first().and_then(|row| row.get(0)) == Some("off"))
+    }
+
+    /// Returns whether the other side is known to have ended the session.
+    pub(crate) fn is_over(&self) -> bool {
+        self.client.is_closed()
+    }
+
+    /// Runs one statement outside a transaction block and returns its rows, all columns as text.
+    ///
+    /// Uses the simple protocol: one round trip, no prepared statement, and the answer comes after the commit.
+    pub(crate) async fn run(&self, sql: &str) -> Result<Vec<SimpleQueryRow>, StatementError> {
+        let messages = self.client.simple_query(sql).await.map_err(|error| {
+            let words = words_of(&error);
+            match error.as_db_error().filter(|said| ends_the_statement_only(said.parsed_severity())) {
+                Some(said) => StatementError::Refused(said.code().clone(), words),
+                None => StatementError::Lost(words),
+            }
+        })?;
+        let rows = messages.into_iter().filter_map(|message| match message {
+            SimpleQueryMessage::Row(row) => Some(row),
+            _ => None,
+        });
+        Ok(rows.collect())
+    }
+
+    /// Like [`Self::run`], but waits at most `limit` for the answer.
+    pub(crate) async fn run_within(
+        &self,
+        limit: Duration,
+        sql: &str,
+    ) -> Result<Vec<SimpleQueryRow>, StatementError> {
+        timeout(limit, self.run(sql)).await.map_err(|_| StatementError::late())?
+    }
+}
+
+impl Drop for Driver {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+/// Returns the Unix socket of a node's PostgreSQL, as the node's own processes see it.
+pub(in crate::observe) fn socket_of(node: &Node) -> Option<PathBuf> {
+    Some(node.socket_dir.as_ref()?.join(format!(".s.PGSQL.{}", node.postgres_port)))
+}
+
+pub(in crate::observe) fn stream_to(socket: &Path) -> io::Result<UnixStream> {
+    connect_as_owner(socket).and_then(UnixStream::from_std)
+}
+
+/// Connects as the user that the server runs as. PostgreSQL's `peer` authentication asks the kernel who the client is, and lets the
+/// server's own user in.
+fn connect_as_owner(socket: &Path) -> io::Result<net::UnixStream> {
+    // The other user may not be able to walk the path, but can use the descriptor.
+    let socket = File::from(open(socket, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?);
+    let owner = Uid::from_raw(socket.metadata()?.uid());
+    let path = format!("/proc/self/fd/{}", socket.as_raw_fd());
+    on_own_thread(|| {
+        // Only this thread changes, and it ends. Without root, netsplit connects as itself.
+        let _ = set_thread_res_uid(owner, owner, owner);
+        let stream = net::UnixStream::connect(path)?;
+        stream.set_nonblocking(true)?;
+        Ok(stream)
+    })
+}
+
+/// Returns whether the error only rolled the statement back. FATAL and PANIC end the session, perhaps after the commit.
+fn ends_the_statement_only(severity: Option<Severity>) -> bool {
+    severity == Some(Severity::Error)
+}
+
+fn words_of(error: &Error) -> String {
+    error.as_db_error().map_or_else(|| in_a_line(error), |said| said.message().to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::observe::fakes::{self, LOGGED_IN};
+
+    #[tokio::test]
+    async fn a_silent_host_takes_no_time_from_the_next() {
+        let (silent, works) = (fakes::hangs(), fakes::says(LOGGED_IN));
+        let opened = fakes::session(&[&silent, &works], "connect_timeout=1").await;
+        assert!(opened.is_ok(), "{opened:?}");
+    }
+
+    #[tokio::test]
+    async fn a_server_whose_tls_fails_is_reached_without_it() {
+        for (mode, reached) in [("prefer", true), ("require", false)] {
+            let server = fakes::says_in_turn(&[b"S", LOGGED_IN]);
+            let opened = fakes::session(&[&server], &format!("sslmode={mode}")).await;
+            assert_eq!(opened.is_ok(), reached, "{mode}: {opened:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_refused_login_differs_from_other_failures() {
+        const WRONG_PASSWORD: &[u8] = b"E\0\0\0\x17SFATAL\0C28P01\0Mno\0\0";
+        for (first, last, expected) in [
+            // `HAProxy` closes the connection if it has no primary.
+            (&b""[..], &b""[..], OpenError::Down as fn(String) -> OpenError),
+            (b"", b"E\0\0\0\x17SFATAL\0C57P03\0Mno\0\0", OpenError::Down),
+            (b"", b"E\0\0\0\x17SFATAL\0C53300\0Mno\0\0", OpenError::Refused),
+            (b"", WRONG_PASSWORD, OpenError::NoLoginYet),
+            (WRONG_PASSWORD, b"", OpenError::NoLoginYet),
+            // The server asks for a password.
+            (WRONG_PASSWORD, b"R\0\0\0\x08\0\0\0\x03", OpenError::NoLogin),
+        ] {
+            let error = fakes::session(&[&fakes::says(first), &fakes::says(last)], "").await.unwrap_err();
+            assert_eq!(error, expected(error.clone().into()), "{first:?} {last:?}");
+        }
+    }
+
+    #[test]
+    fn only_the_severity_error_proves_that_a_statement_failed() {
+        for (severity, expected) in [
+            (Some(Severity::Error), true),
+            (Some(Severity::Fatal), false),
+            (Some(Severity::Panic), false),
+            (None, false),
+        ] {
+            assert_eq!(ends_the_statement_only(severity), expected, "{severity:?}");
+        }
+    }
+}

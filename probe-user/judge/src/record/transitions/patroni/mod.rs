@@ -1,0 +1,3 @@
+//! The transitions that only Patroni has.
+
+pub(super) mod log;

@@ -1,0 +1,3 @@
+//! The expectations that only Patroni has.
+
+pub(super) mod log;

@@ -1,0 +1,4 @@
+//! The conditions that only Patroni has.
+
+pub(super) mod listed;
+pub(super) mod log;

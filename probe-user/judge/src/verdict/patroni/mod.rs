@@ -1,0 +1,3 @@
+//! The judgements that only Patroni has.
+
+pub(super) mod answers;

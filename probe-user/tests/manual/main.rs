@@ -10,3 +10,4 @@ mod blocks;
 mod faults;
 mod links;
 mod plain;
+mod seams;

@@ -8,7 +8,10 @@ use netsplit_lab::hosts::{IMAGE, patroni};
 use netsplit_model::cluster::Target;
 use serde_json::json;
 
+use netsplit_model::cluster::Inventory;
+
 use crate::{
+    systems,
     compare::SCENARIO,
     harness::{at_once, netsplit, netsplit_command, poll_until, run},
     real_hosts::{Hosts, address, etcd, standbys},
@@ -166,6 +169,13 @@ fn a_cluster_in_containers_fails_over_and_is_compared_and_watched() {
     let compare = ["compare", &moment, "--vary", "step.2.wait=1s,2s", "--repeat", "1"];
     let comparison: Comparison = serde_json::from_str(&on_cluster(&compare, "comparison")).unwrap();
     assert_eq!(comparison.counted(), (2, 2));
+
+    let (commands, paused) = (containers.file("commands.toml"), containers.file("paused.toml"));
+    let own = Inventory::load(inventory.as_ref()).unwrap();
+    systems::by_commands(&own, "netsplit").save(commands.as_ref()).unwrap();
+    fs::write(&paused, systems::PAUSED).unwrap();
+    let ran = netsplit(&["run", &paused, "--cluster", &commands, "--yes", "--format", "json", "--out", &containers.file("paused")]);
+    systems::assert_measured(&serde_json::from_str(&ran.data()).unwrap());
 
     let view = || Terminal::start(watch(&inventory, &[]), (80, 24));
     let early = view();

@@ -25,4 +25,5 @@ mod procedure;
 mod scenario;
 mod store_behind_the_cut;
 mod suite;
+mod systems;
 mod watch_lab;

@@ -12,8 +12,8 @@ pub(super) const CAUSES: [Finder; 4] = [old_leader_wrote, failover, no_failover,
 /// A stop of writes that begins within this many seconds after the revert is put down to the revert.
 const SOON: u64 = 15;
 
-fn cause(name: &str, what: String, because: String, events: Vec<Witness>) -> Cause {
-    Cause { name: name.to_owned(), what, because, events, change: None }
+fn cause(name: &str, what: &str, because: String, events: Vec<Witness>) -> Cause {
+    Cause { name: name.to_owned(), what: format!("{what}."), because, events, change: None }
 }
 
 /// Returns the changes of the leader after the zero.
@@ -58,7 +58,7 @@ fn old_leader_wrote(run: &Run<'_>) -> Option<Cause> {
         };
         Some(cause(
             "old-leader-wrote",
-            format!(
+            &format!(
                 "{old} acknowledged writes from {} to {} that were lost: {} in all",
                 run.when(first.end),
                 run.when(newest.end),
@@ -89,7 +89,7 @@ fn failover(run: &Run<'_>) -> Option<Cause> {
     let (elected, found) = (takeover.at.min(end), lasted(takeover.at.min(end), end));
     Some(cause(
         "failover",
-        format!("clients could not write for {}, while {new} took over", lasted(outage.begin, end)),
+        &format!("Clients could not write for {}, while {new} took over", lasted(outage.begin, end)),
         format!(
             "The cluster needed {} until {new} said that it leads, and the client {found} more to write there.",
             lasted(outage.begin, elected)
@@ -112,8 +112,8 @@ fn no_failover(run: &Run<'_>) -> Option<Cause> {
     (!has_moved && is_seen).then(|| {
         cause(
             "no-failover",
-            format!(
-                "clients could not write for {}, and no node took over from {leader}",
+            &format!(
+                "Clients could not write for {}, and no node took over from {leader}",
                 lasted(outage.begin, outage.seen_until)
             ),
             "No other node said that it leads, although the outage was longer than `failover`.".to_owned(),
@@ -137,7 +137,7 @@ fn after_the_revert(run: &Run<'_>) -> Option<Cause> {
     let leader = lost.from.as_deref()?;
     Some(cause(
         "after-the-revert",
-        format!("clients could not write for {} after the revert", lasted(outage.begin, outage.seen_until)),
+        &format!("Clients could not write for {} after the revert", lasted(outage.begin, outage.seen_until)),
         format!(
             "{leader} led at the end of the cut, and lost the lead {} after the nodes could reach each other again.",
             lasted(revert, lost.at)

@@ -189,6 +189,8 @@ impl TransitionKind {
                 | Self::EtcdUnreachable
                 | Self::EtcdReachable
                 | Self::ListState
+                | Self::NodeWritable
+                | Self::NodeNotWritable
                 | Self::NoPrimaryBegins
                 | Self::NoPrimaryEnds
         )

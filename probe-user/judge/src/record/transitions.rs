@@ -224,7 +224,8 @@ fn same_probe(one: TransitionKind, other: TransitionKind) -> bool {
         TransitionKind::PortAccepts | TransitionKind::PortFails => 1,
         TransitionKind::ListState => 2,
         TransitionKind::NoPrimaryBegins | TransitionKind::NoPrimaryEnds => 3,
-        _ => 4,
+        TransitionKind::NodeWritable | TransitionKind::NodeNotWritable => 4,
+        _ => 5,
     };
     probe(one) == probe(other)
 }

@@ -93,7 +93,7 @@ fn old_leader_goes_on() -> Story {
         "pg2",
         NodeRole::Leader,
     );
-    let story = story.is(16.5, "pg2", Writable::Yes).writing(17.0, 40.0).is(25.0, "pg1", Writable::No).says(
+    let story = story.is(16.5, "pg2", Writable::Yes).write(16.9, 6.9, "unknown").writing(17.0, 40.0).is(25.0, "pg1", Writable::No).says(
         25.2,
         "pg1",
         NodeRole::Follower,
@@ -116,7 +116,7 @@ fn roles_and_clients_give_the_figures_and_their_causes() {
         [[expect]]\nthat = 'role'\nnode = '@leader'\nis = 'follower'\nwithin = 'failover'";
     let result = judged(rest, read_back(old_leader_goes_on()));
     let [outage, lost, split] = result.figures.each().map(|figure| figure.value.expect("a figure"));
-    assert!((6.5..7.5).contains(&outage), "{outage}");
+    assert!((6.5..8.0).contains(&outage), "{outage}");
     assert_eq!([lost, split].map(|figure| figure.to_string()), ["3", "8.5"]);
     let verdicts: Vec<_> =
         result.expectations.iter().map(|one| (one.verdict, one.observed.as_str())).collect();

@@ -17,13 +17,14 @@ use netsplit_judge::{
     suite::{SuiteResult, SuiteVerdict},
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_model::{clock::BootInstant, cluster::Store, events::ClientWrite};
+use netsplit_model::{clock::BootInstant, cluster::{Inventory, Store}, events::ClientWrite};
 use serde_json::Value;
 
 use super::virtual_address;
 use crate::{
     harness::{CommandOutput, at_once, output_of, poll_until},
     real_hosts::{Hosts, address},
+    systems,
 };
 
 /// A cut of the leader for some seconds.
@@ -225,7 +226,7 @@ fn runs_are_watched_compared_and_killed() {
     let cluster = Cluster::up(Store::Zookeeper);
     a_suite_is_watched(&cluster);
     an_operator_is_asked_after_one_connection_to_each_host(&cluster);
-    a_comparison_runs(&cluster);
+    commands_run_on_each_host(&cluster);
     no_run_begins_while_a_cut_is_in_force(&cluster);
     a_cut_ends_when_its_controller_or_its_agent_is_killed(&cluster);
     patroni_says_who_leads(&cluster);
@@ -271,20 +272,19 @@ fn an_operator_is_asked_after_one_connection_to_each_host(cluster: &Cluster) {
     }
 }
 
-fn a_comparison_runs(cluster: &Cluster) {
-    let compare = [
-        "compare",
-        "short.toml",
-        "--yes",
-        "--vary",
-        "step.2.wait=1s,2s",
-        "--repeat",
-        "1",
-        "--format",
-        "json",
-    ];
-    let comparison: Comparison = serde_json::from_str(&cluster.netsplit(&compare).data()).unwrap();
-    assert_eq!(comparison.counted(), (2, 2));
+fn commands_run_on_each_host(cluster: &Cluster) {
+    let hosts = &cluster.hosts;
+    let own = Inventory::load(&hosts.on_laptop(cluster.inventory)).unwrap();
+    let password = &own.postgres.as_ref().unwrap().password;
+    systems::by_commands(&own, password).save(&hosts.on_laptop("commands.toml")).unwrap();
+    fs::write(hosts.on_laptop("paused.toml"), systems::PAUSED.replace("pgrep", "test $(id -u) != 0 && pgrep")).unwrap();
+    let compare = "compare paused.toml --cluster commands.toml --yes --vary step.2.wait=2s,3s --repeat 1 --format json --out paused";
+    let compared = output_of(&mut hosts.netsplit(&compare.split(' ').collect::<Vec<_>>())).data();
+    assert_eq!(serde_json::from_str::<Comparison>(&compared).unwrap().counted(), (2, 2));
+    let runs = fs::read_dir(hosts.on_laptop("paused")).unwrap().map(|entry| entry.unwrap().path());
+    let run = runs.flat_map(|path| [path.join("1"), path]).find(|path| path.join(EVENTS_FILE).exists()).unwrap();
+    systems::assert_measured(&crate::fixture::result(&run));
+    assert!(!fs::read_to_string(run.join("inventory.toml")).unwrap().contains(&format!("\"{password}\"")));
 }
 
 /// The cut of another operator would change what the run measures.

@@ -33,7 +33,7 @@ const BACK_OFF: Duration = Duration::from_millis(200);
 const SLOW_PACE: Duration = Duration::from_secs(1);
 
 /// A node whose write has waited this long no longer counts as writable, unless the write is acknowledged after all.
-const STALL: Duration = Duration::from_millis(400);
+const STALL: Duration = Duration::from_secs(1);
 
 /// The time limit for `prepare` and for `clean`.
 const CHORE: Duration = Duration::from_secs(10);
@@ -143,8 +143,8 @@ impl CommandClient {
                 writing.await
             }
         };
-        let (outcome, node, error) =
-            written.unwrap_or_else(|| (WriteOutcome::Unknown, None, Some("the run ended first".to_owned())));
+        let unfinished = || ((WriteOutcome::Unknown, None, Some("the run ended first".to_owned())), false);
+        let ((outcome, node, error), is_looked_up) = written.unwrap_or_else(unfinished);
         let (end, role) = (BootInstant::now(), self.role());
         self.report(role.as_ref().and_then(|role| writable.wrote(role, outcome, [begin, end])));
         self.writable = writable;
@@ -156,7 +156,7 @@ impl CommandClient {
                 ClientWrite { id: row, outcome, took_ms: milliseconds(begin), pooled: false, error },
             );
         }
-        if outcome != WriteOutcome::Acknowledged {
+        if outcome != WriteOutcome::Acknowledged && !is_looked_up {
             self.next_node();
         }
         if follows {
@@ -197,11 +197,15 @@ impl CommandClient {
         }
     }
 
-    async fn write(&self, row: u64) -> Written {
-        let (node, shell) = match self.destination().await {
-            Ok(found) => found,
-            Err(why) => return (WriteOutcome::Failed, None, Some(why)),
-        };
+    /// Also returns whether the current node has said where to write. The client then stays with it, even if the write fails.
+    async fn write(&self, row: u64) -> (Written, bool) {
+        match self.destination().await {
+            Ok((node, shell)) => (self.write_to(node, shell, row).await, self.system.lookup.is_some()),
+            Err(why) => ((WriteOutcome::Failed, None, Some(why)), false),
+        }
+    }
+
+    async fn write_to(&self, node: Option<String>, shell: Shell, row: u64) -> Written {
         let shell = shell.with("NETSPLIT_ID", self.run.id(self.clients.1, row).to_string());
         match run(shell, self.system.write.as_deref().unwrap_or("exit 1"), self.limit()).await {
             Ok(Ended { code: 0, .. }) => (WriteOutcome::Acknowledged, node, None),

@@ -1,19 +1,16 @@
 //! The worst effect of a recipe in a run, and its cause.
 
-use std::{fmt, time::Duration};
+use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::system::Hunted;
 use crate::{
     record::{Accepted, Outage, View, before, in_order, outages, two_primaries, zero},
     verdict::RunResult,
 };
-use netsplit_model::{
-    accept::{Accept, TimeLimit},
-    cluster::{Server, Timings},
-    events::Event,
-};
+use netsplit_model::events::Event;
 
 /// The worst harm that a run did to the cluster. Runs with the same kind and the same story are one find.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
@@ -55,16 +52,9 @@ impl fmt::Display for Harm {
     }
 }
 
-/// Returns the limits of a hunt: those of the inventory. If it has none for an outage, an outage may last as long as a failover that
-/// begins when the leader key expires.
-pub fn tolerable(owner: &Accept, timings: Timings) -> Accept {
-    let failover = timings.ttl() + Duration::from_secs(timings.loop_wait + 8);
-    owner.or(&Accept { outage: Some(TimeLimit::AtMost(failover)), ..Accept::default() })
-}
-
 impl Harm {
     /// Returns the harm in a run's record; `None` if there was none. The run's last step waits for a healthy cluster.
-    pub(super) fn of(result: &RunResult, events: &[Event]) -> Option<Self> {
+    pub(super) fn of(result: &RunResult, events: &[Event], hunted: &dyn Hunted) -> Option<Self> {
         let ordered = in_order(events);
         let figures = &result.figures;
         let (kind, story) = if figures.lost_writes.accepted == Accepted::No {
@@ -72,7 +62,7 @@ impl Harm {
         } else if let Some(unhealthy) = unhealthy(result, events) {
             (HarmKind::NotHealthy, unhealthy)
         } else if figures.split_brain.accepted == Accepted::No {
-            (HarmKind::SplitBrain, splitting(&ordered))
+            (HarmKind::SplitBrain, splitting(&ordered, hunted))
         } else if figures.outage.accepted == Accepted::No {
             (HarmKind::Outage, blocking(&ordered))
         } else if has_lost_elsewhere(result) {
@@ -136,18 +126,13 @@ fn unhealthy(result: &RunResult, events: &[Event]) -> Option<String> {
     Some(format!("The cluster did not recover by itself: {story}"))
 }
 
-fn splitting(ordered: &[&Event]) -> String {
+fn splitting(ordered: &[&Event], hunted: &dyn Hunted) -> String {
     let windows = two_primaries(ordered).unwrap_or_default();
     let longest = windows.iter().max_by_key(|window| window.seen_until.since(window.begin));
     let Some(window) = longest else { return "Two nodes were writable".to_owned() };
     let view = View::after(ordered.iter().copied().take_while(|event| event.boot_ns <= window.begin));
     let old = window.nodes.iter().find(|node| view.holder() != Some(node));
-    let patroni = old.and_then(|node| view.processes.get(&(node.clone(), Server::Patroni)));
-    match patroni {
-        Some(None) => "The old primary stayed writable, because its Patroni no longer ran",
-        _ => "The old primary stayed writable, although its Patroni ran",
-    }
-    .to_owned()
+    hunted.stayed_writable(&view, old.map(String::as_str)).to_owned()
 }
 
 fn blocking(ordered: &[&Event]) -> String {

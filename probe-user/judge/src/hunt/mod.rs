@@ -5,24 +5,20 @@
 
 mod harm;
 mod journal;
-#[cfg(any(test, feature = "made-up"))]
-mod made_up;
+mod patroni;
 mod recipe;
 mod result;
 mod runner;
 mod scenario;
 mod search;
-#[cfg(test)]
-mod tests;
+mod system;
 
-pub use harm::{Harm, HarmKind, tolerable};
+pub use harm::{Harm, HarmKind};
 pub use journal::{HuntJournalEntry, HuntSettings, JOURNAL, Trial, TrialOutcome, read_journal};
 #[cfg(any(test, feature = "made-up"))]
-pub use made_up::sample;
-pub use recipe::{
-    ActionKind, CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeAction,
-    RecipeCut, RecipeStep, Space, Wait,
-};
+pub use system::sample;
+pub use recipe::{CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait};
 pub use result::{CutSummary, Find, HuntResult, SimilarFind};
 pub use runner::{HuntListener, HuntNotice, run};
 pub use search::{HarmTrials, REPEATS, Search, finds};
+pub use system::{ActionKind, Ports, RecipeAction, Space, tolerable};

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::system::{ActionKind, Faults, Ports, RecipeAction};
 use netsplit_model::policy::Direction;
 
 /// What a run does to the cluster: one to three steps, in order. A step is a cut, an action, or the end of all cuts.
@@ -35,9 +36,9 @@ pub enum Disruption {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Wait {
-    /// 3 seconds. This is too short for the leader key to expire.
+    /// 3 seconds. This is too short for a failover.
     Brief,
-    /// Long enough for the leader key to expire and for a failover, if the step causes them.
+    /// Long enough for a failover, if the step causes one.
     Long,
 }
 
@@ -76,21 +77,12 @@ pub enum PeerGroup {
     All,
     /// The other members of the cluster.
     Members,
-    /// Patroni's configuration store, such as etcd.
+    /// The configuration store.
     Store,
     /// The load balancer.
     Proxy,
     /// One standby.
     OneStandby,
-}
-
-/// The destination ports of the packets. `all` means all ports except 22 (SSH).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Ports {
-    All,
-    Postgres,
-    Patroni,
 }
 
 /// What happens to the packets.
@@ -106,94 +98,15 @@ pub enum CutAction {
     Delay,
 }
 
-/// An action on a process, a machine or the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, JsonSchema, Serialize, Deserialize)]
-pub struct RecipeAction {
-    /// The kind of action.
-    pub what: ActionKind,
-    /// The node that the action is done to. `switchover` and `pause-store` do not use it.
-    pub node: NodeRole,
-}
-
-/// The kind of action on a process, a machine or the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, JsonSchema, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum ActionKind {
-    PausePatroni,
-    KillPatroni,
-    PausePostgres,
-    KillPostgres,
-    PowerFailure,
-    Restart,
-    Switchover,
-    PauseStore,
-}
-
 impl Wait {
     pub(super) const ALL: [Self; 2] = [Self::Brief, Self::Long];
-}
-
-impl NodeRole {
-    const ALL: [Self; 3] = [Self::Leader, Self::FirstLeader, Self::Standby];
-}
-
-impl PeerGroup {
-    pub const ALL: [Self; 5] = [Self::All, Self::Members, Self::Store, Self::Proxy, Self::OneStandby];
 }
 
 /// The directions of a cut, the widest first.
 pub const DIRECTIONS: [Direction; 3] = [Direction::Both, Direction::In, Direction::Out];
 
-impl Ports {
-    pub const ALL: [Self; 3] = [Self::All, Self::Postgres, Self::Patroni];
-}
-
 impl CutAction {
     pub const ALL: [Self; 5] = [Self::Drop, Self::Reject, Self::Reset, Self::Lose, Self::Delay];
-}
-
-impl ActionKind {
-    pub const ALL: [Self; 8] = [
-        Self::PausePatroni,
-        Self::KillPatroni,
-        Self::PausePostgres,
-        Self::KillPostgres,
-        Self::PowerFailure,
-        Self::Restart,
-        Self::Switchover,
-        Self::PauseStore,
-    ];
-
-    /// Returns whether it lasts until the run undoes it.
-    pub(super) fn lasts(self) -> bool {
-        matches!(self, Self::PausePatroni | Self::KillPatroni | Self::PausePostgres | Self::PauseStore)
-    }
-
-    /// Returns whether it happens to one member.
-    pub(super) fn has_node(self) -> bool {
-        !matches!(self, Self::Switchover | Self::PauseStore)
-    }
-
-    /// Returns a milder action on the same server.
-    fn milder(self) -> Option<Self> {
-        match self {
-            Self::PowerFailure => Some(Self::KillPostgres),
-            Self::KillPostgres => Some(Self::Restart),
-            Self::KillPatroni => Some(Self::PausePatroni),
-            _ => None,
-        }
-    }
-}
-
-/// What a cluster has, which decides what can be done to it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Space {
-    /// The store has a machine of its own, whose processes netsplit can reach.
-    pub store: bool,
-    /// Nodes can be cut from the load balancer, because it has a machine of its own.
-    pub proxy: bool,
-    /// Its machines can lose their power while packets are cut. A reboot of a real host ends the cuts there.
-    pub power: bool,
 }
 
 impl RecipeCut {
@@ -208,37 +121,6 @@ impl RecipeCut {
         }
     }
 
-    /// Returns whether such packets exist.
-    fn makes_sense(self, space: Space) -> bool {
-        match self.peers {
-            PeerGroup::Store => self.ports == Ports::All,
-            // The load balancer connects to nodes, but no node connects to it.
-            PeerGroup::Proxy => space.proxy && (self.ports == Ports::All || self.way == Direction::In),
-            // Over `lo`, a packet that leaves also arrives, and no packet can be delayed.
-            PeerGroup::All => {
-                self.action != CutAction::Delay && (self.ports == Ports::All || self.way == Direction::In)
-            }
-            PeerGroup::OneStandby => self.node == NodeRole::Leader,
-            // For a cut in one direction, policies have no word for all members except a standby.
-            PeerGroup::Members => self.node == NodeRole::Leader || self.way == Direction::Both,
-        }
-    }
-
-    /// Returns every cut that makes sense in a cluster.
-    pub fn all(space: Space) -> impl Iterator<Item = Self> {
-        let ends = [NodeRole::Leader, NodeRole::Standby]
-            .into_iter()
-            .flat_map(|node| PeerGroup::ALL.map(|peers| (node, peers)));
-        let packets = move |(node, peers)| {
-            DIRECTIONS.into_iter().flat_map(move |way| Ports::ALL.map(|ports| (node, peers, way, ports)))
-        };
-        ends.flat_map(packets)
-            .flat_map(|(node, peers, way, ports)| {
-                CutAction::ALL.map(|action| Self { node, peers, way, ports, action })
-            })
-            .filter(move |cut| cut.makes_sense(space))
-    }
-
     fn size(self) -> u32 {
         let peers = match self.peers {
             PeerGroup::All => 3,
@@ -248,63 +130,18 @@ impl RecipeCut {
         let wide = [self.way == Direction::Both, self.ports == Ports::All, self.action < CutAction::Lose];
         peers + wide.map(u32::from).iter().sum::<u32>()
     }
-
-    /// Returns cuts that do less, and make sense.
-    fn simpler(self, space: Space) -> Vec<Self> {
-        let fewer_ports =
-            Ports::ALL.into_iter().filter(|ports| *ports > self.ports && self.ports == Ports::All);
-        let fewer_peers =
-            PeerGroup::ALL.into_iter().filter(|peers| *peers > self.peers && self.peers < PeerGroup::Store);
-        let one_way = [Direction::In, Direction::Out].into_iter().filter(|_| self.way == Direction::Both);
-        let milder = (self.action < CutAction::Lose).then_some(CutAction::Lose);
-        let cuts = fewer_peers.map(|peers| Self { peers, ..self });
-        let cuts = cuts.chain(fewer_ports.map(|ports| Self { ports, ..self }));
-        let cuts = cuts.chain(one_way.map(|way| Self { way, ..self }));
-        cuts.chain(milder.map(|action| Self { action, ..self }))
-            .filter(|cut| cut.makes_sense(space))
-            .collect()
-    }
 }
 
 impl Disruption {
-    /// Returns everything that can be the first step, or a later one.
-    pub(super) fn all(space: Space, first: bool) -> Vec<Self> {
-        let possible = |act: &RecipeAction| {
-            let role = match act.node {
-                NodeRole::Standby => act.what.has_node(),
-                // To undo a lasting action, the run must find the node again. Only the first leader keeps its role.
-                NodeRole::Leader => first || !act.what.lasts() || !act.what.has_node(),
-                NodeRole::FirstLeader => !first && act.what.has_node(),
-            };
-            let there = match act.what {
-                ActionKind::PauseStore => space.store,
-                ActionKind::PowerFailure => space.power,
-                _ => true,
-            };
-            role && there
-        };
-        let acts = ActionKind::ALL
-            .into_iter()
-            .flat_map(|what| NodeRole::ALL.map(|node| RecipeAction { what, node }));
-        let acts = acts.filter(possible).map(Self::Act);
-        let revert = (!first).then_some(Self::Revert);
-        RecipeCut::all(space).map(Self::Cut).chain(acts).chain(revert).collect()
-    }
-
-    /// Returns whether the leader can no longer renew its key, so that a failover begins when the key expires.
-    pub(super) fn lets_the_key_expire(self) -> bool {
+    /// Returns whether a failover begins once the cluster has noticed it.
+    pub(super) fn ousts_the_leader(self) -> bool {
         match self {
-            // Patroni reaches its own PostgreSQL over `lo`, and waits for it.
             Self::Cut(cut) => match cut.peers {
-                PeerGroup::All => cut.node == NodeRole::Leader && cut.ports != Ports::Patroni,
+                PeerGroup::All => cut.node == NodeRole::Leader && cut.ports.are_vital(),
                 PeerGroup::Store => cut.node == NodeRole::Leader,
                 PeerGroup::Members | PeerGroup::Proxy | PeerGroup::OneStandby => false,
             },
-            Self::Act(act) => match act.what {
-                ActionKind::PauseStore => true,
-                ActionKind::KillPostgres | ActionKind::Restart | ActionKind::Switchover => false,
-                _ => act.node != NodeRole::Standby,
-            },
+            Self::Act(act) => act.ousts_the_leader(),
             Self::Revert => false,
         }
     }
@@ -318,9 +155,9 @@ impl Disruption {
         }
     }
 
-    fn simpler(self, space: Space) -> Vec<Self> {
+    fn simpler(self, faults: &dyn Faults) -> Vec<Self> {
         match self {
-            Self::Cut(cut) => cut.simpler(space).into_iter().map(Self::Cut).collect(),
+            Self::Cut(cut) => faults.simpler(cut).into_iter().map(Self::Cut).collect(),
             Self::Act(act) => {
                 act.what.milder().map(|what| Self::Act(RecipeAction { what, ..act })).into_iter().collect()
             }
@@ -367,7 +204,7 @@ impl Recipe {
             matches!(step.disruption, Disruption::Act(RecipeAction { what: ActionKind::Switchover, .. }))
         };
         let fails_over = |before: &[RecipeStep]| {
-            let expires = before.iter().position(|step| step.disruption.lets_the_key_expire());
+            let expires = before.iter().position(|step| step.disruption.ousts_the_leader());
             before.iter().any(switches)
                 || expires.is_some_and(|from| before[from..].iter().any(|step| step.wait == Wait::Long))
         };
@@ -382,7 +219,7 @@ impl Recipe {
     }
 
     /// Returns the recipes that do a little less than this one, the greatest reductions first.
-    pub fn simpler(&self, space: Space) -> Vec<Self> {
+    pub(super) fn simpler_among(&self, faults: &dyn Faults) -> Vec<Self> {
         let mut simpler = Vec::new();
         for index in 0..self.0.len() {
             let mut less = self.clone();
@@ -395,7 +232,7 @@ impl Recipe {
                 less.0[index] = step;
                 simpler.push(less);
             };
-            for disruption in step.disruption.simpler(space) {
+            for disruption in step.disruption.simpler(faults) {
                 change(RecipeStep { disruption, ..*step });
             }
             if step.wait == Wait::Long {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Disruption, Harm, HarmKind, HarmTrials, HuntJournalEntry, RecipeCut, Trial, finds, journal::tried,
-    scenario::FindFacts,
+    scenario::FindFacts, system::hunted,
 };
 use crate::record::Figures;
 use netsplit_model::events::Environment;
@@ -39,7 +39,7 @@ pub struct HuntResult {
     pub finds: Vec<Find>,
     /// Each cut that the hunt tried, and the harm that it did.
     pub map: Vec<CutSummary>,
-    /// The environment of the runs, such as the kernel, the versions and Patroni's timings.
+    /// The environment of the runs, such as the kernel, the versions and the timings.
     pub environment: Option<Environment>,
 }
 
@@ -170,7 +170,7 @@ fn find(index: usize, found: &HarmTrials<'_>, on: Option<&Environment>) -> Find 
         ran,
         figures: figures.clone(),
         directory: worst.directory(),
-        scenario: smallest.scenario(Some(&facts)),
+        scenario: hunted().scenario(smallest, Some(&facts)),
         variants: variants.collect(),
     }
 }

@@ -10,8 +10,8 @@ use std::{
 use jiff::Timestamp;
 
 use super::{
-    Harm, HuntJournalEntry, HuntResult, HuntSettings, JOURNAL, Search, Space, Trial, TrialOutcome,
-    journal::tried, read_journal, scenario::prepare, tolerable,
+    Harm, HuntJournalEntry, HuntResult, HuntSettings, JOURNAL, Search, Trial, TrialOutcome,
+    journal::tried, read_journal, scenario::prepare, system::{Hunted, hunted},
 };
 use crate::{
     crew::{ClusterPool, Job},
@@ -119,7 +119,7 @@ impl<'h> Hunt<'h> {
             patience = began.elapsed();
         }
         let Some(cluster) = pool.inventory(&main) else { return };
-        let search = Search::new(Space::of(cluster), self.settings.seed, self.settings.by_chance);
+        let search = Search::among(hunted().faults(cluster), self.settings.seed, self.settings.by_chance);
         while let Some(trial) = self.begin(&search) {
             let began = Instant::now();
             let outcome = self.outcome(pool, &trial);
@@ -201,9 +201,9 @@ impl<'h> Hunt<'h> {
     fn outcome(&self, pool: &mut dyn ClusterPool, trial: &Trial) -> Result<TrialOutcome, NoOutcome> {
         let main = LabNeeds::default();
         let inventory = pool.inventory(&main).ok_or_else(|| "there is no cluster".to_owned())?;
-        let accept = tolerable(&inventory.accept, inventory.timings);
+        let hunted = hunted();
         let id = trial.directory();
-        let prepared = prepare(&trial.recipe, &id)?.accepting(&accept);
+        let prepared = prepare(&hunted.scenario(&trial.recipe, None), &id)?.accepting(&hunted.tolerable(inventory));
         let job = Job { id: &id, prepared: &prepared, backend: None, repetition: 1, directory: id.clone() };
         let directory = self.directory.join(&id);
         // A directory without an entry in the journal is from a trial that was interrupted.
@@ -216,7 +216,7 @@ impl<'h> Hunt<'h> {
         }
         let result = result.map_err(|error| in_a_line(&error))?;
         let events = read_events(&directory.join(EVENTS_FILE)).map_err(|error| in_a_line(&error))?;
-        let outcome = TrialOutcome::of(&result, &events)?;
+        let outcome = TrialOutcome::of(&result, &events, &*hunted)?;
         let mut shared = self.shared();
         let is_recorded =
             shared.journal.entries().iter().any(|entry| matches!(entry, HuntJournalEntry::On(_)));
@@ -242,7 +242,7 @@ impl From<String> for NoOutcome {
 
 impl TrialOutcome {
     /// Returns what a run showed.
-    fn of(result: &RunResult, events: &[Event]) -> Result<Self, NoOutcome> {
+    fn of(result: &RunResult, events: &[Event], hunted: &dyn Hunted) -> Result<Self, NoOutcome> {
         if result.verdict == RunVerdict::Error {
             let said = result.reason.clone().unwrap_or_else(|| "the run did not end".to_owned());
             return Err(NoOutcome { said, began: result.has_begun() });
@@ -250,6 +250,6 @@ impl TrialOutcome {
         let steps_s = result.steps.iter().filter_map(|step| Some(step.to_s? - step.from_s)).sum();
         let zero = zero(events).ok_or_else(|| "nothing was recorded".to_owned())?;
         let pause_s = longest_wait_before(&in_order(events), zero.at).as_secs_f64();
-        Ok(Self { harm: Harm::of(result, events), figures: result.figures.clone(), steps_s, pause_s })
+        Ok(Self { harm: Harm::of(result, events, hunted), figures: result.figures.clone(), steps_s, pause_s })
     }
 }

@@ -7,12 +7,9 @@ use fastrand::Rng;
 use super::{
     Trial,
     harm::{Harm, HarmKind},
-    recipe::{
-        ActionKind, CutAction, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeAction, RecipeCut,
-        Space, Wait,
-    },
+    recipe::{Disruption, Recipe, Wait},
+    system::Faults,
 };
-use netsplit_model::policy::Direction;
 
 /// How often the smallest recipe of a find runs, to rule out an accident.
 pub const REPEATS: usize = 3;
@@ -83,7 +80,7 @@ pub fn finds(trials: &[Trial]) -> Vec<HarmTrials<'_>> {
 
 /// Chooses the runs of a hunt.
 pub struct Search {
-    space: Space,
+    faults: Box<dyn Faults>,
     seed: u64,
     /// The recipes to begin with: first those with one step.
     likely: Vec<Recipe>,
@@ -93,10 +90,9 @@ pub struct Search {
 
 impl Search {
     /// Returns the search for a cluster. It only draws recipes `by_chance`, or learns from the trials.
-    pub fn new(space: Space, seed: u64, by_chance: bool) -> Self {
-        let disruptions =
-            Disruptions { first: Disruption::all(space, true), later: Disruption::all(space, false) };
-        Self { space, seed, likely: likely(&disruptions.first), disruptions, by_chance }
+    pub(super) fn among(faults: Box<dyn Faults>, seed: u64, by_chance: bool) -> Self {
+        let disruptions = Disruptions { first: faults.disruptions(true), later: faults.disruptions(false) };
+        Self { seed, likely: faults.likely(), faults, disruptions, by_chance }
     }
 
     /// Returns what to try next. Trials without an outcome are under way. In the last part of its time, a hunt only confirms and
@@ -125,7 +121,7 @@ impl Search {
             if found.ran < 2 || 2 * found.did <= found.ran {
                 return None;
             }
-            let simpler = small.simpler(self.space).into_iter().find(|recipe| tried.of(recipe).is_empty());
+            let simpler = small.simpler_among(&*self.faults).into_iter().find(|recipe| tried.of(recipe).is_empty());
             simpler.or_else(|| (begun < REPEATS).then(|| small.clone()))
         })
     }
@@ -170,52 +166,6 @@ impl Search {
                 return recipe;
             }
         }
-    }
-}
-
-/// Returns the recipes to begin with. Studies of failures by partitions found that most need one node that is isolated in part, and at
-/// most one more event: first each of these alone, for longer than the leader key lives, then each isolation with each event. Late and
-/// lost packets come after the isolations.
-fn likely(first: &[Disruption]) -> Vec<Recipe> {
-    let cut = |peers, way, ports| Disruption::Cut(RecipeCut { way, ports, ..RecipeCut::isolation(peers) });
-    let possible = |disruption: &Disruption| first.contains(disruption);
-    let isolations = PeerGroup::ALL.iter().flat_map(|peers| Ports::ALL.map(|ports| (*peers, ports)));
-    let isolations = isolations.map(|(peers, ports)| {
-        cut(peers, if ports == Ports::All { Direction::Both } else { Direction::In }, ports)
-    });
-    let isolations: Vec<_> = isolations.filter(possible).collect();
-    let acts = ActionKind::ALL.map(|what| Disruption::Act(RecipeAction { what, node: NodeRole::Leader }));
-    let acts: Vec<_> = acts.into_iter().filter(possible).collect();
-    let ways = [Direction::In, Direction::Out].map(|way| cut(PeerGroup::Members, way, Ports::All));
-    let bad_links = [PeerGroup::Members, PeerGroup::Store, PeerGroup::Proxy].into_iter().flat_map(|peers| {
-        [CutAction::Delay, CutAction::Lose]
-            .map(|action| Disruption::Cut(RecipeCut { action, ..RecipeCut::isolation(peers) }))
-    });
-    let others = ways.into_iter().chain(bad_links.filter(possible));
-    let alone = isolations.iter().chain(&acts).copied().chain(others);
-    let alone = alone.map(|disruption| Recipe::of(&[(disruption, Wait::Long)]));
-    let pairs = isolations.iter().flat_map(|isolation| acts.iter().map(move |act| (*isolation, *act)));
-    let pairs =
-        pairs.map(|(isolation, act)| Recipe::of(&[(isolation, Wait::Brief), (later(act), Wait::Long)]));
-    // Each event meets each kind of isolation early, not only the first one.
-    let mut pairs: Vec<_> = pairs.collect();
-    let columns = acts.len().max(1);
-    let mut place = 0;
-    pairs.sort_by_cached_key(|_| {
-        let (row, column) = (place / columns, place % columns);
-        place += 1;
-        (row + column) % columns
-    });
-    alone.chain(pairs).collect()
-}
-
-/// Returns the same disruption as a later step: what lasts is done to the first leader.
-fn later(disruption: Disruption) -> Disruption {
-    match disruption {
-        Disruption::Act(act) if act.what.lasts() && act.what.has_node() => {
-            Disruption::Act(RecipeAction { node: NodeRole::FirstLeader, ..act })
-        }
-        disruption => disruption,
     }
 }
 

@@ -1,6 +1,8 @@
 //! The map of the cuts that were tried: a row for each kind of packets, a column for each action.
 
-use netsplit_judge::hunt::{CutAction, CutSummary, DIRECTIONS, HuntResult, Ports};
+use std::collections::BTreeSet;
+
+use netsplit_judge::hunt::{CutAction, CutSummary, DIRECTIONS, HuntResult};
 use netsplit_model::policy::Direction;
 
 pub(super) const HEADINGS: [&str; 7] =
@@ -12,7 +14,7 @@ pub(super) const LEGEND: &str =
 /// Returns the rows that have a cut that was tried.
 pub(super) fn rows(result: &HuntResult) -> Vec<[String; 7]> {
     let mut rows = Vec::new();
-    for ports in Ports::ALL {
+    for ports in result.map.iter().map(|cell| cell.cut.ports).collect::<BTreeSet<_>>() {
         for way in DIRECTIONS {
             let here: Vec<_> =
                 result.map.iter().filter(|cell| cell.cut.ports == ports && cell.cut.way == way).collect();
@@ -20,7 +22,7 @@ pub(super) fn rows(result: &HuntResult) -> Vec<[String; 7]> {
                 continue;
             }
             let [drop, reject, reset, lose, delay] = CutAction::ALL.map(|action| field(&here, action));
-            rows.push([words(ports).to_owned(), direction(way).to_owned(), drop, reject, reset, lose, delay]);
+            rows.push([ports.name().to_owned(), direction(way).to_owned(), drop, reject, reset, lose, delay]);
         }
     }
     rows
@@ -33,14 +35,6 @@ fn field(cells: &[&CutSummary], action: CutAction) -> String {
         _ if ran == 0 => "–".to_owned(),
         Some(worst) => format!("{hurt}/{ran} {worst}"),
         None => format!("0/{ran}"),
-    }
-}
-
-fn words(ports: Ports) -> &'static str {
-    match ports {
-        Ports::All => "all",
-        Ports::Postgres => "PostgreSQL",
-        Ports::Patroni => "REST API",
     }
 }
 

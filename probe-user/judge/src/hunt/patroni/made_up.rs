@@ -1,6 +1,6 @@
 //! A hand-written hunt, for the tests of everything that reads one.
 
-use super::{
+use crate::hunt::{
     ActionKind, CutAction, Disruption, Harm, HarmKind, HuntJournalEntry, HuntSettings, NodeRole, PeerGroup,
     Ports, Recipe, RecipeAction, RecipeCut, RecipeStep, Trial, TrialOutcome, Wait,
 };

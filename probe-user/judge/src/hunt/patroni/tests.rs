@@ -1,6 +1,6 @@
 use std::{collections::BTreeSet, time::Duration};
 
-use super::{
+use crate::hunt::{
     ActionKind, CutAction, Disruption, Harm, HarmKind, HarmTrials, NodeRole, PeerGroup, Ports, REPEATS,
     Recipe, RecipeAction, RecipeCut, RecipeStep, Search, Space, Trial, TrialOutcome, Wait, finds,
     scenario::FindFacts, scenario::prepare,
@@ -170,7 +170,7 @@ fn every_recipe_is_a_good_scenario() {
             &[(disruption, Wait::Long)]
         };
         let recipe = Recipe::of(steps);
-        prepare(&recipe, "one").unwrap_or_else(|error| panic!("{recipe:?}: {error}"));
+        prepare(&recipe.scenario(None), "one").unwrap_or_else(|error| panic!("{recipe:?}: {error}"));
     }
 }
 

@@ -1,0 +1,55 @@
+//! Hunts on PostgreSQL under Patroni.
+
+mod action;
+#[cfg(any(test, feature = "made-up"))]
+pub(super) mod made_up;
+mod scenario;
+mod space;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+pub use action::{ActionKind, RecipeAction};
+pub use space::Space;
+
+use super::{
+    Recipe,
+    scenario::FindFacts,
+    system::{Faults, Hunted},
+};
+use crate::record::View;
+use netsplit_model::{
+    accept::{Accept, TimeLimit},
+    cluster::{Inventory, Server, Timings},
+};
+
+pub(super) struct Patroni;
+
+impl Hunted for Patroni {
+    fn faults(&self, cluster: &Inventory) -> Box<dyn Faults> {
+        Box::new(Space::of(cluster))
+    }
+
+    fn tolerable(&self, cluster: &Inventory) -> Accept {
+        tolerable(&cluster.accept, cluster.timings)
+    }
+
+    fn scenario(&self, recipe: &Recipe, facts: Option<&FindFacts<'_>>) -> String {
+        recipe.scenario(facts)
+    }
+
+    fn stayed_writable(&self, view: &View, old: Option<&str>) -> &'static str {
+        match old.and_then(|node| view.processes.get(&(node.to_owned(), Server::Patroni))) {
+            Some(None) => "The old primary stayed writable, because its Patroni no longer ran",
+            _ => "The old primary stayed writable, although its Patroni ran",
+        }
+    }
+}
+
+/// Returns the limits of a hunt: those of the inventory. If it has none for an outage, an outage may last as long as a failover that
+/// begins when the leader key expires.
+pub fn tolerable(owner: &Accept, timings: Timings) -> Accept {
+    let failover = timings.ttl() + Duration::from_secs(timings.loop_wait + 8);
+    owner.or(&Accept { outage: Some(TimeLimit::AtMost(failover)), ..Accept::default() })
+}

@@ -1,0 +1,193 @@
+//! What a hunt can do to a cluster under Patroni, and what it tries first.
+
+use super::{ActionKind, RecipeAction};
+use crate::hunt::{
+    CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeCut, Search, Wait, scenario::prepare,
+    system::Faults,
+};
+use netsplit_model::{cluster::Inventory, policy::Direction};
+
+const ROLES: [NodeRole; 3] = [NodeRole::Leader, NodeRole::FirstLeader, NodeRole::Standby];
+
+/// What a cluster has, which decides what can be done to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Space {
+    /// The store has a machine of its own, whose processes netsplit can reach.
+    pub store: bool,
+    /// Nodes can be cut from the load balancer, because it has a machine of its own.
+    pub proxy: bool,
+    /// Its machines can lose their power while packets are cut. A reboot of a real host ends the cuts there.
+    pub power: bool,
+}
+
+impl Space {
+    pub(in crate::hunt) fn of(cluster: &Inventory) -> Self {
+        let from_proxy = Disruption::Cut(RecipeCut::isolation(PeerGroup::Proxy));
+        let proxy = prepare(&Recipe::of(&[(from_proxy, Wait::Long)]).scenario(None), "proxy");
+        Self {
+            store: cluster.lab.as_ref().is_some_and(|lab| lab.etcd_members == 1)
+                || cluster.machine("dcs").is_some(),
+            proxy: proxy.is_ok_and(|proxy| proxy.unmet(cluster).is_empty()),
+            power: cluster.lab.is_some(),
+        }
+    }
+}
+
+impl Faults for Space {
+    fn disruptions(&self, first: bool) -> Vec<Disruption> {
+        Disruption::all(*self, first)
+    }
+
+    fn likely(&self) -> Vec<Recipe> {
+        likely(&self.disruptions(true))
+    }
+
+    fn simpler(&self, cut: RecipeCut) -> Vec<RecipeCut> {
+        cut.simpler(*self)
+    }
+}
+
+impl Search {
+    /// Returns the search for a cluster under Patroni. It only draws recipes `by_chance`, or learns from the trials.
+    pub fn new(space: Space, seed: u64, by_chance: bool) -> Self {
+        Self::among(Box::new(space), seed, by_chance)
+    }
+}
+
+impl Recipe {
+    /// Returns the recipes that do a little less than this one under Patroni, the greatest reductions first.
+    pub fn simpler(&self, space: Space) -> Vec<Self> {
+        self.simpler_among(&space)
+    }
+}
+
+impl PeerGroup {
+    /// The peers that a node has under Patroni.
+    pub const ALL: [Self; 5] = [Self::All, Self::Members, Self::Store, Self::Proxy, Self::OneStandby];
+}
+
+impl Ports {
+    /// The ports that a node has under Patroni.
+    pub const ALL: [Self; 3] = [Self::All, Self::Postgres, Self::Patroni];
+}
+
+impl RecipeCut {
+    /// Returns whether such packets exist.
+    fn makes_sense(self, space: Space) -> bool {
+        match self.peers {
+            PeerGroup::Store => self.ports == Ports::All,
+            // The load balancer connects to nodes, but no node connects to it.
+            PeerGroup::Proxy => space.proxy && (self.ports == Ports::All || self.way == Direction::In),
+            // Over `lo`, a packet that leaves also arrives, and no packet can be delayed.
+            PeerGroup::All => {
+                self.action != CutAction::Delay && (self.ports == Ports::All || self.way == Direction::In)
+            }
+            PeerGroup::OneStandby => self.node == NodeRole::Leader,
+            // For a cut in one direction, policies have no word for all members except a standby.
+            PeerGroup::Members => self.node == NodeRole::Leader || self.way == Direction::Both,
+        }
+    }
+
+    /// Returns every cut that makes sense in a cluster.
+    pub fn all(space: Space) -> impl Iterator<Item = Self> {
+        let ends = [NodeRole::Leader, NodeRole::Standby]
+            .into_iter()
+            .flat_map(|node| PeerGroup::ALL.map(|peers| (node, peers)));
+        let packets = move |(node, peers)| {
+            DIRECTIONS.into_iter().flat_map(move |way| Ports::ALL.map(|ports| (node, peers, way, ports)))
+        };
+        ends.flat_map(packets)
+            .flat_map(|(node, peers, way, ports)| {
+                CutAction::ALL.map(|action| Self { node, peers, way, ports, action })
+            })
+            .filter(move |cut| cut.makes_sense(space))
+    }
+
+    /// Returns cuts that do less, and make sense.
+    fn simpler(self, space: Space) -> Vec<Self> {
+        let fewer_ports =
+            Ports::ALL.into_iter().filter(|ports| *ports > self.ports && self.ports == Ports::All);
+        let fewer_peers =
+            PeerGroup::ALL.into_iter().filter(|peers| *peers > self.peers && self.peers < PeerGroup::Store);
+        let one_way = [Direction::In, Direction::Out].into_iter().filter(|_| self.way == Direction::Both);
+        let milder = (self.action < CutAction::Lose).then_some(CutAction::Lose);
+        let cuts = fewer_peers.map(|peers| Self { peers, ..self });
+        let cuts = cuts.chain(fewer_ports.map(|ports| Self { ports, ..self }));
+        let cuts = cuts.chain(one_way.map(|way| Self { way, ..self }));
+        cuts.chain(milder.map(|action| Self { action, ..self }))
+            .filter(|cut| cut.makes_sense(space))
+            .collect()
+    }
+}
+
+impl Disruption {
+    /// Returns everything that can be the first step, or a later one.
+    pub(in crate::hunt) fn all(space: Space, first: bool) -> Vec<Self> {
+        let possible = |act: &RecipeAction| {
+            let role = match act.node {
+                NodeRole::Standby => act.what.has_node(),
+                // To undo a lasting action, the run must find the node again. Only the first leader keeps its role.
+                NodeRole::Leader => first || !act.what.lasts() || !act.what.has_node(),
+                NodeRole::FirstLeader => !first && act.what.has_node(),
+            };
+            let there = match act.what {
+                ActionKind::PauseStore => space.store,
+                ActionKind::PowerFailure => space.power,
+                _ => true,
+            };
+            role && there
+        };
+        let acts = ActionKind::ALL
+            .into_iter()
+            .flat_map(|what| ROLES.map(|node| RecipeAction { what, node }));
+        let acts = acts.filter(possible).map(Self::Act);
+        let revert = (!first).then_some(Self::Revert);
+        RecipeCut::all(space).map(Self::Cut).chain(acts).chain(revert).collect()
+    }
+}
+
+/// Returns the recipes to begin with. Studies of failures by partitions found that most need one node that is isolated in part, and at
+/// most one more event: first each of these alone, for longer than the leader key lives, then each isolation with each event. Late and
+/// lost packets come after the isolations.
+fn likely(first: &[Disruption]) -> Vec<Recipe> {
+    let cut = |peers, way, ports| Disruption::Cut(RecipeCut { way, ports, ..RecipeCut::isolation(peers) });
+    let possible = |disruption: &Disruption| first.contains(disruption);
+    let isolations = PeerGroup::ALL.iter().flat_map(|peers| Ports::ALL.map(|ports| (*peers, ports)));
+    let isolations = isolations.map(|(peers, ports)| {
+        cut(peers, if ports == Ports::All { Direction::Both } else { Direction::In }, ports)
+    });
+    let isolations: Vec<_> = isolations.filter(possible).collect();
+    let acts = ActionKind::ALL.map(|what| Disruption::Act(RecipeAction { what, node: NodeRole::Leader }));
+    let acts: Vec<_> = acts.into_iter().filter(possible).collect();
+    let ways = [Direction::In, Direction::Out].map(|way| cut(PeerGroup::Members, way, Ports::All));
+    let bad_links = [PeerGroup::Members, PeerGroup::Store, PeerGroup::Proxy].into_iter().flat_map(|peers| {
+        [CutAction::Delay, CutAction::Lose]
+            .map(|action| Disruption::Cut(RecipeCut { action, ..RecipeCut::isolation(peers) }))
+    });
+    let others = ways.into_iter().chain(bad_links.filter(possible));
+    let alone = isolations.iter().chain(&acts).copied().chain(others);
+    let alone = alone.map(|disruption| Recipe::of(&[(disruption, Wait::Long)]));
+    let pairs = isolations.iter().flat_map(|isolation| acts.iter().map(move |act| (*isolation, *act)));
+    let pairs =
+        pairs.map(|(isolation, act)| Recipe::of(&[(isolation, Wait::Brief), (later(act), Wait::Long)]));
+    // Each event meets each kind of isolation early, not only the first one.
+    let mut pairs: Vec<_> = pairs.collect();
+    let columns = acts.len().max(1);
+    let mut place = 0;
+    pairs.sort_by_cached_key(|_| {
+        let (row, column) = (place / columns, place % columns);
+        place += 1;
+        (row + column) % columns
+    });
+    alone.chain(pairs).collect()
+}
+
+/// Returns the same disruption as a later step: what lasts is done to the first leader.
+fn later(disruption: Disruption) -> Disruption {
+    match disruption {
+        Disruption::Act(act) if act.what.lasts() && act.what.has_node() => {
+            Disruption::Act(RecipeAction { node: NodeRole::FirstLeader, ..act })
+        }
+        disruption => disruption,
+    }
+}

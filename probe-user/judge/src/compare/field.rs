@@ -3,37 +3,7 @@
 use netsplit_model::policy::iptables_as_toml;
 use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, TableLike, Value};
 
-use super::VariantError;
-
-/// Keys of a scenario's `[lab]` table.
-pub(super) const LAB: [&str; 7] =
-    ["local", "patroni", "watchdog", "etcd_members", "ttl", "loop_wait", "retry_timeout"];
-
-/// The first words of the keys that are settings of a lab: Patroni's dynamic configuration, and the lab's own.
-pub(super) const SETTINGS: [&str; 22] = [
-    "check_timeline",
-    "client",
-    "failsafe_mode",
-    "haproxy",
-    "ignore_slots",
-    "master_start_timeout",
-    "master_stop_timeout",
-    "max_timelines_history",
-    "maximum_lag_on_failover",
-    "maximum_lag_on_syncnode",
-    "member_slots_ttl",
-    "pause",
-    "permanent_replication_slots",
-    "permanent_slots",
-    "postgresql",
-    "primary_start_timeout",
-    "primary_stop_timeout",
-    "slots",
-    "standby_cluster",
-    "synchronous_mode",
-    "synchronous_mode_strict",
-    "synchronous_node_count",
-];
+use super::{VariantError, system::{LAB, SETTINGS}};
 
 /// Returns the lab's setting that a key names. With `set.` before it, any word is a setting.
 pub(super) fn setting_of(key: &str) -> Option<&str> {

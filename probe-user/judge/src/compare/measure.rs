@@ -3,10 +3,12 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::MEASURES;
 use crate::record::Metrics;
 use Unit::{Count, Seconds, SecondsUntil};
 
 /// A number that a run can have.
+#[derive(Clone, Copy)]
 pub struct Measure {
     /// Its name in files.
     pub name: &'static str,
@@ -61,20 +63,20 @@ impl Reading {
     }
 }
 
-fn until(seconds: Option<f64>) -> Reading {
+pub(super) fn until(seconds: Option<f64>) -> Reading {
     seconds.map_or(Reading::NEVER, Reading::Number)
 }
 
-fn known(number: Option<f64>) -> Reading {
+pub(super) fn known(number: Option<f64>) -> Reading {
     number.map_or(Reading::Nothing, Reading::Number)
 }
 
 #[expect(clippy::cast_precision_loss, reason = "counts of a run's writes are small")]
-fn known_count(number: Option<u64>) -> Reading {
+pub(super) fn known_count(number: Option<u64>) -> Reading {
     known(number.map(|number| number as f64))
 }
 
-const fn measure(
+pub(super) const fn measure(
     name: &'static str,
     title: &'static str,
     unit: Unit,
@@ -83,8 +85,8 @@ const fn measure(
     Measure { name, title, unit, read }
 }
 
-/// All measures, in the order of the reports: RTO, RPO and split brain come first.
-pub const MEASURES: &[Measure] = &[
+/// RTO, RPO and split brain.
+pub(super) const FIGURES: &[Measure] = &[
     measure("writes_stopped", "longest without writes", Seconds, |of| {
         let written = of.writes_acknowledged.is_some();
         known(of.longest_outage_s().or(written.then_some(0.0)))
@@ -94,6 +96,10 @@ pub const MEASURES: &[Measure] = &[
         let watched = of.two_writable_primaries.is_some();
         known(of.two_writable_primaries_s.or(watched.then_some(0.0)))
     }),
+];
+
+/// The measures of how a run went.
+pub(super) const COURSE: &[Measure] = &[
     measure("detection", "cluster reacted", SecondsUntil, |of| until(of.detection_s)),
     measure("leader_lost", "leader lost", SecondsUntil, |of| until(of.leader_lost_s)),
     measure("new_leader", "new leader", SecondsUntil, |of| until(of.new_leader_s)),
@@ -108,19 +114,10 @@ pub const MEASURES: &[Measure] = &[
     }),
     measure("writes_failed", "write attempts failed", Count, |of| known_count(of.writes_failed)),
     measure("writes_unknown", "writes with an unknown result", Count, |of| known_count(of.writes_unknown)),
-    measure("streaming_lost", "a standby's stream broke", SecondsUntil, |of| until(of.streaming_lost_s)),
-    measure("session_hung", "an open session hung", Seconds, |of| known(of.clients.session_hung_s)),
-    measure("sessions_ended", "open sessions ended", Count, |of| known_count(of.clients.sessions_ended)),
-    measure("postgres_timeouts", "new connections timed out", Seconds, |of| {
-        known(of.clients.postgres_timeouts_s)
-    }),
-    measure("postgres_refusals", "new connections refused", Seconds, |of| {
-        known(of.clients.postgres_refusals_s)
-    }),
-    measure("postgres_resets", "new connections reset", Seconds, |of| known(of.clients.postgres_resets_s)),
-    measure("rest_timeouts", "REST API timed out", Seconds, |of| known(of.clients.rest_timeouts_s)),
-    measure("rest_refusals", "REST API refused", Seconds, |of| known(of.clients.rest_refusals_s)),
-    measure("rest_resets", "REST API reset", Seconds, |of| known(of.clients.rest_resets_s)),
+];
+
+/// The measures that include the clients that do not count.
+pub(super) const OF_ALL_CLIENTS: &[Measure] = &[
     measure("lost_anywhere", "lost by all clients", Count, |of| {
         known_count(of.all_clients.as_ref().and_then(|all| all.lost_writes_anywhere))
     }),
@@ -132,18 +129,22 @@ pub const MEASURES: &[Measure] = &[
     }),
 ];
 
+/// Returns the measures of these groups in one list. `N` is their number.
+pub(super) const fn joined<const N: usize>(groups: &[&[Measure]]) -> [Measure; N] {
+    let mut all = [groups[0][0]; N];
+    let (mut group, mut done) = (0, 0);
+    while group < groups.len() {
+        all.split_at_mut(done).1.split_at_mut(groups[group].len()).0.copy_from_slice(groups[group]);
+        done += groups[group].len();
+        group += 1;
+    }
+    assert!(done == N, "the groups have fewer measures");
+    all
+}
+
 impl Measure {
     pub fn named(name: &str) -> Option<&'static Self> {
         MEASURES.iter().find(|measure| measure.name == name)
-    }
-
-    /// Returns the row that this measure has in the report of a single run. That report has one row for each kind of client.
-    pub fn row(&self) -> &'static str {
-        match self.name.split_once('_') {
-            Some(("postgres", _)) => "new connections met",
-            Some(("rest", _)) => "REST API requests met",
-            _ => self.title,
-        }
     }
 }
 

@@ -12,9 +12,12 @@ mod journal;
 #[cfg(any(test, feature = "made-up"))]
 pub(crate) mod made_up;
 mod measure;
+mod patroni;
+mod postgres;
 mod result;
 mod runner;
 mod statistics;
+mod system;
 #[cfg(test)]
 mod tests;
 mod variant;
@@ -23,8 +26,9 @@ pub use factor::{Factor, FactorError};
 pub use journal::{ComparisonJournalEntry, ComparisonSettings, JOURNAL, read_journal};
 #[cfg(any(test, feature = "made-up"))]
 pub use made_up::sample;
-pub use measure::{MEASURES, Measure, Reading, Unit};
+pub use measure::{Measure, Reading, Unit};
 pub use result::{Combination, Comparison, Difference, Given, Named, Run, SCHEMA, Strength};
 pub use runner::run;
 pub use statistics::{SIGNIFICANCE, Spread};
+pub use system::MEASURES;
 pub use variant::{Variant, VariantError, variants};

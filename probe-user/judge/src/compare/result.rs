@@ -10,6 +10,7 @@ use super::{
     ComparisonJournalEntry, ComparisonSettings, Factor, MEASURES, Measure, Reading, SIGNIFICANCE, Spread,
     Unit,
     statistics::{chance, holm, least_chance},
+    system::are_alike,
 };
 use crate::{
     record::Figures,
@@ -181,12 +182,7 @@ impl Comparison {
             (0..settings.cells.len()).map(|cell| cell_of(cell, &settings, entries, runs)).collect();
         let mut environments: Vec<Environment> = Vec::new();
         for environment in runs.values().filter_map(|run| run.environment.as_ref()) {
-            let same = |known: &Environment| {
-                let kind = |one: &Environment| one.lab.as_ref().map(|lab| (lab.local, lab.etcd_members));
-                (known.timings, &known.versions, kind(known))
-                    == (environment.timings, &environment.versions, kind(environment))
-            };
-            if !environments.iter().any(same) {
+            if !environments.iter().any(|known| are_alike(known, environment)) {
                 environments.push(environment.clone());
             }
         }

@@ -13,18 +13,16 @@ use toml_edit::{Array, DocumentMut, Value};
 use super::{
     Factor,
     design::combinations,
-    field::{FieldPath, LAB, SETTINGS, Segment, put, setting_of, spell_out, value_of},
+    field::{FieldPath, Segment, put, setting_of, spell_out, value_of},
+    system::{LAB, SETTINGS, is_version, mistyped_setting, timings},
 };
 use crate::scenario::{CutSource, PreparedScenario, Scenario, StepKind};
 use netsplit_model::{
-    cluster::{Timings, lab_setting},
+    cluster::lab_setting,
     cut::BackendChoice,
     document::{self, LoadError, list_of, nearest},
     policy::{self, Policy},
 };
-
-/// The values of `timings`, as in `netsplit lab up --timings`.
-const TIMINGS: [&str; 2] = ["fast", "default"];
 
 #[derive(Debug, thiserror::Error, miette::Diagnostic)]
 pub enum VariantError {
@@ -149,14 +147,15 @@ impl Texts {
     /// If the field needs a list, a value without brackets becomes a list with one entry.
     fn with(&self, key: &str, level: &str) -> Result<Self, VariantError> {
         if key == "timings" {
-            return self.timings(level);
+            let all = timings(level)?;
+            return all.iter().try_fold(self.clone(), |texts, (key, seconds)| texts.with(key, &seconds.to_string()));
         }
         if let Some(setting) = setting_of(key) {
             return self.setting(setting, level);
         }
         let field = FieldPath::of(key)?;
         // A version such as 3.0 is no number.
-        let value = if key.ends_with("patroni") { Value::from(level) } else { value_of(level) };
+        let value = if is_version(key) { Value::from(level) } else { value_of(level) };
         let rejected = match self.set(key, &field, &value)? {
             Ok(texts) => return Ok(texts),
             Err(rejected) => rejected,
@@ -167,9 +166,7 @@ impl Texts {
         // No field of a rule resembles the long names of settings.
         let meant = nearest(key, SETTINGS).filter(|meant| meant.contains('_'));
         if let Some(meant) = meant.filter(|_| is_bare && in_list.is_none()) {
-            let help =
-                format!("did you mean `{meant}`? `set.{key}` gives Patroni the setting as it is written");
-            return Err(VariantError::nowhere(key, "netsplit knows no such setting", &help));
+            return Err(mistyped_setting(key, meant));
         }
         in_list.ok_or_else(|| VariantError::Level {
             set: format!("`{key}` cannot be `{level}`").into(),
@@ -186,27 +183,6 @@ impl Texts {
             set: format!("`{key}` cannot be `{level}`").into(),
             source,
         })
-    }
-
-    fn timings(&self, level: &str) -> Result<Self, VariantError> {
-        let timings = match level {
-            "fast" => Timings::FAST,
-            "default" => Timings::DEFAULT,
-            _ => {
-                let why = format!("there are no timings `{level}`");
-                return Err(VariantError::nowhere(
-                    "timings",
-                    &why,
-                    &format!("use {}", list_of(TIMINGS, "or")),
-                ));
-            }
-        };
-        let all = [
-            ("ttl", timings.ttl),
-            ("loop_wait", timings.loop_wait),
-            ("retry_timeout", timings.retry_timeout),
-        ];
-        all.iter().try_fold(self.clone(), |texts, (key, seconds)| texts.with(key, &seconds.to_string()))
     }
 
     /// Returns the texts with the value in this field, or the error of the parsers.

@@ -11,7 +11,7 @@ use netsplit_model::events::StepMark;
 pub struct TimeSplit {
     /// The time from the beginning of the suite to its end, in seconds.
     pub wall_s: f64,
-    /// How long netsplit waited for Patroni, in seconds: before the first step, in steps that wait or act, and until the cluster was
+    /// How long netsplit waited for the cluster, in seconds: before the first step, in steps that wait or act, and until the cluster was
     /// healthy again.
     pub waiting_s: f64,
     /// How long netsplit made and removed labs, in seconds.

@@ -13,7 +13,7 @@ use super::{
     run::{ProgressOutput, RunClusterArgs, complete, directory, reserve},
 };
 use netsplit_judge::{
-    compare::{self, Comparison, ComparisonSettings, Factor, Variant, variants},
+    compare::{self, Comparison, ComparisonSettings, Factor, Variant, check_factors, variants},
     crew::{CrewListener, CrewNotice, LabWork, about},
     verdict::RunVerdict,
 };
@@ -25,11 +25,13 @@ use netsplit_report::compare::{each, markdown, runs_csv, terminal, write};
 /// A KEY is `action`, `ports`, `node` or any other field of the scenario's rules; `ttl`, `loop_wait`, `retry_timeout`,
 /// `local`, `patroni`, `watchdog` or `etcd_members` of the cluster, with `timings` for the first three at once (fast, default);
 /// any setting that `netsplit lab up --set` takes, such as `failsafe_mode`, with `set.` before it if netsplit does not know it;
+/// `set.NAME` for a variable in `env` of a `[system]`, which has none of Patroni's keys;
 /// `backend`; or the path of a field, such as `step.2.wait`, counted from 1. The tables show the values of the first KEY side by
 /// side. An expectation that fails is reported, and the comparison still succeeds.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     netsplit compare policies/comparisons/one-port.toml --vary action=drop,reject,reset --lab fast\n  \
+    netsplit compare policies/comparisons/drop-reject-reset.toml --vary action=drop,reject,reset --system policies/systems/etcd.toml\n  \
     netsplit compare policies/scenarios/primary-5432-drop.toml --vary timings=fast,default --lab fast --labs 2\n  \
     netsplit compare policies/scenarios/primary-5432-drop.toml --vary synchronous_mode=false,true --lab fast\n  \
     netsplit compare policies/scenarios/primary-5432-drop.toml --vary step.4.wait=5s,30s --repeat 8\n\n\
@@ -86,6 +88,10 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         let is_new = args.vary[..index].iter().all(|earlier| earlier.key != *key);
         miette::ensure!(is_new, help = "name all its values in one --vary", "`{key}` is varied twice");
     }
+    // A cluster that cannot be read is reported below, after the mistakes in the scenario.
+    if !args.list && let Ok(cluster) = args.cluster.planned() {
+        check_factors(&args.vary, &cluster)?;
+    }
     // All files are read before anything is touched.
     let variants = variants(&args.scenario, &args.vary)?;
     if args.list {
@@ -121,7 +127,10 @@ fn check_needs(variants: &[Variant], standing: &Inventory) -> miette::Result<()>
         let unmet = variant.prepared.unmet(standing);
         miette::ensure!(
             unmet.is_empty(),
-            help = "`--lab fast` makes the lab that each combination needs",
+            help = format!(
+                "`{}` makes the lab that each combination needs",
+                if standing.system.is_some() { "--system FILE" } else { "--lab fast" }
+            ),
             "`{}` needs another cluster: {}",
             variant.name,
             unmet.join("; ")

@@ -33,6 +33,7 @@ use netsplit_report::hunt::{terminal, write};
 #[command(after_help = "Examples:\n  \
     netsplit hunt --lab fast --labs 4 --for 30m\n  \
     netsplit hunt --lab fast --patroni 3.0.2 --seed 7\n  \
+    netsplit hunt --system policies/systems/redis-sentinel.toml --for 10m\n  \
     netsplit hunt --cluster staging.toml --may-destroy pg-staging\n  \
     netsplit hunt --lab fast --out runs/20261220T120000Z-hunt --for 1h\n\n\
     Exit codes: 0 no find, 1 finds, 3 no run could be made, 130 interrupted")]
@@ -69,22 +70,18 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
     let (mut labs, _occupied) = args.cluster.labs("hunt", Some(args.labs), args.backend, &stop)?;
-    if let Some(cluster) = labs[0].main().filter(|_| !labs[0].is_lab()) {
-        if let Some(why) = cluster.why_no_client() {
-            miette::bail!(
-                help = "hunt on a cluster to which netsplit's client can write, or on a lab (`--lab fast`)",
-                "a hunt on `{}` would find no lost writes: {why}",
-                cluster.scope
-            );
-        }
-        miette::ensure!(
-            args.may_destroy.as_ref() == Some(&cluster.scope),
-            help = "a hunt loses data and can leave a cluster broken; if nothing on it is of value, add \
-                --may-destroy with its scope",
-            "netsplit did not make the cluster `{}`",
-            cluster.scope
-        );
-    }
+    let (cluster, is_lab) = (args.cluster.planned()?, labs[0].is_lab());
+    let directory = directory(args.out.as_deref(), "hunt");
+    hunt::check(&cluster, is_lab, &directory)?;
+    miette::ensure!(
+        is_lab || args.may_destroy.as_deref() == Some(cluster.name()),
+        help = format!(
+            "a hunt loses data and can leave a cluster broken; if nothing on it is of value, add --may-destroy with its {}",
+            if cluster.scope.is_empty() { "name" } else { "scope" }
+        ),
+        "netsplit did not make the cluster `{}`",
+        cluster.name()
+    );
     let _reserved = reserve(&mut labs, true)?;
     let settings = HuntSettings {
         seed: args.seed.unwrap_or_else(|| fastrand::u32(..).into()),
@@ -92,7 +89,6 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         labs: args.labs,
         by_chance: args.by_chance,
     };
-    let directory = directory(args.out.as_deref(), "hunt");
     let mut progress = HuntProgress::begin(&settings, &directory);
     let result = hunt::run(&settings, &directory, &mut pools(&mut labs), &stop, &mut progress)?;
     write(&directory, &result)?;

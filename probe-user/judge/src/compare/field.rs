@@ -82,6 +82,11 @@ pub(super) fn put(table: &mut dyn TableLike, path: &[Segment], value: &Value) ->
             {
                 table.remove("reject_with");
             }
+            // Only TCP can be reset.
+            let says = |value: Option<&str>, word| value.is_some_and(|value| value.eq_ignore_ascii_case(word));
+            if key == "action" && says(value.as_str(), "reset") && says(table.get("protocol").and_then(Item::as_str), "any") {
+                table.remove("protocol");
+            }
             table.insert(key, Item::Value(value.clone()));
             1
         }

@@ -5,11 +5,25 @@ use std::{collections::BTreeMap, path::Path};
 use jiff::Timestamp;
 
 use super::{Comparison, ComparisonJournalEntry, ComparisonSettings, Variant, design::design, variants};
-use crate::{record::story::Story, scenario::Scenario, verdict::RunResult};
+use crate::{hunt::made_up_system, record::story::Story, scenario::Scenario, verdict::RunResult};
 
 /// Returns a comparison of three actions and two ports, with five runs each on one lab.
 pub fn sample() -> Comparison {
     let (settings, variants) = planned(&["action=drop,reject,reset", "ports=5432,8008"], 5, 1);
+    compared(settings, &variants, |directory, variant, jitter| made_up(directory, &variant.name, variant.prepared.scenario(), jitter))
+}
+
+/// Returns a comparison on a described system. Only with `drop`, its old leader stays writable and loses writes.
+pub fn sample_of_a_system() -> Comparison {
+    let (settings, variants) = planned(&["action=drop,reset"], 4, 1);
+    compared(settings, &variants, |directory, variant, _| {
+        let story = made_up_system::story(&made_up_system::cluster(), None, variant.name == "drop");
+        RunResult::of(directory, variant.prepared.scenario(), &story.events)
+    })
+}
+
+/// Makes a comparison of the runs that `run` returns for a directory, a variant and a jitter.
+fn compared(settings: ComparisonSettings, variants: &[Variant], run: impl Fn(&str, &Variant, f64) -> RunResult) -> Comparison {
     let planned = design(variants.len(), settings.repeat, settings.seed);
     let mut entries = vec![ComparisonJournalEntry::Begun { at: Timestamp::UNIX_EPOCH, settings }];
     let mut runs = BTreeMap::new();
@@ -18,7 +32,7 @@ pub fn sample() -> Comparison {
         let directory = format!("{}-{}", variant.name, turn.repetition);
         runs.insert(
             directory.clone(),
-            made_up(&directory, &variant.name, variant.prepared.scenario(), f64::from(number) / 10.0),
+            run(&directory, variant, f64::from(number) / 10.0),
         );
         entries.push(ComparisonJournalEntry::Ran {
             cell: turn.cell,

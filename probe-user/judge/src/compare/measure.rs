@@ -116,6 +116,9 @@ pub(super) const COURSE: &[Measure] = &[
     measure("writes_unknown", "writes with an unknown result", Count, |of| known_count(of.writes_unknown)),
 ];
 
+/// The measures that would say "never" if no role was watched.
+pub(super) const NEED_ROLES: [&str; 5] = ["detection", "leader_lost", "new_leader", "member_lost", "member_back"];
+
 /// The measures that include the clients that do not count.
 pub(super) const OF_ALL_CLIENTS: &[Measure] = &[
     measure("lost_anywhere", "lost by all clients", Count, |of| {

@@ -5,6 +5,7 @@
 //! journal and the records of the runs. `measure` names the numbers that are compared, `statistics` decides whether two sets of them differ
 //! by more than the noise, and `result` holds the outcome.
 
+mod described;
 mod design;
 mod factor;
 mod field;
@@ -25,10 +26,10 @@ mod variant;
 pub use factor::{Factor, FactorError};
 pub use journal::{ComparisonJournalEntry, ComparisonSettings, JOURNAL, read_journal};
 #[cfg(any(test, feature = "made-up"))]
-pub use made_up::sample;
+pub use made_up::{sample, sample_of_a_system};
 pub use measure::{Measure, Reading, Unit};
 pub use result::{Combination, Comparison, Difference, Given, Named, Run, SCHEMA, Strength};
 pub use runner::run;
 pub use statistics::{SIGNIFICANCE, Spread};
-pub use system::MEASURES;
+pub use system::{MEASURES, check_factors};
 pub use variant::{Variant, VariantError, variants};

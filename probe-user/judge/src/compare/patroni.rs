@@ -64,3 +64,9 @@ pub(super) fn mistyped_setting(key: &str, meant: &str) -> VariantError {
     let help = format!("did you mean `{meant}`? `set.{key}` gives Patroni the setting as it is written");
     VariantError::nowhere(key, "netsplit knows no such setting", &help)
 }
+
+/// Returns whether only Patroni has this factor.
+pub(super) fn is_factor(key: &str) -> bool {
+    let first = key.split('.').next().unwrap_or_default();
+    LAB.contains(&key.strip_prefix("lab.").unwrap_or(key)) || SETTINGS.contains(&first) || ["timings", "etcd"].contains(&key)
+}

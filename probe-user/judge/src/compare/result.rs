@@ -7,10 +7,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ComparisonJournalEntry, ComparisonSettings, Factor, MEASURES, Measure, Reading, SIGNIFICANCE, Spread,
+    ComparisonJournalEntry, ComparisonSettings, Factor, Measure, Reading, SIGNIFICANCE, Spread,
     Unit,
     statistics::{chance, holm, least_chance},
-    system::are_alike,
+    system::{are_alike, measures},
 };
 use crate::{
     record::Figures,
@@ -49,7 +49,7 @@ pub struct Comparison {
     pub seed: u64,
     /// The number of labs that made runs in parallel.
     pub labs: u32,
-    /// The clusters that the comparison ran on. Clusters with the same timings, versions and kind of lab have one entry.
+    /// The clusters that the comparison ran on. Clusters with the same system, timings, versions and kind of lab have one entry.
     pub environments: Vec<Environment>,
     /// The measures: the numbers that netsplit compares.
     pub measures: Vec<Named>,
@@ -178,8 +178,9 @@ impl Comparison {
         let killed = || Some("netsplit was killed before it ended".to_owned());
         let (took_s, interrupted, stopped) =
             ended.map_or_else(|| (None, false, killed()), |(took, stop, why)| (Some(took), stop, why));
+        let measures = measures(runs.values().find_map(|run| run.environment.as_ref()));
         let cells: Vec<Combination> =
-            (0..settings.cells.len()).map(|cell| cell_of(cell, &settings, entries, runs)).collect();
+            (0..settings.cells.len()).map(|cell| cell_of(cell, &settings, entries, runs, &measures)).collect();
         let mut environments: Vec<Environment> = Vec::new();
         for environment in runs.values().filter_map(|run| run.environment.as_ref()) {
             if !environments.iter().any(|known| are_alike(known, environment)) {
@@ -196,13 +197,13 @@ impl Comparison {
             took_s,
             interrupted,
             stopped,
-            differences: differences(&settings.factors, &cells),
+            differences: differences(&settings.factors, &cells, &measures),
             factors: settings.factors,
             repeat: settings.repeat,
             seed: settings.seed,
             labs: settings.labs,
             environments,
-            measures: MEASURES.iter().map(named).collect(),
+            measures: measures.iter().map(named).collect(),
             significance: SIGNIFICANCE,
             cells,
         }
@@ -224,6 +225,7 @@ fn cell_of(
     settings: &ComparisonSettings,
     entries: &[ComparisonJournalEntry],
     results: &BTreeMap<String, RunResult>,
+    measures: &[Measure],
 ) -> Combination {
     let mut runs = Vec::new();
     for entry in entries {
@@ -243,7 +245,7 @@ fn cell_of(
                 reason: error.clone().or_else(|| result?.reason.clone()),
                 counts: result.is_some_and(|result| is_judged(result) && !result.interrupted),
                 figures: result.map(|result| result.figures.clone()),
-                readings: result.map(readings).unwrap_or_default(),
+                readings: result.map(|result| readings(result, measures)).unwrap_or_default(),
             });
         }
     }
@@ -254,13 +256,13 @@ fn cell_of(
     };
     Combination {
         levels: settings.cells[cell].clone(),
-        spreads: MEASURES.iter().filter_map(spread).collect(),
+        spreads: measures.iter().filter_map(spread).collect(),
         runs,
     }
 }
 
-fn readings(result: &RunResult) -> BTreeMap<String, Reading> {
-    MEASURES.iter().map(|measure| (measure.name.to_owned(), (measure.read)(&result.metrics))).collect()
+fn readings(result: &RunResult, measures: &[Measure]) -> BTreeMap<String, Reading> {
+    measures.iter().map(|measure| (measure.name.to_owned(), (measure.read)(&result.metrics))).collect()
 }
 
 /// Returns the values of a measure in the runs that count, in the form that the statistics need.
@@ -269,11 +271,11 @@ fn numbers(runs: &[Run], measure: &str) -> Vec<f64> {
     counted.filter_map(|run| run.readings.get(measure)?.counted()).collect()
 }
 
-fn differences(factors: &[Factor], cells: &[Combination]) -> Vec<Difference> {
+fn differences(factors: &[Factor], cells: &[Combination], measures: &[Measure]) -> Vec<Difference> {
     let mut all = Vec::new();
     for (place, factor) in factors.iter().enumerate() {
         for family in families(place, factor, cells) {
-            for measure in MEASURES {
+            for measure in measures {
                 all.extend(of_family(place, factors, &family, measure.name));
             }
         }

@@ -3,13 +3,38 @@
 pub(super) use super::patroni::{LAB, SETTINGS, is_version, mistyped_setting, timings};
 
 use super::{
-    measure::{COURSE, FIGURES, Measure, OF_ALL_CLIENTS, joined},
+    Factor, VariantError, described,
+    measure::{COURSE, FIGURES, NEED_ROLES, Measure, OF_ALL_CLIENTS, joined},
     patroni, postgres,
 };
-use netsplit_model::events::Environment;
+use netsplit_model::{cluster::Inventory, events::Environment, system::SystemKind};
 
 /// All measures, in the order of the reports: RTO, RPO and split brain come first.
 pub const MEASURES: &[Measure] = &joined::<23>(&[FIGURES, COURSE, postgres::MEASURES, patroni::MEASURES, OF_ALL_CLIENTS]);
+
+/// Returns the measures that runs in this environment can have.
+pub(super) fn measures(on: Option<&Environment>) -> Vec<Measure> {
+    let Some(system) = on.and_then(|on| on.system.as_ref()) else { return MEASURES.to_vec() };
+    let of_sql = if system.kind.has_sql() { postgres::MEASURES } else { &[] };
+    // A system can do all its harm on the side that was cut off, so the numbers of all clients stand beside the figures.
+    let mut all = [FIGURES, OF_ALL_CLIENTS, COURSE, of_sql].concat();
+    all.retain(|measure| system.roles || !NEED_ROLES.contains(&measure.name));
+    all
+}
+
+/// Refuses the factors that this cluster does not have.
+pub fn check_factors(factors: &[Factor], cluster: &Inventory) -> Result<(), VariantError> {
+    if cluster.kind() == SystemKind::Patroni {
+        return Ok(());
+    }
+    factors.iter().try_for_each(|factor| {
+        described::check(factor, cluster)?;
+        if patroni::is_factor(&factor.key) {
+            return Err(VariantError::nowhere(&factor.key, "only Patroni has it", &described::factors(cluster)));
+        }
+        Ok(())
+    })
+}
 
 impl Measure {
     /// Returns the row that this measure has in the report of a single run. That report has one row for each kind of client.
@@ -25,5 +50,8 @@ impl Measure {
 /// Returns whether two runs had the same kind of cluster.
 pub(super) fn are_alike(one: &Environment, other: &Environment) -> bool {
     let lab = |on: &Environment| on.lab.as_ref().map(|lab| (lab.local, lab.etcd_members));
-    (one.timings, &one.versions, lab(one)) == (other.timings, &other.versions, lab(other))
+    // The variables of a described system are all that its labs can differ in.
+    let set = |on: &Environment| on.system.as_ref().and(on.lab.as_ref()).map(|lab| lab.set.clone());
+    (&one.system, one.timings, &one.versions, lab(one), set(one))
+        == (&other.system, other.timings, &other.versions, lab(other), set(other))
 }

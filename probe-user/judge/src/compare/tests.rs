@@ -1,9 +1,10 @@
 //! Tests with simulated runs.
 
-use std::{collections::BTreeMap, slice, sync::atomic::Ordering};
+use std::{collections::BTreeMap, path::Path, slice, sync::atomic::Ordering};
 
 use super::{
-    Comparison, ComparisonJournalEntry, JOURNAL, Reading, Strength,
+    Comparison, ComparisonJournalEntry, JOURNAL, Reading, Strength, VariantError, check_factors, sample_of_a_system, variants,
+    system::are_alike,
     made_up::{made_up, planned},
     read_journal, run,
 };
@@ -12,8 +13,10 @@ use crate::{
         ClusterPool, CrewListener, CrewNotice,
         made_up::{Fault, MadeUp, well},
     },
+    hunt::made_up_system::cluster,
     verdict::RunVerdict,
 };
+use netsplit_model::{cluster::{Inventory, LabFacts, Timings}, policy::Action};
 
 struct Silent;
 
@@ -150,4 +153,75 @@ fn a_comparison_that_was_killed_is_reported_from_its_journal() {
     assert_eq!(comparison.cells[0].runs[0].verdict, Some(RunVerdict::Pass));
     let nothing = Comparison::of("nothing", &[], &BTreeMap::new());
     assert_eq!(nothing.counted(), (0, 0));
+}
+
+#[test]
+fn a_described_system_has_the_lost_writes_of_all_clients_and_no_measure_of_another_product() {
+    let comparison = sample_of_a_system();
+    let names: Vec<_> = comparison.measures.iter().map(|measure| measure.name.as_str()).collect();
+    assert_eq!(names[..4], ["writes_stopped", "writes_lost", "two_primaries", "lost_anywhere"]);
+    assert!(!names.contains(&"rest_timeouts") && !names.contains(&"session_hung"), "{names:?}");
+    assert_eq!(comparison.cells[0].runs[0].readings.len(), names.len());
+    for (measure, strength) in
+        [("writes_lost", Strength::Alike), ("lost_anywhere", Strength::Larger), ("two_primaries", Strength::Larger)]
+    {
+        assert_eq!(difference(&comparison, measure, "drop", "reset").strength, strength, "{measure}");
+    }
+}
+
+#[test]
+fn environments_differ_by_their_system_and_its_variables() {
+    let [one] = &sample_of_a_system().environments[..] else { panic!("all runs had the same") };
+    let (mut set, mut named) = (one.clone(), one.clone());
+    set.lab = Some(LabFacts::of_system("kv".to_owned(), vec!["QUORUM=2".to_owned()]));
+    named.system.iter_mut().for_each(|system| system.name = None);
+    assert!(!are_alike(one, &set) && !are_alike(one, &named));
+}
+
+#[test]
+fn factors_that_a_system_lacks_are_refused_with_a_fix() {
+    let refusal = |key: &str, cluster: &Inventory| {
+        match check_factors(&[format!("{key}=1,2").parse().expect("a factor")], cluster) {
+            Err(VariantError::Nowhere { why, help, .. }) => format!("{why}; {help}"),
+            other => format!("{other:?}"),
+        }
+    };
+    let usual = Inventory::new("main", Timings::FAST, cluster().nodes);
+    for key in ["timings", "local", "patroni", "etcd", "etcd_members", "lab.ttl", "synchronous_mode", "client.route"] {
+        let fix = "vary `action`, `ports`, `backend` or `set.QUORUM`, or a path such as step.2.wait";
+        assert_eq!(refusal(key, &cluster()), format!("only Patroni has it; {fix}"));
+        assert_eq!(refusal(key, &usual), "Ok(())");
+    }
+    for key in ["action", "backend", "step.2.wait", "set.QUORUM"] {
+        assert_eq!(refusal(key, &cluster()), "Ok(())");
+    }
+    assert!(refusal("QUORUM", &cluster()).ends_with("write `set.QUORUM`"));
+    assert!(refusal("set.QUORUN", &cluster()).ends_with("did you mean `QUORUM`?"));
+    assert!(refusal("set.QUORUM", &Inventory { lab: None, ..cluster() }).starts_with("only a lab"));
+}
+
+#[test]
+fn the_shipped_comparison_of_actions_runs_on_a_described_system() {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../policies/comparisons/drop-reject-reset.toml");
+    let varied = |factor: &str| variants(&file, &[factor.parse().expect("a factor")]).expect("variants");
+    let actions = varied("action=drop,reject,reset").into_iter().map(|variant| {
+        assert_eq!(variant.prepared.unmet(&cluster()), [""; 0]);
+        variant.prepared.policies.iter().flatten().find_map(|policy| Some(policy.rules.first()?.terms.action))
+    });
+    assert!(actions.eq([Action::Drop, Action::Reject, Action::Reset].map(Some)));
+    assert_eq!(varied("set.QUORUM=1,2")[1].prepared.scenario().lab.set, ["QUORUM=2"]);
+}
+
+#[test]
+fn the_action_of_a_topology_can_be_varied_also_if_it_cuts_every_protocol() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("s.toml");
+    let cut = "[[step]]\n[[step.topology]]\nkind = 'isolate'\nnode = '@leader'\nprotocol = 'any'\naction = 'drop'";
+    std::fs::write(&file, format!("title = 'x'\nexpect = []\n{cut}\n[[step]]\nrevert = true")).expect("room");
+    let all = variants(&file, &["action=drop,reject,reset".parse().expect("a factor")]).expect("variants");
+    let terms = all.iter().flat_map(|variant| variant.prepared.policies.iter().flatten()).map(|policy| {
+        let terms = &policy.topologies[0].terms;
+        format!("{} {}", terms.action, terms.protocol)
+    });
+    assert_eq!(terms.collect::<Vec<_>>(), ["drop any", "reject any", "reset tcp"]);
 }

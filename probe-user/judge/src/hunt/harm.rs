@@ -58,7 +58,7 @@ impl Harm {
         let ordered = in_order(events);
         let figures = &result.figures;
         let (kind, story) = if figures.lost_writes.accepted == Accepted::No {
-            (HarmKind::LostWrites, losing(result))
+            (HarmKind::LostWrites, losing(result, hunted))
         } else if let Some(unhealthy) = unhealthy(result, events) {
             (HarmKind::NotHealthy, unhealthy)
         } else if figures.split_brain.accepted == Accepted::No {
@@ -92,12 +92,12 @@ fn has_lost_elsewhere(result: &RunResult) -> bool {
         && result.figures.lost_writes.limit.is_some_and(|most| lost as f64 > most)
 }
 
-fn losing(result: &RunResult) -> String {
+fn losing(result: &RunResult, hunted: &dyn Hunted) -> String {
     let metrics = &result.metrics;
     let split = metrics.two_writable_primaries.as_ref().is_some_and(|windows| !windows.is_empty());
     match (split, metrics.new_leader_s) {
         (true, _) => "Two nodes were writable, and what one of them had acknowledged was discarded",
-        (false, Some(_)) => "A standby was promoted that lacked the last acknowledged writes",
+        (false, Some(_)) => hunted.lacked_writes(),
         (false, None) => "Acknowledged writes are gone, and the leader is the same",
     }
     .to_owned()

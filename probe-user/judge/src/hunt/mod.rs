@@ -3,21 +3,29 @@
 //! [`Search`] chooses a [`Recipe`], a run tries it, and [`Harm`] describes the result. The hunt runs a harmful recipe again, and shrinks it
 //! as long as it does the same harm. Everything except the runs themselves is a function of the journal.
 
+mod described;
 mod harm;
 mod journal;
 mod patroni;
 mod recipe;
+mod refusal;
 mod result;
 mod runner;
 mod scenario;
 mod search;
 mod system;
 
+pub use described::{ServerAction, ServerVerb};
+#[cfg(any(test, feature = "made-up"))]
+pub use described::made_up::sample_of_a_system;
+#[cfg(any(test, feature = "made-up"))]
+pub(crate) use described::made_up as made_up_system;
 pub use harm::{Harm, HarmKind};
 pub use journal::{HuntJournalEntry, HuntSettings, JOURNAL, Trial, TrialOutcome, read_journal};
 #[cfg(any(test, feature = "made-up"))]
 pub use system::sample;
 pub use recipe::{CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait};
+pub use refusal::{Refusal, check};
 pub use result::{CutSummary, Find, HuntResult, SimilarFind};
 pub use runner::{HuntListener, HuntNotice, run};
 pub use search::{HarmTrials, REPEATS, Search, finds};

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::described::ServerAction;
 use super::system::{ActionKind, Faults, Ports, RecipeAction};
 use netsplit_model::policy::Direction;
 
@@ -30,13 +31,15 @@ pub enum Disruption {
     Act(RecipeAction),
     /// The run reverts all cuts.
     Revert,
+    /// The run does an action to a server of `[system.server]`.
+    Server(ServerAction),
 }
 
 /// How long a run waits after a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Wait {
-    /// 3 seconds. This is too short for a failover.
+    /// A few seconds. This is too short for a failover.
     Brief,
     /// Long enough for a failover, if the step causes one.
     Long,
@@ -67,13 +70,15 @@ pub enum NodeRole {
     /// The node that was the leader when the run began.
     FirstLeader,
     Standby,
+    /// A node of a `[system]` that followed when the run began.
+    Follower,
 }
 
 /// The peers on the other side of a cut, from many to few.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PeerGroup {
-    /// Every address, and the node itself over `lo`.
+    /// Every address. Under Patroni, also the node itself over `lo`.
     All,
     /// The other members of the cluster.
     Members,
@@ -83,6 +88,12 @@ pub enum PeerGroup {
     Proxy,
     /// One standby.
     OneStandby,
+    /// The other nodes of a `[system]`.
+    Nodes,
+    /// The other followers of a `[system]`. The leader is then a bridge between them and the node.
+    Followers,
+    /// One follower of a `[system]`.
+    OneFollower,
 }
 
 /// What happens to the packets.
@@ -96,6 +107,8 @@ pub enum CutAction {
     Lose,
     /// The packets arrive half a second late.
     Delay,
+    /// The packets are lost in the first half of each period. A period is as long as `failover` of the `[system]`.
+    Flap,
 }
 
 impl Wait {
@@ -106,6 +119,7 @@ impl Wait {
 pub const DIRECTIONS: [Direction; 3] = [Direction::Both, Direction::In, Direction::Out];
 
 impl CutAction {
+    /// The actions that hunts on every system have.
     pub const ALL: [Self; 5] = [Self::Drop, Self::Reject, Self::Reset, Self::Lose, Self::Delay];
 }
 
@@ -124,7 +138,7 @@ impl RecipeCut {
     fn size(self) -> u32 {
         let peers = match self.peers {
             PeerGroup::All => 3,
-            PeerGroup::Members => 2,
+            PeerGroup::Members | PeerGroup::Nodes => 2,
             _ => 1,
         };
         let wide = [self.way == Direction::Both, self.ports == Ports::All, self.action < CutAction::Lose];
@@ -138,9 +152,10 @@ impl Disruption {
         match self {
             Self::Cut(cut) => match cut.peers {
                 PeerGroup::All => cut.node == NodeRole::Leader && cut.ports.are_vital(),
-                PeerGroup::Store => cut.node == NodeRole::Leader,
-                PeerGroup::Members | PeerGroup::Proxy | PeerGroup::OneStandby => false,
+                PeerGroup::Store | PeerGroup::Nodes => cut.node == NodeRole::Leader,
+                PeerGroup::Members | PeerGroup::Proxy | PeerGroup::OneStandby | PeerGroup::Followers | PeerGroup::OneFollower => false,
             },
+            Self::Server(act) => act.node != NodeRole::Follower,
             Self::Act(act) => act.ousts_the_leader(),
             Self::Revert => false,
         }
@@ -151,7 +166,7 @@ impl Disruption {
         match self {
             Self::Cut(cut) => cut.node == NodeRole::Standby || cut.peers == PeerGroup::OneStandby,
             Self::Act(act) => act.node == NodeRole::Standby,
-            Self::Revert => false,
+            Self::Revert | Self::Server(_) => false,
         }
     }
 
@@ -161,7 +176,7 @@ impl Disruption {
             Self::Act(act) => {
                 act.what.milder().map(|what| Self::Act(RecipeAction { what, ..act })).into_iter().collect()
             }
-            Self::Revert => Vec::new(),
+            Self::Revert | Self::Server(_) => Vec::new(),
         }
     }
 
@@ -177,6 +192,7 @@ impl Disruption {
                 a.action != b.action,
             ]),
             (Self::Act(a), Self::Act(b)) => 3 * u32::from(a.what != b.what) + u32::from(a.node != b.node),
+            (Self::Server(a), Self::Server(b)) => differ(&[a.verb != b.verb, a.server != b.server, a.node != b.node]),
             (Self::Revert, Self::Revert) => 0,
             _ => 5,
         }
@@ -239,15 +255,16 @@ impl Recipe {
                 change(RecipeStep { wait: Wait::Brief, ..*step });
             }
         }
-        simpler.into_iter().map(Self::tidy).filter(Self::makes_sense).collect()
+        simpler.into_iter().map(Self::tidy).filter(|recipe| faults.allows(recipe)).collect()
     }
 
     /// Returns the recipe with the same names for the same nodes: at the first step, the leader is the first leader.
     fn tidy(mut self) -> Self {
-        if let Some(RecipeStep { disruption: Disruption::Act(act), .. }) = self.0.first_mut()
-            && act.node == NodeRole::FirstLeader
+        if let Some(Disruption::Act(RecipeAction { node, .. }) | Disruption::Server(ServerAction { node, .. })) =
+            self.0.first_mut().map(|step| &mut step.disruption)
+            && *node == NodeRole::FirstLeader
         {
-            act.node = NodeRole::Leader;
+            *node = NodeRole::Leader;
         }
         self
     }
@@ -261,6 +278,7 @@ impl Recipe {
                 Disruption::Act(act) => {
                     1 + std::iter::successors(act.what.milder(), |what| what.milder()).map(|_| 1).sum::<u32>()
                 }
+                Disruption::Server(_) => 1,
                 Disruption::Revert => 0,
             }
         };

@@ -170,7 +170,7 @@ fn find(index: usize, found: &HarmTrials<'_>, on: Option<&Environment>) -> Find 
         ran,
         figures: figures.clone(),
         directory: worst.directory(),
-        scenario: hunted().scenario(smallest, Some(&facts)),
+        scenario: hunted(on.and_then(|on| on.system.as_ref())).scenario(smallest, Some(&facts)),
         variants: variants.collect(),
     }
 }

@@ -119,7 +119,8 @@ impl<'h> Hunt<'h> {
             patience = began.elapsed();
         }
         let Some(cluster) = pool.inventory(&main) else { return };
-        let search = Search::among(hunted().faults(cluster), self.settings.seed, self.settings.by_chance);
+        let faults = hunted(cluster.system_facts().as_ref()).faults(cluster);
+        let search = Search::among(faults, self.settings.seed, self.settings.by_chance);
         while let Some(trial) = self.begin(&search) {
             let began = Instant::now();
             let outcome = self.outcome(pool, &trial);
@@ -201,7 +202,7 @@ impl<'h> Hunt<'h> {
     fn outcome(&self, pool: &mut dyn ClusterPool, trial: &Trial) -> Result<TrialOutcome, NoOutcome> {
         let main = LabNeeds::default();
         let inventory = pool.inventory(&main).ok_or_else(|| "there is no cluster".to_owned())?;
-        let hunted = hunted();
+        let hunted = hunted(inventory.system_facts().as_ref());
         let id = trial.directory();
         let prepared = prepare(&hunted.scenario(&trial.recipe, None), &id)?.accepting(&hunted.tolerable(inventory));
         let job = Job { id: &id, prepared: &prepared, backend: None, repetition: 1, directory: id.clone() };
@@ -250,6 +251,10 @@ impl TrialOutcome {
         let steps_s = result.steps.iter().filter_map(|step| Some(step.to_s? - step.from_s)).sum();
         let zero = zero(events).ok_or_else(|| "nothing was recorded".to_owned())?;
         let pause_s = longest_wait_before(&in_order(events), zero.at).as_secs_f64();
-        Ok(Self { harm: Harm::of(result, events, hunted), figures: result.figures.clone(), steps_s, pause_s })
+        let harm = Harm::of(result, events, hunted);
+        if let Some(said) = hunted.unseen(&result.figures).filter(|_| harm.is_none()) {
+            return Err(NoOutcome { said, began: true });
+        }
+        Ok(Self { harm, figures: result.figures.clone(), steps_s, pause_s })
     }
 }

@@ -46,7 +46,7 @@ impl Recipe {
             words.push_str(&step.disruption.in_words());
         }
         let lasts = |disruption| match disruption {
-            Disruption::Cut(_) => true,
+            Disruption::Cut(_) | Disruption::Server(_) => true,
             Disruption::Act(act) => act.what.lasts(),
             Disruption::Revert => false,
         };
@@ -68,6 +68,7 @@ impl Disruption {
         match self {
             Self::Cut(cut) => cut.in_words(),
             Self::Act(act) => act.in_words(),
+            Self::Server(act) => act.in_words(),
             Self::Revert => "all cuts end".to_owned(),
         }
     }
@@ -80,11 +81,29 @@ impl NodeRole {
             Self::Leader => ("the leader", Role::Leader),
             Self::FirstLeader => ("the first leader", Role::OldLeader),
             Self::Standby => ("a standby", Role::AnyReplica),
+            Self::Follower => ("a follower", Role::AnyReplica),
         }
     }
 }
 
+/// Returns the first keys of a step that cuts. `number` makes the cut's name unique.
+pub(super) fn cut_head(number: usize) -> String {
+    // Some packets flow only after a failover, so a cut that hits none is no mistake.
+    format!("as = \"cut-{number}\"\nmust_hit = false")
+}
+
 impl RecipeCut {
+    /// Returns the beginning of the topology that separates the node from the nodes with this role.
+    pub(super) fn topology(self, peers: &str) -> String {
+        let (_, node) = self.node.words();
+        let (kind, one, other) = match self.way {
+            Direction::Both => ("isolate", format!("node = \"{node}\""), format!("from = [\"{peers}\"]")),
+            Direction::In => ("one-way", format!("from = [\"{peers}\"]"), format!("to = [\"{node}\"]")),
+            Direction::Out => ("one-way", format!("from = [\"{node}\"]"), format!("to = [\"{peers}\"]")),
+        };
+        format!("[[step.topology]]\nkind = \"{kind}\"\n{one}\n{other}")
+    }
+
     fn in_words(self) -> String {
         let (node, _) = self.node.words();
         let peers = match self.peers {
@@ -93,6 +112,9 @@ impl RecipeCut {
             PeerGroup::Store => Some("the store"),
             PeerGroup::Proxy => Some("the load balancer"),
             PeerGroup::OneStandby => Some("one standby"),
+            PeerGroup::Nodes => Some("the other nodes"),
+            PeerGroup::Followers => Some("the other followers"),
+            PeerGroup::OneFollower => Some("one follower"),
         };
         let packets = self.ports.packets();
         let between = match (self.way, peers) {
@@ -116,12 +138,14 @@ impl CutAction {
             Self::Reset => "are reset",
             Self::Lose => "are lost half of the time",
             Self::Delay => "arrive half a second late",
+            Self::Flap => "vanish again and again",
         }
     }
 
+    /// Returns the keys of its rule. The caller adds the period of a flapping link.
     pub(super) fn keys(self) -> &'static str {
         match self {
-            Self::Drop => "action = \"drop\"",
+            Self::Drop | Self::Flap => "action = \"drop\"",
             Self::Reject => "action = \"reject\"",
             Self::Reset => "action = \"reset\"",
             Self::Lose => "action = \"drop\"\nprobability = 0.5\nseed = 1",

@@ -102,7 +102,7 @@ impl Search {
             return self.draw(&mut Rng::with_seed(self.seed.wrapping_add(trials.len() as u64)));
         }
         let tried = Tried::new(trials);
-        let confirms = last_part || trials.len() % 2 == 1;
+        let confirms = last_part || self.faults.shrinks_first() || trials.len() % 2 == 1;
         let refined = if confirms { self.refine(trials, &tried, last_part) } else { None };
         refined.unwrap_or_else(|| self.explore(trials, &tried))
     }
@@ -151,7 +151,7 @@ impl Search {
         };
         let drawn: Vec<_> = (0..DRAWS).map(|_| draw(&mut rng)).collect();
         let nearest = |recipe: &&Recipe| tried.0.keys().map(|other| other.unlike(recipe)).min();
-        let chosen = drawn.iter().filter(|recipe| recipe.makes_sense()).max_by_key(nearest);
+        let chosen = drawn.iter().filter(|recipe| self.faults.allows(recipe)).max_by_key(nearest);
         chosen.cloned().unwrap_or_else(|| Recipe::of(&[self.disruptions.one(true, &mut rng)]))
     }
 
@@ -161,7 +161,7 @@ impl Search {
             let recipe = self.disruptions.random(rng);
             if recipe.0.len() < Recipe::MOST
                 && matches!(recipe.0[0].disruption, Disruption::Cut(_))
-                && recipe.makes_sense()
+                && self.faults.allows(&recipe)
             {
                 return recipe;
             }
@@ -181,7 +181,9 @@ impl Disruptions {
         let disruptions = if first { &self.first } else { &self.later };
         // Cuts come before the other disruptions.
         let cuts = disruptions.partition_point(|disruption| matches!(disruption, Disruption::Cut(_)));
-        let place = if rng.bool() { rng.usize(..cuts) } else { rng.usize(cuts..disruptions.len()) };
+        // A system may name no server.
+        let is_cut = cuts == disruptions.len() || rng.bool();
+        let place = if is_cut { rng.usize(..cuts) } else { rng.usize(cuts..disruptions.len()) };
         (disruptions[place], Wait::ALL[rng.usize(..Wait::ALL.len())])
     }
 

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 pub use super::patroni::made_up::sample;
 pub use super::patroni::{ActionKind, RecipeAction, Space, tolerable};
 
-use super::{Disruption, Recipe, RecipeCut, patroni::Patroni, scenario::FindFacts};
-use crate::record::View;
-use netsplit_model::{accept::Accept, cluster::Inventory};
+use super::{Disruption, Recipe, RecipeCut, described::Described, patroni::Patroni, scenario::{ALL_BUT_SSH, FindFacts}};
+use crate::record::{Figures, View};
+use netsplit_model::{accept::Accept, cluster::Inventory, system::{SystemFacts, Word}};
 
 /// What a hunt has to know of a kind of system.
 pub(super) trait Hunted {
@@ -20,6 +20,14 @@ pub(super) trait Hunted {
 
     /// Returns the text of a scenario that does what the recipe says. With `facts`, it is the file of a find.
     fn scenario(&self, recipe: &Recipe, facts: Option<&FindFacts<'_>>) -> String;
+
+    /// Returns why a run without harm does not show that there is none.
+    fn unseen(&self, _figures: &Figures) -> Option<String> {
+        None
+    }
+
+    /// Returns the story of writes that a new leader did not have.
+    fn lacked_writes(&self) -> &'static str;
 
     /// Returns the story of a split brain. `view` is that of its beginning, and `old` is the node that no longer led.
     fn stayed_writable(&self, view: &View, old: Option<&str>) -> &'static str;
@@ -35,10 +43,30 @@ pub(super) trait Faults: Send + Sync {
 
     /// Returns the cuts that do less, in the order in which a hunt tries them.
     fn simpler(&self, cut: RecipeCut) -> Vec<RecipeCut>;
+
+    /// Returns whether a run of the recipe can work, and can teach something.
+    fn allows(&self, recipe: &Recipe) -> bool {
+        recipe.makes_sense()
+    }
+
+    /// Returns whether a hunt shrinks a find before it looks for others. If not, it takes turns.
+    fn shrinks_first(&self) -> bool {
+        false
+    }
 }
 
-pub(super) fn hunted() -> Box<dyn Hunted> {
-    Box::new(Patroni)
+/// Returns what hunts know of a system. `system` is missing under Patroni.
+pub(super) fn hunted(system: Option<&SystemFacts>) -> Box<dyn Hunted> {
+    match system {
+        None => Box::new(Patroni),
+        Some(system) => Box::new(Described::of(system)),
+    }
+}
+
+/// Names a system in a message.
+pub(super) fn named(system: Option<&SystemFacts>) -> String {
+    let Some(system) = system else { return "Patroni".to_owned() };
+    system.name.as_ref().map_or_else(|| "a system without a name".to_owned(), |name| format!("the system `{name}`"))
 }
 
 /// The destination ports of the packets. `all` means all ports except 22 (SSH).
@@ -48,6 +76,8 @@ pub enum Ports {
     All,
     Postgres,
     Patroni,
+    /// A port of `[system]`, by its name there.
+    Named(Word),
 }
 
 impl Ports {
@@ -57,6 +87,7 @@ impl Ports {
             Self::All => "all",
             Self::Postgres => "PostgreSQL",
             Self::Patroni => "REST API",
+            Self::Named(name) => name.as_str(),
         }
     }
 
@@ -66,7 +97,19 @@ impl Ports {
             Self::All => "packets".to_owned(),
             Self::Postgres => "packets to PostgreSQL".to_owned(),
             Self::Patroni => "packets to the REST API".to_owned(),
+            Self::Named(name) => format!("packets to the {name} port"),
         }
+    }
+
+    /// Returns the lines of a rule that select these ports, each after a line break.
+    pub(super) fn keys(self) -> String {
+        let word = match &self {
+            Self::All => return ALL_BUT_SSH.to_owned(),
+            Self::Postgres => "postgres",
+            Self::Patroni => "patroni",
+            Self::Named(name) => name.as_str(),
+        };
+        format!("\nports = [\"{word}\"]")
     }
 
     /// Returns whether a leader needs them to stay the leader. Patroni reaches its own PostgreSQL over `lo`, and waits for it.

@@ -2,7 +2,7 @@
 
 use super::{
     short::short,
-    table::{LEGEND, exceptions, introduction, sections, worst},
+    table::{legend, exceptions, introduction, sections, worst},
 };
 use crate::{
     figures::in_markdown,
@@ -41,7 +41,7 @@ pub fn markdown(comparison: &Comparison) -> String {
         lines.extend(exceptions.iter().map(|line| format!("- {}", with_code(line))));
         lines.push(String::new());
     }
-    lines.push(LEGEND.to_owned());
+    lines.push(legend(comparison));
     lines.join("\n") + "\n"
 }
 

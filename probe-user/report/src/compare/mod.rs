@@ -4,6 +4,7 @@ mod csv;
 mod html;
 mod markdown;
 mod short;
+pub(crate) mod system;
 mod table;
 mod terminal;
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! The tables of a comparison: the first factor's levels are the columns, and each setting of the other factors has its own
 //! table.
 
+use super::system::meanings;
 use crate::{figures, text::grouped};
 use netsplit_judge::compare::{
     Combination, Comparison, Difference, Given, Named, Reading, Spread, Strength, Unit,
@@ -166,12 +167,17 @@ pub(super) fn worst(comparison: &Comparison) -> Vec<figures::ReportFigure> {
     figures::worst(&known)
 }
 
-pub(super) const LEGEND: &str = "Each figure is the median of its runs, with the lowest and the highest value if \
-    they differ; “2 of 5” says in how many runs it happened. Seconds count from the first packet that the cut hit; “never” did not happen \
-    during the run, and ranks as later than any time. The cluster has reacted when Patroni or HAProxy changed something; a node \
-    is in service when its member key is there, its REST API answers 200 and HAProxy has it UP. Reported differences have \
-    p < 0.05: Mann–Whitney U, two-sided, after Holm for the pairs of levels in a row. Rows are not corrected for each other, so \
-    one in twenty may differ by chance. “Within the noise” means no proven difference; “alike” means the same in all runs.";
+/// Explains how to read the numbers.
+pub(super) fn legend(comparison: &Comparison) -> String {
+    format!(
+        "Each figure is the median of its runs, with the lowest and the highest value if \
+        they differ; “2 of 5” says in how many runs it happened. Seconds count from the first packet that the cut hit; “never” did not happen \
+        during the run, and ranks as later than any time. {}Reported differences have \
+        p < 0.05: Mann–Whitney U, two-sided, after Holm for the pairs of levels in a row. Rows are not corrected for each other, so \
+        one in twenty may differ by chance. “Within the noise” means no proven difference; “alike” means the same in all runs.",
+        meanings(comparison.environments.first())
+    )
+}
 
 /// Lists the runs that did not go as their scenario expects, or that do not count: one line each.
 pub(super) fn exceptions(comparison: &Comparison) -> Vec<String> {

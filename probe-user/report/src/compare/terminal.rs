@@ -4,7 +4,7 @@ use comfy_table::{Attribute, Cell, Table, TableComponent, presets};
 
 use super::{
     short::short,
-    table::{LEGEND, Section, exceptions, introduction, sections, worst},
+    table::{legend, Section, exceptions, introduction, sections, worst},
 };
 use crate::{Paint, figures::in_terminal, table::fit};
 use netsplit_judge::compare::Comparison;
@@ -26,7 +26,7 @@ pub fn terminal(comparison: &Comparison, paint: Paint, width: u16) -> String {
             lines.push(format!("zero or unknown in all runs: {}", section.quiet.join(", ")));
         }
     }
-    lines.push(format!("\n{LEGEND}"));
+    lines.push(format!("\n{}", legend(comparison)));
     let exceptions = exceptions(comparison);
     if !exceptions.is_empty() {
         lines.push("\nNot as expected, or not acceptable:".to_owned());

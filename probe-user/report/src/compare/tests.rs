@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{Paint, directory::json, lanes::lanes};
 use netsplit_judge::{
-    compare::{Comparison, sample},
+    compare::{Comparison, sample, sample_of_a_system},
     record::story::Story,
 };
 
@@ -95,4 +95,15 @@ fn text_stays_text() {
             assert_eq!(csv.lines().nth(1).and_then(|line| line.split(',').next()), Some(cell));
         }
     }
+}
+
+#[test]
+fn the_reports_of_a_described_system_name_no_other_product() {
+    let comparison = sample_of_a_system();
+    let text = terminal(&comparison, Paint::Plain, 120);
+    for report in [&text, &markdown(&comparison), &runs_csv(&comparison).expect("plain numbers")] {
+        let report = report.to_lowercase();
+        assert!(["patroni", "postgres", "haproxy", "rest api"].iter().all(|word| !report.contains(word)), "{report}");
+    }
+    insta::assert_snapshot!(text);
 }

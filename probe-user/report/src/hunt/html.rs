@@ -4,7 +4,7 @@ use std::path::Path;
 
 use maud::{Markup, html};
 
-use super::{file, map, summary, times, worst};
+use super::{map, scenario_link, summary, times, worst};
 use crate::{
     directory::link,
     figures::{in_html, of_run},
@@ -45,7 +45,7 @@ fn find(find: &Find, directory: &Path) -> Markup {
         h3 id=(find.id) { (find.title) }
         p { (find.harm.story) ". " (times(find)) "." }
         (in_html(&of_run(&find.figures, [(); 3].map(|()| page.clone()))))
-        p { a href=(file(find)) { "The scenario that shows it" } ", " a href=(page) { "its worst run" } "." }
+        p { a href=(scenario_link(find)) { "The scenario that shows it" } ", " a href=(page) { "its worst run" } "." }
         @if !find.variants.is_empty() {
             details {
                 summary { "Other recipes with the same result (" (find.variants.len()) ")" }
@@ -63,9 +63,9 @@ fn find(find: &Find, directory: &Path) -> Markup {
 
 fn tried(result: &HuntResult) -> Markup {
     let rows = html! {
-        @for [ports, cells @ ..] in map::rows(result) {
-            tr { th scope="row" { (ports) } @for cell in &cells { td { (cell) } } }
+        @for row in map::rows(result) {
+            tr { th scope="row" { (row[0]) } @for cell in &row[1..] { td { (cell) } } }
         }
     };
-    html! { p { (map::LEGEND) } (table("Cuts that were tried", &map::HEADINGS, &rows)) }
+    html! { p { (map::LEGEND) } (table("Cuts that were tried", &map::headings(result), &rows)) }
 }

@@ -5,14 +5,22 @@ use std::collections::BTreeSet;
 use netsplit_judge::hunt::{CutAction, CutSummary, DIRECTIONS, HuntResult};
 use netsplit_model::policy::Direction;
 
-pub(super) const HEADINGS: [&str; 7] =
-    ["Ports", "Direction", "Drop", "Reject", "Reset", "Lose half", "Delay"];
+/// Returns the actions that have a column, each with its heading.
+fn columns(result: &HuntResult) -> impl Iterator<Item = (CutAction, &'static str)> {
+    let usual = CutAction::ALL.into_iter().zip(["Drop", "Reject", "Reset", "Lose half", "Delay"]);
+    let flaps = result.map.iter().any(|cell| cell.cut.action == CutAction::Flap);
+    usual.chain(flaps.then_some((CutAction::Flap, "Flap")))
+}
+
+pub(super) fn headings(result: &HuntResult) -> Vec<&'static str> {
+    ["Ports", "Direction"].into_iter().chain(columns(result).map(|(_, heading)| heading)).collect()
+}
 
 pub(super) const LEGEND: &str =
     "Each field has the runs that did harm, of all runs with such a cut, and their worst result.";
 
 /// Returns the rows that have a cut that was tried.
-pub(super) fn rows(result: &HuntResult) -> Vec<[String; 7]> {
+pub(super) fn rows(result: &HuntResult) -> Vec<Vec<String>> {
     let mut rows = Vec::new();
     for ports in result.map.iter().map(|cell| cell.cut.ports).collect::<BTreeSet<_>>() {
         for way in DIRECTIONS {
@@ -21,8 +29,8 @@ pub(super) fn rows(result: &HuntResult) -> Vec<[String; 7]> {
             if here.is_empty() {
                 continue;
             }
-            let [drop, reject, reset, lose, delay] = CutAction::ALL.map(|action| field(&here, action));
-            rows.push([ports.name().to_owned(), direction(way).to_owned(), drop, reject, reset, lose, delay]);
+            let fields = columns(result).map(|(action, _)| field(&here, action));
+            rows.push([ports.name(), direction(way)].map(str::to_owned).into_iter().chain(fields).collect());
         }
     }
     rows

@@ -9,6 +9,7 @@ use std::{fs, path::Path};
 
 use crate::{
     Paint, ReportError,
+    compare::system::tested,
     directory::{json, link, write_files},
     figures::{ReportFigure, in_markdown, in_terminal, worst as worst_of},
     table::{plain, ruled},
@@ -19,17 +20,20 @@ use netsplit_judge::{
     verdict::{figures::rows, name},
 };
 
+/// The folder with the scenarios of the finds.
+const FINDS: &str = "finds";
+
 /// The headings of the table of finds.
 const HEADINGS: [&str; 7] =
     ["Find", "What was done", "What came of it", "Outage", "Lost writes", "Split brain", "Shown"];
 
 /// Writes every report of a hunt into its directory, and a scenario for each find.
 pub fn write(directory: &Path, result: &HuntResult) -> Result<(), ReportError> {
-    let path = directory.join("finds");
+    let path = directory.join(FINDS);
     // A hunt that went on may have other finds now.
     let cleared = if path.exists() { fs::remove_dir_all(&path) } else { Ok(()) };
     cleared.and_then(|()| fs::create_dir_all(&path)).map_err(|source| ReportError::Write { path, source })?;
-    write_files(directory, result.finds.iter().map(|find| (file(find), find.scenario.clone())))?;
+    write_files(&directory.join(FINDS), result.finds.iter().map(|find| (file(find), find.scenario.clone())))?;
     let files = [
         ("result.json", json(result)?),
         ("report.md", markdown(result)),
@@ -55,7 +59,7 @@ pub fn terminal(result: &HuntResult, paint: Paint, width: u16) -> String {
         lines.push(ruled(HEADINGS, result.finds.iter().map(cells), width).to_string());
     }
     lines.extend([String::new(), paint.bold("Cuts that were tried: runs that did harm, of all runs")]);
-    lines.push(ruled(map::HEADINGS, map::rows(result), width).to_string());
+    lines.push(ruled(map::headings(result), map::rows(result), width).to_string());
     trimmed(lines.join("\n").lines())
 }
 
@@ -72,7 +76,7 @@ fn markdown(result: &HuntResult) -> String {
             plain(&find.harm.story)
         ));
         let run = link(&find.directory, "report.md");
-        let scenario = link("finds", &format!("{}.toml", find.id));
+        let scenario = scenario_link(find);
         lines.push(format!("{}. [The scenario]({scenario}), [its worst run]({run}).\n", times(find)));
         lines
             .extend(rows(&find.figures).iter().map(|row| format!("- {}: {}", row.name, plain(&row.value()))));
@@ -84,7 +88,8 @@ fn markdown(result: &HuntResult) -> String {
         }
     }
     lines.push(format!("\n## Cuts that were tried\n\n{}\n", map::LEGEND));
-    lines.push(format!("| {} |\n|{}", map::HEADINGS.join(" | "), "---|".repeat(map::HEADINGS.len())));
+    let headings = map::headings(result);
+    lines.push(format!("| {} |\n|{}", headings.join(" | "), "---|".repeat(headings.len())));
     lines.extend(
         map::rows(result)
             .iter()
@@ -95,8 +100,7 @@ fn markdown(result: &HuntResult) -> String {
 
 /// Says in a few lines what was tried, on what, and how the time was spent.
 fn summary(result: &HuntResult) -> Vec<String> {
-    let patroni = result.environment.as_ref().and_then(|on| on.setup().version);
-    let on = patroni.map(|version| format!(" on Patroni {version}")).unwrap_or_default();
+    let on = result.environment.as_ref().and_then(tested).map(|system| format!(" on {system}")).unwrap_or_default();
     let mut lines = vec![format!(
         "{} in {}{on}, {:.0} min, {} side by side, seed {}",
         counted(result.finds.len(), "find"),
@@ -147,7 +151,11 @@ fn times(find: &Find) -> String {
     format!("Seen in {} of {}", find.did, counted(find.ran, "run"))
 }
 
-/// Returns the path of a find's scenario in the hunt's directory.
+/// Returns the name of a find's scenario file.
 fn file(find: &Find) -> String {
-    format!("finds/{}.toml", find.id)
+    format!("{}.toml", find.id)
+}
+
+fn scenario_link(find: &Find) -> String {
+    link(FINDS, &file(find))
 }

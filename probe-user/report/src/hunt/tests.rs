@@ -1,9 +1,9 @@
 //! Tests every format with a hand-written hunt.
 
-use super::{markdown, terminal, write};
+use super::{html::html, markdown, terminal, write};
 use crate::{Paint, directory::json};
 use netsplit_judge::{
-    hunt::{HuntResult, sample},
+    hunt::{HuntResult, sample, sample_of_a_system},
     scenario::Scenario,
 };
 
@@ -37,4 +37,19 @@ fn every_find_has_a_scenario() {
 #[test]
 fn text_stays_text() {
     crate::tests::text::assert_stays_text(&hunt(), markdown);
+}
+
+#[test]
+fn the_terminal_of_a_described_system() {
+    insta::assert_snapshot!(terminal(&HuntResult::of("hunt", &sample_of_a_system()), Paint::Plain, 120));
+}
+
+#[test]
+fn the_name_of_a_find_is_encoded_in_its_link() {
+    let mut hunt = hunt();
+    "a b#c".clone_into(&mut hunt.finds[0].id);
+    let folder = tempfile::tempdir().expect("a folder");
+    for report in [markdown(&hunt), html(&hunt, folder.path())] {
+        assert!(report.contains("finds/a%20b%23c.toml"), "{report}");
+    }
 }

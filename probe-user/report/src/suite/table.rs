@@ -1,7 +1,7 @@
 //! The table of the written procedure: its rows, and the text of their cells.
 
 use crate::{
-    Tone, figures,
+    Tone, compare::system::manager, figures,
     text::grouped,
     verdict::{NO_LIMIT, has_open_outage},
 };
@@ -223,8 +223,9 @@ pub(super) fn summary(result: &SuiteResult) -> Vec<String> {
         labs => format!(", on {labs} labs side by side (their times are added up)"),
     };
     lines.push(format!(
-        "{} in all{side_by_side}: waiting for Patroni {:.1} s ({:.1} %), making labs {:.1} s ({:.1} %), netsplit's own {:.1} s ({:.1} %)",
+        "{} in all{side_by_side}: waiting for {} {:.1} s ({:.1} %), making labs {:.1} s ({:.1} %), netsplit's own {:.1} s ({:.1} %)",
         minutes(time.wall_s),
+        manager(result.environments.first()),
         time.waiting_s,
         time.waiting_percent(),
         time.labs_s,

@@ -101,6 +101,11 @@ impl RunClusterArgs {
         Err(miette!(help = format!("{}{}", first.fix, more.concat()), "`{id}` cannot run: {first}"))
     }
 
+    /// Returns the existing cluster, or the lab as it will be. Asks no host, and makes no lab.
+    pub(in crate::cli) fn planned(&self) -> miette::Result<Inventory> {
+        self.options("run")?.map_or_else(|| self.inventory(), |options| Ok(options.inventory()))
+    }
+
     /// Returns the existing cluster.
     pub(in crate::cli) fn inventory(&self) -> miette::Result<Inventory> {
         let inventory = Inventory::load(&self.standing.inventory().map_err(report)?)?;

@@ -86,7 +86,7 @@ impl RecipeAction {
         }
     }
 
-    pub(super) fn step(self) -> String {
+    pub(in crate::hunt) fn step(self) -> String {
         let action = match self.what {
             ActionKind::PausePatroni => "pause = \"patroni\"",
             ActionKind::KillPatroni => "kill = \"patroni\"\nsignal = \"KILL\"",

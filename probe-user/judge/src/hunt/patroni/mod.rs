@@ -39,6 +39,10 @@ impl Hunted for Patroni {
         recipe.scenario(facts)
     }
 
+    fn lacked_writes(&self) -> &'static str {
+        "A standby was promoted that lacked the last acknowledged writes"
+    }
+
     fn stayed_writable(&self, view: &View, old: Option<&str>) -> &'static str {
         match old.and_then(|node| view.processes.get(&(node.to_owned(), Server::Patroni))) {
             Some(None) => "The old primary stayed writable, because its Patroni no longer ran",

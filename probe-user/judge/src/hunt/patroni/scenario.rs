@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use crate::hunt::{
-    CutAction, Disruption, Harm, HarmKind, PeerGroup, Ports, Recipe, RecipeCut, RecipeStep, Wait,
-    scenario::{ALL_BUT_SSH, FindFacts, sentence},
+    CutAction, Disruption, Harm, HarmKind, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait,
+    scenario::{FindFacts, cut_head, sentence},
 };
 use netsplit_model::policy::Direction;
 
@@ -109,6 +109,7 @@ impl Disruption {
         match self {
             Self::Cut(cut) => cut.step(number),
             Self::Act(act) => act.step(),
+            Self::Server(act) => act.step(),
             Self::Revert => "revert = true".to_owned(),
         }
     }
@@ -124,35 +125,13 @@ impl RecipeCut {
                 let loopback = if self.action == CutAction::Delay { "" } else { "\nloopback = true" };
                 format!("[[step.rule]]\nnode = \"{node}\"\ndirection = \"{way}\"\npeers = [\"*\"]{loopback}")
             }
-            (peers, way) => {
-                let peers = match peers {
-                    PeerGroup::Proxy => "@haproxy",
-                    PeerGroup::OneStandby => "@any-replica",
-                    PeerGroup::Members if way != Direction::Both => "@replica",
-                    PeerGroup::All | PeerGroup::Store | PeerGroup::Members => "*",
-                };
-                let (kind, one, other) = match way {
-                    Direction::Both => {
-                        ("isolate", format!("node = \"{node}\""), format!("from = [\"{peers}\"]"))
-                    }
-                    Direction::In => {
-                        ("one-way", format!("from = [\"{peers}\"]"), format!("to = [\"{node}\"]"))
-                    }
-                    Direction::Out => {
-                        ("one-way", format!("from = [\"{node}\"]"), format!("to = [\"{peers}\"]"))
-                    }
-                };
-                format!("[[step.topology]]\nkind = \"{kind}\"\n{one}\n{other}")
-            }
+            (PeerGroup::Proxy, _) => self.topology("@haproxy"),
+            (PeerGroup::OneStandby, _) => self.topology("@any-replica"),
+            (_, Direction::Both) => self.topology("*"),
+            _ => self.topology("@replica"),
         };
-        let ports = match self.ports {
-            _ if self.peers == PeerGroup::Store => "\npeer_ports = [\"store\"]",
-            Ports::All => ALL_BUT_SSH,
-            Ports::Postgres => "\nports = [\"postgres\"]",
-            Ports::Patroni => "\nports = [\"patroni\"]",
-        };
-        // Some packets flow only after a failover, so a cut that hits none is no mistake.
-        let head = format!("as = \"cut-{number}\"\nmust_hit = false");
+        let ports = if self.peers == PeerGroup::Store { "\npeer_ports = [\"store\"]".to_owned() } else { self.ports.keys() };
+        let head = cut_head(number);
         format!("{head}\n\n{place}\nprotocol = \"tcp\"{ports}\n{}", self.action.keys())
     }
 }

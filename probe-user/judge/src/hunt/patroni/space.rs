@@ -82,6 +82,7 @@ impl RecipeCut {
             PeerGroup::All => {
                 self.action != CutAction::Delay && (self.ports == Ports::All || self.way == Direction::In)
             }
+            PeerGroup::Nodes | PeerGroup::Followers | PeerGroup::OneFollower => false,
             PeerGroup::OneStandby => self.node == NodeRole::Leader,
             // For a cut in one direction, policies have no word for all members except a standby.
             PeerGroup::Members => self.node == NodeRole::Leader || self.way == Direction::Both,
@@ -129,6 +130,7 @@ impl Disruption {
                 // To undo a lasting action, the run must find the node again. Only the first leader keeps its role.
                 NodeRole::Leader => first || !act.what.lasts() || !act.what.has_node(),
                 NodeRole::FirstLeader => !first && act.what.has_node(),
+                NodeRole::Follower => false,
             };
             let there = match act.what {
                 ActionKind::PauseStore => space.store,

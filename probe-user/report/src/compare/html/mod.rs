@@ -7,7 +7,7 @@ use maud::{Markup, html};
 
 use super::{
     short::short,
-    table::{LEGEND, Section as Table, exceptions, introduction, sections, worst},
+    table::{legend, Section as Table, exceptions, introduction, sections, worst},
 };
 use crate::{
     directory::link,
@@ -45,7 +45,7 @@ fn header(comparison: &Comparison, tables: &[Table<'_>]) -> Markup {
         }
         @for line in introduction(comparison) { p { (line) } }
         @if let Some(description) = &comparison.description { (paragraphs(description)) }
-        p.quiet { (LEGEND) }
+        p.quiet { (legend(comparison)) }
         @if let Some(begun) = comparison.begun {
             p.quiet { "Comparison " code { (comparison.id) } ", begun " (format!("{begun:.0}"))
                 @if let Some(took_s) = comparison.took_s { ", in " (format!("{:.0} min", took_s / 60.0)) } "." }

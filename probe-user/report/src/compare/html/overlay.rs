@@ -11,7 +11,7 @@ use crate::{
     page::{Chart, Panel, chart},
 };
 use netsplit_judge::compare::{Combination, Run};
-use netsplit_model::events::{LeaderKey, OpenSession, Payload};
+use netsplit_model::events::{LeaderKey, NodeRole, OpenSession, Payload};
 
 /// The lanes of the runs, by directory, without runs whose record cannot be read.
 pub(in crate::compare) type Pictures = BTreeMap<String, Lanes>;
@@ -58,7 +58,7 @@ fn named(lanes: &Lanes, level: &str, run: &Run) -> Lanes {
     lanes
 }
 
-/// Keeps the lanes that are compared between runs: the holder of the leader key, writes without their bars, and the open sessions
+/// Keeps the lanes that are compared between runs: the leader or the roles, writes without their bars, and the open sessions
 /// with the nodes that were cut.
 pub(in crate::compare) fn essence(lanes: Lanes) -> Lanes {
     let cuts = lanes.rows.iter().filter(|lane| lane.group == DONE);
@@ -67,6 +67,7 @@ pub(in crate::compare) fn essence(lanes: Lanes) -> Lanes {
     let wanted = |lane: Lane| match lane.group.as_str() {
         CLUSTER if <Option<LeaderKey>>::LANE == Some(&lane.name) => Some(lane),
         CLIENTS => Some(lane),
+        node if NodeRole::LANE == Some(&lane.name) => Some(Lane { name: format!("Role of {node}"), ..lane }),
         node if OpenSession::LANE == Some(&lane.name) && cut.contains(node) => {
             Some(Lane { name: format!("Session with {node}"), ..lane })
         }

@@ -1,0 +1,71 @@
+//! Hunts on a system that the table `[system]` describes. They know only its ports, its servers and its `failover`.
+
+mod action;
+#[cfg(any(test, feature = "made-up"))]
+pub(crate) mod made_up;
+mod scenario;
+mod space;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+pub use action::{ServerAction, ServerVerb};
+
+use super::{
+    Recipe,
+    scenario::FindFacts,
+    system::{Faults, Hunted},
+};
+use crate::record::{Figures, View};
+use netsplit_model::{
+    accept::{Accept, CountLimit, TimeLimit},
+    cluster::Inventory,
+    system::{System, SystemFacts},
+};
+use space::SystemSpace;
+
+pub(super) struct Described {
+    failover: Duration,
+}
+
+impl Described {
+    pub(super) fn of(system: &SystemFacts) -> Self {
+        Self { failover: system.failover.map(|span| span.0).unwrap_or_default() }
+    }
+}
+
+impl Hunted for Described {
+    fn faults(&self, cluster: &Inventory) -> Box<dyn Faults> {
+        Box::new(SystemSpace::of(cluster))
+    }
+
+    /// The writes of all clients count, because a system can do all its harm on the side that was cut off. An outage may be longer than a
+    /// failover: a client can begin a write to the old leader at the last moment.
+    fn tolerable(&self, cluster: &Inventory) -> Accept {
+        let write = cluster.system.as_ref().map(System::timeout).unwrap_or_default();
+        cluster.accept.or(&Accept {
+            outage: Some(TimeLimit::AtMost(self.failover + write.max(self.failover / 2))),
+            lost_writes_anywhere: Some(cluster.accept.lost_writes.unwrap_or(CountLimit::AtMost(0))),
+            ..Accept::default()
+        })
+    }
+
+    fn scenario(&self, recipe: &Recipe, facts: Option<&FindFacts<'_>>) -> String {
+        scenario::text(recipe, self.failover, facts)
+    }
+
+    /// The command `read` can fail in one run, and work in the next.
+    fn unseen(&self, figures: &Figures) -> Option<String> {
+        let lost = &figures.lost_writes;
+        lost.value.is_none().then(|| format!("lost writes are unknown: {}", lost.rests_on))
+    }
+
+    fn lacked_writes(&self) -> &'static str {
+        "A new leader lacked the last acknowledged writes"
+    }
+
+    fn stayed_writable(&self, _: &View, _: Option<&str>) -> &'static str {
+        "The old leader stayed writable beside the new one"
+    }
+}

@@ -1,0 +1,158 @@
+//! What a hunt can do to a described system, and what it tries first.
+
+use super::{ServerAction, ServerVerb};
+use crate::hunt::{
+    CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeCut, RecipeStep, Wait, system::Faults,
+};
+use netsplit_model::{cluster::Inventory, policy::Direction, system::Word};
+
+/// The two sides of each cut: the leader or a follower alone, one link, and a bridge.
+const SIDES: [(NodeRole, PeerGroup); 6] = [
+    (NodeRole::Leader, PeerGroup::Nodes),
+    (NodeRole::Leader, PeerGroup::All),
+    (NodeRole::Follower, PeerGroup::Nodes),
+    (NodeRole::Leader, PeerGroup::OneFollower),
+    (NodeRole::Follower, PeerGroup::Followers),
+    (NodeRole::Follower, PeerGroup::All),
+];
+
+/// What a described system has.
+#[derive(Clone, Debug)]
+pub(super) struct SystemSpace {
+    nodes: usize,
+    /// The ports that have a name.
+    ports: Vec<Ports>,
+    /// What can be done to each server, and undone.
+    servers: Vec<(ServerVerb, Word)>,
+}
+
+impl SystemSpace {
+    pub(super) fn of(cluster: &Inventory) -> Self {
+        let cluster = cluster.clone().spelled_out();
+        let ports = cluster.system.iter().flat_map(|system| system.ports.keys().copied().map(Ports::Named));
+        // Any node can lead, so each must have the server. A lab or systemd must start it again after `kill` and `stop`.
+        let can = |verb: ServerVerb, name: &Word| {
+            cluster.nodes.iter().all(|node| {
+                node.server.get(name).is_some_and(|spec| {
+                    verb == ServerVerb::Pause || spec.unit.is_some() || cluster.lab.is_some() && spec.start.is_some()
+                })
+            })
+        };
+        let names = || cluster.nodes.iter().take(1).flat_map(|node| node.server.keys());
+        let verbs = [ServerVerb::Pause, ServerVerb::Kill, ServerVerb::Stop].into_iter();
+        let servers = verbs.flat_map(|verb| names().map(move |name| (verb, *name)));
+        Self {
+            nodes: cluster.nodes.len(),
+            ports: ports.collect(),
+            servers: servers.filter(|(verb, name)| can(*verb, name)).collect(),
+        }
+    }
+
+    /// Returns whether the cluster has both sides of the cut, and whether a policy can express it.
+    fn has(&self, cut: RecipeCut) -> bool {
+        let leads = cut.node == NodeRole::Leader;
+        match cut.peers {
+            PeerGroup::All => (leads || self.nodes > 1) && (cut.ports == Ports::All || cut.way == Direction::In),
+            // For a cut in one direction, policies have no word for all nodes except a follower.
+            PeerGroup::Nodes => self.nodes > 1 && (leads || cut.way == Direction::Both),
+            PeerGroup::Followers => self.nodes > 2 && !leads && cut.way == Direction::Both,
+            PeerGroup::OneFollower => self.nodes > 2 && leads,
+            _ => false,
+        }
+    }
+
+    fn cuts(&self) -> Vec<RecipeCut> {
+        let mut cuts = Vec::new();
+        for (node, peers) in SIDES {
+            for ports in [Ports::All].into_iter().chain(self.ports.iter().copied()) {
+                for action in CutAction::ALL.into_iter().chain([CutAction::Flap]) {
+                    cuts.extend(DIRECTIONS.map(|way| RecipeCut { node, peers, way, ports, action }));
+                }
+            }
+        }
+        cuts.retain(|cut| self.has(*cut));
+        cuts
+    }
+
+    fn actions(&self, node: NodeRole) -> impl Iterator<Item = Disruption> {
+        let servers = self.servers.iter().filter(move |_| node != NodeRole::Follower || self.nodes > 1);
+        servers.map(move |&(verb, server)| Disruption::Server(ServerAction { verb, server, node }))
+    }
+}
+
+impl Faults for SystemSpace {
+    fn disruptions(&self, first: bool) -> Vec<Disruption> {
+        // To undo an action, the run must find the node again. Only the first leader keeps its role.
+        let leader = if first { NodeRole::Leader } else { NodeRole::FirstLeader };
+        let cuts = self.cuts().into_iter().map(Disruption::Cut);
+        let revert = (!first).then_some(Disruption::Revert);
+        cuts.chain(self.actions(leader)).chain(self.actions(NodeRole::Follower)).chain(revert).collect()
+    }
+
+    /// Whole nodes come first, the leader before a follower. Then come single ports, the servers, other kinds of cuts, and pairs.
+    fn likely(&self) -> Vec<Recipe> {
+        let alone = RecipeCut::isolation(PeerGroup::Nodes);
+        let possible = |cuts: &[RecipeCut]| -> Vec<_> {
+            cuts.iter().filter(|cut| self.has(**cut)).map(|cut| Disruption::Cut(*cut)).collect()
+        };
+        let shapes = possible(&SIDES.map(|(node, peers)| RecipeCut { node, peers, ..alone }));
+        let ports = possible(&self.ports.iter().map(|&ports| RecipeCut { ports, ..alone }).collect::<Vec<_>>());
+        let ways = possible(&[Direction::In, Direction::Out].map(|way| RecipeCut { way, ..alone }));
+        let actions = [CutAction::Flap, CutAction::Reject, CutAction::Reset, CutAction::Delay, CutAction::Lose];
+        let actions = possible(&actions.map(|action| RecipeCut { action, ..alone }));
+        let one = [shapes, ports.clone(), self.actions(NodeRole::Leader).collect(), ways, actions].concat();
+        let one = one.into_iter().map(|disruption| Recipe::of(&[(disruption, Wait::Long)]));
+        // The followers fall behind, and then the leader is gone.
+        let behind = [possible(&[alone]), ports].concat();
+        let pairs = behind.into_iter().flat_map(|cut| {
+            self.actions(NodeRole::FirstLeader).map(move |act| Recipe::of(&[(cut, Wait::Brief), (act, Wait::Long)]))
+        });
+        one.chain(pairs).collect()
+    }
+
+    /// TCP needs both directions, so one port in one direction often does the same harm. That saves the runs of two reductions.
+    fn simpler(&self, cut: RecipeCut) -> Vec<RecipeCut> {
+        let ports = || self.ports.iter().copied().filter(move |_| cut.ports == Ports::All);
+        let is_both = cut.way == Direction::Both;
+        let (wide, narrow) = match cut.peers {
+            PeerGroup::All => (Some(PeerGroup::Nodes), &[][..]),
+            PeerGroup::Nodes => (None, &[PeerGroup::OneFollower, PeerGroup::Followers][..]),
+            _ => (None, &[][..]),
+        };
+        let mut cuts: Vec<_> = wide.map(|peers| RecipeCut { peers, ..cut }).into_iter().collect();
+        cuts.extend(ports().filter(|_| is_both).map(|ports| RecipeCut { ports, way: Direction::In, ..cut }));
+        cuts.extend([Direction::In, Direction::Out].into_iter().filter(|_| is_both).map(|way| RecipeCut { way, ..cut }));
+        cuts.extend(ports().map(|ports| RecipeCut { ports, ..cut }));
+        cuts.extend(narrow.iter().map(|&peers| RecipeCut { peers, ..cut }));
+        cuts.retain(|cut| self.has(*cut));
+        cuts
+    }
+
+    fn allows(&self, recipe: &Recipe) -> bool {
+        let steps = &recipe.0;
+        recipe.makes_sense() && (1..steps.len()).all(|index| can_follow(steps[index].disruption, &steps[..index]))
+    }
+
+    /// A described system has few ports and servers, so there is little else to find meanwhile.
+    fn shrinks_first(&self) -> bool {
+        true
+    }
+}
+
+/// Returns whether a step can be done after these others.
+fn can_follow(step: Disruption, before: &[RecipeStep]) -> bool {
+    match step {
+        // A server that has ended can be neither paused nor ended again.
+        Disruption::Server(act) => !before.iter().any(|step| {
+            matches!(step.disruption, Disruption::Server(other) if other.server == act.server && other.lasting_role() == act.lasting_role())
+        }),
+        // These cuts name the leader and a follower. That follower may lead by now.
+        Disruption::Cut(RecipeCut { peers: PeerGroup::OneFollower | PeerGroup::Followers, .. }) => false,
+        // While a failover is under way, no node may be the leader.
+        Disruption::Cut(RecipeCut { node: NodeRole::Leader, .. }) => {
+            let mut since = before.iter().rev().take_while(|step| step.wait == Wait::Brief);
+            !since.any(|step| step.disruption.ousts_the_leader())
+        }
+        _ => true,
+    }
+}

@@ -1,0 +1,198 @@
+use std::{fs, path::Path, time::Duration};
+
+use miette::Diagnostic;
+
+use super::{
+    ServerVerb,
+    made_up::{cluster, sample_of_a_system, story},
+    space::SystemSpace,
+};
+use crate::{
+    hunt::{
+        Disruption, Harm, HarmKind, HuntResult, JOURNAL, NodeRole, PeerGroup, Ports, REPEATS, Recipe, RecipeCut, Search, Trial,
+        TrialOutcome, Wait, check, finds,
+        scenario::{FindFacts, prepare},
+        system::{Faults, Hunted, hunted},
+    },
+    record::story::Story,
+    scenario::Scenario,
+    verdict::{RunResult, RunVerdict},
+};
+use netsplit_model::{
+    accept::{Accept, CountLimit, TimeLimit},
+    cluster::{Inventory, LabFacts, Timings},
+    events::EventKind,
+    policy::Direction,
+    system::System,
+};
+
+fn system() -> Box<dyn Hunted> {
+    hunted(cluster().system_facts().as_ref())
+}
+
+fn changed(change: impl Fn(&mut System)) -> Inventory {
+    let mut cluster = cluster();
+    cluster.system.iter_mut().for_each(change);
+    cluster
+}
+
+fn judged(story: &Story) -> RunResult {
+    let scenario = Scenario::parse("s.toml", "s", "title = 't'\nstep = [{ wait = '1s' }]\nexpect = []").unwrap();
+    RunResult::of("s", &scenario, &story.events)
+}
+
+/// Hunts on one made-up cluster that loses writes if `hurts` says so.
+fn hunt(cluster: &Inventory, runs: usize, by_chance: bool, hurts: impl Fn(&Recipe) -> bool) -> Vec<Trial> {
+    let search = Search::among(system().faults(cluster), 1, by_chance);
+    let figures = judged(&story(cluster, None, false)).figures;
+    let mut trials = Vec::new();
+    for number in 1..=runs {
+        let recipe = search.next(&trials, false);
+        let harm = hurts(&recipe).then(|| Harm { kind: HarmKind::LostWrites, story: "lost".to_owned() });
+        let outcome = Some(TrialOutcome { harm, figures: figures.clone(), steps_s: 30.0, pause_s: 0.1 });
+        trials.push(Trial { number, recipe, outcome, error: None, took_s: 40.0 });
+    }
+    trials
+}
+
+fn assert_can_run(recipe: &Recipe, cluster: &Inventory) {
+    let text = system().scenario(recipe, None);
+    let prepared = prepare(&text, "one").unwrap_or_else(|error| panic!("{text}: {error}"));
+    assert_eq!(prepared.unmet(cluster), [""; 0], "{text}");
+}
+
+#[test]
+fn writes_that_an_isolated_leader_loses_are_found_and_shrunk_in_seven_runs() {
+    let data = Ports::Named("data".parse().unwrap());
+    let trials = hunt(&cluster(), 7, false, |Recipe(steps)| {
+        steps.iter().any(|step| {
+            let Disruption::Cut(cut) = step.disruption else { return false };
+            (cut.node, step.wait) == (NodeRole::Leader, Wait::Long)
+                && [PeerGroup::All, PeerGroup::Nodes].contains(&cut.peers)
+                && [Ports::All, data].contains(&cut.ports)
+        })
+    });
+    let found = finds(&trials);
+    let smallest = RecipeCut { ports: data, way: Direction::In, ..RecipeCut::isolation(PeerGroup::Nodes) };
+    assert_eq!(*found[0].smallest, Recipe::of(&[(Disruption::Cut(smallest), Wait::Long)]));
+    assert_eq!((found.len(), found[0].did, found[0].ran), (1, REPEATS, REPEATS));
+}
+
+#[test]
+fn a_hunt_begins_with_every_shape_port_and_server() {
+    let titles: Vec<_> = hunt(&cluster(), 21, false, |_| false).iter().map(|trial| trial.recipe.in_words()).collect();
+    insta::assert_snapshot!(titles.join("\n"));
+}
+
+#[test]
+fn every_first_step_can_run_on_the_cluster() {
+    for disruption in SystemSpace::of(&cluster()).disruptions(true) {
+        assert_can_run(&Recipe::of(&[(disruption, Wait::Long)]), &cluster());
+    }
+}
+
+#[test]
+fn every_recipe_of_a_long_hunt_can_run_also_on_a_small_cluster_without_ports_and_servers() {
+    let mut small = changed(|system| {
+        system.ports.clear();
+        system.server.clear();
+    });
+    small.nodes.pop();
+    for (cluster, by_chance) in [(cluster(), false), (cluster(), true), (small, false)] {
+        for trial in hunt(&cluster, 80, by_chance, |_| false) {
+            assert_can_run(&trial.recipe, &cluster);
+        }
+    }
+}
+
+#[test]
+fn on_hosts_a_server_without_a_unit_is_only_paused() {
+    let hosts = Inventory { lab: None, ..cluster() };
+    let verbs = |name: &str| -> Vec<_> {
+        let all = SystemSpace::of(&hosts).disruptions(true).into_iter();
+        all.filter_map(|disruption| match disruption {
+            Disruption::Server(act) if act.server.as_str() == name && act.node == NodeRole::Leader => Some(act.verb),
+            _ => None,
+        })
+        .collect()
+    };
+    assert_eq!(verbs("db"), [ServerVerb::Pause, ServerVerb::Kill, ServerVerb::Stop]);
+    assert_eq!(verbs("voter"), [ServerVerb::Pause]);
+}
+
+#[test]
+fn writes_that_only_a_client_beside_a_node_lost_are_harm() {
+    let harm = |cluster: &Inventory, splits| {
+        let story = story(cluster, Some(system().tolerable(cluster)), splits);
+        Harm::of(&judged(&story), &story.events, &*system()).map(|harm| harm.kind)
+    };
+    assert_eq!(harm(&cluster(), true), Some(HarmKind::LostWrites));
+    assert_eq!(harm(&cluster(), false), None);
+    let accepting = |accept| Inventory { accept, ..cluster() };
+    let lossy = accepting(Accept { lost_writes: Some(CountLimit::AtMost(500)), ..Accept::default() });
+    assert_eq!(harm(&lossy, true), Some(HarmKind::SplitBrain));
+    let hasty = accepting(Accept { outage: Some(TimeLimit::AtMost(Duration::from_secs(3))), ..Accept::default() });
+    assert_eq!(harm(&hasty, false), Some(HarmKind::Outage));
+    assert_eq!(system().tolerable(&cluster()).outage_s(), Some(15.0));
+}
+
+#[test]
+fn a_run_whose_writes_were_not_read_back_is_not_harmless() {
+    let whole = story(&cluster(), None, false);
+    assert_eq!(system().unseen(&judged(&whole).figures), None);
+    let unread = whole.without(|event| [EventKind::RowsFound, EventKind::RowsKept].contains(&event.kind()));
+    assert!(system().unseen(&judged(&unread).figures).is_some());
+}
+
+#[test]
+fn the_scenario_of_a_find() {
+    insta::assert_snapshot!(HuntResult::of("hunt", &sample_of_a_system()).finds[0].scenario);
+}
+
+#[test]
+fn the_scenario_of_a_find_fails_only_if_the_harm_shows() {
+    let recipe = Recipe::of(&[(Disruption::Cut(RecipeCut::isolation(PeerGroup::Nodes)), Wait::Long)]);
+    let lab = LabFacts::of_system("kv".to_owned(), vec!["QUORUM=\"2\"".to_owned()]);
+    let verdict = |kind: HarmKind, limit, splits| {
+        let harm = Harm { kind, story: kind.to_string() };
+        let outage = Some(TimeLimit::AtMost(Duration::from_secs(limit)));
+        let facts = FindFacts { harm: &harm, times: "Seen".to_owned(), lab: Some(&lab), watchdog: false, outage };
+        let scenario = Scenario::parse("s", "s", &system().scenario(&recipe, Some(&facts))).unwrap();
+        assert_eq!(scenario.lab.set, lab.set);
+        RunResult::of("s", &scenario, &story(&cluster(), None, splits).events).verdict
+    };
+    for kind in [HarmKind::LostWrites, HarmKind::SplitBrain] {
+        assert_eq!([true, false].map(|splits| verdict(kind, 15, splits)), [RunVerdict::Fail, RunVerdict::Pass], "{kind}");
+    }
+    assert_eq!([3, 15].map(|limit| verdict(HarmKind::Outage, limit, false)), [RunVerdict::Fail, RunVerdict::Pass]);
+    assert_eq!(verdict(HarmKind::NotHealthy, 15, false), RunVerdict::Pass);
+}
+
+#[test]
+fn a_cluster_without_roles_or_a_client_is_refused() {
+    let nowhere = Path::new("/nonexistent");
+    assert!(check(&cluster(), true, nowhere).is_ok());
+    for (cluster, said) in [
+        (changed(|system| system.role = None), "`kv` could not find the leader: [system] has no `role`"),
+        (changed(|system| system.write = None), "would find no lost writes: [system] has no `write`"),
+        (changed(|system| system.read = None), "would find no lost writes: [system] has no `read`"),
+        (Inventory { system: None, ..cluster() }, "the inventory has only nodes"),
+    ] {
+        let refusal = check(&cluster, true, nowhere).unwrap_err();
+        assert!(refusal.to_string().ends_with(said), "{refusal}");
+        assert!(refusal.help().unwrap().to_string().contains("`role`, `write` and `read`"));
+    }
+}
+
+#[test]
+fn a_hunt_goes_on_only_with_its_own_system() {
+    let folder = tempfile::tempdir().unwrap();
+    let lines: Vec<_> = sample_of_a_system().iter().map(|entry| serde_json::to_string(entry).unwrap()).collect();
+    fs::write(folder.path().join(JOURNAL), lines.join("\n")).unwrap();
+    assert!(check(&cluster(), true, folder.path()).is_ok());
+    let usual = Inventory::new("main", Timings::FAST, cluster().nodes);
+    for other in [changed(|system| system.name = Some("other".to_owned())), usual] {
+        let said = check(&other, true, folder.path()).unwrap_err().to_string();
+        assert!(said.ends_with("has a hunt on another system: the system `kv`"), "{said}");
+    }
+}

@@ -1,0 +1,50 @@
+//! Refuses a hunt before it begins, if it could not show what it looks for.
+
+use std::path::Path;
+
+use super::{HuntJournalEntry, read_journal, system::named};
+use netsplit_model::{cluster::Inventory, system::SystemFacts};
+
+/// Why a hunt does not begin.
+#[derive(Debug, thiserror::Error, miette::Diagnostic)]
+#[error("{why}")]
+#[diagnostic(help("{fix}"))]
+pub struct Refusal {
+    why: String,
+    fix: &'static str,
+}
+
+/// Checks that a hunt can see roles and lost writes on this cluster, and that `directory` has no hunt on another system. A lab
+/// (`is_lab`) needs no client unless it is that of a described system.
+pub fn check(cluster: &Inventory, is_lab: bool, directory: &Path) -> Result<(), Refusal> {
+    const COMMANDS: &str = "a hunt needs [system] with `role`, `write` and `read`";
+    let (name, system) = (cluster.name(), cluster.system_facts());
+    let blind = |why, fix| Refusal { why: format!("a hunt on `{name}` would find no lost writes: {why}"), fix };
+    if let Some(why) = cluster.why_no_roles() {
+        return Err(Refusal { why: format!("a hunt on `{name}` could not find the leader: {why}"), fix: COMMANDS });
+    }
+    if let Some(why) = system.as_ref().and_then(SystemFacts::why_unread) {
+        return Err(blind(why, COMMANDS));
+    }
+    if let Some(why) = cluster.why_no_client().filter(|_| system.is_some() || !is_lab) {
+        let lab = if system.is_some() {
+            "hunt on a cluster to which netsplit's client can write, or on a lab (`--system FILE`)"
+        } else {
+            "hunt on a cluster to which netsplit's client can write, or on a lab (`--lab fast`)"
+        };
+        return Err(blind(why, lab));
+    }
+    // The hunt itself reports a journal that it cannot read.
+    let earlier = read_journal(directory).unwrap_or_default().into_iter().find_map(|entry| match entry {
+        HuntJournalEntry::On(environment) => Some(environment.system),
+        _ => None,
+    });
+    let identity = |system: Option<&SystemFacts>| system.map(|system| (system.kind, system.name.clone()));
+    match earlier {
+        Some(earlier) if identity(earlier.as_ref()) != identity(system.as_ref()) => Err(Refusal {
+            why: format!("{} has a hunt on another system: {}", directory.display(), named(earlier.as_ref())),
+            fix: "go on with that system, or name another directory with `--out`",
+        }),
+        _ => Ok(()),
+    }
+}

@@ -89,7 +89,9 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         miette::ensure!(is_new, help = "name all its values in one --vary", "`{key}` is varied twice");
     }
     // A cluster that cannot be read is reported below, after the mistakes in the scenario.
-    if !args.list && let Ok(cluster) = args.cluster.planned() {
+    if !args.list
+        && let Ok(cluster) = args.cluster.planned()
+    {
         check_factors(&args.vary, &cluster)?;
     }
     // All files are read before anything is touched.

@@ -1,7 +1,7 @@
 //! Tests that the command still takes files that were written for its first version, and runs that an early version recorded.
 //! Do not change these files: a new key must be optional.
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, path::{Path, PathBuf}, process::Command};
 
 use serde_json::{Value, json};
 
@@ -48,4 +48,35 @@ fn recorded_runs_of_an_early_version_get_the_same_verdict() {
         (&json!(2), &json!(1)),
         "{result:#}"
     );
+}
+
+/// Copies these files of `old_records` into a new folder. Returns it, and the folder of the originals.
+fn stored(kind: &str, files: &[&str]) -> (tempfile::TempDir, PathBuf) {
+    let from = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/host/old_records").join(kind);
+    let folder = tempfile::tempdir().unwrap();
+    for file in files {
+        let to = folder.path().join(kind).join(file);
+        fs::create_dir_all(to.parent().unwrap()).unwrap();
+        fs::copy(from.join(file), to).unwrap();
+    }
+    (folder, from)
+}
+
+#[test]
+fn a_stored_hunt_has_the_same_result() {
+    let (folder, from) = stored("hunt", &["hunt.jsonl"]);
+    let then: Value = serde_json::from_str(&fs::read_to_string(from.join("result.json")).unwrap()).unwrap();
+    assert_eq!(report(&folder.path().join("hunt")), (Some(1), then));
+}
+
+#[test]
+fn a_stored_comparison_has_the_same_numbers() {
+    let runs = ["drop-1/events.jsonl", "drop-1/scenario.toml", "reset-1/events.jsonl", "reset-1/scenario.toml"];
+    let (folder, from) = stored("comparison", &[&["comparison.jsonl"][..], &runs].concat());
+    let now = folder.path().join("comparison");
+    assert_eq!(report(&now).0, Some(0));
+    // A later version may add columns at the end.
+    let [then, now] = [from, now].map(|folder| fs::read_to_string(folder.join("runs.csv")).unwrap());
+    assert_eq!(now.lines().count(), 3, "{now}");
+    assert!(now.lines().zip(then.lines()).all(|(now, then)| now.starts_with(then)), "{now}\n{then}");
 }

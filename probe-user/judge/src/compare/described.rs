@@ -8,12 +8,20 @@ pub(super) fn check(factor: &Factor, cluster: &Inventory) -> Result<(), VariantE
     let key = &factor.key;
     let Some(name) = key.strip_prefix("set.") else {
         if cluster.system.as_ref().is_some_and(|system| system.env.contains_key(key)) {
-            return Err(VariantError::nowhere(key, "it is a variable of the system", &format!("write `set.{key}`")));
+            return Err(VariantError::nowhere(
+                key,
+                "it is a variable of the system",
+                &format!("write `set.{key}`"),
+            ));
         }
         return Ok(());
     };
     let Some(mut system) = cluster.system.clone().filter(|_| cluster.lab.is_some()) else {
-        return Err(VariantError::nowhere(key, "only a lab can have other variables", "`--system FILE` makes a lab for each value"));
+        return Err(VariantError::nowhere(
+            key,
+            "only a lab can have other variables",
+            "`--system FILE` makes a lab for each value",
+        ));
     };
     system.set(name).map_err(|mistake| {
         let (why, fix) = mistake.split_once(": ").unwrap_or((&mistake, ""));

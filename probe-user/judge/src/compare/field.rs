@@ -3,7 +3,10 @@
 use netsplit_model::policy::iptables_as_toml;
 use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, TableLike, Value};
 
-use super::{VariantError, system::{LAB, SETTINGS}};
+use super::{
+    VariantError,
+    system::{LAB, SETTINGS},
+};
 
 /// Returns the lab's setting that a key names. With `set.` before it, any word is a setting.
 pub(super) fn setting_of(key: &str) -> Option<&str> {
@@ -83,8 +86,12 @@ pub(super) fn put(table: &mut dyn TableLike, path: &[Segment], value: &Value) ->
                 table.remove("reject_with");
             }
             // Only TCP can be reset.
-            let says = |value: Option<&str>, word| value.is_some_and(|value| value.eq_ignore_ascii_case(word));
-            if key == "action" && says(value.as_str(), "reset") && says(table.get("protocol").and_then(Item::as_str), "any") {
+            let says =
+                |value: Option<&str>, word| value.is_some_and(|value| value.eq_ignore_ascii_case(word));
+            if key == "action"
+                && says(value.as_str(), "reset")
+                && says(table.get("protocol").and_then(Item::as_str), "any")
+            {
                 table.remove("protocol");
             }
             table.insert(key, Item::Value(value.clone()));

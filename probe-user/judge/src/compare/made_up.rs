@@ -10,7 +10,9 @@ use crate::{hunt::made_up_system, record::story::Story, scenario::Scenario, verd
 /// Returns a comparison of three actions and two ports, with five runs each on one lab.
 pub fn sample() -> Comparison {
     let (settings, variants) = planned(&["action=drop,reject,reset", "ports=5432,8008"], 5, 1);
-    compared(settings, &variants, |directory, variant, jitter| made_up(directory, &variant.name, variant.prepared.scenario(), jitter))
+    compared(settings, &variants, |directory, variant, jitter| {
+        made_up(directory, &variant.name, variant.prepared.scenario(), jitter)
+    })
 }
 
 /// Returns a comparison on a described system. Only with `drop`, its old leader stays writable and loses writes.
@@ -23,17 +25,18 @@ pub fn sample_of_a_system() -> Comparison {
 }
 
 /// Makes a comparison of the runs that `run` returns for a directory, a variant and a jitter.
-fn compared(settings: ComparisonSettings, variants: &[Variant], run: impl Fn(&str, &Variant, f64) -> RunResult) -> Comparison {
+fn compared(
+    settings: ComparisonSettings,
+    variants: &[Variant],
+    run: impl Fn(&str, &Variant, f64) -> RunResult,
+) -> Comparison {
     let planned = design(variants.len(), settings.repeat, settings.seed);
     let mut entries = vec![ComparisonJournalEntry::Begun { at: Timestamp::UNIX_EPOCH, settings }];
     let mut runs = BTreeMap::new();
     for (number, turn) in (1..).zip(planned) {
         let variant = &variants[turn.cell];
         let directory = format!("{}-{}", variant.name, turn.repetition);
-        runs.insert(
-            directory.clone(),
-            run(&directory, variant, f64::from(number) / 10.0),
-        );
+        runs.insert(directory.clone(), run(&directory, variant, f64::from(number) / 10.0));
         entries.push(ComparisonJournalEntry::Ran {
             cell: turn.cell,
             repetition: turn.repetition,

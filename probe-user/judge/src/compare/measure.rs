@@ -117,7 +117,8 @@ pub(super) const COURSE: &[Measure] = &[
 ];
 
 /// The measures that would say "never" if no role was watched.
-pub(super) const NEED_ROLES: [&str; 5] = ["detection", "leader_lost", "new_leader", "member_lost", "member_back"];
+pub(super) const NEED_ROLES: [&str; 5] =
+    ["detection", "leader_lost", "new_leader", "member_lost", "member_back"];
 
 /// The measures that include the clients that do not count.
 pub(super) const OF_ALL_CLIENTS: &[Measure] = &[

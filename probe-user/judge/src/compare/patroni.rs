@@ -68,5 +68,7 @@ pub(super) fn mistyped_setting(key: &str, meant: &str) -> VariantError {
 /// Returns whether only Patroni has this factor.
 pub(super) fn is_factor(key: &str) -> bool {
     let first = key.split('.').next().unwrap_or_default();
-    LAB.contains(&key.strip_prefix("lab.").unwrap_or(key)) || SETTINGS.contains(&first) || ["timings", "etcd"].contains(&key)
+    LAB.contains(&key.strip_prefix("lab.").unwrap_or(key))
+        || SETTINGS.contains(&first)
+        || ["timings", "etcd"].contains(&key)
 }

@@ -7,8 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ComparisonJournalEntry, ComparisonSettings, Factor, Measure, Reading, SIGNIFICANCE, Spread,
-    Unit,
+    ComparisonJournalEntry, ComparisonSettings, Factor, Measure, Reading, SIGNIFICANCE, Spread, Unit,
     statistics::{chance, holm, least_chance},
     system::{are_alike, measures},
 };
@@ -179,8 +178,9 @@ impl Comparison {
         let (took_s, interrupted, stopped) =
             ended.map_or_else(|| (None, false, killed()), |(took, stop, why)| (Some(took), stop, why));
         let measures = measures(runs.values().find_map(|run| run.environment.as_ref()));
-        let cells: Vec<Combination> =
-            (0..settings.cells.len()).map(|cell| cell_of(cell, &settings, entries, runs, &measures)).collect();
+        let cells: Vec<Combination> = (0..settings.cells.len())
+            .map(|cell| cell_of(cell, &settings, entries, runs, &measures))
+            .collect();
         let mut environments: Vec<Environment> = Vec::new();
         for environment in runs.values().filter_map(|run| run.environment.as_ref()) {
             if !environments.iter().any(|known| are_alike(known, environment)) {

@@ -4,13 +4,14 @@ pub(super) use super::patroni::{LAB, SETTINGS, is_version, mistyped_setting, tim
 
 use super::{
     Factor, VariantError, described,
-    measure::{COURSE, FIGURES, NEED_ROLES, Measure, OF_ALL_CLIENTS, joined},
+    measure::{COURSE, FIGURES, Measure, NEED_ROLES, OF_ALL_CLIENTS, joined},
     patroni, postgres,
 };
 use netsplit_model::{cluster::Inventory, events::Environment, system::SystemKind};
 
 /// All measures, in the order of the reports: RTO, RPO and split brain come first.
-pub const MEASURES: &[Measure] = &joined::<23>(&[FIGURES, COURSE, postgres::MEASURES, patroni::MEASURES, OF_ALL_CLIENTS]);
+pub const MEASURES: &[Measure] =
+    &joined::<23>(&[FIGURES, COURSE, postgres::MEASURES, patroni::MEASURES, OF_ALL_CLIENTS]);
 
 /// Returns the measures that runs in this environment can have.
 pub(super) fn measures(on: Option<&Environment>) -> Vec<Measure> {
@@ -30,7 +31,11 @@ pub fn check_factors(factors: &[Factor], cluster: &Inventory) -> Result<(), Vari
     factors.iter().try_for_each(|factor| {
         described::check(factor, cluster)?;
         if patroni::is_factor(&factor.key) {
-            return Err(VariantError::nowhere(&factor.key, "only Patroni has it", &described::factors(cluster)));
+            return Err(VariantError::nowhere(
+                &factor.key,
+                "only Patroni has it",
+                &described::factors(cluster),
+            ));
         }
         Ok(())
     })

@@ -3,10 +3,11 @@
 use std::{collections::BTreeMap, path::Path, slice, sync::atomic::Ordering};
 
 use super::{
-    Comparison, ComparisonJournalEntry, JOURNAL, Reading, Strength, VariantError, check_factors, sample_of_a_system, variants,
-    system::are_alike,
+    Comparison, ComparisonJournalEntry, JOURNAL, Reading, Strength, VariantError, check_factors,
     made_up::{made_up, planned},
-    read_journal, run,
+    read_journal, run, sample_of_a_system,
+    system::are_alike,
+    variants,
 };
 use crate::{
     crew::{
@@ -16,7 +17,10 @@ use crate::{
     hunt::made_up_system::cluster,
     verdict::RunVerdict,
 };
-use netsplit_model::{cluster::{Inventory, LabFacts, Timings}, policy::Action};
+use netsplit_model::{
+    cluster::{Inventory, LabFacts, Timings},
+    policy::Action,
+};
 
 struct Silent;
 
@@ -162,9 +166,11 @@ fn a_described_system_has_the_lost_writes_of_all_clients_and_no_measure_of_anoth
     assert_eq!(names[..4], ["writes_stopped", "writes_lost", "two_primaries", "lost_anywhere"]);
     assert!(!names.contains(&"rest_timeouts") && !names.contains(&"session_hung"), "{names:?}");
     assert_eq!(comparison.cells[0].runs[0].readings.len(), names.len());
-    for (measure, strength) in
-        [("writes_lost", Strength::Alike), ("lost_anywhere", Strength::Larger), ("two_primaries", Strength::Larger)]
-    {
+    for (measure, strength) in [
+        ("writes_lost", Strength::Alike),
+        ("lost_anywhere", Strength::Larger),
+        ("two_primaries", Strength::Larger),
+    ] {
         assert_eq!(difference(&comparison, measure, "drop", "reset").strength, strength, "{measure}");
     }
 }
@@ -180,14 +186,17 @@ fn environments_differ_by_their_system_and_its_variables() {
 
 #[test]
 fn factors_that_a_system_lacks_are_refused_with_a_fix() {
-    let refusal = |key: &str, cluster: &Inventory| {
-        match check_factors(&[format!("{key}=1,2").parse().expect("a factor")], cluster) {
-            Err(VariantError::Nowhere { why, help, .. }) => format!("{why}; {help}"),
-            other => format!("{other:?}"),
-        }
+    let refusal = |key: &str, cluster: &Inventory| match check_factors(
+        &[format!("{key}=1,2").parse().expect("a factor")],
+        cluster,
+    ) {
+        Err(VariantError::Nowhere { why, help, .. }) => format!("{why}; {help}"),
+        other => format!("{other:?}"),
     };
     let usual = Inventory::new("main", Timings::FAST, cluster().nodes);
-    for key in ["timings", "local", "patroni", "etcd", "etcd_members", "lab.ttl", "synchronous_mode", "client.route"] {
+    for key in
+        ["timings", "local", "patroni", "etcd", "etcd_members", "lab.ttl", "synchronous_mode", "client.route"]
+    {
         let fix = "vary `action`, `ports`, `backend` or `set.QUORUM`, or a path such as step.2.wait";
         assert_eq!(refusal(key, &cluster()), format!("only Patroni has it; {fix}"));
         assert_eq!(refusal(key, &usual), "Ok(())");
@@ -202,7 +211,8 @@ fn factors_that_a_system_lacks_are_refused_with_a_fix() {
 
 #[test]
 fn the_shipped_comparison_of_actions_runs_on_a_described_system() {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../policies/comparisons/drop-reject-reset.toml");
+    let file =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../policies/comparisons/drop-reject-reset.toml");
     let varied = |factor: &str| variants(&file, &[factor.parse().expect("a factor")]).expect("variants");
     let actions = varied("action=drop,reject,reset").into_iter().map(|variant| {
         assert_eq!(variant.prepared.unmet(&cluster()), [""; 0]);
@@ -216,7 +226,8 @@ fn the_shipped_comparison_of_actions_runs_on_a_described_system() {
 fn the_action_of_a_topology_can_be_varied_also_if_it_cuts_every_protocol() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("s.toml");
-    let cut = "[[step]]\n[[step.topology]]\nkind = 'isolate'\nnode = '@leader'\nprotocol = 'any'\naction = 'drop'";
+    let cut =
+        "[[step]]\n[[step.topology]]\nkind = 'isolate'\nnode = '@leader'\nprotocol = 'any'\naction = 'drop'";
     std::fs::write(&file, format!("title = 'x'\nexpect = []\n{cut}\n[[step]]\nrevert = true")).expect("room");
     let all = variants(&file, &["action=drop,reject,reset".parse().expect("a factor")]).expect("variants");
     let terms = all.iter().flat_map(|variant| variant.prepared.policies.iter().flatten()).map(|policy| {

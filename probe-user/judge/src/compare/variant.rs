@@ -148,7 +148,9 @@ impl Texts {
     fn with(&self, key: &str, level: &str) -> Result<Self, VariantError> {
         if key == "timings" {
             let all = timings(level)?;
-            return all.iter().try_fold(self.clone(), |texts, (key, seconds)| texts.with(key, &seconds.to_string()));
+            return all
+                .iter()
+                .try_fold(self.clone(), |texts, (key, seconds)| texts.with(key, &seconds.to_string()));
         }
         if let Some(setting) = setting_of(key) {
             return self.setting(setting, level);

@@ -85,7 +85,7 @@ pub(super) fn guess(scenario: &Scenario, cluster: &Inventory) -> Duration {
         let bound = step.bound().and_then(|bound| bound.evaluate(&scope).ok()).unwrap_or_default();
         let certain = matches!(step.kind, StepKind::Wait(_));
         // A very long timeout, such as that of a reboot, says nothing about the usual time.
-        let usual = bound.mul_f64(PART).min(cluster.timings.ttl());
+        let usual = bound.mul_f64(PART).min(cluster.detection());
         sum = sum.saturating_add(if certain { bound } else { usual });
     }
     sum
@@ -145,6 +145,13 @@ mod tests {
         let patient =
             Scenario::parse("s.toml", "s", &text.replace("cut + 10s", "15m")).expect("a good scenario");
         assert_eq!(guess(&patient, &cluster), seconds(3 + 4 + 20), "at most the ttl");
+    }
+
+    #[test]
+    fn a_guess_for_a_described_system_follows_from_its_failover() {
+        let text = "title = 'x'\nexpect = []\n[[step]]\nwait = '2 * failover'\n[[step]]\nuntil = 'healthy'\nwithin = '15m'";
+        let scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
+        assert_eq!(guess(&scenario, &crate::hunt::made_up_system::cluster()), seconds(20 + 10));
     }
 
     #[test]

@@ -114,7 +114,10 @@ fn unhealthy(result: &RunResult, events: &[Event]) -> Option<String> {
         result.environment.iter().flat_map(|on| on.nodes.iter().map(String::as_str)).collect();
     let lacks = view.lacks(&nodes);
     // Which node it is, and how far it came, depends on chance.
-    let of_a_node = |lack: &&String| nodes.iter().any(|node| lack.starts_with(&format!("{node}: ")));
+    let of_a_node = |lack: &&String| {
+        let mut rest = nodes.iter().filter_map(|node| lack.strip_prefix(node));
+        rest.any(|rest| [": ", " is down", " is unknown", " is not ready"].iter().any(|state| rest.starts_with(state)))
+    };
     let story = match lacks.iter().find(|lack| !of_a_node(lack)) {
         Some(lack) => {
             let words = lack.split(' ').map(|word| if nodes.contains(&word) { "a node" } else { word });

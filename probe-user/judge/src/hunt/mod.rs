@@ -15,18 +15,20 @@ mod scenario;
 mod search;
 mod system;
 
-pub use described::{ServerAction, ServerVerb};
+#[cfg(any(test, feature = "made-up"))]
+pub use described::made_up as made_up_system;
 #[cfg(any(test, feature = "made-up"))]
 pub use described::made_up::sample_of_a_system;
-#[cfg(any(test, feature = "made-up"))]
-pub(crate) use described::made_up as made_up_system;
+pub use described::{ServerAction, ServerVerb};
 pub use harm::{Harm, HarmKind};
 pub use journal::{HuntJournalEntry, HuntSettings, JOURNAL, Trial, TrialOutcome, read_journal};
-#[cfg(any(test, feature = "made-up"))]
-pub use system::sample;
-pub use recipe::{CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait};
+pub use recipe::{
+    CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait,
+};
 pub use refusal::{Refusal, check};
 pub use result::{CutSummary, Find, HuntResult, SimilarFind};
 pub use runner::{HuntListener, HuntNotice, run};
 pub use search::{HarmTrials, REPEATS, Search, finds};
+#[cfg(any(test, feature = "made-up"))]
+pub use system::sample;
 pub use system::{ActionKind, Ports, RecipeAction, Space, tolerable};

@@ -153,7 +153,11 @@ impl Disruption {
             Self::Cut(cut) => match cut.peers {
                 PeerGroup::All => cut.node == NodeRole::Leader && cut.ports.are_vital(),
                 PeerGroup::Store | PeerGroup::Nodes => cut.node == NodeRole::Leader,
-                PeerGroup::Members | PeerGroup::Proxy | PeerGroup::OneStandby | PeerGroup::Followers | PeerGroup::OneFollower => false,
+                PeerGroup::Members
+                | PeerGroup::Proxy
+                | PeerGroup::OneStandby
+                | PeerGroup::Followers
+                | PeerGroup::OneFollower => false,
             },
             Self::Server(act) => act.node != NodeRole::Follower,
             Self::Act(act) => act.ousts_the_leader(),
@@ -192,7 +196,9 @@ impl Disruption {
                 a.action != b.action,
             ]),
             (Self::Act(a), Self::Act(b)) => 3 * u32::from(a.what != b.what) + u32::from(a.node != b.node),
-            (Self::Server(a), Self::Server(b)) => differ(&[a.verb != b.verb, a.server != b.server, a.node != b.node]),
+            (Self::Server(a), Self::Server(b)) => {
+                differ(&[a.verb != b.verb, a.server != b.server, a.node != b.node])
+            }
             (Self::Revert, Self::Revert) => 0,
             _ => 5,
         }
@@ -260,8 +266,9 @@ impl Recipe {
 
     /// Returns the recipe with the same names for the same nodes: at the first step, the leader is the first leader.
     fn tidy(mut self) -> Self {
-        if let Some(Disruption::Act(RecipeAction { node, .. }) | Disruption::Server(ServerAction { node, .. })) =
-            self.0.first_mut().map(|step| &mut step.disruption)
+        if let Some(
+            Disruption::Act(RecipeAction { node, .. }) | Disruption::Server(ServerAction { node, .. }),
+        ) = self.0.first_mut().map(|step| &mut step.disruption)
             && *node == NodeRole::FirstLeader
         {
             *node = NodeRole::Leader;

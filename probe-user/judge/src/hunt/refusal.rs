@@ -19,9 +19,13 @@ pub struct Refusal {
 pub fn check(cluster: &Inventory, is_lab: bool, directory: &Path) -> Result<(), Refusal> {
     const COMMANDS: &str = "a hunt needs [system] with `role`, `write` and `read`";
     let (name, system) = (cluster.name(), cluster.system_facts());
-    let blind = |why, fix| Refusal { why: format!("a hunt on `{name}` would find no lost writes: {why}"), fix };
+    let blind =
+        |why, fix| Refusal { why: format!("a hunt on `{name}` would find no lost writes: {why}"), fix };
     if let Some(why) = cluster.why_no_roles() {
-        return Err(Refusal { why: format!("a hunt on `{name}` could not find the leader: {why}"), fix: COMMANDS });
+        return Err(Refusal {
+            why: format!("a hunt on `{name}` could not find the leader: {why}"),
+            fix: COMMANDS,
+        });
     }
     if let Some(why) = system.as_ref().and_then(SystemFacts::why_unread) {
         return Err(blind(why, COMMANDS));

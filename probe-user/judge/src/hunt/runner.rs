@@ -11,7 +11,10 @@ use jiff::Timestamp;
 
 use super::{
     Harm, HuntJournalEntry, HuntResult, HuntSettings, JOURNAL, Search, Trial, TrialOutcome,
-    journal::tried, read_journal, scenario::prepare, system::{Hunted, hunted},
+    journal::tried,
+    read_journal,
+    scenario::prepare,
+    system::{Hunted, hunted},
 };
 use crate::{
     crew::{ClusterPool, Job},
@@ -204,7 +207,8 @@ impl<'h> Hunt<'h> {
         let inventory = pool.inventory(&main).ok_or_else(|| "there is no cluster".to_owned())?;
         let hunted = hunted(inventory.system_facts().as_ref());
         let id = trial.directory();
-        let prepared = prepare(&hunted.scenario(&trial.recipe, None), &id)?.accepting(&hunted.tolerable(inventory));
+        let prepared =
+            prepare(&hunted.scenario(&trial.recipe, None), &id)?.accepting(&hunted.tolerable(inventory));
         let job = Job { id: &id, prepared: &prepared, backend: None, repetition: 1, directory: id.clone() };
         let directory = self.directory.join(&id);
         // A directory without an entry in the journal is from a trial that was interrupted.

@@ -121,7 +121,8 @@ impl Search {
             if found.ran < 2 || 2 * found.did <= found.ran {
                 return None;
             }
-            let simpler = small.simpler_among(&*self.faults).into_iter().find(|recipe| tried.of(recipe).is_empty());
+            let simpler =
+                small.simpler_among(&*self.faults).into_iter().find(|recipe| tried.of(recipe).is_empty());
             simpler.or_else(|| (begun < REPEATS).then(|| small.clone()))
         })
     }

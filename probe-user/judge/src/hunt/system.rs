@@ -7,9 +7,18 @@ use serde::{Deserialize, Serialize};
 pub use super::patroni::made_up::sample;
 pub use super::patroni::{ActionKind, RecipeAction, Space, tolerable};
 
-use super::{Disruption, Recipe, RecipeCut, described::Described, patroni::Patroni, scenario::{ALL_BUT_SSH, FindFacts}};
+use super::{
+    Disruption, Recipe, RecipeCut,
+    described::Described,
+    patroni::Patroni,
+    scenario::{ALL_BUT_SSH, FindFacts},
+};
 use crate::record::{Figures, View};
-use netsplit_model::{accept::Accept, cluster::Inventory, system::{SystemFacts, Word}};
+use netsplit_model::{
+    accept::Accept,
+    cluster::Inventory,
+    system::{SystemFacts, Word},
+};
 
 /// What a hunt has to know of a kind of system.
 pub(super) trait Hunted {
@@ -66,7 +75,10 @@ pub(super) fn hunted(system: Option<&SystemFacts>) -> Box<dyn Hunted> {
 /// Names a system in a message.
 pub(super) fn named(system: Option<&SystemFacts>) -> String {
     let Some(system) = system else { return "Patroni".to_owned() };
-    system.name.as_ref().map_or_else(|| "a system without a name".to_owned(), |name| format!("the system `{name}`"))
+    system
+        .name
+        .as_ref()
+        .map_or_else(|| "a system without a name".to_owned(), |name| format!("the system `{name}`"))
 }
 
 /// The destination ports of the packets. `all` means all ports except 22 (SSH).

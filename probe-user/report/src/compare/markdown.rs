@@ -2,7 +2,7 @@
 
 use super::{
     short::short,
-    table::{legend, exceptions, introduction, sections, worst},
+    table::{exceptions, introduction, legend, sections, worst},
 };
 use crate::{
     figures::in_markdown,

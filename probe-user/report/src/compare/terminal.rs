@@ -4,7 +4,7 @@ use comfy_table::{Attribute, Cell, Table, TableComponent, presets};
 
 use super::{
     short::short,
-    table::{legend, Section, exceptions, introduction, sections, worst},
+    table::{Section, exceptions, introduction, legend, sections, worst},
 };
 use crate::{Paint, figures::in_terminal, table::fit};
 use netsplit_judge::compare::Comparison;

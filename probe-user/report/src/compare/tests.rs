@@ -103,7 +103,10 @@ fn the_reports_of_a_described_system_name_no_other_product() {
     let text = terminal(&comparison, Paint::Plain, 120);
     for report in [&text, &markdown(&comparison), &runs_csv(&comparison).expect("plain numbers")] {
         let report = report.to_lowercase();
-        assert!(["patroni", "postgres", "haproxy", "rest api"].iter().all(|word| !report.contains(word)), "{report}");
+        assert!(
+            ["patroni", "postgres", "haproxy", "rest api"].iter().all(|word| !report.contains(word)),
+            "{report}"
+        );
     }
     insta::assert_snapshot!(text);
 }

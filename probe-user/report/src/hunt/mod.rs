@@ -100,7 +100,12 @@ fn markdown(result: &HuntResult) -> String {
 
 /// Says in a few lines what was tried, on what, and how the time was spent.
 fn summary(result: &HuntResult) -> Vec<String> {
-    let on = result.environment.as_ref().and_then(tested).map(|system| format!(" on {system}")).unwrap_or_default();
+    let on = result
+        .environment
+        .as_ref()
+        .and_then(tested)
+        .map(|system| format!(" on {system}"))
+        .unwrap_or_default();
     let mut lines = vec![format!(
         "{} in {}{on}, {:.0} min, {} side by side, seed {}",
         counted(result.finds.len(), "find"),

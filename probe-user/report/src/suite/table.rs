@@ -1,7 +1,9 @@
 //! The table of the written procedure: its rows, and the text of their cells.
 
 use crate::{
-    Tone, compare::system::manager, figures,
+    Tone,
+    compare::system::manager,
+    figures,
     text::grouped,
     verdict::{NO_LIMIT, has_open_outage},
 };

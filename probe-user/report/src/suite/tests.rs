@@ -9,6 +9,7 @@ use jiff::Timestamp;
 use super::{exposition, html::html, junit::junit, markdown::markdown, terminal, write};
 use crate::{Paint, directory::json, junit_rules::assert_accepted, prometheus::tests::assert_exposition};
 use netsplit_judge::{
+    hunt::made_up_system,
     record::story::Story,
     scenario::{Row, Scenario},
     suite::{
@@ -155,6 +156,25 @@ fn result() -> (SuiteResult, BTreeMap<String, RunResult>) {
 fn the_terminal() {
     let (result, _) = result();
     insta::assert_snapshot!(terminal(&result, Paint::Plain, 150));
+}
+
+#[test]
+fn the_table_of_a_described_system_has_the_harm_on_the_side_that_was_cut_off() {
+    let scenario = Scenario::parse("s.toml", "cut", "title = 'A cut'\nexpect = []\n[[step]]\nwait = '2s'");
+    let story = made_up_system::story(&made_up_system::cluster(), None, true);
+    let run = RunResult::of("cut", &scenario.expect("a good scenario"), &story.events);
+    let SuiteJournalEntry::Begun { at, mut suite } = interrupted().0.remove(0) else { panic!("it begins") };
+    suite.sections = vec![SectionOutline { title: None, scenarios: vec![outline("cut", "", "A cut", "")] }];
+    "Partitions".clone_into(&mut suite.title);
+    let entries = [
+        SuiteJournalEntry::Begun { at, suite },
+        ran("cut", 1, Some("cut"), None),
+        SuiteJournalEntry::Ended { took_s: 80.0, interrupted: false, stopped: None },
+    ];
+    let report = markdown(&SuiteResult::of("out", &entries, &[("cut".to_owned(), run)].into()));
+    for said in ["+50 uncounted", "19.0 s", "waiting for kv"] {
+        assert!(report.contains(said), "{said}: {report}");
+    }
 }
 
 #[test]

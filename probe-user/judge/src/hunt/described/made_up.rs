@@ -2,8 +2,8 @@
 
 use crate::{
     hunt::{
-        CutAction, Disruption, Harm, HarmKind, HuntJournalEntry, HuntSettings, PeerGroup, Ports, Recipe, RecipeCut, Trial,
-        TrialOutcome, Wait, system::hunted,
+        CutAction, Disruption, Harm, HarmKind, HuntJournalEntry, HuntSettings, PeerGroup, Ports, Recipe,
+        RecipeCut, Trial, TrialOutcome, Wait, system::hunted,
     },
     record::story::{NODES, Story},
     scenario::Scenario,
@@ -21,8 +21,10 @@ const SYSTEM: &str = "[system]\nkind = 'commands'\nname = 'kv'\nfailover = '10s'
     [system.server.db]\nunit = 'kv'\nstart = 'kv serve'\n[system.server.voter]\nstart = 'kv vote'\n";
 
 /// Returns a lab of the system.
-pub(crate) fn cluster() -> Inventory {
-    let node = |(name, last)| format!("[[node]]\nname = '{name}'\ntransport = 'netns:{name}'\naddress = '10.88.0.{last}'\n");
+pub fn cluster() -> Inventory {
+    let node = |(name, last)| {
+        format!("[[node]]\nname = '{name}'\ntransport = 'netns:{name}'\naddress = '10.88.0.{last}'\n")
+    };
     let nodes: String = NODES.into_iter().zip(11..).map(node).collect();
     let cluster = Inventory::parse(&format!("{SYSTEM}{nodes}"), "inventory.toml").expect("a good inventory");
     Inventory { lab: Some(LabFacts::of_system("kv".to_owned(), Vec::new())), ..cluster }
@@ -43,13 +45,15 @@ fn environment(cluster: &Inventory) -> Environment {
 
 /// Returns a run in which the leader is cut off from 0 s to 20 s. If it `splits`, the leader goes on acknowledging the writes of the
 /// client beside it, and these are lost.
-pub(crate) fn story(cluster: &Inventory, accept: Option<Accept>, splits: bool) -> Story {
+pub fn story(cluster: &Inventory, accept: Option<Accept>, splits: bool) -> Story {
     let says = |story: Story, at, node: &str, leads: bool| {
-        let (role, writable) = if leads { (NodeRole::Leader, Writable::Yes) } else { (NodeRole::Follower, Writable::No) };
+        let (role, writable) =
+            if leads { (NodeRole::Leader, Writable::Yes) } else { (NodeRole::Follower, Writable::No) };
         story.tell(at, node, Source::System, role).tell(at, node, Source::System, writable)
     };
     let [old, new, _] = NODES;
-    let mut story = Story::default().tell(-10.0, "", Source::Scenario, Environment { accept, ..environment(cluster) });
+    let mut story =
+        Story::default().tell(-10.0, "", Source::Scenario, Environment { accept, ..environment(cluster) });
     for node in NODES {
         story = says(story, -9.0, node, node == old);
     }
@@ -69,7 +73,8 @@ pub(crate) fn story(cluster: &Inventory, accept: Option<Accept>, splits: bool) -
         .reverted(20.0, old)
         .step(20.0, 1, "revert", "end");
     let story = says(says(story, 6.0, new, true), steps_down, old, false);
-    let mut story = story.rows(31.0, &[]).kept(31.0, |client, at| client != beside || at < 0.0).over(31.5, 2, None);
+    let mut story =
+        story.rows(31.0, &[]).kept(31.0, |client, at| client != beside || at < 0.0).over(31.5, 2, None);
     story.events.sort_by_key(|event| event.boot_ns);
     story
 }
@@ -83,12 +88,21 @@ pub fn sample_of_a_system() -> Vec<HuntJournalEntry> {
     let whole = RecipeCut::isolation(PeerGroup::Nodes);
     let data = RecipeCut { ports: Ports::Named("data".parse().expect("a name")), ..whole };
     let harm = Harm { kind: HarmKind::LostWrites, story: "Two nodes were writable".to_owned() };
-    let trials = [(whole, true), (data, true), (data, true), (RecipeCut { action: CutAction::Flap, ..whole }, false)];
+    let trials =
+        [(whole, true), (data, true), (data, true), (RecipeCut { action: CutAction::Flap, ..whole }, false)];
     let trials = (1..).zip(trials).map(|(number, (cut, hurts))| {
-        let figures = RunResult::of("0001", &scenario, &story(&cluster, Some(accept.clone()), hurts).events).figures;
-        let outcome = TrialOutcome { harm: hurts.then(|| harm.clone()), figures, steps_s: 30.0, pause_s: 0.1 };
+        let figures =
+            RunResult::of("0001", &scenario, &story(&cluster, Some(accept.clone()), hurts).events).figures;
+        let outcome =
+            TrialOutcome { harm: hurts.then(|| harm.clone()), figures, steps_s: 30.0, pause_s: 0.1 };
         let recipe = Recipe::of(&[(Disruption::Cut(cut), Wait::Long)]);
-        HuntJournalEntry::Tried(Box::new(Trial { number, recipe, outcome: Some(outcome), error: None, took_s: 40.0 }))
+        HuntJournalEntry::Tried(Box::new(Trial {
+            number,
+            recipe,
+            outcome: Some(outcome),
+            error: None,
+            took_s: 40.0,
+        }))
     });
     let settings = HuntSettings { seed: 7, for_s: 180, labs: 1, by_chance: false };
     let begun = HuntJournalEntry::Begun { at: jiff::Timestamp::UNIX_EPOCH, settings };

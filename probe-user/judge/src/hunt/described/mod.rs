@@ -2,7 +2,7 @@
 
 mod action;
 #[cfg(any(test, feature = "made-up"))]
-pub(crate) mod made_up;
+pub mod made_up;
 mod scenario;
 mod space;
 #[cfg(test)]

@@ -26,7 +26,9 @@ pub(super) fn text(recipe: &Recipe, failover: Duration, facts: Option<&FindFacts
     let title = format!("title = \"{}\"", sentence(recipe.in_words()));
     let expectation = facts.and_then(expectation);
     let mut head = vec![title];
-    head.extend(facts.map(|FindFacts { harm, times, .. }| format!("description = \"\"\"\n{harm}.\n{times}.\n\"\"\"")));
+    head.extend(
+        facts.map(|FindFacts { harm, times, .. }| format!("description = \"\"\"\n{harm}.\n{times}.\n\"\"\"")),
+    );
     head.extend(expectation.is_none().then(|| "expect = []".to_owned()));
     let mut parts = vec![head.join("\n")];
     let lab = facts.and_then(|facts| facts.lab).filter(|lab| !lab.set.is_empty());
@@ -81,7 +83,10 @@ fn expectation(facts: &FindFacts<'_>) -> Option<String> {
 fn cut_step(cut: RecipeCut, number: usize, failover: Duration) -> String {
     let place = match (cut.peers, cut.way) {
         (PeerGroup::All, way) => {
-            format!("[[step.rule]]\nnode = \"{}\"\ndirection = \"{way}\"\npeers = [\"*\"]", cut.node.words().1)
+            format!(
+                "[[step.rule]]\nnode = \"{}\"\ndirection = \"{way}\"\npeers = [\"*\"]",
+                cut.node.words().1
+            )
         }
         (PeerGroup::OneFollower, _) => cut.topology("@any-replica"),
         (PeerGroup::Nodes, Direction::Both) => cut.topology("*"),

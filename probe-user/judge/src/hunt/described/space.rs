@@ -2,7 +2,8 @@
 
 use super::{ServerAction, ServerVerb};
 use crate::hunt::{
-    CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeCut, RecipeStep, Wait, system::Faults,
+    CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeCut, RecipeStep, Wait,
+    system::Faults,
 };
 use netsplit_model::{cluster::Inventory, policy::Direction, system::Word};
 
@@ -34,7 +35,9 @@ impl SystemSpace {
         let can = |verb: ServerVerb, name: &Word| {
             cluster.nodes.iter().all(|node| {
                 node.server.get(name).is_some_and(|spec| {
-                    verb == ServerVerb::Pause || spec.unit.is_some() || cluster.lab.is_some() && spec.start.is_some()
+                    verb == ServerVerb::Pause
+                        || spec.unit.is_some()
+                        || cluster.lab.is_some() && spec.start.is_some()
                 })
             })
         };
@@ -52,7 +55,9 @@ impl SystemSpace {
     fn has(&self, cut: RecipeCut) -> bool {
         let leads = cut.node == NodeRole::Leader;
         match cut.peers {
-            PeerGroup::All => (leads || self.nodes > 1) && (cut.ports == Ports::All || cut.way == Direction::In),
+            PeerGroup::All => {
+                (leads || self.nodes > 1) && (cut.ports == Ports::All || cut.way == Direction::In)
+            }
             // For a cut in one direction, policies have no word for all nodes except a follower.
             PeerGroup::Nodes => self.nodes > 1 && (leads || cut.way == Direction::Both),
             PeerGroup::Followers => self.nodes > 2 && !leads && cut.way == Direction::Both,
@@ -96,16 +101,19 @@ impl Faults for SystemSpace {
             cuts.iter().filter(|cut| self.has(**cut)).map(|cut| Disruption::Cut(*cut)).collect()
         };
         let shapes = possible(&SIDES.map(|(node, peers)| RecipeCut { node, peers, ..alone }));
-        let ports = possible(&self.ports.iter().map(|&ports| RecipeCut { ports, ..alone }).collect::<Vec<_>>());
+        let ports =
+            possible(&self.ports.iter().map(|&ports| RecipeCut { ports, ..alone }).collect::<Vec<_>>());
         let ways = possible(&[Direction::In, Direction::Out].map(|way| RecipeCut { way, ..alone }));
-        let actions = [CutAction::Flap, CutAction::Reject, CutAction::Reset, CutAction::Delay, CutAction::Lose];
+        let actions =
+            [CutAction::Flap, CutAction::Reject, CutAction::Reset, CutAction::Delay, CutAction::Lose];
         let actions = possible(&actions.map(|action| RecipeCut { action, ..alone }));
         let one = [shapes, ports.clone(), self.actions(NodeRole::Leader).collect(), ways, actions].concat();
         let one = one.into_iter().map(|disruption| Recipe::of(&[(disruption, Wait::Long)]));
         // The followers fall behind, and then the leader is gone.
         let behind = [possible(&[alone]), ports].concat();
         let pairs = behind.into_iter().flat_map(|cut| {
-            self.actions(NodeRole::FirstLeader).map(move |act| Recipe::of(&[(cut, Wait::Brief), (act, Wait::Long)]))
+            self.actions(NodeRole::FirstLeader)
+                .map(move |act| Recipe::of(&[(cut, Wait::Brief), (act, Wait::Long)]))
         });
         one.chain(pairs).collect()
     }
@@ -121,7 +129,12 @@ impl Faults for SystemSpace {
         };
         let mut cuts: Vec<_> = wide.map(|peers| RecipeCut { peers, ..cut }).into_iter().collect();
         cuts.extend(ports().filter(|_| is_both).map(|ports| RecipeCut { ports, way: Direction::In, ..cut }));
-        cuts.extend([Direction::In, Direction::Out].into_iter().filter(|_| is_both).map(|way| RecipeCut { way, ..cut }));
+        cuts.extend(
+            [Direction::In, Direction::Out]
+                .into_iter()
+                .filter(|_| is_both)
+                .map(|way| RecipeCut { way, ..cut }),
+        );
         cuts.extend(ports().map(|ports| RecipeCut { ports, ..cut }));
         cuts.extend(narrow.iter().map(|&peers| RecipeCut { peers, ..cut }));
         cuts.retain(|cut| self.has(*cut));
@@ -130,7 +143,8 @@ impl Faults for SystemSpace {
 
     fn allows(&self, recipe: &Recipe) -> bool {
         let steps = &recipe.0;
-        recipe.makes_sense() && (1..steps.len()).all(|index| can_follow(steps[index].disruption, &steps[..index]))
+        recipe.makes_sense()
+            && (1..steps.len()).all(|index| can_follow(steps[index].disruption, &steps[..index]))
     }
 
     /// A described system has few ports and servers, so there is little else to find meanwhile.

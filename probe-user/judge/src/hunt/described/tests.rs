@@ -1,3 +1,5 @@
+mod runs;
+
 use std::{fs, path::Path, time::Duration};
 
 use miette::Diagnostic;
@@ -9,8 +11,8 @@ use super::{
 };
 use crate::{
     hunt::{
-        Disruption, Harm, HarmKind, HuntResult, JOURNAL, NodeRole, PeerGroup, Ports, REPEATS, Recipe, RecipeCut, Search, Trial,
-        TrialOutcome, Wait, check, finds,
+        Disruption, Harm, HarmKind, HuntResult, JOURNAL, NodeRole, PeerGroup, Ports, REPEATS, Recipe,
+        RecipeCut, Search, Trial, TrialOutcome, Wait, check, finds,
         scenario::{FindFacts, prepare},
         system::{Faults, Hunted, hunted},
     },
@@ -37,7 +39,8 @@ fn changed(change: impl Fn(&mut System)) -> Inventory {
 }
 
 fn judged(story: &Story) -> RunResult {
-    let scenario = Scenario::parse("s.toml", "s", "title = 't'\nstep = [{ wait = '1s' }]\nexpect = []").unwrap();
+    let scenario =
+        Scenario::parse("s.toml", "s", "title = 't'\nstep = [{ wait = '1s' }]\nexpect = []").unwrap();
     RunResult::of("s", &scenario, &story.events)
 }
 
@@ -80,7 +83,8 @@ fn writes_that_an_isolated_leader_loses_are_found_and_shrunk_in_seven_runs() {
 
 #[test]
 fn a_hunt_begins_with_every_shape_port_and_server() {
-    let titles: Vec<_> = hunt(&cluster(), 21, false, |_| false).iter().map(|trial| trial.recipe.in_words()).collect();
+    let titles: Vec<_> =
+        hunt(&cluster(), 21, false, |_| false).iter().map(|trial| trial.recipe.in_words()).collect();
     insta::assert_snapshot!(titles.join("\n"));
 }
 
@@ -111,7 +115,9 @@ fn on_hosts_a_server_without_a_unit_is_only_paused() {
     let verbs = |name: &str| -> Vec<_> {
         let all = SystemSpace::of(&hosts).disruptions(true).into_iter();
         all.filter_map(|disruption| match disruption {
-            Disruption::Server(act) if act.server.as_str() == name && act.node == NodeRole::Leader => Some(act.verb),
+            Disruption::Server(act) if act.server.as_str() == name && act.node == NodeRole::Leader => {
+                Some(act.verb)
+            }
             _ => None,
         })
         .collect()
@@ -131,7 +137,8 @@ fn writes_that_only_a_client_beside_a_node_lost_are_harm() {
     let accepting = |accept| Inventory { accept, ..cluster() };
     let lossy = accepting(Accept { lost_writes: Some(CountLimit::AtMost(500)), ..Accept::default() });
     assert_eq!(harm(&lossy, true), Some(HarmKind::SplitBrain));
-    let hasty = accepting(Accept { outage: Some(TimeLimit::AtMost(Duration::from_secs(3))), ..Accept::default() });
+    let hasty =
+        accepting(Accept { outage: Some(TimeLimit::AtMost(Duration::from_secs(3))), ..Accept::default() });
     assert_eq!(harm(&hasty, false), Some(HarmKind::Outage));
     assert_eq!(system().tolerable(&cluster()).outage_s(), Some(15.0));
 }
@@ -156,15 +163,23 @@ fn the_scenario_of_a_find_fails_only_if_the_harm_shows() {
     let verdict = |kind: HarmKind, limit, splits| {
         let harm = Harm { kind, story: kind.to_string() };
         let outage = Some(TimeLimit::AtMost(Duration::from_secs(limit)));
-        let facts = FindFacts { harm: &harm, times: "Seen".to_owned(), lab: Some(&lab), watchdog: false, outage };
+        let facts =
+            FindFacts { harm: &harm, times: "Seen".to_owned(), lab: Some(&lab), watchdog: false, outage };
         let scenario = Scenario::parse("s", "s", &system().scenario(&recipe, Some(&facts))).unwrap();
         assert_eq!(scenario.lab.set, lab.set);
         RunResult::of("s", &scenario, &story(&cluster(), None, splits).events).verdict
     };
     for kind in [HarmKind::LostWrites, HarmKind::SplitBrain] {
-        assert_eq!([true, false].map(|splits| verdict(kind, 15, splits)), [RunVerdict::Fail, RunVerdict::Pass], "{kind}");
+        assert_eq!(
+            [true, false].map(|splits| verdict(kind, 15, splits)),
+            [RunVerdict::Fail, RunVerdict::Pass],
+            "{kind}"
+        );
     }
-    assert_eq!([3, 15].map(|limit| verdict(HarmKind::Outage, limit, false)), [RunVerdict::Fail, RunVerdict::Pass]);
+    assert_eq!(
+        [3, 15].map(|limit| verdict(HarmKind::Outage, limit, false)),
+        [RunVerdict::Fail, RunVerdict::Pass]
+    );
     assert_eq!(verdict(HarmKind::NotHealthy, 15, false), RunVerdict::Pass);
 }
 
@@ -187,7 +202,8 @@ fn a_cluster_without_roles_or_a_client_is_refused() {
 #[test]
 fn a_hunt_goes_on_only_with_its_own_system() {
     let folder = tempfile::tempdir().unwrap();
-    let lines: Vec<_> = sample_of_a_system().iter().map(|entry| serde_json::to_string(entry).unwrap()).collect();
+    let lines: Vec<_> =
+        sample_of_a_system().iter().map(|entry| serde_json::to_string(entry).unwrap()).collect();
     fs::write(folder.path().join(JOURNAL), lines.join("\n")).unwrap();
     assert!(check(&cluster(), true, folder.path()).is_ok());
     let usual = Inventory::new("main", Timings::FAST, cluster().nodes);

@@ -130,7 +130,11 @@ impl RecipeCut {
             (_, Direction::Both) => self.topology("*"),
             _ => self.topology("@replica"),
         };
-        let ports = if self.peers == PeerGroup::Store { "\npeer_ports = [\"store\"]".to_owned() } else { self.ports.keys() };
+        let ports = if self.peers == PeerGroup::Store {
+            "\npeer_ports = [\"store\"]".to_owned()
+        } else {
+            self.ports.keys()
+        };
         let head = cut_head(number);
         format!("{head}\n\n{place}\nprotocol = \"tcp\"{ports}\n{}", self.action.keys())
     }

@@ -2,8 +2,8 @@
 
 use super::{ActionKind, RecipeAction};
 use crate::hunt::{
-    CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeCut, Search, Wait, scenario::prepare,
-    system::Faults,
+    CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeCut, Search, Wait,
+    scenario::prepare, system::Faults,
 };
 use netsplit_model::{cluster::Inventory, policy::Direction};
 
@@ -139,9 +139,7 @@ impl Disruption {
             };
             role && there
         };
-        let acts = ActionKind::ALL
-            .into_iter()
-            .flat_map(|what| ROLES.map(|node| RecipeAction { what, node }));
+        let acts = ActionKind::ALL.into_iter().flat_map(|what| ROLES.map(|node| RecipeAction { what, node }));
         let acts = acts.filter(possible).map(Self::Act);
         let revert = (!first).then_some(Self::Revert);
         RecipeCut::all(space).map(Self::Cut).chain(acts).chain(revert).collect()

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 
 use super::{
     short::short,
-    table::{legend, Section as Table, exceptions, introduction, sections, worst},
+    table::{Section as Table, exceptions, introduction, legend, sections, worst},
 };
 use crate::{
     directory::link,

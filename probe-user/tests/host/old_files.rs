@@ -1,7 +1,11 @@
 //! Tests that the command still takes files that were written for its first version, and runs that an early version recorded.
 //! Do not change these files: a new key must be optional.
 
-use std::{fs, path::{Path, PathBuf}, process::Command};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use serde_json::{Value, json};
 
@@ -71,7 +75,8 @@ fn a_stored_hunt_has_the_same_result() {
 
 #[test]
 fn a_stored_comparison_has_the_same_numbers() {
-    let runs = ["drop-1/events.jsonl", "drop-1/scenario.toml", "reset-1/events.jsonl", "reset-1/scenario.toml"];
+    let runs =
+        ["drop-1/events.jsonl", "drop-1/scenario.toml", "reset-1/events.jsonl", "reset-1/scenario.toml"];
     let (folder, from) = stored("comparison", &[&["comparison.jsonl"][..], &runs].concat());
     let now = folder.path().join("comparison");
     assert_eq!(report(&now).0, Some(0));

@@ -116,7 +116,9 @@ fn unhealthy(result: &RunResult, events: &[Event]) -> Option<String> {
     // Which node it is, and how far it came, depends on chance.
     let of_a_node = |lack: &&String| {
         let mut rest = nodes.iter().filter_map(|node| lack.strip_prefix(node));
-        rest.any(|rest| [": ", " is down", " is unknown", " is not ready"].iter().any(|state| rest.starts_with(state)))
+        rest.any(|rest| {
+            [": ", " is down", " is unknown", " is not ready"].iter().any(|state| rest.starts_with(state))
+        })
     };
     let story = match lacks.iter().find(|lack| !of_a_node(lack)) {
         Some(lack) => {

@@ -57,13 +57,22 @@ impl ClusterPool for Pool<'_> {
         Ok(well())
     }
 
-    fn run(&mut self, _: &LabNeeds, job: &Job<'_>, directory: &Path, _: &mut dyn RunListener) -> Result<RunResult, RunError> {
+    fn run(
+        &mut self,
+        _: &LabNeeds,
+        job: &Job<'_>,
+        directory: &Path,
+        _: &mut dyn RunListener,
+    ) -> Result<RunResult, RunError> {
         self.runs.fetch_add(1, Ordering::Relaxed);
         let scenario = job.prepared.scenario();
-        let splits = self.loses && scenario.title.contains("the other nodes") && !scenario.title.ends_with("a moment");
+        let splits =
+            self.loses && scenario.title.contains("the other nodes") && !scenario.title.ends_with("a moment");
         let events = story(&self.cluster, Some(scenario.accept.clone()), splits).events;
         let lines: Vec<_> = events.iter().map(|event| serde_json::to_string(event).unwrap() + "\n").collect();
-        fs::create_dir_all(directory).and_then(|()| fs::write(directory.join(EVENTS_FILE), lines.concat())).unwrap();
+        fs::create_dir_all(directory)
+            .and_then(|()| fs::write(directory.join(EVENTS_FILE), lines.concat()))
+            .unwrap();
         Ok(RunResult::of(job.id, scenario, &events))
     }
 }

@@ -50,7 +50,7 @@ pub(super) struct Args {
     /// Choose every run at random: a cut, and at most one more event. Use it to compare the search with.
     #[arg(long)]
     by_chance: bool,
-    /// Allow the hunt on a cluster that netsplit did not make. It can lose data there and leave it broken, so this must be its scope.
+    /// Allow the hunt on a cluster that netsplit did not make. It can lose data there and leave it broken, so this must be its scope, or its system's name.
     #[arg(long, value_name = "SCOPE", conflicts_with = "own_lab")]
     may_destroy: Option<String>,
     #[command(flatten)]

@@ -63,10 +63,15 @@ fn answer<'s>(question: &Question, section: &Section<'s>) -> Option<String> {
     let spread = |cell: &&'s Combination| Some((cell.level(), cell.spreads.get(question.measure)?));
     let spreads: Vec<_> = section.cells.iter().filter_map(spread).collect();
     let row = section.rows.iter().find(|row| row.measure.name == question.measure);
+    let has_row = |name: &str| section.rows.iter().any(|row| row.measure.name == name);
     match row {
         _ if spreads.is_empty() => None,
         Some(row) if spreads.iter().any(|(_, spread)| spread.happened > 0) => {
             Some(format!("{} {}", question.words, figures(&spreads, row.measure.unit)))
+        }
+        // A described system can lose all its writes beside the nodes. "None was lost" would hide them.
+        _ if question.measure == "writes_lost" && section.is_described && has_row("lost_anywhere") => {
+            Some("the clients that count lost no write".to_owned())
         }
         _ => Some(question.none.to_owned()),
     }

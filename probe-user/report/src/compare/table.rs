@@ -20,6 +20,8 @@ pub(super) struct Section<'c> {
     pub(super) differences: Vec<&'c Difference>,
     /// The titles of measures that are zero or unknown in all runs of the table.
     pub(super) quiet: Vec<&'c str>,
+    /// Whether a `[system]` describes the cluster.
+    pub(super) is_described: bool,
 }
 
 /// A measure, and its value in each cell.
@@ -79,7 +81,8 @@ fn table<'c>(
         all.extend(differences);
     }
     let heading = given.iter().map(|one| format!("{} {}", one.key, one.level)).collect::<Vec<_>>().join(", ");
-    Section { factor, heading, cells, rows, differences: all, quiet }
+    let is_described = comparison.environments.iter().any(|on| on.system.is_some());
+    Section { factor, heading, cells, rows, differences: all, quiet, is_described }
 }
 
 /// Returns whether a measure is zero or unknown in all runs of a cell.

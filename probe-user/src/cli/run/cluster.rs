@@ -91,10 +91,7 @@ impl RunClusterArgs {
         &self,
         scenarios: impl Iterator<Item = &'p PreparedScenario>,
     ) -> miette::Result<()> {
-        let cluster = match self.options("run")? {
-            Some(options) => options.inventory(),
-            None => self.inventory()?,
-        };
+        let cluster = self.planned()?;
         let scenarios: Vec<_> = scenarios.collect();
         for scenario in scenarios.iter().map(|prepared| prepared.scenario()) {
             let Some(mut system) = cluster.system.clone() else { break };

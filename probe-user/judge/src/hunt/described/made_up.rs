@@ -11,6 +11,7 @@ use crate::{
 };
 use netsplit_model::{
     accept::Accept,
+    clients::NEW_CONNECTIONS,
     cluster::{Inventory, LabFacts, Timings},
     events::{Environment, NodeRole, Source, Writable},
 };
@@ -19,6 +20,9 @@ use netsplit_model::{
 const SYSTEM: &str = "[system]\nkind = 'commands'\nname = 'kv'\nfailover = '10s'\nports = { data = 7000, vote = 7001 }\n\
     env = { QUORUM = '1' }\nrole = 'kv role'\nwrite = 'kv put'\nread = 'kv list'\n\
     [system.server.db]\nunit = 'kv'\nstart = 'kv serve'\n[system.server.voter]\nstart = 'kv vote'\n";
+
+/// The number of steps in the longest scenario that the made-up run can stand for.
+const MOST_STEPS: usize = 20;
 
 /// Returns a lab of the system.
 pub fn cluster() -> Inventory {
@@ -61,6 +65,7 @@ pub fn story(cluster: &Inventory, accept: Option<Accept>, splits: bool) -> Story
     let beside = format!("beside-{old}");
     let story = story
         .with_clients()
+        .others_write(NEW_CONNECTIONS, "", -8.0, 31.0)
         .writing(-8.0, 0.0)
         .step(-0.1, 0, "apply cut", "begin")
         .applied(0.0, old)
@@ -73,8 +78,10 @@ pub fn story(cluster: &Inventory, accept: Option<Accept>, splits: bool) -> Story
         .reverted(20.0, old)
         .step(20.0, 1, "revert", "end");
     let story = says(says(story, 6.0, new, true), steps_down, old, false);
-    let mut story =
-        story.rows(31.0, &[]).kept(31.0, |client, at| client != beside || at < 0.0).over(31.5, 2, None);
+    let mut story = story
+        .rows(31.0, &[])
+        .kept(31.0, |client, at| client != beside || at < 0.0)
+        .over(31.5, MOST_STEPS, None);
     story.events.sort_by_key(|event| event.boot_ns);
     story
 }

@@ -49,7 +49,8 @@ pub(super) fn text(recipe: &Recipe, failover: Duration, facts: Option<&FindFacts
     }
     let undo: Vec<_> = undo(recipe).map(|keys| format!("[[step]]\n{keys}")).collect();
     parts.push(format!("# Everything is undone.\n{}", undo.join("\n\n")));
-    parts.push(AFTER.to_owned());
+    let is_required = facts.is_some_and(|facts| facts.harm.kind == HarmKind::NotHealthy);
+    parts.push(format!("{AFTER}{}", if is_required { "\nrequired = true" } else { "" }));
     parts.extend(expectation.map(|keys| format!("[[expect]]\n{keys}")));
     parts.join("\n\n") + "\n"
 }

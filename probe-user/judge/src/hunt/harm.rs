@@ -1,19 +1,16 @@
 //! The worst effect of a recipe in a run, and its cause.
 
-use std::{fmt, time::Duration};
+use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::system::Hunted;
 use crate::{
     record::{Accepted, Outage, View, before, in_order, outages, two_primaries, zero},
     verdict::RunResult,
 };
-use netsplit_model::{
-    accept::{Accept, TimeLimit},
-    cluster::{Server, Timings},
-    events::Event,
-};
+use netsplit_model::events::Event;
 
 /// The worst harm that a run did to the cluster. Runs with the same kind and the same story are one find.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
@@ -55,24 +52,17 @@ impl fmt::Display for Harm {
     }
 }
 
-/// Returns the limits of a hunt: those of the inventory. If it has none for an outage, an outage may last as long as a failover that
-/// begins when the leader key expires.
-pub fn tolerable(owner: &Accept, timings: Timings) -> Accept {
-    let failover = timings.ttl() + Duration::from_secs(timings.loop_wait + 8);
-    owner.or(&Accept { outage: Some(TimeLimit::AtMost(failover)), ..Accept::default() })
-}
-
 impl Harm {
     /// Returns the harm in a run's record; `None` if there was none. The run's last step waits for a healthy cluster.
-    pub(super) fn of(result: &RunResult, events: &[Event]) -> Option<Self> {
+    pub(super) fn of(result: &RunResult, events: &[Event], hunted: &dyn Hunted) -> Option<Self> {
         let ordered = in_order(events);
         let figures = &result.figures;
         let (kind, story) = if figures.lost_writes.accepted == Accepted::No {
-            (HarmKind::LostWrites, losing(result))
+            (HarmKind::LostWrites, losing(result, hunted))
         } else if let Some(unhealthy) = unhealthy(result, events) {
             (HarmKind::NotHealthy, unhealthy)
         } else if figures.split_brain.accepted == Accepted::No {
-            (HarmKind::SplitBrain, splitting(&ordered))
+            (HarmKind::SplitBrain, splitting(&ordered, hunted))
         } else if figures.outage.accepted == Accepted::No {
             (HarmKind::Outage, blocking(&ordered))
         } else if has_lost_elsewhere(result) {
@@ -102,12 +92,12 @@ fn has_lost_elsewhere(result: &RunResult) -> bool {
         && result.figures.lost_writes.limit.is_some_and(|most| lost as f64 > most)
 }
 
-fn losing(result: &RunResult) -> String {
+fn losing(result: &RunResult, hunted: &dyn Hunted) -> String {
     let metrics = &result.metrics;
     let split = metrics.two_writable_primaries.as_ref().is_some_and(|windows| !windows.is_empty());
     match (split, metrics.new_leader_s) {
         (true, _) => "Two nodes were writable, and what one of them had acknowledged was discarded",
-        (false, Some(_)) => "A standby was promoted that lacked the last acknowledged writes",
+        (false, Some(_)) => hunted.lacked_writes(),
         (false, None) => "Acknowledged writes are gone, and the leader is the same",
     }
     .to_owned()
@@ -124,7 +114,12 @@ fn unhealthy(result: &RunResult, events: &[Event]) -> Option<String> {
         result.environment.iter().flat_map(|on| on.nodes.iter().map(String::as_str)).collect();
     let lacks = view.lacks(&nodes);
     // Which node it is, and how far it came, depends on chance.
-    let of_a_node = |lack: &&String| nodes.iter().any(|node| lack.starts_with(&format!("{node}: ")));
+    let of_a_node = |lack: &&String| {
+        let mut rest = nodes.iter().filter_map(|node| lack.strip_prefix(node));
+        rest.any(|rest| {
+            [": ", " is down", " is unknown", " is not ready"].iter().any(|state| rest.starts_with(state))
+        })
+    };
     let story = match lacks.iter().find(|lack| !of_a_node(lack)) {
         Some(lack) => {
             let words = lack.split(' ').map(|word| if nodes.contains(&word) { "a node" } else { word });
@@ -136,18 +131,13 @@ fn unhealthy(result: &RunResult, events: &[Event]) -> Option<String> {
     Some(format!("The cluster did not recover by itself: {story}"))
 }
 
-fn splitting(ordered: &[&Event]) -> String {
+fn splitting(ordered: &[&Event], hunted: &dyn Hunted) -> String {
     let windows = two_primaries(ordered).unwrap_or_default();
     let longest = windows.iter().max_by_key(|window| window.seen_until.since(window.begin));
     let Some(window) = longest else { return "Two nodes were writable".to_owned() };
     let view = View::after(ordered.iter().copied().take_while(|event| event.boot_ns <= window.begin));
     let old = window.nodes.iter().find(|node| view.holder() != Some(node));
-    let patroni = old.and_then(|node| view.processes.get(&(node.clone(), Server::Patroni)));
-    match patroni {
-        Some(None) => "The old primary stayed writable, because its Patroni no longer ran",
-        _ => "The old primary stayed writable, although its Patroni ran",
-    }
-    .to_owned()
+    hunted.stayed_writable(&view, old.map(String::as_str)).to_owned()
 }
 
 fn blocking(ordered: &[&Event]) -> String {

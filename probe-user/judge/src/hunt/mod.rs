@@ -3,26 +3,32 @@
 //! [`Search`] chooses a [`Recipe`], a run tries it, and [`Harm`] describes the result. The hunt runs a harmful recipe again, and shrinks it
 //! as long as it does the same harm. Everything except the runs themselves is a function of the journal.
 
+mod described;
 mod harm;
 mod journal;
-#[cfg(any(test, feature = "made-up"))]
-mod made_up;
+mod patroni;
 mod recipe;
+mod refusal;
 mod result;
 mod runner;
 mod scenario;
 mod search;
-#[cfg(test)]
-mod tests;
+mod system;
 
-pub use harm::{Harm, HarmKind, tolerable};
-pub use journal::{HuntJournalEntry, HuntSettings, JOURNAL, Trial, TrialOutcome, read_journal};
 #[cfg(any(test, feature = "made-up"))]
-pub use made_up::sample;
+pub use described::made_up as made_up_system;
+#[cfg(any(test, feature = "made-up"))]
+pub use described::made_up::sample_of_a_system;
+pub use described::{ServerAction, ServerVerb};
+pub use harm::{Harm, HarmKind};
+pub use journal::{HuntJournalEntry, HuntSettings, JOURNAL, Trial, TrialOutcome, read_journal};
 pub use recipe::{
-    ActionKind, CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeAction,
-    RecipeCut, RecipeStep, Space, Wait,
+    CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait,
 };
+pub use refusal::{Refusal, check};
 pub use result::{CutSummary, Find, HuntResult, SimilarFind};
 pub use runner::{HuntListener, HuntNotice, run};
 pub use search::{HarmTrials, REPEATS, Search, finds};
+#[cfg(any(test, feature = "made-up"))]
+pub use system::sample;
+pub use system::{ActionKind, Ports, RecipeAction, Space, tolerable};

@@ -7,12 +7,9 @@ use fastrand::Rng;
 use super::{
     Trial,
     harm::{Harm, HarmKind},
-    recipe::{
-        ActionKind, CutAction, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeAction, RecipeCut,
-        Space, Wait,
-    },
+    recipe::{Disruption, Recipe, Wait},
+    system::Faults,
 };
-use netsplit_model::policy::Direction;
 
 /// How often the smallest recipe of a find runs, to rule out an accident.
 pub const REPEATS: usize = 3;
@@ -83,7 +80,7 @@ pub fn finds(trials: &[Trial]) -> Vec<HarmTrials<'_>> {
 
 /// Chooses the runs of a hunt.
 pub struct Search {
-    space: Space,
+    faults: Box<dyn Faults>,
     seed: u64,
     /// The recipes to begin with: first those with one step.
     likely: Vec<Recipe>,
@@ -93,10 +90,9 @@ pub struct Search {
 
 impl Search {
     /// Returns the search for a cluster. It only draws recipes `by_chance`, or learns from the trials.
-    pub fn new(space: Space, seed: u64, by_chance: bool) -> Self {
-        let disruptions =
-            Disruptions { first: Disruption::all(space, true), later: Disruption::all(space, false) };
-        Self { space, seed, likely: likely(&disruptions.first), disruptions, by_chance }
+    pub(super) fn among(faults: Box<dyn Faults>, seed: u64, by_chance: bool) -> Self {
+        let disruptions = Disruptions { first: faults.disruptions(true), later: faults.disruptions(false) };
+        Self { seed, likely: faults.likely(), faults, disruptions, by_chance }
     }
 
     /// Returns what to try next. Trials without an outcome are under way. In the last part of its time, a hunt only confirms and
@@ -106,7 +102,7 @@ impl Search {
             return self.draw(&mut Rng::with_seed(self.seed.wrapping_add(trials.len() as u64)));
         }
         let tried = Tried::new(trials);
-        let confirms = last_part || trials.len() % 2 == 1;
+        let confirms = last_part || self.faults.shrinks_first() || trials.len() % 2 == 1;
         let refined = if confirms { self.refine(trials, &tried, last_part) } else { None };
         refined.unwrap_or_else(|| self.explore(trials, &tried))
     }
@@ -125,7 +121,8 @@ impl Search {
             if found.ran < 2 || 2 * found.did <= found.ran {
                 return None;
             }
-            let simpler = small.simpler(self.space).into_iter().find(|recipe| tried.of(recipe).is_empty());
+            let simpler =
+                small.simpler_among(&*self.faults).into_iter().find(|recipe| tried.of(recipe).is_empty());
             simpler.or_else(|| (begun < REPEATS).then(|| small.clone()))
         })
     }
@@ -155,7 +152,7 @@ impl Search {
         };
         let drawn: Vec<_> = (0..DRAWS).map(|_| draw(&mut rng)).collect();
         let nearest = |recipe: &&Recipe| tried.0.keys().map(|other| other.unlike(recipe)).min();
-        let chosen = drawn.iter().filter(|recipe| recipe.makes_sense()).max_by_key(nearest);
+        let chosen = drawn.iter().filter(|recipe| self.faults.allows(recipe)).max_by_key(nearest);
         chosen.cloned().unwrap_or_else(|| Recipe::of(&[self.disruptions.one(true, &mut rng)]))
     }
 
@@ -165,57 +162,11 @@ impl Search {
             let recipe = self.disruptions.random(rng);
             if recipe.0.len() < Recipe::MOST
                 && matches!(recipe.0[0].disruption, Disruption::Cut(_))
-                && recipe.makes_sense()
+                && self.faults.allows(&recipe)
             {
                 return recipe;
             }
         }
-    }
-}
-
-/// Returns the recipes to begin with. Studies of failures by partitions found that most need one node that is isolated in part, and at
-/// most one more event: first each of these alone, for longer than the leader key lives, then each isolation with each event. Late and
-/// lost packets come after the isolations.
-fn likely(first: &[Disruption]) -> Vec<Recipe> {
-    let cut = |peers, way, ports| Disruption::Cut(RecipeCut { way, ports, ..RecipeCut::isolation(peers) });
-    let possible = |disruption: &Disruption| first.contains(disruption);
-    let isolations = PeerGroup::ALL.iter().flat_map(|peers| Ports::ALL.map(|ports| (*peers, ports)));
-    let isolations = isolations.map(|(peers, ports)| {
-        cut(peers, if ports == Ports::All { Direction::Both } else { Direction::In }, ports)
-    });
-    let isolations: Vec<_> = isolations.filter(possible).collect();
-    let acts = ActionKind::ALL.map(|what| Disruption::Act(RecipeAction { what, node: NodeRole::Leader }));
-    let acts: Vec<_> = acts.into_iter().filter(possible).collect();
-    let ways = [Direction::In, Direction::Out].map(|way| cut(PeerGroup::Members, way, Ports::All));
-    let bad_links = [PeerGroup::Members, PeerGroup::Store, PeerGroup::Proxy].into_iter().flat_map(|peers| {
-        [CutAction::Delay, CutAction::Lose]
-            .map(|action| Disruption::Cut(RecipeCut { action, ..RecipeCut::isolation(peers) }))
-    });
-    let others = ways.into_iter().chain(bad_links.filter(possible));
-    let alone = isolations.iter().chain(&acts).copied().chain(others);
-    let alone = alone.map(|disruption| Recipe::of(&[(disruption, Wait::Long)]));
-    let pairs = isolations.iter().flat_map(|isolation| acts.iter().map(move |act| (*isolation, *act)));
-    let pairs =
-        pairs.map(|(isolation, act)| Recipe::of(&[(isolation, Wait::Brief), (later(act), Wait::Long)]));
-    // Each event meets each kind of isolation early, not only the first one.
-    let mut pairs: Vec<_> = pairs.collect();
-    let columns = acts.len().max(1);
-    let mut place = 0;
-    pairs.sort_by_cached_key(|_| {
-        let (row, column) = (place / columns, place % columns);
-        place += 1;
-        (row + column) % columns
-    });
-    alone.chain(pairs).collect()
-}
-
-/// Returns the same disruption as a later step: what lasts is done to the first leader.
-fn later(disruption: Disruption) -> Disruption {
-    match disruption {
-        Disruption::Act(act) if act.what.lasts() && act.what.has_node() => {
-            Disruption::Act(RecipeAction { node: NodeRole::FirstLeader, ..act })
-        }
-        disruption => disruption,
     }
 }
 
@@ -231,7 +182,9 @@ impl Disruptions {
         let disruptions = if first { &self.first } else { &self.later };
         // Cuts come before the other disruptions.
         let cuts = disruptions.partition_point(|disruption| matches!(disruption, Disruption::Cut(_)));
-        let place = if rng.bool() { rng.usize(..cuts) } else { rng.usize(cuts..disruptions.len()) };
+        // A system may name no server.
+        let is_cut = cuts == disruptions.len() || rng.bool();
+        let place = if is_cut { rng.usize(..cuts) } else { rng.usize(cuts..disruptions.len()) };
         (disruptions[place], Wait::ALL[rng.usize(..Wait::ALL.len())])
     }
 

@@ -91,10 +91,7 @@ impl RunClusterArgs {
         &self,
         scenarios: impl Iterator<Item = &'p PreparedScenario>,
     ) -> miette::Result<()> {
-        let cluster = match self.options("run")? {
-            Some(options) => options.inventory(),
-            None => self.inventory()?,
-        };
+        let cluster = self.planned()?;
         let scenarios: Vec<_> = scenarios.collect();
         for scenario in scenarios.iter().map(|prepared| prepared.scenario()) {
             let Some(mut system) = cluster.system.clone() else { break };
@@ -109,6 +106,11 @@ impl RunClusterArgs {
         let more: Vec<_> =
             more.map(|(id, mistake)| format!("\nalso in `{id}`, {mistake}; {}", mistake.fix)).collect();
         Err(miette!(help = format!("{}{}", first.fix, more.concat()), "`{id}` cannot run: {first}"))
+    }
+
+    /// Returns the existing cluster, or the lab as it will be. Asks no host, and makes no lab.
+    pub(in crate::cli) fn planned(&self) -> miette::Result<Inventory> {
+        self.options("run")?.map_or_else(|| self.inventory(), |options| Ok(options.inventory()))
     }
 
     /// Returns the existing cluster.

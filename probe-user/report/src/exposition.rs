@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use prometheus_client::registry::Unit;
 
 use super::junit::set_apart;
-use crate::prometheus::{Exposition, Labels};
+use crate::{prometheus::{Exposition, Labels}, system};
 use netsplit_judge::record::ClientResult;
 use netsplit_judge::{
     record::Metrics,
@@ -60,16 +60,12 @@ fn about(out: &mut Exposition, runs: &Runs<'_>) {
         "The scenario of the run, and its cluster.",
         runs.iter().map(|(labels, run)| {
             let on = run.environment.as_ref();
-            let version =
-                |program: &str| on.and_then(|on| on.versions.get(program)).cloned().unwrap_or_default();
             let more = [
                 ("title", run.title.clone()),
                 ("cluster", on.map(|on| on.cluster.clone()).unwrap_or_default()),
                 ("kernel", on.map(|on| on.kernel.clone()).unwrap_or_default()),
-                ("patroni", version("patroni")),
-                ("postgresql", version("postgresql")),
             ];
-            with(labels, more)
+            with(labels, more).into_iter().chain(system::labels(on)).collect()
         }),
     );
     out.gauge(
@@ -115,8 +111,8 @@ type RunNumber = (&'static str, &'static str, fn(&Metrics) -> Option<f64>);
 
 const SECONDS: [RunNumber; 11] = [
     ("run_detection", "From the run's zero to the first reaction of the cluster.", |of| of.detection_s),
-    ("run_leader_lost", "From the zero until the leader key was gone or moved.", |of| of.leader_lost_s),
-    ("run_new_leader", "From the zero until another node held the leader key.", |of| of.new_leader_s),
+    ("run_leader_lost", "From the zero until the leader no longer led.", |of| of.leader_lost_s),
+    ("run_new_leader", "From the zero until another node led.", |of| of.new_leader_s),
     ("run_writes_stopped", "From the zero until no write was acknowledged any more.", |of| {
         of.writes_stopped_s
     }),
@@ -138,25 +134,24 @@ const SECONDS: [RunNumber; 11] = [
 ];
 
 fn seconds(out: &mut Exposition, runs: &Runs<'_>) {
+    let kind = runs.first().map(|(_, run)| system::kind_of(run)).unwrap_or_default();
     for (name, help, number) in SECONDS {
+        let help = system::help(kind, name).unwrap_or(help);
         let samples = runs.iter().filter_map(|(labels, run)| Some((labels.clone(), number(&run.metrics)?)));
         out.gauge(name, Some(Unit::Seconds), help, samples);
     }
 }
 
+/// A service, and how long its clients met timeouts, refusals and resets.
+pub(crate) type Met = (&'static str, [Option<f64>; 3]);
+
 /// Adds the failures that clients of the affected nodes saw.
 fn clients(out: &mut Exposition, runs: &Runs<'_>) {
     let met = runs.iter().flat_map(|(labels, run)| {
-        let of = &run.metrics.clients;
-        let met = [
-            ("postgres", "timeouts", of.postgres_timeouts_s),
-            ("postgres", "refusals", of.postgres_refusals_s),
-            ("postgres", "resets", of.postgres_resets_s),
-            ("rest", "timeouts", of.rest_timeouts_s),
-            ("rest", "refusals", of.rest_refusals_s),
-            ("rest", "resets", of.rest_resets_s),
-        ];
-        met.into_iter().filter_map(move |(service, met, seconds)| {
+        let met = system::failures(&run.metrics).into_iter().flat_map(|(service, seconds)| {
+            ["timeouts", "refusals", "resets"].into_iter().zip(seconds).map(move |(met, seconds)| (service, met, seconds))
+        });
+        met.filter_map(move |(service, met, seconds)| {
             Some((with(labels, [("service", service.to_owned()), ("met", met.to_owned())]), seconds?))
         })
     });

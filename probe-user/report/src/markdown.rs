@@ -2,7 +2,8 @@
 
 use crate::{
     causes, clients, figures,
-    html::{facts_of_run, numbers},
+    html::facts_of_run,
+    numbers,
     table::plain,
     text::{code, paragraphs},
     timeline::{Line, signed, timeline, warning},
@@ -23,7 +24,7 @@ pub(super) fn markdown(result: &RunResult) -> String {
         lines.push(row(&[&signed(at_s), tone.symbol(), &subject, &text]));
     }
     lines.push("\n## Numbers\n\n| | |\n|---|---:|".to_owned());
-    lines.extend(numbers(result).iter().map(|(name, value)| row(&[name, value])));
+    lines.extend(numbers::rows(result).iter().map(|(name, value)| row(&[name, value])));
     lines.push("\n## Cuts\n\n| Node | Rule | Hook | Packets | Bytes | First hit | Last hit |".to_owned());
     lines.push("|---|---|---|---:|---:|---:|---:|".to_owned());
     for cut in &result.cuts {

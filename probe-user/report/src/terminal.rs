@@ -2,7 +2,7 @@
 
 use super::{
     Paint, Tone, causes, clients, figures,
-    html::numbers,
+    numbers,
     text::trimmed,
     timeline::{Line, signed, timeline, warning},
     verdict::{edge_tone, expectation_sign, left_behind, verdict_sentence, verdict_word},
@@ -47,7 +47,7 @@ pub fn terminal(result: &RunResult, paint: Paint) -> String {
     }
     lines.extend(result.expectations.iter().map(|one| expectation(one, paint)));
     lines.push(heading("Numbers"));
-    lines.extend(numbers(result).iter().map(|(name, value)| format!("  {name:29} {value:>10}")));
+    lines.extend(numbers::rows(result).iter().map(|(name, value)| format!("  {name:29} {value:>10}")));
     for cut in &result.cuts {
         let hook = if cut.hook.is_empty() { &cut.backend } else { &cut.hook };
         lines.push(format!(

@@ -1,5 +1,6 @@
 //! Finds the events behind a number in a report.
 
+use crate::system;
 use netsplit_judge::record::{Transition, TransitionKind, Write, Zero, hits};
 use netsplit_model::{
     clients::Session,
@@ -17,7 +18,8 @@ pub(crate) fn of_transition<'e>(ordered: &[&'e Event], transition: &Transition) 
             .find(|event| event.node.as_deref() == node && hits(event).any(|hit| hit.first == Some(at))),
         TransitionKind::WritesStopped => from(at).find(|event| attempt(event) == Some(at)),
         what => {
-            from(at).take_while(|event| event.boot_ns == at).find(|event| kinds(what).contains(&event.kind()))
+            let is_cause = |kind| kinds(what).contains(&kind) || system::can_cause(kind, what);
+            from(at).take_while(|event| event.boot_ns == at).find(|event| is_cause(event.kind()))
         }
     }
 }
@@ -27,49 +29,28 @@ fn attempt(event: &Event) -> Option<BootInstant> {
     Some(Write::of(event, event.after::<ClientWrite>()?, Session::Kept).begin)
 }
 
-/// Returns the kinds of event that can cause this change.
+/// Returns the kinds of event that can cause this change in any system.
 fn kinds(what: TransitionKind) -> &'static [EventKind] {
     match what {
         TransitionKind::CutInForce => &[EventKind::Applied],
         TransitionKind::CutHit => &[EventKind::Hit, EventKind::Reverted],
         TransitionKind::CutReverted => &[EventKind::Reverted],
-        TransitionKind::CutsUnknown | TransitionKind::CutsKnown => &[],
-        TransitionKind::LeaderLost | TransitionKind::LeaderElected | TransitionKind::LeaderMoved => {
-            &[EventKind::LeaderKey]
-        }
-        TransitionKind::MemberLost | TransitionKind::MemberBack => &[EventKind::MemberKey],
-        TransitionKind::ListState | TransitionKind::MaintenanceBegins | TransitionKind::MaintenanceEnds => {
-            &[EventKind::List]
-        }
-        TransitionKind::StreamingBegins | TransitionKind::StreamingEnds => &[EventKind::Replication],
-        TransitionKind::Traceback
-        | TransitionKind::BenignTraceback
-        | TransitionKind::Demoted
-        | TransitionKind::NotPromoted
-        | TransitionKind::FailsafeHolds
-        | TransitionKind::SynchronousChanged
-        | TransitionKind::RewindFailed => &[EventKind::Log],
-        TransitionKind::RestAnswers
-        | TransitionKind::RestSilent
-        | TransitionKind::RestRole
-        | TransitionKind::RestStatus => &[EventKind::Rest],
-        TransitionKind::PortAccepts | TransitionKind::PortFails => &[EventKind::Port],
-        TransitionKind::ServerUp | TransitionKind::ServerDown => &[EventKind::Server],
-        TransitionKind::NoPrimaryBegins | TransitionKind::NoPrimaryEnds => {
-            &[EventKind::Server, EventKind::LeaderKey]
-        }
-        TransitionKind::PostgresWritable
-        | TransitionKind::PostgresReadOnly
-        | TransitionKind::PostgresStopped
-        | TransitionKind::TimelineGrew
+        TransitionKind::LeaderLost
+        | TransitionKind::LeaderElected
+        | TransitionKind::LeaderMoved
+        | TransitionKind::NoPrimaryBegins
+        | TransitionKind::NoPrimaryEnds
+        | TransitionKind::RoleChanged => &[EventKind::Role],
+        TransitionKind::NodeWritable
+        | TransitionKind::NodeNotWritable
         | TransitionKind::TwoPrimariesBegin
-        | TransitionKind::TwoPrimariesEnd => &[EventKind::Inside],
+        | TransitionKind::TwoPrimariesEnd => &[EventKind::Writable],
         TransitionKind::AddressTaken
         | TransitionKind::AddressGivenUp
         | TransitionKind::TwoHoldersBegin
         | TransitionKind::TwoHoldersEnd => &[EventKind::Addresses],
         TransitionKind::WritesStopped | TransitionKind::WritesBack => &[EventKind::Write],
-        TransitionKind::EtcdUnreachable | TransitionKind::EtcdReachable => &[EventKind::EtcdReachable],
+        _ => &[],
     }
 }
 

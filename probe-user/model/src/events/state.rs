@@ -1,5 +1,7 @@
 //! The states in the picture of a run.
 
+use crate::system::SystemKind;
+
 /// The state of a span in the picture, which decides how the span is drawn. The span's words say more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum State {
@@ -39,6 +41,18 @@ impl State {
         }
     }
 
+    /// Returns the words of the legend for this kind of cluster.
+    pub fn meaning_on(self, kind: SystemKind) -> &'static str {
+        match (kind, self) {
+            (SystemKind::Patroni, _) => self.meaning(),
+            (_, Self::Lead) => "leads, or is writable",
+            (_, Self::Well) => "well: follows, runs, succeeds",
+            (_, Self::Gone) => "not there, or unknown",
+            _ => self.meaning(),
+        }
+    }
+
+    /// Returns the words of the legend for Patroni.
     pub fn meaning(self) -> &'static str {
         match self {
             Self::Lead => "leads: leader key, primary, writable",

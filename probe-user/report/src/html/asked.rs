@@ -5,7 +5,9 @@ use maud::{Markup, html};
 use super::{RunData, anchor, signature};
 use crate::{
     causes, clients, figures,
+    numbers::OF_FIGURES,
     page::{figure, paragraphs, prose},
+    system,
     timeline::warning,
     verdict::{left_behind, verdict_sentence, verdict_word},
 };
@@ -15,7 +17,7 @@ use netsplit_judge::{
 };
 use netsplit_model::{
     clock::in_seconds,
-    events::{Applied, State, UNSEEN_LEADER},
+    events::{Applied, NodeRole, State, UNSEEN_LEADER},
 };
 
 pub(super) fn header(run: &RunData<'_>) -> Markup {
@@ -25,7 +27,7 @@ pub(super) fn header(run: &RunData<'_>) -> Markup {
     html! {
         h1 { (result.scenario) ": " span class=(tone.class()) { (word) } }
         p.asked { (prose(&result.title)) }
-        (figures::in_html(&figures::of_run(&result.figures, NUMBERS.map(|number| format!("#{}", anchor(number))))))
+        (figures::in_html(&figures::of_run(&result.figures, OF_FIGURES.map(|number| format!("#{}", anchor(number))))))
         div class={ "verdict " (tone.class()) } {
             p { strong { (word) } span.told { (prose(&verdict_sentence(result))) } }
             @for line in left_behind(result) { p { strong { (prose(&line)) } } }
@@ -46,9 +48,6 @@ pub(super) fn header(run: &RunData<'_>) -> Markup {
     }
 }
 
-/// The rows in the table of numbers that link to the events behind the three figures.
-const NUMBERS: [&str; 3] = ["longest without writes", "acknowledged writes lost", "two writable primaries"];
-
 /// The largest number of actions that the summary lists.
 const MOST_ACTIONS: usize = 3;
 
@@ -65,8 +64,37 @@ fn over_loopback(run: &RunData<'_>, node: &str) -> bool {
         .any(|applied| applied.rules.iter().any(|rule| rule.loopback))
 }
 
-fn is_standby_cluster(run: &RunData<'_>) -> bool {
-    run.result.environment.as_ref().is_some_and(|on| on.patroni.standby_cluster.is_some())
+/// Says what became of the leader.
+fn leadership(run: &RunData<'_>) -> Markup {
+    let metrics = &run.result.metrics;
+    let seconds = |at_s: f64| figure(in_seconds(at_s), run.line_at(Some(at_s)));
+    let roles = || run.ordered.iter().filter_map(|event| event.after::<NodeRole>());
+    if let Some(facts) = run.result.environment.as_ref().and_then(|on| on.system.as_ref()) {
+        if let Some(why) = facts.why_no_roles() {
+            return html! { "Who led is unknown: " (why) ". " };
+        }
+        if roles().all(|role| *role != NodeRole::Leader) {
+            return html! { "netsplit saw no node that led. " };
+        }
+    }
+    let (lost_it, watched) = system::loss(system::kind_of(run.result));
+    // A change that was seen late has no time among the metrics.
+    let changes = || run.result.transitions.iter().filter(|change| change.at_s >= 0.0);
+    let has_lost = changes().any(|it| matches!(it.what, TransitionKind::LeaderLost | TransitionKind::LeaderMoved));
+    let has_new_leader = changes().any(|it| it.what == TransitionKind::LeaderElected && it.from != it.to);
+    let is_unseen = run.result.troubles.iter().any(|trouble| trouble == UNSEEN_LEADER)
+        || roles().any(|role| matches!(role, NodeRole::Unknown(_)));
+    html! {
+        @match (metrics.leader_lost_s, metrics.new_leader_s) {
+            (Some(lost), Some(new)) if (lost - new).abs() < 1e-9 => { "Leadership moved to another node after " (seconds(new)) ". " }
+            (Some(lost), Some(new)) => { "The leader " (lost_it) " after " (seconds(lost)) ", another node led after " (seconds(new)) ". " }
+            (Some(lost), None) if has_new_leader => { "The leader " (lost_it) " after " (seconds(lost)) ", and another node took over at an unknown time. " }
+            (Some(lost), None) => { "The leader " (lost_it) " after " (seconds(lost)) ", and no other node took over. " }
+            (None, _) if has_lost => { "The leader " (lost_it) " while netsplit did not see " (watched) ", so the time is unknown. " }
+            (None, _) if is_unseen => "For some time netsplit did not see who leads; it saw no other leader. ",
+            (None, _) => "The leader stayed the leader. ",
+        }
+    }
 }
 
 /// Describes the run in sentences: the cut or action, and its effect on the leader and on clients' writes.
@@ -89,12 +117,6 @@ fn story(run: &RunData<'_>) -> Markup {
     } else {
         ("Clients", "netsplit's client")
     };
-    // A change that was seen late has no time among the metrics.
-    let changes = || run.result.transitions.iter().filter(|change| change.at_s >= 0.0);
-    let has_lost_key =
-        changes().any(|it| matches!(it.what, TransitionKind::LeaderLost | TransitionKind::LeaderMoved));
-    let has_new_leader = changes().any(|it| it.what == TransitionKind::LeaderElected && it.from != it.to);
-    let is_unseen = run.result.troubles.iter().any(|trouble| trouble == UNSEEN_LEADER);
     html! {
         @if let Some(cut) = cut {
             "netsplit cut " (cut.node) " off: " (cut.rule)
@@ -107,23 +129,14 @@ fn story(run: &RunData<'_>) -> Markup {
             "netsplit did this to the cluster: " (step.what) ". "
         }
         "Times count from " (since) ". "
-        @match (metrics.leader_lost_s, metrics.new_leader_s) {
-            (Some(lost), Some(new)) if (lost - new).abs() < 1e-9 => { "Leadership moved to another node after " (seconds(new)) ". " }
-            (Some(lost), Some(new)) => { "The leader lost its key after " (seconds(lost)) ", another node led after " (seconds(new)) ". " }
-            (Some(lost), None) if has_new_leader => { "The leader lost its key after " (seconds(lost)) ", and another node took over at an unknown time. " }
-            (Some(lost), None) => { "The leader lost its key after " (seconds(lost)) ", and no other node took over. " }
-            (None, _) if has_lost_key => "The leader lost its key while netsplit did not see the configuration store, so the time is unknown. ",
-            (None, _) if is_unseen => "For some time netsplit did not see who leads; it saw no other leader. ",
-            (None, _) => "The leader stayed the leader. ",
-        }
+        (leadership(run))
         @match (metrics.writes_stopped_s, outage, metrics.writes_back_s) {
             (Some(stopped), Some(outage), Some(_)) => {
                 (who) " could not write for " (figure(format!("{outage:.1} s"), run.line_at(Some(stopped)))) ". "
             }
             (Some(stopped), ..) => { (who) " could not write from " (seconds(stopped)) " on, until the record ends. " }
             (None, ..) if metrics.writes_acknowledged.is_some() => { (who) " could write all the time. " }
-            _ if is_standby_cluster(run) => "Clients cannot write to a standby cluster. ",
-            _ => "No client wrote. ",
+            _ => { (system::why_no_writes(run.result.environment.as_ref())) ". " }
         }
         @if let (Some(lost), Some(of)) = (metrics.writes_lost, metrics.writes_acknowledged) {
             @match lost {

@@ -4,12 +4,9 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 
-use crate::{page::table, text::grouped};
+use crate::{page::table, system, text::grouped};
 use netsplit_judge::verdict::RunResult;
-use netsplit_model::{
-    cluster::{LabFacts, LocalConnection, PatroniSetup, Timings},
-    events::{Environment, HostSeen},
-};
+use netsplit_model::{cluster::LabFacts, events::{Environment, HostSeen}, system::SystemFacts};
 
 pub(super) fn section(result: &RunResult) -> Markup {
     html! {
@@ -32,25 +29,24 @@ fn host_in_words(HostSeen { kernel, clock, through }: &HostSeen) -> String {
     format!("Linux {kernel}, clock {sign}{ahead:.3} ms (± {error:.3} ms){way}")
 }
 
-fn timings_in_words(Timings { ttl, loop_wait, retry_timeout }: Timings) -> String {
-    format!("ttl {ttl} s, loop_wait {loop_wait} s, retry_timeout {retry_timeout} s")
-}
-
-fn lab_in_words(lab: &LabFacts) -> String {
-    let changes = lab.set.iter().chain(&lab.tags).cloned();
-    std::iter::once(format!("{} etcd", lab.etcd_members)).chain(changes).collect::<Vec<_>>().join(", ")
-}
-
 /// Returns the facts of a cluster that are the same in each run, as rows of a name and a value.
 pub(crate) fn facts_of(environment: &Environment) -> Vec<(String, String)> {
     let row = |name: &str, value: String| (name.to_owned(), value);
     let cluster = format!("{}: {}", environment.cluster, environment.nodes.join(", "));
     let mut rows = vec![row("cluster", cluster), row("kernel", environment.kernel.clone())];
     rows.extend(environment.versions.clone());
-    rows.push(row("timings", timings_in_words(environment.timings)));
-    rows.extend(Some(row("store", environment.store.clone())).filter(|(_, store)| !store.is_empty()));
-    rows.extend(settings(&environment.setup()).into_iter().map(|(name, value)| row(name, value)));
-    rows.extend(environment.lab.iter().map(|lab| row("lab", lab_in_words(lab))));
+    rows.extend(system::facts(environment).into_iter().map(|(name, value)| row(name, value)));
+    rows
+}
+
+/// Returns the facts of a system that `[system]` describes, or of an inventory with only nodes.
+pub(crate) fn described(system: &SystemFacts, lab: Option<&LabFacts>) -> Vec<(&'static str, String)> {
+    let mut rows = Vec::from_iter(system.name.clone().map(|name| ("system", name)));
+    rows.push(("kind", system::word(system.kind).to_owned()));
+    rows.extend(system.failover.map(|span| ("failover", span.to_string())));
+    rows.extend(lab.map(|lab| {
+        ("lab", if lab.set.is_empty() { "as in the system's file".to_owned() } else { lab.set.join(", ") })
+    }));
     rows
 }
 
@@ -59,33 +55,6 @@ pub(crate) fn facts_of_run(environment: &Environment) -> Vec<(String, String)> {
     let mut rows = facts_of(environment);
     rows.extend(environment.hosts.iter().map(|(host, seen)| (host.clone(), host_in_words(seen))));
     rows.extend(environment.lab.iter().map(|lab| ("name of the lab".to_owned(), lab.name.clone())));
-    rows
-}
-
-/// Returns the settings that decide how the cluster reacts to a fault. Rare ones are left out unless they are set.
-fn settings(setup: &PatroniSetup) -> Vec<(&'static str, String)> {
-    let either = |is: Option<bool>, yes: &str, no: &str| {
-        is.map_or("unknown", |is| if is { yes } else { no }).to_owned()
-    };
-    let is_socket = setup.local.map(|local| local == LocalConnection::Socket);
-    let synchronous = if setup.synchronous_strict == Some(true) { "on, strict" } else { "on" };
-    let mut rows = vec![
-        ("Patroni reaches PostgreSQL by", either(is_socket, "Unix socket", "TCP")),
-        ("failsafe_mode", either(setup.failsafe, "on", "off")),
-        ("synchronous_mode", either(setup.synchronous, synchronous, "off")),
-        ("watchdog", either(setup.watchdog, "on", "off")),
-        ("clients use HAProxy", either(setup.haproxy, "yes", "no")),
-    ];
-    rows.extend(setup.primary_start_timeout.map(|seconds| ("primary_start_timeout", format!("{seconds} s"))));
-    rows.extend(setup.standby_cluster.as_ref().map(|_| ("standby cluster", "yes".to_owned())));
-    let tags = [
-        ("nofailover", &setup.nofailover),
-        ("noloadbalance", &setup.noloadbalance),
-        ("nostream", &setup.nostream),
-    ];
-    for (tag, members) in tags.into_iter().filter(|(_, members)| !members.is_empty()) {
-        rows.push((tag, members.iter().cloned().collect::<Vec<_>>().join(", ")));
-    }
     rows
 }
 

@@ -4,8 +4,9 @@ use maud::{Markup, html};
 
 use super::{RunData, line_link};
 use crate::{
-    Tone, line,
+    Tone, line_on,
     page::table,
+    system,
     timeline::{signed, timeline},
     trace,
 };
@@ -36,7 +37,7 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
 fn behind<'a>(run: &RunData<'a>) -> Vec<(crate::Line, &'a Event)> {
     let transitions = run.result.transitions.iter();
     let mut behind: Vec<_> =
-        transitions.filter_map(|one| Some((line(one), trace::of_transition(run.ordered, one)?))).collect();
+        transitions.filter_map(|one| Some((line_on(system::kind_of(run.result), one), trace::of_transition(run.ordered, one)?))).collect();
     for one in timeline(run.result).into_iter().filter(|one| one.subject == "scenario") {
         let step = run.ordered.iter().copied().find(|event| {
             let then = (run.seconds(event) - one.at_s).abs() < 5e-4;

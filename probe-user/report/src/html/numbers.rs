@@ -1,38 +1,16 @@
 //! The metrics, each with the events behind it.
 
-use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 
 use super::{RunData, line_link};
 use crate::{
+    numbers::{Behind, rows},
     page::{figure, table},
-    timeline, trace,
+    system, trace,
 };
-use netsplit_judge::{
-    record::{Transition, TransitionKind},
-    verdict::RunResult,
-};
-use netsplit_model::events::{Acted, ClientWrite, Event, EventKind, WriteOutcome};
-
-/// The numbers that are sums over the nodes that had a cut or an action. Such a time can be longer than the run.
-const SUMS: [&str; 3] = ["open sessions ended", "new connections met", "REST API requests met"];
-
-/// Returns the metrics as rows of a name and a value. A sum over several nodes names them.
-pub(crate) fn rows(result: &RunResult) -> Vec<(&'static str, String)> {
-    let acted_on = result.steps.iter().filter_map(|step| step.action.as_ref()).flat_map(Acted::names);
-    let mut nodes: BTreeSet<&str> = result.cuts.iter().map(|cut| cut.node.as_str()).chain(acted_on).collect();
-    // Machines without PostgreSQL add nothing.
-    nodes.retain(|node| result.environment.as_ref().is_none_or(|on| on.nodes.iter().any(|own| own == node)));
-    let nodes = Vec::from_iter(nodes);
-    let mut rows = timeline::rows(result);
-    for (name, value) in &mut rows {
-        if nodes.len() > 1 && SUMS.contains(name) && value.contains(|letter| ('1'..='9').contains(&letter)) {
-            *value = format!("{value} (sum over {})", nodes.join(", "));
-        }
-    }
-    rows
-}
+use netsplit_judge::record::{Transition, TransitionKind};
+use netsplit_model::events::{ClientWrite, Event, EventKind, WriteOutcome};
 
 pub(super) fn section(run: &RunData<'_>) -> Markup {
     let rows = html! {
@@ -98,15 +76,6 @@ fn behind<'a>(run: &RunData<'a>, name: &str) -> Vec<&'a Event> {
             let last = run.ordered.iter().rev().copied().find(|event| event.kind() == EventKind::Reverted);
             last.into_iter().chain(moment(metrics.member_back_s)).collect()
         }
-        "a standby's stream broke" => moment(metrics.streaming_lost_s).collect(),
-        "an open session hung" if metrics.clients.session_hung_s.is_some() => {
-            all(EventKind::OpenSession).collect()
-        }
-        "open sessions ended" if metrics.clients.sessions_ended.is_some() => {
-            all(EventKind::OpenSession).collect()
-        }
-        "new connections met" => all(EventKind::Port).collect(),
-        "REST API requests met" => all(EventKind::Rest).collect(),
         "two writable primaries" => {
             causes_of(&[TransitionKind::TwoPrimariesBegin, TransitionKind::TwoPrimariesEnd])
         }
@@ -116,8 +85,12 @@ fn behind<'a>(run: &RunData<'a>, name: &str) -> Vec<&'a Event> {
         "acknowledged writes lost" if metrics.writes_lost.is_some() => all(EventKind::RowsFound).collect(),
         "writes duplicated" if metrics.writes_duplicated.is_some() => all(EventKind::RowsFound).collect(),
         "lost by all clients" => all(EventKind::RowsKept).collect(),
-        "WAL timeline" => causes_of(&[TransitionKind::TimelineGrew]),
-        _ => Vec::new(),
+        _ => match system::behind(metrics, name) {
+            Some(Behind::Moment(at_s)) => moment(at_s).collect(),
+            Some(Behind::Events(kind)) => all(kind).collect(),
+            Some(Behind::Changes(what)) => causes_of(&[what]),
+            None => Vec::new(),
+        },
     }
 }
 

@@ -1,13 +1,13 @@
-//! The state of the whole cluster: the writable nodes, the holder of the leader key, the node that `HAProxy` sends writes to, and
-//! whether etcd answers.
+//! The state of the whole cluster: its leader, the writable nodes, and the holders of a virtual address.
 
 use super::{Band, BandKind, CLUSTER, Lane, Record, track::Tracks};
+use crate::system;
 use netsplit_judge::record::{AddressHolders, View, two_holders, two_primaries};
-use netsplit_model::events::{EventKind, LaneState, State};
+use netsplit_model::events::{EventKind, LaneState, NodeRole, State};
 
+pub(crate) const LEADER: &str = "Leader";
 pub(super) const WRITABLE: &str = "Accepts writes";
 pub(super) const ADDRESS: &str = "Virtual address";
-pub(super) const SERVED: &str = "HAProxy's primary";
 
 /// Returns the cluster's lanes: events without a node, and states that depend on all nodes together.
 pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
@@ -19,13 +19,10 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
         if event.node.is_none() {
             tracks.take(event);
         }
+        tracks.derive(event, system::cluster_lane(&view, event));
         match event.kind() {
-            EventKind::Inside => tracks.see(event, EventKind::Inside, WRITABLE, writable_by(&view)),
-            EventKind::Server => {
-                if let Some(nodes) = view.served_as_primary() {
-                    tracks.see(event, EventKind::Server, SERVED, served_by(&nodes));
-                }
-            }
+            EventKind::Role => tracks.see(event, EventKind::Role, LEADER, led_by(&view)),
+            kind @ (EventKind::Inside | EventKind::Writable) => tracks.see(event, kind, WRITABLE, writable_by(&view)),
             EventKind::Addresses => {
                 holders.take(event);
                 tracks.see(event, EventKind::Addresses, ADDRESS, held_by(&holders));
@@ -34,6 +31,22 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
         }
     }
     tracks.lanes().collect()
+}
+
+fn led_by(view: &View) -> LaneState {
+    let Some(leader) = view.holder() else {
+        let is_unknown = view.roles.values().any(|role| matches!(role, NodeRole::Unknown(_)));
+        return match view.leader {
+            _ if is_unknown => LaneState::new(State::Gone, "unknown"),
+            Some(_) => LaneState::new(State::Bad, "none"),
+            None => LaneState::nothing(),
+        };
+    };
+    let others = view.roles.iter().filter(|(node, role)| **role == NodeRole::Leader && *node != leader);
+    match others.map(|(node, _)| node.as_str()).collect::<Vec<_>>().join(" and ") {
+        others if others.is_empty() => LaneState::new(State::Lead, leader),
+        others => LaneState::new(State::Odd, format!("{leader}, and still {others}")),
+    }
 }
 
 fn writable_by(view: &View) -> LaneState {
@@ -60,14 +73,6 @@ fn held_by(holders: &AddressHolders) -> LaneState {
     let each: Vec<_> = each.collect();
     let Some((_, worst, _)) = each.iter().max_by_key(|(rank, ..)| *rank) else { return LaneState::nothing() };
     LaneState::new(*worst, each.iter().map(|(.., words)| words.as_str()).collect::<Vec<_>>().join("; "))
-}
-
-fn served_by(nodes: &[&str]) -> LaneState {
-    match nodes {
-        [] => LaneState::new(State::Bad, "none"),
-        [one] => LaneState::new(State::Lead, *one),
-        several => LaneState::new(State::Odd, several.join(" and ")),
-    }
 }
 
 /// Returns the times in which two or more nodes accepted writes, or held a virtual address.

@@ -2,18 +2,31 @@
 
 use super::{
     CLIENTS, CLUSTER, CUT_OF, DONE, Lane, Mark, Record,
-    cluster::{ADDRESS, SERVED, WRITABLE},
-    node::{HAPROXY, ROLE},
+    cluster::{ADDRESS, LEADER, WRITABLE},
     writes::WRITES,
 };
-use crate::{line, trace};
+use crate::{line_on, system, trace};
 use netsplit_judge::record::{Transition, TransitionKind};
-use netsplit_model::events::{EtcdState, InsideState, LeaderKey, MemberList, Payload, PortState, RestState};
+use netsplit_model::{
+    events::{NodeRole, Payload, Writable},
+    system::SystemKind,
+};
+
+/// The lane that has the marks for a kind of change, by its name.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum MarkPlace {
+    Cluster(&'static str),
+    Clients(&'static str),
+    /// A lane of the node that the change is about.
+    Node(&'static str),
+    /// The lane of that node's cut.
+    Cut,
+}
 
 /// Puts each transition on its lane. If the lane does not exist, only the timeline's table shows the transition.
 pub(super) fn place(lanes: &mut [Lane], record: &Record<'_>, transitions: &[Transition]) {
     for transition in transitions {
-        let (group, name) = lane_of(transition);
+        let Some((group, name)) = lane_of(record.system, transition) else { continue };
         let about = |lane: &Lane| lane.group == group && lane.name == name;
         // Two cuts of one node have a lane each.
         let then = |lane: &Lane| {
@@ -26,7 +39,7 @@ pub(super) fn place(lanes: &mut [Lane], record: &Record<'_>, transitions: &[Tran
         else {
             continue;
         };
-        let shown = line(transition);
+        let shown = line_on(record.system, transition);
         let event = trace::of_transition(record.events, transition);
         lane.marks.push(Mark {
             at_s: transition.at_s,
@@ -37,56 +50,33 @@ pub(super) fn place(lanes: &mut [Lane], record: &Record<'_>, transitions: &[Tran
     }
 }
 
-fn lane_of(transition: &Transition) -> (String, String) {
-    let node = || transition.subject.clone();
-    let (group, name) = match transition.what {
+/// Returns the group and the name of the lane for a change.
+pub(crate) fn lane_of(kind: SystemKind, transition: &Transition) -> Option<(String, String)> {
+    let Transition { what, subject, .. } = transition;
+    Some(match system::place(kind, *what).or_else(|| general_place(*what))? {
+        MarkPlace::Cluster(name) => (CLUSTER.to_owned(), name.to_owned()),
+        MarkPlace::Clients(name) => (CLIENTS.to_owned(), name.to_owned()),
+        MarkPlace::Node(name) => (subject.clone(), name.to_owned()),
+        MarkPlace::Cut => (DONE.to_owned(), format!("{CUT_OF}{subject}")),
+    })
+}
+
+fn general_place(what: TransitionKind) -> Option<MarkPlace> {
+    Some(match what {
         TransitionKind::CutInForce
         | TransitionKind::CutHit
         | TransitionKind::CutReverted
         | TransitionKind::CutsUnknown
-        | TransitionKind::CutsKnown => {
-            return (DONE.to_owned(), format!("{CUT_OF}{}", transition.subject));
-        }
-        TransitionKind::LeaderLost | TransitionKind::LeaderElected | TransitionKind::LeaderMoved => {
-            (CLUSTER.to_owned(), <Option<LeaderKey>>::LANE)
-        }
-        TransitionKind::TwoPrimariesBegin | TransitionKind::TwoPrimariesEnd => {
-            (CLUSTER.to_owned(), Some(WRITABLE))
-        }
+        | TransitionKind::CutsKnown => MarkPlace::Cut,
+        TransitionKind::LeaderLost | TransitionKind::LeaderElected | TransitionKind::LeaderMoved => MarkPlace::Cluster(LEADER),
+        TransitionKind::TwoPrimariesBegin | TransitionKind::TwoPrimariesEnd => MarkPlace::Cluster(WRITABLE),
         TransitionKind::AddressTaken
         | TransitionKind::AddressGivenUp
         | TransitionKind::TwoHoldersBegin
-        | TransitionKind::TwoHoldersEnd => (CLUSTER.to_owned(), Some(ADDRESS)),
-        TransitionKind::NoPrimaryBegins | TransitionKind::NoPrimaryEnds => (CLUSTER.to_owned(), Some(SERVED)),
-        TransitionKind::EtcdUnreachable | TransitionKind::EtcdReachable => {
-            (CLUSTER.to_owned(), EtcdState::LANE)
-        }
-        TransitionKind::MaintenanceBegins | TransitionKind::MaintenanceEnds => {
-            (CLUSTER.to_owned(), MemberList::LANE)
-        }
-        TransitionKind::WritesStopped | TransitionKind::WritesBack => (CLIENTS.to_owned(), Some(WRITES)),
-        TransitionKind::MemberLost
-        | TransitionKind::MemberBack
-        | TransitionKind::ListState
-        | TransitionKind::Demoted
-        | TransitionKind::NotPromoted
-        | TransitionKind::FailsafeHolds
-        | TransitionKind::SynchronousChanged
-        | TransitionKind::RewindFailed => (node(), Some(ROLE)),
-        TransitionKind::RestAnswers
-        | TransitionKind::RestSilent
-        | TransitionKind::RestRole
-        | TransitionKind::RestStatus
-        | TransitionKind::Traceback
-        | TransitionKind::BenignTraceback => (node(), RestState::LANE),
-        TransitionKind::PortAccepts | TransitionKind::PortFails => (node(), PortState::LANE),
-        TransitionKind::PostgresWritable
-        | TransitionKind::PostgresReadOnly
-        | TransitionKind::PostgresStopped
-        | TransitionKind::TimelineGrew
-        | TransitionKind::StreamingBegins
-        | TransitionKind::StreamingEnds => (node(), InsideState::LANE),
-        TransitionKind::ServerUp | TransitionKind::ServerDown => (node(), Some(HAPROXY)),
-    };
-    (group, name.unwrap_or_default().to_owned())
+        | TransitionKind::TwoHoldersEnd => MarkPlace::Cluster(ADDRESS),
+        TransitionKind::WritesStopped | TransitionKind::WritesBack => MarkPlace::Clients(WRITES),
+        TransitionKind::RoleChanged => MarkPlace::Node(NodeRole::LANE?),
+        TransitionKind::NodeWritable | TransitionKind::NodeNotWritable => MarkPlace::Node(Writable::LANE?),
+        _ => return None,
+    })
 }

@@ -21,12 +21,17 @@ pub(crate) use model::{
     Band, BandKind, Bin, CLIENTS, CLUSTER, CUT_OF, DONE, Lane, Lanes, Mark, Plot, Point, Span,
 };
 
+pub(crate) use {marks::MarkPlace, node::process, track::DerivedState};
+#[cfg(test)]
+pub(crate) use marks::lane_of;
+
 use netsplit_judge::record::{View, Zero, in_order, transitions, zero};
-use netsplit_model::events::{Environment, Event, OfKind};
+use netsplit_model::{events::{Environment, Event, OfKind}, system::SystemKind};
 
 /// A run's events, sorted by the boot clock, and the zero of its seconds.
 struct Record<'e> {
     zero: Zero,
+    system: SystemKind,
     events: &'e [&'e Event],
 }
 
@@ -53,7 +58,8 @@ impl<'e> Record<'e> {
 pub(crate) fn lanes(events: &[Event]) -> Lanes {
     let Some(zero) = zero(events) else { return Lanes::default() };
     let ordered = in_order(events);
-    let record = Record { zero, events: &ordered };
+    let system = ordered.iter().find_map(|event| event.after()).map(Environment::kind).unwrap_or_default();
+    let record = Record { zero, system, events: &ordered };
     let mut rows = Vec::from_iter(scenario::lane(&record));
     rows.extend(cut::lanes(&record));
     rows.extend(cluster::lanes(&record));
@@ -70,7 +76,7 @@ pub(crate) fn lanes(events: &[Event]) -> Lanes {
     bands.extend(scenario::bands(&record));
     bands.extend(cluster::bands(&record));
     marks::place(&mut rows, &record, &transitions(events));
-    Lanes { rows, bands, from_s, to_s }
+    Lanes { rows, bands, from_s, to_s, system }
 }
 
 /// Returns the nodes in the order of the inventory, then other nodes that were seen.

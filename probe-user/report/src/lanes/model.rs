@@ -1,7 +1,7 @@
 //! The parts of a lane.
 
 use crate::Tone;
-use netsplit_model::events::State;
+use netsplit_model::{events::State, system::SystemKind};
 
 /// The group of the lanes for the scenario's steps and the cuts.
 pub(crate) const DONE: &str = "What was done";
@@ -20,6 +20,8 @@ pub(crate) struct Lanes {
     pub(crate) from_s: f64,
     /// The time of the last event.
     pub(crate) to_s: f64,
+    /// The kind of the cluster. It decides the legend's words.
+    pub(crate) system: SystemKind,
 }
 
 /// The states of one thing over time.

@@ -1,11 +1,15 @@
-//! The state of a node, as the DCS, a load balancer, a client, the node itself, and `HAProxy` see it.
+//! The state of a node, as it says it and as others see it.
 
-use super::{Lane, Record, track::Tracks};
+use super::{DerivedState, Lane, Record, track::Tracks};
+use crate::system;
 use netsplit_judge::record::View;
-use netsplit_model::events::{EventKind, LaneState, State};
+use netsplit_model::{
+    events::{CommandResult, Event, EventKind, LaneState, Observation, State},
+    visible::in_short,
+};
 
-pub(super) const ROLE: &str = "Role in the DCS";
-pub(super) const HAPROXY: &str = "HAProxy sends";
+/// The number of letters of a command that fit into a lane's label.
+const LABEL: usize = 20;
 
 /// Returns the node's lanes, without those that were not watched.
 pub(super) fn lanes(record: &Record<'_>, node: &str) -> Vec<Lane> {
@@ -13,50 +17,38 @@ pub(super) fn lanes(record: &Record<'_>, node: &str) -> Vec<Lane> {
     let mut tracks = Tracks::new(record, node);
     for event in record.events {
         view.take(event);
-        let here = event.node.as_deref() == Some(node);
-        if here {
+        if event.node.as_deref() == Some(node) {
             tracks.take(event);
+            tracks.derive(event, command(event));
         }
-        match event.kind() {
-            EventKind::Server if here => {
-                tracks.see(event, EventKind::Server, HAPROXY, sent_by_haproxy(&view, node));
-            }
-            kind if kind == EventKind::LeaderKey || kind == EventKind::MemberKey && here => {
-                if let Some(role) = role_of(&view, node) {
-                    tracks.see(event, EventKind::MemberKey, ROLE, role);
-                }
-            }
-            _ => {}
-        }
+        tracks.derive(event, system::node_lane(record.system, &view, event, node));
     }
     tracks.lanes().collect()
 }
 
-/// Returns the node's role in the DCS; `None` until its own key or the leader's was seen.
-fn role_of(view: &View, node: &str) -> Option<LaneState> {
-    let leads = view.holder() == Some(node);
-    Some(match (view.members.get(node), leads) {
-        (Some(None), true) => LaneState::new(State::Lead, "leader, no member key"),
-        (Some(None), false) => LaneState::new(State::Gone, "no member key"),
-        (_, true) => LaneState::new(State::Lead, "leader"),
-        (Some(Some(key)), false) if key.role == "primary" => {
-            LaneState::new(State::Odd, "primary, without the leader key")
-        }
-        (Some(Some(key)), false) if key.state == "running" => LaneState::new(State::Well, &key.role),
-        (Some(Some(key)), false) => LaneState::new(State::Odd, format!("{}, {}", key.role, key.state)),
-        (None, false) => return None,
-    })
+/// Shows how a command has ended. Each command has a lane.
+fn command(event: &Event) -> Option<DerivedState> {
+    let result = event.after::<CommandResult>()?;
+    let state = match result.exit {
+        Some(0) => State::Well,
+        Some(_) => State::Bad,
+        None => State::Gone,
+    };
+    let (name, words) = match result.command.trim() {
+        CommandResult::READY => ("ready".to_owned(), result.outcome()),
+        command => (format!("$ {}", in_short(command, LABEL)), format!("{}, from `{command}`", result.outcome())),
+    };
+    let shown = DerivedState::new(EventKind::Command, &name, LaneState::new(state, words));
+    Some(DerivedState { key: result.command.clone(), ..shown })
 }
 
-/// Returns the traffic that `HAProxy` sends to the node, by the proxies in which the node is UP.
-fn sent_by_haproxy(view: &View, node: &str) -> LaneState {
-    let up = view.servers.iter().filter(|((name, _), server)| name == node && server.is_up());
-    let up: Vec<&str> = up.map(|((_, proxy), _)| proxy.as_str()).collect();
-    match up.as_slice() {
-        [] => LaneState::new(State::Bad, "none: DOWN"),
-        some => {
-            let state = if some.contains(&"primary") { State::Lead } else { State::Well };
-            LaneState::new(state, format!("{} UP", some.join(", ")))
-        }
-    }
+/// Shows whether a server of this node runs. Each server has a lane.
+pub(crate) fn process(event: &Event, node: &str) -> Option<DerivedState> {
+    let Observation::Process(process) = &event.observation else { return None };
+    let shown = match process.after.pid {
+        Some(pid) => LaneState::new(State::Well, format!("runs as process {pid}")),
+        None => LaneState::new(State::Gone, "does not run"),
+    };
+    let name = format!("{} process", process.after.server);
+    (event.node.as_deref() == Some(node)).then(|| DerivedState::new(EventKind::Process, &name, shown))
 }

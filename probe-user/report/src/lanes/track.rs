@@ -5,11 +5,27 @@ use std::collections::BTreeMap;
 use super::{Lane, Record, Span};
 use netsplit_model::events::{Event, EventKind, LaneState};
 
+/// A state of a lane that no event shows by itself.
+pub(crate) struct DerivedState {
+    /// The kind of event that decides the lane's place among the others.
+    about: EventKind,
+    /// What sets the lane apart from others of that kind.
+    pub(super) key: String,
+    name: String,
+    shown: LaneState,
+}
+
+impl DerivedState {
+    pub(crate) fn new(about: EventKind, name: &str, shown: LaneState) -> Self {
+        Self { about, key: name.to_owned(), name: name.to_owned(), shown }
+    }
+}
+
 /// The lanes of a group, in the order of their kinds of event.
 pub(super) struct Tracks<'r> {
     record: &'r Record<'r>,
     group: &'r str,
-    lanes: BTreeMap<EventKind, Lane>,
+    lanes: BTreeMap<(EventKind, String), Lane>,
 }
 
 impl<'r> Tracks<'r> {
@@ -26,9 +42,15 @@ impl<'r> Tracks<'r> {
 
     /// Sets the state of this lane from this event on. If the state is the same as before, its span continues.
     pub(super) fn see(&mut self, event: &Event, about: EventKind, name: &str, shown: LaneState) {
+        self.derive(event, Some(DerivedState::new(about, name, shown)));
+    }
+
+    /// Does the same, if the event changes a lane.
+    pub(super) fn derive(&mut self, event: &Event, derived: Option<DerivedState>) {
+        let Some(DerivedState { about, key, name, shown }) = derived else { return };
         let LaneState { state, words, since } = shown;
-        let fresh = || Lane { group: self.group.to_owned(), name: name.to_owned(), ..Lane::default() };
-        let spans = &mut self.lanes.entry(about).or_insert_with(fresh).spans;
+        let fresh = || Lane { group: self.group.to_owned(), name, ..Lane::default() };
+        let spans = &mut self.lanes.entry((about, key)).or_insert_with(fresh).spans;
         // The time cannot be before the last known state.
         let at_s = since.map_or_else(|| self.record.at(event), |since| self.record.zero.seconds(since));
         let at_s = spans.last().map_or(at_s, |last| at_s.max(last.from_s));

@@ -266,6 +266,7 @@ pub(crate) fn shortened(words: &str, most: usize) -> String {
 fn key(panels: &[Panel]) -> Markup {
     let lanes = || panels.iter().flat_map(|panel| &panel.lanes.rows);
     let used: BTreeSet<&str> = lanes().flat_map(|lane| &lane.spans).map(|span| span.state.class()).collect();
+    let system = panels.iter().find(|panel| !panel.lanes.rows.is_empty()).map(|panel| panel.lanes.system).unwrap_or_default();
     let writes = lanes().any(|lane| matches!(lane.plot, Plot::Writes(_)));
     let banded = |kind| panels.iter().flat_map(|panel| &panel.lanes.bands).any(|band| band.kind == kind);
     let bands = [
@@ -275,7 +276,7 @@ fn key(panels: &[Panel]) -> Markup {
     html! {
         ul.key aria-label="What the colours and patterns mean" {
             @for state in State::ALL.iter().filter(|state| used.contains(state.class())) {
-                li { svg width="26" height="14" aria-hidden="true" { g class={ "span " (state.class()) } { rect width="26" height="14" {} } } (state.meaning()) }
+                li { svg width="26" height="14" aria-hidden="true" { g class={ "span " (state.class()) } { rect width="26" height="14" {} } } (state.meaning_on(system)) }
             }
             @if writes {
                 @for (class, meaning) in [("acknowledged", "writes acknowledged"), ("failed", "writes failed"), ("unknown", "writes with an unknown result")] {

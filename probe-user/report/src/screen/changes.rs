@@ -2,11 +2,12 @@
 
 use std::collections::VecDeque;
 
-use crate::{Tone, line};
+use crate::{Tone, line_on, system};
 use netsplit_judge::record::Transition;
 use netsplit_model::{
     clock::BootInstant,
     events::{Event, Source},
+    system::SystemKind,
 };
 
 const KEPT: usize = 1000;
@@ -22,9 +23,9 @@ pub(super) struct ChangeRow {
     pub(super) text: String,
 }
 
-impl From<&Transition> for ChangeRow {
-    fn from(transition: &Transition) -> Self {
-        let line = line(transition);
+impl ChangeRow {
+    pub(super) fn of(kind: SystemKind, transition: &Transition) -> Self {
+        let line = line_on(kind, transition);
         Self { at: transition.at, tone: line.tone, subject: line.subject, text: line.text }
     }
 }
@@ -63,10 +64,8 @@ impl Changes {
 
 fn observer(source: Source) -> &'static str {
     match source {
-        Source::Etcd => "etcd",
-        Source::Haproxy => "haproxy",
         Source::Client => "clients",
-        _ => "netsplit",
+        other => system::observer(other).unwrap_or("netsplit"),
     }
 }
 

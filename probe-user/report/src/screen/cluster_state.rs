@@ -4,17 +4,17 @@ use std::{collections::BTreeMap, time::Duration};
 
 use super::{
     Now,
-    changes::Changes,
+    changes::{ChangeRow, Changes},
     cuts::{CutRow, Cuts},
-    wal::{Positions, lag},
     writes::Writes,
 };
+use crate::system;
 use netsplit_judge::record::{Follower, Transition, View};
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Inventory, Target},
     cut::CutStatus,
-    events::{EtcdState, Event, EventKind, LeaderLease, Observation, PortState, Source},
+    events::{Event, EventKind, NodeRole, Observation},
 };
 
 /// The time limit for the first look at everything; after that, an unseen state counts as missing.
@@ -30,8 +30,10 @@ pub struct ClusterState {
     follower: Follower,
     /// Since when something does not answer, or is down.
     ill: BTreeMap<(EventKind, String), BootInstant>,
-    positions: BTreeMap<String, Positions>,
-    lease: Option<LeaderLease>,
+    /// Since when no node leads.
+    pub(super) leaderless: Option<BootInstant>,
+    /// What only some systems have.
+    pub(crate) own: system::Watched,
     pub(super) writes: Writes,
     pub(super) cuts: Cuts,
     pub(super) changes: Changes,
@@ -50,8 +52,8 @@ impl ClusterState {
             start,
             follower: Follower::new(start),
             ill: BTreeMap::new(),
-            positions: BTreeMap::new(),
-            lease: None,
+            leaderless: None,
+            own: system::Watched::default(),
             writes: Writes::default(),
             cuts: Cuts::default(),
             changes: Changes::default(),
@@ -65,7 +67,7 @@ impl ClusterState {
     /// Continues with the inventory of a cluster that has replaced the old one.
     pub fn begin_again(&mut self, inventory: &Inventory) {
         self.cluster = inventory.clone();
-        self.follower.set_up(&inventory.patroni);
+        system::set_up(&mut self.follower, inventory);
         self.cuts.concern(inventory);
         self.gone = None;
     }
@@ -83,40 +85,18 @@ impl ClusterState {
     pub fn take(&mut self, event: &Event) {
         self.follower.take(event);
         let (at, node) = (event.boot_ns, event.node.clone().unwrap_or_default());
-        let ill = match &event.observation {
-            Observation::Rest(rest) => rest.after.status().is_none(),
-            Observation::Port(port) => port.after != PortState::Accepts,
-            Observation::Inside(_) => self.view().inside_now(&node).is_some_and(Option::is_none),
-            Observation::EtcdReachable(etcd) => etcd.after != EtcdState::Reachable,
-            Observation::LeaderKey(key) => key.after.is_none(),
-            Observation::Server(_) => {
-                // `HAProxy` answers again, so its trouble is over.
-                self.ill.remove(&(EventKind::Trouble, String::new()));
-                !self.view().up_somewhere(&node)
-            }
-            other => return self.take_other(event, other, node),
+        self.own.take(event);
+        self.leaderless = (self.view().leader == Some(None)).then(|| self.leaderless.unwrap_or(at));
+        let is_ill = match &event.observation {
+            Observation::Write(_) => return self.writes.take(event),
+            Observation::Trouble(trouble) => return self.changes.trouble(event, &trouble.after.0),
+            Observation::Role(role) => Some(matches!(role.after, NodeRole::Down(_) | NodeRole::Unknown(_))),
+            _ => system::is_ill(self.view(), event),
         };
-        if ill {
-            self.ill.entry((event.kind(), node)).or_insert(at);
-        } else {
-            self.ill.remove(&(event.kind(), node));
-        }
-    }
-
-    fn take_other(&mut self, event: &Event, observation: &Observation, node: String) {
-        match observation {
-            Observation::Lsn(position) => {
-                self.positions.entry(node).or_default().take(event.boot_ns, &position.after.0);
-            }
-            Observation::Lease(lease) => self.lease.clone_from(&lease.after),
-            Observation::Write(_) => self.writes.take(event),
-            Observation::Trouble(trouble) => {
-                if event.source == Source::Haproxy {
-                    self.ill.entry((EventKind::Trouble, String::new())).or_insert(event.boot_ns);
-                }
-                self.changes.trouble(event, &trouble.after.0);
-            }
-            _ => {}
+        match is_ill {
+            Some(true) => drop(self.ill.entry((event.kind(), node)).or_insert(at)),
+            Some(false) => drop(self.ill.remove(&(event.kind(), node))),
+            None => {}
         }
     }
 
@@ -137,7 +117,7 @@ impl ClusterState {
     pub fn changed(&mut self, now: BootInstant) -> Vec<Transition> {
         let settled = self.follower.settled(now);
         for transition in &settled {
-            self.changes.push(transition.into());
+            self.changes.push(ChangeRow::of(self.cluster.kind(), transition));
         }
         settled
     }
@@ -159,13 +139,9 @@ impl ClusterState {
         self.view().lacks(&self.cluster.names())
     }
 
-    /// Returns whether the watch has just begun, and a node or the configuration store has not been checked yet. If netsplit cannot watch
-    /// the store, it waits until it knows who leads.
+    /// Returns whether the watch has just begun, and has not seen everything once.
     pub fn is_first_look(&self, now: BootInstant) -> bool {
-        let view = self.view();
-        let seen = |node: &str| view.rest.contains_key(node) && view.ports.contains_key(node);
-        let complete =
-            (view.etcd.is_some() || view.leader.is_some()) && self.cluster.names().into_iter().all(seen);
+        let complete = system::is_seen(&self.cluster, self.view());
         !complete && now.since(self.start) < FIRST_LOOK
     }
 
@@ -173,8 +149,8 @@ impl ClusterState {
         self.cuts.rows()
     }
 
-    /// Returns how long something has not answered or has been down. For etcd, the leader key and `HAProxy`, `node` is empty.
-    pub(super) fn ill_for(&self, kind: EventKind, node: &str, now: BootInstant) -> Option<Duration> {
+    /// Returns how long something has not answered or has been down. `node` is empty if it is about no node.
+    pub(crate) fn ill_for(&self, kind: EventKind, node: &str, now: BootInstant) -> Option<Duration> {
         self.ill.get(&(kind, node.to_owned())).map(|since| now.since(*since))
     }
 
@@ -185,31 +161,4 @@ impl ClusterState {
         self.cluster.nodes.iter().map(|node| &node.name).chain(strangers).cloned().collect()
     }
 
-    /// Returns the lease of the leader key, if it belongs to the current leader.
-    pub(super) fn lease(&self) -> Option<&LeaderLease> {
-        self.lease.as_ref().filter(|lease| self.view().holder() == Some(&lease.holder))
-    }
-
-    /// Returns the node that standbys are compared with: the leader if it is writable, else the only writable node. In a standby cluster,
-    /// it is the leader, too.
-    pub(super) fn primary(&self) -> Option<String> {
-        let view = self.view();
-        if view.standby_cluster {
-            return view.holder().map(str::to_owned);
-        }
-        let writable = view.writable();
-        let leads = |node: &&String| view.holder() == Some(node.as_str());
-        match (writable.iter().find(leads), writable.as_slice()) {
-            (Some(leader), _) => Some(leader.clone()),
-            (None, [only]) => Some(only.clone()),
-            _ => None,
-        }
-    }
-
-    /// Returns the bytes of WAL that a standby lacks; `None` if this is unknown, or if standbys are compared with this node.
-    pub(super) fn lag(&self, node: &str, now: BootInstant) -> Option<u64> {
-        self.view().inside_now(node)?.as_ref().filter(|inside| inside.in_recovery)?;
-        let primary = self.primary().filter(|primary| primary != node)?;
-        lag(self.positions.get(&primary)?, self.positions.get(node)?, now)
-    }
 }

@@ -39,7 +39,7 @@ impl ScreenLook {
         }
     }
 
-    pub(super) fn sign(self, unicode: &'static str, ascii: &'static str) -> &'static str {
+    pub(crate) fn sign(self, unicode: &'static str, ascii: &'static str) -> &'static str {
         match self.signs {
             Signs::Unicode => unicode,
             Signs::Ascii => ascii,
@@ -47,12 +47,12 @@ impl ScreenLook {
     }
 
     /// Returns the mark for text that was cut off.
-    pub(super) fn dots(self) -> &'static str {
+    pub(crate) fn dots(self) -> &'static str {
         self.sign("…", "..")
     }
 
     /// Returns the sign for an empty value.
-    pub(super) fn none(self) -> &'static str {
+    pub(crate) fn none(self) -> &'static str {
         self.sign("–", "-")
     }
 
@@ -86,7 +86,7 @@ impl ScreenLook {
         Cow::Owned(text.chars().map(letter).collect())
     }
 
-    pub(super) fn tone(self, tone: Tone) -> Style {
+    pub(crate) fn tone(self, tone: Tone) -> Style {
         let style = Style::new();
         match (self.colours, tone) {
             (true, Tone::Cut) => style.fg(Color::Magenta).add_modifier(Modifier::BOLD),

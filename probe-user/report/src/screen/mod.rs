@@ -15,13 +15,13 @@ mod now;
 mod scroll;
 #[cfg(test)]
 mod tests;
-mod wal;
-mod words;
+pub(crate) mod words;
 mod writes;
 
 pub use cluster_state::ClusterState;
 pub use cuts::{CutRow, RuleRow};
 pub use draw::draw;
+pub(crate) use draw::{Cell, CellData, Column, ScreenData, roles};
 pub use look::{ScreenLook, Signs};
 pub use now::Now;
 use scroll::Pane;

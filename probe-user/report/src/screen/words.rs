@@ -5,7 +5,7 @@ use std::time::Duration;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 /// Returns a time in one unit: `12s`, `4m`, `3h`, `2d`.
-pub(super) fn short(span: Duration) -> String {
+pub(crate) fn short(span: Duration) -> String {
     match span.as_secs() {
         seconds @ 0..120 => format!("{seconds}s"),
         seconds @ 120..7200 => format!("{}m", seconds / 60),
@@ -14,8 +14,8 @@ pub(super) fn short(span: Duration) -> String {
     }
 }
 
-/// Returns bytes with units of 1024, as PostgreSQL's `pg_size_pretty` does.
-pub(super) fn bytes(count: u64) -> String {
+/// Returns bytes with units of 1024, such as `27.0 MB`.
+pub(crate) fn bytes(count: u64) -> String {
     let mut unit = ("B", 1_u64);
     for larger in [("kB", 1 << 10), ("MB", 1 << 20), ("GB", 1 << 30), ("TB", 1 << 40)] {
         if count >= larger.1 {
@@ -28,7 +28,7 @@ pub(super) fn bytes(count: u64) -> String {
 }
 
 /// Returns a number with separated thousands: `12,345`.
-pub(super) fn count(number: u64) -> String {
+pub(crate) fn count(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
     for (place, digit) in digits.chars().enumerate() {
@@ -41,12 +41,12 @@ pub(super) fn count(number: u64) -> String {
 }
 
 /// Returns the number of columns that a text needs.
-pub(super) fn width(text: &str) -> usize {
+pub(crate) fn width(text: &str) -> usize {
     text.width()
 }
 
 /// Shortens a text to `room` columns by removing its middle, because the end of a name says more.
-pub(super) fn shorten(text: &str, room: usize, dots: &str) -> String {
+pub(crate) fn shorten(text: &str, room: usize, dots: &str) -> String {
     if width(text) <= room {
         return text.to_owned();
     }
@@ -57,7 +57,7 @@ pub(super) fn shorten(text: &str, room: usize, dots: &str) -> String {
 }
 
 /// Shortens a text to `room` columns by removing its end.
-pub(super) fn cut_off(text: &str, room: usize, dots: &str) -> String {
+pub(crate) fn cut_off(text: &str, room: usize, dots: &str) -> String {
     if width(text) <= room {
         return text.to_owned();
     }

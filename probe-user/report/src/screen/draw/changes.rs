@@ -50,6 +50,9 @@ fn line(data: &ScreenData<'_>, change: &ChangeRow, subject: usize, room: u16) ->
 pub(super) fn writes(data: &ScreenData<'_>) -> Line<'static> {
     let (seen, look, now) = (data.seen, data.look, data.now.boot);
     let writes = &seen.writes;
+    if let Some(why) = seen.cluster.system_facts().and_then(|system| system.why_no_client()) {
+        return Line::raw(format!("Writes: none, because {why}"));
+    }
     if !seen.has_client {
         return Line::raw("Writes: no write probe (--writes adds one: a client that writes rows)");
     }

@@ -1,70 +1,106 @@
 //! Selects the columns that fit into the table of nodes.
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Column {
-    Node,
-    Role,
-    State,
-    Timeline,
-    Lag,
-    Postgres,
-    Rest,
-    Port,
-    Haproxy,
+use super::{
+    ScreenData,
+    words::{cut_off, short, shorten, width},
+};
+use crate::{Tone, system};
+use netsplit_model::{cluster::Inventory, events::EventKind};
+
+/// A cell's text, and its tone if it needs emphasis.
+pub(crate) type Cell = (String, Option<Tone>);
+
+/// The input of the functions that fill a cell.
+pub(crate) struct CellData<'a> {
+    pub(crate) data: &'a ScreenData<'a>,
+    pub(crate) node: &'a str,
+    /// The width of the column.
+    pub(crate) room: usize,
 }
 
-/// The columns in the order of the screen: heading, width, and priority. The lowest priority is left out first.
-const COLUMNS: [(Column, &str, usize, u8); 9] = [
-    (Column::Node, "node", 4, 9),
-    (Column::Role, "role", 8, 8),
-    (Column::State, "state", 10, 1),
-    (Column::Timeline, "TL", 3, 0),
-    (Column::Lag, "lag", 8, 7),
-    (Column::Postgres, "PostgreSQL", 10, 6),
-    (Column::Port, "PG port", 13, 3),
-    (Column::Rest, "REST API", 13, 4),
-    (Column::Haproxy, "HAProxy", 10, 5),
-];
+impl CellData<'_> {
+    pub(crate) fn nothing(&self) -> Cell {
+        (self.data.look.none().to_owned(), None)
+    }
 
-/// From this width on, the REST API's answer is shown in full.
+    pub(crate) fn unknown() -> Cell {
+        ("?".to_owned(), None)
+    }
+
+    /// Returns the words, and how long the node has been ill by events of this kind.
+    pub(crate) fn ill(&self, kind: EventKind, words: &str) -> Cell {
+        let since = self.data.seen.ill_for(kind, self.node, self.data.now.boot);
+        let since = since.map(|since| format!(" {}", short(since))).unwrap_or_default();
+        let words = cut_off(words, self.room.saturating_sub(width(&since)), self.data.look.dots());
+        (words + &since, Some(Tone::Bad))
+    }
+}
+
+/// A column of the table of nodes.
+pub(crate) struct Column {
+    pub(super) title: String,
+    pub(super) width: usize,
+    /// The column with the lowest priority is left out first.
+    priority: u8,
+    /// Whether the column also takes the room that the others leave.
+    grows: bool,
+    pub(super) cell: Box<dyn Fn(&CellData<'_>) -> Cell>,
+}
+
+impl Column {
+    pub(crate) fn new(title: &str, width: usize, priority: u8, cell: impl Fn(&CellData<'_>) -> Cell + 'static) -> Self {
+        Self { title: title.to_owned(), width, priority, grows: false, cell: Box::new(cell) }
+    }
+
+    pub(super) fn growing(self) -> Self {
+        Self { grows: true, ..self }
+    }
+}
+
+/// From this width on, a column may be wider.
 const WIDE: usize = 110;
-const WIDE_REST: usize = 22;
 
 /// The widths of the leader's sign and of the gap between columns.
 pub(super) const SIGN: usize = 2;
 pub(super) const GAP: usize = 1;
 
-/// Returns the columns that fit, with their headings and widths. They depend on the screen's width and on the longest name, not
-/// on the content, so the columns do not jump.
-pub(super) fn columns(room: usize, longest_name: usize) -> Vec<(Column, &'static str, usize)> {
-    let wide = room >= WIDE;
-    let mut columns: Vec<_> = COLUMNS
-        .iter()
-        .map(|&(column, title, width, worth)| match column {
-            // A name takes at most half of the line.
-            Column::Node => (column, title, longest_name.clamp(width, (room / 2).max(width)), worth),
-            Column::Rest if wide => (column, title, WIDE_REST, worth),
-            _ => (column, title, width, worth),
-        })
-        .collect();
-    let total = |columns: &[(Column, &str, usize, u8)]| {
-        SIGN + columns.iter().map(|(_, _, width, _)| width + GAP).sum::<usize>() - GAP
-    };
+/// Returns the columns that fit. They depend on the cluster, the screen's width and the longest name, not on the content, so the columns
+/// do not jump.
+pub(super) fn columns(cluster: &Inventory, room: usize, longest_name: usize) -> Vec<Column> {
+    // A name takes at most half of the line.
+    let name = Column::new("node", longest_name.clamp(4, (room / 2).max(4)), u8::MAX, |at| {
+        (shorten(&at.data.look.words(at.node), at.room, at.data.look.dots()), None)
+    });
+    let mut columns: Vec<_> = [name].into_iter().chain(system::columns(cluster, room >= WIDE)).collect();
     while total(&columns) > room && columns.len() > 1 {
-        let least = columns.iter().map(|(_, _, _, worth)| *worth).min();
-        columns.retain(|(_, _, _, worth)| Some(*worth) != least);
+        // Of equal columns, the last one goes first.
+        let least = columns.iter().enumerate().rev().min_by_key(|(_, column)| column.priority);
+        columns.remove(least.map_or(0, |(place, _)| place));
     }
-    columns.into_iter().map(|(column, title, width, _)| (column, title, width)).collect()
+    let left = room.saturating_sub(total(&columns));
+    if let Some(column) = columns.iter_mut().find(|column| column.grows) {
+        column.width += left;
+    }
+    columns
+}
+
+fn total(columns: &[Column]) -> usize {
+    SIGN + columns.iter().map(|column| column.width + GAP).sum::<usize>() - GAP
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use netsplit_model::cluster::Timings;
+
+    fn columns(room: usize, name: usize) -> Vec<Column> {
+        super::columns(&Inventory::new("main", Timings::FAST, Vec::new()), room, name)
+    }
 
     #[test]
     fn the_least_important_columns_are_left_out_first() {
         let titles =
-            |room, name| columns(room, name).iter().map(|(_, title, _)| *title).collect::<Vec<_>>().join(" ");
+            |room, name| columns(room, name).into_iter().map(|column| column.title).collect::<Vec<_>>().join(" ");
         for (room, name, expected) in [
             (160, 3, "node role state TL lag PostgreSQL PG port REST API HAProxy"),
             (100, 3, "node role state TL lag PostgreSQL PG port REST API HAProxy"),
@@ -82,9 +118,7 @@ mod tests {
     fn the_columns_always_fit_the_width() {
         for room in 30..300 {
             for name in [1, 3, 20, 200] {
-                let columns = columns(room, name);
-                let total: usize = columns.iter().map(|(_, _, width)| width + GAP).sum();
-                assert!(SIGN + total - GAP <= room, "{room} {name} {columns:?}");
+                assert!(total(&columns(room, name)) <= room, "{room} {name}");
             }
         }
     }

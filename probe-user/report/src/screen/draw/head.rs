@@ -6,15 +6,15 @@ use super::{
     Pane, ScreenData, ScreenLook, ScrollState,
     words::{cut_off, short, width},
 };
-use crate::Tone;
-use netsplit_model::events::EventKind;
+use crate::{Tone, system};
+use netsplit_model::events::NodeRole;
 
 /// Returns the line with the cluster, the time and the keys.
 pub(super) fn title(data: &ScreenData<'_>, scroll: &ScrollState, room: u16) -> Line<'static> {
     let (seen, look) = (data.seen, data.look);
     let room = usize::from(room);
     let lab = seen.cluster.lab.as_ref().map(|lab| format!(" of lab {}", lab.name)).unwrap_or_default();
-    let left = look.words(&format!(" netsplit watch: cluster {}{lab}", seen.cluster.scope)).into_owned();
+    let left = look.words(&format!(" netsplit watch: cluster {}{lab}", seen.cluster.name())).into_owned();
     let hides = [Pane::Nodes, Pane::Cuts, Pane::Changes].into_iter().any(|pane| scroll.hides(pane));
     let scroll = if hides { look.sign("  ↑↓ Tab scroll", "  up/down/Tab scroll") } else { "" };
     let time = data.now.wall.strftime("%H:%M:%S").to_string();
@@ -31,35 +31,26 @@ pub(super) fn title(data: &ScreenData<'_>, scroll: &ScrollState, room: u16) -> L
     Line::styled(left + &gap + &right, ScreenLook::reversed())
 }
 
-/// Returns the line with the leader and the remaining lease of its key, shortened to fit.
+/// Returns the line with the leader and what the system says of it, shortened to fit.
 pub(super) fn leader(data: &ScreenData<'_>, room: u16) -> Line<'static> {
     let (seen, look, now) = (data.seen, data.look, data.now.boot);
-    let silent = seen.ill_for(EventKind::EtcdReachable, "", now);
-    let who = match (&seen.view().leader, silent) {
-        (None, None) => Span::raw("not seen yet"),
-        (None, Some(_)) => Span::styled("unknown", look.tone(Tone::Bad)),
+    if let Some(why) = seen.cluster.why_no_roles() {
+        return Line::raw(format!("Leader: unknown, because {why}"));
+    }
+    if seen.view().holder().is_none() && seen.view().roles.values().any(|role| matches!(role, NodeRole::Unknown(_))) {
+        return Line::from(vec![Span::raw("Leader: "), Span::styled("unknown", look.tone(Tone::Bad))]);
+    }
+    let who = match (&seen.view().leader, system::is_leader_hidden(data)) {
+        (None, false) => Span::raw("not seen yet"),
+        (None, true) => Span::styled("unknown", look.tone(Tone::Bad)),
         (Some(None), _) => {
-            let since = seen.ill_for(EventKind::LeaderKey, "", now);
-            let since = since.map(|since| format!(" for {}", short(since))).unwrap_or_default();
+            let since = seen.leaderless.map(|since| format!(" for {}", short(now.since(since)))).unwrap_or_default();
             Span::styled(format!("NONE{since}"), look.tone(Tone::Alarm))
         }
         (Some(Some(holder)), _) => Span::styled(look.words(holder).into_owned(), ScreenLook::bold()),
     };
-    let mut rest = Vec::new();
-    if let Some(silent) = silent {
-        let words = format!("etcd: no answer for {}; the leader may have changed", short(silent));
-        rest.push(Span::styled(words, look.tone(Tone::Bad)));
-    } else if let Some(lease) = seen.lease() {
-        rest.push(Span::raw(format!("key lives {} of {} s", lease.left_s, lease.granted_s)));
-    }
-    if seen.view().list.as_ref().is_some_and(|list| list.paused) {
-        rest.push(Span::styled("MAINTENANCE MODE", look.tone(Tone::Change)));
-    }
-    if silent.is_none() && seen.view().etcd == Some(true) {
-        rest.push(Span::raw("etcd answers"));
-    }
     let mut line = Line::from(vec![Span::raw("Leader: "), who]);
-    for span in rest {
+    for span in system::beside_leader(data) {
         if line.width() + 3 + span.width() > usize::from(room) && line.spans.len() > 2 {
             break;
         }
@@ -92,17 +83,16 @@ pub(super) fn state(data: &ScreenData<'_>, room: usize) -> Vec<Line<'static>> {
         say(format!("NOT SEEN from outside for {since}: {why}; below is what was seen last"), Tone::Alarm);
         return lines;
     }
-    if let Some(silent) = seen.ill_for(EventKind::Trouble, "", now) {
-        say(format!("HAProxy: no answer for {}; its servers are as last seen", short(silent)), Tone::Bad);
+    if let Some(silence) = seen.own.silence(now) {
+        say(silence, Tone::Bad);
     }
     let mut lacks = seen.lacks();
-    // The screen already shows two writable nodes more prominently. Before etcd has answered, the leader is unknown.
-    lacks.retain(|lack| !lack.ends_with("are writable"));
-    if seen.view().leader.is_none() {
-        lacks.retain(|lack| lack != "no node holds the leader key");
-    }
+    // The screen already shows two writable nodes more prominently.
+    lacks.retain(|lack| !lack.ends_with("are writable") && !system::is_premature(seen.view(), lack));
     if seen.is_first_look(now) {
         say("Looking at the cluster for the first time".to_owned(), Tone::Step);
+    } else if seen.lacks().is_empty() && seen.cluster.why_no_roles().is_some() {
+        say("Whether the cluster is healthy is unknown".to_owned(), Tone::Step);
     } else if seen.lacks().is_empty() {
         say("Healthy: every node takes part".to_owned(), Tone::Good);
     } else {

@@ -5,6 +5,7 @@ mod columns;
 mod cuts;
 mod head;
 mod nodes;
+pub(crate) mod roles;
 
 use ratatui::{
     Frame,
@@ -12,13 +13,15 @@ use ratatui::{
     text::Line,
 };
 
+pub(crate) use columns::{Cell, CellData, Column};
+
 use super::{ClusterState, Now, Pane, ScreenLook, ScrollState, words};
 
 /// The input of the functions that draw.
-struct ScreenData<'a> {
-    seen: &'a ClusterState,
-    look: ScreenLook,
-    now: &'a Now,
+pub(crate) struct ScreenData<'a> {
+    pub(crate) seen: &'a ClusterState,
+    pub(crate) look: ScreenLook,
+    pub(crate) now: &'a Now,
 }
 
 /// Draws everything into the frame. Moves `scroll` back if it has scrolled beyond the end.

@@ -1,0 +1,124 @@
+//! What the live screen shows of Patroni and its configuration store.
+
+use std::time::Duration;
+
+use ratatui::text::Span;
+
+use crate::{
+    Tone, postgres,
+    screen::{
+        Cell, CellData, Column, ScreenData,
+        words::{short, width},
+    },
+};
+use netsplit_judge::record::View;
+use netsplit_model::{
+    cluster::Inventory,
+    events::{EtcdState, Event, EventKind, LeaderLease, Observation, RestState},
+};
+
+/// What the screen keeps beside the cluster's view.
+#[derive(Debug, Default)]
+pub(crate) struct Watched {
+    lease: Option<LeaderLease>,
+}
+
+impl Watched {
+    pub(crate) fn take(&mut self, event: &Event) {
+        if let Observation::Lease(lease) = &event.observation {
+            self.lease.clone_from(&lease.after);
+        }
+    }
+}
+
+/// Returns whether an event shows that something is ill, or `None` if it does not show that.
+pub(crate) fn is_ill(event: &Event) -> Option<bool> {
+    Some(match &event.observation {
+        Observation::Rest(rest) => rest.after.status().is_none(),
+        Observation::EtcdReachable(etcd) => etcd.after != EtcdState::Reachable,
+        _ => return None,
+    })
+}
+
+/// Returns whether each node and the configuration store have been checked. If netsplit cannot watch the store, it waits until it knows who
+/// leads.
+pub(crate) fn is_seen(cluster: &Inventory, view: &View) -> bool {
+    let seen = |node: &str| view.rest.contains_key(node) && view.ports.contains_key(node);
+    (view.etcd.is_some() || view.leader.is_some()) && cluster.names().into_iter().all(seen)
+}
+
+/// Returns whether it is too early to say that the cluster lacks this. Before etcd has answered, the leader is unknown.
+pub(crate) fn is_premature(view: &View, lack: &str) -> bool {
+    view.leader.is_none() && lack == "no node holds the leader key"
+}
+
+/// Returns how long etcd has not answered.
+pub(crate) fn silence(data: &ScreenData<'_>) -> Option<Duration> {
+    data.seen.ill_for(EventKind::EtcdReachable, "", data.now.boot)
+}
+
+/// Returns the lease of the leader key and the state of etcd, the most important part first.
+pub(crate) fn beside_leader(data: &ScreenData<'_>) -> Vec<Span<'static>> {
+    let (view, look, silent) = (data.seen.view(), data.look, silence(data));
+    let lease = data.seen.own.patroni.lease.as_ref().filter(|lease| view.holder() == Some(&lease.holder));
+    let mut parts = Vec::new();
+    if let Some(silent) = silent {
+        let words = format!("etcd: no answer for {}; the leader may have changed", short(silent));
+        parts.push(Span::styled(words, look.tone(Tone::Bad)));
+    } else if let Some(lease) = lease {
+        parts.push(Span::raw(format!("key lives {} of {} s", lease.left_s, lease.granted_s)));
+    }
+    if view.list.as_ref().is_some_and(|list| list.paused) {
+        parts.push(Span::styled("MAINTENANCE MODE", look.tone(Tone::Change)));
+    }
+    if silent.is_none() && view.etcd == Some(true) {
+        parts.push(Span::raw("etcd answers"));
+    }
+    parts
+}
+
+/// Returns the columns after the node's name. A wide screen shows the REST API's answer in full.
+pub(crate) fn columns(is_wide: bool) -> Vec<Column> {
+    let mut columns = vec![Column::new("role", 8, 8, listed_role), Column::new("state", 10, 1, listed_state)];
+    columns.extend(postgres::screen::columns());
+    columns.push(Column::new("REST API", if is_wide { 22 } else { 13 }, 4, rest));
+    columns.push(postgres::screen::haproxy_column());
+    columns
+}
+
+fn listed_role(at: &CellData<'_>) -> Cell {
+    let Some(list) = &at.data.seen.view().list else { return CellData::unknown() };
+    list.members.get(at.node).map_or_else(|| ("gone".to_owned(), Some(Tone::Bad)), |member| (role(&member.role), None))
+}
+
+fn listed_state(at: &CellData<'_>) -> Cell {
+    match at.data.seen.view().list.as_ref().and_then(|list| list.members.get(at.node)) {
+        Some(member) if ["running", "streaming"].contains(&member.state.as_str()) => (member.state.clone(), None),
+        Some(member) => (member.state.clone(), Some(Tone::Bad)),
+        None => at.nothing(),
+    }
+}
+
+fn rest(at: &CellData<'_>) -> Cell {
+    match at.data.seen.view().rest.get(at.node) {
+        None => CellData::unknown(),
+        Some(RestState::Silent(port)) => at.ill(EventKind::Rest, &port.to_string()),
+        Some(rest @ RestState::Answers { status, role, .. }) => {
+            let words = [rest.to_string(), format!("{status} {role}"), status.to_string()];
+            let fits = words.iter().find(|words| width(words) <= at.room);
+            (fits.unwrap_or(&words[2]).clone(), (*status != 200).then_some(Tone::Bad))
+        }
+    }
+}
+
+/// Shortens Patroni's roles to eight letters.
+fn role(role: &str) -> String {
+    match role {
+        "sync_standby" => "sync",
+        "quorum_standby" => "quorum",
+        "standby_leader" => "st.lead",
+        other => other,
+    }
+    .to_owned()
+}
+

@@ -15,7 +15,7 @@ use netsplit_model::cluster::Inventory;
 
 pub(super) use output::FileResults;
 
-/// Parse and validate policies, scenarios, suites and inventories; touches nothing.
+/// Parse and validate policies, scenarios, suites, inventories and systems; touches nothing.
 ///
 /// Reads each file as `run` does, with the files that it names. Lists good files on stdout; then explains each mistake on
 /// stderr, at its place and with the fix. Exits with 2 if any file is bad.
@@ -23,6 +23,7 @@ pub(super) use output::FileResults;
 #[command(after_help = "Examples:
   netsplit check policies
   netsplit check policies/cuts/primary-5432-drop.toml
+  netsplit check --system policies/systems/etcd.toml my-scenario.toml
   netsplit check --format json my-policy.toml
   netsplit check - < my-policy.toml")]
 pub(super) struct Args {
@@ -32,6 +33,10 @@ pub(super) struct Args {
     /// Also compare the names in policies and scenarios with this inventory; no host is asked
     #[arg(long, value_name = "FILE")]
     cluster: Option<PathBuf>,
+    /// Also compare them with the lab that this system's file makes; no lab is made
+    #[arg(long, value_name = "FILE", conflicts_with = "cluster")]
+    system: Option<PathBuf>,
+
     /// How to print the result
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,

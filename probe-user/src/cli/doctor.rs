@@ -40,7 +40,7 @@ pub(super) struct Args {
     /// What to examine: `local`, `netns:NAME`, `container:NAME` or `ssh:[USER@]HOST[:PORT]`
     #[arg(long, value_name = "TARGET", default_value = "local", conflicts_with = "cluster")]
     on: Target,
-    /// Examine every host of this inventory, and say what a run can and cannot do there
+    /// Examine every host of this inventory, and say what a run can and cannot do there; each command of [system] is tried, so one id is written
     #[arg(long, value_name = "FILE")]
     cluster: Option<PathBuf>,
     /// How to print it

@@ -45,7 +45,8 @@ pub use output::say_error;
 ///
 /// A policy says which hosts can no longer reach each other, on which ports, and what happens to their packets: they are
 /// dropped, refused by ICMP (reject), answered by a TCP reset, duplicated, corrupted or delayed. `apply` puts a policy in
-/// force, always for a limited time. `run` does so to a cluster of PostgreSQL under Patroni, and judges what the cluster did.
+/// force, always for a limited time. `run` does so to a cluster, and judges what the cluster did. It tests any cluster that
+/// an inventory describes, and knows PostgreSQL under Patroni best.
 ///
 /// Where to begin: `doctor` says what works on this machine, `examples` writes the folder `policies`, `lab setup` installs the
 /// servers for a cluster, `lab up` makes one, `run` tests a cluster with a scenario.

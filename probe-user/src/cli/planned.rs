@@ -64,6 +64,12 @@ impl PolicyArgs {
 
     /// Resolves the policy with the cluster's current roles.
     pub(super) fn plan(&self, policy: &Policy, cluster: Option<&Inventory>) -> miette::Result<Plan> {
+        if let Some(why) = cluster.filter(|_| policy.needs_roles()).and_then(Inventory::why_no_roles) {
+            miette::bail!(
+                help = "write a node's name in place of the role, or give the inventory a [system] with `role`",
+                "the policy names a role, such as `@leader`, but roles are unknown: {why}"
+            );
+        }
         let roles = match cluster {
             Some(inventory) if policy.needs_roles() => roles_of(inventory).map_err(refused)?,
             _ => Roles::default(),

@@ -206,7 +206,7 @@ fn one(
     }
     let Some(inventory) = labs.main() else { return Ok(ExitCode::HostCannot) };
     let directory = directory(args.out.as_deref(), &prepared.scenario().id);
-    let mut progress = RunProgress::begin(prepared.scenario(), &directory);
+    let mut progress = RunProgress::begin(prepared.scenario(), inventory.kind(), &directory);
     let cluster = Cluster { inventory, connect: &HostConnector, cutting: &labs.cutting };
     let result = run_scenario(prepared, &cluster, &directory, write_reports, stop, &mut progress)?;
     drop(progress);
@@ -226,7 +226,8 @@ fn several(
 ) -> miette::Result<ExitCode> {
     let directory = directory(args.out.as_deref(), &suite.id);
     let options = SuiteOptions { repeat: args.repeat, go_on: args.go_on() };
-    let mut progress = SuiteProgress::begin(suite, &directory, verbose > 0);
+    let kind = labs[0].main().map(Inventory::kind).unwrap_or_default();
+    let mut progress = SuiteProgress::begin(suite, kind, &directory, verbose > 0);
     let (result, runs) = run_suite(suite, options, &directory, &mut pools(labs), stop, &mut progress)?;
     write_suite(&directory, &result, &runs)?;
     drop(progress);

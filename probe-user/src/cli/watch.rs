@@ -33,6 +33,7 @@ use netsplit_report::screen::ScreenLook;
     netsplit watch\n  \
     netsplit watch --writes\n  \
     netsplit watch --format json | jq -r 'select(.what == \"leader-elected\").to'\n\n\
+    why      what `role` of [system] printed, if a node is down or its role is unknown\n\
     lag      WAL that the primary had written 2 s ago and that the standby has not received\n\
     key      the leader key's time to live in etcd, asked for once a second; Patroni renews it every loop_wait\n\
     HAProxy  the proxies that have the node UP\n\n\
@@ -40,7 +41,7 @@ use netsplit_report::screen::ScreenLook;
 pub(super) struct Args {
     #[command(flatten)]
     cluster: ClusterArgs,
-    /// Also write ten small rows a second, as `netsplit run` does, into a table that is removed at the end.
+    /// Also write ten small rows a second, as `netsplit run` does, into a table that is removed at the end; with kind = "commands", ids by `write`.
     #[arg(long)]
     writes: bool,
     /// How changes are printed.

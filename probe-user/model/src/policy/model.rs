@@ -31,6 +31,13 @@ impl Policy {
         })
     }
 
+    /// Returns the ports that only a `[system]` can name, in words.
+    pub fn names_of_a_system(&self) -> std::collections::BTreeSet<String> {
+        let terms = self.rules.iter().map(|rule| &rule.terms).chain(self.topologies.iter().map(|it| &it.terms));
+        let ports = terms.flat_map(|terms| terms.ports.iter().chain(&terms.peer_ports));
+        ports.filter_map(|port| if let Port::Named(name) = port { Some(format!("the port `{name}`")) } else { None }).collect()
+    }
+
     /// Returns the name of a part of the policy in messages. Parts are counted from 0, the rules first, then the topologies.
     pub fn part(&self, origin: usize) -> String {
         match origin.checked_sub(Rule::tables(&self.rules)) {

@@ -18,6 +18,7 @@ use netsplit_model::{
     cluster::Inventory,
     document::{self, LoadError, Problem, Rejected, Table, nearest},
     policy,
+    system::SystemFile,
 };
 
 /// The kind of a file. netsplit recognizes it by the tables in the file.
@@ -32,6 +33,8 @@ pub(super) enum FileKind {
     Inventory,
     /// A suite: the file has `[[section]]`.
     Suite,
+    /// A system for `--system`: the file has `[system]`, and no `[[node]]`.
+    System,
 }
 
 /// Prints one line, such as `policy, 2 rules: its description`.
@@ -42,6 +45,7 @@ impl fmt::Display for Good {
             FileKind::Scenario => ("scenario", "step"),
             FileKind::Inventory => ("inventory", "node"),
             FileKind::Suite => ("suite", "section"),
+            FileKind::System => ("system", "server"),
         };
         let plural = if self.size == 1 { "" } else { "s" };
         write!(f, "{kind}")?;
@@ -66,6 +70,7 @@ impl FileKind {
         ("step", Self::Scenario),
         ("node", Self::Inventory),
         ("section", Self::Suite),
+        ("system", Self::System),
     ];
 }
 
@@ -74,12 +79,12 @@ impl FileKind {
 pub(super) struct Good {
     /// The kind of the file.
     pub(super) kind: FileKind,
-    /// The number of rules, steps, nodes or sections in the file.
+    /// The number of rules, steps, nodes, sections or servers in the file.
     pub(super) size: usize,
     /// The number of topologies in the policy. Missing if there are none.
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) topologies: usize,
-    /// The description of the policy, the title of the scenario or suite, or the inventory's `scope`.
+    /// The description of the policy, the title of the scenario or suite, or the name of the cluster or the system.
     pub(super) description: String,
 }
 
@@ -117,7 +122,12 @@ fn good(kind: FileKind, name: &str, text: &str) -> Result<Good, Rejected> {
         }
         FileKind::Inventory => {
             let inventory = Inventory::parse(text, name)?;
-            Good { kind, size: inventory.nodes.len(), topologies: 0, description: inventory.scope }
+            Good { kind, size: inventory.nodes.len(), topologies: 0, description: inventory.name().to_owned() }
+        }
+        FileKind::System => {
+            let system = SystemFile::parse(text, name)?;
+            let of_file = || Path::new(name).file_stem().unwrap_or_default().to_string_lossy().into_owned();
+            Good { kind, size: system.server.len(), topologies: 0, description: system.name.unwrap_or_else(of_file) }
         }
         FileKind::Suite => {
             let suite = SuiteFile::parse(name, text, None)?;
@@ -135,8 +145,9 @@ fn unknown(file: &Table<'_>) -> Problem {
     let tables = || FileKind::TABLES.iter().map(|(table, _)| *table);
     let misspelt = file.keys().find_map(|key| Some((key, nearest(key, tables())?)));
     let help = match misspelt {
+        Some((key, "system")) => format!("did you mean [system] where it says `{key}`?"),
         Some((key, meant)) => format!("did you mean [[{meant}]] where it says `{key}`?"),
-        None => "a policy has [[rule]] or [[topology]], a scenario [[step]], an inventory [[node]], a suite [[section]]"
+        None => "a policy has [[rule]] or [[topology]], a scenario [[step]], an inventory [[node]], a suite [[section]], a system [system]"
             .to_owned(),
     };
     Problem::new("neither a policy nor a scenario nor an inventory nor a suite")

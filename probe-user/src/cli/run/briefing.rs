@@ -30,23 +30,31 @@ use netsplit_judge::{
     scenario::{Briefing, PreparedScenario},
 };
 use netsplit_model::{
-    agent::{Ability, Agent, CheckResult, Request, StopCheck, TO_THE_END},
+    agent::{Ability, Agent, CheckResult, Refused, Request, StopCheck, TO_THE_END},
     cluster::Inventory,
+    document::list_of,
     events::EventSink,
     policy::Roles,
+    system::{System, SystemFacts},
 };
 use netsplit_report::table::columns;
 
-const WRITES: &str = "up to ten rows a second from each client, to a table of its own in the schema `netsplit` of the database, and removes it";
+const WRITES: &str = "up to ten rows a second from each client, to a table of its own in the schema `netsplit` of the database";
 
 /// What `run --dry-run --format json` prints.
 #[derive(JsonSchema, Serialize)]
 pub(in crate::cli) struct DryRun {
     /// The version of this format.
     schema: &'static str,
-    /// The cluster's name, which is Patroni's `scope`.
+    /// The cluster's name. Under Patroni, it is Patroni's `scope`.
     cluster: String,
-    /// The node that is leader now. `null` if there is no leader.
+    /// The system. Missing if Patroni manages the cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    system: Option<SystemFacts>,
+    /// The keys of the commands in `[system]` that each run runs on the hosts. Missing if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    commands: Vec<&'static str>,
+    /// The node that is leader now. `null` if there is no leader, or if netsplit has no way to see roles.
     leader: Option<String>,
     /// Whether netsplit's client writes during each run. It does not on a standby cluster, or if `connect` in `[client]` is empty.
     writes: bool,
@@ -66,9 +74,53 @@ impl DryRun {
         let scenarios = scenarios.inspect(|prepared| all = all.with_clients(&prepared.scenario().clients));
         let scenarios = scenarios.map(|prepared| Briefing::of(prepared, cluster, &roles)).collect();
         let writes = cluster.why_no_client().is_none();
-        let (schema, cluster) = ("netsplit/dry-run/1", cluster.scope.clone());
-        Self { schema, cluster, leader: roles.leader, writes, clients: all.client_names(), scenarios }
+        Self {
+            schema: "netsplit/dry-run/1",
+            cluster: cluster.name().to_owned(),
+            system: cluster.system_facts(),
+            commands: commands_of(cluster),
+            leader: roles.leader,
+            writes,
+            clients: all.client_names(),
+            scenarios,
+        }
     }
+
+    fn why_no_roles(&self) -> Option<&'static str> {
+        self.system.as_ref()?.why_no_roles()
+    }
+
+    /// Says what the clients write, and whether the run `removes` it.
+    fn written(&self, removes: &str) -> String {
+        if self.system.as_ref().is_none_or(|system| system.kind.has_sql()) {
+            format!("{WRITES}, and {removes} it")
+        } else if self.commands.contains(&"clean") {
+            format!("ids from each client by `write`, and {removes} them by `clean`")
+        } else {
+            "ids from each client by `write`; they stay in the cluster, because [system] has no `clean`".to_owned()
+        }
+    }
+
+    /// Returns the system's commands in words, if it has any.
+    fn own_commands(&self) -> Option<String> {
+        let keys = list_of(self.commands.iter().copied(), "and");
+        (!self.commands.is_empty()).then(|| format!("these commands of [system] on the hosts: {keys}"))
+    }
+}
+
+/// Returns today's roles. There are none if netsplit has no way to see them.
+fn roles_now(cluster: &Inventory) -> Result<Roles, Refused> {
+    if cluster.why_no_roles().is_some() { Ok(Roles::default()) } else { roles_of(cluster) }
+}
+
+/// Returns the keys of the commands in `[system]` that a run uses.
+fn commands_of(cluster: &Inventory) -> Vec<&'static str> {
+    let Some(system) = &cluster.system else { return Vec::new() };
+    let System { role, ready, prepare, lookup, write, read, clean, .. } = system;
+    let of_clients = [("prepare", prepare), ("lookup", lookup), ("write", write), ("read", read), ("clean", clean)];
+    let of_clients = of_clients.into_iter().filter(|_| cluster.why_no_client().is_none());
+    let all = [("role", role), ("ready", ready)].into_iter().chain(of_clients);
+    all.filter_map(|(key, command)| command.as_ref().map(|_| key)).collect()
 }
 
 /// Prints what the scenarios would do on each host.
@@ -77,7 +129,7 @@ pub(super) fn dry_run<'p>(
     cluster: &Inventory,
     format: Format,
 ) -> miette::Result<ExitCode> {
-    let (scenarios, roles): (Vec<_>, _) = (scenarios.collect(), roles_of(cluster).map_err(refused)?);
+    let (scenarios, roles): (Vec<_>, _) = (scenarios.collect(), roles_now(cluster).map_err(refused)?);
     if scenarios.iter().any(|prepared| needs_rehearsal(prepared.scenario(), cluster)) {
         let agent = HostConnector.connect(cluster, EventSink::discard()).map_err(refused)?;
         rehearse_all(&scenarios, cluster, &roles, &*agent)?;
@@ -119,10 +171,10 @@ pub(super) fn refuse_unmet<'p>(
 fn in_words(dry_run: &DryRun, width: u16) -> String {
     let leader =
         dry_run.leader.as_ref().map_or("no node leads".to_owned(), |leader| format!("{leader} leads"));
-    let mut lines = vec![format!(
-        "{}: {leader} now. A step finds out who has which role when it begins.",
-        dry_run.cluster
-    )];
+    let mut lines = vec![match dry_run.why_no_roles() {
+        Some(why) => format!("{}: who leads is unknown, because {why}.", dry_run.cluster),
+        None => format!("{}: {leader} now. A step finds out who has which role when it begins.", dry_run.cluster),
+    }];
     for briefing in &dry_run.scenarios {
         lines.push(format!("\n{}: {} (at most {})", briefing.id, briefing.title, span(briefing.at_most_s)));
         let mut rows = Vec::new();
@@ -138,11 +190,10 @@ fn in_words(dry_run: &DryRun, width: u16) -> String {
         }
         lines.extend(columns(rows, width.saturating_sub(2)).lines().map(|line| format!("  {line}")));
     }
+    lines.extend(dry_run.own_commands().map(|commands| format!("\nEach run runs {commands}.")));
     let run = if dry_run.writes {
-        format!(
-            "The clients are {}.\nEach run also writes {WRITES}. At its end, it",
-            dry_run.clients.join(", ")
-        )
+        let (clients, written) = (dry_run.clients.join(", "), dry_run.written("removes"));
+        format!("The clients are {clients}.\nEach run also writes {written}. At its end, it")
     } else {
         "At its end, each run".to_owned()
     };
@@ -179,14 +230,14 @@ pub(super) fn inspect(
     Ok(())
 }
 
-/// Tries what a run needs, and tries again for Patroni's `ttl` while the cluster may still recover, such as from the last run. Returns all
+/// Tries what a run needs, and tries again while the cluster may still recover, such as from the last run. Returns all
 /// findings, and the one that prevents a run. Fails with [`Interrupted`] if the operator ends the wait.
 fn recovered(
     cluster: &Inventory,
     agent: &dyn Agent,
     stop: &StopCheck<'_>,
 ) -> miette::Result<(Vec<CheckResult>, Option<CheckResult>)> {
-    let (began, patience, mut told) = (Instant::now(), cluster.timings.ttl(), None);
+    let (began, patience, mut told) = (Instant::now(), cluster.detection(), None);
     while !stop() {
         let findings: Vec<CheckResult> = agent.call(Request::Inspect, TO_THE_END).map_err(refused)?;
         let missing = joined(findings.iter().filter(|finding| finding.verdict == Ability::Missing));
@@ -203,7 +254,7 @@ fn recovered(
         let missing = missing.into_iter().min_by_key(order);
         // The client reaches a new leader only when PostgreSQL is promoted and a load balancer has noticed it.
         let may_recover = |one: &&CheckResult| match &*one.what {
-            CheckResult::PROCESSES | CheckResult::LEADER_KEY | CheckResult::REST => true,
+            CheckResult::PROCESSES | CheckResult::LEADER_KEY | CheckResult::ROLE | CheckResult::REST => true,
             CheckResult::CLIENT => told.is_some(),
             _ => false,
         };
@@ -237,7 +288,7 @@ pub(super) fn agreed<'p>(
     stop: &StopCheck<'_>,
 ) -> miette::Result<bool> {
     // Without an `[observer]`, `roles_of` also asks other nodes.
-    let roles = match agent.call(Request::Roles, TO_THE_END).or_else(|_| roles_of(cluster)) {
+    let roles = match agent.call(Request::Roles, TO_THE_END).or_else(|_| roles_now(cluster)) {
         // Without roles, the summary names every node that may have one.
         Err(_) if yes => Roles::default(),
         roles => roles.map_err(refused)?,
@@ -324,12 +375,11 @@ fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
     let of_links: BTreeSet<_> =
         steps.map(|step| &step.step).filter(|step| step.starts_with("link ")).collect();
     lines.extend(of_links.into_iter().map(|step| format!("  {step}")));
+    lines.extend(dry_run.own_commands().map(|commands| format!("  run {commands}")));
     lines.extend(dry_run.writes.then(|| format!("  run these clients: {}", dry_run.clients.join(", "))));
-    lines.extend(dry_run.writes.then(|| format!("  write {}", WRITES.replace("removes", "remove"))));
-    lines.push(
-        "Steps for a role, such as `@leader`, follow it. After a failover, they can affect any node."
-            .to_owned(),
-    );
+    lines.extend(dry_run.writes.then(|| format!("  write {}", dry_run.written("remove"))));
+    let follow = "Steps for a role, such as `@leader`, follow it. After a failover, they can affect any node.";
+    lines.extend(dry_run.why_no_roles().is_none().then(|| follow.to_owned()));
     let cannot = if cluster.patroni.standby_cluster.is_some() { "read" } else { "write" };
     lines.push(format!(
         "Clients may be unable to {cannot} for up to about {}, if the cluster behaves as the scenarios expect.",
@@ -350,7 +400,7 @@ mod tests {
     use crate::cli::schema::tests::assert_fits;
     use netsplit_judge::scenario::{BriefAction, BriefStep};
     use netsplit_model::{
-        agent::{Answer, Refused},
+        agent::Answer,
         cluster::{Node, Target, Timings},
         lock,
     };
@@ -377,6 +427,8 @@ mod tests {
             clients: vec!["app".to_owned(), "reader".to_owned()],
             schema,
             cluster,
+            system: None,
+            commands: Vec::new(),
             leader: Some("pg1".to_owned()),
             writes: true,
             scenarios: vec![briefing],
@@ -403,6 +455,7 @@ mod tests {
         const SERVERS: &str = CheckResult::PROCESSES;
         for (ttl, missing, cause) in [
             (30, &[LEADER, SERVERS][..], None),
+            (30, &[CheckResult::ROLE], None),
             (0, &[LEADER, SERVERS], Some(SERVERS)),
             (0, &[CheckResult::CLIENT, LEADER], Some(LEADER)),
             // Only if the cluster has recovered does a load balancer need more time.

@@ -14,8 +14,8 @@ use netsplit_judge::{
     runner::{RunListener, RunNotice},
     scenario::Scenario,
 };
-use netsplit_model::visible::visible;
-use netsplit_report::{Line, Paint, Tone, line};
+use netsplit_model::{system::SystemKind, visible::visible};
+use netsplit_report::{Line, Paint, Tone, line_on};
 
 /// The output on stderr.
 pub(in crate::cli) struct ProgressOutput {
@@ -53,8 +53,8 @@ impl ProgressOutput {
     }
 
     /// Prints a change in the cluster, with the time since the run began.
-    pub(super) fn say_change(&self, indent: &str, at: Duration, transition: &Transition) {
-        let Line { tone, subject, text, .. } = line(transition);
+    pub(super) fn say_change(&self, indent: &str, at: Duration, kind: SystemKind, transition: &Transition) {
+        let Line { tone, subject, text, .. } = line_on(kind, transition);
         self.say_painted(|paint| {
             let (symbol, text) = (paint.tone(tone.symbol(), tone), paint.tone(&text, tone));
             format!("{indent}{} {symbol} {subject}  {text}", stamp(at))
@@ -85,18 +85,19 @@ impl Drop for ProgressOutput {
 /// The events of a run, printed as they happen. On a terminal, the current step is below them.
 pub(super) struct RunProgress {
     begun: Instant,
+    kind: SystemKind,
     output: ProgressOutput,
 }
 
 impl RunProgress {
-    pub(super) fn begin(scenario: &Scenario, directory: &Path) -> Self {
+    pub(super) fn begin(scenario: &Scenario, kind: SystemKind, directory: &Path) -> Self {
         let output = ProgressOutput::begin("{spinner} {elapsed:>4} {wide_msg}", None);
         output.say(&format!("{}: {}", scenario.id, scenario.title));
         for line in scenario.description.iter().flat_map(|description| description.lines()) {
             output.say(&format!("  {}", line.trim()));
         }
         output.say(&format!("  recorded in {}", directory.display()));
-        Self { begun: Instant::now(), output }
+        Self { begun: Instant::now(), kind, output }
     }
 }
 
@@ -114,7 +115,7 @@ impl RunListener for RunProgress {
                     self.output.say(&format!("{} {phase}", stamp(self.begun.elapsed())));
                 }
             }
-            RunNotice::Change(transition) => self.output.say_change("", self.begun.elapsed(), transition),
+            RunNotice::Change(transition) => self.output.say_change("", self.begun.elapsed(), self.kind, transition),
             RunNotice::Unknown(what) => {
                 self.output.say_painted(|paint| paint.tone(&format!("not measured: {what}"), Tone::Change));
             }

@@ -33,7 +33,9 @@ pub(in crate::cli) fn reserve(
         return Ok(None);
     };
     if !is_lab {
-        say("trying what a run needs of the cluster");
+        let writes = cluster.system.as_ref().is_some_and(|it| it.write.is_some()) && cluster.why_no_client().is_none();
+        let also = if writes { "; that runs each command of [system], and writes one id" } else { "" };
+        say(&format!("trying what a run needs of the cluster{also}"));
     }
     let (agent, away) = reachable(cluster);
     let away: Vec<CheckResult> = away.iter().map(|(host, why)| unreachable(host, why)).collect();
@@ -61,7 +63,7 @@ pub(in crate::cli) fn reserve(
 
 /// Makes the error that says why no run can begin on a cluster.
 pub(super) fn no_run(cluster: &Inventory, why: &str, help: Option<String>) -> miette::Report {
-    HostCannot::new(format!("no run can begin on `{}`: {why}", cluster.scope), help).into()
+    HostCannot::new(format!("no run can begin on `{}`: {why}", cluster.name()), help).into()
 }
 
 /// Returns the places of the cluster's machines. The inventory of a lab does not name all of them.

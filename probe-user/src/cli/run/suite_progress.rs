@@ -15,12 +15,14 @@ use netsplit_judge::{
     verdict::figures::in_a_line,
 };
 use netsplit_model::cluster::Healed;
+use netsplit_model::system::SystemKind;
 use netsplit_report::{Paint, Tone, suite::tone};
 
 /// A line for each finished scenario. On a terminal, a bar below them shows the current step.
 pub(super) struct SuiteProgress {
     /// Whether to print every transition, too.
     verbose: bool,
+    kind: SystemKind,
     output: ProgressOutput,
     /// The scenarios that are running now, at most one on each lab.
     present: Vec<RunningScenario>,
@@ -36,11 +38,11 @@ struct RunningScenario {
 }
 
 impl SuiteProgress {
-    pub(super) fn begin(suite: &Suite, directory: &Path, verbose: bool) -> Self {
+    pub(super) fn begin(suite: &Suite, kind: SystemKind, directory: &Path, verbose: bool) -> Self {
         let output = ProgressOutput::begin("{spinner} {bar:20} {pos}/{len} {wide_msg}", Some(0));
         output.say(&suite.title);
         output.say(&format!("  recorded in {}", directory.display()));
-        Self { verbose, output, present: Vec::new(), unknown: BTreeSet::new() }
+        Self { verbose, kind, output, present: Vec::new(), unknown: BTreeSet::new() }
     }
 
     fn phase(&mut self, phase: &str) {
@@ -79,7 +81,7 @@ impl SuiteProgress {
             RunNotice::Phase(phase) | RunNotice::Waiting(phase) => self.phase(phase),
             RunNotice::Change(transition) if self.verbose => {
                 let at = self.present.first().map(|present| present.since.elapsed()).unwrap_or_default();
-                self.output.say_change("  ", at, transition);
+                self.output.say_change("  ", at, self.kind, transition);
             }
             RunNotice::Change(_) => {}
             RunNotice::Unknown(what) => {

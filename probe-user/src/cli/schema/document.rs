@@ -15,6 +15,7 @@ use netsplit_model::{
     events::Event,
     policy::{self, PrintedPlan},
     schema::{read, written},
+    system::SystemFile,
 };
 
 #[derive(Clone, Copy, Debug)]
@@ -47,6 +48,7 @@ pub(super) fn documents() -> Vec<Document> {
         document("scenario", "A netsplit scenario", || with_all_spellings(scenario::schema())),
         document("suite", "A netsplit suite (suite.toml)", || with_all_spellings(read::<SuiteFile>())),
         document("inventory", "A netsplit inventory", || with_all_spellings(read::<Inventory>())),
+        document("system", "A netsplit system (--system FILE)", || with_all_spellings(read::<SystemFile>())),
         document("event", "A line of a run's events.jsonl", written::<Event>),
         document("result", "A run's result.json", written::<RunResult>),
         document("suite-journal", "A line of a suite's suite.jsonl", written::<SuiteJournalEntry>),

@@ -53,7 +53,7 @@ impl Feed {
             miette::bail!(
                 help = format!("leave out `--writes`{promoted}"),
                 "netsplit's client does not write to `{}`: {why}",
-                inventory.scope
+                inventory.name()
             );
         }
         let (sender, events) = mpsc::channel();

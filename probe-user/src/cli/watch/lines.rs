@@ -15,9 +15,9 @@ use serde::Serialize;
 use super::feed::{Feed, now};
 use crate::cli::{ExitCode, interrupt::Interrupt, output::say};
 use netsplit_judge::record::Transition;
-use netsplit_model::visible::visible;
+use netsplit_model::{events::NodeRole, visible::visible};
 use netsplit_report::{
-    line,
+    Line, line_on,
     screen::{ClusterState, CutRow, Now, ScreenLook},
 };
 
@@ -65,9 +65,10 @@ pub(super) fn print(
         }
         let now = now();
         for transition in feed.take_in(&now) {
+            let line = line_on(feed.seen.cluster().kind(), &transition);
             outlet.put(&match format {
-                Format::Table => text(&transition, look, &now),
-                Format::Json => json(&transition, &now)?,
+                Format::Table => text(&transition, &line, look, &now),
+                Format::Json => json(&transition, line, &now)?,
             });
         }
         if !begun && !feed.seen.is_first_look(now.boot) {
@@ -83,13 +84,19 @@ pub(super) fn print(
 
 /// Describes the state at the start, because no change reports it.
 fn beginning(seen: &ClusterState) -> String {
-    let leader = match &seen.view().leader {
-        Some(Some(holder)) => format!("{holder} leads"),
-        Some(None) => "no node leads".to_owned(),
-        None => "who leads is unknown".to_owned(),
+    let (view, no_roles) = (seen.view(), seen.cluster().why_no_roles());
+    let is_unknown = view.roles.values().any(|role| matches!(role, NodeRole::Unknown(_)));
+    let leader = match (&view.leader, no_roles) {
+        (_, Some(why)) => format!("who leads is unknown, because {why}"),
+        (Some(Some(holder)), _) => format!("{holder} leads"),
+        (Some(None), _) if !is_unknown => "no node leads".to_owned(),
+        _ => "who leads is unknown".to_owned(),
     };
-    let lacks = seen.lacks();
-    let state = if lacks.is_empty() { "healthy".to_owned() } else { lacks.join("; ") };
+    let state = match seen.lacks().join("; ") {
+        lacks if !lacks.is_empty() => lacks,
+        _ if no_roles.is_some() => "cuts are shown".to_owned(),
+        _ => "healthy".to_owned(),
+    };
     let unknown = seen
         .cut_rows()
         .into_iter()
@@ -98,19 +105,18 @@ fn beginning(seen: &ClusterState) -> String {
     format!("watching {}: {}", seen.cluster().names().join(", "), all.join("; "))
 }
 
-fn text(transition: &Transition, look: ScreenLook, now: &Now) -> String {
-    let line = line(transition);
+fn text(transition: &Transition, line: &Line, look: ScreenLook, now: &Now) -> String {
     let time = now.wall_of(transition.at).timestamp().strftime("%Y-%m-%dT%H:%M:%S%.3fZ");
     let sign = look.tone_sign(line.tone);
     look.words(&format!("{time} {sign} {:8} {}", line.subject, line.text)).into_owned() + "\n"
 }
 
-fn json(transition: &Transition, now: &Now) -> miette::Result<String> {
+fn json(transition: &Transition, line: Line, now: &Now) -> miette::Result<String> {
     let line = ChangeLine {
         schema: "netsplit/change/1",
         wall: now.wall_of(transition.at).timestamp(),
         transition,
-        text: line(transition).text,
+        text: line.text,
     };
     Ok(serde_json::to_string(&line).into_diagnostic()? + "\n")
 }

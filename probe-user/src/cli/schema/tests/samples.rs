@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use netsplit_judge::{scenario::Scenario, suite::SuiteFile};
-use netsplit_model::{cluster::Inventory, document::Rejected, policy};
+use netsplit_model::{cluster::Inventory, document::Rejected, policy, system::SystemFile};
 
 /// A kind of file, by its schema's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -12,10 +12,11 @@ pub(super) enum Kind {
     Scenario,
     Suite,
     Inventory,
+    System,
 }
 
 impl Kind {
-    pub(super) const ALL: [Self; 4] = [Self::Policy, Self::Scenario, Self::Suite, Self::Inventory];
+    pub(super) const ALL: [Self; 5] = [Self::Policy, Self::Scenario, Self::Suite, Self::Inventory, Self::System];
 
     pub(super) fn schema(self) -> &'static str {
         match self {
@@ -23,6 +24,7 @@ impl Kind {
             Self::Scenario => "scenario",
             Self::Suite => "suite",
             Self::Inventory => "inventory",
+            Self::System => "system",
         }
     }
 
@@ -38,6 +40,7 @@ impl Kind {
             Self::Scenario => Scenario::parse("x.toml", "x", text).err(),
             Self::Suite => SuiteFile::parse("suite.toml", text, None).err(),
             Self::Inventory => Inventory::parse(text, "x.toml").err(),
+            Self::System => SystemFile::parse(text, "x.toml").err(),
         };
         let problems = rejected.iter().flat_map(Rejected::problems);
         problems.map(|one| (one.message().to_owned(), one.fix().unwrap_or_default().to_owned())).collect()
@@ -52,7 +55,7 @@ pub(super) fn small() -> Vec<(Kind, String)> {
     let steps = each(STEPS).map(|step| format!("{cut}{step}\n[[expect]]\nthat = 'writes-continue'\n"));
     let expectations = each(EXPECTATIONS).map(|one| format!("{cut}[[step]]\nrevert = true\n{one}\n"));
     let scenarios = steps.chain(expectations).map(|text| (Kind::Scenario, text));
-    let others = [(Kind::Scenario, SCENARIO), (Kind::Suite, SUITE), (Kind::Inventory, INVENTORY)];
+    let others = [(Kind::Scenario, SCENARIO), (Kind::Suite, SUITE), (Kind::Inventory, INVENTORY), (Kind::System, SYSTEM)];
     let others = others.map(|(kind, text)| (kind, text.to_owned()));
     let policy = format!("description = 'all'\n{RULES}\n{TOPOLOGIES}");
     policies.chain(scenarios).chain(others).chain([(Kind::Policy, policy)]).collect()
@@ -72,6 +75,7 @@ pub(super) fn shipped() -> Vec<(Kind, String)> {
             let kind = match () {
                 () if path.ends_with("suite.toml") => Kind::Suite,
                 () if text.contains("[[step]]") => Kind::Scenario,
+                () if text.lines().any(|line| line.starts_with("[system]")) => Kind::System,
                 () => Kind::Policy,
             };
             files.push((kind, text));
@@ -99,3 +103,5 @@ const EXPECTATIONS: &str = include_str!("samples/expectations.toml");
 const SUITE: &str = include_str!("samples/suite.toml");
 
 const INVENTORY: &str = include_str!("samples/inventory.toml");
+
+const SYSTEM: &str = include_str!("samples/system.toml");

@@ -2,6 +2,7 @@
 
 mod clients;
 mod plain;
+pub(crate) mod systems;
 pub(crate) mod text;
 
 use proptest::prelude::*;

@@ -9,6 +9,7 @@ mod check;
 mod examples;
 mod old_files;
 mod output;
+mod systems;
 mod watch;
 
 /// Returns the real `netsplit`, in the environment of a terminal with colours.

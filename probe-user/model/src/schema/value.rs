@@ -85,11 +85,12 @@ pub fn one_or_more(description: &str, entry: &Value) -> Value {
     json!({"anyOf": [entry, {"type": "array", "minItems": 1, "items": entry}], "description": description})
 }
 
-/// A port, or a range of ports.
+/// A port, a range of ports, or a name from `ports` in `[system]`.
 pub fn port() -> Value {
     json!({"anyOf": [
         {"type": "integer", "minimum": 1, "maximum": 65535},
         {"type": "string", "pattern": format!("^\\s*([0-9]+\\s*(-\\s*[0-9]+\\s*)?|{})\\s*$", any_case(&["postgres", "patroni", "store"])), "examples": ["5432-5440"]},
+        {"type": "string", "pattern": crate::system::Word::PATTERN},
     ]})
 }
 

@@ -1,5 +1,7 @@
 //! Tests the screen at several moments of a simulated failover, on several kinds of terminal.
 
+mod systems;
+
 use jiff::{Timestamp, tz::TimeZone};
 use ratatui::{
     Terminal,

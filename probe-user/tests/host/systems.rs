@@ -1,0 +1,105 @@
+//! Tests `check`, `explain`, `run --dry-run` and `watch` on systems that Patroni does not manage. The nodes are folders on this machine.
+
+use std::{fs, process::Command, time::Duration};
+
+use tempfile::TempDir;
+
+use crate::{netsplit, terminal::Terminal};
+
+const SYSTEM: &str = r#"
+[system]
+kind = "commands"
+failover = "5s"
+ports = { data = 7000 }
+role = "cat role"
+write = "touch $NETSPLIT_ID"
+server.store.start = "sleep 60"
+"#;
+
+const CUT: &str = "[[rule]]\nnode = '@leader'\nports = ['data']\naction = 'drop'\n";
+
+/// Makes two nodes, of which `b` leads, their inventories with and without `[system]`, a policy and scenarios.
+fn project() -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
+    let nodes = [("a", 1, "follower"), ("b", 2, "leader")].map(|(name, last, role)| {
+        let dir = folder.path().join(name);
+        fs::create_dir(&dir).unwrap();
+        fs::write(dir.join("role"), role).unwrap();
+        format!("[[node]]\nname = '{name}'\ntransport = 'local'\naddress = '127.0.0.{last}'\ndir = '{}'\n", dir.display())
+    });
+    let scenario = |step: &str| format!("title = 't'\nstep = [{step}]\nexpect = []\n");
+    write("store.toml", SYSTEM);
+    write("nodes.toml", &nodes.concat());
+    write("cluster.toml", &format!("scope = 'shop'\n{SYSTEM}{}", nodes.concat()));
+    write("cut.toml", CUT);
+    write("stop.toml", &scenario("{ stop = 'store', node = '@leader' }, { wait = 'failover' }"));
+    write("plain.toml", &scenario("{ wait = '1s' }"));
+    write("ttl.toml", &scenario("{ wait = 'ttl' }"));
+    write("switchover.toml", &scenario("{ switchover = true }"));
+    folder
+}
+
+fn command(project: &TempDir, line: &str) -> Command {
+    let mut command = netsplit(&line.split(' ').collect::<Vec<_>>());
+    command.current_dir(project.path()).env("NO_COLOR", "1");
+    command
+}
+
+/// Fails unless the command ends with this code, and prints all these words. Returns all that it printed, on one line.
+fn assert_says(project: &TempDir, line: &str, code: i32, words: &[&str]) -> String {
+    let output = command(project, line).output().unwrap();
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).replace('│', " ");
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert_eq!(output.status.code(), Some(code), "{line}: {text}");
+    for words in words {
+        assert!(text.contains(words), "{line} does not say `{words}`: {text}");
+    }
+    text
+}
+
+#[test]
+fn check_knows_systems_and_inventories_without_patroni() {
+    let kinds = ["store.toml system, 1 server: store", "nodes.toml inventory, 2 nodes: cluster", "cluster.toml inventory, 2 nodes: shop"];
+    assert_says(&project(), "check store.toml nodes.toml cluster.toml", 0, &kinds);
+}
+
+#[test]
+fn check_compares_names_and_steps_with_a_system() {
+    let project = project();
+    let notices = ["only a [system] can have the port `data`", "only a [system] can have the server `store`"];
+    assert_says(&project, "check cut.toml stop.toml", 0, &notices);
+    for with in ["--system store.toml", "--cluster cluster.toml"] {
+        let text = assert_says(&project, &format!("check {with} cut.toml stop.toml"), 0, &["2 good, 0 bad"]);
+        assert!(!text.contains("only a [system]"), "{text}");
+        assert_says(&project, &format!("check {with} ttl.toml switchover.toml"), 2, &["Patroni", "0 good, 2 bad"]);
+    }
+    assert_says(&project, "check --cluster nodes.toml cut.toml stop.toml", 2, &["0 good, 2 bad"]);
+}
+
+#[test]
+fn the_leader_is_found_by_the_role_command() {
+    let project = project();
+    assert_says(&project, "apply --dry-run cut.toml --cluster cluster.toml", 0, &["b local", "7000"]);
+    let fix = ["roles are unknown: the inventory has only nodes", "write a node's name in place of the role"];
+    assert_says(&project, "explain cut.toml --cluster nodes.toml", 2, &fix);
+}
+
+#[test]
+fn a_dry_run_says_which_commands_run_and_what_stays() {
+    let project = project();
+    let words = ["shop: b leads now", "on the hosts: `role` and `write`", "they stay in the cluster"];
+    let text = assert_says(&project, "run --dry-run stop.toml --cluster cluster.toml", 0, &words);
+    assert!(!text.contains("Patroni") && !text.contains("schema"), "{text}");
+    let words = ["who leads is unknown, because the inventory has only nodes"];
+    assert_says(&project, "run --dry-run plain.toml --cluster nodes.toml", 0, &words);
+}
+
+#[test]
+fn watch_follows_the_roles() {
+    let (project, patience) = (project(), Duration::from_secs(20));
+    let terminal = Terminal::start(command(&project, "watch --cluster cluster.toml"), (100, 24));
+    terminal.wait_for("the leader", patience, |text| text.contains("cluster shop") && text.contains("Leader: b"));
+    fs::write(project.path().join("b/role"), "").unwrap();
+    terminal.wait_for("its loss", patience, |text| text.contains("b no longer leads") && text.contains("role is down"));
+}

@@ -1,6 +1,7 @@
 //! A policy and the terms of its rules, as their author wrote them: with names and roles, not resolved yet.
 
 use std::{
+    collections::BTreeSet,
     fmt,
     net::{Ipv4Addr, Ipv6Addr},
 };

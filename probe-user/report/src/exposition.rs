@@ -4,7 +4,10 @@ use jiff::Timestamp;
 use prometheus_client::registry::Unit;
 
 use super::junit::set_apart;
-use crate::{prometheus::{Exposition, Labels}, system};
+use crate::{
+    prometheus::{Exposition, Labels},
+    system,
+};
 use netsplit_judge::record::ClientResult;
 use netsplit_judge::{
     record::Metrics,
@@ -149,7 +152,10 @@ pub(crate) type Met = (&'static str, [Option<f64>; 3]);
 fn clients(out: &mut Exposition, runs: &Runs<'_>) {
     let met = runs.iter().flat_map(|(labels, run)| {
         let met = system::failures(&run.metrics).into_iter().flat_map(|(service, seconds)| {
-            ["timeouts", "refusals", "resets"].into_iter().zip(seconds).map(move |(met, seconds)| (service, met, seconds))
+            ["timeouts", "refusals", "resets"]
+                .into_iter()
+                .zip(seconds)
+                .map(move |(met, seconds)| (service, met, seconds))
         });
         met.filter_map(move |(service, met, seconds)| {
             Some((with(labels, [("service", service.to_owned()), ("met", met.to_owned())]), seconds?))

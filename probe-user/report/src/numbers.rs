@@ -4,7 +4,11 @@ use std::collections::BTreeSet;
 
 use crate::system;
 use netsplit_judge::{record::TransitionKind, verdict::RunResult};
-use netsplit_model::{clock::in_seconds, events::{Acted, EventKind}, system::SystemFacts};
+use netsplit_model::{
+    clock::in_seconds,
+    events::{Acted, EventKind},
+    system::SystemFacts,
+};
 
 /// A number's name, and its value with the unit.
 pub(crate) type Row = (&'static str, String);
@@ -21,7 +25,8 @@ pub(crate) enum Behind {
 }
 
 /// The rows that lead to the events behind the three figures.
-pub(crate) const OF_FIGURES: [&str; 3] = ["longest without writes", "acknowledged writes lost", "two writable primaries"];
+pub(crate) const OF_FIGURES: [&str; 3] =
+    ["longest without writes", "acknowledged writes lost", "two writable primaries"];
 
 /// The value of what did not happen, or was not seen.
 pub(crate) const NOTHING: &str = "–";
@@ -43,7 +48,7 @@ pub(crate) fn rows(result: &RunResult) -> Vec<Row> {
     let (roles, client) = (why(SystemFacts::why_no_roles), why(SystemFacts::why_no_client));
     let (unread, writable) = (why(SystemFacts::why_unread), why(SystemFacts::why_not_seen_writable));
     let [outage, lost, split_brain] = OF_FIGURES;
-    let first = [
+    let of_nodes = [
         ("cluster reacted", seconds(metrics.detection_s), roles),
         ("leader lost", seconds(metrics.leader_lost_s), roles),
         ("new leader", seconds(metrics.new_leader_s), roles),
@@ -54,7 +59,7 @@ pub(crate) fn rows(result: &RunResult) -> Vec<Row> {
         ("node back in service", seconds(metrics.member_back_s), roles),
         ("node back after revert", seconds(metrics.member_back_after_revert_s), roles),
     ];
-    let last = [
+    let of_writes = [
         (split_brain, seconds(metrics.two_writable_primaries_s), writable),
         ("writes acknowledged", count(metrics.writes_acknowledged), client),
         ("write attempts failed", count(metrics.writes_failed), client),
@@ -70,7 +75,13 @@ pub(crate) fn rows(result: &RunResult) -> Vec<Row> {
         Some(why) => OF_FIGURES.contains(&name).then(|| (name, format!("unknown: {why}"))),
     };
     let (of_servers, at_the_end) = system::numbers(result);
-    first.into_iter().filter_map(shown).chain(of_servers).chain(last.into_iter().filter_map(shown)).chain(at_the_end).collect()
+    of_nodes
+        .into_iter()
+        .filter_map(shown)
+        .chain(of_servers)
+        .chain(of_writes.into_iter().filter_map(shown))
+        .chain(at_the_end)
+        .collect()
 }
 
 /// Describes how long new clients met each failure, such as `timeouts 38.1 s, resets 0.4 s`.

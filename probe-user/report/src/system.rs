@@ -47,7 +47,8 @@ fn under_patroni<T>(kind: SystemKind, own: impl FnOnce() -> Option<T>) -> Option
 
 /// Returns the system's own words for a change.
 pub(crate) fn words(kind: SystemKind, what: TransitionKind, from: &str, to: &str) -> Option<(Tone, String)> {
-    under_patroni(kind, || patroni::changes::words(what, from, to)).or_else(|| postgres::changes::words(what, from, to))
+    under_patroni(kind, || patroni::changes::words(what, from, to))
+        .or_else(|| postgres::changes::words(what, from, to))
 }
 
 /// Returns the system's own lane for the mark of a change.
@@ -126,7 +127,8 @@ pub(crate) fn labels(environment: Option<&Environment>) -> Labels {
     let Some(system) = environment.and_then(|on| on.system.as_ref()) else {
         return vec![version("patroni"), version("postgresql")];
     };
-    let mut labels = vec![("system", system.name.clone().unwrap_or_default()), ("kind", word(system.kind).to_owned())];
+    let mut labels =
+        vec![("system", system.name.clone().unwrap_or_default()), ("kind", word(system.kind).to_owned())];
     labels.extend(system.kind.has_sql().then(|| version("postgresql")));
     labels
 }
@@ -160,6 +162,7 @@ impl Watched {
 
 /// Tells a live view what the inventory says of the system.
 pub(crate) fn set_up(follower: &mut Follower, cluster: &Inventory) {
+    follower.set_kind(cluster.kind());
     follower.set_up(&cluster.patroni);
 }
 
@@ -172,7 +175,10 @@ pub(crate) fn is_ill(view: &View, event: &Event) -> Option<bool> {
 pub(crate) fn is_seen(cluster: &Inventory, view: &View) -> bool {
     match cluster.kind() {
         SystemKind::Patroni => patroni::screen::is_seen(cluster, view),
-        _ => cluster.why_no_roles().is_some() || cluster.nodes.iter().all(|node| view.roles.contains_key(&node.name)),
+        _ => {
+            cluster.why_no_roles().is_some()
+                || cluster.nodes.iter().all(|node| view.roles.of(&node.name).is_some())
+        }
     }
 }
 

@@ -1,8 +1,7 @@
 //! The report on a terminal.
 
 use super::{
-    Paint, Tone, causes, clients, figures,
-    numbers,
+    Paint, Tone, causes, clients, figures, numbers,
     text::trimmed,
     timeline::{Line, signed, timeline, warning},
     verdict::{edge_tone, expectation_sign, left_behind, verdict_sentence, verdict_word},

@@ -131,7 +131,9 @@ pub(crate) fn words(what: TransitionKind, from: &str, to: &str) -> Option<(Tone,
         TransitionKind::LeaderMoved => (Tone::Change, format!("{to} is the new leader, after {from}")),
         TransitionKind::RoleChanged => role(from, to),
         TransitionKind::NodeWritable => (Tone::Change, "leads, and acknowledges writes".to_owned()),
-        TransitionKind::NodeNotWritable => (Tone::Change, "is no longer writable".to_owned()),
+        TransitionKind::NodeNotWritable => {
+            (Tone::Change, "no longer acknowledges writes as the leader".to_owned())
+        }
         _ => return None,
     })
 }

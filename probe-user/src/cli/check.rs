@@ -11,7 +11,10 @@ use output::{Format, Output};
 
 use super::ExitCode;
 use netsplit_judge::suite::SuiteError;
-use netsplit_model::cluster::Inventory;
+use netsplit_model::{
+    cluster::Inventory,
+    system::{System, SystemFile},
+};
 
 pub(super) use output::FileResults;
 
@@ -44,6 +47,10 @@ pub(super) struct Args {
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let cluster = args.cluster.as_deref().map(Inventory::load).transpose()?;
+    let cluster = match &args.system {
+        Some(file) => Some(lab_of(SystemFile::load(file)?)),
+        None => cluster,
+    };
     let mut output = Output::new(args.format);
     for path in &args.paths {
         for InputFile { name, file, text } in file::texts(path) {
@@ -57,4 +64,9 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         }
     }
     output.finish()
+}
+
+/// Returns the inventory of the lab that `--system` makes.
+fn lab_of(system: System) -> Inventory {
+    Inventory { system: Some(system), ..netsplit_lab::Options::default().inventory() }
 }

@@ -66,7 +66,8 @@ impl PolicyArgs {
     pub(super) fn plan(&self, policy: &Policy, cluster: Option<&Inventory>) -> miette::Result<Plan> {
         if let Some(why) = cluster.filter(|_| policy.needs_roles()).and_then(Inventory::why_no_roles) {
             miette::bail!(
-                help = "write a node's name in place of the role, or give the inventory a [system] with `role`",
+                help =
+                    "write a node's name in place of the role, or give the inventory a [system] with `role`",
                 "the policy names a role, such as `@leader`, but roles are unknown: {why}"
             );
         }

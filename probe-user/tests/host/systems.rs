@@ -26,7 +26,10 @@ fn project() -> TempDir {
         let dir = folder.path().join(name);
         fs::create_dir(&dir).unwrap();
         fs::write(dir.join("role"), role).unwrap();
-        format!("[[node]]\nname = '{name}'\ntransport = 'local'\naddress = '127.0.0.{last}'\ndir = '{}'\n", dir.display())
+        format!(
+            "[[node]]\nname = '{name}'\ntransport = 'local'\naddress = '127.0.0.{last}'\ndir = '{}'\n",
+            dir.display()
+        )
     });
     let scenario = |step: &str| format!("title = 't'\nstep = [{step}]\nexpect = []\n");
     write("store.toml", SYSTEM);
@@ -34,7 +37,10 @@ fn project() -> TempDir {
     write("cluster.toml", &format!("scope = 'shop'\n{SYSTEM}{}", nodes.concat()));
     write("cut.toml", CUT);
     write("stop.toml", &scenario("{ stop = 'store', node = '@leader' }, { wait = 'failover' }"));
-    write("plain.toml", &scenario("{ wait = '1s' }"));
+    write(
+        "plain.toml",
+        &scenario("{ until = 'command', node = 'a', command = 'test -e role', within = '1s' }"),
+    );
     write("ttl.toml", &scenario("{ wait = 'ttl' }"));
     write("switchover.toml", &scenario("{ switchover = true }"));
     folder
@@ -60,7 +66,11 @@ fn assert_says(project: &TempDir, line: &str, code: i32, words: &[&str]) -> Stri
 
 #[test]
 fn check_knows_systems_and_inventories_without_patroni() {
-    let kinds = ["store.toml system, 1 server: store", "nodes.toml inventory, 2 nodes: cluster", "cluster.toml inventory, 2 nodes: shop"];
+    let kinds = [
+        "store.toml system, 1 server: store",
+        "nodes.toml inventory, 2 nodes: cluster",
+        "cluster.toml inventory, 2 nodes: shop",
+    ];
     assert_says(&project(), "check store.toml nodes.toml cluster.toml", 0, &kinds);
 }
 
@@ -72,7 +82,12 @@ fn check_compares_names_and_steps_with_a_system() {
     for with in ["--system store.toml", "--cluster cluster.toml"] {
         let text = assert_says(&project, &format!("check {with} cut.toml stop.toml"), 0, &["2 good, 0 bad"]);
         assert!(!text.contains("only a [system]"), "{text}");
-        assert_says(&project, &format!("check {with} ttl.toml switchover.toml"), 2, &["Patroni", "0 good, 2 bad"]);
+        assert_says(
+            &project,
+            &format!("check {with} ttl.toml switchover.toml"),
+            2,
+            &["Patroni", "0 good, 2 bad"],
+        );
     }
     assert_says(&project, "check --cluster nodes.toml cut.toml stop.toml", 2, &["0 good, 2 bad"]);
 }
@@ -91,7 +106,10 @@ fn a_dry_run_says_which_commands_run_and_what_stays() {
     let words = ["shop: b leads now", "on the hosts: `role` and `write`", "they stay in the cluster"];
     let text = assert_says(&project, "run --dry-run stop.toml --cluster cluster.toml", 0, &words);
     assert!(!text.contains("Patroni") && !text.contains("schema"), "{text}");
-    let words = ["who leads is unknown, because the inventory has only nodes"];
+    let words = [
+        "who leads is unknown, because the inventory has only nodes",
+        "a local run `test -e role` again and again",
+    ];
     assert_says(&project, "run --dry-run plain.toml --cluster nodes.toml", 0, &words);
 }
 
@@ -99,7 +117,10 @@ fn a_dry_run_says_which_commands_run_and_what_stays() {
 fn watch_follows_the_roles() {
     let (project, patience) = (project(), Duration::from_secs(20));
     let terminal = Terminal::start(command(&project, "watch --cluster cluster.toml"), (100, 24));
-    terminal.wait_for("the leader", patience, |text| text.contains("cluster shop") && text.contains("Leader: b"));
+    terminal
+        .wait_for("the leader", patience, |text| text.contains("cluster shop") && text.contains("Leader: b"));
     fs::write(project.path().join("b/role"), "").unwrap();
-    terminal.wait_for("its loss", patience, |text| text.contains("b no longer leads") && text.contains("role is down"));
+    terminal.wait_for("its loss", patience, |text| {
+        text.contains("b no longer leads") && text.contains("role is down")
+    });
 }

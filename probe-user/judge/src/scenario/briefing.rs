@@ -6,14 +6,14 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{
-    PreparedScenario, StepContext, StepKind,
+    ExpectedState, PreparedScenario, Scope, StepContext, StepKind,
     outage::{latest_moments, longest_outage},
 };
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Node, PatroniSetup, Target},
     events::HostSeen,
-    policy::{Roles, Targets, resolve},
+    policy::{Role, Roles, Targets, resolve},
 };
 
 /// What a scenario would do to the cluster if the roles of the nodes do not change before each step begins.
@@ -29,6 +29,9 @@ pub struct Briefing {
     pub at_most_s: f64,
     /// The steps that cut packets or act on this cluster. Steps that only wait or revert are left out.
     pub steps: Vec<BriefStep>,
+    /// The commands of the scenario's conditions. Each runs on its nodes again and again during the run. Missing if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub commands: Vec<BriefAction>,
 }
 
 /// A step that cuts packets, or acts on servers and hosts.
@@ -68,7 +71,7 @@ impl Briefing {
         let setup = cluster.setup();
         // Only a run shows whether clients go through a pooler.
         let outages = [false, true].map(|pooled| {
-            longest_outage(scenario, cluster.timings, &PatroniSetup { pooled, ..setup.clone() })
+            longest_outage(scenario, Scope::of(cluster), &PatroniSetup { pooled, ..setup.clone() })
         });
         let machines = cluster.with_lab_machines();
         let mut steps = Vec::new();
@@ -122,13 +125,14 @@ impl Briefing {
             });
         }
         let all = scenario.steps.iter().filter(|step| step.is_for(&setup));
-        let at_most = latest_moments(all, cluster.timings).into_iter().max().unwrap_or_default();
+        let at_most = latest_moments(all, Scope::of(cluster)).into_iter().max().unwrap_or_default();
         Self {
             id: scenario.id.clone(),
             title: scenario.title.clone(),
             outage_s: outages.into_iter().max().unwrap_or_default().as_secs_f64(),
             at_most_s: at_most.as_secs_f64(),
             steps,
+            commands: commands(prepared, cluster, roles),
         }
     }
 
@@ -159,6 +163,24 @@ impl Briefing {
         let runs = || cluster.nodes.iter().rfind(|node| stays(node));
         free.or_else(runs).or(cluster.nodes.last()).map(|node| &node.transport)
     }
+}
+
+/// Returns the commands of the scenario's conditions, each once for each node that runs it.
+fn commands(prepared: &PreparedScenario, cluster: &Inventory, roles: &Roles) -> Vec<BriefAction> {
+    let mut all = Vec::new();
+    for condition in prepared.commands(cluster) {
+        let ExpectedState::Command(command) = &condition.state else { continue };
+        // Each follower can become the new leader.
+        let role = if condition.node == Role::NewLeader { &Role::Replica } else { &condition.node };
+        for node in roles.nodes(role, &cluster.names()).into_iter().filter_map(|name| cluster.machine(name)) {
+            let what = format!("run `{}` again and again", command.text.trim());
+            let action = BriefAction { node: Some(node.name.clone()), target: node.transport.clone(), what };
+            if !all.contains(&action) {
+                all.push(action);
+            }
+        }
+    }
+    all
 }
 
 #[cfg(test)]

@@ -4,18 +4,15 @@ use std::time::Duration;
 
 use super::{Check, Scenario, Scope, Step, StepKind, TimeOrigin};
 use crate::record::WRITE_PAUSE;
-use netsplit_model::cluster::{PatroniSetup, Timings};
+use netsplit_model::cluster::PatroniSetup;
 
 /// Returns the latest moments at which each of these steps begins, and at which the last one ends, counted from the first step.
-pub(super) fn latest_moments<'s>(
-    steps: impl IntoIterator<Item = &'s Step>,
-    timings: Timings,
-) -> Vec<Duration> {
+pub(super) fn latest_moments<'s>(steps: impl IntoIterator<Item = &'s Step>, on: Scope) -> Vec<Duration> {
     let mut moments = vec![Duration::ZERO];
     let mut now = Duration::ZERO;
     for step in steps {
         // A cut cannot have lasted longer than all steps before.
-        let scope = Scope { cut: Some(now), ..Scope::with(timings) };
+        let scope = Scope { cut: Some(now), ..on };
         let bound = step.bound().and_then(|bound| bound.evaluate(&scope).ok());
         now = now.saturating_add(bound.unwrap_or_default());
         moments.push(now);
@@ -33,15 +30,15 @@ pub(super) fn latest_moments<'s>(
 ///
 /// Without such an expectation, clients may be unable to write until the last step ends. If no step reverts a cut, they may be unable to
 /// write until the last expectation is decided.
-pub(super) fn longest_outage(scenario: &Scenario, timings: Timings, setup: &PatroniSetup) -> Duration {
+pub(super) fn longest_outage(scenario: &Scenario, on: Scope, setup: &PatroniSetup) -> Duration {
     let steps = scenario.steps.iter().filter(|step| step.is_for(setup));
     let steps: Vec<&Step> = steps.skip_while(|step| !step.disturbs()).collect();
-    let moments = latest_moments(steps.iter().copied(), timings);
+    let moments = latest_moments(steps.iter().copied(), on);
     let last_fault = steps.iter().rposition(|step| step.disturbs()).unwrap_or_default();
     // Without such a step, cuts last until the end.
     let revert =
         steps.iter().rposition(|step| matches!(step.kind, StepKind::Revert(None))).unwrap_or(steps.len());
-    let scope = Scope { cut: Some(moments[revert]), ..Scope::with(timings) };
+    let scope = Scope { cut: Some(moments[revert]), ..on };
     let moment = |origin: &TimeOrigin| match origin {
         TimeOrigin::Hit => Some(0),
         TimeOrigin::Revert => Some(revert),
@@ -79,7 +76,7 @@ mod tests {
     use std::{fs, path::Path};
 
     use super::*;
-    use netsplit_model::cluster::LocalConnection;
+    use netsplit_model::cluster::{LocalConnection, Timings};
 
     const CUT: &str = "[[step]]
 wait = '10s'
@@ -121,7 +118,7 @@ timeout = '30s'
         ] {
             let text = format!("title = 'x'\n{}[[expect]]\n{expected}\n", steps.concat());
             let scenario = Scenario::parse("s.toml", "s", &text).expect("a good scenario");
-            let outage = longest_outage(&scenario, Timings::DEFAULT, &PatroniSetup::default());
+            let outage = longest_outage(&scenario, Scope::with(Timings::DEFAULT), &PatroniSetup::default());
             assert_eq!(outage, Duration::from_secs(seconds), "{text}");
         }
     }
@@ -142,7 +139,7 @@ timeout = '30s'
             let paths = files.map(|file| file.expect("a file").path());
             for path in paths.filter(|path| !path.ends_with("suite.toml")) {
                 let scenario = Scenario::load(&path).unwrap_or_else(|error| panic!("{error:?}"));
-                let outage = longest_outage(&scenario, Timings::DEFAULT, &setup);
+                let outage = longest_outage(&scenario, Scope::with(Timings::DEFAULT), &setup);
                 assert!(outage <= Duration::from_mins(3), "{}: {outage:?}", scenario.id);
             }
         }

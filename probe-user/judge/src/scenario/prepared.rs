@@ -3,7 +3,12 @@
 use std::{collections::BTreeSet, path::Path};
 
 use super::{ApplyStep, CutSource, Scenario, Step, StepKind};
-use netsplit_model::{accept::Accept, cluster::{Inventory, Server}, document::LoadError, policy::Policy};
+use netsplit_model::{
+    accept::Accept,
+    cluster::{Inventory, Server},
+    document::LoadError,
+    policy::Policy,
+};
 
 /// A policy that a scenario names cannot be used.
 #[derive(Debug, thiserror::Error, miette::Diagnostic)]
@@ -60,8 +65,10 @@ impl PreparedScenario {
 
     /// Returns the servers and ports that only a `[system]` can name, in words.
     pub fn names_of_a_system(&self) -> BTreeSet<String> {
-        let of_step = |step: &Step| if let StepKind::Act(act) = &step.kind { act.action.server() } else { None };
-        let servers = self.scenario.steps.iter().filter_map(of_step).filter(|it| matches!(it, Server::Named(_)));
+        let of_step =
+            |step: &Step| if let StepKind::Act(act) = &step.kind { act.action.server() } else { None };
+        let servers =
+            self.scenario.steps.iter().filter_map(of_step).filter(|it| matches!(it, Server::Named(_)));
         let ports = self.policies.iter().flatten().flat_map(Policy::names_of_a_system);
         servers.map(|server| format!("the server `{server}`")).chain(ports).collect()
     }

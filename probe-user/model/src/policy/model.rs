@@ -34,9 +34,14 @@ impl Policy {
 
     /// Returns the ports that only a `[system]` can name, in words.
     pub fn names_of_a_system(&self) -> BTreeSet<String> {
-        let terms = self.rules.iter().map(|rule| &rule.terms).chain(self.topologies.iter().map(|it| &it.terms));
+        let terms =
+            self.rules.iter().map(|rule| &rule.terms).chain(self.topologies.iter().map(|it| &it.terms));
         let ports = terms.flat_map(|terms| terms.ports.iter().chain(&terms.peer_ports));
-        ports.filter_map(|port| if let Port::Named(name) = port { Some(format!("the port `{name}`")) } else { None }).collect()
+        ports
+            .filter_map(
+                |port| if let Port::Named(name) = port { Some(format!("the port `{name}`")) } else { None },
+            )
+            .collect()
     }
 
     /// Returns the name of a part of the policy in messages. Parts are counted from 0, the rules first, then the topologies.

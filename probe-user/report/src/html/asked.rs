@@ -80,7 +80,8 @@ fn leadership(run: &RunData<'_>) -> Markup {
     let (lost_it, watched) = system::loss(system::kind_of(run.result));
     // A change that was seen late has no time among the metrics.
     let changes = || run.result.transitions.iter().filter(|change| change.at_s >= 0.0);
-    let has_lost = changes().any(|it| matches!(it.what, TransitionKind::LeaderLost | TransitionKind::LeaderMoved));
+    let has_lost =
+        changes().any(|it| matches!(it.what, TransitionKind::LeaderLost | TransitionKind::LeaderMoved));
     let has_new_leader = changes().any(|it| it.what == TransitionKind::LeaderElected && it.from != it.to);
     let is_unseen = run.result.troubles.iter().any(|trouble| trouble == UNSEEN_LEADER)
         || roles().any(|role| matches!(role, NodeRole::Unknown(_)));

@@ -6,7 +6,11 @@ use maud::{Markup, html};
 
 use crate::{page::table, system, text::grouped};
 use netsplit_judge::verdict::RunResult;
-use netsplit_model::{cluster::LabFacts, events::{Environment, HostSeen}, system::SystemFacts};
+use netsplit_model::{
+    cluster::LabFacts,
+    events::{Environment, HostSeen},
+    system::SystemFacts,
+};
 
 pub(super) fn section(result: &RunResult) -> Markup {
     html! {

@@ -36,8 +36,11 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
 /// Returns the lines of the timeline, each with the event behind it.
 fn behind<'a>(run: &RunData<'a>) -> Vec<(crate::Line, &'a Event)> {
     let transitions = run.result.transitions.iter();
-    let mut behind: Vec<_> =
-        transitions.filter_map(|one| Some((line_on(system::kind_of(run.result), one), trace::of_transition(run.ordered, one)?))).collect();
+    let mut behind: Vec<_> = transitions
+        .filter_map(|one| {
+            Some((line_on(system::kind_of(run.result), one), trace::of_transition(run.ordered, one)?))
+        })
+        .collect();
     for one in timeline(run.result).into_iter().filter(|one| one.subject == "scenario") {
         let step = run.ordered.iter().copied().find(|event| {
             let then = (run.seconds(event) - one.at_s).abs() < 5e-4;

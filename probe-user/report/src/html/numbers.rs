@@ -1,6 +1,5 @@
 //! The metrics, each with the events behind it.
 
-
 use maud::{Markup, html};
 
 use super::{RunData, line_link};

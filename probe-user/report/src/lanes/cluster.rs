@@ -3,7 +3,7 @@
 use super::{Band, BandKind, CLUSTER, Lane, Record, track::Tracks};
 use crate::system;
 use netsplit_judge::record::{AddressHolders, View, two_holders, two_primaries};
-use netsplit_model::events::{EventKind, LaneState, NodeRole, State};
+use netsplit_model::events::{EventKind, LaneState, NodeRole, State, Writable};
 
 pub(crate) const LEADER: &str = "Leader";
 pub(super) const WRITABLE: &str = "Accepts writes";
@@ -22,7 +22,9 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
         tracks.derive(event, system::cluster_lane(&view, event));
         match event.kind() {
             EventKind::Role => tracks.see(event, EventKind::Role, LEADER, led_by(&view)),
-            kind @ (EventKind::Inside | EventKind::Writable) => tracks.see(event, kind, WRITABLE, writable_by(&view)),
+            kind @ (EventKind::Inside | EventKind::Writable) => {
+                tracks.see(event, kind, WRITABLE, writable_by(&view));
+            }
             EventKind::Addresses => {
                 holders.take(event);
                 tracks.see(event, EventKind::Addresses, ADDRESS, held_by(&holders));
@@ -35,15 +37,15 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
 
 fn led_by(view: &View) -> LaneState {
     let Some(leader) = view.holder() else {
-        let is_unknown = view.roles.values().any(|role| matches!(role, NodeRole::Unknown(_)));
+        let is_unknown = view.roles.iter().any(|(_, role)| matches!(role, NodeRole::Unknown(_)));
         return match view.leader {
             _ if is_unknown => LaneState::new(State::Gone, "unknown"),
             Some(_) => LaneState::new(State::Bad, "none"),
             None => LaneState::nothing(),
         };
     };
-    let others = view.roles.iter().filter(|(node, role)| **role == NodeRole::Leader && *node != leader);
-    match others.map(|(node, _)| node.as_str()).collect::<Vec<_>>().join(" and ") {
+    let others = view.roles.leaders().into_iter().filter(|node| *node != leader);
+    match others.collect::<Vec<_>>().join(" and ") {
         others if others.is_empty() => LaneState::new(State::Lead, leader),
         others => LaneState::new(State::Odd, format!("{leader}, and still {others}")),
     }
@@ -52,7 +54,11 @@ fn led_by(view: &View) -> LaneState {
 fn writable_by(view: &View) -> LaneState {
     match view.writable().as_slice() {
         // A node that is not seen may be writable.
-        [] if !view.unseen.is_empty() => LaneState::nothing(),
+        [] if !view.unseen.is_empty()
+            || view.accepts.values().any(|it| matches!(it, Writable::Unknown(_))) =>
+        {
+            LaneState::nothing()
+        }
         [] if view.standby_cluster => LaneState::new(State::Well, "none: a standby cluster"),
         [one] if view.standby_cluster => {
             LaneState::new(State::Odd, format!("{one}, although this is a standby cluster"))

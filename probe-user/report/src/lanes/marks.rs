@@ -68,7 +68,9 @@ fn general_place(what: TransitionKind) -> Option<MarkPlace> {
         | TransitionKind::CutReverted
         | TransitionKind::CutsUnknown
         | TransitionKind::CutsKnown => MarkPlace::Cut,
-        TransitionKind::LeaderLost | TransitionKind::LeaderElected | TransitionKind::LeaderMoved => MarkPlace::Cluster(LEADER),
+        TransitionKind::LeaderLost | TransitionKind::LeaderElected | TransitionKind::LeaderMoved => {
+            MarkPlace::Cluster(LEADER)
+        }
         TransitionKind::TwoPrimariesBegin | TransitionKind::TwoPrimariesEnd => MarkPlace::Cluster(WRITABLE),
         TransitionKind::AddressTaken
         | TransitionKind::AddressGivenUp

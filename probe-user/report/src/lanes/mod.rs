@@ -21,12 +21,15 @@ pub(crate) use model::{
     Band, BandKind, Bin, CLIENTS, CLUSTER, CUT_OF, DONE, Lane, Lanes, Mark, Plot, Point, Span,
 };
 
-pub(crate) use {marks::MarkPlace, node::process, track::DerivedState};
 #[cfg(test)]
 pub(crate) use marks::lane_of;
+pub(crate) use {marks::MarkPlace, node::process, track::DerivedState};
 
 use netsplit_judge::record::{View, Zero, in_order, transitions, zero};
-use netsplit_model::{events::{Environment, Event, OfKind}, system::SystemKind};
+use netsplit_model::{
+    events::{Environment, Event, OfKind},
+    system::SystemKind,
+};
 
 /// A run's events, sorted by the boot clock, and the zero of its seconds.
 struct Record<'e> {

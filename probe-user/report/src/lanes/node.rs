@@ -36,10 +36,13 @@ fn command(event: &Event) -> Option<DerivedState> {
     };
     let (name, words) = match result.command.trim() {
         CommandResult::READY => ("ready".to_owned(), result.outcome()),
-        command => (format!("$ {}", in_short(command, LABEL)), format!("{}, from `{command}`", result.outcome())),
+        command => {
+            (format!("$ {}", in_short(command, LABEL)), format!("{}, from `{command}`", result.outcome()))
+        }
     };
-    let shown = DerivedState::new(EventKind::Command, &name, LaneState::new(state, words));
-    Some(DerivedState { key: result.command.clone(), ..shown })
+    let mut shown = DerivedState::new(EventKind::Command, &name, LaneState::new(state, words));
+    shown.key.clone_from(&result.command);
+    Some(shown)
 }
 
 /// Shows whether a server of this node runs. Each server has a lane.

@@ -266,7 +266,11 @@ pub(crate) fn shortened(words: &str, most: usize) -> String {
 fn key(panels: &[Panel]) -> Markup {
     let lanes = || panels.iter().flat_map(|panel| &panel.lanes.rows);
     let used: BTreeSet<&str> = lanes().flat_map(|lane| &lane.spans).map(|span| span.state.class()).collect();
-    let system = panels.iter().find(|panel| !panel.lanes.rows.is_empty()).map(|panel| panel.lanes.system).unwrap_or_default();
+    let system = panels
+        .iter()
+        .find(|panel| !panel.lanes.rows.is_empty())
+        .map(|panel| panel.lanes.system)
+        .unwrap_or_default();
     let writes = lanes().any(|lane| matches!(lane.plot, Plot::Writes(_)));
     let banded = |kind| panels.iter().flat_map(|panel| &panel.lanes.bands).any(|band| band.kind == kind);
     let bands = [

@@ -58,8 +58,12 @@ pub(crate) fn place(what: TransitionKind) -> Option<MarkPlace> {
         TransitionKind::LeaderLost | TransitionKind::LeaderElected | TransitionKind::LeaderMoved => {
             MarkPlace::Cluster(<Option<LeaderKey>>::LANE?)
         }
-        TransitionKind::EtcdUnreachable | TransitionKind::EtcdReachable => MarkPlace::Cluster(EtcdState::LANE?),
-        TransitionKind::MaintenanceBegins | TransitionKind::MaintenanceEnds => MarkPlace::Cluster(MemberList::LANE?),
+        TransitionKind::EtcdUnreachable | TransitionKind::EtcdReachable => {
+            MarkPlace::Cluster(EtcdState::LANE?)
+        }
+        TransitionKind::MaintenanceBegins | TransitionKind::MaintenanceEnds => {
+            MarkPlace::Cluster(MemberList::LANE?)
+        }
         TransitionKind::MemberLost
         | TransitionKind::MemberBack
         | TransitionKind::ListState
@@ -87,7 +91,9 @@ pub(crate) fn causes(what: TransitionKind) -> &'static [EventKind] {
         | TransitionKind::NoPrimaryBegins
         | TransitionKind::NoPrimaryEnds => &[EventKind::LeaderKey],
         TransitionKind::MemberLost | TransitionKind::MemberBack => &[EventKind::MemberKey],
-        TransitionKind::ListState | TransitionKind::MaintenanceBegins | TransitionKind::MaintenanceEnds => &[EventKind::List],
+        TransitionKind::ListState | TransitionKind::MaintenanceBegins | TransitionKind::MaintenanceEnds => {
+            &[EventKind::List]
+        }
         TransitionKind::Traceback
         | TransitionKind::BenignTraceback
         | TransitionKind::Demoted

@@ -53,4 +53,3 @@ fn settings(setup: &PatroniSetup) -> Vec<(&'static str, String)> {
     }
     rows
 }
-

@@ -29,4 +29,3 @@ fn role_of(view: &View, node: &str) -> Option<LaneState> {
         (None, false) => return None,
     })
 }
-

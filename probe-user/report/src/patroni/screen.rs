@@ -88,12 +88,16 @@ pub(crate) fn columns(is_wide: bool) -> Vec<Column> {
 
 fn listed_role(at: &CellData<'_>) -> Cell {
     let Some(list) = &at.data.seen.view().list else { return CellData::unknown() };
-    list.members.get(at.node).map_or_else(|| ("gone".to_owned(), Some(Tone::Bad)), |member| (role(&member.role), None))
+    list.members
+        .get(at.node)
+        .map_or_else(|| ("gone".to_owned(), Some(Tone::Bad)), |member| (role(&member.role), None))
 }
 
 fn listed_state(at: &CellData<'_>) -> Cell {
     match at.data.seen.view().list.as_ref().and_then(|list| list.members.get(at.node)) {
-        Some(member) if ["running", "streaming"].contains(&member.state.as_str()) => (member.state.clone(), None),
+        Some(member) if ["running", "streaming"].contains(&member.state.as_str()) => {
+            (member.state.clone(), None)
+        }
         Some(member) => (member.state.clone(), Some(Tone::Bad)),
         None => at.nothing(),
     }
@@ -121,4 +125,3 @@ fn role(role: &str) -> String {
     }
     .to_owned()
 }
-

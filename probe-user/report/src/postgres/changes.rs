@@ -6,7 +6,8 @@ use netsplit_judge::record::TransitionKind;
 use netsplit_model::events::{EventKind, InsideState, Payload, PortState};
 
 /// What follows from two writable primaries.
-pub(crate) const AFTER_SPLIT_BRAIN: &str = "Rows that a client writes to the old primary are discarded when it rejoins.";
+pub(crate) const AFTER_SPLIT_BRAIN: &str =
+    "Rows that a client writes to the old primary are discarded when it rejoins.";
 
 /// Returns the words for a change, or `None` if the change is not of this family.
 pub(crate) fn words(what: TransitionKind, from: &str, to: &str) -> Option<(Tone, String)> {

@@ -31,7 +31,9 @@ impl Watched {
                 let node = event.node.clone().unwrap_or_default();
                 self.positions.entry(node).or_default().take(event.boot_ns, &position.after.0);
             }
-            Observation::Trouble(_) if event.source == Source::Haproxy => self.silent = self.silent.or(Some(event.boot_ns)),
+            Observation::Trouble(_) if event.source == Source::Haproxy => {
+                self.silent = self.silent.or(Some(event.boot_ns));
+            }
             Observation::Server(_) => self.silent = None,
             _ => {}
         }
@@ -39,7 +41,10 @@ impl Watched {
 
     /// Says that `HAProxy` does not answer, if that is so.
     pub(crate) fn silence(&self, now: BootInstant) -> Option<String> {
-        Some(format!("HAProxy: no answer for {}; its servers are as last seen", short(now.since(self.silent?))))
+        Some(format!(
+            "HAProxy: no answer for {}; its servers are as last seen",
+            short(now.since(self.silent?))
+        ))
     }
 }
 
@@ -92,7 +97,8 @@ pub(crate) fn columns() -> Vec<Column> {
 pub(crate) fn haproxy_column() -> Column {
     Column::new("HAProxy", 10, 5, |at| {
         let is_watched = at.data.seen.cluster().haproxy.is_some();
-        haproxy(at.data, at.node).unwrap_or_else(|| if is_watched { CellData::unknown() } else { at.nothing() })
+        haproxy(at.data, at.node)
+            .unwrap_or_else(|| if is_watched { CellData::unknown() } else { at.nothing() })
     })
 }
 
@@ -107,7 +113,9 @@ fn behind(at: &CellData<'_>) -> Cell {
     let seen = at.data.seen;
     match (seen.view().inside_now(at.node), seen.lag(at.node, at.data.now.boot)) {
         // A writable node is not a standby, so it has no lag. The leader of a standby cluster has none within its cluster.
-        (Some(Some(inside)), _) if !inside.in_recovery || seen.primary().as_deref() == Some(at.node) => at.nothing(),
+        (Some(Some(inside)), _) if !inside.in_recovery || seen.primary().as_deref() == Some(at.node) => {
+            at.nothing()
+        }
         (_, Some(lag)) => (bytes(lag), None),
         _ => CellData::unknown(),
     }
@@ -119,7 +127,9 @@ fn inside(at: &CellData<'_>) -> Cell {
         None => CellData::unknown(),
         Some(None) => at.ill(EventKind::Inside, "silent"),
         // Raise an alarm if another node is writable, too.
-        Some(Some(inside)) if inside.writable() => ("writable".to_owned(), (view.writable().len() > 1).then_some(Tone::Alarm)),
+        Some(Some(inside)) if inside.writable() => {
+            ("writable".to_owned(), (view.writable().len() > 1).then_some(Tone::Alarm))
+        }
         Some(Some(_)) => ("read-only".to_owned(), None),
     }
 }
@@ -148,4 +158,3 @@ fn haproxy(data: &ScreenData<'_>, node: &str) -> Option<Cell> {
         several => (format!("{} UP", several.len()), None),
     })
 }
-

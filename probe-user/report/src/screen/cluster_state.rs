@@ -86,7 +86,7 @@ impl ClusterState {
         self.follower.take(event);
         let (at, node) = (event.boot_ns, event.node.clone().unwrap_or_default());
         self.own.take(event);
-        self.leaderless = (self.view().leader == Some(None)).then(|| self.leaderless.unwrap_or(at));
+        self.leaderless = (self.leader() == Some(None)).then(|| self.leaderless.unwrap_or(at));
         let is_ill = match &event.observation {
             Observation::Write(_) => return self.writes.take(event),
             Observation::Trouble(trouble) => return self.changes.trouble(event, &trouble.after.0),
@@ -135,6 +135,17 @@ impl ClusterState {
         self.follower.view()
     }
 
+    /// Returns the leader: `Some(None)` if no node leads, and `None` if that is not known.
+    pub fn leader(&self) -> Option<Option<&str>> {
+        let view = self.view();
+        if view.roles.is_empty() || view.holder().is_some() {
+            return view.leader.as_ref().map(Option::as_deref);
+        }
+        let is_known =
+            |node: &str| view.roles.of(node).is_some_and(|role| !matches!(role, NodeRole::Unknown(_)));
+        self.cluster.names().into_iter().all(is_known).then_some(None)
+    }
+
     pub fn lacks(&self) -> Vec<String> {
         self.view().lacks(&self.cluster.names())
     }
@@ -160,5 +171,4 @@ impl ClusterState {
         let strangers = members.filter(|name| self.cluster.node(name).is_none());
         self.cluster.nodes.iter().map(|node| &node.name).chain(strangers).cloned().collect()
     }
-
 }

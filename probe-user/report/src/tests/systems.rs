@@ -27,8 +27,19 @@ use netsplit_model::{
 };
 
 /// The words of products that these systems do not have.
-const PRODUCTS: [&str; 11] =
-    ["patroni", "postgres", "haproxy", "etcd", "dcs", "leader key", "its key", "member key", "wal ", "rest api", "standby"];
+const PRODUCTS: [&str; 11] = [
+    "patroni",
+    "postgres",
+    "haproxy",
+    "etcd",
+    "dcs",
+    "leader key",
+    "its key",
+    "member key",
+    "wal ",
+    "rest api",
+    "standby",
+];
 
 pub(crate) const COMMANDS: &str = r#"
 [system]
@@ -47,7 +58,11 @@ pub(crate) const POSTGRES: &str = "[system]\nkind = 'postgres'\nname = 'managed'
 pub(crate) fn inventory(system: &str) -> Inventory {
     let mut text = system.to_owned();
     for number in 1..=3 {
-        writeln!(text, "[[node]]\nname = 'pg{number}'\ntransport = 'netns:n{number}'\naddress = '10.88.0.1{number}'").unwrap();
+        writeln!(
+            text,
+            "[[node]]\nname = 'pg{number}'\ntransport = 'netns:n{number}'\naddress = '10.88.0.1{number}'"
+        )
+        .unwrap();
     }
     Inventory::parse(&text, "i.toml").unwrap()
 }
@@ -59,7 +74,8 @@ fn on(system: &str) -> Story {
     on.after.cluster = cluster.name().to_owned();
     on.after.timings = Timings::none();
     on.after.versions = [("netsplit".to_owned(), "1.0.0".to_owned())].into();
-    on.after.lab = cluster.system.map(|_| LabFacts::of_system("demo".to_owned(), vec!["QUORUM=2".to_owned()]));
+    on.after.lab =
+        cluster.system.map(|_| LabFacts::of_system("demo".to_owned(), vec!["QUORUM=2".to_owned()]));
     story
 }
 
@@ -80,7 +96,12 @@ pub(crate) fn two_leaders() -> Story {
         ("pg3", NodeRole::Follower, Writable::No),
     ] {
         story = story.tell(-9.0, node, Source::System, role).tell(-8.5, node, Source::System, writable);
-        story = story.tell(-9.0, node, Source::System, process("data", Some(100))).tell(-9.0, node, Source::System, process("watcher", Some(200)));
+        story = story.tell(-9.0, node, Source::System, process("data", Some(100))).tell(
+            -9.0,
+            node,
+            Source::System,
+            process("watcher", Some(200)),
+        );
     }
     cut(story.writing(-8.0, 0.1))
         .write(2.2, 2.0, "unknown")
@@ -98,13 +119,24 @@ pub(crate) fn two_leaders() -> Story {
 }
 
 fn only_nodes() -> Story {
-    let ping = |exit| CommandResult { command: "ping -c1 10.88.0.11".to_owned(), exit, output: String::new(), said: String::new() };
-    let story = on("").tell(-1.0, "pg2", Source::System, ping(Some(0))).tell(1.0, "pg2", Source::System, ping(Some(1)));
+    let ping = |exit| CommandResult {
+        command: "ping -c1 10.88.0.11".to_owned(),
+        exit,
+        output: String::new(),
+        said: String::new(),
+    };
+    let story = on("").tell(-1.0, "pg2", Source::System, ping(Some(0))).tell(
+        1.0,
+        "pg2",
+        Source::System,
+        ping(Some(1)),
+    );
     cut(story).tell(21.0, "pg2", Source::System, ping(Some(0))).over(22.0, 1, None)
 }
 
 fn judged(story: &Story) -> RunResult {
-    let scenario = Scenario::parse("s.toml", "s", "title = 't'\nstep = [{ wait = '1s' }]\nexpect = []").unwrap();
+    let scenario =
+        Scenario::parse("s.toml", "s", "title = 't'\nstep = [{ wait = '1s' }]\nexpect = []").unwrap();
     RunResult::of("s", &scenario, &story.events)
 }
 
@@ -137,7 +169,8 @@ fn picture(story: &Story) -> String {
     for lane in lanes(&story.events).rows {
         writeln!(text, "{}: {} ({} marks)", lane.group, lane.name, lane.marks.len()).unwrap();
         for span in &lane.spans {
-            writeln!(text, "  {:5.1} {:5.1} {:5} {}", span.from_s, span.to_s, span.state.class(), span.words).unwrap();
+            writeln!(text, "  {:5.1} {:5.1} {:5} {}", span.from_s, span.to_s, span.state.class(), span.words)
+                .unwrap();
         }
     }
     text
@@ -146,14 +179,16 @@ fn picture(story: &Story) -> String {
 #[test]
 fn no_report_names_a_product_that_the_cluster_does_not_have() {
     for story in [two_leaders(), only_nodes()] {
-        reports(&story).iter().for_each(|text| assert_names_no_product(text));
+        assert_names_no_product(&reports(&story).concat());
     }
 }
 
 #[test]
 fn postgres_under_another_manager_has_its_own_words_and_none_of_patroni() {
     let mut story = on(POSTGRES);
-    for (at, node, leads) in [(-9.0, "pg1", true), (-9.0, "pg2", false), (8.0, "pg2", true), (25.0, "pg1", false)] {
+    for (at, node, leads) in
+        [(-9.0, "pg1", true), (-9.0, "pg2", false), (8.0, "pg2", true), (25.0, "pg1", false)]
+    {
         let role = if leads { NodeRole::Leader } else { NodeRole::Follower };
         story = story.inside(at, node, leads, 1 + u32::from(at > 0.0)).tell(at, node, Source::Postgres, role);
     }
@@ -161,7 +196,12 @@ fn postgres_under_another_manager_has_its_own_words_and_none_of_patroni() {
     for text in &all {
         assert_without(text, &["patroni", "haproxy", "etcd", "leader key", "its key", "rest api"]);
     }
-    for words in ["pg2 is the new leader, after pg1", "postgresql is writable", "wal timeline", "two nodes were writable"] {
+    for words in [
+        "pg2 is the new leader, after pg1",
+        "postgresql is writable",
+        "wal timeline",
+        "two nodes were writable",
+    ] {
         assert!(all[0].contains(words), "{words}: {}", all[0]);
     }
 }
@@ -177,12 +217,15 @@ fn with_only_nodes_each_unknown_figure_has_its_cause() {
     let result = judged(&story);
     insta::assert_snapshot!(terminal(&result, Paint::Plain) + "\n" + &picture(&story));
     let page = html(&result, &story.events);
-    assert!(page.contains("Who led is unknown: the inventory has only nodes. No client wrote: the inventory has only nodes."));
+    assert!(page.contains(
+        "Who led is unknown: the inventory has only nodes. No client wrote: the inventory has only nodes."
+    ));
 }
 
 #[test]
 fn a_page_does_not_say_that_a_leader_stayed_if_none_was_seen() {
-    let story = cut(on(COMMANDS).tell(-9.0, "pg1", Source::System, NodeRole::Unknown("`role` hangs".to_owned())));
+    let story =
+        cut(on(COMMANDS).tell(-9.0, "pg1", Source::System, NodeRole::Unknown("`role` hangs".to_owned())));
     assert!(html(&judged(&story), &story.events).contains("netsplit saw no node that led."));
 }
 
@@ -194,7 +237,15 @@ fn every_kind_of_change_has_words_and_a_lane() {
     assert!(kinds.len() > 40);
     for kind in kinds {
         let what = serde_json::from_value(json!(kind["const"])).unwrap();
-        let change = Transition { at: BootInstant::default(), at_s: 0.0, subject: String::new(), what, from: None, to: None, times: 1 };
+        let change = Transition {
+            at: BootInstant::default(),
+            at_s: 0.0,
+            subject: String::new(),
+            what,
+            from: None,
+            to: None,
+            times: 1,
+        };
         assert!(!line_on(SystemKind::Patroni, &change).text.starts_with(&format!("{what:?}")), "{what:?}");
         assert!(lane_of(SystemKind::Patroni, &change).is_some(), "{what:?}");
     }

@@ -122,12 +122,22 @@ fn good(kind: FileKind, name: &str, text: &str) -> Result<Good, Rejected> {
         }
         FileKind::Inventory => {
             let inventory = Inventory::parse(text, name)?;
-            Good { kind, size: inventory.nodes.len(), topologies: 0, description: inventory.name().to_owned() }
+            Good {
+                kind,
+                size: inventory.nodes.len(),
+                topologies: 0,
+                description: inventory.name().to_owned(),
+            }
         }
         FileKind::System => {
             let system = SystemFile::parse(text, name)?;
             let of_file = || Path::new(name).file_stem().unwrap_or_default().to_string_lossy().into_owned();
-            Good { kind, size: system.server.len(), topologies: 0, description: system.name.unwrap_or_else(of_file) }
+            Good {
+                kind,
+                size: system.server.len(),
+                topologies: 0,
+                description: system.name.unwrap_or_else(of_file),
+            }
         }
         FileKind::Suite => {
             let suite = SuiteFile::parse(name, text, None)?;

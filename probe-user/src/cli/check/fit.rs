@@ -65,6 +65,8 @@ pub(super) fn check(
 /// Says which names cannot be checked without a cluster. Such a name can also be a typing error.
 fn notice(file: &str, cluster: Option<&Inventory>, names: BTreeSet<String>) {
     for name in names.into_iter().filter(|_| cluster.is_none()) {
-        say(&format!("{file}: only a [system] can have {name}; `--system FILE` or `--cluster FILE` checks that"));
+        say(&format!(
+            "{file}: only a [system] can have {name}; `--system FILE` or `--cluster FILE` checks that"
+        ));
     }
 }

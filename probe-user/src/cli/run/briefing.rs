@@ -27,7 +27,7 @@ use crate::cli::{
 };
 use netsplit_judge::{
     runner::{Connect, needs_rehearsal, rehearse},
-    scenario::{Briefing, PreparedScenario},
+    scenario::{BriefAction, Briefing, PreparedScenario},
 };
 use netsplit_model::{
     agent::{Ability, Agent, CheckResult, Refused, Request, StopCheck, TO_THE_END},
@@ -97,7 +97,8 @@ impl DryRun {
         } else if self.commands.contains(&"clean") {
             format!("ids from each client by `write`, and {removes} them by `clean`")
         } else {
-            "ids from each client by `write`; they stay in the cluster, because [system] has no `clean`".to_owned()
+            "ids from each client by `write`; they stay in the cluster, because [system] has no `clean`"
+                .to_owned()
         }
     }
 
@@ -117,7 +118,8 @@ fn roles_now(cluster: &Inventory) -> Result<Roles, Refused> {
 fn commands_of(cluster: &Inventory) -> Vec<&'static str> {
     let Some(system) = &cluster.system else { return Vec::new() };
     let System { role, ready, prepare, lookup, write, read, clean, .. } = system;
-    let of_clients = [("prepare", prepare), ("lookup", lookup), ("write", write), ("read", read), ("clean", clean)];
+    let of_clients =
+        [("prepare", prepare), ("lookup", lookup), ("write", write), ("read", read), ("clean", clean)];
     let of_clients = of_clients.into_iter().filter(|_| cluster.why_no_client().is_none());
     let all = [("role", role), ("ready", ready)].into_iter().chain(of_clients);
     all.filter_map(|(key, command)| command.as_ref().map(|_| key)).collect()
@@ -173,7 +175,9 @@ fn in_words(dry_run: &DryRun, width: u16) -> String {
         dry_run.leader.as_ref().map_or("no node leads".to_owned(), |leader| format!("{leader} leads"));
     let mut lines = vec![match dry_run.why_no_roles() {
         Some(why) => format!("{}: who leads is unknown, because {why}.", dry_run.cluster),
-        None => format!("{}: {leader} now. A step finds out who has which role when it begins.", dry_run.cluster),
+        None => {
+            format!("{}: {leader} now. A step finds out who has which role when it begins.", dry_run.cluster)
+        }
     }];
     for briefing in &dry_run.scenarios {
         lines.push(format!("\n{}: {} (at most {})", briefing.id, briefing.title, span(briefing.at_most_s)));
@@ -183,11 +187,9 @@ fn in_words(dry_run: &DryRun, width: u16) -> String {
                 let later = format!("{}: on a node that has this role only then", step.step);
                 rows.push(Row::from(["–", "–", &later]));
             }
-            for action in &step.on {
-                let node = action.node.as_deref().unwrap_or("–");
-                rows.push(Row::from([node, &action.target.to_string(), &action.what]));
-            }
+            rows.extend(step.on.iter().map(row));
         }
+        rows.extend(briefing.commands.iter().map(row));
         lines.extend(columns(rows, width.saturating_sub(2)).lines().map(|line| format!("  {line}")));
     }
     lines.extend(dry_run.own_commands().map(|commands| format!("\nEach run runs {commands}.")));
@@ -199,6 +201,10 @@ fn in_words(dry_run: &DryRun, width: u16) -> String {
     };
     lines.push(format!("\n{run} reverts every cut and starts what it stopped."));
     lines.join("\n") + "\n"
+}
+
+fn row(action: &BriefAction) -> Row {
+    Row::from([action.node.as_deref().unwrap_or("–"), &action.target.to_string(), &action.what])
 }
 
 pub(super) fn span(seconds: f64) -> String {
@@ -375,10 +381,15 @@ fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
     let of_links: BTreeSet<_> =
         steps.map(|step| &step.step).filter(|step| step.starts_with("link ")).collect();
     lines.extend(of_links.into_iter().map(|step| format!("  {step}")));
+    let commands = dry_run.scenarios.iter().flat_map(|one| &one.commands);
+    let commands: BTreeSet<_> =
+        commands.map(|it| format!("  {} on {}", it.what, it.node.as_deref().unwrap_or_default())).collect();
+    lines.extend(commands);
     lines.extend(dry_run.own_commands().map(|commands| format!("  run {commands}")));
     lines.extend(dry_run.writes.then(|| format!("  run these clients: {}", dry_run.clients.join(", "))));
     lines.extend(dry_run.writes.then(|| format!("  write {}", dry_run.written("remove"))));
-    let follow = "Steps for a role, such as `@leader`, follow it. After a failover, they can affect any node.";
+    let follow =
+        "Steps for a role, such as `@leader`, follow it. After a failover, they can affect any node.";
     lines.extend(dry_run.why_no_roles().is_none().then(|| follow.to_owned()));
     let cannot = if cluster.patroni.standby_cluster.is_some() { "read" } else { "write" };
     lines.push(format!(
@@ -398,7 +409,7 @@ mod tests {
 
     use super::*;
     use crate::cli::schema::tests::assert_fits;
-    use netsplit_judge::scenario::{BriefAction, BriefStep};
+    use netsplit_judge::scenario::BriefStep;
     use netsplit_model::{
         agent::Answer,
         cluster::{Node, Target, Timings},
@@ -417,6 +428,7 @@ mod tests {
             title: "The primary's port is dropped".to_owned(),
             outage_s: 50.0,
             at_most_s: 95.0,
+            commands: Vec::new(),
             steps: vec![
                 step("apply cut", true, vec![action("pg1", "in tcp 5432 from everyone: drop")]),
                 step("stop Patroni on @new-leader", false, Vec::new()),

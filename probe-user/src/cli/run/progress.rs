@@ -115,7 +115,9 @@ impl RunListener for RunProgress {
                     self.output.say(&format!("{} {phase}", stamp(self.begun.elapsed())));
                 }
             }
-            RunNotice::Change(transition) => self.output.say_change("", self.begun.elapsed(), self.kind, transition),
+            RunNotice::Change(transition) => {
+                self.output.say_change("", self.begun.elapsed(), self.kind, transition)
+            }
             RunNotice::Unknown(what) => {
                 self.output.say_painted(|paint| paint.tone(&format!("not measured: {what}"), Tone::Change));
             }

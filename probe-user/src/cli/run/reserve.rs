@@ -33,7 +33,8 @@ pub(in crate::cli) fn reserve(
         return Ok(None);
     };
     if !is_lab {
-        let writes = cluster.system.as_ref().is_some_and(|it| it.write.is_some()) && cluster.why_no_client().is_none();
+        let writes =
+            cluster.system.as_ref().is_some_and(|it| it.write.is_some()) && cluster.why_no_client().is_none();
         let also = if writes { "; that runs each command of [system], and writes one id" } else { "" };
         say(&format!("trying what a run needs of the cluster{also}"));
     }

@@ -15,7 +15,7 @@ use serde::Serialize;
 use super::feed::{Feed, now};
 use crate::cli::{ExitCode, interrupt::Interrupt, output::say};
 use netsplit_judge::record::Transition;
-use netsplit_model::{events::NodeRole, visible::visible};
+use netsplit_model::visible::visible;
 use netsplit_report::{
     Line, line_on,
     screen::{ClusterState, CutRow, Now, ScreenLook},
@@ -84,12 +84,11 @@ pub(super) fn print(
 
 /// Describes the state at the start, because no change reports it.
 fn beginning(seen: &ClusterState) -> String {
-    let (view, no_roles) = (seen.view(), seen.cluster().why_no_roles());
-    let is_unknown = view.roles.values().any(|role| matches!(role, NodeRole::Unknown(_)));
-    let leader = match (&view.leader, no_roles) {
+    let no_roles = seen.cluster().why_no_roles();
+    let leader = match (seen.leader(), no_roles) {
         (_, Some(why)) => format!("who leads is unknown, because {why}"),
         (Some(Some(holder)), _) => format!("{holder} leads"),
-        (Some(None), _) if !is_unknown => "no node leads".to_owned(),
+        (Some(None), _) => "no node leads".to_owned(),
         _ => "who leads is unknown".to_owned(),
     };
     let state = match seen.lacks().join("; ") {

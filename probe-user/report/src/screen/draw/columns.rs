@@ -48,7 +48,12 @@ pub(crate) struct Column {
 }
 
 impl Column {
-    pub(crate) fn new(title: &str, width: usize, priority: u8, cell: impl Fn(&CellData<'_>) -> Cell + 'static) -> Self {
+    pub(crate) fn new(
+        title: &str,
+        width: usize,
+        priority: u8,
+        cell: impl Fn(&CellData<'_>) -> Cell + 'static,
+    ) -> Self {
         Self { title: title.to_owned(), width, priority, grows: false, cell: Box::new(cell) }
     }
 
@@ -99,8 +104,9 @@ mod tests {
 
     #[test]
     fn the_least_important_columns_are_left_out_first() {
-        let titles =
-            |room, name| columns(room, name).into_iter().map(|column| column.title).collect::<Vec<_>>().join(" ");
+        let titles = |room, name| {
+            columns(room, name).into_iter().map(|column| column.title).collect::<Vec<_>>().join(" ")
+        };
         for (room, name, expected) in [
             (160, 3, "node role state TL lag PostgreSQL PG port REST API HAProxy"),
             (100, 3, "node role state TL lag PostgreSQL PG port REST API HAProxy"),

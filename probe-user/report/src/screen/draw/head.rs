@@ -7,7 +7,6 @@ use super::{
     words::{cut_off, short, width},
 };
 use crate::{Tone, system};
-use netsplit_model::events::NodeRole;
 
 /// Returns the line with the cluster, the time and the keys.
 pub(super) fn title(data: &ScreenData<'_>, scroll: &ScrollState, room: u16) -> Line<'static> {
@@ -37,14 +36,12 @@ pub(super) fn leader(data: &ScreenData<'_>, room: u16) -> Line<'static> {
     if let Some(why) = seen.cluster.why_no_roles() {
         return Line::raw(format!("Leader: unknown, because {why}"));
     }
-    if seen.view().holder().is_none() && seen.view().roles.values().any(|role| matches!(role, NodeRole::Unknown(_))) {
-        return Line::from(vec![Span::raw("Leader: "), Span::styled("unknown", look.tone(Tone::Bad))]);
-    }
-    let who = match (&seen.view().leader, system::is_leader_hidden(data)) {
+    let who = match (seen.leader(), system::is_leader_hidden(data) || !seen.view().roles.is_empty()) {
         (None, false) => Span::raw("not seen yet"),
         (None, true) => Span::styled("unknown", look.tone(Tone::Bad)),
         (Some(None), _) => {
-            let since = seen.leaderless.map(|since| format!(" for {}", short(now.since(since)))).unwrap_or_default();
+            let since =
+                seen.leaderless.map(|since| format!(" for {}", short(now.since(since)))).unwrap_or_default();
             Span::styled(format!("NONE{since}"), look.tone(Tone::Alarm))
         }
         (Some(Some(holder)), _) => Span::styled(look.words(holder).into_owned(), ScreenLook::bold()),

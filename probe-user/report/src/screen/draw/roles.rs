@@ -17,7 +17,9 @@ pub(crate) fn columns(cluster: &Inventory, own: Vec<Column>) -> Vec<Column> {
     for server in cluster.nodes.iter().flat_map(|node| cluster.described_servers(node)) {
         if !servers.contains(&server) {
             servers.push(server);
-            columns.push(Column::new(server.word(), width(server.word()).max(8), 2, move |at| process(at, server)));
+            columns.push(Column::new(server.word(), width(server.word()).max(8), 2, move |at| {
+                process(at, server)
+            }));
         }
     }
     columns.extend(has_roles.then(|| Column::new("why", 12, 1, why).growing()));
@@ -27,26 +29,30 @@ pub(crate) fn columns(cluster: &Inventory, own: Vec<Column>) -> Vec<Column> {
 fn addresses(cluster: &Inventory) -> Column {
     let longest = cluster.nodes.iter().map(|node| node.address.to_string().len()).max().unwrap_or(0);
     Column::new("address", longest.max(7), 1, |at| {
-        at.data.seen.cluster().node(at.node).map_or_else(|| at.nothing(), |node| (node.address.to_string(), None))
+        at.data
+            .seen
+            .cluster()
+            .node(at.node)
+            .map_or_else(|| at.nothing(), |node| (node.address.to_string(), None))
     })
 }
 
 fn role(at: &CellData<'_>) -> Cell {
     let view = at.data.seen.view();
-    match view.roles.get(at.node) {
+    match view.roles.of(at.node) {
         None => CellData::unknown(),
         Some(NodeRole::Down(_)) => at.ill(EventKind::Role, "down"),
         Some(NodeRole::Unknown(_)) => at.ill(EventKind::Role, "unknown"),
         Some(role @ NodeRole::Follower) => (role.to_string(), None),
         Some(role @ NodeRole::Leader) => {
-            let leaders = view.roles.values().filter(|role| **role == NodeRole::Leader).count();
+            let leaders = view.roles.leaders().len();
             (role.to_string(), (leaders > 1).then_some(Tone::Alarm))
         }
     }
 }
 
 fn why(at: &CellData<'_>) -> Cell {
-    match at.data.seen.view().roles.get(at.node) {
+    match at.data.seen.view().roles.of(at.node) {
         Some(NodeRole::Down(why) | NodeRole::Unknown(why)) => (why.clone(), None),
         _ => (String::new(), None),
     }

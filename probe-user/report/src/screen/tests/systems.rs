@@ -1,7 +1,9 @@
 //! Tests the screen of systems that Patroni does not manage.
 
 use super::{ClusterState, PLAIN, Target, boot, cut, go_on, now, screen};
-use crate::tests::systems::{COMMANDS, POSTGRES, assert_names_no_product, assert_without, inventory, two_leaders};
+use crate::tests::systems::{
+    COMMANDS, POSTGRES, assert_names_no_product, assert_without, inventory, two_leaders,
+};
 
 #[test]
 fn two_leaders_and_a_node_that_is_down() {
@@ -29,6 +31,9 @@ fn postgres_keeps_its_own_columns() {
     let seen = ClusterState::new(&inventory(POSTGRES), false, boot(-10.0));
     let text = screen(&seen, PLAIN, (120, 24), 0.0);
     let headings = text.lines().find(|line| line.contains("node role")).unwrap();
-    assert_eq!(headings.split_whitespace().collect::<Vec<_>>().join(" "), "node role TL lag PostgreSQL PG port postgres why");
+    assert_eq!(
+        headings.split_whitespace().collect::<Vec<_>>().join(" "),
+        "node role TL lag PostgreSQL PG port postgres why"
+    );
     assert_without(&text, &["patroni", "haproxy", "etcd", "rest api", "key"]);
 }

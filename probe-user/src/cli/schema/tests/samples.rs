@@ -16,7 +16,8 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    pub(super) const ALL: [Self; 5] = [Self::Policy, Self::Scenario, Self::Suite, Self::Inventory, Self::System];
+    pub(super) const ALL: [Self; 5] =
+        [Self::Policy, Self::Scenario, Self::Suite, Self::Inventory, Self::System];
 
     pub(super) fn schema(self) -> &'static str {
         match self {
@@ -55,7 +56,12 @@ pub(super) fn small() -> Vec<(Kind, String)> {
     let steps = each(STEPS).map(|step| format!("{cut}{step}\n[[expect]]\nthat = 'writes-continue'\n"));
     let expectations = each(EXPECTATIONS).map(|one| format!("{cut}[[step]]\nrevert = true\n{one}\n"));
     let scenarios = steps.chain(expectations).map(|text| (Kind::Scenario, text));
-    let others = [(Kind::Scenario, SCENARIO), (Kind::Suite, SUITE), (Kind::Inventory, INVENTORY), (Kind::System, SYSTEM)];
+    let others = [
+        (Kind::Scenario, SCENARIO),
+        (Kind::Suite, SUITE),
+        (Kind::Inventory, INVENTORY),
+        (Kind::System, SYSTEM),
+    ];
     let others = others.map(|(kind, text)| (kind, text.to_owned()));
     let policy = format!("description = 'all'\n{RULES}\n{TOPOLOGIES}");
     policies.chain(scenarios).chain(others).chain([(Kind::Policy, policy)]).collect()

@@ -4,17 +4,15 @@ mod file;
 mod fit;
 mod output;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use file::InputFile;
 use output::{Format, Output};
 
 use super::ExitCode;
 use netsplit_judge::suite::SuiteError;
-use netsplit_model::{
-    cluster::Inventory,
-    system::{System, SystemFile},
-};
+use netsplit_lab::{Options, SystemOptions};
+use netsplit_model::{cluster::Inventory, system::SystemFile};
 
 pub(super) use output::FileResults;
 
@@ -48,7 +46,7 @@ pub(super) struct Args {
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let cluster = args.cluster.as_deref().map(Inventory::load).transpose()?;
     let cluster = match &args.system {
-        Some(file) => Some(lab_of(SystemFile::load(file)?)),
+        Some(file) => Some(lab_of(file)?),
         None => cluster,
     };
     let mut output = Output::new(args.format);
@@ -67,6 +65,8 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
 }
 
 /// Returns the inventory of the lab that `--system` makes.
-fn lab_of(system: System) -> Inventory {
-    Inventory { system: Some(system), ..netsplit_lab::Options::default().inventory() }
+fn lab_of(file: &Path) -> miette::Result<Inventory> {
+    let system =
+        SystemOptions { system: SystemFile::load(file)?, set: Vec::new(), file: file.display().to_string() };
+    Ok(Options { system: Some(system), ..Options::default() }.inventory())
 }

@@ -67,6 +67,12 @@ impl<'s> Labs<'s> {
         main.lab.as_ref().map(|lab| self.given.as_ref().unwrap_or_else(|| lab.inventory()))
     }
 
+    /// Returns the kind of the main cluster, also before it is made.
+    pub(super) fn kind(&self) -> netsplit_model::system::SystemKind {
+        let planned = || self.main.as_ref().map(|main| main.options.inventory().kind());
+        self.main().map(Inventory::kind).or_else(planned).unwrap_or_default()
+    }
+
     /// Changes variables of the main lab's system, before that lab is made for a single scenario. Leaves Patroni's lab unchanged.
     pub(super) fn set(&mut self, settings: &[String]) {
         if let Some(system) = self.main.as_mut().and_then(|main| main.options.system.as_mut()) {

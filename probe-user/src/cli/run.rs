@@ -227,7 +227,7 @@ fn several(
 ) -> miette::Result<ExitCode> {
     let directory = directory(args.out.as_deref(), &suite.id);
     let options = SuiteOptions { repeat: args.repeat, go_on: args.go_on() };
-    let kind = labs[0].main().map(Inventory::kind).unwrap_or_default();
+    let kind = labs[0].kind();
     let mut progress = SuiteProgress::begin(suite, kind, &directory, verbose > 0);
     let (result, runs) = run_suite(suite, options, &directory, &mut pools(labs), stop, &mut progress)?;
     write_suite(&directory, &result, &runs)?;

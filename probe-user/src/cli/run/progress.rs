@@ -116,7 +116,7 @@ impl RunListener for RunProgress {
                 }
             }
             RunNotice::Change(transition) => {
-                self.output.say_change("", self.begun.elapsed(), self.kind, transition)
+                self.output.say_change("", self.begun.elapsed(), self.kind, transition);
             }
             RunNotice::Unknown(what) => {
                 self.output.say_painted(|paint| paint.tone(&format!("not measured: {what}"), Tone::Change));

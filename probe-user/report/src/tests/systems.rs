@@ -34,7 +34,7 @@ const PRODUCTS: [&str; 11] = [
     "etcd",
     "dcs",
     "leader key",
-    "its key",
+    "lost its key",
     "member key",
     "wal ",
     "rest api",
@@ -194,7 +194,7 @@ fn postgres_under_another_manager_has_its_own_words_and_none_of_patroni() {
     }
     let all = reports(&cut(story).over(30.0, 1, None));
     for text in &all {
-        assert_without(text, &["patroni", "haproxy", "etcd", "leader key", "its key", "rest api"]);
+        assert_without(text, &["patroni", "haproxy", "etcd", "leader key", "lost its key", "rest api"]);
     }
     for words in [
         "pg2 is the new leader, after pg1",

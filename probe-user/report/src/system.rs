@@ -93,6 +93,12 @@ pub(crate) fn node_lane(kind: SystemKind, view: &View, event: &Event, node: &str
     own.or_else(|| postgres::lanes::of_node(view, event, node))
 }
 
+/// Returns whether the picture has a lane for the lost writes of `app`. Without a load balancer that asks Patroni, an application can stay
+/// with a leader that is cut off.
+pub(crate) fn shows_lost_of_app(kind: SystemKind) -> bool {
+    kind != SystemKind::Patroni
+}
+
 /// Returns the system's own numbers: those that follow the numbers of the nodes, and the one at the end.
 pub(crate) fn numbers(result: &RunResult) -> (Vec<Row>, Option<Row>) {
     let kind = kind_of(result);

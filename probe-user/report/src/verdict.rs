@@ -39,6 +39,12 @@ pub(super) fn verdict_sentence(result: &RunResult) -> String {
     [Some(judged(result)), lost, held].into_iter().flatten().collect()
 }
 
+/// Returns whether netsplit has no way to measure any figure on this system.
+fn measures_nothing(result: &RunResult) -> bool {
+    result.environment.as_ref().and_then(|on| on.system.as_ref()?.why_no_client()).is_some()
+        && result.figures.each().iter().all(|figure| figure.value.is_none())
+}
+
 fn judged(result: &RunResult) -> String {
     let all = result.expectations.len();
     let failed = result.expectations.iter().filter(|one| one.verdict == ExpectationVerdict::Fail).count();
@@ -62,6 +68,7 @@ fn judged(result: &RunResult) -> String {
         }
         RunVerdict::Pass => match accepted_because(result) {
             Some(because) => format!("{expected}. What happened is acceptable, because: {because}"),
+            None if measures_nothing(result) => format!("{expected}. Outage, lost writes and split brain are unknown."),
             None => format!("{expected}, and what happened is acceptable."),
         },
         RunVerdict::Unknown => format!("{expected}. Whether it is acceptable is unknown: {reason}."),

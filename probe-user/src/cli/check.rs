@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 use file::InputFile;
 use output::{Format, Output};
 
-use super::ExitCode;
+use super::{ExitCode, lab::load_system};
 use netsplit_judge::suite::SuiteError;
 use netsplit_lab::{Options, SystemOptions};
-use netsplit_model::{cluster::Inventory, system::SystemFile};
+use netsplit_model::cluster::Inventory;
 
 pub(super) use output::FileResults;
 
@@ -34,7 +34,7 @@ pub(super) struct Args {
     /// Also compare the names in policies and scenarios with this inventory; no host is asked
     #[arg(long, value_name = "FILE")]
     cluster: Option<PathBuf>,
-    /// Also compare them with the lab that this system's file makes; no lab is made
+    /// Also compare them with the lab of this system, a file or a shipped one; no lab is made
     #[arg(long, value_name = "FILE", conflicts_with = "cluster")]
     system: Option<PathBuf>,
 
@@ -67,6 +67,6 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
 /// Returns the inventory of the lab that `--system` makes.
 fn lab_of(file: &Path) -> miette::Result<Inventory> {
     let system =
-        SystemOptions { system: SystemFile::load(file)?, set: Vec::new(), file: file.display().to_string() };
+        SystemOptions { system: load_system(file)?, set: Vec::new(), file: file.display().to_string() };
     Ok(Options { system: Some(system), ..Options::default() }.inventory())
 }

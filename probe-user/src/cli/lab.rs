@@ -9,7 +9,7 @@ mod up;
 use std::ffi::OsString;
 
 use clap::Subcommand;
-pub(super) use system::SystemArgs;
+pub(super) use system::{SystemArgs, load as load_system};
 use up::Name;
 pub(super) use up::Preset;
 

@@ -59,7 +59,7 @@ fn old_leader_wrote(run: &Run<'_>) -> Option<Cause> {
         Some(cause(
             "old-leader-wrote",
             format!(
-                "{old} acknowledged writes from {} to {} that were lost: {} in all",
+                "{old} acknowledged writes from {} to {} that were lost: {} in all.",
                 run.when(first.end),
                 run.when(newest.end),
                 lost.len()
@@ -89,7 +89,7 @@ fn failover(run: &Run<'_>) -> Option<Cause> {
     let (elected, found) = (takeover.at.min(end), lasted(takeover.at.min(end), end));
     Some(cause(
         "failover",
-        format!("clients could not write for {}, while {new} took over", lasted(outage.begin, end)),
+        format!("Clients could not write for {}, while {new} took over.", lasted(outage.begin, end)),
         format!(
             "The cluster needed {} until {new} said that it leads, and the client {found} more to write there.",
             lasted(outage.begin, elected)
@@ -113,7 +113,7 @@ fn no_failover(run: &Run<'_>) -> Option<Cause> {
         cause(
             "no-failover",
             format!(
-                "clients could not write for {}, and no node took over from {leader}",
+                "Clients could not write for {}, and no node took over from {leader}.",
                 lasted(outage.begin, outage.seen_until)
             ),
             "No other node said that it leads, although the outage was longer than `failover`.".to_owned(),
@@ -137,7 +137,7 @@ fn after_the_revert(run: &Run<'_>) -> Option<Cause> {
     let leader = lost.from.as_deref()?;
     Some(cause(
         "after-the-revert",
-        format!("clients could not write for {} after the revert", lasted(outage.begin, outage.seen_until)),
+        format!("Clients could not write for {} after the revert.", lasted(outage.begin, outage.seen_until)),
         format!(
             "{leader} led at the end of the cut, and lost the lead {} after the nodes could reach each other again.",
             lasted(revert, lost.at)

@@ -196,6 +196,9 @@ impl Inventory {
                 Route::Standbys => "directly to each standby".to_owned(),
                 Route::Beside(node) => format!("the Unix socket of {node}"),
                 Route::Commands { node: Some(node), .. } => format!("the system's commands, to {node} alone"),
+                Route::Commands { .. } if self.system.as_ref().is_some_and(|it| it.lookup.is_some()) => {
+                    "the system's commands, to the node that `lookup` names".to_owned()
+                }
                 Route::Commands { .. } => "the system's commands, to one node after the other".to_owned(),
             },
             does: Does::Write,

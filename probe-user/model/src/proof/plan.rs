@@ -32,11 +32,13 @@ const EPHEMERAL: PortRange = PortRange { first: 32_768, last: 60_999 };
 /// peer, and each prefix is an edge without a probe.
 pub fn planned_edges(plan: &Plan, cluster: Option<&Inventory>, earlier: &[NodePlan]) -> Vec<PlannedEdge> {
     let rules = Rules::of(plan, earlier);
+    let system = cluster.filter(|cluster| !cluster.kind().has_sql()).and_then(|cluster| cluster.system.as_ref());
+    let port = system.and_then(|system| system.ports.values().min().copied());
     let mut edges = Vec::new();
     for node in &plan.nodes {
         for rule in &node.rules {
             let own = cluster.and_then(|cluster| cluster.node(&node.node));
-            let rule = RuleOnNode { node, rule, own, rules: &rules };
+            let rule = RuleOnNode { node, rule, own, port, rules: &rules };
             edges.extend(rule.own_edges());
             edges.extend(rule.peers(cluster));
         }
@@ -50,6 +52,8 @@ struct RuleOnNode<'a> {
     rule: &'a PlannedRule,
     /// The node in the inventory.
     own: Option<&'a Node>,
+    /// The port to probe for a rule without ports, if `[system]` names one.
+    port: Option<u16>,
     rules: &'a Rules,
 }
 
@@ -158,7 +162,7 @@ impl RuleOnNode<'_> {
         } else {
             (&rule.ports, &rule.peer_ports)
         };
-        let any = service.map_or(ANY_PORT, |node| node.postgres_port);
+        let any = self.port.or(service.map(|node| node.postgres_port)).unwrap_or(ANY_PORT);
         let ports: Vec<u16> = if at_server.is_empty() {
             vec![any]
         } else {

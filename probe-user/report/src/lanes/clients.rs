@@ -1,6 +1,8 @@
-//! A lane for each client beside `app` that met something: an outage, lost writes, or stale reads.
+//! A lane for each client beside `app` that met something: an outage, lost writes, or stale reads. On some systems, `app` has one for its
+//! lost writes.
 
 use super::{CLIENTS, Lane, Record, Span};
+use crate::system;
 use netsplit_judge::record::{ClientHistory, History, WRITE_PAUSE, stale_reads};
 use netsplit_model::{
     clients::{APP, Session},
@@ -11,7 +13,9 @@ use netsplit_model::{
 pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
     let history = History::of(record.events, record.zero);
     let mut lanes = Vec::new();
-    for client in history.clients.iter().filter(|client| client.name != APP) {
+    let has_lost = |client: &ClientHistory| history.lost_by(client).is_some_and(|lost| !lost.is_empty());
+    let is_shown = |client: &&ClientHistory| client.name != APP || system::shows_lost_of_app(record.system) && has_lost(client);
+    for client in history.clients.iter().filter(is_shown) {
         let sessions = client.plan.as_ref().map_or(&[][..], |plan| &plan.sessions);
         for &session in sessions {
             let spans = if client.writes.is_empty() {

@@ -9,7 +9,7 @@ use netsplit_model::{
 };
 
 /// The number of letters of a command that fit into a lane's label.
-const LABEL: usize = 20;
+const LABEL: usize = 18;
 
 /// Returns the node's lanes, without those that were not watched.
 pub(super) fn lanes(record: &Record<'_>, node: &str) -> Vec<Lane> {

@@ -223,6 +223,13 @@ fn with_only_nodes_each_unknown_figure_has_its_cause() {
 }
 
 #[test]
+fn the_lost_writes_of_app_have_a_lane() {
+    let story = cut(on(COMMANDS).with_clients().writing(-8.0, 30.0)).kept(31.0, |_, end| !(0.0..5.0).contains(&end));
+    let picture = picture(&story);
+    assert!(picture.contains("Clients: app") && picture.contains("10 acknowledged, then LOST"), "{picture}");
+}
+
+#[test]
 fn a_page_does_not_say_that_a_leader_stayed_if_none_was_seen() {
     let story =
         cut(on(COMMANDS).tell(-9.0, "pg1", Source::System, NodeRole::Unknown("`role` hangs".to_owned())));

@@ -34,7 +34,7 @@ impl SystemArgs {
 }
 
 /// Reads the file of a system. If there is no such file, a bare name means a shipped system.
-pub(super) fn load(file: &Path) -> miette::Result<System> {
+pub(in crate::cli) fn load(file: &Path) -> miette::Result<System> {
     let is_bare = file.extension().is_none() && file.components().count() == 1;
     if !is_bare || (file.exists() && !file.is_dir()) {
         return Ok(SystemFile::load(file)?);

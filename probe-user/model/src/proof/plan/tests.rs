@@ -263,3 +263,16 @@ fn a_cut_that_was_there_before_decides_first() {
         ]
     );
 }
+
+#[test]
+fn a_rule_without_ports_is_probed_at_a_port_of_the_system() {
+    let text = "[system]\nkind = 'commands'\nfailover = '5s'\nports = { data = 7000, admin = 7100 }\n\
+                [[node]]\nname = 'a'\ntransport = 'netns:a'\naddress = '10.0.0.1'\n\
+                [[node]]\nname = 'b'\ntransport = 'netns:b'\naddress = '10.0.0.2'";
+    let cluster = Inventory::parse(text, "i.toml").expect("an inventory");
+    let policy = crate::policy::parse("p.toml", "[[rule]]\nnode = 'a'\naction = 'drop'").expect("a policy");
+    let targets = Targets { cluster: Some(&cluster), local: Target::Local };
+    let plan = resolve(&policy, &targets, &Roles::default()).expect("a plan");
+    let probes = planned_edges(&plan, Some(&cluster), &[]).into_iter().filter_map(|edge| edge.probe.ok());
+    assert_eq!(probes.map(|probe| probe.to.port()).collect::<Vec<_>>(), [7000]);
+}

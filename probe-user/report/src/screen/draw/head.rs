@@ -7,13 +7,16 @@ use super::{
     words::{cut_off, short, width},
 };
 use crate::{Tone, system};
+use netsplit_model::system::SystemKind;
 
 /// Returns the line with the cluster, the time and the keys.
 pub(super) fn title(data: &ScreenData<'_>, scroll: &ScrollState, room: u16) -> Line<'static> {
     let (seen, look) = (data.seen, data.look);
     let room = usize::from(room);
     let lab = seen.cluster.lab.as_ref().map(|lab| format!(" of lab {}", lab.name)).unwrap_or_default();
-    let left = look.words(&format!(" netsplit watch: cluster {}{lab}", seen.cluster.name())).into_owned();
+    let is_unnamed = seen.cluster.kind() == SystemKind::Nodes;
+    let name = if is_unnamed { "without a name" } else { seen.cluster.name() };
+    let left = look.words(&format!(" netsplit watch: cluster {name}{lab}")).into_owned();
     let hides = [Pane::Nodes, Pane::Cuts, Pane::Changes].into_iter().any(|pane| scroll.hides(pane));
     let scroll = if hides { look.sign("  ↑↓ Tab scroll", "  up/down/Tab scroll") } else { "" };
     let time = data.now.wall.strftime("%H:%M:%S").to_string();

@@ -1,6 +1,7 @@
 //! A policy and the terms of its rules, as their author wrote them: with names and roles, not resolved yet.
 
 use std::{
+    collections::BTreeSet,
     fmt,
     net::{Ipv4Addr, Ipv6Addr},
 };
@@ -29,6 +30,18 @@ impl Policy {
             let part = self.part(topology.terms.origin);
             format!("{part} cuts only TCP, so ping and VRRP pass; write protocol = \"any\" to cut all traffic, or \"tcp\"")
         })
+    }
+
+    /// Returns the ports that only a `[system]` can name, in words.
+    pub fn names_of_a_system(&self) -> BTreeSet<String> {
+        let terms =
+            self.rules.iter().map(|rule| &rule.terms).chain(self.topologies.iter().map(|it| &it.terms));
+        let ports = terms.flat_map(|terms| terms.ports.iter().chain(&terms.peer_ports));
+        ports
+            .filter_map(
+                |port| if let Port::Named(name) = port { Some(format!("the port `{name}`")) } else { None },
+            )
+            .collect()
     }
 
     /// Returns the name of a part of the policy in messages. Parts are counted from 0, the rules first, then the topologies.

@@ -11,10 +11,10 @@ use serde_json::json;
 use netsplit_model::cluster::Inventory;
 
 use crate::{
-    systems,
     compare::SCENARIO,
     harness::{at_once, netsplit, netsplit_command, poll_until, run},
     real_hosts::{Hosts, address, etcd, standbys},
+    systems,
     terminal::Terminal,
     watch_lab::watch,
 };
@@ -174,7 +174,17 @@ fn a_cluster_in_containers_fails_over_and_is_compared_and_watched() {
     let own = Inventory::load(inventory.as_ref()).unwrap();
     systems::by_commands(&own, "netsplit").save(commands.as_ref()).unwrap();
     fs::write(&paused, systems::PAUSED).unwrap();
-    let ran = netsplit(&["run", &paused, "--cluster", &commands, "--yes", "--format", "json", "--out", &containers.file("paused")]);
+    let ran = netsplit(&[
+        "run",
+        &paused,
+        "--cluster",
+        &commands,
+        "--yes",
+        "--format",
+        "json",
+        "--out",
+        &containers.file("paused"),
+    ]);
     systems::assert_measured(&serde_json::from_str(&ran.data()).unwrap());
 
     let view = || Terminal::start(watch(&inventory, &[]), (80, 24));

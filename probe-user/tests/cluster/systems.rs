@@ -23,7 +23,12 @@ fn run(system: &str, file: &Path, more: &[&str], out: &Path) -> CommandOutput {
     let name = Name::new(&format!("{}{}", &system[..4], more.len()));
     let mut command = netsplit_command();
     command.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../policies"));
-    command.arg("run").arg(file).args(["--system", &format!("systems/{system}.toml"), "--name", name.0.as_str()]);
+    command.arg("run").arg(file).args([
+        "--system",
+        &format!("systems/{system}.toml"),
+        "--name",
+        name.0.as_str(),
+    ]);
     let output = output_of(command.args(more).arg("--out").arg(out));
     assert_eq!(name.labs(), [], "labs stay");
     output
@@ -64,7 +69,12 @@ fn etcd_loses_nothing_in_any_partition() {
     assert_eq!(suite.scenarios.len(), 6, "{output:?}");
     for row in &suite.scenarios {
         let run: RunResult = result(&out.join(row.runs[0].directory.as_ref().unwrap()));
-        assert!(!matches!(run.verdict, RunVerdict::Invalid | RunVerdict::Error), "{}: {:?}", row.id, run.reason);
+        assert!(
+            !matches!(run.verdict, RunVerdict::Invalid | RunVerdict::Error),
+            "{}: {:?}",
+            row.id,
+            run.reason
+        );
         assert_within(&run.figures.lost_writes, 0.0..=0.0);
         assert_within(&run.figures.split_brain, 0.0..=0.0);
         if row.id == "leader-isolated" {
@@ -94,7 +104,8 @@ fn postgres_under_repmgr_needs_no_command() {
     assert!(run.expectations.iter().all(|one| one.verdict == ExpectationVerdict::Pass), "{output:?}");
     assert_within(&run.figures.outage, 3.0..=60.0);
     assert_within(&run.figures.split_brain, 0.1..=60.0);
-    let lost = |name: &str| run.clients.iter().find(|client| client.name == name).unwrap().lost_writes.unwrap();
+    let lost =
+        |name: &str| run.clients.iter().find(|client| client.name == name).unwrap().lost_writes.unwrap();
     assert!(lost("beside-n1") > 10 && lost("new-connections") <= 1, "{:?}", run.clients);
 }
 

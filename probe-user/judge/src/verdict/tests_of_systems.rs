@@ -93,11 +93,12 @@ fn old_leader_goes_on() -> Story {
         "pg2",
         NodeRole::Leader,
     );
-    let story = story.is(16.5, "pg2", Writable::Yes).write(16.9, 6.9, "unknown").writing(17.0, 40.0).is(25.0, "pg1", Writable::No).says(
-        25.2,
-        "pg1",
-        NodeRole::Follower,
-    );
+    let story = story
+        .is(16.5, "pg2", Writable::Yes)
+        .write(16.9, 6.9, "unknown")
+        .writing(17.0, 40.0)
+        .is(25.0, "pg1", Writable::No)
+        .says(25.2, "pg1", NodeRole::Follower);
     story.reverted(30.0, "pg1")
 }
 

@@ -20,7 +20,7 @@ const ANY_PORT: u16 = 5432;
 const MOST_PREFIXES: usize = 16;
 
 /// Why there is no probe to or from a machine of etcd or `HAProxy`: a firewall may keep the nodes from it, which would look like a cut.
-const ONLY_NODES: &str = "netsplit probes only between PostgreSQL nodes";
+const ONLY_NODES: &str = "netsplit probes only between nodes";
 
 /// The kernel's default range for a client's own port (`ip(7)`, `ip_local_port_range`).
 const EPHEMERAL: PortRange = PortRange { first: 32_768, last: 60_999 };

@@ -17,7 +17,11 @@ use netsplit_judge::{
     suite::{SuiteResult, SuiteVerdict},
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_model::{clock::BootInstant, cluster::{Inventory, Store}, events::ClientWrite};
+use netsplit_model::{
+    clock::BootInstant,
+    cluster::{Inventory, Store},
+    events::ClientWrite,
+};
 use serde_json::Value;
 
 use super::virtual_address;
@@ -277,12 +281,16 @@ fn commands_run_on_each_host(cluster: &Cluster) {
     let own = Inventory::load(&hosts.on_laptop(cluster.inventory)).unwrap();
     let password = &own.postgres.as_ref().unwrap().password;
     systems::by_commands(&own, password).save(&hosts.on_laptop("commands.toml")).unwrap();
-    fs::write(hosts.on_laptop("paused.toml"), systems::PAUSED.replace("pgrep", "test $(id -u) != 0 && pgrep")).unwrap();
+    fs::write(
+        hosts.on_laptop("paused.toml"),
+        systems::PAUSED.replace("pgrep", "test $(id -u) != 0 && pgrep"),
+    )
+    .unwrap();
     let compare = "compare paused.toml --cluster commands.toml --yes --vary step.2.wait=2s,3s --repeat 1 --format json --out paused";
     let compared = output_of(&mut hosts.netsplit(&compare.split(' ').collect::<Vec<_>>())).data();
-    assert_eq!(serde_json::from_str::<Comparison>(&compared).unwrap().counted(), (2, 2));
-    let runs = fs::read_dir(hosts.on_laptop("paused")).unwrap().map(|entry| entry.unwrap().path());
-    let run = runs.flat_map(|path| [path.join("1"), path]).find(|path| path.join(EVENTS_FILE).exists()).unwrap();
+    let comparison: Comparison = serde_json::from_str(&compared).unwrap();
+    assert_eq!(comparison.counted(), (2, 2));
+    let run = hosts.on_laptop("paused").join(&comparison.cells[0].runs[0].directory);
     systems::assert_measured(&crate::fixture::result(&run));
     assert!(!fs::read_to_string(run.join("inventory.toml")).unwrap().contains(&format!("\"{password}\"")));
 }

@@ -301,7 +301,7 @@ fn a_node_is_in_the_inventory_after_patroni_has_removed_it(hosts: &Hosts, before
 }
 
 #[test]
-fn the_whole_procedure_passes_on_a_hardened_cluster() {
+fn the_procedure_passes_on_a_hardened_cluster() {
     // pg3 must stay in sight while pg1 reboots.
     let hosts = Hosts::without_jump_host();
     let mut book = Playbook::new("4.1.5").unwrap();
@@ -311,6 +311,7 @@ fn the_whole_procedure_passes_on_a_hardened_cluster() {
     let text = fs::read_to_string(hosts.on_laptop("inventory.toml")).unwrap();
     assert!(text.contains("watchdog = true"), "{text}");
     a_watchdog_resets_a_host_with_a_cut(&hosts);
+    keep_rows(&hosts.on_laptop("policies/patroni-ha"), &ROWS);
     let (run, result): (_, SuiteResult) = hosts.run(&["policies/patroni-ha"], "procedure");
     let failed: Vec<_> = result.scenarios.iter().filter(|row| row.verdict != SuiteVerdict::Pass).collect();
     let why: Vec<_> = failed.iter().map(|row| (&row.id, row.verdict, &row.reason, &row.measured)).collect();
@@ -322,6 +323,35 @@ fn the_whole_procedure_passes_on_a_hardened_cluster() {
     }
     assert!(result.scenario("primary-isolation-complete").is_some(), "one row forces a failover");
     assert_eq!(result.environments.len(), 1, "{:#?}", result.environments);
+}
+
+/// One row for each thing that differs from a lab: systemd, a reboot, `patronictl` on a host, a cut with a watchdog, and the rows that hosts
+/// cannot run. `procedure::every_row_passes` runs all rows, on labs.
+const ROWS: [&str; 10] = [
+    "log-1",
+    "log-1-quiet",
+    "standby-process-3",
+    "primary-process-1",
+    "primary-process-3",
+    "primary-process-3-power",
+    "primary-process-4",
+    "standby-isolation-2B",
+    "primary-isolation-1",
+    "primary-isolation-complete",
+];
+
+/// Leaves only these scenarios in a suite's folder.
+fn keep_rows(folder: &std::path::Path, rows: &[&str]) {
+    for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+        if !rows.iter().any(|row| path.ends_with(format!("{row}.toml"))) {
+            fs::remove_file(path).unwrap();
+        }
+    }
+    fs::write(
+        folder.join("suite.toml"),
+        format!("title = 'x'\n[[section]]\ntitle = 'y'\nscenarios = {rows:?}\n"),
+    )
+    .unwrap();
 }
 
 /// The agent ends with its host, and so does the cut there. Neither is an error, and all figures are known. The scenario reverts the cut

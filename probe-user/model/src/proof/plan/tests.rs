@@ -213,8 +213,8 @@ fn machines_without_postgresql_are_not_probed() {
     let mut cluster = cluster();
     cluster.etcd.on = vec![Node::new("etcd1", Target::Netns("etcd1".to_owned()), [10, 0, 0, 9].into())];
     for (terms, edges) in [
-        ("node = 'etcd1'", &["everyone etcd1 - netsplit probes only between PostgreSQL nodes"][..]),
-        ("node = 'etcd1'\npeers = ['pg1']", &["pg1 etcd1 - netsplit probes only between PostgreSQL nodes"]),
+        ("node = 'etcd1'", &["everyone etcd1 - netsplit probes only between nodes"][..]),
+        ("node = 'etcd1'\npeers = ['pg1']", &["pg1 etcd1 - netsplit probes only between nodes"]),
         ("node = 'pg1'\npeers = ['etcd1']", &["10.0.0.9 pg1 - it is not a node of the inventory"]),
     ] {
         let rules = format!("[[rule]]\n{terms}\nports = [2379]\naction = 'drop'");

@@ -4,7 +4,6 @@ mod csv;
 mod html;
 mod markdown;
 mod short;
-pub(crate) mod system;
 mod table;
 mod terminal;
 #[cfg(test)]

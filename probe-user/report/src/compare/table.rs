@@ -1,8 +1,7 @@
 //! The tables of a comparison: the first factor's levels are the columns, and each setting of the other factors has its own
 //! table.
 
-use super::system::meanings;
-use crate::{figures, text::grouped};
+use crate::{figures, system::meanings, text::grouped};
 use netsplit_judge::compare::{
     Combination, Comparison, Difference, Given, Named, Reading, Spread, Strength, Unit,
 };

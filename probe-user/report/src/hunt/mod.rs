@@ -9,9 +9,9 @@ use std::{fs, path::Path};
 
 use crate::{
     Paint, ReportError,
-    compare::system::tested,
     directory::{json, link, write_files},
     figures::{ReportFigure, in_markdown, in_terminal, worst as worst_of},
+    system::tested,
     table::{plain, ruled},
     text::trimmed,
 };

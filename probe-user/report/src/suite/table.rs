@@ -1,9 +1,8 @@
 //! The table of the written procedure: its rows, and the text of their cells.
 
 use crate::{
-    Tone,
-    compare::system::manager,
-    figures,
+    Tone, figures,
+    system::manager,
     text::grouped,
     verdict::{NO_LIMIT, has_open_outage},
 };

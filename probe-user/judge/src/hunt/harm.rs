@@ -95,6 +95,10 @@ fn has_lost_elsewhere(result: &RunResult) -> bool {
 fn losing(result: &RunResult, hunted: &dyn Hunted) -> String {
     let metrics = &result.metrics;
     let split = metrics.two_writable_primaries.as_ref().is_some_and(|windows| !windows.is_empty());
+    let lasts = metrics.two_writable_primaries.iter().flatten().any(|window| window.open);
+    if let Some(story) = hunted.never_rejoined().filter(|_| lasts) {
+        return story.to_owned();
+    }
     match (split, metrics.new_leader_s) {
         (true, _) => "Two nodes were writable, and what one of them had acknowledged was discarded",
         (false, Some(_)) => hunted.lacked_writes(),

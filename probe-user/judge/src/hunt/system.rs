@@ -35,6 +35,11 @@ pub(super) trait Hunted {
         None
     }
 
+    /// Returns the system's own story of writes that were missing while two nodes were still writable.
+    fn never_rejoined(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Returns the story of writes that a new leader did not have.
     fn lacked_writes(&self) -> &'static str;
 

@@ -61,6 +61,11 @@ impl Hunted for Described {
         lost.value.is_none().then(|| format!("lost writes are unknown: {}", lost.rests_on))
     }
 
+    /// Some managers leave an old leader to the operator. It still has its writes then.
+    fn never_rejoined(&self) -> Option<&'static str> {
+        Some("Two nodes stayed writable to the end, and the leader lacks what the other one acknowledged")
+    }
+
     fn lacked_writes(&self) -> &'static str {
         "A new leader lacked the last acknowledged writes"
     }

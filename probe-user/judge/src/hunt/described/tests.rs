@@ -16,7 +16,7 @@ use crate::{
         scenario::{FindFacts, prepare},
         system::{Faults, Hunted, hunted},
     },
-    record::story::Story,
+    record::story::{Story, boot},
     scenario::Scenario,
     verdict::{RunResult, RunVerdict},
 };
@@ -141,6 +141,16 @@ fn writes_that_only_a_client_beside_a_node_lost_are_harm() {
         accepting(Accept { outage: Some(TimeLimit::AtMost(Duration::from_secs(3))), ..Accept::default() });
     assert_eq!(harm(&hasty, false), Some(HarmKind::Outage));
     assert_eq!(system().tolerable(&cluster()).outage_s(), Some(15.0));
+}
+
+#[test]
+fn an_old_leader_that_never_steps_down_has_discarded_nothing() {
+    let told = |story: &Story| Harm::of(&judged(story), &story.events, &*system()).unwrap().story;
+    let rejoins = story(&cluster(), Some(system().tolerable(&cluster())), true);
+    assert!(told(&rejoins).ends_with("was discarded"));
+    let is_role = |kind| [EventKind::Role, EventKind::Writable].contains(&kind);
+    let stays = rejoins.without(|event| is_role(event.kind()) && event.boot_ns > boot(20.0));
+    assert!(told(&stays).starts_with("Two nodes stayed writable to the end"));
 }
 
 #[test]

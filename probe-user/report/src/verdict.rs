@@ -68,7 +68,9 @@ fn judged(result: &RunResult) -> String {
         }
         RunVerdict::Pass => match accepted_because(result) {
             Some(because) => format!("{expected}. What happened is acceptable, because: {because}"),
-            None if measures_nothing(result) => format!("{expected}. Outage, lost writes and split brain are unknown."),
+            None if measures_nothing(result) => {
+                format!("{expected}. Outage, lost writes and split brain are unknown.")
+            }
             None => format!("{expected}, and what happened is acceptable."),
         },
         RunVerdict::Unknown => format!("{expected}. Whether it is acceptable is unknown: {reason}."),

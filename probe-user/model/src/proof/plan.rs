@@ -32,7 +32,8 @@ const EPHEMERAL: PortRange = PortRange { first: 32_768, last: 60_999 };
 /// peer, and each prefix is an edge without a probe.
 pub fn planned_edges(plan: &Plan, cluster: Option<&Inventory>, earlier: &[NodePlan]) -> Vec<PlannedEdge> {
     let rules = Rules::of(plan, earlier);
-    let system = cluster.filter(|cluster| !cluster.kind().has_sql()).and_then(|cluster| cluster.system.as_ref());
+    let system =
+        cluster.filter(|cluster| !cluster.kind().has_sql()).and_then(|cluster| cluster.system.as_ref());
     let port = system.and_then(|system| system.ports.values().min().copied());
     let mut edges = Vec::new();
     for node in &plan.nodes {

@@ -224,7 +224,8 @@ fn with_only_nodes_each_unknown_figure_has_its_cause() {
 
 #[test]
 fn the_lost_writes_of_app_have_a_lane() {
-    let story = cut(on(COMMANDS).with_clients().writing(-8.0, 30.0)).kept(31.0, |_, end| !(0.0..5.0).contains(&end));
+    let story =
+        cut(on(COMMANDS).with_clients().writing(-8.0, 30.0)).kept(31.0, |_, end| !(0.0..5.0).contains(&end));
     let picture = picture(&story);
     assert!(picture.contains("Clients: app") && picture.contains("10 acknowledged, then LOST"), "{picture}");
 }

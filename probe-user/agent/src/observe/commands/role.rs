@@ -15,7 +15,7 @@ use crate::host::{Ended, NoResult, Process, Shell, is_here, last_line};
 use netsplit_model::{
     at_once,
     cluster::{Inventory, Node, Server},
-    events::{NodeRole, Source},
+    events::{NodeRole, Source, Trouble},
     lock,
 };
 
@@ -31,6 +31,7 @@ pub(in crate::observe) struct RoleObserver {
     period: Duration,
     shared: SharedRoles,
     state: Subject<NodeRole>,
+    trouble: Subject<Trouble>,
 }
 
 impl RoleObserver {
@@ -50,6 +51,7 @@ impl RoleObserver {
             period: 2 * system.every(),
             shared: Arc::clone(shared),
             state: reporter.subject(Some(&node.name), Source::System),
+            trouble: reporter.trouble(Some(&node.name), Source::System),
         })
     }
 
@@ -59,6 +61,9 @@ impl RoleObserver {
             let before = lock(&self.shared).insert(self.node.name.clone(), role.clone());
             // A message can have a time or a port in it, and so differ each time.
             if before.is_none_or(|before| discriminant(&before) != discriminant(&role)) {
+                if let NodeRole::Unknown(why) = &role {
+                    self.trouble.saw(format!("the role is unknown: {why}"));
+                }
                 self.state.saw(role);
             }
         })

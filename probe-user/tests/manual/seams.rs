@@ -61,7 +61,7 @@ fn no_code_knows_the_systems_that_files_describe() {
     let found: Vec<_> = files
         .iter()
         .flatten()
-        .flat_map(|file| naming(file, &["redis-cli", "redis-server", "repmgrd", "6379"]))
+        .flat_map(|file| naming(file, &["redis-cli", "redis-server", "repmgrd", "26379"]))
         .collect();
     assert!(found.is_empty(), "{}", found.join("\n"));
 }

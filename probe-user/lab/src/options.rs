@@ -51,7 +51,7 @@ impl Options {
         Self { name: self.name.with(&number.to_string()), ..self.clone() }
     }
 
-    /// The Patroni that a lab runs unless it is told another one.
+    /// The Patroni that a lab runs by default.
     pub const PATRONI: &'static str = netsplit_setup::patroni::DEFAULT;
 
     /// Returns whether the timings are shorter than Patroni's defaults. `HAProxy`'s timings follow them.

@@ -47,7 +47,7 @@ fn of_role(role: &NodeRole) -> CheckResult {
         }
         NodeRole::Down(_) => "start the node's servers; if they run, correct `role` in [system]",
         NodeRole::Unknown(_) => {
-            "correct `role` in [system]: it must print `leader` or `follower` within `timeout`"
+            "correct `role` in [system]: it must print `leader` or `follower` within `timeout`, or 3 s if that is longer"
         }
     };
     CheckResult::fails(CheckResult::ROLE, Ability::Missing, role.to_string(), fix)
@@ -55,7 +55,7 @@ fn of_role(role: &NodeRole) -> CheckResult {
 
 /// A run waits for `ready` itself.
 fn ready(cluster: &Inventory, system: &System, node: &Node) -> Option<CheckResult> {
-    let result = Shell::on(cluster, node).succeed(system.ready.as_ref()?, system.timeout(), &|| false);
+    let result = Shell::on(cluster, node).succeed(system.ready.as_ref()?, system.patience(), &|| false);
     Some(judged(
         "ready",
         result.map(|_| "succeeds".to_owned()),
@@ -160,7 +160,7 @@ mod tests {
     fn a_command_that_does_not_work_is_named_with_its_cause() {
         for (commands, cause) in [
             ("role = 'no-such-tool | head -1'", "no-such-tool: not found"),
-            ("role = 'sleep 9'\ntimeout = '100ms'", "did not end within 0.1 s"),
+            ("role = 'sleep 9'", "did not end within 3 s"),
             ("role = 'echo leader'\nwrite = 'true'\nread = 'true'", "does not print the id"),
             ("role = 'echo leader'\nwrite = 'true'\nread = 'echo OK'", "printed `OK`, which is no id"),
         ] {

@@ -2,6 +2,7 @@
 
 use std::{
     io::{self, Read},
+    os::unix::process::CommandExt,
     process::{Child, Command, ExitStatus, Stdio},
     sync::mpsc::{Receiver, channel},
     thread,
@@ -121,6 +122,15 @@ fn end(child: &mut Child) {
     // The child may have ended by itself meanwhile. It is reaped in any case.
     let _ = child.kill();
     let _ = child.wait();
+}
+
+/// Returns the command that starts the running program again as a helper, even if its file has been replaced. The helper talks through its
+/// stdin and stdout. It has a process group of its own, so that Ctrl-C does not end it.
+pub(crate) fn helper(title: &str, verb: &str) -> Command {
+    let mut command = Command::new("/proc/self/exe");
+    command.arg0(title).arg(verb).current_dir("/").process_group(0);
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+    command
 }
 
 #[cfg(test)]

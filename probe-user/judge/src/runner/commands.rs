@@ -27,6 +27,9 @@ use netsplit_model::{
 /// The time limit for one `read`.
 const READ: Duration = Duration::from_secs(20);
 
+/// How long a run tries `read` again on the healthy cluster.
+const TRIAL: Duration = Duration::from_secs(3);
+
 /// The ids that the leader has.
 struct Kept {
     leader: String,
@@ -72,17 +75,25 @@ impl Attempt<'_> {
         if !is_wanted || self.inventory.why_no_client().is_some() {
             return false;
         }
-        let written = acknowledged(&self.live.events);
-        let found = self.read_on_leader(READ).and_then(|kept| {
-            let missing = rows_of_app(&kept, &written).lost;
-            missing.first().map_or(Ok(()), |row| {
-                Err(format!(
-                    "`read` does not print the id {}, which was written to the healthy cluster",
-                    kept.run.id(0, *row)
-                ))
-            })
-        });
-        found.map_err(|why| self.say_unread(&why)).is_ok()
+        let (written, began) = (acknowledged(&self.live.events), Instant::now());
+        loop {
+            let missing = self
+                .read_on_leader(READ)
+                .map(|kept| rows_of_app(&kept, &written).lost.first().map(|row| kept.run.id(0, *row)));
+            let why = match missing {
+                Ok(None) => return true,
+                Ok(Some(id)) => {
+                    format!("`read` does not print the id {id}, which was written to the healthy cluster")
+                }
+                Err(why) => why,
+            };
+            if began.elapsed() >= TRIAL || (self.stop)() {
+                self.say_unread(&why);
+                return false;
+            }
+            thread::sleep(GLANCE);
+            self.live.look(self.progress);
+        }
     }
 
     /// Stops the clients, and records which of their rows the leader has.

@@ -105,7 +105,7 @@ impl Needs {
         &self.names
     }
 
-    /// Checks that all of it can work on a system, whoever installs it.
+    /// Checks that all of it can work on a system, also if an operator installs it by hand.
     pub fn suit(&self, system: System) -> Result<(), SetupError> {
         if self.image && system != System::Bookworm { Err(SetupError::NotBookworm) } else { Ok(()) }
     }

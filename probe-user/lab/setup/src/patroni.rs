@@ -10,10 +10,10 @@ use crate::program;
 /// The folder with the virtual environments.
 pub const FOLDER: &str = "/var/lib/netsplit/patroni";
 
-/// The version that a lab runs unless it is told another one.
+/// The version that a lab runs by default.
 pub const DEFAULT: &str = "4.1.5";
 
-/// The versions that set-up installs unless it is told another one. The second is that of Debian 12. It logs the traceback that
+/// The versions that set-up installs by default. The second is that of Debian 12. It logs the traceback that
 /// `policies/patroni-ha/log-1.toml` tests.
 const USUAL: [&str; 2] = [DEFAULT, "3.0.2"];
 

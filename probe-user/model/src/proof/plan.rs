@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     cluster::{Inventory, Node},
-    policy::{NodePlan, Plan, PlannedRule, PortRange},
+    policy::{NodePlan, Plan, PlannedRule, PortRange, Protocol},
 };
 
 /// The port to probe for a rule without ports, if no inventory gives a better one.
@@ -32,12 +32,18 @@ const EPHEMERAL: PortRange = PortRange { first: 32_768, last: 60_999 };
 /// peer, and each prefix is an edge without a probe.
 pub fn planned_edges(plan: &Plan, cluster: Option<&Inventory>, earlier: &[NodePlan]) -> Vec<PlannedEdge> {
     let rules = Rules::of(plan, earlier);
-    let system =
-        cluster.filter(|cluster| !cluster.kind().has_sql()).and_then(|cluster| cluster.system.as_ref());
-    let port = system.and_then(|system| system.ports.values().min().copied());
+    let lowest = |cluster: &Inventory| cluster.system.as_ref()?.ports.values().min().copied();
+    let port = cluster
+        .filter(|cluster| !cluster.kind().has_sql())
+        .map(|cluster| lowest(cluster).unwrap_or(ANY_PORT));
     let mut edges = Vec::new();
     for node in &plan.nodes {
-        for rule in &node.rules {
+        // An exception splits a rule for all protocols. Its parts with ports stand for it, as TCP does for the whole rule.
+        let has_ports = |rule: &PlannedRule| !matches!(rule.protocol, Protocol::Icmp | Protocol::Other);
+        let is_rest = |rule: &PlannedRule| {
+            !has_ports(rule) && node.rules.iter().any(|other| other.origin == rule.origin && has_ports(other))
+        };
+        for rule in node.rules.iter().filter(|rule| !is_rest(rule)) {
             let own = cluster.and_then(|cluster| cluster.node(&node.node));
             let rule = RuleOnNode { node, rule, own, port, rules: &rules };
             edges.extend(rule.own_edges());

@@ -50,7 +50,7 @@ pub struct System {
     /// The command that removes what a run has written. It runs after `read`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clean: Option<String>,
-    /// The time limit for `role`, `write`, `lookup` and `ready`. The default is `2s`.
+    /// How long a client waits for `write` and for `lookup`. The default is `2s`. `role` and `ready` have as long, but at least 3 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<Period>,
     /// The time between two writes of a client. `role` runs half as often. The default is `100ms`.
@@ -184,6 +184,11 @@ impl From<Period> for String {
 impl System {
     pub fn timeout(&self) -> Duration {
         self.timeout.map_or(Patience::USUAL, |span| span.0)
+    }
+
+    /// Returns the time limit for `role` and `ready`. A client's short limit would make them unknown whenever the machine is busy.
+    pub fn patience(&self) -> Duration {
+        self.timeout().max(Duration::from_secs(3))
     }
 
     pub fn every(&self) -> Duration {

@@ -4,8 +4,7 @@
 
 use std::{
     io::{self, BufRead, BufReader, Write},
-    os::unix::process::CommandExt,
-    process::{Child, Command, Stdio},
+    process::Child,
     sync::mpsc,
     thread,
     time::Duration,
@@ -15,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::SavedLink;
-use crate::host::{block_on, give_scope};
+use crate::host::{block_on, give_scope, helper};
 
 /// The keeper's answer when the link is down.
 const DOWN: &str = "down";
@@ -32,17 +31,7 @@ pub(super) struct Keeper(Child);
 impl Keeper {
     /// Starts a keeper in the calling thread's network namespace, and waits until the link is down.
     pub(super) fn start(link: &SavedLink, lease: Duration) -> io::Result<Self> {
-        // The program that is running now, even if its file has been replaced.
-        let child = Command::new("/proc/self/exe")
-            .arg0("link-keeper")
-            .arg("keep-link")
-            .current_dir("/")
-            // A signal to the agent's process group must not reach the keeper.
-            .process_group(0)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()?;
+        let child = helper("link-keeper", "keep-link").spawn()?;
         give_scope("link", child.id());
         let mut keeper = Self(child);
         match keeper.order(&Order { link: link.clone(), lease }) {

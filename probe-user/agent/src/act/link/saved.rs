@@ -168,7 +168,7 @@ fn route(dumped: &Message, lost: &BTreeSet<u32>) -> Option<Message> {
     let (header, rest) = dumped.bytes.split_at(HEADER);
     let flags = number(header, 8)?;
     let is_ip = dumped.is_of(libc::AF_INET) || dumped.is_of(libc::AF_INET6);
-    // A cached route (`RTM_F_CLONED`) is nobody's setting.
+    // A cached route (`RTM_F_CLONED`) is not a setting.
     if !is_ip || AUTOMATIC.contains(&header[5]) || flags & 0x200 != 0 {
         return None;
     }

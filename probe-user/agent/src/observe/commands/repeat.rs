@@ -55,7 +55,7 @@ impl Repeated {
             command: system.ready.clone()?,
             shell: Shell::on(cluster, node),
             shown: CommandResult::READY.to_owned(),
-            timeout: system.timeout(),
+            timeout: system.patience(),
             period: PERIOD_OF_READY,
             state: reporter.subject(Some(&node.name), Source::System),
         })

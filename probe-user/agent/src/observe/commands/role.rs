@@ -7,6 +7,8 @@ use std::{
     time::Duration,
 };
 
+use tokio::time::sleep;
+
 use super::{
     super::subject::{Reporter, Subject, poll},
     run,
@@ -18,6 +20,9 @@ use netsplit_model::{
     events::{NodeRole, Source, Trouble},
     lock,
 };
+
+/// A command that has not answered after this time may wait for a server that is paused.
+const PAUSED: Duration = Duration::from_millis(500);
 
 /// The last role of each node on this host. The clients beside the nodes read it.
 pub(in crate::observe) type SharedRoles = Arc<Mutex<BTreeMap<String, NodeRole>>>;
@@ -47,7 +52,7 @@ impl RoleObserver {
             command: system.role.clone()?,
             node: node.clone(),
             shell: Shell::on(cluster, node),
-            timeout: system.timeout(),
+            timeout: system.patience(),
             period: 2 * system.every(),
             shared: Arc::clone(shared),
             state: reporter.subject(Some(&node.name), Source::System),
@@ -57,8 +62,15 @@ impl RoleObserver {
 
     pub(in crate::observe) async fn run(mut self) {
         poll(self.period, async || {
-            let role = role_in(run(self.shell.clone(), &self.command, self.timeout).await, &self.node);
-            let before = lock(&self.shared).insert(self.node.name.clone(), role.clone());
+            let before = lock(&self.shared).get(&self.node.name).cloned();
+            let mut role = self.ask().await;
+            // A tool can fail once although its server is well.
+            if matches!(role, NodeRole::Down(_))
+                && matches!(before, Some(NodeRole::Leader | NodeRole::Follower))
+            {
+                role = self.ask().await;
+            }
+            lock(&self.shared).insert(self.node.name.clone(), role.clone());
             // A message can have a time or a port in it, and so differ each time.
             if before.is_none_or(|before| discriminant(&before) != discriminant(&role)) {
                 if let NodeRole::Unknown(why) = &role {
@@ -69,6 +81,21 @@ impl RoleObserver {
         })
         .await;
     }
+
+    async fn ask(&self) -> NodeRole {
+        let is_paused = async {
+            loop {
+                sleep(PAUSED).await;
+                if let Some(server) = paused(&self.node) {
+                    return server;
+                }
+            }
+        };
+        tokio::select! {
+            result = run(self.shell.clone(), &self.command, self.timeout) => role_in(result, &self.node),
+            server = is_paused => NodeRole::Down(format!("{server} is paused")),
+        }
+    }
 }
 
 /// Asks all nodes that this process can enter, once and at the same time.
@@ -77,7 +104,8 @@ pub(crate) fn node_roles(cluster: &Inventory) -> BTreeMap<String, NodeRole> {
         return BTreeMap::new();
     };
     let here = cluster.nodes.iter().filter(|node| is_here(&node.transport));
-    let ask = |node: &Node| role_in(Shell::on(cluster, node).run(command, system.timeout(), &|| false), node);
+    let ask =
+        |node: &Node| role_in(Shell::on(cluster, node).run(command, system.patience(), &|| false), node);
     at_once(here, |node| (node.name.clone(), ask(node))).into_iter().collect()
 }
 

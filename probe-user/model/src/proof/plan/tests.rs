@@ -276,3 +276,11 @@ fn a_rule_without_ports_is_probed_at_a_port_of_the_system() {
     let probes = planned_edges(&plan, Some(&cluster), &[]).into_iter().filter_map(|edge| edge.probe.ok());
     assert_eq!(probes.map(|probe| probe.to.port()).collect::<Vec<_>>(), [7000]);
 }
+
+#[test]
+fn a_rule_for_all_protocols_has_a_probe_on_each_edge_also_with_an_exception() {
+    let rule = "[[rule]]\nnode = 'pg1'\npeers = ['pg2']\nprotocol = 'any'\nexcept = { protocol = 'tcp', ports = [22] }\naction = 'drop'";
+    let cluster = cluster();
+    let edges = planned_edges(&plan(rule, Some(&cluster)), Some(&cluster), &[]);
+    assert!(!edges.is_empty() && edges.iter().all(|edge| edge.probe.is_ok()), "{:#?}", in_words(&edges));
+}

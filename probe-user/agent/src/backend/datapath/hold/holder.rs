@@ -3,8 +3,7 @@
 use std::{
     collections::BTreeSet,
     io::{BufRead, BufReader, Write},
-    os::unix::process::CommandExt,
-    process::{ChildStdin, Command, Stdio},
+    process::ChildStdin,
     thread,
     time::Duration,
 };
@@ -16,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::{Ending, HoldError, READY};
 use crate::{
     backend::datapath::{DatapathError, Pins, RuleRecord, banks},
-    host::give_scope,
+    host::{give_scope, helper},
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -36,18 +35,7 @@ impl Holder {
             return Err(HoldError::TooMany { limit: MAX_DELAY_ROUTES });
         }
         let orders = Orders { starter: std::process::id(), packets };
-        // The program that is running now, even if its file has been replaced.
-        let mut child = Command::new("/proc/self/exe")
-            .arg0("netsplit")
-            .arg("hold")
-            .current_dir("/")
-            // Ctrl-C must not end the holder, only the process that started it.
-            .process_group(0)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .map_err(HoldError::Start)?;
+        let mut child = helper("netsplit", "hold").spawn().map_err(HoldError::Start)?;
         let (words, answer, pid) = (child.stdin.take(), child.stdout.take(), child.id());
         // Reaps the holder, so that it leaves no zombie. Usually the holder lives longer than this process.
         thread::spawn(move || child.wait());

@@ -4,6 +4,7 @@ mod attempt;
 mod cluster;
 mod commands;
 mod patroni;
+mod postgres;
 mod trial;
 
 use crate::backend::{

@@ -1,6 +1,12 @@
 //! Finds the process of a server that the inventory describes in `[system.server]`.
 
-use std::{fs, io, path::Path};
+use std::{
+    fs,
+    io::{self, Write},
+    path::Path,
+};
+
+use rustix::fs::{Mode, OFlags, open};
 
 use super::{arguments, begin_of, file_name, is_own, parent_of, pids};
 use crate::act::unit_of_process;
@@ -12,7 +18,10 @@ use netsplit_model::{
 /// Notes the process that a lab has started for a server. Its beginning tells it from a later one with the same id.
 pub fn note_process(server: Server, node: &Node, pid: u32) -> io::Result<()> {
     let file = node.process_file(server).ok_or(io::ErrorKind::NotFound)?;
-    fs::write(file, format!("{pid} {}\n", begin_of(pid).unwrap_or_default()))
+    // The folder belongs to the servers' user, so root follows no link there.
+    let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::TRUNC | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    let mut file = fs::File::from(open(file, flags, Mode::from_raw_mode(0o644))?);
+    file.write_all(format!("{pid} {}\n", begin_of(pid).unwrap_or_default()).as_bytes())
 }
 
 /// Returns the first processes of the server: the one that a lab has started, those of its systemd unit, or those of its program.

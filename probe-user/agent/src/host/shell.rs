@@ -258,7 +258,12 @@ mod tests {
 
     #[test]
     fn a_command_cannot_cut() {
-        let ended = run("grep CapEff /proc/self/status", LONG).expect("it runs");
+        // The agent of a host has dropped its own capabilities before, and cannot change its bounding set any more.
+        let as_on_a_host = || {
+            crate::backend::drop_unneeded_capabilities();
+            run("grep CapEff /proc/self/status", LONG)
+        };
+        let ended = on_own_thread(as_on_a_host).expect("it runs");
         let mask =
             u64::from_str_radix(ended.stdout.split_whitespace().nth(1).expect("a mask"), 16).expect("hex");
         assert_eq!(mask & (1 << 12 | 1 << 21 | 1 << 39), 0, "NET_ADMIN, SYS_ADMIN and BPF");

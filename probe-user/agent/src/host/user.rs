@@ -13,9 +13,9 @@ use std::{
 use rustix::{
     process::{Gid, Uid, geteuid, getuid},
     thread::{
-        CapabilitySet, LinkNameSpaceType, UnshareFlags, clear_ambient_capability_set,
-        move_into_link_name_space, remove_capability_from_bounding_set, set_no_new_privs, set_thread_groups,
-        set_thread_res_gid, set_thread_res_uid, unshare_unsafe,
+        CapabilitySet, LinkNameSpaceType, UnshareFlags, capabilities, clear_ambient_capability_set,
+        move_into_link_name_space, set_capabilities, set_no_new_privs, set_thread_groups, set_thread_res_gid,
+        set_thread_res_uid, unshare_unsafe,
     },
 };
 
@@ -97,29 +97,30 @@ impl Identity {
 
     /// Changes the calling thread for good, so that the programs that it starts have this identity. The thread must end after that.
     pub(super) fn assume(&self, keeps_rights: bool) -> io::Result<()> {
-        let mut dropped = if keeps_rights { CapabilitySet::empty() } else { OF_THE_AGENT };
+        let mut allowed = CapabilitySet::all().difference(OF_THE_AGENT);
         if let Some(pid) = self.container {
             // The container's programs must not get more than the container has.
-            dropped |= CapabilitySet::from_bits_retain(!bounding_set(pid)?.bits());
+            allowed &= bounding_set(pid)?;
             enter(pid)?;
             set_no_new_privs(true)?;
         }
         clear_ambient_capability_set()?;
-        // Another user gets no capability from exec, and may need all of them for `sudo`.
-        if geteuid().is_root() && (self.container.is_some() || self.account.is_none()) {
-            for capability in (0..u64::BITS).map(|bit| CapabilitySet::from_bits_retain(1 << bit)) {
-                match dropped.contains(capability).then(|| remove_capability_from_bounding_set(capability)) {
-                    // This kernel has no such capability.
-                    None | Some(Ok(()) | Err(rustix::io::Errno::INVAL)) => {}
-                    Some(Err(errno)) => return Err(errno.into()),
-                }
-            }
+        if let Some(Account { uid, gid, groups, .. }) = &self.account {
+            let (uid, gid) = (Uid::from_raw(*uid), Gid::from_raw(*gid));
+            set_thread_groups(&groups.iter().copied().map(Gid::from_raw).collect::<Vec<_>>())?;
+            set_thread_res_gid(gid, gid, gid)?;
+            set_thread_res_uid(uid, uid, uid)?;
         }
-        let Some(Account { uid, gid, groups, .. }) = &self.account else { return Ok(()) };
-        let (uid, gid) = (Uid::from_raw(*uid), Gid::from_raw(*gid));
-        set_thread_groups(&groups.iter().copied().map(Gid::from_raw).collect::<Vec<_>>())?;
-        set_thread_res_gid(gid, gid, gid)?;
-        Ok(set_thread_res_uid(uid, uid, uid)?)
+        // Another user gets no capability from exec, and may need `sudo`. Root would get all of them back, unless it can gain no privileges.
+        if geteuid().is_root() && !keeps_rights {
+            let mut sets = capabilities(None)?;
+            for set in [&mut sets.effective, &mut sets.permitted, &mut sets.inheritable] {
+                *set &= allowed;
+            }
+            set_capabilities(None, sets)?;
+            set_no_new_privs(true)?;
+        }
+        Ok(())
     }
 }
 

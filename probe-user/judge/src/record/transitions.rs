@@ -17,6 +17,7 @@
 mod addresses;
 mod changes;
 mod patroni;
+mod postgres;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

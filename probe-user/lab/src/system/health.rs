@@ -68,7 +68,7 @@ impl SystemLab<'_> {
         };
         let of_ready = self.cluster.system.as_ref().and_then(|system| {
             let ended =
-                Shell::on(&self.cluster, node).succeed(system.ready.as_ref()?, system.timeout(), &|| false);
+                Shell::on(&self.cluster, node).succeed(system.ready.as_ref()?, system.patience(), &|| false);
             Some(format!("`ready` on {} {}", node.name, ended.err()?))
         });
         self.servers(node).into_iter().filter_map(of_server).chain(of_ready).collect()

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::examine::cluster::NO_REST;
+use super::rest::NO_REST;
 use netsplit_model::{
     agent::{Ability, CheckResult},
     cluster::{Inventory, PatroniSetup, Timings, is_on},

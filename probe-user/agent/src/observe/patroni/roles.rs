@@ -48,7 +48,12 @@ impl Roster {
         Ok(Self {
             gateways: gateways(inventory, access)?,
             keys: KeySpace::new(inventory),
-            patronis: inventory.nodes.iter().map(|node| access.rest(node)).collect(),
+            patronis: inventory
+                .nodes
+                .iter()
+                .filter(|_| inventory.system.is_none())
+                .map(|node| access.rest(node))
+                .collect(),
             members: Members::of(inventory, access),
             nofailover: inventory.patroni.nofailover.clone(),
         })

@@ -1,3 +1,4 @@
 //! The transitions that only Patroni has.
 
+mod changes;
 pub(super) mod log;

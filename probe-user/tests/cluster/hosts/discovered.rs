@@ -311,11 +311,21 @@ fn the_procedure_passes_on_a_hardened_cluster() {
     let text = fs::read_to_string(hosts.on_laptop("inventory.toml")).unwrap();
     assert!(text.contains("watchdog = true"), "{text}");
     a_watchdog_resets_a_host_with_a_cut(&hosts);
-    keep_rows(&hosts.on_laptop("policies/patroni-ha"), &ROWS);
-    let (run, result): (_, SuiteResult) = hosts.run(&["policies/patroni-ha"], "procedure");
+    // A server needs longer to boot than its leader key lives. Patroni starts after this unit.
+    let slow = "mkdir /etc/systemd/system/watchdog.service.d && \
+        printf '[Service]\\nExecStartPre=/bin/sleep 12\\n' > /etc/systemd/system/watchdog.service.d/slow.conf";
+    for host in Hosts::ALL {
+        hosts.on(host, &["sh", "-c", slow]);
+    }
+    copy_rows(&hosts);
+    let (run, result): (_, SuiteResult) = hosts.run(&["some/rows"], "procedure");
     let failed: Vec<_> = result.scenarios.iter().filter(|row| row.verdict != SuiteVerdict::Pass).collect();
     let why: Vec<_> = failed.iter().map(|row| (&row.id, row.verdict, &row.reason, &row.measured)).collect();
-    assert!(why.is_empty(), "{why:#?}");
+    let reports = failed.iter().flat_map(|row| &row.runs).filter_map(|run| run.directory.as_ref());
+    let reports = reports.map(|run| {
+        fs::read_to_string(hosts.on_laptop("procedure").join(run).join("report.md")).unwrap_or_default()
+    });
+    assert!(why.is_empty(), "{why:#?}\n{}", reports.collect::<String>());
     assert_eq!((run.code, result.verdict), (Some(0), SuiteVerdict::Pass), "{run:?}");
     for other in ["log-1", "log-1-quiet", "primary-process-3-power"] {
         assert!(run.err.contains(&format!("`{other}` is for another cluster")), "{}", run.err);
@@ -340,18 +350,16 @@ const ROWS: [&str; 10] = [
     "primary-isolation-complete",
 ];
 
-/// Leaves only these scenarios in a suite's folder.
-fn keep_rows(folder: &std::path::Path, rows: &[&str]) {
-    for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
-        if !rows.iter().any(|row| path.ends_with(format!("{row}.toml"))) {
-            fs::remove_file(path).unwrap();
-        }
+/// Makes the suite `some/rows` on the laptop. The laptop's `policies` are those of the repository, so nothing there may change.
+fn copy_rows(hosts: &Hosts) {
+    let folder = hosts.on_laptop("some/rows");
+    fs::create_dir_all(&folder).unwrap();
+    std::os::unix::fs::symlink("../policies/cuts", hosts.on_laptop("some/cuts")).unwrap();
+    for file in ROWS.map(|row| format!("{row}.toml")) {
+        fs::copy(hosts.on_laptop("policies/patroni-ha").join(&file), folder.join(&file)).unwrap();
     }
-    fs::write(
-        folder.join("suite.toml"),
-        format!("title = 'x'\n[[section]]\ntitle = 'y'\nscenarios = {rows:?}\n"),
-    )
-    .unwrap();
+    let suite = format!("title = 'x'\n[[section]]\ntitle = 'y'\nscenarios = {ROWS:?}\n");
+    fs::write(folder.join("suite.toml"), suite).unwrap();
 }
 
 /// The agent ends with its host, and so does the cut there. Neither is an error, and all figures are known. The scenario reverts the cut

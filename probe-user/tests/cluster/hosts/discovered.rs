@@ -311,9 +311,11 @@ fn the_procedure_passes_on_a_hardened_cluster() {
     let text = fs::read_to_string(hosts.on_laptop("inventory.toml")).unwrap();
     assert!(text.contains("watchdog = true"), "{text}");
     a_watchdog_resets_a_host_with_a_cut(&hosts);
-    // A server needs longer to boot than its leader key lives. Patroni starts after this unit.
+    // A server needs longer to boot than its leader key lives. An etcd that is back earlier causes an election, which renews all leases.
+    // Patroni starts after the watchdog, too.
     let slow = "mkdir /etc/systemd/system/watchdog.service.d && \
-        printf '[Service]\\nExecStartPre=/bin/sleep 12\\n' > /etc/systemd/system/watchdog.service.d/slow.conf";
+        printf '[Unit]\\nBefore=etcd.service\\n[Service]\\nExecStartPre=/bin/sleep 15\\n' \
+        > /etc/systemd/system/watchdog.service.d/slow.conf";
     for host in Hosts::ALL {
         hosts.on(host, &["sh", "-c", slow]);
     }

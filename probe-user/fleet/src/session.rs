@@ -4,6 +4,7 @@
 //! of this host's clock.
 
 mod listener;
+mod loss;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -32,10 +33,7 @@ use netsplit_model::{
     agent::{Agent, Answer, RefusalReason, Refused, Request, Reservation, StopCheck},
     clock::{BootInstant, on_clock_ahead},
     cluster::{Inventory, SshHost, Target},
-    events::{
-        ClockOffset, Event, EventSink, HeldAddresses, InsideState, LostAgent, NodeRole, Payload, Source,
-        Trouble, Writable,
-    },
+    events::{ClockOffset, EventSink},
     lock,
     system::SystemFacts,
     wire::{Hello, ToAgent},
@@ -389,70 +387,6 @@ impl Link {
     /// Returns until when the host can have run. A later message would have arrived.
     fn last(&self) -> BootInstant {
         BootInstant::now().min(self.overdue())
-    }
-
-    /// Returns since when the record lacks what the agent saw, and forgets it. Returns `None` if the record lacks nothing.
-    fn take_loss(&self) -> Option<BootInstant> {
-        lock(&self.lost).take().filter(|_| self.watches.load(Ordering::Relaxed))
-    }
-
-    fn tell_silent(&self, since: BootInstant) {
-        let down = NodeRole::Down("its host went down".to_owned());
-        self.tell_nodes(since, Source::Agent, &(InsideState::Silent, down, Writable::No));
-        self.tell_addresses(since, Some(&HeldAddresses::default()));
-    }
-
-    /// Records which virtual addresses the host's machines hold, when its agent cannot say so.
-    fn tell_addresses(&self, since: BootInstant, held: Option<&HeldAddresses>) {
-        for machine in lock(&self.with_addresses).iter() {
-            self.events.send(Event::now(Some(machine), Source::Agent, None, held.cloned()).seen_at(since));
-        }
-    }
-
-    /// Records that the agent sends nothing more. Returns the description of that event.
-    fn tell_lost(&self, since: BootInstant) -> String {
-        let lost = LostAgent { host: self.host.clone(), observer: self.has_client };
-        let why = lost.in_words();
-        self.events.send(Event::now(None, Source::Agent, None, lost).seen_at(since));
-        why
-    }
-
-    fn tell_unseen(&self, since: BootInstant) {
-        let why = self.tell_lost(since);
-        self.trouble(why.clone());
-        let unseen = (
-            InsideState::Unseen { unseen: why.clone() },
-            NodeRole::Unknown(why.clone()),
-            Writable::Unknown(why),
-        );
-        self.tell_nodes(since, Source::Postgres, &unseen);
-        self.tell_addresses(since, None);
-    }
-
-    /// Records the state of the host's nodes when its agent cannot say it, in the events that their kind of system has.
-    fn tell_nodes(
-        &self,
-        since: BootInstant,
-        source: Source,
-        (inside, role, writable): &(InsideState, NodeRole, Writable),
-    ) {
-        let system = self.system.as_ref();
-        for node in self.nodes.iter().map(|node| Some(node.as_str())) {
-            let tell = |event: Event| self.events.send(event.seen_at(since));
-            if system.is_none_or(|system| system.kind.has_sql()) {
-                tell(Event::now(node, source, None, inside.clone()));
-            } else if system.is_some_and(|system| system.why_not_seen_writable().is_none()) {
-                tell(Event::now(node, Source::Agent, None, writable.clone()));
-            }
-            if system.is_some_and(|system| system.roles) {
-                tell(Event::now(node, Source::Agent, None, role.clone()));
-            }
-        }
-    }
-
-    fn trouble(&self, words: String) {
-        let node = self.nodes.first().map(String::as_str);
-        self.events.send(Event::now(node, Source::Agent, None, Trouble(words)));
     }
 
     fn lost(&self) -> Refused {

@@ -480,6 +480,7 @@ pub(crate) mod tests {
 
     use super::*;
     use crate::ssh::Said;
+    use netsplit_model::events::{Event, LostAgent};
     use netsplit_model::{
         agent::{TO_THE_END, Watching},
         cluster::{Node, Timings},

@@ -77,11 +77,8 @@ fn lookup(cluster: &Inventory, system: &System) -> Option<CheckResult> {
 fn write_and_read(cluster: &Inventory, system: &System, leader: &Node) -> Vec<CheckResult> {
     let run = RunNumber::random();
     let id = run.id(0, 1);
-    let shell = Shell::on(cluster, leader)
-        .with("NETSPLIT_RUN", run.to_string())
-        .with("NETSPLIT_CLIENT", "doctor".to_owned());
-    let shell = shell
-        .with("NETSPLIT_CONNECT", cluster.client.as_ref().map(|it| it.connect.clone()).unwrap_or_default());
+    let connect = cluster.client.as_ref().map(|client| client.connect.as_str());
+    let shell = Shell::on(cluster, leader).of_client(run, "doctor", connect);
     let attempt = |shell: &Shell, command: &Option<String>, limit| {
         command
             .as_ref()

@@ -22,6 +22,7 @@ use super::{Process, on_own_thread, user::Identity, within};
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Node, Target},
+    system::RunNumber,
     visible::visible,
 };
 
@@ -60,6 +61,15 @@ pub struct Ended {
 }
 
 impl Ended {
+    /// Returns the output of a command that has succeeded, or else what happened to it.
+    pub(crate) fn output(result: Result<Self, NoResult>) -> Result<String, String> {
+        match result {
+            Ok(Self { code: 0, stdout, .. }) => Ok(stdout),
+            Ok(failed) => Err(format!("failed: {}", failed.why())),
+            Err(why) => Err(why.to_string()),
+        }
+    }
+
     /// Describes a failure in a few words.
     pub fn why(&self) -> String {
         let said = Some(self.said.clone())
@@ -103,6 +113,14 @@ impl Shell {
     pub fn with(mut self, name: &str, value: String) -> Self {
         self.variables.insert(name.to_owned(), value);
         self
+    }
+
+    /// Adds the variables of a client's commands.
+    #[must_use]
+    pub(crate) fn of_client(self, run: RunNumber, name: &str, connect: Option<&str>) -> Self {
+        self.with("NETSPLIT_RUN", run.to_string())
+            .with("NETSPLIT_CLIENT", name.to_owned())
+            .with("NETSPLIT_CONNECT", connect.unwrap_or_default().to_owned())
     }
 
     /// Returns the ids of the user and of the group that run the commands.
@@ -152,11 +170,7 @@ impl Shell {
 
     /// Runs a command that has to succeed, and returns its output.
     pub fn succeed(&self, text: &str, limit: Duration, stop: &dyn Fn() -> bool) -> Result<String, String> {
-        match self.run(text, limit, stop) {
-            Ok(Ended { code: 0, stdout, .. }) => Ok(stdout),
-            Ok(failed) => Err(format!("failed: {}", failed.why())),
-            Err(why) => Err(why.to_string()),
-        }
+        Ended::output(self.run(text, limit, stop))
     }
 
     /// Starts a server of a lab, in a session of its own and with its output in `log`. It keeps running when this process ends. It has all of

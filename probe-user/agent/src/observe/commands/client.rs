@@ -78,9 +78,7 @@ impl CommandClient {
             } else {
                 Shell::towards(cluster, node, &plan.from)
             };
-            let shell =
-                shell.with("NETSPLIT_RUN", run.to_string()).with("NETSPLIT_CLIENT", plan.name.clone());
-            shell.with("NETSPLIT_CONNECT", connect.clone().unwrap_or_default())
+            shell.of_client(run, &plan.name, connect.as_deref())
         };
         let nodes = cluster.nodes.iter().filter(|node| only.as_ref().is_none_or(|only| *only == node.name));
         let nodes: Vec<_> = nodes.map(|node| (node.clone(), shell(node))).collect();
@@ -222,15 +220,12 @@ impl CommandClient {
         let Some(lookup) = self.system.lookup.as_ref().filter(|_| self.roles.is_none()) else {
             return Ok((Some(node.name), shell));
         };
-        let ended =
-            run(shell.clone(), lookup, self.limit()).await.map_err(|why| format!("`lookup` {why}"))?;
-        if ended.code != 0 {
-            return Err(format!("`lookup` failed: {}", ended.why()));
-        }
-        let [address] = ended.stdout.split_whitespace().collect::<Vec<_>>()[..] else {
+        let printed = Ended::output(run(shell.clone(), lookup, self.limit()).await)
+            .map_err(|why| format!("`lookup` {why}"))?;
+        let [address] = printed.split_whitespace().collect::<Vec<_>>()[..] else {
             return Err(format!(
                 "`lookup` printed `{}`, and not one address",
-                last_line(&ended.stdout.replace('\n', " "))
+                last_line(&printed.replace('\n', " "))
             ));
         };
         let found =
@@ -264,10 +259,9 @@ impl CommandClient {
         let mut why = String::new();
         for _ in 0..self.nodes.len() {
             why = match self.destination().await {
-                Ok((_, shell)) => match run(shell, command, CHORE).await {
-                    Ok(Ended { code: 0, .. }) => return Ok(()),
-                    Ok(failed) => format!("failed: {}", failed.why()),
-                    Err(why) => why.to_string(),
+                Ok((_, shell)) => match Ended::output(run(shell, command, CHORE).await) {
+                    Ok(_) => return Ok(()),
+                    Err(why) => why,
                 },
                 Err(why) => format!("did not run: {why}"),
             };

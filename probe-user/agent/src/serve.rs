@@ -31,7 +31,7 @@ use crate::{
 };
 use netsplit_model::{
     agent::{Agent, Answer, RefusalReason, Refused, Request, Reservation},
-    cluster::{Inventory, SshHost},
+    cluster::{Inventory, SshHost, Target},
     events::EventSink,
     lock,
     wire::{FromAgent, Hello, PROTOCOL, ToAgent},
@@ -190,7 +190,8 @@ impl Session {
         run: Option<Reservation>,
     ) -> Result<(), Refused> {
         let refuse = |said: String| Refused::of(RefusalReason::Request, said);
-        call_this_host(own).map_err(|other| refuse(format!("the session has another name than {other}")))?;
+        call_this_host(Target::Ssh(own))
+            .map_err(|other| refuse(format!("the session has another name than {other}")))?;
         let outbox = Arc::clone(&self.outbox);
         let events = EventSink::to(move |event| outbox.push_event(event));
         let nodes = cluster.iter().flat_map(Inventory::machines);

@@ -39,7 +39,10 @@ impl UndoableChange {
                 return None;
             }
             // SIGHUP ends no server.
-            Operation::Kill { signal: Signal::Hup, .. } | Operation::Reboot { .. } | Operation::Run(_) => {
+            Operation::Kill { signal: Signal::Hup, .. }
+            | Operation::Reboot { .. }
+            | Operation::DeletePod { .. }
+            | Operation::Run(_) => {
                 return None;
             }
             Operation::Stop(server) | Operation::Kill { server, .. } | Operation::Pause(server) => {

@@ -56,7 +56,7 @@ impl Fleet {
     pub fn new(mut members: Vec<FleetMember>, cluster: Option<&Inventory>, events: EventSink) -> Self {
         for member in &mut members {
             let is_there = |machine: &Node| match &member.host {
-                Some(host) => machine.transport == Target::Ssh(host.clone()),
+                Some(host) => machine.transport == *host,
                 None => machine.transport.is_here(),
             };
             member.has_machines = cluster.is_none_or(|cluster| cluster.machines().into_iter().any(is_there));
@@ -88,17 +88,17 @@ impl Fleet {
             let Some(host) = host else {
                 continue;
             };
-            all.why_nft = all.why_nft.or_else(|| Some(format!("{host}: {}", facts.why_nft?)));
+            all.why_nft = all.why_nft.or_else(|| Some(format!("{}: {}", host.host_name(), facts.why_nft?)));
             all.servers.extend(facts.servers);
             let seen = HostSeen { kernel: facts.kernel, clock, through: None };
-            all.hosts.insert(Target::Ssh(host).to_string(), seen);
+            all.hosts.insert(host.to_string(), seen);
         }
         for jump_host in &self.members.0 {
             let Some(name) = &jump_host.host else { continue };
             for (member, _) in self.members.behind(jump_host) {
-                let host = member.host.clone().map(|host| Target::Ssh(host).to_string());
+                let host = member.host.as_ref().map(ToString::to_string);
                 if let Some(seen) = host.and_then(|host| all.hosts.get_mut(&host)) {
-                    seen.through = Some(Target::Ssh(name.clone()).to_string());
+                    seen.through = Some(name.to_string());
                 }
             }
         }

@@ -1,6 +1,6 @@
 //! The controller's side of a cluster on several hosts.
 //!
-//! `ssh` starts an agent on a host, and copies it there if necessary. `session` speaks with it, and converts its clock. `arrivals` says
+//! `ssh` starts an agent on a host, and copies it there if necessary. `kubernetes` does so in a pod. `session` speaks with it, and converts its clock. `arrivals` says
 //! which events came late or are lost. `remote` opens a new session if the host was reset or the agent has ended. `members` knows which
 //! agent can enter which node. `Fleet` makes one agent of all: it sends each part of a request to the host that it is about, and puts the
 //! answers together.
@@ -10,6 +10,7 @@ mod binary;
 mod change;
 mod clock;
 mod fleet;
+pub mod kubernetes;
 mod members;
 mod remote;
 mod session;

@@ -7,18 +7,18 @@ use netsplit_model::{
     agent::{Agent, Answer, Counted, RefusalReason, Refused, Request, StopCheck, TO_THE_END},
     at_once,
     causes::in_a_line,
-    cluster::{Misplaced, Node, Protected, SshHost, Target},
+    cluster::{Inventory, Misplaced, Node, Protected, SshHost, Target},
     cut::CutId,
-    events::{ClockOffset, EdgeProbe, ProbeMet},
+    events::{ClockOffset, EdgeProbe, EventSink, ProbeMet},
     proof::PlannedProbe,
 };
 
-use super::Remote;
+use super::{Remote, session::Order};
 
 /// An agent, and the host that it works on.
 pub struct FleetMember {
     /// `None` for this machine.
-    pub(super) host: Option<SshHost>,
+    pub(super) host: Option<Target>,
     pub(super) agent: Arc<dyn Connected>,
     /// Whether it has machines of the inventory. Otherwise it needs no privileges.
     pub(super) has_machines: bool,
@@ -31,6 +31,11 @@ pub(super) trait Connected: Agent + Send {
 
     /// Returns what distinguishes this boot of the host from all others.
     fn boot(&self) -> String;
+
+    /// Returns whether the host answers, as far as this is known.
+    fn answers(&self) -> bool {
+        true
+    }
 
     /// Returns the client's and the host's end of the connections to the agent.
     fn way_in(&self) -> Vec<(SocketAddr, SocketAddr)> {
@@ -71,6 +76,15 @@ impl<A: Agent + Send> Connected for Here<A> {
     }
 }
 
+/// A member without a fleet.
+struct Alone(FleetMember);
+
+impl Agent for Alone {
+    fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
+        self.0.agent.ask(request, stop)
+    }
+}
+
 impl FleetMember {
     /// The agent of this machine.
     pub fn here(agent: impl Agent + Send + 'static) -> Self {
@@ -79,7 +93,36 @@ impl FleetMember {
 
     /// The agent of another host.
     pub fn on(host: SshHost, agent: Remote) -> Self {
-        Self { host: Some(host), agent: Arc::new(agent), has_machines: true }
+        Self { host: Some(Target::Ssh(host)), agent: Arc::new(agent), has_machines: true }
+    }
+
+    /// Starts the agent of another host or of a pod, as [`Remote::connect`] does. With `patience`, gives up if the host does not accept the
+    /// connection within that time.
+    pub fn connect(
+        host: &Target,
+        cluster: Option<Inventory>,
+        runs: bool,
+        events: EventSink,
+        patience: Option<Duration>,
+    ) -> Result<Self, Refused> {
+        let order = Order { host: host.clone(), cluster, runs, events };
+        let agent: Arc<dyn Connected> = Arc::new(Remote::open(order, patience)?);
+        Ok(Self { host: Some(host.clone()), agent, has_machines: true })
+    }
+
+    /// Returns the agent.
+    pub fn agent(&self) -> &dyn Agent {
+        &*self.agent
+    }
+
+    /// Returns the agent, for a command that needs no other.
+    pub fn into_agent(self) -> Box<dyn Agent> {
+        Box::new(Alone(self))
+    }
+
+    /// Returns whether the host answers, as far as this is known.
+    pub fn answers(&self) -> bool {
+        self.agent.answers()
     }
 
     pub(super) fn ask<T>(&self, request: Request, stop: &StopCheck<'_>) -> Result<T, Refused>
@@ -91,7 +134,7 @@ impl FleetMember {
     }
 
     pub(super) fn name(&self) -> String {
-        self.host.as_ref().map_or_else(|| "this machine".to_owned(), ToString::to_string)
+        self.host.as_ref().map_or_else(|| "this machine".to_owned(), Target::host_name)
     }
 }
 
@@ -101,7 +144,7 @@ pub(super) struct FleetMembers(pub(super) Vec<FleetMember>);
 impl FleetMembers {
     /// Returns the place of the member that can enter a target.
     pub(super) fn place_of(&self, target: &Target) -> Result<usize, Refused> {
-        let host = if let Target::Ssh(host) = target { Some(host) } else { None };
+        let host = Some(target).filter(|target| !target.is_here());
         let place = self.0.iter().position(|member| member.host.as_ref() == host);
         place
             .ok_or_else(|| Refused::of(RefusalReason::Namespace, format!("there is no agent for `{target}`")))

@@ -82,7 +82,7 @@ impl Remote {
         runs: bool,
         events: EventSink,
     ) -> Result<Self, Refused> {
-        Self::open(Order { host: host.clone(), cluster, runs, events }, None)
+        Self::open(Order { host: Target::Ssh(host.clone()), cluster, runs, events }, None)
     }
 
     /// Does the same, to watch the cluster if one is given. Gives up if the host does not accept the connection within `patience`.
@@ -92,11 +92,11 @@ impl Remote {
         cluster: Option<Inventory>,
         events: EventSink,
     ) -> Result<Self, Refused> {
-        let order = Order { host: host.clone(), runs: cluster.is_some(), cluster, events };
+        let order = Order { host: Target::Ssh(host.clone()), runs: cluster.is_some(), cluster, events };
         Self::open(order, Some(patience))
     }
 
-    fn open(order: Order, patience: Option<Duration>) -> Result<Self, Refused> {
+    pub(crate) fn open(order: Order, patience: Option<Duration>) -> Result<Self, Refused> {
         let runs = order.runs;
         let session = Session::open(&order, patience)?;
         let connection = Arc::new(Connection::new(order, session));
@@ -116,6 +116,10 @@ impl Remote {
 impl Connected for Remote {
     fn compare_clocks(&self) -> Result<ClockOffset, Refused> {
         self.connection.session().compare_clocks()
+    }
+
+    fn answers(&self) -> bool {
+        Self::answers(self)
     }
 
     fn boot(&self) -> String {
@@ -242,7 +246,7 @@ impl Connection {
             if began.elapsed() > limit {
                 let said = format!(
                     "{} is not back after {} s: if it needs longer to boot, write a longer `timeout` in the step",
-                    self.order.host,
+                    self.order.host.host_name(),
                     limit.as_secs()
                 );
                 return Err(Refused { reason: RefusalReason::Host, said, cause: why });
@@ -316,7 +320,7 @@ impl Connection {
             Ok(()) => "it is watched again".to_owned(),
             Err(refused) => format!("it cannot be watched again: {}", in_a_line(&refused)),
         };
-        let Order { host, events, .. } = &self.order;
+        let (host, events) = (self.order.host.host_name(), &self.order.events);
         events.send(Event::now(None, Source::Agent, None, Trouble(format!("{host} {what}; {now}"))));
         Ok(())
     }
@@ -329,17 +333,16 @@ impl Connection {
         if !runs || !has_watchdog || refused.reason != RefusalReason::Host {
             return refused;
         }
-        let said = format!("{host} does not answer, and its watchdog may have reset it");
+        let said = format!("{} does not answer, and its watchdog may have reset it", host.host_name());
         Refused { reason: RefusalReason::Reset, said, cause: Some(Box::new(refused)) }
     }
 
     /// If the client of a run wrote from this host, the next watch starts no client. A new client would have a table of its own, and the
     /// run would not look for the rows of the first one.
     fn leave_out_client(&self) {
-        let here = Target::Ssh(self.order.host.clone());
         let mut watching = lock(&self.watching);
         if *watching == Some(Watching::Run)
-            && self.order.cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(&here))
+            && self.order.cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(&self.order.host))
         {
             *watching = Some(Watching::Live { writes: false });
             *lock(&self.clients) = None;
@@ -428,12 +431,15 @@ impl Connection {
             return undone.map(|outcome| outcome.said).map_err(|refused| LeftBehind {
                 what: format!("a link may still be down: {}", in_a_line(&refused)),
                 node: Some(node),
-                command: format!("netsplit revert --all --on ssh:{host}"),
+                command: format!("netsplit revert --all --on {host}"),
             });
         }
         let UndoableChange::Server(node, server) = change else {
             // The whole cluster has this mode, so `Fleet` lets any host switch it off.
-            let what = format!("maintenance mode may still be on, because the connection to {host} was lost");
+            let what = format!(
+                "maintenance mode may still be on, because the connection to {} was lost",
+                host.host_name()
+            );
             let scope = cluster.as_ref().map(|cluster| cluster.scope.as_str()).unwrap_or_default();
             return Err(LeftBehind::in_maintenance(what, scope));
         };

@@ -32,7 +32,7 @@ use netsplit_agent::backend::PRIVILEGE_FIX;
 use netsplit_model::{
     agent::{Agent, Answer, RefusalReason, Refused, Request, Reservation, StopCheck},
     clock::{BootInstant, on_clock_ahead},
-    cluster::{Inventory, SshHost, Target},
+    cluster::{Inventory, Target},
     events::{ClockOffset, EventSink},
     lock,
     system::SystemFacts,
@@ -78,7 +78,7 @@ pub fn this_run() -> Reservation {
 
 /// What a session is opened for.
 pub(crate) struct Order {
-    pub(crate) host: SshHost,
+    pub(crate) host: Target,
     pub(crate) cluster: Option<Inventory>,
     pub(crate) runs: bool,
     pub(crate) events: EventSink,
@@ -138,17 +138,20 @@ impl Waiting {
 impl Session {
     /// Starts the agent of a host, and opens a session. `patience` limits the time in which the host must accept a connection.
     pub(crate) fn open(order: &Order, patience: Option<Duration>) -> Result<Self, Refused> {
-        let started = ssh::start(&order.host, patience)?;
+        let Target::Ssh(own) = &order.host else {
+            return Err(Refused::of(RefusalReason::Request, format!("`{}` is not another host", order.host)));
+        };
+        let started = ssh::start(own, patience)?;
         let said = started.said.clone();
         let mut session = Self::listen_to(started, order);
         // The steps that need more compare again.
         session.link.compare_clocks(FEW)?;
         let (answered, answer) = mpsc::channel();
         session.link.waiting().answers.insert(0, answered);
-        let Order { host, cluster, runs, .. } = order;
+        let Order { cluster, runs, .. } = order;
         let cluster = cluster.clone().map(Box::new);
         session.link.send(&ToAgent::Open {
-            own: host.clone(),
+            own: own.clone(),
             cluster,
             runs: *runs,
             controller: this_run(),
@@ -350,14 +353,13 @@ impl Drop for Session {
 impl Link {
     fn new(order: &Order, input: Option<ChildStdin>) -> Self {
         let Order { host, cluster, events, .. } = order;
-        let here = Target::Ssh(host.clone());
-        let own = cluster.iter().flat_map(|cluster| &cluster.nodes).filter(|node| node.transport == here);
+        let own = cluster.iter().flat_map(|cluster| &cluster.nodes).filter(|node| node.transport == *host);
         Self {
-            host: host.to_string(),
+            host: host.host_name(),
             events: events.clone(),
             nodes: own.map(|node| node.name.clone()).collect(),
             system: cluster.as_ref().and_then(Inventory::system_facts),
-            has_client: cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(&here)),
+            has_client: cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(host)),
             with_addresses: Mutex::default(),
             input: Mutex::new(input),
             waiting: Mutex::default(),
@@ -493,7 +495,7 @@ pub(crate) mod tests {
         let cluster = Some(Inventory::new("main", Timings::DEFAULT, vec![node]));
         let (events, recorded) = mpsc::channel();
         (
-            Order { host: "db1".parse().unwrap(), cluster, runs: true, events: EventSink::new(events) },
+            Order { host: "ssh:db1".parse().unwrap(), cluster, runs: true, events: EventSink::new(events) },
             recorded,
         )
     }

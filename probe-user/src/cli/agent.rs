@@ -1,10 +1,10 @@
-//! The agents that a command needs: of this machine, and of other hosts over SSH.
+//! The agents that a command needs: of this machine, and of other hosts and pods.
 
 use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 
 use super::{ExitCode, HostCannot};
 use netsplit_agent::{Local, ServiceManager, Systemd};
-use netsplit_fleet::{Fleet, FleetMember, Remote};
+use netsplit_fleet::{Fleet, FleetMember};
 use netsplit_judge::runner::Connect;
 use netsplit_lab::{LabName, LabServices};
 use netsplit_model::{
@@ -12,7 +12,7 @@ use netsplit_model::{
     at_once,
     causes::in_a_line,
     clients::DeclaredClient,
-    cluster::{Inventory, Misplaced, Node, Observer, SshHost, Target},
+    cluster::{Inventory, Misplaced, Node, Observer, Target},
     cut::{BackendChoice, CutStatus},
     events::EventSink,
     policy::Roles,
@@ -48,16 +48,16 @@ pub(super) fn agent_here(cluster: &Inventory, events: &EventSink) -> Local {
 }
 
 /// Connects to those hosts of a cluster that can be reached. Returns why the others cannot.
-pub(super) fn reachable(cluster: &Inventory) -> (Box<dyn Agent>, Vec<(SshHost, Refused)>) {
+pub(super) fn reachable(cluster: &Inventory) -> (Box<dyn Agent>, Vec<(Target, Refused)>) {
     reachable_of(&hosts_of(cluster), cluster, &EventSink::discard())
 }
 
 /// Does the same for these hosts of the cluster.
 fn reachable_of(
-    hosts: &BTreeSet<SshHost>,
+    hosts: &BTreeSet<Target>,
     cluster: &Inventory,
     events: &EventSink,
-) -> (Box<dyn Agent>, Vec<(SshHost, Refused)>) {
+) -> (Box<dyn Agent>, Vec<(Target, Refused)>) {
     let mut members = vec![FleetMember::here(agent_here(cluster, events))];
     let mut others = Vec::new();
     for (host, connected) in connect(hosts, Some(cluster), true, events) {
@@ -70,7 +70,7 @@ fn reachable_of(
 }
 
 /// Returns the other hosts that a run or a live view needs.
-pub(super) fn hosts_of(cluster: &Inventory) -> BTreeSet<SshHost> {
+pub(super) fn hosts_of(cluster: &Inventory) -> BTreeSet<Target> {
     let machines = cluster.machines().into_iter().map(|machine| &machine.transport);
     let clients = cluster.clients.iter().filter(|_| cluster.why_no_client().is_none());
     let clients: Vec<Target> = clients.filter_map(DeclaredClient::target).collect();
@@ -83,11 +83,7 @@ pub(super) fn chosen_hosts(on: &[Target], inventory: Option<&Path>) -> miette::R
     let Some(file) = inventory else { return Ok(on.to_vec()) };
     let cluster = Inventory::load(file)?;
     let is_here = cluster.machines().iter().any(|machine| machine.transport.is_here());
-    Ok(is_here
-        .then_some(Target::Local)
-        .into_iter()
-        .chain(hosts_of(&cluster).into_iter().map(Target::Ssh))
-        .collect())
+    Ok(is_here.then_some(Target::Local).into_iter().chain(hosts_of(&cluster)).collect())
 }
 
 /// Returns an agent that can cut on these targets, and neither watches nor acts. If a cluster is given, its nodes have to be at their
@@ -109,12 +105,14 @@ pub(super) fn agent_on(targets: &[&Target], cluster: Option<&Inventory>) -> Resu
 /// Returns the agent of a place that is only a guess. Gives up early: if a firewall drops the packets to a host, ssh waits for minutes.
 /// `patience` is [`GUESS`] at first, and becomes shorter when a connection times out.
 pub(super) fn agent_at_guess(target: &Target, patience: &mut Duration) -> Result<Box<dyn Agent>, Refused> {
-    let Target::Ssh(host) = target else { return Ok(this_machine()) };
-    let connected = Remote::connect_within(*patience, host, None, EventSink::discard());
+    if target.is_here() {
+        return Ok(this_machine());
+    }
+    let connected = FleetMember::connect(target, None, false, EventSink::discard(), Some(*patience));
     if connected.as_ref().is_err_and(|refused| refused.said.contains("timed out")) {
         *patience = OTHER_NAME;
     }
-    Ok(Box::new(connected?))
+    Ok(connected?.into_agent())
 }
 
 /// Asks the host of each target, all at the same time. Returns the hosts' answers, and why the other hosts gave none.
@@ -132,9 +130,9 @@ pub(super) fn ask_hosts<T: Send>(
     let hosts = own.into_iter().chain(other_hosts(targets).into_iter().map(Some));
     let answers = at_once(hosts, |host| {
         let Some(host) = host else { return Ok((Target::Local, ask(&*this_machine(), places)?)) };
-        let agent = Remote::connect(&host, None, false, EventSink::discard())?;
-        let answer = ask(&agent, &[]).map_err(|refused| refused.by(&host))?;
-        Ok((Target::Ssh(host), answer))
+        let member = FleetMember::connect(&host, None, false, EventSink::discard(), None)?;
+        let answer = ask(member.agent(), &[]).map_err(|refused| refused.by_name(&host.host_name()))?;
+        Ok((host, answer))
     });
     let (answered, failed): (Vec<_>, Vec<_>) = answers.into_iter().partition(Result::is_ok);
     (answered.into_iter().flatten().collect(), failed.into_iter().filter_map(Result::err).collect())
@@ -194,11 +192,11 @@ pub(super) fn roles_of(cluster: &Inventory) -> Result<Roles, Refused> {
     let ask = |transport: &Target| {
         let observer = Some(Observer { transport: transport.clone() });
         let (cluster, events) = (Inventory { observer, ..cluster.clone() }, EventSink::discard());
-        let agent: Box<dyn Agent> = match transport {
-            Target::Ssh(host) => {
-                Box::new(Remote::connect(host, Some(cluster.as_seen_elsewhere()), true, events)?)
-            }
-            _ => Box::new(Local::of(cluster, None, events)),
+        let agent: Box<dyn Agent> = if transport.is_here() {
+            Box::new(Local::of(cluster, None, events))
+        } else {
+            FleetMember::connect(transport, Some(cluster.as_seen_elsewhere()), true, events, None)?
+                .into_agent()
         };
         agent.call(Request::Roles, TO_THE_END)
     };
@@ -208,24 +206,21 @@ pub(super) fn roles_of(cluster: &Inventory) -> Result<Roles, Refused> {
     others.fold(ask(first), |roles, place| roles.or_else(|refused| ask(place).map_err(|_| refused)))
 }
 
-fn other_hosts<'t>(targets: impl IntoIterator<Item = &'t Target>) -> BTreeSet<SshHost> {
-    let host = |target: &Target| if let Target::Ssh(host) = target { Some(host.clone()) } else { None };
-    targets.into_iter().filter_map(host).collect()
+fn other_hosts<'t>(targets: impl IntoIterator<Item = &'t Target>) -> BTreeSet<Target> {
+    targets.into_iter().filter(|target| !target.is_here()).cloned().collect()
 }
 
 /// Connects to all hosts at the same time.
 fn connect(
-    hosts: &BTreeSet<SshHost>,
+    hosts: &BTreeSet<Target>,
     cluster: Option<&Inventory>,
     runs: bool,
     events: &EventSink,
-) -> Vec<(SshHost, Result<FleetMember, Refused>)> {
+) -> Vec<(Target, Result<FleetMember, Refused>)> {
     let cluster = cluster.map(Inventory::as_seen_elsewhere);
-    let agents = at_once(hosts, |host| Remote::connect(host, cluster.clone(), runs, events.clone()));
-    let member = |(host, agent): (&SshHost, Result<Remote, Refused>)| {
-        (host.clone(), agent.map(|agent| FleetMember::on(host.clone(), agent)))
-    };
-    hosts.iter().zip(agents).map(member).collect()
+    at_once(hosts, |host| {
+        (host.clone(), FleetMember::connect(host, cluster.clone(), runs, events.clone(), None))
+    })
 }
 
 /// Returns why `auto` has chosen nft although eBPF comes first; `None` if it has not.

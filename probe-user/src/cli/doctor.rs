@@ -17,7 +17,7 @@ use netsplit_model::{
         Ability, Agent, CheckResult, HostFacts, NamespaceId, RefusalReason, Refused, Request, TO_THE_END,
     },
     causes::in_a_line,
-    cluster::{Inventory, SshHost, Target},
+    cluster::{Inventory, Target},
     cut::{BackendChoice, PlannedHooks},
     policy::{Direction, NodePlan, PlannedRule},
 };
@@ -98,7 +98,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         findings.extend(match &args.on {
             Target::Local => vec![servers()],
             Target::Netns(_) | Target::Container(_) => network(&*agent, &args.on),
-            Target::Ssh(_) => Vec::new(),
+            Target::Ssh(_) | Target::Pod(_) => Vec::new(),
         });
     }
     match args.format {
@@ -116,9 +116,13 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
 }
 
 /// Returns the finding for a host whose agent cannot be reached.
-pub(super) fn unreachable(host: &SshHost, why: &Refused) -> CheckResult {
-    let fix = "start the host if it is down; otherwise repair the way to it by SSH";
-    CheckResult::fails("agent", Ability::Missing, in_a_line(why), fix).of(&host.to_string())
+pub(super) fn unreachable(host: &Target, why: &Refused) -> CheckResult {
+    let fix = if host.pod().is_some() {
+        "do what the message says; `kubectl describe pod` shows the state of the pod and of its containers"
+    } else {
+        "start the host if it is down; otherwise repair the way to it by SSH"
+    };
+    CheckResult::fails("agent", Ability::Missing, in_a_line(why), fix).of(&host.host_name())
 }
 
 /// Finds out how cuts would be enforced in a network namespace or a container of this machine. Changes nothing there.

@@ -57,6 +57,9 @@ pub(crate) fn perform(
         Operation::Stop(server) => server::stop(*server, &context),
         Operation::Start(server) => server::start(*server, &context),
         Operation::Reboot { clean, off } => reboot::reboot(*clean, *off, &context),
+        Operation::DeletePod { .. } => {
+            Err(ActError::Impossible(format!("{} is not a pod", context.named()?.name)))
+        }
         Operation::Run(words) => run(words, &context),
         Operation::Patroni(request) => patroni::ask(request, &context),
     }

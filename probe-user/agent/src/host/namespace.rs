@@ -47,7 +47,7 @@ pub fn namespace_file(target: &Target) -> Result<PathBuf, NamespaceError> {
         own if is_own(own) => Ok(Target::Local.namespace_path()),
         Target::Local | Target::Netns(_) => Ok(target.namespace_path()),
         Target::Container(name) => Ok(format!("/proc/{}/ns/net", Container::named(name)?.pid).into()),
-        Target::Ssh(_) => Err(NamespaceError::AnotherHost(target.clone())),
+        Target::Ssh(_) | Target::Pod(_) => Err(NamespaceError::AnotherHost(target.clone())),
     }
 }
 

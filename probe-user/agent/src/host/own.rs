@@ -2,13 +2,13 @@
 
 use std::sync::OnceLock;
 
-use netsplit_model::cluster::{Inventory, SshHost, Target};
+use netsplit_model::cluster::{Inventory, Target};
 
-static OWN_NAME: OnceLock<SshHost> = OnceLock::new();
+static OWN_NAME: OnceLock<Target> = OnceLock::new();
 
 /// Makes this process treat a target with this name as the network namespace that it runs in. Returns an error if it has another
 /// name already.
-pub(crate) fn call_this_host(name: SshHost) -> Result<(), SshHost> {
+pub(crate) fn call_this_host(name: Target) -> Result<(), Target> {
     if *OWN_NAME.get_or_init(|| name.clone()) == name { Ok(()) } else { Err(name) }
 }
 
@@ -16,7 +16,7 @@ pub(crate) fn call_this_host(name: SshHost) -> Result<(), SshHost> {
 pub(crate) fn is_own(target: &Target) -> bool {
     match target {
         Target::Local => true,
-        Target::Ssh(host) => OWN_NAME.get() == Some(host),
+        Target::Ssh(_) | Target::Pod(_) => OWN_NAME.get() == Some(target),
         Target::Netns(_) | Target::Container(_) => false,
     }
 }
@@ -28,7 +28,7 @@ pub(crate) fn is_here(target: &Target) -> bool {
 
 /// Returns the command with which an operator ends what netsplit has left on this host.
 pub(crate) fn revert_command() -> String {
-    let on = OWN_NAME.get().map(|host| format!(" --on ssh:{host}")).unwrap_or_default();
+    let on = OWN_NAME.get().map(|host| format!(" --on {host}")).unwrap_or_default();
     format!("netsplit revert --all{on}")
 }
 

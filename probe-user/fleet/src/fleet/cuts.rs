@@ -114,7 +114,7 @@ impl Cuts {
         let prepare = |(place, part): &(usize, CutRequest), request: fn(Box<CutRequest>) -> Request| {
             let member = &self.members.0[*place];
             match (member.ask::<CutId>(request(Box::new(part.clone())), TO_THE_END), &member.host) {
-                (Err(refused), Some(host)) => Err(refused.by(host)),
+                (Err(refused), Some(host)) => Err(refused.by_name(&host.host_name())),
                 (prepared, _) => prepared.map(drop),
             }
         };

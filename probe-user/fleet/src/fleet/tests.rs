@@ -22,7 +22,7 @@ use netsplit_model::{
 
 /// Returns a member for a host whose agent runs in this process.
 fn on(host: &str, agent: impl Agent + Send + 'static) -> FleetMember {
-    FleetMember { host: Some(host.parse().unwrap()), ..FleetMember::here(agent) }
+    FleetMember { host: Some(Target::Ssh(host.parse().unwrap())), ..FleetMember::here(agent) }
 }
 
 fn node(name: &str, transport: &str, last: u8) -> Node {
@@ -173,7 +173,7 @@ impl Connected for FakeHost {
 
 fn fake_hosts<const COUNT: usize>(hosts: [&'static str; COUNT], asked: &Arc<Mutex<Vec<String>>>) -> Fleet {
     let members = hosts.map(|name| FleetMember {
-        host: Some(name.parse().unwrap()),
+        host: Some(Target::Ssh(name.parse().unwrap())),
         agent: Arc::new(FakeHost { name, asked: Arc::clone(asked) }),
         has_machines: true,
     });
@@ -255,7 +255,7 @@ impl Connected for SharedHost {
 
 fn controller_of(hosts: &[Arc<SharedHost>]) -> Fleet {
     let member = |host: &Arc<SharedHost>| FleetMember {
-        host: Some(host.name.parse().unwrap()),
+        host: Some(Target::Ssh(host.name.parse().unwrap())),
         agent: Arc::<SharedHost>::clone(host),
         has_machines: true,
     };

@@ -46,6 +46,11 @@ pub enum Operation {
         /// How long it is off.
         off: Duration,
     },
+    /// Delete a node's pod. The controller does that, by `kubectl`.
+    DeletePod {
+        /// How long its containers may take to end. `None` means the pod's own setting. With zero, the pod is deleted by force.
+        grace: Option<Duration>,
+    },
     /// Run a program with its arguments.
     Run(Vec<String>),
     /// Send a request to Patroni.

@@ -38,7 +38,7 @@ pub enum RefusalReason {
     Interrupted,
     /// Another controller changes the host's cuts, and the request was not to wait for it.
     Busy,
-    /// The host does not answer, and its watchdog may have reset it. It answers again when it has booted.
+    /// The host does not answer, and its watchdog may have reset it, or it is a pod that starts. It answers again when it has booted.
     Reset,
 }
 
@@ -57,8 +57,13 @@ impl Refused {
     /// Adds the host that refuses to the words, unless they name it.
     #[must_use]
     pub fn by(self, host: &SshHost) -> Self {
-        let host = host.to_string();
-        if self.said.contains(&host) {
+        self.by_name(&host.to_string())
+    }
+
+    /// Does the same for a host of any kind, by its name.
+    #[must_use]
+    pub fn by_name(self, host: &str) -> Self {
+        if self.said.contains(host) {
             return self;
         }
         Self { said: format!("{host}: {}", self.said), ..self }

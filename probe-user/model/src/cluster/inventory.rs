@@ -13,8 +13,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Certificates, Client, EtcdEndpoints, HaproxyEndpoints, LabFacts, Node, Observer, PatroniSetup, Postgres,
-    Protected, SshHost, Target, Timings,
+    Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Kubernetes, LabFacts, Node, Observer,
+    PatroniSetup, Postgres, Protected, SshHost, Target, Timings,
 };
 use crate::{
     accept::Accept,
@@ -80,6 +80,9 @@ pub struct Inventory {
     /// The load balancer `HAProxy`, if the cluster has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub haproxy: Option<HaproxyEndpoints>,
+    /// What netsplit has to know of Kubernetes, if the nodes are pods.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kubernetes: Option<Kubernetes>,
     /// The options of the lab. Only a cluster that netsplit made as a lab has this table.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lab: Option<LabFacts>,
@@ -127,6 +130,7 @@ impl Inventory {
             tls: None,
             etcd: EtcdEndpoints::default(),
             haproxy: None,
+            kubernetes: None,
             lab: None,
             nodes,
         }

@@ -33,7 +33,7 @@ impl Diagnostic for Misplaced {
                 "correct the `transport` or the `address` of `{node}` in the inventory: its `address` is the container's, or \
                  this machine's if it publishes the container's ports"
             ),
-            Target::Ssh(_) => {
+            Target::Ssh(_) | Target::Pod(_) => {
                 format!("correct the `transport` or the `address` of `{node}` in the inventory")
             }
             Target::Netns(name) => format!(

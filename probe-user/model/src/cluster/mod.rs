@@ -3,6 +3,7 @@
 mod endpoints;
 mod haproxy;
 mod inventory;
+mod kubernetes;
 pub mod lab_setting;
 mod machine;
 mod misplaced;
@@ -16,6 +17,7 @@ pub use endpoints::{
 };
 pub use haproxy::{HaproxyConfig, HaproxyRoute, HaproxySection, HaproxyServer};
 pub use inventory::{Healed, Inventory, InventoryError, healing_patience};
+pub use kubernetes::{Kubernetes, Pod};
 pub use misplaced::Misplaced;
 pub use node::{LogLocation, Node, Server};
 pub use patroni::dynamic::is_truthy;

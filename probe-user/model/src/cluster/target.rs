@@ -1,4 +1,4 @@
-//! The place where a node runs: this machine, a network namespace or a container on it, or another host.
+//! The place where a node runs: this machine, a network namespace or a container on it, another host, or a pod.
 
 use std::{
     fmt,
@@ -10,13 +10,14 @@ use std::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::Pod;
 use crate::document::not_a_file_name;
 
-/// A place where netsplit can enforce rules and run programs: `local`, `netns:NAME`, `container:NAME` or
-/// `ssh:[USER@]HOST[:PORT]`.
+/// A place where netsplit can enforce rules and run programs: `local`, `netns:NAME`, `container:NAME`,
+/// `ssh:[USER@]HOST[:PORT]` or `pod:[NAMESPACE/]NAME`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, JsonSchema, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-#[schemars(extend("pattern" = "^(local|netns:[^/]+|container:[^/]+|ssh:.+)$"))]
+#[schemars(extend("pattern" = "^(local|netns:[^/]+|container:[^/]+|ssh:.+|pod:([^/]+/)?[^/]+)$"))]
 pub enum Target {
     /// The network namespace that netsplit itself runs in.
     Local,
@@ -26,6 +27,8 @@ pub enum Target {
     Container(String),
     /// Another host.
     Ssh(SshHost),
+    /// A pod of Kubernetes.
+    Pod(Pod),
 }
 
 /// A host that OpenSSH reaches. Everything that is not given here comes from the user's `ssh_config(5)`.
@@ -40,7 +43,7 @@ pub struct SshHost {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TargetError {
     #[error(
-        "`{0}` is not a target: write `local`, `netns:NAME`, `container:NAME` or `ssh:[USER@]HOST[:PORT]`"
+        "`{0}` is not a target: write `local`, `netns:NAME`, `container:NAME`, `ssh:[USER@]HOST[:PORT]` or `pod:[NAMESPACE/]NAME`"
     )]
     Unknown(String),
     /// The name could lead out of the folder of namespaces, or contain control characters for a terminal.
@@ -50,6 +53,10 @@ pub enum TargetError {
     BadContainer(String, &'static str),
     #[error("`{0}` is not a host: write `ssh:[USER@]HOST[:PORT]`, and an IPv6 address in brackets")]
     BadHost(String),
+    #[error(
+        "`{0}` is not a pod: write `pod:[NAMESPACE/]NAME`, as `kubectl get pods --all-namespaces` prints them"
+    )]
+    BadPod(String),
 }
 
 impl Target {
@@ -58,24 +65,29 @@ impl Target {
         match self {
             Self::Local => PathBuf::from("/proc/thread-self/ns/net"),
             Self::Netns(name) => PathBuf::from("/run/netns").join(name),
-            Self::Container(_) | Self::Ssh(_) => PathBuf::from("/proc/0/ns/net"),
+            Self::Container(_) | Self::Ssh(_) | Self::Pod(_) => PathBuf::from("/proc/0/ns/net"),
         }
     }
 
     /// Returns whether the target is on the machine that netsplit itself runs on.
     pub fn is_here(&self) -> bool {
-        !matches!(self, Self::Ssh(_))
+        !matches!(self, Self::Ssh(_) | Self::Pod(_))
     }
 
-    /// Returns whether the target is a host, not a container or a network namespace on one.
+    /// Returns whether the target is a host, not a container or a network namespace on one. A pod is a host: it has its own agent.
     pub fn is_host(&self) -> bool {
-        matches!(self, Self::Local | Self::Ssh(_))
+        matches!(self, Self::Local | Self::Ssh(_) | Self::Pod(_))
     }
 
-    /// Returns the host that the target is on: `local` for this machine, otherwise the `ssh:` target.
+    /// Returns the host that the target is on: `local` for this machine, otherwise the target itself.
     #[must_use]
     pub fn host(&self) -> Self {
         if self.is_here() { Self::Local } else { self.clone() }
+    }
+
+    /// Returns how messages and records call a host: as `ssh` does, or else by its target.
+    pub fn host_name(&self) -> String {
+        if let Self::Ssh(host) = self { host.to_string() } else { self.to_string() }
     }
 }
 
@@ -86,6 +98,7 @@ impl fmt::Display for Target {
             Self::Netns(name) => write!(f, "netns:{name}"),
             Self::Container(name) => write!(f, "container:{name}"),
             Self::Ssh(host) => write!(f, "ssh:{host}"),
+            Self::Pod(pod) => write!(f, "pod:{pod}"),
         }
     }
 }
@@ -121,6 +134,7 @@ impl FromStr for Target {
                 None => Ok(Self::Container(name.to_owned())),
             },
             Some(("ssh", host)) => host.parse().map(Self::Ssh),
+            Some(("pod", pod)) => pod.parse().map(Self::Pod),
             _ => Err(TargetError::Unknown(text.to_owned())),
         }
     }
@@ -205,6 +219,8 @@ mod tests {
             ("local", Target::Local),
             ("netns:pg1", Target::Netns("pg1".into())),
             ("container:demo-patroni1", Target::Container("demo-patroni1".into())),
+            ("pod:db-0", Target::Pod(Pod { namespace: None, name: "db-0".into() })),
+            ("pod:shop/db.0", Target::Pod(Pod { namespace: Some("shop".into()), name: "db.0".into() })),
             ("ssh:db1", ssh(None, "db1", None)),
             ("ssh:root@db1.example:2222", ssh(Some("root"), "db1.example", Some(2222))),
             ("ssh:me@corp@db1", ssh(Some("me@corp"), "db1", None)),
@@ -229,6 +245,12 @@ mod tests {
             "container:",
             "container:--help",
             "container:a/b",
+            "pod:",
+            "pod:--all",
+            "pod:/db",
+            "pod:-n/db",
+            "pod:a/b/c",
+            "pod:DB",
             "ssh:",
             "ssh:-oProxyCommand=x",
             "ssh:-x@db1",

@@ -52,7 +52,8 @@ impl Payload for Applied {
 pub struct Reverted {
     /// The cut's id.
     pub cut: String,
-    /// Why the cut ended: `revert` (netsplit reverted it), `lease` (its lease ended) or `reset` (the host was reset).
+    /// Why the cut ended: `revert` (netsplit reverted it), `lease` (its lease ended), `reset` (the host was reset) or `pod-gone` (the
+    /// pod was deleted or replaced).
     pub why: String,
     /// The last counters of the cut's rules.
     pub rules: Vec<HitSummary>,
@@ -67,6 +68,9 @@ impl Reverted {
 
     /// The reason if the host was reset.
     pub const RESET: &'static str = "reset";
+
+    /// The reason if the pod was deleted or replaced.
+    pub const POD_GONE: &'static str = "pod-gone";
 
     /// Describes the end of a cut that netsplit has reverted, from its last status on a node.
     pub fn of(last: &CutStatus) -> Self {

@@ -15,6 +15,7 @@ mod etcd;
 mod event;
 mod haproxy;
 mod kind;
+mod kubernetes;
 mod patroni;
 mod pgbouncer;
 mod postgres;
@@ -33,6 +34,7 @@ pub use etcd::{EtcdState, LeaderKey, LeaderLease, MemberKey, UNSEEN_LEADER};
 pub use event::{Event, EventSink};
 pub use haproxy::ServerState;
 pub use kind::{Change, LaneState, Payload, Trouble};
+pub use kubernetes::{PodState, ServiceState};
 pub use patroni::{ClusterMember, ClusterView, LogEntry, MemberList, RestState};
 pub use pgbouncer::PoolerState;
 pub use postgres::{
@@ -94,6 +96,10 @@ kinds! {
     Lease(Option<LeaderLease>),
     /// The state of `node` in `HAProxy`. `before` is about the same proxy.
     Server(ServerState),
+    /// The pod of `node`, as the API server describes it. `null` while there is no such pod.
+    Pod(Option<PodState>),
+    /// The nodes to which a Service of Kubernetes leads. `before` is about the same Service.
+    Service(ServiceState),
     /// The number of clients of the pgbouncer on `node` that wait for a connection to PostgreSQL.
     Pooler(PoolerState),
     /// Whether etcd answers netsplit's observer.
@@ -162,6 +168,8 @@ pub enum Source {
     Haproxy,
     /// The console of pgbouncer.
     Pgbouncer,
+    /// The API server of Kubernetes.
+    Kubernetes,
     /// netsplit's clients, which write and read numbered rows as applications do.
     Client,
     /// The commands of `[system]` and of the scenario, and the servers that `[system]` names.

@@ -10,7 +10,7 @@ use netsplit_agent::host::names_of;
 use netsplit_model::{
     agent::{Agent, Discovered, PatroniChoice, Refused, Request, TO_THE_END},
     causes::in_a_line,
-    cluster::{Inventory, Misplaced, Node, SshHost, Target},
+    cluster::{Inventory, Misplaced, Node, Pod, SshHost, Target},
 };
 
 /// Asks an agent what it finds out about the cluster of the chosen Patroni at a target.
@@ -92,6 +92,8 @@ pub(super) fn candidates(
             neighbours
         }
         Target::Netns(name) => vec![Target::Netns(alike(name))],
+        // Patroni calls a member on Kubernetes by the name of its pod.
+        Target::Pod(pod) => vec![Target::Pod(Pod { name: node.name.clone(), ..pod.clone() })],
         Target::Local => by_ssh(&SshHost { user: None, host: String::new(), port: None }),
     }
 }

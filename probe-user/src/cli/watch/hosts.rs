@@ -11,12 +11,12 @@ use std::{
 };
 
 use crate::cli::agent::hosts_of;
-use netsplit_fleet::Remote;
+use netsplit_fleet::FleetMember;
 use netsplit_model::{
-    agent::{Agent, RefusalReason, Refused, Request, TO_THE_END, Watching},
+    agent::{RefusalReason, Refused, Request, TO_THE_END, Watching},
     at_once,
     clients::ClusterIdentity,
-    cluster::{Inventory, Observer, SshHost, Target},
+    cluster::{Inventory, Observer, Target},
     cut::CutStatus,
     events::EventSink,
     lock,
@@ -33,7 +33,7 @@ const LONGEST_PAUSE: u32 = 8;
 
 /// What a host says once a second.
 pub(super) struct HostReport {
-    /// The host: `local`, or its `ssh:` target.
+    /// The host: `local`, or its target.
     pub(super) host: Target,
     /// Its cuts, or why they are unknown.
     pub(super) cuts: Result<Vec<CutStatus>, Refused>,
@@ -57,7 +57,6 @@ struct Shared {
 
 /// The thread of one host.
 struct Watcher {
-    name: SshHost,
     host: Target,
     shared: Arc<Shared>,
     reports: SyncSender<HostReport>,
@@ -65,7 +64,7 @@ struct Watcher {
 
 /// The agent of a host, and whether it takes the outside view.
 struct Connected {
-    agent: Remote,
+    agent: FleetMember,
     observes: bool,
 }
 
@@ -85,9 +84,8 @@ pub(super) fn watch(
         observer: Mutex::new(observer.clone()),
         identity: OnceLock::new(),
     });
-    let watchers = hosts_of(cluster).into_iter().map(|name| Watcher {
-        host: Target::Ssh(name.clone()),
-        name,
+    let watchers = hosts_of(cluster).into_iter().map(|host| Watcher {
+        host,
         shared: Arc::clone(&shared),
         reports: reports.clone(),
     });
@@ -152,24 +150,24 @@ impl Watcher {
         let Shared { cluster, writes, events, identity, .. } = &*self.shared;
         let cluster = Inventory { observer: Some(Observer { transport }), ..cluster.clone() };
         let cluster = cluster.as_seen_elsewhere();
-        let agent = Remote::connect_within(PATIENCE, &self.name, Some(cluster), events.clone());
+        let agent = FleetMember::connect(&self.host, Some(cluster), true, events.clone(), Some(PATIENCE));
         if let Some(agent) = agent.as_ref().ok().filter(|_| observes && *writes)
-            && let Ok(seen) = <dyn Agent>::call(agent, Request::ClusterIdentity, TO_THE_END)
+            && let Ok(seen) = agent.agent().call(Request::ClusterIdentity, TO_THE_END)
         {
             identity.get_or_init(|| seen);
         }
         meanwhile();
         let agent = agent?;
         if let Some(identity) = identity.get() {
-            <dyn Agent>::call::<()>(&agent, Request::ExpectCluster(identity.clone()), TO_THE_END)?;
+            agent.agent().call::<()>(Request::ExpectCluster(identity.clone()), TO_THE_END)?;
         }
-        <dyn Agent>::call::<()>(&agent, Request::Watch(Watching::Live { writes: *writes }), TO_THE_END)?;
+        agent.agent().call::<()>(Request::Watch(Watching::Live { writes: *writes }), TO_THE_END)?;
         Ok(Connected { agent, observes })
     }
 
     /// Reads the cuts once a second. Returns why the host no longer answers, or `None` if it has to begin or end the outside view.
     fn read_cuts(&self, connected: &Connected) -> Result<Option<Refused>, ViewClosed> {
-        let agent: &dyn Agent = &connected.agent;
+        let agent = connected.agent.agent();
         while self.observes() == connected.observes {
             match agent.call(Request::Status, TO_THE_END) {
                 Err(refused) if !connected.agent.answers() => return Ok(Some(refused)),

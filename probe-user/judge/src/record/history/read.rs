@@ -7,7 +7,6 @@ use crate::record::{View, Zero, ZeroFrom, cut_ends, holders::two_holders, two_pr
 use netsplit_model::{
     clients::{APP, ClientPlan, Session},
     clock::BootInstant,
-    cluster::Target,
     events::{
         Change, ClientWrite, Environment, Event, EventKind, HeldAddresses, Inside, InsideState, LostAgent,
         NOT_READ_BACK, NamedWrite, Observation, OfKind, Payload, Reverted, Trouble, Writable,
@@ -25,7 +24,7 @@ impl History {
             cuts: cuts(ordered),
             // If a cut ends with a reset of its host, that is the cluster's own reaction.
             reverts: cut_ends(ordered)
-                .filter(|(_, end)| end.why != Reverted::RESET)
+                .filter(|(_, end)| ![Reverted::RESET, Reverted::POD_GONE].contains(&end.why.as_str()))
                 .map(|(at, _)| at)
                 .collect(),
             ..Self::default()
@@ -103,7 +102,7 @@ fn began(event: &Event, took_ms: u64) -> BootInstant {
 
 fn ran_there(client: &ClientHistory, lost: &LostAgent) -> bool {
     match &client.plan {
-        Some(ClientPlan { from: Target::Ssh(host), .. }) => host.to_string() == lost.host,
+        Some(ClientPlan { from, .. }) if !from.is_here() => from.host_name() == lost.host,
         _ => client.name == APP && lost.observer,
     }
 }

@@ -29,6 +29,7 @@ use netsplit_model::{
 };
 
 use super::members::{FleetMember, FleetMembers};
+use crate::kubernetes::ApiWatch;
 
 /// How long a host may take to switch maintenance mode off.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -49,6 +50,9 @@ pub struct Fleet {
     cuts: Cuts,
     /// Maintenance mode that no host could switch off yet.
     maintenance: Mutex<Option<LeftBehind>>,
+    /// The cluster, if it has pods, and the receiver of what Kubernetes says of them.
+    in_pods: Option<(Inventory, EventSink)>,
+    api_watch: Mutex<Option<ApiWatch>>,
 }
 
 impl Fleet {
@@ -70,6 +74,8 @@ impl Fleet {
             machines: machines.map(|machine| (machine.name.clone(), machine.transport.clone())).collect(),
             patronis: cluster.iter().flat_map(|cluster| cluster.names()).map(str::to_owned).collect(),
             has_sql: cluster.is_none_or(|cluster| cluster.kind().has_sql()),
+            in_pods: cluster.filter(|it| !it.pods().is_empty()).map(|it| (it.clone(), events.clone())),
+            api_watch: Mutex::default(),
             cuts: Cuts::new(Arc::clone(&members), events),
             maintenance: Mutex::default(),
             members,
@@ -406,6 +412,8 @@ impl Agent for Fleet {
                 findings(at_once(&self.members.0, |member| member.ask(Request::Inspect, stop)))
             }
             Request::Watch(_) => {
+                *lock(&self.api_watch) =
+                    self.in_pods.as_ref().map(|(pods, events)| ApiWatch::begin(pods, events));
                 self.introduce_cluster(stop);
                 self.tell_all(&request, stop)
             }
@@ -414,6 +422,8 @@ impl Agent for Fleet {
             }
             Request::StartClients(order) => self.start_clients(&order, stop),
             Request::EndWatch { .. } => {
+                // Kubernetes is watched until the hosts have ended their watches.
+                let _api_watch = lock(&self.api_watch).take();
                 // A host that does not answer refuses the next request, too.
                 let _ = self.tell_all(&Request::EndClients, stop);
                 self.tell_all(&request, stop)

@@ -78,6 +78,11 @@ pub fn in_seconds(seconds: f64) -> String {
     format!("{:.1} s", if seconds.abs() < 0.05 { 0.0 } else { seconds })
 }
 
+/// Does the same as [`in_seconds`] for a length that must not look like none, such as `0.012 s`.
+pub fn in_short_seconds(seconds: f64) -> String {
+    if seconds < 0.1 { format!("{seconds:.3} s") } else { in_seconds(seconds) }
+}
+
 impl std::ops::Add<Duration> for BootInstant {
     type Output = Self;
 

@@ -10,6 +10,7 @@ use netsplit_judge::{
 
 fn tone(row: &InWords<'_>) -> Tone {
     match row.figure.accepted {
+        _ if row.is_about_pods() => Tone::Alarm,
         Accepted::No => Tone::Bad,
         Accepted::Unknown => Tone::Change,
         // A lost write is not good news, even if a reason makes it acceptable.
@@ -104,7 +105,25 @@ pub(super) fn worst<'r>(
         most_lost.and_then(|(name, _, figures)| Some(format!("in {name}, {}", lost_elsewhere(figures)?))),
         None,
     ];
-    also.into_iter().enumerate().filter_map(|(place, also)| Some(worst(place)?.with(also))).collect()
+    let three = also.into_iter().enumerate().filter_map(|(place, also)| Some(worst(place)?.with(also)));
+    three.chain(worst_of_pods(runs.clone())).collect()
+}
+
+/// Returns the longest times in which Kubernetes took two pods for the primary, if it did in any run.
+fn worst_of_pods<'r>(
+    runs: impl Iterator<Item = (&'r str, Option<&'r str>, &'r Figures)>,
+) -> Vec<ReportFigure> {
+    let rows =
+        runs.flat_map(|(name, directory, figures)| all_rows(figures).map(move |row| (row, name, directory)));
+    let mut rows: Vec<_> = rows.filter(|(row, ..)| row.is_about_pods()).collect();
+    let value = |row: &InWords<'_>| row.figure.value.unwrap_or_default();
+    rows.sort_by(|(one, ..), (other, ..)| other.name.cmp(one.name).then(value(other).total_cmp(&value(one))));
+    rows.dedup_by_key(|(row, ..)| row.name);
+    let each = rows.iter().map(|(row, name, directory)| {
+        let link = directory.map_or_else(String::new, |directory| link(directory, "report.html"));
+        ReportFigure::of(row, format!("worst in {name}"), true, link)
+    });
+    each.collect()
 }
 
 /// Returns one line for each figure.

@@ -14,6 +14,7 @@ pub mod hunt;
 mod junit;
 #[cfg(test)]
 mod junit_rules;
+mod kubernetes;
 mod lanes;
 mod markdown;
 mod numbers;

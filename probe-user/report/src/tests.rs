@@ -1,6 +1,7 @@
 //! Tests every format with a hand-written run.
 
 mod clients;
+mod kubernetes;
 mod plain;
 pub(crate) mod systems;
 pub(crate) mod text;

@@ -1,11 +1,15 @@
 //! The timeline: transitions and steps as lines that a person reads.
 
-use crate::system;
+use crate::{kubernetes, system};
 use netsplit_judge::{
-    record::{Transition, TransitionKind, TwoHolders, TwoWritable},
+    record::{PrimaryMark, Transition, TransitionKind, TwoHolders, TwoWritable},
     verdict::RunResult,
 };
-use netsplit_model::{clock::in_seconds, events::Reverted, system::SystemKind};
+use netsplit_model::{
+    clock::{in_seconds, in_short_seconds},
+    events::Reverted,
+    system::SystemKind,
+};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Line {
@@ -113,6 +117,9 @@ pub(crate) fn words(what: TransitionKind, from: &str, to: &str) -> Option<(Tone,
         TransitionKind::CutReverted if to == Reverted::LEASE => {
             (Tone::Cut, "cut ended by its lease".to_owned())
         }
+        TransitionKind::CutReverted if to == Reverted::POD_GONE => {
+            (Tone::Cut, "cut ended with its pod".to_owned())
+        }
         TransitionKind::CutReverted => (Tone::Cut, format!("cut reverted: {to}")),
         TransitionKind::CutsUnknown => (Tone::Bad, format!("cuts are unknown: {to}")),
         TransitionKind::CutsKnown => (Tone::Good, "cuts are known".to_owned()),
@@ -134,7 +141,7 @@ pub(crate) fn words(what: TransitionKind, from: &str, to: &str) -> Option<(Tone,
         TransitionKind::NodeNotWritable => {
             (Tone::Change, "no longer acknowledges writes as the leader".to_owned())
         }
-        _ => return None,
+        _ => return kubernetes::words(what, from, to),
     })
 }
 
@@ -147,7 +154,8 @@ fn role(from: &str, to: &str) -> (Tone, String) {
     }
 }
 
-/// Returns the warning that two nodes accepted writes, or that two machines held a virtual address; empty if neither happened.
+/// Returns the warning that two nodes accepted writes, that two machines held a virtual address, or that Kubernetes took two pods for the
+/// primary; empty if none of that happened.
 pub(super) fn warning(result: &RunResult) -> Vec<String> {
     let mut lines = Vec::new();
     let windows = result.metrics.two_writable_primaries.as_deref().unwrap_or_default();
@@ -163,15 +171,27 @@ pub(super) fn warning(result: &RunResult) -> Vec<String> {
             together(held),
         ]);
     }
+    for mark in PrimaryMark::ALL {
+        let times: Vec<_> = result.metrics.two_pods.iter().filter(|time| time.mark == mark).collect();
+        lines.extend((!times.is_empty()).then(|| kubernetes::heading(mark).to_owned()));
+        lines.extend(times.iter().map(|time| lasting(&time.held, in_short_seconds)));
+    }
+    if !result.metrics.two_pods.is_empty() {
+        lines.push("This alone is no split brain: it does not say which nodes accepted writes.".to_owned());
+    }
     lines
 }
 
 fn together(window: &TwoWritable) -> String {
+    lasting(window, in_seconds)
+}
+
+fn lasting(window: &TwoWritable, length: fn(f64) -> String) -> String {
     let open = if window.open { ", and still when the run ended" } else { "" };
     format!(
         "{} for {}, from {} to {}{open}",
         window.nodes.join(" and "),
-        in_seconds(window.to_s - window.from_s),
+        length(window.to_s - window.from_s),
         in_seconds(window.from_s),
         in_seconds(window.to_s)
     )

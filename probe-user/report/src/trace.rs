@@ -1,6 +1,6 @@
 //! Finds the events behind a number in a report.
 
-use crate::system;
+use crate::{kubernetes, system};
 use netsplit_judge::record::{Transition, TransitionKind, Write, Zero, hits};
 use netsplit_model::{
     clients::Session,
@@ -18,7 +18,9 @@ pub(crate) fn of_transition<'e>(ordered: &[&'e Event], transition: &Transition) 
             .find(|event| event.node.as_deref() == node && hits(event).any(|hit| hit.first == Some(at))),
         TransitionKind::WritesStopped => from(at).find(|event| attempt(event) == Some(at)),
         what => {
-            let is_cause = |kind| kinds(what).contains(&kind) || system::can_cause(kind, what);
+            let of_pods = kubernetes::place(what).map(|(_, kind)| kind);
+            let is_cause =
+                |kind| kinds(what).contains(&kind) || of_pods == Some(kind) || system::can_cause(kind, what);
             from(at).take_while(|event| event.boot_ns == at).find(|event| is_cause(event.kind()))
         }
     }

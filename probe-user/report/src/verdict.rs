@@ -6,7 +6,7 @@ use netsplit_judge::{
     scenario::ExpectationVerdict,
     verdict::{
         NOT_AS_EXPECTED, RunResult, RunVerdict,
-        figures::{accepted_because, lost_elsewhere, rows},
+        figures::{accepted_because, lost_elsewhere, rows, two_pods},
         proof::Proven,
     },
 };
@@ -30,13 +30,14 @@ pub(super) fn has_open_outage(figures: &Figures) -> bool {
     figures.outage.at_least && figures.outage.limit.is_none()
 }
 
-/// Explains the verdict for this run. Lost writes and two holders of an address are said, whatever the verdict is.
+/// Explains the verdict for this run. Lost writes, two holders of an address and two primary pods are said, whatever the verdict is.
 pub(super) fn verdict_sentence(result: &RunResult) -> String {
     let lost = lost_elsewhere(&result.figures).map(|lost| format!(" The client {lost}."));
     let held = result.metrics.two_holders.first().map(|TwoHolders { address, held }| {
         format!(" {} held {address} at the same time.", held.nodes.join(" and "))
     });
-    [Some(judged(result)), lost, held].into_iter().flatten().collect()
+    let pods = two_pods(&result.figures).map(|pods| format!(" In Kubernetes, {pods}."));
+    [Some(judged(result)), lost, held, pods].into_iter().flatten().collect()
 }
 
 /// Returns whether netsplit has no way to measure any figure on this system.

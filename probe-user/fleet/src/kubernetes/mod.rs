@@ -2,6 +2,8 @@
 
 mod kubectl;
 mod objects;
+mod view;
 
 pub use kubectl::Kubectl;
 pub use objects::{ContainerPort, ContainerSpec, ContainerStatus, Metadata, PodObject, PodSpec, PodStatus};
+pub use view::ApiWatch;

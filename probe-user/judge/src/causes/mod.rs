@@ -3,6 +3,7 @@
 //! Causes are a pure function of the record. Each kind is a function that looks for its own evidence, and returns nothing without it. It also
 //! returns nothing if neither a figure nor a failed expectation needs it. The causes of one system are in a folder with its name.
 
+mod kubernetes;
 mod patroni;
 mod roles;
 mod run;
@@ -63,6 +64,7 @@ pub(crate) fn causes(run: &Run<'_>) -> Vec<Cause> {
         SystemKind::Postgres | SystemKind::Commands | SystemKind::Nodes => &roles::CAUSES,
     };
     let mut causes: Vec<Cause> = finders.iter().filter_map(|find| find(run)).collect();
+    causes.extend(kubernetes::service_led_astray(run));
     for cause in &mut causes {
         cause.events.sort_by(|one, other| one.at_s.total_cmp(&other.at_s));
     }

@@ -6,8 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ClientResult, ClientsMet, Figures, Outage, Transition, TransitionKind, TwoPrimaries, View, Zero,
-    ZeroFrom,
+    ClientResult, ClientsMet, Figures, MarkedTwice, Outage, PrimaryMark, Transition, TransitionKind,
+    TwoPrimaries, View, Zero, ZeroFrom,
     clients::clients_met,
     outages, transitions, two_holders, two_primaries,
     zero::{in_order, milliseconds, zero},
@@ -70,6 +70,9 @@ pub struct Metrics {
     /// Each time in which two or more machines held a virtual address.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub two_holders: Vec<TwoHolders>,
+    /// Each time in which Kubernetes took two or more pods for the primary.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub two_pods: Vec<TwoPods>,
     /// What all clients met together. Missing if the run had only the client `app`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub all_clients: Option<AllClients>,
@@ -106,6 +109,15 @@ pub struct TwoHolders {
     /// The virtual address.
     pub address: IpAddr,
     /// The machines, and when they held it.
+    pub held: TwoWritable,
+}
+
+/// A time in which Kubernetes took two or more pods for the primary.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+pub struct TwoPods {
+    /// What the pods had in common.
+    pub mark: PrimaryMark,
+    /// Their nodes, and when they had it.
     pub held: TwoWritable,
 }
 
@@ -165,6 +177,13 @@ pub fn metrics(events: &[Event]) -> Metrics {
     let holders = two_holders(&ordered).into_iter().flatten();
     metrics.two_holders =
         holders.map(|(address, it)| TwoHolders { address, held: TwoWritable::of(it, zero) }).collect();
+    for mark in PrimaryMark::ALL {
+        let marked = MarkedTwice::of(&ordered, mark);
+        metrics.two_pods.extend(marked.windows().map(|window| {
+            let open = marked.open.as_ref() == Some(window);
+            TwoPods { mark, held: TwoWritable { open, ..TwoWritable::of(window.clone(), zero) } }
+        }));
+    }
     metrics.clients = clients_met(&ordered, zero, &touched);
     metrics.member_lost_s = member_lost(&ordered, zero).map(|lost| zero.seconds(lost));
     if let Some((revert, back)) = member_back(&ordered) {

@@ -5,6 +5,7 @@ mod clients;
 mod figures;
 mod history;
 mod holders;
+mod kubernetes;
 mod metrics;
 pub(crate) mod patroni;
 mod primaries;
@@ -27,7 +28,8 @@ pub use figures::{Accepted, ClientResult, CutOff, Figure, Figures, Uncounted, st
 pub use history::{ClientHistory, History, Read, RoleHistory, Write};
 pub(crate) use history::{as_app, blind_spots, unseen};
 pub use holders::{AddressHolders, HANDOVER, two_holders};
-pub use metrics::{AllClients, Metrics, TwoHolders, TwoWritable, metrics};
+pub use kubernetes::{KubernetesView, MarkedTwice, PrimaryMark};
+pub use metrics::{AllClients, Metrics, TwoHolders, TwoPods, TwoWritable, metrics};
 pub(crate) use metrics::{before, member_back};
 pub use patroni::traceback::{Traceback, traceback};
 pub use primaries::{TwoPrimaries, two_primaries};

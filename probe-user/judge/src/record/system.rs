@@ -37,11 +37,12 @@ impl View {
 
     /// Returns, in words, what this cluster lacks to be healthy. Conditions that are not watched are ignored.
     pub fn lacks(&self, nodes: &[&str]) -> Vec<String> {
-        match self.kind {
+        let own = match self.kind {
             SystemKind::Patroni => self.lacks_under_patroni(nodes),
             SystemKind::Postgres => [self.lacks_by_roles(nodes), self.lacks_by_sql(nodes)].concat(),
             SystemKind::Commands | SystemKind::Nodes => self.lacks_by_roles(nodes),
-        }
+        };
+        self.kubernetes.lacks().chain(own).collect()
     }
 
     /// In a healthy cluster, one node leads, all others follow, and `ready` succeeds on each.

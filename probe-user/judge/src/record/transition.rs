@@ -141,6 +141,28 @@ pub enum TransitionKind {
     TwoHoldersBegin,
     /// These machines no longer hold the virtual address together. `from` is the address, and `to` says how long they did.
     TwoHoldersEnd,
+    /// The node's pod is `ready`, `not ready`, `being deleted` or `gone`. `to` says which.
+    PodChanged,
+    /// The node has a new pod.
+    PodCreated,
+    /// The kubelet has restarted the database's container.
+    ContainerRestarted,
+    /// The node's pod has the primary's label now.
+    PrimaryLabelled,
+    /// The node's pod no longer has the primary's label.
+    PrimaryUnlabelled,
+    /// The Service for writes leads to other pods. `from` is its name, and `to` names them. It is `null` if there are none.
+    WriteServiceChanged,
+    /// The same for the Service for reads.
+    ReadServiceChanged,
+    /// Two or more pods have the primary's label. `to` names them.
+    TwoLabelledBegin,
+    /// These pods no longer have the primary's label together. `from` names them, and `to` says how long they had.
+    TwoLabelledEnd,
+    /// The Service for writes leads to two or more pods. `to` names them.
+    TwoEndpointsBegin,
+    /// The Service for writes no longer leads to all of these pods. `from` names them, and `to` says how long it did.
+    TwoEndpointsEnd,
     /// etcd no longer answers netsplit.
     EtcdUnreachable,
     /// etcd answers netsplit again.

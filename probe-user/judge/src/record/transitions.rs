@@ -16,6 +16,7 @@
 
 mod addresses;
 mod changes;
+mod kubernetes;
 mod patroni;
 mod postgres;
 
@@ -26,7 +27,7 @@ use std::{
 };
 
 use super::{
-    AddressHolders, Outage, Transition, TransitionKind, View,
+    AddressHolders, MarkedTwice, Outage, PrimaryMark, Transition, TransitionKind, View,
     primaries::Holders,
     writes::Pace,
     zero::{hits, in_order, milliseconds, zero},
@@ -81,6 +82,8 @@ pub struct Follower {
     addresses: AddressHolders,
     /// The times with several holders of an address that were reported and go on, by the address.
     two_holders: BTreeSet<IpAddr>,
+    /// The times in which Kubernetes takes two pods for the primary.
+    marked: BTreeMap<PrimaryMark, MarkedTwice>,
 }
 
 impl Follower {
@@ -179,6 +182,7 @@ impl Follower {
         let before = view.clone();
         view.take(event);
         self.changed(event, &before, &view);
+        self.kubernetes(event, &before.kubernetes, &view.kubernetes);
         self.view = view;
     }
 

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Claims;
+use super::{Claims, KubernetesView};
 use netsplit_model::{
     clock::BootInstant,
     cluster::{PatroniSetup, Server},
     events::{
         ClientWrite, ClusterView, CommandResult, Environment, EtcdState, Event, EventKind, Inside,
-        InsideState, MemberKey, NodeRole, Observation, PortState, RestState, ServerState, Standbys,
+        InsideState, MemberKey, NodeRole, Observation, PodState, PortState, RestState, ServerState, Standbys,
         WalReceiver, Writable,
     },
     system::SystemKind,
@@ -59,6 +59,8 @@ pub struct View {
     pub synchronous_mode: bool,
     /// Whether it is a standby cluster, which only replays another one. None of its nodes is writable.
     pub standby_cluster: bool,
+    /// What Kubernetes says, if the nodes are pods.
+    pub kubernetes: KubernetesView,
 }
 
 impl View {
@@ -81,6 +83,9 @@ impl View {
                 | EventKind::Inside
                 | EventKind::Process
                 | EventKind::Server
+                | EventKind::Pod
+                | EventKind::Service
+                | EventKind::KubernetesUnseen
         )
     }
 
@@ -89,6 +94,9 @@ impl View {
         match &event.observation {
             Observation::LeaderKey(key) => {
                 self.leader = Some(key.after.as_ref().map(|key| key.holder.clone()));
+            }
+            Observation::Pod(_) | Observation::Service(_) | Observation::KubernetesUnseen(_) => {
+                self.kubernetes.take(event);
             }
             Observation::EtcdReachable(etcd) => self.etcd = Some(etcd.after == EtcdState::Reachable),
             Observation::Environment(on) => {
@@ -252,6 +260,10 @@ pub fn setup(events: &[&Event]) -> PatroniSetup {
     PatroniSetup {
         proxies: servers.map(|server| server.proxy.clone()).collect(),
         pooled: writes.any(|write| write.pooled),
+        probed: events
+            .iter()
+            .filter_map(|event| event.after::<Option<PodState>>()?.as_ref())
+            .any(|pod| pod.probed),
         ..environment.map(Environment::setup).unwrap_or_default()
     }
 }

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 
 use super::RunResult;
 use crate::record::{Accepted, Figure, Figures, Uncounted, WRITE_PAUSE};
+use netsplit_model::clock::in_short_seconds;
 
 /// A figure with its names.
 pub struct InWords<'f> {
@@ -24,6 +25,7 @@ enum Unit {
 
 const RTO: &str = "RTO";
 const STALE: &str = "stale reads";
+const KUBERNETES: &str = "Kubernetes";
 
 /// Returns all three, in the same order for every report.
 pub fn rows(figures: &Figures) -> [InWords<'_>; 3] {
@@ -41,6 +43,8 @@ pub fn all_rows(figures: &Figures) -> impl Iterator<Item = InWords<'_>> {
     let more = [
         ("age of the stalest read", STALE, &figures.stale_reads, WRITE_PAUSE.as_secs_f64()),
         ("two holders of an address", "virtual address", &figures.two_holders, 0.0),
+        ("two pods labelled primary", KUBERNETES, &figures.two_labelled, 0.0),
+        ("Service led to two pods", KUBERNETES, &figures.two_endpoints, 0.0),
     ];
     let more = more.into_iter().filter_map(|(name, term, figure, usual)| {
         let figure = figure.as_ref()?;
@@ -93,6 +97,18 @@ pub fn lost_elsewhere_in_short(figures: &Figures) -> Option<String> {
     lost.or_else(|| sum(|met| met.seen_then_lost).map(|seen| format!("{seen} read, then lost")))
 }
 
+/// Says how long Kubernetes took two pods for the primary, if it did.
+pub fn two_pods(figures: &Figures) -> Option<String> {
+    let said = |what, figure: &Option<Figure>| {
+        let figure = figure.as_ref().filter(|figure| figure.value.is_some_and(|value| value > 0.0))?;
+        let row = InWords { name: what, term: KUBERNETES, figure, unit: Unit::Seconds };
+        Some(format!("{what} for {}", row.value()))
+    };
+    let label = said("TWO PODS had the primary's label", &figures.two_labelled);
+    let service = said("the Service for writes led to TWO PODS", &figures.two_endpoints);
+    label.into_iter().chain(service).reduce(|label, service| format!("{label}, and {service}"))
+}
+
 impl InWords<'_> {
     /// Returns the number, such as `22.7 s`, `at least 5.4 s` or `unknown`.
     pub fn value(&self) -> String {
@@ -111,6 +127,7 @@ impl InWords<'_> {
     fn number(&self, value: f64) -> String {
         match self.unit {
             Unit::Seconds if value == 0.0 => "0 s".to_owned(),
+            Unit::Seconds if self.is_about_pods() => in_short_seconds(value),
             Unit::Seconds => format!("{value:.1} s"),
             Unit::Writes => format!("{value:.0}"),
         }
@@ -118,7 +135,12 @@ impl InWords<'_> {
 
     /// Returns whether it is more than the default allows: a lost write, or two writable nodes.
     pub fn needs_reason(&self) -> bool {
-        ![RTO, STALE].contains(&self.term) && self.figure.value.is_some_and(|value| value > 0.0)
+        ![RTO, STALE, KUBERNETES].contains(&self.term) && self.figure.value.is_some_and(|value| value > 0.0)
+    }
+
+    /// Returns whether Kubernetes took two pods for the primary. That has no limit, and is an alarm.
+    pub fn is_about_pods(&self) -> bool {
+        self.term == KUBERNETES
     }
 
     pub fn is_about_reads(&self) -> bool {
@@ -144,7 +166,7 @@ impl InWords<'_> {
 /// Returns the figures that every line must show: the outage always, the others unless they are 0.
 pub fn in_a_line(figures: &Figures) -> String {
     let is_mentioned = |row: &InWords<'_>| {
-        [RTO, STALE].contains(&row.term) || row.needs_reason() || row.figure.value.is_none()
+        [RTO, STALE, KUBERNETES].contains(&row.term) || row.needs_reason() || row.figure.value.is_none()
     };
     let words = all_rows(figures).filter(is_mentioned).map(|row| format!("{} {}", row.name, row.value()));
     words.chain(lost_elsewhere(figures)).collect::<Vec<_>>().join(", ")

@@ -34,7 +34,7 @@ pub use etcd::{EtcdState, LeaderKey, LeaderLease, MemberKey, UNSEEN_LEADER};
 pub use event::{Event, EventSink};
 pub use haproxy::ServerState;
 pub use kind::{Change, LaneState, Payload, Trouble};
-pub use kubernetes::{PodState, ServiceState};
+pub use kubernetes::{KubernetesUnseen, PodState, ServiceState};
 pub use patroni::{ClusterMember, ClusterView, LogEntry, MemberList, RestState};
 pub use pgbouncer::PoolerState;
 pub use postgres::{
@@ -100,6 +100,8 @@ kinds! {
     Pod(Option<PodState>),
     /// The nodes to which a Service of Kubernetes leads. `before` is about the same Service.
     Service(ServiceState),
+    /// The pod of `node`, or a Service, is unknown until the next `pod` or `service` event about it.
+    KubernetesUnseen(KubernetesUnseen),
     /// The number of clients of the pgbouncer on `node` that wait for a connection to PostgreSQL.
     Pooler(PoolerState),
     /// Whether etcd answers netsplit's observer.

@@ -1,7 +1,7 @@
 //! The state of the whole cluster: its leader, the writable nodes, and the holders of a virtual address.
 
 use super::{Band, BandKind, CLUSTER, Lane, Record, track::Tracks};
-use crate::system;
+use crate::{kubernetes, system};
 use netsplit_judge::record::{AddressHolders, View, two_holders, two_primaries};
 use netsplit_model::events::{EventKind, LaneState, NodeRole, State, Writable};
 
@@ -20,6 +20,7 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
             tracks.take(event);
         }
         tracks.derive(event, system::cluster_lane(&view, event));
+        tracks.derive(event, kubernetes::cluster_lane(&view.kubernetes, event));
         match event.kind() {
             EventKind::Role => tracks.see(event, EventKind::Role, LEADER, led_by(&view)),
             kind @ (EventKind::Inside | EventKind::Writable) => {

@@ -5,7 +5,7 @@ use super::{
     cluster::{ADDRESS, LEADER, WRITABLE},
     writes::WRITES,
 };
-use crate::{line_on, system, trace};
+use crate::{kubernetes, line_on, system, trace};
 use netsplit_judge::record::{Transition, TransitionKind};
 use netsplit_model::{
     events::{NodeRole, Payload, Writable},
@@ -79,6 +79,6 @@ fn general_place(what: TransitionKind) -> Option<MarkPlace> {
         TransitionKind::WritesStopped | TransitionKind::WritesBack => MarkPlace::Clients(WRITES),
         TransitionKind::RoleChanged => MarkPlace::Node(NodeRole::LANE?),
         TransitionKind::NodeWritable | TransitionKind::NodeNotWritable => MarkPlace::Node(Writable::LANE?),
-        _ => return None,
+        _ => kubernetes::place(what)?.0,
     })
 }

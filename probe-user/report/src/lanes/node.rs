@@ -1,7 +1,7 @@
 //! The state of a node, as it says it and as others see it.
 
 use super::{DerivedState, Lane, Record, track::Tracks};
-use crate::system;
+use crate::{kubernetes, system};
 use netsplit_judge::record::View;
 use netsplit_model::{
     events::{CommandResult, Event, EventKind, LaneState, Observation, State},
@@ -20,6 +20,7 @@ pub(super) fn lanes(record: &Record<'_>, node: &str) -> Vec<Lane> {
         if event.node.as_deref() == Some(node) {
             tracks.take(event);
             tracks.derive(event, command(event));
+            tracks.derive(event, kubernetes::unseen_pod(event));
         }
         tracks.derive(event, system::node_lane(record.system, &view, event, node));
     }

@@ -10,7 +10,7 @@ pub(crate) struct DerivedState {
     /// The kind of event that decides the lane's place among the others.
     about: EventKind,
     /// What sets the lane apart from others of that kind.
-    pub(super) key: String,
+    pub(crate) key: String,
     name: String,
     shown: LaneState,
 }

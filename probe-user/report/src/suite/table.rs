@@ -10,7 +10,7 @@ use netsplit_judge::{
     record::Accepted,
     scenario::{ExpectationVerdict, Judgement},
     suite::{Healing, RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
-    verdict::figures::{all_rows, compare, lost_elsewhere, lost_elsewhere_in_short, rows},
+    verdict::figures::{all_rows, compare, lost_elsewhere, lost_elsewhere_in_short, rows, two_pods},
 };
 
 pub(super) const HEADER: [&str; 9] =
@@ -99,6 +99,7 @@ pub(super) fn cells(one: &ScenarioRecord) -> [Vec<String>; 9] {
         None if measured.is_empty() || needs_reason(one) => measured.extend(one.reason.clone()),
         None => {}
     }
+    measured.extend(of_pods(one));
     if measured.is_empty() {
         measured.push(dash());
     }
@@ -110,6 +111,11 @@ pub(super) fn cells(one: &ScenarioRecord) -> [Vec<String>; 9] {
     let claim = vec![one.document.clone().unwrap_or_else(dash)];
     let [outage, lost, split] = of_scenario(one);
     [vec![id], test, vec![commands], claim, measured, outage, lost, split, verdict]
+}
+
+/// Says that Kubernetes took two pods for the primary, from the first run of a scenario in which it did.
+fn of_pods(one: &ScenarioRecord) -> Option<String> {
+    one.runs.iter().find_map(|run| two_pods(run.figures.as_ref()?))
 }
 
 /// Returns whether the row must also give the reason for its verdict, because its figures and expectations do not show it.
@@ -149,7 +155,8 @@ pub(super) fn reasons(result: &SuiteResult) -> Vec<String> {
         let lost = one.runs.iter().find_map(|run| lost_elsewhere(run.figures.as_ref()?))?;
         Some(format!("In {}, the client {lost}.", one.id))
     });
-    outages.chain(reasons).chain(lost).collect()
+    let pods = result.scenarios.iter().filter_map(|one| Some(format!("In {}, {}.", one.id, of_pods(one)?)));
+    outages.chain(reasons).chain(lost).chain(pods).collect()
 }
 
 /// Returns a sentence for each reason for which scenarios were left out, with their ids.

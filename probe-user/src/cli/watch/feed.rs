@@ -16,6 +16,7 @@ use crate::cli::{
     agent::{agent_here, check_whereabouts, namespace_of, this_machine},
     output::say,
 };
+use netsplit_fleet::kubernetes::ApiWatch;
 use netsplit_judge::record::Transition;
 use netsplit_model::{
     agent::{Agent, NamespaceId, RefusalReason, Refused, Request, TO_THE_END, Watching},
@@ -33,6 +34,7 @@ pub(super) struct Feed {
     writes: bool,
     /// The agent of this machine, while it watches.
     watch: Option<Box<dyn Agent>>,
+    _kubernetes: ApiWatch,
     /// The network namespace of the observers.
     namespace: Option<NamespaceId>,
     namespace_due: Instant,
@@ -76,6 +78,7 @@ impl Feed {
             namespace: namespace_of(inventory.observed_from()),
             namespace_due: Instant::now() + PERIOD,
             watch: Some(watch),
+            _kubernetes: ApiWatch::begin(&inventory, &sink),
             hosts,
             file,
             writes,

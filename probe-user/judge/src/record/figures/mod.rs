@@ -15,7 +15,7 @@ pub use client::{ClientResult, CutOff, stale_reads};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{History, TwoPrimaries, Zero, milliseconds};
+use super::{History, MarkedTwice, TwoPrimaries, Zero, milliseconds};
 use netsplit_model::{
     accept::Accept,
     clients::{APP, Counts, Does},
@@ -37,6 +37,12 @@ pub struct Figures {
     /// held one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub two_holders: Option<Figure>,
+    /// How long two pods had the primary's label at the same time, in seconds. It has no limit. Missing if netsplit watched no label.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub two_labelled: Option<Figure>,
+    /// How long the Service for writes led to two pods, in seconds. It has no limit. Missing if netsplit watched no such Service.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub two_endpoints: Option<Figure>,
     /// What clients met that the figures do not contain.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub uncounted: Vec<Uncounted>,
@@ -143,6 +149,8 @@ impl Figures {
             split_brain: run.map_or_else(unknown, split_brain).judge(accept.split_brain_s()),
             stale_reads: stale_reads.map(|figure| figure.judge(accept.stale_reads_s())),
             two_holders: run.and_then(two_holders).map(|figure| figure.judge(accept.split_brain_s())),
+            two_labelled: run.and_then(|run| two_pods(&run.0.roles.two_labelled, run)),
+            two_endpoints: run.and_then(|run| two_pods(&run.0.roles.two_endpoints, run)),
         }
     }
 
@@ -306,6 +314,15 @@ fn two_holders((history, zero): (&History, Zero)) -> Option<Figure> {
         |bound| bound,
         |seconds| Figure::exactly(seconds, "the addresses of all machines were watched"),
     ))
+}
+
+fn two_pods(marked: &MarkedTwice, (history, zero): (&History, Zero)) -> Option<Figure> {
+    let windows: Vec<_> = marked.windows().collect();
+    let unseen =
+        Vec::from_iter(marked.has_gap.then(|| "the API server was not watched all the time".to_owned()));
+    let seen = overlap(&windows, &unseen, "it was still so when the run ended", history, zero);
+    let exactly = |seconds| Figure::exactly(seconds, "the API server was watched all the time");
+    marked.was_seen.then(|| seen.map_or_else(|bound| bound, exactly))
 }
 
 /// Returns the sum of these times in seconds, or the figure if that is only a lower bound or unknown. `open` is the reason if one of the

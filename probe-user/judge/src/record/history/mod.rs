@@ -9,7 +9,7 @@ pub(crate) use read::{as_app, blind_spots, unseen};
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use super::TwoPrimaries;
+use super::{MarkedTwice, TwoPrimaries};
 use netsplit_model::{
     clients::{ClientPlan, Counts, Session},
     clock::BootInstant,
@@ -98,6 +98,10 @@ pub struct RoleHistory {
     pub two_holders: Option<Vec<(IpAddr, TwoPrimaries)>>,
     /// The machines whose addresses were not seen all the time.
     pub unseen_holders: Vec<String>,
+    /// The times in which several pods had the primary's label.
+    pub two_labelled: MarkedTwice,
+    /// The times in which the Service for writes led to several pods.
+    pub two_endpoints: MarkedTwice,
 }
 
 impl History {

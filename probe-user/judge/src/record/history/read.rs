@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ClientHistory, History, Read, RoleHistory, Write};
-use crate::record::{View, Zero, ZeroFrom, cut_ends, holders::two_holders, two_primaries};
+use crate::record::{
+    MarkedTwice, PrimaryMark, View, Zero, ZeroFrom, cut_ends, holders::two_holders, two_primaries,
+};
 use netsplit_model::{
     clients::{APP, ClientPlan, Session},
     clock::BootInstant,
@@ -173,6 +175,8 @@ fn roles(ordered: &[&Event], zero: Zero) -> RoleHistory {
             .filter(|_| on_standby_cluster(ordered))
             .map(|(node, _)| node.to_owned()),
         two_holders: two_holders(ordered),
+        two_labelled: MarkedTwice::of(ordered, PrimaryMark::Label),
+        two_endpoints: MarkedTwice::of(ordered, PrimaryMark::Service),
         unseen_holders: unseen_holders.into_iter().collect(),
     }
 }

@@ -68,6 +68,9 @@ pub struct PatroniSetup {
     /// run finds that out, so no file says it.
     #[serde(skip)]
     pub pooled: bool,
+    /// Whether the kubelet probes the REST API of the pods. A cut of its port makes a pod unready. A run finds that out, too.
+    #[serde(skip)]
+    pub probed: bool,
     /// The proxies of `HAProxy` that are watched, such as `primary`. The set is empty if they are unknown. They follow from `[haproxy]`.
     #[serde(skip)]
     pub proxies: BTreeSet<String>,

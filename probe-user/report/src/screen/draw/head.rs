@@ -6,7 +6,8 @@ use super::{
     Pane, ScreenData, ScreenLook, ScrollState,
     words::{cut_off, short, width},
 };
-use crate::{Tone, system};
+use crate::{Tone, kubernetes, system};
+use netsplit_judge::record::PrimaryMark;
 use netsplit_model::system::SystemKind;
 
 /// Returns the line with the cluster, the time and the keys.
@@ -77,6 +78,17 @@ pub(super) fn state(data: &ScreenData<'_>, room: usize) -> Vec<Line<'static>> {
     let writable = seen.view().writable();
     if writable.len() > 1 {
         say(format!("TWO WRITABLE PRIMARIES: {}", writable.join(" and ")), Tone::Alarm);
+    }
+    let of_pods = &seen.view().kubernetes;
+    for mark in PrimaryMark::ALL {
+        if let Some(nodes) = of_pods.marked(mark).filter(|nodes| nodes.len() > 1) {
+            say(kubernetes::alarm(mark, &nodes.join(" and ")), Tone::Alarm);
+        }
+    }
+    if !seen.cluster.pods().is_empty() && of_pods.pods.is_empty() && !seen.is_first_look(now) {
+        say("Kubernetes: the pods and their labels are unknown".to_owned(), Tone::Bad);
+    } else if let Some(line) = kubernetes::in_a_line(of_pods) {
+        say(line, Tone::Step);
     }
     if let Some((since, why)) = &seen.blind {
         let since = short(now.since(*since));

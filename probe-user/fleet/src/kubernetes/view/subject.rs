@@ -1,0 +1,289 @@
+//! Turns the objects of one watch into events. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::kubernetes::{Kubectl, PodObject};
+use netsplit_model::{
+    cluster::{Inventory, Kubernetes, Node},
+    events::{Event, KubernetesUnseen, PodState, ServiceState, Source, Trouble},
+};
+
+/// What one kubectl watches: the pods of a namespace, or the endpoints of a Service.
+pub(super) struct Subject {
+    pub(super) kubectl: Kubectl,
+    pub(super) resource: &'static str,
+    /// The option that selects the objects.
+    pub(super) selector: String,
+    settings: Kubernetes,
+    /// The machines in the namespace, by the names of their pods.
+    nodes: BTreeMap<String, Node>,
+    /// The objects, by their names.
+    objects: BTreeMap<String, Value>,
+    sent: Sent,
+    is_lost: bool,
+}
+
+/// What the last events said.
+enum Sent {
+    /// The state of each node's pod.
+    Pods(BTreeMap<String, Option<PodState>>),
+    Service {
+        name: String,
+        writes: bool,
+        last: Option<ServiceState>,
+    },
+}
+
+impl Subject {
+    /// Returns all that is watched of a cluster. The Services are in the namespace of the first pod.
+    pub(super) fn all(cluster: &Inventory) -> Vec<Self> {
+        let (pods, settings) = (cluster.pods(), cluster.kubernetes.clone().unwrap_or_default());
+        let subject = |namespace: &Option<String>, resource, selector: &str, sent| {
+            let there = pods.iter().filter(|(_, pod)| pod.namespace == *namespace);
+            Self {
+                kubectl: Kubectl { namespace: namespace.clone() },
+                resource,
+                selector: format!("--selector={selector}"),
+                settings: settings.clone(),
+                nodes: there.map(|(node, pod)| (pod.name.clone(), (*node).clone())).collect(),
+                objects: BTreeMap::new(),
+                sent,
+                is_lost: false,
+            }
+        };
+        let namespaces: BTreeSet<_> = pods.iter().map(|(_, pod)| &pod.namespace).collect();
+        let of_pods = namespaces.into_iter().map(|it| subject(it, "pods", "", Sent::Pods(BTreeMap::new())));
+        let services = [(&settings.service, true), (&settings.replica_service, false)];
+        let of_services = services.into_iter().filter_map(|(name, writes)| {
+            let (name, (_, first)) = name.clone().zip(pods.first())?;
+            let selector = format!("kubernetes.io/service-name={name}");
+            Some(subject(
+                &first.namespace,
+                "endpointslices",
+                &selector,
+                Sent::Service { name, writes, last: None },
+            ))
+        });
+        of_pods.chain(of_services).collect()
+    }
+
+    /// Returns the name of the Service, if it is one.
+    pub(super) fn service(&self) -> Option<&str> {
+        if let Sent::Service { name, .. } = &self.sent { Some(name) } else { None }
+    }
+
+    /// Takes a list of all objects, and returns the changes. After [`Self::lose`], it returns every state.
+    pub(super) fn replace(&mut self, objects: Vec<Value>) -> Vec<Event> {
+        self.objects = objects.into_iter().map(|object| (name_of(&object), object)).collect();
+        self.is_lost = false;
+        self.changes()
+    }
+
+    /// Takes the change of one object, and returns what that changes.
+    pub(super) fn change(&mut self, object: Value, is_deleted: bool) -> Vec<Event> {
+        let name = name_of(&object);
+        if is_deleted {
+            self.objects.remove(&name);
+        } else {
+            self.objects.insert(name, object);
+        }
+        self.changes()
+    }
+
+    /// Returns the events that say that the subject is unknown from now on, unless it is so already.
+    pub(super) fn lose(&mut self, why: &str) -> Vec<Event> {
+        if std::mem::replace(&mut self.is_lost, true) {
+            return Vec::new();
+        }
+        let unseen = |node, service, writes| {
+            Event::now(
+                node,
+                Source::Kubernetes,
+                None,
+                KubernetesUnseen { service, writes, why: why.to_owned() },
+            )
+        };
+        let (what, mut events) = match &mut self.sent {
+            Sent::Pods(last) => {
+                last.clear();
+                let each = self.nodes.values().map(|node| unseen(Some(node.name.as_str()), None, false));
+                ("the pods and their labels".to_owned(), each.collect())
+            }
+            Sent::Service { name, writes, last } => {
+                *last = None;
+                (format!("where the Service {name} leads"), vec![unseen(None, Some(name.clone()), *writes)])
+            }
+        };
+        events.push(Event::now(
+            None,
+            Source::Kubernetes,
+            None,
+            Trouble(format!("netsplit does not see {what}: {why}")),
+        ));
+        events
+    }
+
+    fn changes(&mut self) -> Vec<Event> {
+        let mut events = Vec::new();
+        match &mut self.sent {
+            Sent::Pods(last) => {
+                let state =
+                    |pod: &String, node: &Node| pod_state(self.objects.get(pod)?, node, &self.settings);
+                let mut now: Vec<_> =
+                    self.nodes.iter().map(|(pod, node)| (&node.name, state(pod, node))).collect();
+                // If one list shows that the label has moved, two pods must not seem to have had it.
+                now.sort_by_key(|(_, pod)| pod.as_ref().and_then(|pod| pod.primary));
+                for (node, pod) in now {
+                    let before = last.insert(node.clone(), pod.clone());
+                    if before.as_ref() != Some(&pod) {
+                        events.push(Event::now(Some(node), Source::Kubernetes, before, pod));
+                    }
+                }
+            }
+            Sent::Service { name, writes, last } => {
+                let nodes = served(&self.objects, &self.nodes);
+                let now = ServiceState { service: name.clone(), writes: *writes, nodes };
+                let before = last.replace(now.clone());
+                if before.as_ref() != Some(&now) {
+                    events.push(Event::now(None, Source::Kubernetes, before, now));
+                }
+            }
+        }
+        events
+    }
+}
+
+fn name_of(object: &Value) -> String {
+    object["metadata"]["name"].as_str().unwrap_or_default().to_owned()
+}
+
+fn entries(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn pod_state(object: &Value, node: &Node, settings: &Kubernetes) -> Option<PodState> {
+    let pod = PodObject::deserialize(object).ok()?;
+    let has = |label: &str| {
+        label
+            .split_once('=')
+            .is_some_and(|(key, value)| pod.metadata.labels.get(key).is_some_and(|it| it == value))
+    };
+    let database = pod.database(settings.container.as_deref()).and_then(|it| pod.status_of(&it.name));
+    Some(PodState {
+        uid: pod.metadata.uid.clone(),
+        address: pod.status.pod_ip,
+        ready: pod.is_ready(),
+        primary: settings.primary_label.as_deref().map(has),
+        terminating: pod.is_terminating(),
+        restarts: database.map_or(0, |status| status.restart_count),
+        probed: entries(&object["spec"]["containers"]).any(|container| probes(container, node.rest_port)),
+    })
+}
+
+/// Returns whether the kubelet asks this port whether a container is ready or alive.
+fn probes(container: &Value, port: u16) -> bool {
+    let is_port = |asked: &Value| {
+        let is_named = |known: &Value| known["name"] == *asked && known["containerPort"] == port;
+        *asked == port || asked.is_string() && entries(&container["ports"]).any(is_named)
+    };
+    let asks = |probe: &Value| is_port(&probe["httpGet"]["port"]) || is_port(&probe["tcpSocket"]["port"]);
+    asks(&container["readinessProbe"]) || asks(&container["livenessProbe"])
+}
+
+/// Returns the endpoints to which kube-proxy sends new connections: the ready ones, or else those that are being deleted and still serve.
+fn served(slices: &BTreeMap<String, Value>, nodes: &BTreeMap<String, Node>) -> BTreeSet<String> {
+    let name = |endpoint: &Value| {
+        let (pod, address) = (endpoint["targetRef"]["name"].as_str(), endpoint["addresses"][0].as_str()?);
+        let node = match pod {
+            Some(pod) => nodes.get(pod),
+            None => nodes.values().find(|node| address.parse() == Ok(node.address)),
+        };
+        Some(node.map_or(pod.unwrap_or(address), |node| &node.name).to_owned())
+    };
+    let those = |is_used: fn(&Value) -> bool| -> BTreeSet<String> {
+        let all = slices.values().flat_map(|slice| entries(&slice["endpoints"]));
+        all.filter(|endpoint| is_used(&endpoint["conditions"])).filter_map(name).collect()
+    };
+    // `ready` and `serving` are true if they are missing.
+    let ready = those(|is| is["ready"] != false);
+    if ready.is_empty() { those(|is| is["serving"] != false && is["terminating"] == true) } else { ready }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use netsplit_model::cluster::Timings;
+
+    fn subjects() -> Vec<Subject> {
+        let node = |n: u8| {
+            Node::new(&format!("n{n}"), format!("pod:shop/db-{n}").parse().unwrap(), [10, 0, 0, n].into())
+        };
+        let mut cluster = Inventory::new("main", Timings::DEFAULT, vec![node(0), node(1)]);
+        let (primary_label, service) = (Some("role=primary".to_owned()), Some("db".to_owned()));
+        cluster.kubernetes = Some(Kubernetes { primary_label, service, ..Kubernetes::default() });
+        Subject::all(&cluster)
+    }
+
+    fn words(events: &[Event]) -> Vec<String> {
+        let words = |event: &Event| {
+            let [_, after] = event.observation.in_words();
+            format!("{} {after}", event.node.as_deref().unwrap_or("-"))
+        };
+        events.iter().map(words).collect()
+    }
+
+    #[test]
+    fn a_pod_is_reported_when_it_changes_and_after_a_gap() {
+        let pod = |name, role| json!({"metadata": {"name": name, "labels": {"role": role}}});
+        let mut pods = subjects().remove(0);
+        let listed = || vec![pod("db-0", "primary"), pod("other", "primary")];
+        let all = ["n1 no pod", "n0 not ready, primary's label"];
+        assert_eq!(words(&pods.replace(listed())), all);
+        assert_eq!(pods.replace(listed()), []);
+        assert_eq!(words(&pods.change(pod("db-1", "replica"), false)), ["n1 not ready"]);
+        assert_eq!(words(&pods.change(pod("db-1", "replica"), true)), ["n1 no pod"]);
+        assert_eq!(
+            words(&pods.lose("down"))[..2],
+            ["n0 the pod is unknown: down", "n1 the pod is unknown: down"]
+        );
+        assert_eq!(pods.lose("still down"), []);
+        assert_eq!(words(&pods.replace(listed())), all);
+    }
+
+    #[test]
+    fn a_service_leads_where_kube_proxy_sends_connections() {
+        let of = |pod, is| json!({"addresses": ["10.9.9.9"], "targetRef": {"name": pod}, "conditions": is});
+        let leaving = || of("db-0", json!({"ready": false, "serving": true, "terminating": true}));
+        for (endpoints, expected) in [
+            (Value::Null, "no pod"),
+            (json!([of("db-0", json!({"ready": false}))]), "no pod"),
+            (json!([leaving()]), "n0"),
+            (
+                json!([leaving(), of("db-1", json!({})), of("pooler", json!({"ready": true}))]),
+                "n1 and pooler",
+            ),
+            (json!([{"addresses": ["10.0.0.1"]}, {"addresses": ["10.0.0.7"]}]), "10.0.0.7 and n1"),
+        ] {
+            let events = subjects().remove(1).replace(vec![json!({"endpoints": endpoints})]);
+            assert_eq!(words(&events), [format!("- db leads to {expected}")]);
+        }
+    }
+
+    #[test]
+    fn a_probe_names_its_port_by_number_or_by_name() {
+        let ports = json!([{"name": "api", "containerPort": 8008}, {"containerPort": 8008}]);
+        for (probe, expected) in [
+            (json!({"httpGet": {"port": 8008}}), true),
+            (json!({"tcpSocket": {"port": "api"}}), true),
+            (json!({"httpGet": {"port": 8000}}), false),
+            (json!({"exec": {"command": ["true"]}}), false),
+        ] {
+            assert_eq!(probes(&json!({"ports": ports, "readinessProbe": probe}), 8008), expected, "{probe}");
+        }
+    }
+}

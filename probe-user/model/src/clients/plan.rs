@@ -220,6 +220,9 @@ impl Inventory {
     }
 
     fn route_for_reads(&self) -> Route {
+        if let Some(reads) = self.kubernetes.as_ref().and_then(|kubernetes| kubernetes.reads.clone()) {
+            return Route::Connect(reads);
+        }
         let address = self.haproxy.as_ref().and_then(|haproxy| haproxy.replica);
         address.map_or(Route::Standbys, |address| Route::Reads(address, self.written_to()))
     }

@@ -44,6 +44,13 @@ fn every_run_that_may_write_has_the_same_clients() {
 }
 
 #[test]
+fn the_reader_of_pods_takes_the_route_for_reads() {
+    let all = plans("[kubernetes]\nreads = 'host=10.96.0.7 password=secret'");
+    let reader = all.iter().find(|plan| plan.name == "reader").unwrap();
+    assert!(reader.route.starts_with("host=10.96.0.7") && !reader.route.contains("secret"), "{reader:?}");
+}
+
+#[test]
 fn an_empty_connect_leaves_out_every_client() {
     let text = "[client]\nconnect = ''\n[[clients]]\nname = 'shop'";
     assert_eq!(plans(text), []);

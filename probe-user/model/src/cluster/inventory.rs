@@ -180,6 +180,9 @@ impl Inventory {
         for connect in self.clients.iter_mut().filter_map(|client| client.connect.as_mut()) {
             *connect = super::without_password(connect);
         }
+        for reads in self.kubernetes.iter_mut().filter_map(|kubernetes| kubernetes.reads.as_mut()) {
+            *reads = super::without_password(reads);
+        }
         let of_postgres = self.postgres.iter_mut().map(|login| &mut login.password);
         for password in of_postgres.chain(self.etcd.login.iter_mut().map(|login| &mut login.password)) {
             "(not kept)".clone_into(password);

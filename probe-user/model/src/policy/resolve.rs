@@ -22,8 +22,8 @@ use std::{
 
 use ipnet::IpNet;
 
-use super::{LOOPBACK, NodePlan, Peer, Plan, PlannedRule, Policy, Port, PortRange, Roles, Rule, Terms};
-use crate::cluster::{Inventory, Node, Target};
+use super::{LOOPBACK, NodePlan, Peer, Plan, PlannedRule, Policy, Port, PortRange, Role, Roles, Rule, Terms};
+use crate::cluster::{Inventory, Node, Store, Target};
 use targets::RuleTarget;
 
 /// Resolves a policy.
@@ -64,6 +64,8 @@ fn placed<'a>(
     targets: &'a Targets<'_>,
     roles: &Roles,
 ) -> Result<Vec<(RuleTarget<'a>, PlannedRule)>, Why> {
+    let narrowed = to_api_server(rule, targets);
+    let rule = narrowed.as_ref().unwrap_or(rule);
     let nodes: Vec<_> = targets.cluster.iter().flat_map(|cluster| &cluster.nodes).collect();
     let mut placed = Vec::new();
     for target in targets.of_rule(&rule.node, roles)? {
@@ -91,6 +93,16 @@ fn placed<'a>(
         _ => None,
     });
     Err(without_host.unwrap_or_else(|| Why::OnlyItself { node: rule.node.clone() }))
+}
+
+/// Returns the rule with the API server as its peer, if it names no peers and only the API server's ports. Other servers have port 443, too.
+fn to_api_server(rule: &Rule, targets: &Targets<'_>) -> Option<Rule> {
+    let Terms { peers, peer_ports, .. } = &rule.terms;
+    let is_store = |port: &Port| of_system(*port, targets) == Ok(Port::Store);
+    let means_it = peers.is_empty() && !peer_ports.is_empty() && peer_ports.iter().all(is_store);
+    // The API server is never on a pod's `lo`.
+    let terms = || Terms { peers: vec![Peer::Node(Role::Dcs)], loopback: false, ..rule.terms.clone() };
+    (means_it && targets.api_server().is_some()).then(|| Rule { node: rule.node.clone(), terms: terms() })
 }
 
 /// Returns the rule's peers as prefixes, in its order and without repetition: empty for everyone, `None` if the only peer is the
@@ -157,6 +169,7 @@ fn port_numbers(ports: &[Port], nodes: &[&Node], targets: &Targets<'_>) -> Resul
     let usual = Node::new("", Target::Local, IpAddr::from([0; 4]));
     let nodes: &[&Node] = if nodes.is_empty() { &[&usual] } else { nodes };
     let store = targets.cluster.and_then(|cluster| cluster.setup().store);
+    let store = targets.api_server().map(|_| Store::Kubernetes).or(store);
     let mut all = Vec::new();
     for range in ports.iter().flat_map(|port| nodes.iter().flat_map(|node| port.on(node, store))) {
         // `postgres` can be a number that the rule has, too.
@@ -185,6 +198,7 @@ fn of_system(port: Port, targets: &Targets<'_>) -> Result<Port, Why> {
     match port {
         Port::Range(_) => Ok(port),
         Port::Postgres if has_sql => Ok(port),
+        Port::Store if targets.api_server().is_some() => Ok(port),
         Port::Postgres | Port::Patroni | Port::Store if system.is_none() => Ok(port),
         _ => {
             let known =

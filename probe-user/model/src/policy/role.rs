@@ -39,7 +39,7 @@ pub enum Role {
     All,
     /// A node by its name in the inventory.
     Name(String),
-    /// `@dcs`: the hosts of etcd that the inventory names, except those that are nodes.
+    /// `@dcs`: the hosts of etcd that the inventory names, except those that are nodes; or the API server of Kubernetes.
     Dcs,
     /// `@haproxy`: the hosts of `HAProxy` that the inventory names, except those that are nodes.
     Haproxy,

@@ -46,6 +46,12 @@ pub(in crate::policy) enum Why {
     NamedEndpoint { endpoint: String },
     #[error("it names `@dcs`, but the inventory does not say where the configuration store runs")]
     UnknownStore,
+    #[error(
+        "`@dcs` and `store` mean the API server of Kubernetes, but the inventory does not have its addresses"
+    )]
+    UnknownApi,
+    #[error("`@dcs` is the API server of Kubernetes, and netsplit changes nothing there")]
+    OnApiServer,
     #[error("it names the port `{name}`, but the cluster has no port with this name")]
     UnknownPort { name: String, known: Vec<String> },
     #[error("it names `@source`, but the standby cluster replays only an archive")]
@@ -128,6 +134,11 @@ impl Why {
                 "write the addresses of its hosts instead of \"@dcs\"; a rule with peer_ports = [\"store\"] and \
                  loopback = true cuts a node from it wherever it runs"
             }
+            Self::UnknownApi => {
+                "add `api = [\"ADDRESS\"]` to [kubernetes], with the value of KUBERNETES_SERVICE_HOST in a pod, or run \
+                 `netsplit discover` again"
+            }
+            Self::OnApiServer => "cut the pods off from it: name them in `node`, and `@dcs` in `peers`",
             Self::OnlyArchive => "write the addresses of the archive's hosts instead of \"@source\"",
             Self::TwoSides { .. } => {
                 "a node can have several roles: name the nodes, or roles that exclude each other, such as \

@@ -2,7 +2,10 @@
 
 use super::{Targets, resolve, too_large};
 use crate::{
-    cluster::{EtcdEndpoints, HaproxyEndpoints, Inventory, LabFacts, LocalConnection, Node, Target, Timings},
+    cluster::{
+        EtcdEndpoints, HaproxyEndpoints, Inventory, Kubernetes, LabFacts, LocalConnection, Node, Store,
+        Target, Timings,
+    },
     policy::{Policy, Roles, parse},
 };
 
@@ -58,6 +61,34 @@ fn rules_name_several_nodes_and_other_hosts() {
     for rule in ["node = '@dcs'", "node = 'pg1'\npeers = ['@dcs']"] {
         assert_eq!(planned(rule, &cluster), "the inventory has no host for `@dcs` that is not a node");
     }
+}
+
+#[test]
+fn the_store_of_pods_is_the_api_server() {
+    let pod =
+        |n: u8| Node::new(&format!("pg{n}"), format!("pod:pg{n}").parse().unwrap(), [10, 0, 0, n].into());
+    let mut cluster = Inventory::new("main", Timings::DEFAULT, (1..=3).map(pod).collect());
+    cluster.patroni.store = Some(Store::Kubernetes);
+    let by_port = "node = 'pg1'\npeer_ports = ['store']\nloopback = true";
+    for rule in [by_port, "node = 'pg1'\npeers = ['@dcs']"] {
+        assert!(planned(rule, &cluster).ends_with("does not have its addresses"), "{rule}");
+    }
+    let api = vec![[10, 96, 0, 1].into(), [10, 87, 0, 1].into()];
+    cluster.kubernetes = Some(Kubernetes { api, ..Kubernetes::default() });
+    for (rule, expected) in [
+        (by_port, "pod:pg1 [10.96.0.1/32, 10.87.0.1/32]"),
+        ("node = 'pg1'\npeers = ['@dcs']", "pod:pg1 [10.96.0.1/32, 10.87.0.1/32]"),
+        ("node = 'pg1'\npeers = ['pg2']\npeer_ports = ['store']", "pod:pg1 [10.0.0.2/32]"),
+        ("node = 'pg1'\npeer_ports = ['store', 'postgres']", "pod:pg1 []"),
+        ("node = '@dcs'", "`@dcs` is the API server of Kubernetes, and netsplit changes nothing there"),
+    ] {
+        assert_eq!(planned(rule, &cluster), expected, "{rule}");
+    }
+    // Both addresses are one end of an edge.
+    let edge = "[[topology]]\nkind = 'edge'\nbetween = ['pg1', '@dcs']\naction = 'drop'";
+    let targets = Targets { cluster: Some(&cluster), local: Target::Local };
+    let plan = resolve(&parse("p.toml", edge).unwrap(), &targets, &Roles::default()).unwrap();
+    assert_eq!(plan.nodes[0].rules.iter().map(|rule| rule.peers.len()).collect::<Vec<_>>(), [2, 2]);
 }
 
 fn rules(count: usize, node: &str, more: &str) -> Policy {

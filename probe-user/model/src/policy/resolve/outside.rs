@@ -3,7 +3,10 @@
 use std::net::IpAddr;
 
 use super::{super::Role, Targets, error::Why};
-use crate::cluster::{Inventory, Node, Target, endpoint_address};
+use crate::{
+    cluster::{Inventory, Node, Store, Target, endpoint_address},
+    system::SystemKind,
+};
 
 impl<'a> Targets<'a> {
     /// Returns the addresses of the hosts that such a role means. Nodes are never among them, so there may be none.
@@ -19,7 +22,13 @@ impl<'a> Targets<'a> {
                 Some(sources) if sources.is_empty() => return Err(Why::OnlyArchive),
                 sources => sources.clone().unwrap_or_default(),
             },
-            // An inventory names only the hosts of etcd, and of no other store.
+            (Role::Dcs, _) if let Some(api) = cluster.api_server() => {
+                if api.is_empty() {
+                    return Err(Why::UnknownApi);
+                }
+                api.to_vec()
+            }
+            // An inventory names the hosts of no other store than these two.
             (Role::Dcs, _) if cluster.etcd.is_empty() => return Err(Why::UnknownStore),
             (Role::Dcs, _) => {
                 let endpoints = cluster.etcd.endpoints.iter().map(|endpoint| {
@@ -34,8 +43,15 @@ impl<'a> Targets<'a> {
         Ok(hosts)
     }
 
+    pub(in crate::policy) fn api_server(&self) -> Option<&'a [IpAddr]> {
+        self.cluster?.api_server()
+    }
+
     /// Returns the machines of these hosts, at least one. Fails if netsplit cannot enter one of them.
     pub(super) fn outside_machines(&self, role: &Role) -> Result<Vec<&'a Node>, Why> {
+        if *role == Role::Dcs && self.api_server().is_some() {
+            return Err(Why::OnApiServer);
+        }
         let machines = self.cluster_for(role)?.machines();
         let mut found: Vec<&Node> = Vec::new();
         for address in self.outside(role)? {
@@ -50,6 +66,14 @@ impl<'a> Targets<'a> {
 }
 
 impl Inventory {
+    /// Returns the addresses of Kubernetes' API server if `@dcs` and `store` mean it: Patroni keeps its keys there, or the pods have no
+    /// Patroni. The list is empty if the inventory does not name them.
+    pub fn api_server(&self) -> Option<&[IpAddr]> {
+        let is_store = self.kind() != SystemKind::Patroni || self.patroni.store == Some(Store::Kubernetes);
+        let named = self.kubernetes.as_ref().map(|kubernetes| kubernetes.api.as_slice());
+        named.or_else(|| (!self.pods().is_empty()).then_some(&[])).filter(|_| is_store)
+    }
+
     /// Returns the names of the machines that `@dcs` or `@haproxy` means, or why there are none, with the fix.
     pub fn machines_of(&self, role: &Role) -> Result<Vec<String>, String> {
         let cluster = self.with_lab_machines();

@@ -17,6 +17,8 @@ pub(super) enum ResolvedMember {
     Node(String, IpNet),
     /// A host outside the inventory.
     Outside(IpNet),
+    /// The API server of Kubernetes, by its first address. It is one member, however many addresses it has.
+    ApiServer(IpNet),
 }
 
 impl ResolvedMember {
@@ -26,7 +28,7 @@ impl ResolvedMember {
 
     fn prefix(&self) -> &IpNet {
         match self {
-            Self::Node(_, prefix) | Self::Outside(prefix) => prefix,
+            Self::Node(_, prefix) | Self::Outside(prefix) | Self::ApiServer(prefix) => prefix,
         }
     }
 
@@ -39,6 +41,7 @@ impl ResolvedMember {
         match self {
             Self::Node(name, _) => Peer::Node(Role::Name(name.clone())),
             Self::Outside(prefix) => Peer::Prefix(*prefix),
+            Self::ApiServer(_) => Peer::Node(Role::Dcs),
         }
     }
 }
@@ -94,6 +97,9 @@ impl MemberResolver<'_> {
             Member::Prefix(prefix) => Ok(vec![host(*prefix)]),
             Member::Haproxy => outside(Role::Haproxy),
             Member::Source => outside(Role::Source),
+            Member::Dcs if let Some([first, ..]) = cluster.api_server() => {
+                Ok(vec![ResolvedMember::ApiServer((*first).into())])
+            }
             Member::Dcs => outside(Role::Dcs),
         }
     }

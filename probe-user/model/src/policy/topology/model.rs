@@ -62,7 +62,7 @@ pub enum Shape {
 pub enum Member {
     /// Nodes of the inventory, by role or by name; never `local`.
     Node(Role),
-    /// `@dcs`: the hosts of etcd that the inventory names, except those that are nodes.
+    /// `@dcs`: the hosts of etcd that the inventory names, except those that are nodes; or the API server of Kubernetes.
     Dcs,
     /// `@haproxy`: the hosts of `HAProxy` that the inventory names, except those that are nodes.
     Haproxy,

@@ -38,6 +38,14 @@ pub fn check(cluster: &Inventory, is_lab: bool, directory: &Path) -> Result<(), 
         };
         return Err(blind(why, lab));
     }
+    if system.is_none() && cluster.api_server().is_some_and(<[_]>::is_empty) {
+        return Err(Refusal {
+            why: format!(
+                "a hunt on `{name}` could not cut a pod off from the API server: its addresses are unknown"
+            ),
+            fix: "add `api` to [kubernetes], or run `netsplit discover` again",
+        });
+    }
     // The hunt itself reports a journal that it cannot read.
     let earlier = read_journal(directory).unwrap_or_default().into_iter().find_map(|entry| match entry {
         HuntJournalEntry::On(environment) => Some(environment.system),

@@ -122,8 +122,8 @@ impl<'run> Attempt<'run> {
 
     /// Returns what is known of the cluster. Only its record shows whether the client goes through a pooler.
     fn setup(&self) -> Setup {
-        let Setup { pooled, .. } = setup(&in_order(&self.live.events));
-        Setup { pooled, ..self.inventory.setup() }
+        let Setup { pooled, probed, .. } = setup(&in_order(&self.live.events));
+        Setup { pooled, probed, ..self.inventory.setup() }
     }
 
     /// Waits for a healthy cluster until this moment, then runs the steps.

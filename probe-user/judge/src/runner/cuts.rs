@@ -73,7 +73,7 @@ impl<'run> Cuts<'run> {
 
     /// Reverts the cut with this name, or all. Returns what failed, each with the reason.
     ///
-    /// A cut may have ended before, on some of its nodes or on all: with its lease, with a reset of the host, or by an earlier request whose
+    /// A cut may have ended before, on some of its nodes or on all: with its lease, with a reset of the host, with its pod, or by an earlier request whose
     /// answer was lost. The record has each of these ends. If it has none, another command has ended the cut, and the run has failed.
     pub(super) fn revert(&mut self, name: Option<&str>) -> Vec<(String, Refused)> {
         let (wanted, kept) = std::mem::take(&mut self.held)
@@ -89,6 +89,8 @@ impl<'run> Cuts<'run> {
             let ended = match answer {
                 Ok(ended) => ended,
                 Err(refused) if refused.reason == RefusalReason::NoSuchCut => Vec::new(),
+                // A new pod may not answer yet, and does not have the cut.
+                Err(_) if self.went_with_a_pod(&held) => Vec::new(),
                 Err(refused) => {
                     failed.push((format!("{} cannot be reverted, and its lease ends it", held.id), refused));
                     // The drop tries once more.
@@ -140,6 +142,13 @@ impl<'run> Cuts<'run> {
         let ends = |event: &&Event| event.after::<Reverted>().is_some_and(|reverted| reverted.cut == id);
         let ended: Vec<_> = events.iter().filter(ends).filter_map(|event| event.node.as_deref()).collect();
         held.nodes.iter().map(|node| &*node.node).filter(|node| !ended.contains(node)).collect()
+    }
+
+    /// Returns whether the record has an end of a cut on all its nodes, and one of them is the end of a pod.
+    fn went_with_a_pod(&self, held: &AppliedCut) -> bool {
+        let (events, id) = (self.recorder.events(), held.id.to_string());
+        let mut ends = events.iter().filter_map(Event::after::<Reverted>);
+        ends.any(|end| end.cut == id && end.why == Reverted::POD_GONE) && self.without_end(held).is_empty()
     }
 
     /// Returns whether every cut was reverted.

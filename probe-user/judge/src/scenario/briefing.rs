@@ -69,10 +69,16 @@ impl Briefing {
             ..roles.clone()
         };
         let setup = cluster.setup();
-        // Only a run shows whether clients go through a pooler.
-        let outages = [false, true].map(|pooled| {
-            longest_outage(scenario, Scope::of(cluster), &PatroniSetup { pooled, ..setup.clone() })
-        });
+        // Only a run shows whether clients go through a pooler, and what the kubelet probes.
+        let has_pods = !cluster.pods().is_empty();
+        let outages =
+            [(false, false), (true, false), (false, has_pods), (true, has_pods)].map(|(pooled, probed)| {
+                longest_outage(
+                    scenario,
+                    Scope::of(cluster),
+                    &PatroniSetup { pooled, probed, ..setup.clone() },
+                )
+            });
         let machines = cluster.with_lab_machines();
         let mut steps = Vec::new();
         for (step, policy) in scenario.steps.iter().zip(&prepared.policies) {

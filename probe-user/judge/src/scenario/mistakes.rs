@@ -29,6 +29,7 @@ impl PreparedScenario {
         let mut all = cluster.map(|cluster| self.unknown_names(cluster)).unwrap_or_default();
         all.dedup();
         all.extend(cluster.iter().flat_map(|cluster| self.foreign_parts(cluster)));
+        all.extend(cluster.iter().flat_map(|cluster| self.without_pod(cluster)));
         all.extend(self.overflow(cluster));
         all
     }

@@ -10,6 +10,7 @@ mod model;
 mod node_condition;
 mod outage;
 mod patroni;
+mod pods;
 mod prepared;
 mod read;
 mod step;

@@ -79,6 +79,9 @@ impl PreparedScenario {
 
     /// Returns what the scenario and its policies need and this cluster does not have, each with the fix; empty if it can run there.
     pub fn unmet(&self, inventory: &Inventory) -> Vec<String> {
+        if let Some(why) = self.not_in_pods(inventory) {
+            return vec![why];
+        }
         let unmet = self.scenario.unmet(inventory);
         if !unmet.is_empty() {
             // A policy may need the same.

@@ -25,6 +25,10 @@ pub enum Needs {
     Process(Server),
     /// netsplit must be able to start PostgreSQL itself.
     OwnStart,
+    /// The cluster must have a configuration store: that of Patroni, or the API server of Kubernetes.
+    Store,
+    /// The step's nodes must be pods.
+    Pod,
 }
 
 const ELSEWHERE: &str = "leave it out, or use `run` or `that = \"command\"` with your system's own tools";
@@ -40,7 +44,9 @@ impl Needs {
                 let fix = "add [system] with `role` to the inventory, or name nodes instead of roles";
                 lacks(&format!("needs to know which node leads, but {}", cluster.why_no_roles()?), fix)
             }
-            (Self::Nothing, _)
+            (Self::Store, _) if cluster.api_server().is_some() => None,
+            (Self::Store, _) => Self::Patroni.lacking(cluster),
+            (Self::Nothing | Self::Pod, _)
             | (Self::Postgres | Self::Patroni, SystemKind::Patroni)
             | (Self::Postgres, SystemKind::Postgres) => None,
             (Self::Patroni, _) => lacks("needs Patroni, which this cluster does not have", ELSEWHERE),
@@ -80,7 +86,8 @@ impl Needs {
 fn of_roles<'r>(roles: impl IntoIterator<Item = &'r Role>) -> Needs {
     let need = |role: &Role| match role {
         Role::Local | Role::Any | Role::All | Role::Name(_) | Role::Several(_) | Role::Haproxy => None,
-        Role::Sync | Role::Dcs | Role::Source => Some(Needs::Patroni),
+        Role::Sync | Role::Source => Some(Needs::Patroni),
+        Role::Dcs => Some(Needs::Store),
         _ => Some(Needs::Roles),
     };
     roles.into_iter().flat_map(Role::entries).find_map(need).unwrap_or(Needs::Nothing)

@@ -32,6 +32,8 @@ pub struct When {
     pub haproxy: Option<bool>,
     /// Whether clients reach PostgreSQL by its Unix socket, through a pooler on its node. A cut of PostgreSQL's port does not stop them.
     pub pooled: Option<bool>,
+    /// Whether the nodes are pods whose readiness or liveness probe asks the port of Patroni's REST API.
+    pub probed: Option<bool>,
     /// Whether another node takes over at once if the leader's PostgreSQL crashes (`primary_start_timeout: 0`).
     pub failover_on_crash: Option<bool>,
     /// Whether the cluster list loses a member whose Patroni is silent for the `ttl`. Kubernetes lists a member as long as its pod exists.
@@ -64,7 +66,7 @@ impl When {
         let (failsafe, synchronous, haproxy) = (flag("failsafe"), flag("synchronous"), flag("haproxy"));
         let (synchronous_strict, watchdog) = (flag("synchronous_strict"), flag("watchdog"));
         let (pooled, failover_on_crash) = (flag("pooled"), flag("failover_on_crash"));
-        let members_expire = flag("members_expire");
+        let (members_expire, probed) = (flag("members_expire"), flag("probed"));
         let empty = conditions.is_empty();
         conditions.finish();
         let when = Self {
@@ -76,6 +78,7 @@ impl When {
             synchronous_strict: synchronous_strict?,
             watchdog: watchdog?,
             pooled: pooled?,
+            probed: probed?,
             failover_on_crash: failover_on_crash?,
             members_expire: members_expire?,
         };
@@ -100,14 +103,15 @@ impl When {
             && self.synchronous_strict.is_none_or(|wanted| wanted == (setup.synchronous_strict == Some(true)))
             && self.watchdog.is_none_or(|wanted| wanted == (setup.watchdog == Some(true)))
             && self.pooled.is_none_or(|wanted| wanted == setup.pooled)
+            && self.probed.is_none_or(|wanted| wanted == setup.probed)
             && self.failover_on_crash.is_none_or(|wanted| wanted == (setup.primary_start_timeout == Some(0)))
             && self.members_expire.is_none_or(|wanted| wanted == (setup.store != Some(Store::Kubernetes)))
     }
 
     /// Returns the unknown settings that decide whether this cluster meets the conditions, by their keys in `[patroni]`.
     pub(super) fn undecided(&self, setup: &PatroniSetup) -> Vec<&'static str> {
-        // Only a run finds out whether its client goes through a pooler.
-        let mut known = Self { pooled: None, ..self.clone() };
+        // Only a run finds out whether its client goes through a pooler, and what the kubelet probes.
+        let mut known = Self { pooled: None, probed: None, ..self.clone() };
         let are_unknown = [
             ("version", setup.version.is_none() && known.patroni.take().is_some()),
             ("local", setup.local.is_none() && known.local.take().is_some()),
@@ -132,6 +136,7 @@ impl When {
             && fit(self.synchronous_strict.as_ref(), other.synchronous_strict.as_ref())
             && fit(self.watchdog.as_ref(), other.watchdog.as_ref())
             && fit(self.pooled.as_ref(), other.pooled.as_ref())
+            && fit(self.probed.as_ref(), other.probed.as_ref())
             && fit(self.failover_on_crash.as_ref(), other.failover_on_crash.as_ref())
             && fit(self.members_expire.as_ref(), other.members_expire.as_ref());
         let patroni = match (&self.patroni, &other.patroni) {

@@ -378,9 +378,9 @@ fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
     lines
         .extend(named(false).map(|nodes| format!("  stop, start, kill or reboot servers or hosts: {nodes}")));
     let steps = dry_run.scenarios.iter().flat_map(|one| &one.steps);
-    let of_links: BTreeSet<_> =
-        steps.map(|step| &step.step).filter(|step| step.starts_with("link ")).collect();
-    lines.extend(of_links.into_iter().map(|step| format!("  {step}")));
+    let is_special = |step: &&String| step.starts_with("link ") || step.starts_with("delete the pod");
+    let special: BTreeSet<_> = steps.map(|step| &step.step).filter(is_special).collect();
+    lines.extend(special.into_iter().map(|step| format!("  {step}")));
     let commands = dry_run.scenarios.iter().flat_map(|one| &one.commands);
     let commands: BTreeSet<_> =
         commands.map(|it| format!("  {} on {}", it.what, it.node.as_deref().unwrap_or_default())).collect();

@@ -31,12 +31,12 @@ impl SystemSpace {
     pub(super) fn of(cluster: &Inventory) -> Self {
         let cluster = cluster.clone().spelled_out();
         let ports = cluster.system.iter().flat_map(|system| system.ports.keys().copied().map(Ports::Named));
-        // Any node can lead, so each must have the server. A lab or systemd must start it again after `kill` and `stop`.
+        // Any node can lead, so each must have the server. A lab or systemd must start it again after `kill` and `stop`. A pod has neither.
         let can = |verb: ServerVerb, name: &Word| {
             cluster.nodes.iter().all(|node| {
                 node.server.get(name).is_some_and(|spec| {
                     verb == ServerVerb::Pause
-                        || spec.unit.is_some()
+                        || spec.unit.is_some() && node.transport.pod().is_none()
                         || cluster.lab.is_some() && spec.start.is_some()
                 })
             })

@@ -28,7 +28,8 @@ pub(super) struct Patroni;
 
 impl Hunted for Patroni {
     fn faults(&self, cluster: &Inventory) -> Box<dyn Faults> {
-        Box::new(Space::of(cluster))
+        let space = Space::of(cluster);
+        if cluster.pods().is_empty() { Box::new(space) } else { Box::new(space::InPods(space)) }
     }
 
     fn tolerable(&self, cluster: &Inventory) -> Accept {

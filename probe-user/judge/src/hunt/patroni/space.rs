@@ -20,6 +20,25 @@ pub struct Space {
     pub power: bool,
 }
 
+/// What can be done to pods: netsplit cannot keep a killed Patroni down there, nor start it.
+pub(super) struct InPods(pub(super) Space);
+
+impl Faults for InPods {
+    fn disruptions(&self, first: bool) -> Vec<Disruption> {
+        let mut all = self.0.disruptions(first);
+        all.retain(|one| !matches!(one, Disruption::Act(act) if act.what == ActionKind::KillPatroni));
+        all
+    }
+
+    fn likely(&self) -> Vec<Recipe> {
+        likely(&self.disruptions(true))
+    }
+
+    fn simpler(&self, cut: RecipeCut) -> Vec<RecipeCut> {
+        self.0.simpler(cut)
+    }
+}
+
 impl Space {
     pub(in crate::hunt) fn of(cluster: &Inventory) -> Self {
         let from_proxy = Disruption::Cut(RecipeCut::isolation(PeerGroup::Proxy));

@@ -5,6 +5,7 @@
 mod link;
 mod model;
 mod patroni;
+mod pod;
 mod process;
 mod reboot;
 mod run;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::{
-    ClusterAction, link, patroni, process, reboot, run,
+    ClusterAction, link, patroni, pod, process, reboot, run,
     spec::{ActionSpec, NodeField},
 };
 use crate::scenario::Expression;
@@ -16,7 +16,7 @@ use netsplit_model::{
 };
 
 /// Every action.
-const ACTIONS: [ActionSpec; 15] = [
+const ACTIONS: [ActionSpec; 16] = [
     run::RUN,
     process::KILL,
     process::PAUSE,
@@ -32,6 +32,7 @@ const ACTIONS: [ActionSpec; 15] = [
     reboot::CLEAN,
     reboot::POWER,
     link::LINK,
+    pod::DELETE,
 ];
 
 /// A step that does something to the cluster.

@@ -9,11 +9,11 @@ use super::{
 use crate::scenario::Needs;
 use netsplit_model::{
     agent::{Operation, Signal},
-    cluster::Server,
+    cluster::{Inventory, Server},
     document::{Reported, Table, Value, nearest},
     policy::Role,
     schema::{Key, one_of},
-    system::Word,
+    system::{SystemKind, Word},
 };
 
 /// The word for PostgreSQL's first process. Only `pause` tells it from the whole server.
@@ -164,6 +164,21 @@ impl ClusterAction for ToServer {
         match self.operation {
             Operation::Start(Server::Postgres) => Needs::OwnStart,
             _ => Needs::Server(self.server),
+        }
+    }
+
+    fn not_in_pod(&self, cluster: &Inventory, machine: &str) -> Option<String> {
+        let server = self.server;
+        if server.own_machine().is_some() && !cluster.servers_on(machine).contains(&server) {
+            return Some(format!("the inventory has no {server} in the pod of {machine}"));
+        }
+        match self.operation {
+            Operation::Stop(Server::Postgres) if cluster.kind() == SystemKind::Patroni => None,
+            Operation::Stop(_) | Operation::Start(_) => Some(format!(
+                "in a pod, netsplit can neither keep {server} stopped nor start it, because the pod restarts it; use `kill`, `pause` or \
+                 `delete_pod = true`"
+            )),
+            _ => None,
         }
     }
 

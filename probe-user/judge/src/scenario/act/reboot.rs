@@ -7,6 +7,7 @@ use super::{
 use crate::scenario::{Expression, Scope};
 use netsplit_model::{
     agent::Operation,
+    cluster::Inventory,
     document::{Reported, Table},
     schema::{Key, expression, one_of, only_true},
 };
@@ -71,6 +72,15 @@ fn keys(key: &'static str, description: &str) -> Vec<Key> {
 impl ClusterAction for Reboot {
     fn span(&self) -> Option<&Expression> {
         Some(&self.off)
+    }
+
+    fn not_in_pod(&self, _: &Inventory, _: &str) -> Option<String> {
+        let why = if self.clean {
+            "a pod cannot be rebooted; `delete_pod = true` ends it cleanly"
+        } else {
+            "a pod has no power to lose; `link = \"down\"` silences it, and `delete_pod = true` with `grace = \"0s\"` removes it at once"
+        };
+        Some(why.to_owned())
     }
 
     fn in_words(&self, place: &str) -> String {

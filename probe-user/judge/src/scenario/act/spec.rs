@@ -25,6 +25,11 @@ pub trait ClusterAction: fmt::Debug + Send + Sync {
         self.server().map_or(Needs::Nothing, Needs::Server)
     }
 
+    /// Returns why the action cannot work on a machine of this cluster that is a pod, with the alternative.
+    fn not_in_pod(&self, _cluster: &Inventory, _machine: &str) -> Option<String> {
+        None
+    }
+
     /// Returns the time span that the action has beside its timeout, if it has one.
     fn span(&self) -> Option<&Expression> {
         None

@@ -17,4 +17,4 @@ mod serve;
 
 pub use act::{ServiceManager, Systemd, keep_link};
 pub use local::Local;
-pub use serve::{boot, serve};
+pub use serve::{boot, serve, serve_in_pod};

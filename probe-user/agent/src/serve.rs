@@ -24,10 +24,10 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
     Local, ServiceManager,
-    act::{Presence, Systemd},
+    act::{Kubelet, Presence, Systemd},
     backend::{HostId, drop_unneeded_capabilities, missing_capabilities},
     cut::own_connections,
-    host::{begin_of, block_on, call_this_host, check_whereabouts, is_own},
+    host::{begin_of, block_on, call_this_host, check_whereabouts, is_own, pod},
 };
 use netsplit_model::{
     agent::{Agent, Answer, RefusalReason, Refused, Request, Reservation},
@@ -47,9 +47,19 @@ const GLANCE: Duration = Duration::from_millis(500);
 /// How long the end of a session waits for requests that are under way.
 const PATIENCE: Duration = Duration::from_secs(10);
 
+/// Does what [`serve`] does, in an ephemeral container. `order` is a [`PodOrder`](netsplit_model::wire::PodOrder) in JSON.
+pub fn serve_in_pod(order: &str) -> io::Result<()> {
+    drop_unneeded_capabilities();
+    pod::settle(serde_json::from_str(order)?)?;
+    serve()
+}
+
 /// Serves one session, and returns after everything that it did has ended.
 pub fn serve() -> io::Result<()> {
-    drop_unneeded_capabilities();
+    // The agent of a pod has done that before it started a thread.
+    if !pod::is_in_pod() {
+        drop_unneeded_capabilities();
+    }
     writeln!(io::stdout(), "{}", serde_json::to_string(&hello())?)?;
     let session = Arc::new(Session::default());
     let (end, ended) = mpsc::channel();
@@ -111,7 +121,9 @@ fn hello() -> Hello {
 /// time of the first process there. A container boots without its kernel.
 pub fn boot() -> String {
     let kernel = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
-    let started = begin_of(1).map(|ticks| ticks.to_string()).unwrap_or_default();
+    // A pod keeps its network namespace when its containers end.
+    let started =
+        begin_of(1).filter(|_| !pod::is_in_pod()).map(|ticks| ticks.to_string()).unwrap_or_default();
     format!("{}/{}/{started}", kernel.trim(), HostId::own().0)
 }
 
@@ -190,18 +202,24 @@ impl Session {
         run: Option<Reservation>,
     ) -> Result<(), Refused> {
         let refuse = |said: String| Refused::of(RefusalReason::Request, said);
-        call_this_host(Target::Ssh(own))
-            .map_err(|other| refuse(format!("the session has another name than {other}")))?;
+        // A pod has its name already, and the API server knows its address.
+        if !pod::is_in_pod() {
+            call_this_host(Target::Ssh(own))
+                .map_err(|other| refuse(format!("the session has another name than {other}")))?;
+            let nodes = cluster.iter().flat_map(Inventory::machines);
+            check_whereabouts(nodes.filter(|node| is_own(&node.transport)))
+                .map_err(|error| refuse(error.to_string()))?;
+        }
         let outbox = Arc::clone(&self.outbox);
         let events = EventSink::to(move |event| outbox.push_event(event));
-        let nodes = cluster.iter().flat_map(Inventory::machines);
-        check_whereabouts(nodes.filter(|node| is_own(&node.transport)))
-            .map_err(|error| refuse(error.to_string()))?;
         let agent = match cluster.zip(run) {
             Some((cluster, run)) => {
                 self.presence.get_or_init(|| Presence::new(run, &cluster));
-                let services =
-                    Systemd::of_this_host().map(|services| Arc::new(services) as Arc<dyn ServiceManager>);
+                let services: Option<Arc<dyn ServiceManager>> = if pod::is_in_pod() {
+                    Some(Arc::new(Kubelet))
+                } else {
+                    Systemd::of_this_host().map(|services| Arc::new(services) as _)
+                };
                 Local::of(cluster, services, events)
             }
             None => Local::without_cluster(events),
@@ -263,7 +281,8 @@ fn remove_own_file() {
     let Ok(file) = env::current_exe() else { return };
     // The file of a package has the plain name.
     let is_copy = file.file_name().is_some_and(|name| name.to_string_lossy().starts_with("netsplit-agent-"));
-    if is_copy && fs::remove_file(&file).is_ok() {
+    // In a pod, it ends with its ephemeral container.
+    if is_copy && !pod::is_in_pod() && fs::remove_file(&file).is_ok() {
         // The folder is not removed if it has the file of another version.
         let _ = file.parent().map(fs::remove_dir);
     }

@@ -69,7 +69,7 @@ impl Binary {
 }
 
 /// Returns the architecture of an ELF file (`elf(5)`, `e_machine`), as `uname -m` names it.
-fn machine_of(content: &[u8]) -> Option<&'static str> {
+pub(crate) fn machine_of(content: &[u8]) -> Option<&'static str> {
     let header = content.first_chunk::<20>()?;
     match (header.first_chunk::<4>()?, u16::from_le_bytes([header[18], header[19]])) {
         (b"\x7fELF", 62) => Some("x86_64"),

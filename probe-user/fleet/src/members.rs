@@ -13,7 +13,7 @@ use netsplit_model::{
     proof::PlannedProbe,
 };
 
-use super::{Remote, session::Order};
+use super::{Remote, kubernetes::PodAgents, session::Order};
 
 /// An agent, and the host that it works on.
 pub struct FleetMember {
@@ -105,8 +105,11 @@ impl FleetMember {
         events: EventSink,
         patience: Option<Duration>,
     ) -> Result<Self, Refused> {
-        let order = Order { host: host.clone(), cluster, runs, events };
-        let agent: Arc<dyn Connected> = Arc::new(Remote::open(order, patience)?);
+        let order = Order { host: host.clone(), duty: None, cluster, runs, events };
+        let agent: Arc<dyn Connected> = match host.pod() {
+            Some(pod) => Arc::new(PodAgents::open(pod, order)?),
+            None => Arc::new(Remote::open(order, patience)?),
+        };
         Ok(Self { host: Some(host.clone()), agent, has_machines: true })
     }
 

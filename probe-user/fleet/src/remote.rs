@@ -1,5 +1,7 @@
 //! The agent of another host, also after a reboot of the host or the end of the agent.
 
+mod absence;
+
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
@@ -13,9 +15,11 @@ use std::{
 
 use super::{
     change::UndoableChange,
+    kubernetes::Duty,
     members::Connected,
     session::{Order, Session},
 };
+use absence::Absence;
 use netsplit_model::{
     agent::{
         ActionOutcome, ActionRequest, Agent, Answer, LinkChange, LinkRequest, Operation, PutBack,
@@ -68,6 +72,7 @@ struct Connection {
     cuts: Mutex<BTreeMap<CutId, (BootInstant, Vec<String>)>>,
     /// What actions changed, and whether the agent that had to undo it has ended.
     changes: Mutex<BTreeMap<UndoableChange, bool>>,
+    absence: Mutex<Absence>,
     over: AtomicBool,
 }
 
@@ -82,7 +87,7 @@ impl Remote {
         runs: bool,
         events: EventSink,
     ) -> Result<Self, Refused> {
-        Self::open(Order { host: Target::Ssh(host.clone()), cluster, runs, events }, None)
+        Self::open(Order { host: Target::Ssh(host.clone()), duty: None, cluster, runs, events }, None)
     }
 
     /// Does the same, to watch the cluster if one is given. Gives up if the host does not accept the connection within `patience`.
@@ -92,7 +97,8 @@ impl Remote {
         cluster: Option<Inventory>,
         events: EventSink,
     ) -> Result<Self, Refused> {
-        let order = Order { host: Target::Ssh(host.clone()), runs: cluster.is_some(), cluster, events };
+        let order =
+            Order { host: Target::Ssh(host.clone()), duty: None, runs: cluster.is_some(), cluster, events };
         Self::open(order, Some(patience))
     }
 
@@ -168,6 +174,7 @@ impl Connection {
             is_live_view: AtomicBool::new(false),
             cuts: Mutex::default(),
             changes: Mutex::default(),
+            absence: Mutex::default(),
             over: AtomicBool::new(false),
         }
     }
@@ -190,11 +197,15 @@ impl Connection {
             let _ = new.ask(Request::KillAgent(old.hello.process), TO_THE_END);
         }
         old.give_up();
-        let since = if was_reset { old.was_reset() } else { old.stays_lost() };
+        // While the API server was away, a pod's container may have run for any time.
+        let is_known_down = !std::mem::take(&mut *lock(&self.absence)).was_unreachable && was_reset;
+        let lost = old.lost_since();
+        let since = if is_known_down { old.was_reset() } else { old.stays_lost() };
+        let why = was_reset.then(|| self.why_cuts_ended(&old, &new));
         *lock(&self.session) = Arc::new(new);
-        self.end_cuts(was_reset, since.unwrap_or_else(BootInstant::now));
-        let what = if was_reset {
-            "was reset".to_owned()
+        self.end_cuts(why, since.or(lost).unwrap_or_else(BootInstant::now));
+        let what = if let Some(why) = why {
+            self.reset_in_words(why).to_owned()
         } else {
             let seconds = since.map(|since| BootInstant::now().since(since).as_secs_f64());
             let span = seconds.map(|seconds| format!(" for {seconds:.1} s")).unwrap_or_default();
@@ -202,7 +213,7 @@ impl Connection {
         };
         let mut changes = lock(&self.changes);
         if was_reset {
-            // The host starts its servers when it boots.
+            // The host starts its servers when it boots, and so does a container.
             changes.retain(|change, _| *change == UndoableChange::Maintenance);
         }
         // The new agent does not know what the old one had to undo.
@@ -308,7 +319,8 @@ impl Connection {
         if old.answers() {
             return Ok(());
         }
-        let new = Session::open(&self.order, Some(ATTEMPT)).map_err(|refused| self.perhaps_reset(refused))?;
+        let new =
+            Session::open(&self.order, Some(ATTEMPT)).map_err(|refused| self.why_absent(&old, refused))?;
         // TCP may notice only minutes after a reset that the old connection has ended.
         let was_reset = new.hello.boot != old.hello.boot;
         if !was_reset && !old.has_ended() && !replaces_silent {
@@ -320,21 +332,13 @@ impl Connection {
             Ok(()) => "it is watched again".to_owned(),
             Err(refused) => format!("it cannot be watched again: {}", in_a_line(&refused)),
         };
+        // The agent that watches a pod says what has happened to it.
+        if self.order.duty == Some(Duty::Cut) {
+            return Ok(());
+        }
         let (host, events) = (self.order.host.host_name(), &self.order.events);
         events.send(Event::now(None, Source::Agent, None, Trouble(format!("{host} {what}; {now}"))));
         Ok(())
-    }
-
-    /// If the host takes part in a run and has a watchdog, the refusal also says that the watchdog may have reset it.
-    fn perhaps_reset(&self, refused: Refused) -> Refused {
-        let Order { host, cluster, runs, .. } = &self.order;
-        let has_watchdog = cluster.as_ref().is_some_and(|cluster| cluster.setup().watchdog == Some(true));
-        // A started agent refuses for other reasons, such as an address that is not there.
-        if !runs || !has_watchdog || refused.reason != RefusalReason::Host {
-            return refused;
-        }
-        let said = format!("{} does not answer, and its watchdog may have reset it", host.host_name());
-        Refused { reason: RefusalReason::Reset, said, cause: Some(Box::new(refused)) }
     }
 
     /// If the client of a run wrote from this host, the next watch starts no client. A new client would have a table of its own, and the
@@ -349,16 +353,16 @@ impl Connection {
         }
     }
 
-    /// Records which cuts on the host ended with the agent at this moment: all if the host was reset. Otherwise the agent has reverted them,
-    /// unless it was killed. The runner records the ends of leases.
-    fn end_cuts(&self, was_reset: bool, at: BootInstant) {
+    /// Records which cuts on the host ended with the agent at this moment: all, if there is a reason such as a reset. Otherwise the agent has
+    /// reverted them, unless it was killed. The runner records the ends of leases.
+    fn end_cuts(&self, why: Option<&str>, at: BootInstant) {
         if lock(&self.cuts).is_empty() {
             return;
         }
-        let left = if was_reset { Ok(Vec::new()) } else { self.call::<Vec<CutStatus>>(Request::Status) };
+        let left = if why.is_some() { Ok(Vec::new()) } else { self.call::<Vec<CutStatus>>(Request::Status) };
         let Ok(left) = left else { return };
         let is_gone = |id: &CutId| left.iter().all(|cut| cut.id != *id);
-        let why = if was_reset { Reverted::RESET } else { Reverted::REVERT };
+        let why = why.unwrap_or(Reverted::REVERT);
         let mut cuts = lock(&self.cuts);
         let gone = cuts.extract_if(.., |id, _| is_gone(id));
         for (id, (_, nodes)) in gone.filter(|(_, (deadline, _))| at < *deadline) {
@@ -386,7 +390,10 @@ impl Connection {
 
     /// Ends a cut on the host.
     fn revert(&self, id: &CutId) -> Result<Vec<CutStatus>, Refused> {
-        let ended = self.insist(&Request::Revert(id.clone()));
+        let ended = self.insist(&Request::Revert(id.clone())).map_err(|refused| {
+            let has_ended = lock(&self.absence).is_gone && !lock(&self.cuts).contains_key(id);
+            if has_ended { Refused { reason: RefusalReason::NoSuchCut, ..refused } } else { refused }
+        });
         if ended.as_ref().err().is_none_or(|refused| refused.reason == RefusalReason::NoSuchCut) {
             lock(&self.cuts).remove(id);
         }

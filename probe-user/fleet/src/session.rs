@@ -25,6 +25,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::{
     clock::{Ahead, Exchange, best},
+    kubernetes::{self, Duty},
     ssh::{self, Started},
 };
 use listener::Listener;
@@ -32,7 +33,7 @@ use netsplit_agent::backend::PRIVILEGE_FIX;
 use netsplit_model::{
     agent::{Agent, Answer, RefusalReason, Refused, Request, Reservation, StopCheck},
     clock::{BootInstant, on_clock_ahead},
-    cluster::{Inventory, Target},
+    cluster::{Inventory, SshHost, Target},
     events::{ClockOffset, EventSink},
     lock,
     system::SystemFacts,
@@ -77,8 +78,11 @@ pub fn this_run() -> Reservation {
 }
 
 /// What a session is opened for.
+#[derive(Clone)]
 pub(crate) struct Order {
     pub(crate) host: Target,
+    /// Which of the agents of a pod is meant.
+    pub(crate) duty: Option<Duty>,
     pub(crate) cluster: Option<Inventory>,
     pub(crate) runs: bool,
     pub(crate) events: EventSink,
@@ -138,10 +142,16 @@ impl Waiting {
 impl Session {
     /// Starts the agent of a host, and opens a session. `patience` limits the time in which the host must accept a connection.
     pub(crate) fn open(order: &Order, patience: Option<Duration>) -> Result<Self, Refused> {
-        let Target::Ssh(own) = &order.host else {
-            return Err(Refused::of(RefusalReason::Request, format!("`{}` is not another host", order.host)));
+        let (started, own) = match (&order.host, order.duty) {
+            (Target::Ssh(host), _) => (ssh::start(host, patience)?, host.clone()),
+            (Target::Pod(pod), Some(duty)) => {
+                let own = SshHost { user: None, host: pod.name.clone(), port: None };
+                (kubernetes::start(pod, duty, order.cluster.as_ref())?, own)
+            }
+            (here, _) => {
+                return Err(Refused::of(RefusalReason::Request, format!("`{here}` is not another host")));
+            }
         };
-        let started = ssh::start(own, patience)?;
         let said = started.said.clone();
         let mut session = Self::listen_to(started, order);
         // The steps that need more compare again.
@@ -150,12 +160,7 @@ impl Session {
         session.link.waiting().answers.insert(0, answered);
         let Order { cluster, runs, .. } = order;
         let cluster = cluster.clone().map(Box::new);
-        session.link.send(&ToAgent::Open {
-            own: own.clone(),
-            cluster,
-            runs: *runs,
-            controller: this_run(),
-        })?;
+        session.link.send(&ToAgent::Open { own, cluster, runs: *runs, controller: this_run() })?;
         session.link.wait_for(0, &answer, None, &|| false).map_err(|refused| {
             let why = Some(said.last()).filter(|_| refused.reason == RefusalReason::Host);
             let why = why.map(|why| format!(" ({why})")).unwrap_or_default();
@@ -206,6 +211,11 @@ impl Session {
     /// Returns whether the connection has ended by itself, and the record does not say why yet.
     pub(crate) fn is_lost(&self) -> bool {
         lock(&self.link.lost).is_some()
+    }
+
+    /// Returns since when the connection is lost, if the record does not say why yet.
+    pub(crate) fn lost_since(&self) -> Option<BootInstant> {
+        *lock(&self.link.lost)
     }
 
     /// Records that the host was reset: since its last message, it ran no server. Returns since when, or `None` if there is nothing to
@@ -495,7 +505,13 @@ pub(crate) mod tests {
         let cluster = Some(Inventory::new("main", Timings::DEFAULT, vec![node]));
         let (events, recorded) = mpsc::channel();
         (
-            Order { host: "ssh:db1".parse().unwrap(), cluster, runs: true, events: EventSink::new(events) },
+            Order {
+                host: "ssh:db1".parse().unwrap(),
+                duty: None,
+                cluster,
+                runs: true,
+                events: EventSink::new(events),
+            },
             recorded,
         )
     }

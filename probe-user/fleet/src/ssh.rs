@@ -15,6 +15,7 @@ use std::{
 };
 
 use super::sudo::{Outcome, PASSWORD, Refusal};
+pub(crate) use greeting::limit;
 use greeting::{Greeting, Heard};
 use netsplit_model::{
     agent::{RefusalReason, Refused},

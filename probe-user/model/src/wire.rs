@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     agent::{Answer, Refused, Request, Reservation},
-    cluster::{Inventory, SshHost},
+    cluster::{Inventory, SshHost, Target},
     events::Event,
 };
 
@@ -20,6 +20,24 @@ pub const PROTOCOL: u32 = match u32::from_str_radix(env!("NETSPLIT_PROTOCOL"), 1
     Ok(version) => version,
     Err(_) => panic!("build.rs writes 32 bits in hexadecimal"),
 };
+
+/// What an agent in an ephemeral container is there for. It gets that as its second argument, in JSON, after the word `pod`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PodOrder {
+    /// The name under which the inventory and the plans know the pod.
+    pub own: Target,
+    /// The container that the agent enters to watch it. `None` for the agent that cuts.
+    pub enters: Option<EnteredContainer>,
+}
+
+/// The container of a pod in which the database runs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EnteredContainer {
+    /// The runtime's id, if the container shares its PID namespace. Otherwise its first process is number 1.
+    pub id: Option<String>,
+    /// Whether PostgreSQL runs there, or is about to.
+    pub has_postgres: bool,
+}
 
 /// An agent's first line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,7 +69,7 @@ pub struct Hello {
 pub enum ToAgent {
     /// Begin a session. The answer has the number 0.
     Open {
-        /// The name under which the inventory and the plans know the agent's host.
+        /// The name under which the inventory and the plans know the agent's host. An agent in a pod has its name from its [`PodOrder`].
         own: SshHost,
         /// The cluster. A node that is not at its address is refused.
         cluster: Option<Box<Inventory>>,

@@ -1,4 +1,4 @@
-//! The `netsplit-agent` command: netsplit starts it on each host of a cluster, over SSH, and speaks with it over standard input and
+//! The `netsplit-agent` command: netsplit starts it on each host of a cluster, over SSH or kubectl, and speaks with it over standard input and
 //! output. It contains only what cuts, watches and acts.
 
 use std::{
@@ -24,6 +24,7 @@ fn main() -> ExitCode {
         // This program is its own holder of delayed packets, as `netsplit` is.
         Some("hold") => datapath::serve(io::stdin().lock(), io::stdout().lock()).map_err(io::Error::other),
         Some("keep-link") => netsplit_agent::keep_link(),
+        Some("pod") => netsplit_agent::serve_in_pod(&env::args().nth(2).unwrap_or_default()),
         None if !io::stdin().is_terminal() => serve(),
         _ => Err(io::Error::other("`netsplit` starts this program on other hosts; run `netsplit --help`")),
     };

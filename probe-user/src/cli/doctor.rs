@@ -37,7 +37,7 @@ use netsplit_report::table::ruled;
   netsplit doctor --cluster inventory.toml
   netsplit doctor --format json")]
 pub(super) struct Args {
-    /// What to examine: `local`, `netns:NAME`, `container:NAME` or `ssh:[USER@]HOST[:PORT]`
+    /// What to examine: `local`, `netns:NAME`, `container:NAME`, `ssh:[USER@]HOST[:PORT]` or `pod:[NAMESPACE/]NAME`
     #[arg(long, value_name = "TARGET", default_value = "local", conflicts_with = "cluster")]
     on: Target,
     /// Examine every host of this inventory, and say what a run can and cannot do there; each command of [system] is tried, so one id is written

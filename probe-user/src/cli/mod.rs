@@ -20,6 +20,7 @@ mod labs;
 mod man;
 mod output;
 mod planned;
+mod pods;
 mod protect;
 mod report;
 mod revert;
@@ -76,6 +77,8 @@ pub struct Cli {
     /// Print more on stderr; give it twice to print everything.
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]
     pub verbose: u8,
+    #[command(flatten)]
+    pods: pods::PodArgs,
     #[command(subcommand)]
     verb: Verb,
 }
@@ -118,6 +121,7 @@ impl Cli {
     }
 
     pub fn run(self) -> miette::Result<ExitCode> {
+        self.pods.install();
         match self.verb {
             Verb::Check(args) => check::run(&args),
             Verb::Explain(args) => explain::run(&args),

@@ -29,7 +29,7 @@ pub(super) struct PolicyArgs {
     rule: RuleOptions,
     #[command(flatten)]
     cluster: ClusterArgs,
-    /// What `local` means: `local`, `netns:NAME`, `container:NAME` or `ssh:[USER@]HOST[:PORT]`
+    /// What `local` means: `local`, `netns:NAME`, `container:NAME`, `ssh:[USER@]HOST[:PORT]` or `pod:[NAMESPACE/]NAME`
     #[arg(long, value_name = "TARGET", default_value = "local")]
     on: Target,
 }

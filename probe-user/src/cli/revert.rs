@@ -37,7 +37,7 @@ pub(super) struct Args {
     /// With `--all`: also end the cuts of every other host or container that shares this kernel
     #[arg(long, requires = "all")]
     every_host: bool,
-    /// The hosts: `local`, or `ssh:[USER@]HOST[:PORT]`. With --all, the copy of netsplit's agent is removed there, too. With
+    /// The hosts: `local`, `ssh:[USER@]HOST[:PORT]` or `pod:[NAMESPACE/]NAME`. With --all, the copy of netsplit's agent is removed there, too. With
     /// `netns:NAME` or `container:NAME`, cuts end only there, and stay in force on their other nodes
     #[arg(long, value_name = "TARGET", value_delimiter = ',', default_value = "local")]
     on: Vec<Target>,

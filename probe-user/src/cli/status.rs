@@ -38,7 +38,7 @@ use netsplit_report::{prometheus::Dialect, status::exposition, table::ruled};
   netsplit status --cluster inventory.toml
   netsplit status --format json")]
 pub(super) struct Args {
-    /// The hosts: `local`, or `ssh:[USER@]HOST[:PORT]`. With `netns:NAME` or `container:NAME`, only the cuts there are shown
+    /// The hosts: `local`, `ssh:[USER@]HOST[:PORT]` or `pod:[NAMESPACE/]NAME`. With `netns:NAME` or `container:NAME`, only the cuts there are shown
     #[arg(long, value_name = "TARGET", value_delimiter = ',', default_value = "local")]
     on: Vec<Target>,
     /// Instead of `--on`: all hosts of this inventory

@@ -17,7 +17,7 @@ use rustix::{
     process::Signal,
 };
 
-use super::notes::{FOLDER, Note, NotedChange, Signed};
+use super::notes::{Note, NotedChange, Signed, notes_folder};
 use crate::host::{Process, is_here};
 use netsplit_model::{
     agent::{RefusalReason, Refused, Reservation},
@@ -46,7 +46,7 @@ impl Presence {
     pub(crate) fn new(run: Reservation, cluster: &Inventory) -> Self {
         let here = cluster.nodes.iter().filter(|node| is_here(&node.transport));
         let reservations =
-            here.map(|node| Path::new(FOLDER).join(NotedChange::of_run(&run, node).file_name())).collect();
+            here.map(|node| notes_folder().join(NotedChange::of_run(&run, node).file_name())).collect();
         let presence = Self { run, reservations, note: Mutex::default() };
         presence.heard(Duration::ZERO);
         presence
@@ -57,7 +57,7 @@ impl Presence {
         let mut note = lock(&self.note);
         if note.is_none() {
             let agent = NotedChange::Agent { controller: self.run.clone() };
-            *note = Note::write(Path::new(FOLDER), &agent).ok().flatten();
+            *note = Note::write(notes_folder(), &agent).ok().flatten();
         }
         if let Some(note) = &*note {
             note.date(SystemTime::now() - ago);
@@ -66,7 +66,7 @@ impl Presence {
 
     /// Refuses if another run has taken the cluster over, because the controller of this one was gone.
     pub(crate) fn may_change(&self) -> Result<(), Refused> {
-        let all = Holder::all(Path::new(FOLDER));
+        let all = Holder::all(notes_folder());
         let mut keepers = all.iter().filter(|holder| self.reservations.iter().any(|file| holder.has(file)));
         keepers.find(|keeper| keeper.run != self.run).map_or(Ok(()), |other| {
             let said = format!(

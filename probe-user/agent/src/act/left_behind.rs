@@ -6,7 +6,7 @@ use super::{
     ServiceManager, Systemd, Undone,
     holders::{GONE, Holder},
     manager_of,
-    notes::{FOLDER, NotedChange, orphans},
+    notes::{NotedChange, notes_folder, orphans},
     patroni::end_maintenance,
     server::recover,
     undo::summary,
@@ -17,7 +17,7 @@ use netsplit_model::{agent::PutBack, at_once, events::LeftBehind};
 /// Finds what runs have changed, and is not undone yet. With `undo`, ends the agents whose controller is gone, and undoes it. Removes the
 /// notes of what is undone.
 pub(crate) fn left_behind(undo: bool) -> PutBack {
-    left_in(Path::new(FOLDER), undo)
+    left_in(notes_folder(), undo)
 }
 
 pub(super) fn left_in(folder: &Path, undo: bool) -> PutBack {

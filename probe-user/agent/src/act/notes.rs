@@ -28,7 +28,11 @@ use netsplit_model::{
 };
 
 /// The folder of the notes. A reboot empties it, and starts the servers. It does not end maintenance mode.
-pub(super) const FOLDER: &str = "/run/netsplit";
+const FOLDER: &str = "/run/netsplit";
+
+pub(super) fn notes_folder() -> &'static Path {
+    crate::host::pod::entered().map_or(Path::new(FOLDER), |container| &container.notes)
+}
 
 /// The content of a note: what has to be undone, and what another agent needs for that. Or the run that has reserved a node.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
@@ -113,7 +117,7 @@ impl Note {
         if cluster.lab.is_some() {
             return None;
         }
-        Self::write(Path::new(FOLDER), change).unwrap_or_else(|error| {
+        Self::write(notes_folder(), change).unwrap_or_else(|error| {
             tracing::warn!(
                 %error,
                 "{FOLDER} cannot be written: if netsplit is killed, undo by hand what this step changes"

@@ -11,7 +11,7 @@ use super::{
     UntilEnd,
     holders::{GONE, Holder},
     left_behind::in_force,
-    notes::{FOLDER, Note, NotedChange, stopped_holder},
+    notes::{Note, NotedChange, notes_folder, stopped_holder},
 };
 use crate::host::{is_here, revert_command};
 use netsplit_model::{
@@ -24,7 +24,7 @@ const ABANDONED: Duration = Duration::from_secs(20);
 
 /// Reserves the cluster's nodes on this host until the session ends. The kernel ends the reservation of a killed agent.
 pub(crate) fn reserve(run: &Reservation, cluster: &Inventory, until_end: &UntilEnd) -> Result<(), Refused> {
-    reserve_in(Path::new(FOLDER), run, cluster, until_end)
+    reserve_in(notes_folder(), run, cluster, until_end)
 }
 
 fn reserve_in(
@@ -54,7 +54,7 @@ fn reserve_in(
                 return Err(Refused::of(RefusalReason::Host, said));
             }
             Err(error) => {
-                tracing::warn!(%error, "{FOLDER} cannot be written: another run could begin on {}", node.name);
+                tracing::warn!(%error, "{} cannot be written: another run could begin on {}", folder.display(), node.name);
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Why a cut could not be applied, read or reverted.
 
-use super::{NftError, PRIVILEGE_FIX, datapath::DatapathError, missing_capabilities, missing_for_ebpf};
+use super::{NftError, datapath::DatapathError, missing_capabilities, missing_for_ebpf, privilege_fix};
 use crate::host::NamespaceError;
 use netsplit_model::{
     cluster::{Protected, Target},
@@ -11,7 +11,7 @@ use netsplit_model::{
 /// What failed, where, and the fix. A `rule` is a number in the policy, from 1. A `packet` is one that matches the rule.
 #[derive(Debug, thiserror::Error)]
 pub enum CutError {
-    #[error("netsplit lacks {}: {PRIVILEGE_FIX}", .0.join(", "))]
+    #[error("netsplit lacks {}: {}", .0.join(", "), privilege_fix())]
     Privilege(Vec<&'static str>),
     #[error(transparent)]
     Namespace(#[from] NamespaceError),

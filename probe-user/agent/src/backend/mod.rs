@@ -32,6 +32,7 @@ pub use lock::Busy;
 pub(crate) use lock::{PATIENCE, lock_holder};
 pub use nft::{Nft, NftError};
 pub(crate) use privilege::drop_unneeded_capabilities;
+pub(crate) use privilege::{POD_PRIVILEGE_FIX, privilege_fix};
 pub use privilege::{PRIVILEGE_FIX, missing_capabilities, missing_for_ebpf};
 pub use real_time::RealTimePriority;
 pub use whose::{HostId, RevertScope};

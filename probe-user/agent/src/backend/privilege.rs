@@ -54,6 +54,15 @@ pub const PRIVILEGE_FIX: &str = "run it as root, or give it all that it needs wi
     `setcap cap_net_admin,cap_bpf,cap_perfmon,cap_sys_admin,cap_sys_ptrace,cap_sys_chroot,cap_dac_override,cap_chown,\
     cap_fowner=ep $(command -v netsplit)`; cuts by nft in its own network namespace need only CAP_NET_ADMIN";
 
+/// Returns the fix for this process.
+pub(crate) fn privilege_fix() -> &'static str {
+    if crate::host::pod::is_in_pod() { POD_PRIVILEGE_FIX } else { PRIVILEGE_FIX }
+}
+
+/// The fix in a pod.
+pub(crate) const POD_PRIVILEGE_FIX: &str =
+    "`--capabilities ebpf` starts an ephemeral container that has them";
+
 /// What actions on servers need, besides the capabilities of cuts.
 const FOR_ACTIONS: CapabilitySet = CapabilitySet::KILL
     // `pg_ctl` and `patronictl` run as the user who runs the server.

@@ -1,13 +1,14 @@
 //! Finds out which host a cut belongs to, because several hosts, such as containers, can share a kernel.
 //!
 //! A host is a PID namespace. Each datapath, and each cut by nft, names the host that made it. So each host ends only its own cuts, even if
-//! it sees programs, pins or network namespaces of other hosts.
+//! it sees programs, pins or network namespaces of other hosts. A pod is its network namespace instead, because its containers come and go, and
+//! may share the PID namespace of the machine.
 
 use std::{fs, os::unix::fs::MetadataExt};
 
 use serde::{Deserialize, Serialize};
 
-use crate::host::pids;
+use crate::host::{pids, pod::is_in_pod};
 
 /// A host, by the inode number of its PID namespace (`pid_namespaces(7)`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -23,12 +24,12 @@ impl HostId {
 
     /// Returns the host of this process.
     pub fn own() -> Self {
-        Self::of("self")
+        Self::of("self", if is_in_pod() { "net" } else { "pid" })
     }
 
-    /// Returns the host of a process by its name in `/proc`.
-    fn of(process: &str) -> Self {
-        let namespace = fs::metadata(format!("/proc/{process}/ns/pid"));
+    /// Returns the number of a namespace of a process, by their names in `/proc`. Namespaces of different kinds have different numbers.
+    fn of(process: &str, kind: &str) -> Self {
+        let namespace = fs::metadata(format!("/proc/{process}/ns/{kind}"));
         namespace.map_or(Self::UNKNOWN, |file| Self(u32::try_from(file.ino()).unwrap_or(0)))
     }
 
@@ -47,7 +48,8 @@ impl HostId {
     /// Returns whether this may be another host that still runs. Only the machine itself sees which hosts have ended.
     fn is_another(self) -> bool {
         let own = Self::own();
-        let runs = || !self.is_unknown() && pids().any(|pid| Self::of(&pid.to_string()) == self);
+        let is_there = |pid: u32| ["pid", "net"].iter().any(|kind| Self::of(&pid.to_string(), kind) == self);
+        let runs = || !self.is_unknown() && pids().any(is_there);
         self != own && (own != Self::MACHINE || runs())
     }
 }

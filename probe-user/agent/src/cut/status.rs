@@ -25,7 +25,8 @@ pub fn status() -> Result<Vec<CutStatus>, CutError> {
 pub(super) fn warn_of_unseen_cuts() {
     static WARNED: Once = Once::new();
     let lacks = missing_for_ebpf().join(", ");
-    if !lacks.is_empty() {
+    // In a pod, the controller takes the container for eBPF if there is one.
+    if !lacks.is_empty() && !crate::host::pod::is_in_pod() {
         WARNED.call_once(|| {
             tracing::warn!(
                 "netsplit lacks {lacks}, so it sees only cuts by nft, in the network namespaces that it can enter"

@@ -8,9 +8,8 @@ mod postgres;
 mod trial;
 
 use crate::backend::{
-    PRIVILEGE_FIX,
     kernels::{OLDEST, Release},
-    missing_capabilities, missing_for_ebpf,
+    missing_capabilities, missing_for_ebpf, privilege_fix,
 };
 pub(crate) use cluster::inspect;
 use netsplit_model::agent::{Ability, CheckResult};
@@ -44,5 +43,5 @@ fn privileges() -> CheckResult {
     } else {
         (Ability::Missing, "nothing else could be tried")
     };
-    CheckResult::fails("privileges", verdict, format!("{missing} missing, so {so}"), PRIVILEGE_FIX)
+    CheckResult::fails("privileges", verdict, format!("{missing} missing, so {so}"), privilege_fix())
 }

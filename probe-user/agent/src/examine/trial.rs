@@ -1,7 +1,7 @@
 //! The ways of cutting that `netsplit doctor` tries, and what it says of each. `attempt` makes the cuts.
 
 use super::attempt::{Attempt, close_socket, make_tap_device};
-use crate::backend::{PRIVILEGE_FIX, missing_for_ebpf};
+use crate::backend::{missing_for_ebpf, privilege_fix};
 use netsplit_model::{
     agent::{Ability, CheckResult},
     cut::{BackendChoice, TcFlavour},
@@ -49,7 +49,7 @@ pub(super) fn trials() -> Vec<CheckResult> {
     } else {
         let names = by_ebpf.iter().map(|(what, ..)| *what).chain(["delay by TC"]);
         let untried = || Err("not tried: capabilities are missing".to_owned());
-        found.extend(names.map(|what| finding(what, Ability::Lacking, PRIVILEGE_FIX, untried())));
+        found.extend(names.map(|what| finding(what, Ability::Lacking, privilege_fix(), untried())));
     }
     found.extend(by_nft.map(optional));
     found.push(finding("close sockets", Ability::Lacking, NO_CLOSING, close_socket()));

@@ -9,6 +9,7 @@ mod namespace;
 pub(crate) mod netlink;
 mod own;
 mod patroni;
+pub(crate) mod pod;
 mod process;
 mod program;
 mod scope;

@@ -147,7 +147,8 @@ pub fn namespace_files() -> Vec<PathBuf> {
     let lived_in = pids().map(|pid| PathBuf::from(format!("/proc/{pid}/ns/net")));
     let mut seen = HashSet::new();
     let own = Target::Local.namespace_path();
-    let all = iter::once(own).chain(named).chain(lived_in);
+    // A pod with `hostPID` sees the processes of other pods.
+    let all = iter::once(own).chain(named.chain(lived_in).filter(|_| !super::pod::is_in_pod()));
     all.filter(|file| namespace_id(file).is_some_and(|id| seen.insert(id))).collect()
 }
 

@@ -81,6 +81,15 @@ impl PatroniProcess {
         command
     }
 
+    /// Returns `patronictl` with arguments, for an agent that runs as Patroni's user.
+    pub(crate) fn own_patronictl(&self, arguments: &[String]) -> Command {
+        let mut command = Command::new(&self.program);
+        command.args(arguments).current_dir(&self.folder);
+        command.envs(super::pod::entered().iter().flat_map(|container| container.variables.clone()));
+        command.envs(self.environment.iter().chain(&self.for_the_store).cloned());
+        command
+    }
+
     /// Returns the arguments of docker and podman that start a program as Patroni was started. The values of the variables
     /// come from the environment of docker or podman, because every user can read arguments.
     pub(crate) fn exec(&self) -> Vec<OsString> {

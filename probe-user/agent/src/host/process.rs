@@ -17,6 +17,7 @@ use super::{
     NamespaceError,
     container::ContainerError,
     described, namespace_file, namespace_id, namespace_of_process, path_on, pids,
+    pod::is_in_pod,
     stat::{begin_of, ids_of, is_stopped, parent_of},
 };
 use crate::access::PatroniConfig;
@@ -60,6 +61,12 @@ pub enum ProcessError {
         }
     )]
     Several { server: Server, node: String, pids: Vec<u32> },
+    /// See `pid_namespaces(7)`.
+    #[error(
+        "the server is the first process of its container, and the kernel does not let another process of the pod kill or pause that: \
+         write signal = \"QUIT\", or use the step `delete_pod`"
+    )]
+    FirstProcess,
     #[error("process {pid} cannot be signalled")]
     Refused { pid: u32, source: io::Error },
 }
@@ -127,6 +134,9 @@ impl Process {
 
     /// Sends a signal. Does nothing if the process has ended.
     pub fn signal(&self, signal: Signal) -> Result<(), ProcessError> {
+        if self.pid == 1 && is_in_pod() && [Signal::KILL, Signal::STOP].contains(&signal) {
+            return Err(ProcessError::FirstProcess);
+        }
         match pidfd_send_signal(&self.handle, signal) {
             Ok(()) | Err(rustix::io::Errno::SRCH) => Ok(()),
             Err(errno) => Err(ProcessError::Refused { pid: self.pid, source: errno.into() }),
@@ -315,6 +325,10 @@ fn only(server: Server, node: &Node, found: Vec<u32>) -> Result<Option<u32>, Pro
 fn first_processes(server: Server, node: &Node, home: &Home) -> Result<Vec<u32>, ProcessError> {
     let mut found: Vec<u32> =
         pids().filter(|pid| home.has(*pid) && is_server(server, &arguments(*pid))).collect();
+    // As the first process of a container, Patroni only passes signals on to its child.
+    if is_in_pod() && found.len() > 1 {
+        found.retain(|pid| *pid != 1);
+    }
     let all = found.clone();
     found.retain(|pid| parent_of(*pid).is_none_or(|parent| !all.contains(&parent)));
     let hidden = |pid: &u32| {
@@ -327,7 +341,7 @@ fn first_processes(server: Server, node: &Node, home: &Home) -> Result<Vec<u32>,
     Ok(found)
 }
 
-fn is_server(server: Server, arguments: &[String]) -> bool {
+pub(super) fn is_server(server: Server, arguments: &[String]) -> bool {
     match server {
         Server::Postgres => is_program(arguments, &["postgres", "postmaster"]),
         Server::Patroni => is_patroni(arguments),

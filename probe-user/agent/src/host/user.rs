@@ -90,6 +90,9 @@ impl Identity {
                 environment_of(pid).unwrap_or_default().into_iter().filter(|(name, _)| !name.is_empty());
             command.env_clear().env("PATH", USUAL_PATH).envs(own);
         }
+        if let Some(container) = super::pod::entered() {
+            command.envs(container.variables.iter().cloned());
+        }
         if let Some((name, home)) = self.account.as_ref().and_then(|account| account.login.as_ref()) {
             command.env("USER", name).env("LOGNAME", name).env("HOME", home);
         }

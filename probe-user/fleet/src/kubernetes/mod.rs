@@ -1,7 +1,20 @@
 //! Pods as hosts, through the user's own `kubectl`.
+//!
+//! `container` finds or makes an ephemeral container, `programs` says what has to be brought there, and `start` starts an agent in it. `agents`
+//! makes one agent of the two that a pod has.
 
+mod agents;
+mod container;
+mod delete;
 mod kubectl;
 mod objects;
+mod options;
+mod programs;
+mod start;
 
+pub(crate) use agents::PodAgents;
+pub(crate) use container::Duty;
 pub use kubectl::Kubectl;
 pub use objects::{ContainerPort, ContainerSpec, ContainerStatus, Metadata, PodObject, PodSpec, PodStatus};
+pub use options::PodOptions;
+pub(crate) use start::{is_same_pod, start};

@@ -136,8 +136,8 @@ impl Greeting<'_> {
     }
 }
 
-/// Ends ssh if it is still there after a while, unless the returned value is dropped before.
-fn limit(child: &Child) -> mpsc::Sender<()> {
+/// Ends ssh or kubectl if it is still there after a while, unless the returned value is dropped before.
+pub(crate) fn limit(child: &Child) -> mpsc::Sender<()> {
     let (done, waited) = mpsc::channel::<()>();
     let pid = Pid::from_child(child);
     thread::spawn(move || {

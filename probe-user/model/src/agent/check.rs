@@ -44,6 +44,9 @@ impl CheckResult {
     /// The name of the check whether Patroni is in maintenance mode.
     pub const MAINTENANCE: &str = "maintenance mode";
 
+    /// The name of the check whether the user may delete a pod.
+    pub const DELETE_POD: &str = "delete the pod";
+
     pub fn works(what: &str, seen: String) -> Self {
         Self { place: String::new(), what: what.to_owned(), verdict: Ability::Works, seen, fix: None }
     }

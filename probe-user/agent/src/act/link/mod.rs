@@ -10,14 +10,14 @@ mod saved;
 #[cfg(all(test, feature = "kernel-tests"))]
 mod tests;
 
-use std::{io, net::SocketAddr, path::Path, time::Duration};
+use std::{io, net::SocketAddr, time::Duration};
 
 pub use keeper::keep_link;
 pub(super) use saved::SavedLink;
 
 use super::{
     ActError, ActionContext, Undone,
-    notes::{FOLDER, Note, NotedChange, orphans, place_of},
+    notes::{Note, NotedChange, notes_folder, orphans, place_of},
     said,
 };
 use crate::{cut::own_connections, host::within};
@@ -129,7 +129,7 @@ fn down(
     for earlier in take(node, Some(&saved.interface), context) {
         earlier.end().map_err(|left| ActError::Impossible(left.what))?;
     }
-    let written = Note::write(Path::new(FOLDER), &NotedChange::Link { link: Box::new(saved.clone()) });
+    let written = Note::write(notes_folder(), &NotedChange::Link { link: Box::new(saved.clone()) });
     let record =
         written.map_err(failed)?.ok_or_else(|| ActError::Impossible(format!("another run uses {saved}")))?;
     let keeper = within(&node.transport, || Keeper::start(&saved, lease))?.map_err(failed)?;
@@ -150,7 +150,7 @@ fn is_meant(saved: &SavedLink, node: &Node, interface: Option<&str>) -> bool {
 /// Brings up what this agent took down, or one that was killed.
 fn up(node: &Node, interface: Option<&str>, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
     let mut all: Vec<Undone> = take(node, interface, context).into_iter().map(DownLink::end).collect();
-    for (record, change) in orphans(Path::new(FOLDER)).into_iter().flatten() {
+    for (record, change) in orphans(notes_folder()).into_iter().flatten() {
         match change {
             NotedChange::Link { link } if is_meant(&link, node, interface) => {
                 let undone = link.recover(true);

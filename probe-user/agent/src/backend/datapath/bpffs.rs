@@ -112,6 +112,10 @@ pub fn mount_private_bpffs() -> Result<(), DatapathError> {
 /// Returns the folder in `/proc` of the oldest process that this one may inspect: usually the first process of the
 /// machine or of the container.
 fn oldest_process() -> PathBuf {
+    // The first process of a pod may belong to another container, or to the machine. The agent's own container stays.
+    if crate::host::pod::is_in_pod() {
+        return "/proc/thread-self".into();
+    }
     // Listing all processes takes as long as an apply, and the first one is nearly always enough.
     let all = iter::once(1).chain(iter::once_with(pids).flatten());
     let mut all = all.map(|pid| PathBuf::from(format!("/proc/{pid}")));

@@ -21,6 +21,7 @@ use crate::backend::{
     NamespaceLock, PreparedNode, RevertScope, Stamp, check_ebpf_privilege, choose, interfaces,
     missing_for_ebpf,
 };
+use crate::{backend::POD_PRIVILEGE_FIX, host::pod::is_in_pod};
 use netsplit_model::{
     causes::in_a_line,
     clock::BootInstant,
@@ -39,7 +40,8 @@ impl Ebpf {
     pub fn missing(self) -> Option<String> {
         let lacks = missing_for_ebpf();
         if !lacks.is_empty() {
-            return Some(format!("netsplit lacks {}, which eBPF needs", lacks.join(", ")));
+            let fix = if is_in_pod() { format!(" ({POD_PRIVILEGE_FIX})") } else { String::new() };
+            return Some(format!("netsplit lacks {}, which eBPF needs{fix}", lacks.join(", ")));
         }
         object::allow_locked_memory();
         match is_program_supported(ProgramType::SchedClassifier) {

@@ -6,7 +6,7 @@ use crate::backend::{Busy, InterfaceError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum NftError {
-    #[error("`nft` is not installed; install the package nftables")]
+    #[error("`nft` is not installed; {}", how_to_get_nft())]
     NotThere(#[source] io::Error),
     #[error("`nft` cannot be run")]
     Run(#[source] io::Error),
@@ -38,4 +38,12 @@ pub enum NftError {
          that version, or with `netsplit revert --all`"
     )]
     OtherVersion,
+}
+
+fn how_to_get_nft() -> &'static str {
+    if crate::host::pod::is_in_pod() {
+        "install the package nftables on your own machine, and netsplit brings it into the pod; or name an image that has it with `--image`"
+    } else {
+        "install the package nftables"
+    }
 }

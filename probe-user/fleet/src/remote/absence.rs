@@ -1,0 +1,75 @@
+//! What it means that no new agent can be started on a host or in a pod.
+
+use std::time::{Duration, Instant};
+
+use super::Connection;
+use crate::{
+    kubernetes::{Duty, is_same_pod},
+    session::Session,
+};
+use netsplit_model::{
+    agent::{RefusalReason, Refused},
+    clock::BootInstant,
+    events::Reverted,
+    lock,
+};
+
+/// How long a pod or its container may take to start again. The kubelet waits up to five minutes before it restarts a container.
+const LONGEST_START: Duration = Duration::from_mins(6);
+
+/// What the attempts to reach a pod again have shown.
+#[derive(Default)]
+pub(super) struct Absence {
+    since: Option<Instant>,
+    /// Whether the API server has not answered.
+    pub(super) was_unreachable: bool,
+    /// Whether the pod is deleted, and its cuts with it.
+    pub(super) is_gone: bool,
+}
+
+impl Connection {
+    /// Adds to the reason why no agent can take the place of the old one whether the host is expected back.
+    pub(super) fn why_absent(&self, old: &Session, refused: Refused) -> Refused {
+        let Some(pod) = self.order.host.pod() else { return self.perhaps_reset(refused) };
+        let has_cuts = self.order.duty == Some(Duty::Cut) && !lock(&self.cuts).is_empty();
+        if has_cuts && old.has_ended() && is_same_pod(pod, &old.hello.boot) == Some(false) {
+            self.end_cuts(Some(Reverted::POD_GONE), old.lost_since().unwrap_or_else(BootInstant::now));
+            lock(&self.absence).is_gone = true;
+        }
+        let mut absence = lock(&self.absence);
+        absence.was_unreachable |= refused.reason != RefusalReason::Reset;
+        if absence.since.get_or_insert_with(Instant::now).elapsed() < LONGEST_START {
+            return refused;
+        }
+        let said = format!("{} is not back after {} minutes", self.order.host, LONGEST_START.as_secs() / 60);
+        Refused { reason: RefusalReason::Host, said, cause: Some(Box::new(refused)) }
+    }
+
+    /// If the host takes part in a run and has a watchdog, the refusal also says that the watchdog may have reset it.
+    fn perhaps_reset(&self, refused: Refused) -> Refused {
+        let has_watchdog =
+            self.order.cluster.as_ref().is_some_and(|cluster| cluster.setup().watchdog == Some(true));
+        // A started agent refuses for other reasons, such as an address that is not there.
+        if !self.order.runs || !has_watchdog || refused.reason != RefusalReason::Host {
+            return refused;
+        }
+        let said =
+            format!("{} does not answer, and its watchdog may have reset it", self.order.host.host_name());
+        Refused { reason: RefusalReason::Reset, said, cause: Some(Box::new(refused)) }
+    }
+
+    /// Returns why the cuts have ended if a new agent has another `boot` than the old one. In a pod, `boot` begins with the pod's `uid`.
+    pub(super) fn why_cuts_ended(&self, old: &Session, new: &Session) -> &'static str {
+        let [old, new] = [old, new].map(|session| session.hello.boot.split('/').next());
+        if self.order.duty.is_some() && old != new { Reverted::POD_GONE } else { Reverted::RESET }
+    }
+
+    /// Returns what has happened to the host, by that reason.
+    pub(super) fn reset_in_words(&self, why: &str) -> &'static str {
+        match (why, self.order.duty) {
+            (Reverted::POD_GONE, _) => "was replaced by a new pod",
+            (_, Some(_)) => "has restarted its container",
+            (_, None) => "was reset",
+        }
+    }
+}

@@ -198,9 +198,13 @@ impl Connection {
         }
         old.give_up();
         // While the API server was away, a pod's container may have run for any time.
-        let is_known_down = !std::mem::take(&mut *lock(&self.absence)).was_unreachable && was_reset;
+        let absence = std::mem::take(&mut *lock(&self.absence));
+        let is_known_down = was_reset && !absence.was_unreachable;
         let lost = old.lost_since();
         let since = if is_known_down { old.was_reset() } else { old.stays_lost() };
+        if let Some(since) = since.filter(|_| is_known_down && self.order.duty.is_some()) {
+            old.may_run_since(absence.down_until(since));
+        }
         let why = was_reset.then(|| self.why_cuts_ended(&old, &new));
         *lock(&self.session) = Arc::new(new);
         self.end_cuts(why, since.or(lost).unwrap_or_else(BootInstant::now));

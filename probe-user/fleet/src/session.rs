@@ -229,6 +229,11 @@ impl Session {
         Some(since)
     }
 
+    /// Records after that since when the container of a pod may have run again.
+    pub(crate) fn may_run_since(&self, since: BootInstant) {
+        self.link.tell_starting(since);
+    }
+
     /// Records that netsplit no longer observes the host. Returns since when, or `None` if there is nothing to record.
     pub(crate) fn stays_lost(&self) -> Option<BootInstant> {
         let since = self.link.take_loss()?;

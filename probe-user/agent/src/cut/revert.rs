@@ -59,6 +59,10 @@ fn revert_within(id: &CutId, targets: Option<&[Target]>) -> Result<Vec<CutStatus
     match (failed, unread) {
         (Some(error), _) => Err(error),
         (None, Some(error)) if ended.is_empty() => Err(error),
+        // In a pod, the controller takes the container for eBPF if there is one.
+        (None, None) if ended.is_empty() && crate::host::pod::is_in_pod() => {
+            Err(CutError::NoSuchCut(id.clone()))
+        }
         // The cut may be where this process cannot look.
         (None, None) if ended.is_empty() => check_ebpf_privilege().and(Err(CutError::NoSuchCut(id.clone()))),
         (None, unread) => {

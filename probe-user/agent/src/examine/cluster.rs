@@ -141,6 +141,12 @@ fn processes(machine: &Node, servers: &[Server], left: &[LeftBehind], has_sessio
 fn service_manager(node: &Node, services: Option<&Arc<dyn ServiceManager>>) -> CheckResult {
     const WHAT: &str = "stop and start";
     match manager_of(node, services) {
+        Some(_) if node.transport.pod().is_some() => CheckResult::fails(
+            WHAT,
+            Ability::Lacking,
+            "a pod's servers start again by themselves".to_owned(),
+            "netsplit leaves out the scenarios that stop, start or reboot; `kill`, `pause` and `delete_pod` work",
+        ),
         Some(_) => CheckResult::works(WHAT, "netsplit can stop and start its servers".to_owned()),
         None => CheckResult::fails(
             WHAT,

@@ -326,7 +326,7 @@ fn first_processes(server: Server, node: &Node, home: &Home) -> Result<Vec<u32>,
     let mut found: Vec<u32> =
         pids().filter(|pid| home.has(*pid) && is_server(server, &arguments(*pid))).collect();
     // As the first process of a container, Patroni only passes signals on to its child.
-    if is_in_pod() && found.len() > 1 {
+    if is_in_pod() && server == Server::Patroni {
         found.retain(|pid| *pid != 1);
     }
     let all = found.clone();

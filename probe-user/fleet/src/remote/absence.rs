@@ -21,10 +21,23 @@ const LONGEST_START: Duration = Duration::from_mins(6);
 #[derive(Default)]
 pub(super) struct Absence {
     since: Option<Instant>,
+    /// When the API server last said that the pod or its container does not run.
+    last_down: Option<BootInstant>,
     /// Whether the API server has not answered.
     pub(super) was_unreachable: bool,
     /// Whether the pod is deleted, and its cuts with it.
     pub(super) is_gone: bool,
+}
+
+/// How much later the API server may learn that a container runs.
+const LAG: Duration = Duration::from_secs(2);
+
+impl Absence {
+    /// Returns until when a container that ended at this moment has not run.
+    pub(super) fn down_until(&self, ended: BootInstant) -> BootInstant {
+        let down = self.last_down.map(|last| last.since(ended).saturating_sub(LAG)).unwrap_or_default();
+        ended + down.max(Duration::from_millis(1))
+    }
 }
 
 impl Connection {
@@ -37,7 +50,11 @@ impl Connection {
             lock(&self.absence).is_gone = true;
         }
         let mut absence = lock(&self.absence);
-        absence.was_unreachable |= refused.reason != RefusalReason::Reset;
+        if refused.reason == RefusalReason::Reset {
+            absence.last_down = Some(BootInstant::now());
+        } else {
+            absence.was_unreachable = true;
+        }
         if absence.since.get_or_insert_with(Instant::now).elapsed() < LONGEST_START {
             return refused;
         }

@@ -5,7 +5,10 @@ use std::sync::atomic::Ordering;
 use super::Link;
 use netsplit_model::{
     clock::BootInstant,
-    events::{Event, HeldAddresses, InsideState, LostAgent, NodeRole, Payload, Source, Trouble, Writable},
+    events::{
+        CONTAINER_STARTS, Event, HeldAddresses, InsideState, LostAgent, NodeRole, Payload, Source, Trouble,
+        Writable,
+    },
     lock,
 };
 
@@ -19,6 +22,17 @@ impl Link {
         let down = NodeRole::Down("its host went down".to_owned());
         self.tell_nodes(since, Source::Agent, &(InsideState::Silent, down, Writable::No));
         self.tell_addresses(since, Some(&HeldAddresses::default()));
+    }
+
+    /// Records that the container of a pod's node may run again, and that no agent sees it yet.
+    pub(super) fn tell_starting(&self, since: BootInstant) {
+        let why = || CONTAINER_STARTS.to_owned();
+        let down = NodeRole::Down("its container starts".to_owned());
+        self.tell_nodes(
+            since,
+            Source::Agent,
+            &(InsideState::Unseen { unseen: why() }, down, Writable::Unknown(why())),
+        );
     }
 
     /// Records which virtual addresses the host's machines hold, when its agent cannot say so.

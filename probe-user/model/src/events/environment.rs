@@ -106,3 +106,6 @@ pub struct ClockOffset {
     /// The largest possible error of the difference, in microseconds. Every time that the host reports can have this error.
     pub error_us: u64,
 }
+
+/// Why netsplit does not see a node from the start of its container until a new agent runs there.
+pub const CONTAINER_STARTS: &str = "its container had started, and netsplit's agent not yet";

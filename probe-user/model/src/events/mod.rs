@@ -29,7 +29,7 @@ pub use client::{
     ClientRead, ClientReady, ClientWrite, NamedWrite, Rows, RowsFound, RowsKept, TableRemoved, WriteOutcome,
 };
 pub use cut::{Applied, HitSummary, Reverted, closed_in_words, within_in_words};
-pub use environment::{ClockOffset, Environment, HostSeen, LostAgent};
+pub use environment::{CONTAINER_STARTS, ClockOffset, Environment, HostSeen, LostAgent};
 pub use etcd::{EtcdState, LeaderKey, LeaderLease, MemberKey, UNSEEN_LEADER};
 pub use event::{Event, EventSink};
 pub use haproxy::ServerState;

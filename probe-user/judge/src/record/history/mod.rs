@@ -3,6 +3,7 @@
 //! Only `read` knows the events of a product. The types here, and the code that uses them, are the same for every system.
 
 mod read;
+mod starts;
 
 pub(super) use read::writable_now;
 pub(crate) use read::{as_app, blind_spots, unseen};

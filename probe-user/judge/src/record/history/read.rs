@@ -284,6 +284,7 @@ fn members(ordered: &[&Event]) -> BTreeSet<String> {
 /// Returns the members whose PostgreSQL was not watched from inside since the zero, each with the reason. If nothing was done to
 /// the cluster, it is enough that they were watched at some time.
 pub(crate) fn unseen(ordered: &[&Event], zero: Zero) -> Vec<String> {
+    let ordered = &super::starts::without_harmless_starts(ordered);
     if let Some(system) = system(ordered).filter(|system| !system.kind.has_sql()) {
         let of_each =
             || members(ordered).iter().filter_map(|member| unseen_by_client(ordered, member, zero)).collect();

@@ -27,7 +27,7 @@ use crate::{
         HostId,
         lock::{lock_within, roots_file},
     },
-    host::{namespace_id, pids, within_file, within_mounts},
+    host::{namespace_id, pids, pod::is_in_pod, within_file, within_mounts},
 };
 
 /// `BPF_FS_MAGIC` of `linux/magic.h`.
@@ -84,7 +84,9 @@ pub(super) fn open(place: &Path) -> io::Result<Option<File>> {
 
 fn mount_bpffs(patience: Duration) -> io::Result<File> {
     // A second mount on top of the first would hide its pins.
-    let lock = lock_within(roots_file("bus/cpu/drivers_probe")?, patience)?;
+    // The sysfs of a pod is read-only, and no other user is in the agent's container.
+    let file = if is_in_pod() { File::open("/") } else { roots_file("bus/cpu/drivers_probe") };
+    let lock = lock_within(file?, patience)?;
     if let Some(there) = open(Path::new(PLACE))? {
         return Ok(there);
     }
@@ -113,7 +115,7 @@ pub fn mount_private_bpffs() -> Result<(), DatapathError> {
 /// machine or of the container.
 fn oldest_process() -> PathBuf {
     // The first process of a pod may belong to another container, or to the machine. The agent's own container stays.
-    if crate::host::pod::is_in_pod() {
+    if is_in_pod() {
         return "/proc/thread-self".into();
     }
     // Listing all processes takes as long as an apply, and the first one is nearly always enough.

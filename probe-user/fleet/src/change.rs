@@ -42,6 +42,7 @@ impl UndoableChange {
             Operation::Kill { signal: Signal::Hup, .. }
             | Operation::Reboot { .. }
             | Operation::DeletePod { .. }
+            | Operation::RehearseDeletePod
             | Operation::Run(_) => {
                 return None;
             }

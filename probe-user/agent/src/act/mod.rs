@@ -59,7 +59,7 @@ pub(crate) fn perform(
         Operation::Stop(server) => server::stop(*server, &context),
         Operation::Start(server) => server::start(*server, &context),
         Operation::Reboot { clean, off } => reboot::reboot(*clean, *off, &context),
-        Operation::DeletePod { .. } => {
+        Operation::DeletePod { .. } | Operation::RehearseDeletePod => {
             Err(ActError::Impossible(format!("{} is not a pod", context.named()?.name)))
         }
         Operation::Run(words) => run(words, &context),

@@ -125,6 +125,7 @@ impl PodAgents {
         let said = |said| ActionOutcome { said, request: None };
         match act.operation {
             Operation::DeletePod { grace } => delete::delete(&self.pod, grace, act.timeout, stop).map(said),
+            Operation::RehearseDeletePod => delete::rehearse(&self.pod).map(said),
             Operation::Link(_) => self.call(Duty::Cut, Request::Act(act), stop),
             Operation::Reboot { .. } => {
                 let why =

@@ -57,8 +57,13 @@ fn options(grace: Option<Duration>) -> (Vec<String>, String) {
 }
 
 /// Asks the API server whether the user may delete the pod. Changes nothing.
+pub(super) fn rehearse(pod: &Pod) -> Result<String, Refused> {
+    Kubectl::of(pod).run(&["delete", "pod", &pod.name, "--dry-run=server"], "")
+}
+
+/// Does the same, for `doctor`.
 pub(super) fn check(pod: &Pod) -> CheckResult {
-    match Kubectl::of(pod).run(&["delete", "pod", &pod.name, "--dry-run=server"], "") {
+    match rehearse(pod) {
         Ok(_) => CheckResult::works(CheckResult::DELETE_POD, "the API server would delete it".to_owned()),
         Err(refused) => {
             let fix = "only the step `delete_pod` needs that";

@@ -51,6 +51,8 @@ pub enum Operation {
         /// How long its containers may take to end. `None` means the pod's own setting. With zero, the pod is deleted by force.
         grace: Option<Duration>,
     },
+    /// Fail if the API server would refuse to delete a node's pod, and change nothing.
+    RehearseDeletePod,
     /// Run a program with its arguments.
     Run(Vec<String>),
     /// Send a request to Patroni.

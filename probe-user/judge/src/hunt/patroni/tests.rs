@@ -3,12 +3,12 @@ use std::{collections::BTreeSet, time::Duration};
 use crate::hunt::{
     ActionKind, CutAction, Disruption, Harm, HarmKind, HarmTrials, NodeRole, PeerGroup, Ports, REPEATS,
     Recipe, RecipeAction, RecipeCut, RecipeStep, Search, Space, Trial, TrialOutcome, Wait, finds,
-    scenario::FindFacts, scenario::prepare,
+    scenario::FindFacts, scenario::prepare, system::hunted,
 };
 use crate::{record::story::Story, scenario::Scenario, verdict::RunResult};
 use netsplit_model::{
     accept::TimeLimit,
-    cluster::{HaproxyEndpoints, Inventory, Node, Target, Timings},
+    cluster::{HaproxyEndpoints, Inventory, Kubernetes, Node, Store, Target, Timings},
 };
 
 const LAB: Space = Space { store: true, proxy: true, power: true };
@@ -184,5 +184,20 @@ fn every_kind_of_find_has_a_good_scenario() {
         let text = recipe.scenario(Some(&facts));
         let scenario = Scenario::parse("s", "s", &text).unwrap_or_else(|error| panic!("{text}: {error:?}"));
         assert_eq!(scenario.accept.outage, outage.filter(|_| kind == HarmKind::Outage));
+    }
+}
+
+#[test]
+fn a_hunt_draws_only_what_pods_can_do() {
+    let pod =
+        |n: u8| Node::new(&format!("pg{n}"), format!("pod:pg{n}").parse().unwrap(), [10, 0, 0, n].into());
+    let mut pods = Inventory::new("main", Timings::FAST, (1..=3).map(pod).collect());
+    pods.patroni.store = Some(Store::Kubernetes);
+    pods.kubernetes = Some(Kubernetes { api: vec![[10, 96, 0, 1].into()], ..Kubernetes::default() });
+    let all = hunted(None).faults(&pods).disruptions(true);
+    assert!(all.len() > 50);
+    for disruption in all {
+        let text = Recipe::of(&[(disruption, Wait::Long)]).scenario(None);
+        assert_eq!(prepare(&text, "drawn").unwrap().unmet(&pods), [""; 0], "{text}");
     }
 }

@@ -59,6 +59,10 @@ impl ClusterAction for DeletePod {
         Needs::Pod
     }
 
+    fn rehearsal(&self) -> Option<Operation> {
+        Some(Operation::RehearseDeletePod)
+    }
+
     fn span(&self) -> Option<&Expression> {
         self.grace.as_ref()
     }

@@ -33,6 +33,10 @@ pub(crate) fn words(what: TransitionKind, from: &str, to: &str) -> Option<(Tone,
     use TransitionKind as Kind;
     Some(match what {
         Kind::PodChanged => (if to == "ready" { Tone::Good } else { Tone::Bad }, format!("its pod is {to}")),
+        Kind::KubernetesUnknown if from.is_empty() => (Tone::Bad, format!("its pod is unknown: {to}")),
+        Kind::KubernetesUnknown => (Tone::Bad, format!("the Service {from} is unknown: {to}")),
+        Kind::KubernetesKnown if from.is_empty() => (Tone::Good, format!("its pod is known again: {to}")),
+        Kind::KubernetesKnown => (Tone::Good, format!("the Service {from} is known again: it leads to {to}")),
         Kind::PodCreated => (Tone::Change, "has a new pod".to_owned()),
         Kind::ContainerRestarted => (Tone::Change, "the kubelet has restarted its container".to_owned()),
         Kind::PrimaryLabelled => (Tone::Change, "has the primary's label".to_owned()),

@@ -51,6 +51,8 @@ fn kinds(what: TransitionKind) -> &'static [EventKind] {
         | TransitionKind::AddressGivenUp
         | TransitionKind::TwoHoldersBegin
         | TransitionKind::TwoHoldersEnd => &[EventKind::Addresses],
+        TransitionKind::KubernetesUnknown => &[EventKind::KubernetesUnseen],
+        TransitionKind::KubernetesKnown => &[EventKind::Pod, EventKind::Service],
         TransitionKind::WritesStopped | TransitionKind::WritesBack => &[EventKind::Write],
         _ => &[],
     }

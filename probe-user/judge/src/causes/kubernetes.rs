@@ -18,8 +18,6 @@ struct Astray<'r> {
     first: &'r Event,
     end: BootInstant,
     leader: String,
-    /// The view at the beginning.
-    view: View,
 }
 
 /// Returns the leader and the Service's nodes, if the Service does not lead to the writable leader alone.
@@ -41,7 +39,7 @@ fn times<'r>(run: &Run<'r>) -> Vec<Astray<'r>> {
         view.take(event);
         let next = astray(&view);
         if let Some((leader, _)) = next.clone().filter(|_| next != now) {
-            all.push(Astray { first: event, end: event.boot_ns, leader, view: view.clone() });
+            all.push(Astray { first: event, end: event.boot_ns, leader });
         }
         now = next;
     }
@@ -64,8 +62,10 @@ fn missed<'r>(run: &Run<'r>, time: &Astray<'_>) -> Vec<&'r Write> {
 pub(super) fn service_led_astray(run: &Run<'_>) -> Option<Cause> {
     let long = times(run).into_iter().filter(|time| time.end.since(time.first.boot_ns) >= MOMENT);
     let harmful = long.map(|time| (missed(run, &time), time)).filter(|(missed, _)| !missed.is_empty());
-    let (missed, Astray { first, end, leader, view }) =
+    let (missed, Astray { first, end, leader }) =
         harmful.max_by_key(|(_, it)| it.end.since(it.first.boot_ns))?;
+    // The change of a Service can arrive before that of the pod which caused it.
+    let view = run.view(first.boot_ns + MOMENT / 2);
     let service = view.kubernetes.writes.as_ref()?;
     let (name, nodes) = (&service.service, service.leads_to());
     let pod = |node: &String| view.kubernetes.pods.get(node)?.as_ref();

@@ -163,6 +163,10 @@ pub enum TransitionKind {
     TwoEndpointsBegin,
     /// The Service for writes no longer leads to all of these pods. `from` names them, and `to` says how long it did.
     TwoEndpointsEnd,
+    /// The API server no longer says the state of the node's pod, or of the Service in `from`. `to` is the reason.
+    KubernetesUnknown,
+    /// The API server says that state again. `to` is the state.
+    KubernetesKnown,
     /// etcd no longer answers netsplit.
     EtcdUnreachable,
     /// etcd answers netsplit again.

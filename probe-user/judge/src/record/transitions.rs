@@ -84,6 +84,8 @@ pub struct Follower {
     two_holders: BTreeSet<IpAddr>,
     /// The times in which Kubernetes takes two pods for the primary.
     marked: BTreeMap<PrimaryMark, MarkedTwice>,
+    /// The pods and Services that are unknown now: the node, or `cluster` and the Service.
+    unknown: BTreeSet<(String, Option<String>)>,
 }
 
 impl Follower {

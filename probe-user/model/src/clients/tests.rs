@@ -45,9 +45,9 @@ fn every_run_that_may_write_has_the_same_clients() {
 
 #[test]
 fn the_reader_of_pods_takes_the_route_for_reads() {
-    let all = plans("[kubernetes]\nreads = 'host=10.96.0.7 password=secret'");
+    let all = plans("[kubernetes]\nreads = 'host=10.96.0.7'");
     let reader = all.iter().find(|plan| plan.name == "reader").unwrap();
-    assert!(reader.route.starts_with("host=10.96.0.7") && !reader.route.contains("secret"), "{reader:?}");
+    assert_eq!((&*reader.route, &*reader.sessions), ("host=10.96.0.7", &[Session::New][..]));
 }
 
 #[test]

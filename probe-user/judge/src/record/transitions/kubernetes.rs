@@ -4,7 +4,7 @@ use super::Follower;
 use crate::record::{KubernetesView, PrimaryMark, TransitionKind, kubernetes::ended};
 use netsplit_model::{
     clock::{BootInstant, in_short_seconds},
-    events::{Event, Observation, PodState},
+    events::{Event, Observation, Payload, PodState},
 };
 
 impl Follower {
@@ -13,12 +13,14 @@ impl Follower {
         let (at, node) = (event.boot_ns, event.node.as_deref().unwrap_or_default());
         match &event.observation {
             Observation::Pod(pod) => {
+                self.known_again(at, node, None, pod.after.in_words());
                 if let Some(was) = before.pods.get(node) {
                     self.pod(at, node, was.as_ref(), pod.after.as_ref());
                 }
             }
             Observation::Service(service) => {
                 let is = &service.after;
+                self.known_again(at, "cluster", Some(is.service.clone()), is.leads_to());
                 let (was, what) = if is.writes {
                     (&before.writes, TransitionKind::WriteServiceChanged)
                 } else {
@@ -29,11 +31,27 @@ impl Follower {
                     self.push(at, "cluster", what, Some(is.service.clone()), nodes);
                 }
             }
-            Observation::KubernetesUnseen(_) => {}
+            Observation::KubernetesUnseen(unseen) => {
+                let (subject, service) = (event.node.as_deref().unwrap_or("cluster"), &unseen.after.service);
+                self.unknown.insert((subject.to_owned(), service.clone()));
+                self.push(
+                    at,
+                    subject,
+                    TransitionKind::KubernetesUnknown,
+                    service.clone(),
+                    Some(unseen.after.why.clone()),
+                );
+            }
             _ => return,
         }
         for mark in PrimaryMark::ALL {
             self.two_pods(event, view, mark);
+        }
+    }
+
+    fn known_again(&mut self, at: BootInstant, subject: &str, service: Option<String>, state: String) {
+        if self.unknown.remove(&(subject.to_owned(), service.clone())) {
+            self.push(at, subject, TransitionKind::KubernetesKnown, service, Some(state));
         }
     }
 

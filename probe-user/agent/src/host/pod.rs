@@ -11,6 +11,7 @@ use std::{
     iter::successors,
     os::{fd::AsRawFd, unix::fs::PermissionsExt},
     path::{Path, PathBuf},
+    process::Command,
     sync::OnceLock,
     thread,
     time::{Duration, Instant},
@@ -35,6 +36,9 @@ const OWN_FOLDER: &str = "/run/netsplit-watch";
 /// How long a container that runs as root may take to start its server.
 const PATIENCE: Duration = Duration::from_secs(15);
 
+/// The variable that tells a helper that it is in a pod.
+const OF_HELPERS: &str = "NETSPLIT_HELPS_IN_POD";
+
 /// `Some(None)` for the agent that cuts.
 static IN_POD: OnceLock<Option<Entered>> = OnceLock::new();
 
@@ -48,9 +52,17 @@ pub(crate) struct Entered {
     _outside: File,
 }
 
-/// Returns whether this process is an agent in a pod.
+/// Returns whether this process is an agent in a pod, or a helper of one.
 pub(crate) fn is_in_pod() -> bool {
-    IN_POD.get().is_some()
+    IN_POD.get().is_some() || env::var_os(OF_HELPERS).is_some()
+}
+
+/// Returns the command that starts this agent's program again. The running program may be a loader that the controller has brought, so
+/// `PATH` has a script that uses it.
+pub(super) fn own_program() -> Command {
+    let mut command = Command::new("netsplit-agent");
+    command.env(OF_HELPERS, "1");
+    command
 }
 
 /// Returns what the agent has of the database's container, if it has entered one.

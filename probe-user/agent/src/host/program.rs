@@ -9,6 +9,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use super::pod;
+
 /// How many bytes of each output stream are kept.
 const KEPT: u64 = 64 * 1024;
 
@@ -127,8 +129,7 @@ fn end(child: &mut Child) {
 /// Returns the command that starts the running program again as a helper, even if its file has been replaced. The helper talks through its
 /// stdin and stdout. It has a process group of its own, so that Ctrl-C does not end it.
 pub(crate) fn helper(title: &str, verb: &str) -> Command {
-    // In a pod, the running program may be a loader that the controller has brought. `PATH` has a script that uses it.
-    let mut command = Command::new(if super::pod::is_in_pod() { "netsplit-agent" } else { "/proc/self/exe" });
+    let mut command = if pod::is_in_pod() { pod::own_program() } else { Command::new("/proc/self/exe") };
     command.arg0(title).arg(verb).current_dir("/").process_group(0);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     command

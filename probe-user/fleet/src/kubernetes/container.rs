@@ -19,8 +19,9 @@ const GLANCE: Duration = Duration::from_millis(200);
 /// The reasons for which a container waits while all is well.
 const STARTING: [&str; 2] = ["ContainerCreating", "PodInitializing"];
 
-/// What each container's script begins with. The manual says how an operator ends the container by this file.
-const BEGIN: &str = "mkdir -p /run; echo $$ > /run/netsplit.pid; trap exit HUP; ";
+/// What each container's script begins with. The manual says how an operator ends the container by this file. The kubelet would make one
+/// `$` of `$$`.
+const BEGIN: &str = "mkdir -p /run; echo ${$} > /run/netsplit.pid; trap exit HUP; ";
 
 /// How a shell waits, so that it still takes signals and reaps orphans.
 const WAIT: &str = "while :; do sleep 86400 & wait $!; done";

@@ -16,6 +16,7 @@ use netsplit_model::{
 
 /// The script that the container runs. It names its architecture and its `nft`. Then it reads lines: `file PATH SIZE` offers a file, `path
 /// FOLDER` adds a folder to `PATH`, and any other starts the agent. It answers an offer with `have`, or first with `need` to get the content.
+/// After `got`, it keeps the file only if another line comes: otherwise the connection has ended, and the file may be incomplete.
 const SCRIPT: &str = r#"
 mkdir -p /run/netsplit-programs && cd /run/netsplit-programs || exit 1
 PATH=$PATH:/usr/sbin:/sbin
@@ -25,7 +26,7 @@ while read -r verb name size; do
   path) PATH=$PWD/$name:$PATH ;;
   file)
     if ! test -e "$name"; then
-      mkdir -p "${name%/*}" && echo need && head -c "$size" > "$name.$$" && test "$(wc -c < "$name.$$")" -eq "$size" &&
+      mkdir -p "${name%/*}" && echo need && head -c "$size" > "$name.$$" && echo got && read -r _ &&
         chmod 755 "$name.$$" && mv "$name.$$" "$name" || { rm -f "$name.$$"; exit 1; }
     fi
     echo have ;;
@@ -139,6 +140,8 @@ fn greet(
             send(format!("file {}/{name} {}\n", bundle.folder, content.len()).as_bytes());
             if next().as_deref() == Some("need") {
                 send(content);
+                next();
+                send(b"keep\n");
                 next();
             }
         }

@@ -35,6 +35,10 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      # Set-up gets the programs of Kubernetes with it.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: rustup component add clippy rustfmt
       - name: Check that Cargo.lock matches the manifests
         run: cargo fetch --locked

@@ -1,6 +1,11 @@
 //! Downloads and unpacks Debian's packages, without installing them.
 
-use std::{fs, path::Path, process::Command};
+use std::{
+    fs,
+    path::Path,
+    process::Command,
+    sync::{Mutex, PoisonError},
+};
 
 use netsplit_setup::System;
 
@@ -16,6 +21,9 @@ pub(crate) fn is_bookworm() -> bool {
 /// apt reads an empty list of installed packages. So the packages of this machine cause no conflicts, and do
 /// not change. For another architecture, apt also uses a separate list of available packages.
 pub(crate) fn unpack(package: &str, architecture: Option<&str>, folder: &Path) -> Result<(), Failure> {
+    // `apt-get update` fails while another one runs.
+    static ALONE: Mutex<()> = Mutex::new(());
+    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
     let failed = || Failure::io(format!("cannot make {}", folder.display()));
     let parent = folder.parent().unwrap_or(folder);
     fs::create_dir_all(parent).map_err(failed())?;

@@ -10,6 +10,7 @@ mod dist;
 mod failure;
 mod fuzz;
 mod kernels;
+mod kubernetes;
 mod lint;
 mod manifest;
 mod needs;

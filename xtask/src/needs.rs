@@ -14,6 +14,7 @@ use netsplit_setup::Needs;
 use crate::{
     command::{find, from_root, output},
     failure::Failure,
+    kubernetes::{self, Source},
     qemu,
 };
 
@@ -46,6 +47,8 @@ pub(crate) enum Group {
     Hosts,
     /// podman, which runs the nodes of a test's cluster as containers.
     Containers,
+    /// The Kubernetes node on which the tests run pods. Its programs come from `PATH`, or else by micromamba.
+    Pods,
     /// To run the tests.
     Tests,
     /// The browser in which reports are tested.
@@ -81,6 +84,8 @@ pub(crate) enum Tool {
     Unpacked { package: &'static str, folder: PathBuf },
     /// A crate for `cargo install NAME --version VERSION --locked`.
     Crate { name: &'static str, version: &'static str },
+    /// The programs of Kubernetes, which micromamba installs.
+    Kubernetes,
 }
 
 /// Returns everything in these groups that is missing. `patroni` replaces the usual versions of Patroni.
@@ -96,6 +101,7 @@ pub(crate) fn missing(groups: &[Group], patroni: Option<&str>) -> Missing {
             }
             Group::Hosts => needs.hosts(),
             Group::Containers => containers(needs),
+            Group::Pods => pods(&mut all),
             Group::Tests => tests(needs),
             Group::Browser => browser(needs),
             Group::Kernel => kernel(needs),
@@ -180,6 +186,30 @@ fn containers(needs: &mut Needs) {
     needs.program("podman", &["podman"]);
     // crun, the other runtime of podman, does not run in a sandbox.
     needs.program("runc", &["runc"]);
+}
+
+fn pods(Missing { needs, tools }: &mut Missing) {
+    if Source::of_this_machine() != Source::Installed {
+        tools.push(Tool::Kubernetes);
+    }
+    // This package conflicts with `busybox`, which the machine may need.
+    let folder = kubernetes::folder().join("busybox");
+    if !folder.is_dir() {
+        tools.push(Tool::Unpacked { package: "busybox-static", folder });
+    }
+    for (program, package) in [
+        ("containerd", "containerd"),
+        ("runc", "runc"),
+        ("ip", "iproute2"),
+        ("nft", "nftables"),
+        ("openssl", "openssl"),
+        ("ps", "procps"),
+    ] {
+        needs.program(program, &[package]);
+    }
+    if !Path::new("/usr/lib/cni/bridge").is_file() {
+        needs.packages("the plugins for the pods' network", &["containernetworking-plugins"]);
+    }
 }
 
 fn kernel(needs: &mut Needs) {

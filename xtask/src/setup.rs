@@ -7,6 +7,7 @@ use netsplit_setup::{Installer, System, patroni};
 use crate::{
     command, debian,
     failure::Failure,
+    kubernetes,
     needs::{self, Group, Missing, Tool},
 };
 
@@ -83,6 +84,10 @@ fn make(tool: &Tool) -> Result<(), Failure> {
             eprintln!("unpacking Debian's {package} into {} …", folder.display());
             debian::unpack(package, None, folder)
         }
+        Tool::Kubernetes => {
+            eprintln!("installing Kubernetes into {} …", kubernetes::folder().display());
+            kubernetes::install()
+        }
         Tool::Crate { name, version } => {
             eprintln!("building {name} {version}; this takes some minutes …");
             let mut install = command::cargo();
@@ -101,8 +106,10 @@ fn make(tool: &Tool) -> Result<(), Failure> {
 }
 
 fn names(missing: &Missing) -> String {
-    let tools =
-        missing.tools.iter().map(|(Tool::Unpacked { package: name, .. } | Tool::Crate { name, .. })| *name);
+    let tools = missing.tools.iter().map(|tool| match tool {
+        Tool::Unpacked { package: name, .. } | Tool::Crate { name, .. } => *name,
+        Tool::Kubernetes => "Kubernetes",
+    });
     missing.needs.names().iter().map(String::as_str).chain(tools).collect::<Vec<_>>().join(", ")
 }
 
@@ -128,6 +135,7 @@ impl fmt::Display for Report<'_> {
             Tool::Crate { name, version } => {
                 write!(f, "\n  cargo install {name} --version {version} --locked")
             }
+            Tool::Kubernetes => write!(f, "\n  micromamba {}", kubernetes::arguments().join(" ")),
         })
     }
 }

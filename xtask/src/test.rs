@@ -1,4 +1,4 @@
-//! `cargo xtask test`: runs every check that must pass before a change is merged. No test is skipped.
+//! `cargo xtask test`: runs every check that must pass before a change is merged. Only the tests with pods can be left out.
 
 use std::{
     fs,
@@ -15,12 +15,16 @@ use crate::{
     build_ebpf,
     command::{self, ALL_TESTS},
     failure::Failure,
-    kernels, lint,
+    kernels,
+    kubernetes::{self, Source},
+    lint,
     needs::{Group, tool_command},
     setup,
 };
 
 /// Run every check and every test. It is a failure if this machine cannot run one of them.
+///
+/// Without the programs of Kubernetes and without micromamba, the tests with pods are left out. That is a failure only with `CI=true`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Only this part.
@@ -45,13 +49,20 @@ enum TestPart {
 /// The tests of each part, in nextest's filter language. `.config/nextest.toml` has nextest's settings.
 const KERNEL: &str = "binary(kernel) | test(/^(backend::nft::lock|act::link::tests)::/)";
 const CLUSTER: &str = "binary(cluster)";
+const CLUSTER_WITHOUT_PODS: &str = "binary(cluster) & not test(/^pods::/)";
 const BROWSER: &str = "binary(page)";
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let began = Instant::now();
     let mut phases = Phases::default();
-    let done = if args.quick { phases.quick() } else { phases.run(args.only) };
+    let has_pods = Source::of_this_machine() != Source::Nowhere;
+    let done = if args.quick { phases.quick() } else { phases.run(args.only, has_pods) };
     phases.summary(began.elapsed());
+    let wants_pods = !args.quick && args.only.is_none_or(|only| only == TestPart::Cluster);
+    if wants_pods && !has_pods {
+        // After another failure, the notice is only printed.
+        eprintln!("\n{}", kubernetes::left_out(done.is_ok() && kubernetes::is_ci())?);
+    }
     done
 }
 
@@ -71,7 +82,7 @@ struct Took {
 
 impl Phases {
     /// Runs all phases. Phases that fail quickly come first. The first failure ends the run.
-    fn run(&mut self, only: Option<TestPart>) -> Result<(), Failure> {
+    fn run(&mut self, only: Option<TestPart>, has_pods: bool) -> Result<(), Failure> {
         let wants = |part| only.is_none_or(|only| only == part);
         if wants(TestPart::Kernel) || wants(TestPart::Cluster) {
             self.phase("this machine", this_machine)?;
@@ -83,6 +94,7 @@ impl Phases {
             (TestPart::Host, &[Group::Browser]),
             (TestPart::Kernel, &[Group::Kernel, Group::Ebpf, Group::Guests, Group::Bench]),
             (TestPart::Cluster, &[Group::Servers, Group::Hosts, Group::Containers]),
+            (TestPart::Cluster, if has_pods { &[Group::Pods] } else { &[] }),
         ];
         let groups = groups.iter().filter(|(part, _)| wants(*part)).flat_map(|(_, groups)| *groups);
         let groups: Vec<_> = groups.copied().chain([Group::Tests]).collect();
@@ -99,9 +111,10 @@ impl Phases {
             |phases| phases.phase("clippy, and building the tests", build),
         )?;
         let host = format!("not ({KERNEL} | {CLUSTER})");
+        let cluster = if has_pods { CLUSTER } else { CLUSTER_WITHOUT_PODS };
         match only {
             Some(TestPart::Host) => return self.tests("host tests", &host),
-            Some(TestPart::Cluster) => return self.tests("cluster tests", CLUSTER),
+            Some(TestPart::Cluster) => return self.tests("cluster tests", cluster),
             Some(TestPart::Kernel) | None => {}
         }
         // The other tests wait most of the time, so the guests can use the processors meanwhile.
@@ -115,7 +128,7 @@ impl Phases {
                     |phases| if wants(TestPart::Host) { phases.tests("host tests", &host) } else { Ok(()) },
                 )?;
                 phases.tests("kernel tests", KERNEL)?;
-                if wants(TestPart::Cluster) { phases.tests("cluster tests", CLUSTER) } else { Ok(()) }
+                if wants(TestPart::Cluster) { phases.tests("cluster tests", cluster) } else { Ok(()) }
             },
         )
     }

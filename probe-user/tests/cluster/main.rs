@@ -6,6 +6,8 @@
 mod documentation;
 #[path = "../harness/mod.rs"]
 mod harness;
+#[path = "../harness/kubernetes/mod.rs"]
+mod kubernetes;
 #[path = "../harness/hosts/mod.rs"]
 mod real_hosts;
 #[path = "../harness/terminal.rs"]
@@ -21,6 +23,7 @@ mod hunt;
 mod lab;
 mod manual;
 mod observe;
+mod pods;
 mod procedure;
 mod scenario;
 mod store_behind_the_cut;

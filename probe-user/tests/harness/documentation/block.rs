@@ -17,6 +17,10 @@ pub(crate) enum Class {
     Xtask,
     /// Servers that systemd runs and that are reached over SSH. The test of real hosts runs the block.
     Hosts,
+    /// Three Patroni pods in the namespace `shop`. The test with pods runs the block without root, and with only the documented Role.
+    Pods,
+    /// The same pods, and all rights in Kubernetes. These blocks run before those of `Pods`.
+    PodsAdmin,
     /// A bare server, and the packages that `cargo xtask dist` makes. `cargo xtask dist --check` runs the block.
     Bare,
 }
@@ -32,12 +36,19 @@ impl FromStr for Class {
             "list" => Self::List,
             "xtask" => Self::Xtask,
             "hosts" => Self::Hosts,
+            "pods" => Self::Pods,
+            "pods-admin" => Self::PodsAdmin,
             "bare" => Self::Bare,
             "" => {
-                return Err("says not what it needs: plain, root, lab, list, xtask, hosts or bare".to_owned());
+                return Err(
+                    "says not what it needs: plain, root, lab, list, xtask, hosts, pods, pods-admin or bare"
+                        .to_owned(),
+                );
             }
             other => {
-                return Err(format!("`{other}` is none of plain, root, lab, list, xtask, hosts and bare"));
+                return Err(format!(
+                    "`{other}` is none of plain, root, lab, list, xtask, hosts, pods, pods-admin and bare"
+                ));
             }
         })
     }

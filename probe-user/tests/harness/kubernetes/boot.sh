@@ -68,8 +68,10 @@ make_network() {
     ip -n laptop link set eth0 up
     ip -n laptop link set lo up
     echo 1 >/proc/sys/net/ipv4/ip_forward
-    # A pod's reply to a connection through a Service must pass netfilter, although it stays on the bridge.
-    echo 1 >/proc/sys/net/bridge/bridge-nf-call-iptables
+    # A pod's reply to a connection through a Service must pass netfilter, although it stays on the bridge. Without the
+    # module br_netfilter, kube-proxy masquerades such connections, so that the reply goes to the node.
+    masquerade=false
+    echo 1 >/proc/sys/net/bridge/bridge-nf-call-iptables || masquerade=true
     cat >$etc/cni/pods.conflist <<END
 {"cniVersion": "0.4.0", "name": "pods", "plugins": [{
   "type": "bridge", "bridge": "cni0", "isDefaultGateway": true, "hairpinMode": true,
@@ -129,7 +131,7 @@ start() { "$@" &>>"$folder/log/$1" & }
 await() {
     local deadline=$((SECONDS + 90))
     until "$@" &>"$folder/log/await"; do
-        ((SECONDS < deadline)) || { echo "the node waited in vain for: $*" >&2 && tail -n 5 "$folder"/log/* >&2 && exit 1; }
+        ((SECONDS < deadline)) || { echo "the node waited in vain for: $*" >&2 && tail -n 5 "$folder"/log/[!b]* >&2 && exit 1; }
         sleep 0.3
     done
 }
@@ -173,6 +175,7 @@ cgroupDriver: cgroupfs
 cgroupsPerQOS: false
 enforceNodeAllocatable: []
 failSwapOn: false
+failCgroupV1: false
 makeIPTablesUtilChains: false
 oomScoreAdj: 0
 resolvConf: ""
@@ -205,7 +208,7 @@ start kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=false --
 start kube-scheduler --kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0
 # The zeros leave the kernel's limits for connection tracking alone.
 start kube-proxy --kubeconfig "$KUBECONFIG" --proxy-mode nftables --cluster-cidr $pods --oom-score-adj 0 \
-    --conntrack-max-per-core 0 --conntrack-min 0 \
+    --masquerade-all=$masquerade --conntrack-max-per-core 0 --conntrack-min 0 \
     --conntrack-tcp-timeout-established 0 --conntrack-tcp-timeout-close-wait 0
 start_kubelet
 await kubectl wait --timeout=0 --for=condition=Ready node/node

@@ -4,10 +4,11 @@
 #   node.sh FOLDER run                  runs the node until SIGTERM; FOLDER/ready exists once it takes pods
 #   node.sh FOLDER admin COMMAND...     runs a command as root, with all rights in Kubernetes
 #   node.sh FOLDER dba COMMAND...       runs a command without root, as the Kubernetes user `dba`, who has no rights yet
+#   node.sh FOLDER inside COMMAND...    runs a command in the network of the node itself, which reaches the pods
 #   node.sh FOLDER patroni NAMESPACE    makes the namespace, starts patroni.yaml in it, and waits for the pods
 #   node.sh FOLDER api stop|start       stops or starts the API server
 #
-# Commands see the machine's files. They reach the API server but no pod, as on an operator's laptop.
+# Commands see the machine's files. Those of `admin` and `dba` reach the API server but no pod, as on an operator's laptop.
 # The programs come from PATH. BUSYBOX names a static busybox, and PATRONI the version of Patroni.
 set -euo pipefail
 
@@ -68,13 +69,13 @@ run() {
     (
         join_cgroups
         exec setpriv --pdeathsig KILL unshare --net --mount --pid --uts --ipc --cgroup --fork --kill-child \
-            --mount-proc "$here/boot.sh" "$folder"
+            --mount-proc "$here/boot.sh" "$folder" 2>"$folder/log/boot"
     ) &
     node=$!
     echo "$node" >"$folder/pid"
     trap end EXIT
     trap 'exit 0' TERM INT
-    wait "$node"
+    wait "$node" || { cat "$folder/log/boot" >&2 && false; }
 }
 
 # Ends the node's first process. The kernel then ends all others, and `unshare` waits for that.
@@ -137,6 +138,7 @@ case $verb in
 run) run ;;
 admin) as admin "$@" ;;
 dba) as dba HOME="$folder/dba" setpriv --reuid nobody --regid "$(id -g nobody)" --clear-groups "$@" ;;
+inside) exec nsenter --net="/proc/$(<"$folder/pid")/ns/net" "$@" ;;
 patroni) patroni "$@" ;;
 api) api "$@" ;;
 *)

@@ -1,0 +1,38 @@
+//! Real pods on one Kubernetes node. netsplit runs without root, and with only the Role of `docs/examples/role.yaml`.
+
+mod cuts;
+mod guide;
+mod refusals;
+mod runs;
+
+use std::{thread, time::Instant};
+
+use crate::kubernetes::Node;
+
+/// The name of a part of the test, and its function.
+type Part = (&'static str, fn(&Node));
+
+/// The parts share a node. They mostly wait, so they run side by side, each in namespaces of its own.
+#[test]
+fn a_user_with_the_documented_role_tests_pods() {
+    let node = Node::up();
+    let parts: [Part; 4] = [
+        ("guide", guide::check),
+        ("runs", runs::check),
+        ("cuts", cuts::check),
+        ("refusals", refusals::check),
+    ];
+    thread::scope(|scope| {
+        for (name, check) in parts {
+            let node = &node;
+            let timed = move || {
+                let began = Instant::now();
+                check(node);
+                eprintln!("{name} passed after {:.0?}", began.elapsed());
+            };
+            thread::Builder::new().name(name.to_owned()).spawn_scoped(scope, timed).unwrap();
+        }
+    });
+    // No other part could work without the API server.
+    cuts::the_lease_ends_a_cut_while_the_api_server_is_stopped(&node);
+}

@@ -1,0 +1,93 @@
+//! Rows of the procedure on three Patroni pods, and a pod that is replaced during a run.
+
+use std::fs;
+
+use netsplit_judge::{
+    recorder::{EVENTS_FILE, read_events},
+    suite::{SuiteResult, SuiteVerdict},
+};
+use netsplit_model::events::{Applied, Reverted};
+
+use crate::{
+    fixture::result,
+    kubernetes::{Namespace, Node},
+};
+
+/// The second cut must hit the standby's replication, or the run is invalid.
+const REPLACED: &str = r#"
+title = "A standby's pod is deleted during a cut"
+
+[[step]]
+as = "before"
+must_hit = false
+rule = [{ node = "STANDBY", ports = [5433], action = "drop" }]
+
+[[step]]
+wait = "2s"
+
+[[step]]
+delete_pod = true
+node = "STANDBY"
+grace = "0s"
+
+[[step]]
+until = "healthy"
+within = "90s"
+
+[[step]]
+as = "after"
+rule = [{ node = "@leader", peers = ["STANDBY"], ports = ["postgres"], action = "drop" }]
+
+[[step]]
+wait = "3s"
+
+[[step]]
+revert = true
+
+[[expect]]
+that = "leader-unchanged"
+"#;
+
+pub(super) fn check(node: &Node) {
+    let pods = node.patroni("runs");
+    pods.grant_role();
+    pods.netsplit("discover pods:runs/application=patroni").data();
+    rows_of_the_procedure_pass_or_are_left_out(&pods);
+    a_run_follows_a_pod_that_is_replaced(&pods);
+}
+
+fn rows_of_the_procedure_pass_or_are_left_out(pods: &Namespace<'_>) {
+    let passing = ["standby-process-1", "primary-process-2", "standby-isolation-2"];
+    // These reboot a node, and stop Patroni.
+    let impossible = ["standby-process-3", "standby-process-4"];
+    let only = passing.iter().chain(&impossible).flat_map(|row| [" --only ", row]).collect::<String>();
+    let output =
+        pods.netsplit(&format!("run policies/patroni-ha --cluster inventory.toml --yes --out rows{only}"));
+    assert_eq!(output.code, Some(0), "{}{}", output.err, output.out);
+    let suite: SuiteResult = result(&pods.folder.join("rows"));
+    let verdicts: Vec<_> = suite.scenarios.iter().map(|row| (row.id.as_str(), row.verdict)).collect();
+    assert_eq!(verdicts, passing.map(|row| (row, SuiteVerdict::Pass)));
+    for id in impossible {
+        let row = suite.left_out.iter().find(|row| row.id == id).unwrap();
+        assert!(row.reason.contains("pod"), "{row:?}");
+    }
+}
+
+fn a_run_follows_a_pod_that_is_replaced(pods: &Namespace<'_>) {
+    let standby = pods.admin("get pods --selector role=replica --output jsonpath={.items[0].metadata.name}");
+    let old = pods.address(&standby);
+    fs::write(pods.folder.join("replaced.toml"), REPLACED.replace("STANDBY", &standby)).unwrap();
+    let output = pods.netsplit("run replaced.toml --cluster inventory.toml --yes --out replaced");
+    assert_eq!(output.code, Some(0), "{}{}", output.err, output.out);
+    let new = pods.address(&standby);
+    assert_ne!(new, old);
+
+    let events = read_events(&pods.folder.join("replaced").join(EVENTS_FILE)).unwrap();
+    let cuts: Vec<_> = events.iter().filter_map(|event| event.after::<Applied>()).collect();
+    let [before, after] = cuts[..] else { panic!("not two cuts: {cuts:#?}") };
+    let ends = events.iter().filter_map(|event| event.after::<Reverted>());
+    let ends: Vec<_> = ends.map(|end| (&end.cut, end.why.as_str())).collect();
+    assert_eq!(ends, [(&before.cut, Reverted::POD_GONE), (&after.cut, Reverted::REVERT)]);
+    let peers: Vec<_> = after.rules.iter().flat_map(|rule| &rule.peers).map(ToString::to_string).collect();
+    assert_eq!(peers, [format!("{new}/32")], "the old address was {old}");
+}

@@ -2,6 +2,7 @@
 
 mod endpoints;
 mod haproxy;
+mod pod;
 mod setup;
 mod virtual_address;
 
@@ -27,7 +28,10 @@ use crate::{
 use endpoints::{etcd, port_of, with_port};
 use haproxy::haproxies;
 use netsplit_model::{
-    agent::{Discovered, FoundHaproxy, FoundPatroni, FoundPgbouncer, PatroniChoice, RefusalReason, Refused},
+    agent::{
+        Discovered, FoundHaproxy, FoundInPod, FoundPatroni, FoundPgbouncer, PatroniChoice, RefusalReason,
+        Refused,
+    },
     at_once,
     causes::in_a_line,
     cluster::{
@@ -63,6 +67,9 @@ pub(crate) fn discover_chosen(target: &Target, choice: &PatroniChoice) -> Result
     let own = match choice.among(&found.patronis)[..] {
         [own] => own.clone(),
         [] if !unreadable.is_empty() => return Err(Refused::because(RefusalReason::Request, &unreadable[0])),
+        [] if found.patronis.is_empty() && target.pod().is_some() => {
+            return Ok(found.pod_without_patroni(node));
+        }
         _ => return found.other_machine(node),
     };
     found
@@ -74,6 +81,7 @@ pub(crate) fn discover_chosen(target: &Target, choice: &PatroniChoice) -> Result
     // From here on, these paths select the process.
     (node.name, node.patroni_config, node.data_dir) = (own.name, own.config, own.data_dir);
     found.describe_node(&mut node, &config);
+    let in_pod = target.pod().map(|_| pod::at_own_address(&mut node, &config));
     let mut cluster = Inventory {
         namespace: namespace(&config),
         citus_group: own.citus_group,
@@ -84,6 +92,10 @@ pub(crate) fn discover_chosen(target: &Target, choice: &PatroniChoice) -> Result
     let asked = within(target, || block_on(found.ask(&mut cluster, &config)));
     if let Err(error) = asked.map_err(place)? {
         found.refusal = Some(in_a_line(&error));
+    }
+    if let Some(address) = in_pod {
+        cluster.nodes[0].address = address;
+        found.describe_pod(&cluster, Some(&config));
     }
     let haproxies = haproxies(&cluster.nodes[0], &mut found.unknown);
     Ok(found.described(target, cluster, haproxies))
@@ -123,6 +135,7 @@ struct Discovery {
     /// The servers with which PostgreSQL replicates, if Patroni's REST API does not list the members.
     peers: Vec<IpAddr>,
     pgbouncer: Option<FoundPgbouncer>,
+    pod: FoundInPod,
     /// Why Patroni's REST API did not give the members or their settings.
     refusal: Option<String>,
     /// What could not be found out, and why.
@@ -141,7 +154,8 @@ impl Discovery {
         let own: Vec<IpAddr> = own.into_iter().flat_map(Node::addresses).collect();
         let (held, mut moving) = (HostAddresses::of(target), virtual_addresses(target));
         moving.retain(|address| held.all().any(|held| held == *address));
-        let connections = own_connections();
+        // kubectl does not enter a pod by the pod's network.
+        let connections = if target.pod().is_some() { Vec::new() } else { own_connections() };
         let mut entries = connections.iter().map(|(_, server)| server.ip().to_canonical());
         let movable_entry = entries
             .find(|entry| !own.contains(entry) && (moving.contains(entry) || held.is_added(*entry, &own)));
@@ -151,7 +165,7 @@ impl Discovery {
         let names_at =
             |address| names_of(address).into_iter().map(|name| (address, name)).collect::<Vec<_>>();
         // Only ssh needs the names of hosts.
-        let names = if is_own(target) {
+        let names = if is_own(target) && target.pod().is_none() {
             at_once(others.chain(self.peers.iter().copied()), names_at).concat()
         } else {
             Vec::new()
@@ -173,6 +187,7 @@ impl Discovery {
             peers: self.peers,
             pgbouncer: self.pgbouncer,
             virtual_address: movable_entry.filter(|entry| moving.contains(entry)).or(moving.first().copied()),
+            pod: self.pod,
             refusal: self.refusal,
             unknown: self.unknown,
         }
@@ -225,6 +240,7 @@ impl Discovery {
         node.patroni_log = match config.path_in("log.dir") {
             Some(folder) => Some(LogLocation::File(folder.join("patroni.log"))),
             None if matches!(node.transport, Target::Container(_)) => None,
+            None if node.transport.pod().is_some() => file().or_else(|| pod::log_of(process.as_ref()?)),
             None => file().or_else(unit),
         };
         if node.patroni_log.is_none() {
@@ -362,8 +378,13 @@ fn member(place: &Target, value: &Value) -> Option<Node> {
 
 /// Returns the folder of the Unix socket, which is the fifth line of `postmaster.pid`.
 fn socket_dir(target: &Target, data_dir: &Path) -> Option<PathBuf> {
+    postmaster_line(target, data_dir, 4).map(PathBuf::from)
+}
+
+/// Returns a line of `postmaster.pid`, counted from 0, unless it is empty.
+fn postmaster_line(target: &Target, data_dir: &Path, index: usize) -> Option<String> {
     let text = fs::read_to_string(path_on(target, &data_dir.join("postmaster.pid")).ok()?).ok()?;
-    text.lines().nth(4).filter(|folder| !folder.is_empty()).map(PathBuf::from)
+    text.lines().nth(index).filter(|line| !line.is_empty()).map(str::to_owned)
 }
 
 #[cfg(test)]

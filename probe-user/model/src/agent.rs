@@ -13,7 +13,7 @@ pub use action::{
     Signal, Via,
 };
 pub use check::{Ability, CheckResult};
-pub use discovered::{Discovered, FoundHaproxy, FoundPatroni, FoundPgbouncer, PatroniChoice};
+pub use discovered::{Discovered, FoundHaproxy, FoundInPod, FoundPatroni, FoundPgbouncer, PatroniChoice};
 pub use refusal::{RefusalReason, Refused};
 
 use std::{

@@ -4,6 +4,7 @@ mod client;
 mod haproxy;
 mod named;
 mod places;
+mod pods;
 mod search;
 mod unlisted;
 
@@ -24,6 +25,7 @@ use client::path_through;
 use haproxy::has_client_of_haproxy;
 use netsplit_model::cluster::{Inventory, Node, Protected, Target};
 pub(super) use places::ask;
+use pods::{Named, PodSearch};
 use search::DiscoveredCluster;
 
 /// Find a cluster from any of its nodes, and write its inventory.
@@ -32,17 +34,22 @@ use search::DiscoveredCluster;
 /// way. Changes nothing there. Writes no password: the agents read them on the hosts when they need them.
 ///
 /// Also reads the configuration of HAProxy on these hosts. If HAProxy runs on another host, name that host, too.
+///
+/// In Kubernetes, it also finds PostgreSQL without Patroni, the primary's label and the Services. It adds ephemeral containers to the
+/// database's pods.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit discover ssh:db1
   netsplit discover ssh:dba@db1 ssh:dba@db2 --out staging.toml
   netsplit discover ssh:db1 ssh:ha1
   netsplit discover ssh:db1 --patroni orders --haproxy orders_pooled
-  netsplit discover container:demo-patroni1")]
+  netsplit discover container:demo-patroni1
+  netsplit discover pods:shop/cluster-name=orders
+  netsplit discover pod:shop/orders-0")]
 pub(super) struct Args {
-    /// A node, or a host with HAProxy: `ssh:[USER@]HOST[:PORT]`, `container:NAME`, `netns:NAME` or `local`
+    /// A node, or a host with HAProxy: `ssh:[USER@]HOST[:PORT]`, `container:NAME`, `netns:NAME`, `local` or `pod:[NAMESPACE/]NAME`; or the pods with some labels: `pods:[NAMESPACE/]SELECTOR`
     #[arg(value_name = "TARGET", required = true)]
-    targets: Vec<Target>,
+    targets: Vec<Named>,
     /// The inventory to write; `-` prints it
     #[arg(long, value_name = "FILE", default_value = "inventory.toml")]
     out: PathBuf,
@@ -56,21 +63,40 @@ pub(super) struct Args {
     /// The section of haproxy.cfg to take if several lead to the primary, or to replicas; can be given for both
     #[arg(long, value_name = "SECTION")]
     haproxy: Vec<String>,
+    /// The container of each pod in which the database runs, if netsplit takes another one
+    #[arg(long, value_name = "NAME")]
+    container: Option<String>,
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let old = replaced(args)?;
     let mut found = DiscoveredCluster::default();
-    found.ask_named(&args.targets, args.patroni.as_deref(), old.as_ref())?;
-    found.look_for_peers();
-    found.look_for_others();
+    let mut pods = PodSearch::of(args, old.as_ref())?;
+    if let Some(pods) = &mut pods {
+        pods.ask()?;
+        pods.add_to(&mut found)?;
+    }
+    let hosts: Vec<Target> = args.targets.iter().filter_map(Named::without_kubectl).cloned().collect();
+    found.ask_named(&hosts, args.patroni.as_deref(), old.as_ref())?;
+    if let Some(pods) = &pods {
+        pods.complete(&mut found);
+    } else {
+        found.look_for_peers();
+        found.look_for_others();
+    }
     found.readdress_servers();
     found.look_for_unlisted();
     found.look_for_etcd();
     found.readdress_servers();
     found.describe_haproxy(&args.haproxy)?;
+    if let Some(pods) = &pods {
+        pods.describe_kubernetes(&mut found);
+    }
     if let Some(old) = old {
         found.keep_old_tables(old);
+    }
+    if let Some(pods) = &pods {
+        pods.describe_login(&mut found);
     }
     found.describe_client();
     found.describe_refusals();
@@ -148,6 +174,7 @@ impl DiscoveredCluster {
         {
             old.connect.clone_from(&found.connect);
         }
+        pods::keep_old_keys(cluster, &old);
         cluster.accept = old.accept;
         cluster.virtual_address = old.virtual_address;
         cluster.clients = old.clients;
@@ -155,8 +182,9 @@ impl DiscoveredCluster {
         if let (Some(old), Some(found)) = (&old.client, &found)
             && old != found
         {
+            let route = if cluster.haproxy.is_some() { "HAProxy" } else { "the Service" };
             say(&format!(
-                "keeping [client] as it was; through HAProxy, it would be: connect = \"{}\"",
+                "keeping [client] as it was; through {route}, it would be: connect = \"{}\"",
                 found.connect
             ));
         }
@@ -204,7 +232,7 @@ impl DiscoveredCluster {
         cluster.protect = self.way_in.iter().filter(|way| !is_node(way)).copied().collect();
         let title = format!(
             "The cluster `{}`, as `netsplit discover {}` found it. netsplit added no passwords: they stay on the hosts.",
-            cluster.scope_and_group(),
+            if cluster.system.is_some() { cluster.name().to_owned() } else { cluster.scope_and_group() },
             listed(&args.targets, " ")
         );
         cluster.written(&title, &self.notes).into_diagnostic()
@@ -212,6 +240,15 @@ impl DiscoveredCluster {
 
     fn in_words(&self) -> String {
         let Some(cluster) = &self.cluster else { return "nothing".to_owned() };
+        let service = cluster.kubernetes.as_ref().and_then(|table| table.service.as_ref());
+        let service = service.map(|name| format!(", the Service {name}")).unwrap_or_default();
+        if cluster.system.is_some() {
+            return format!(
+                "`{}`, {} nodes of PostgreSQL without Patroni{service}",
+                cluster.name(),
+                cluster.nodes.len()
+            );
+        }
         let store = match cluster.etcd.endpoints.len() {
             0 => cluster.store_in_words(),
             1 => "etcd with one member".to_owned(),
@@ -220,7 +257,7 @@ impl DiscoveredCluster {
         let version = cluster.patroni.version.as_deref().unwrap_or("of unknown version");
         let haproxy = if cluster.haproxy.is_some() { ", HAProxy" } else { "" };
         format!(
-            "`{}`, {} nodes under Patroni {version}, {store}{haproxy}",
+            "`{}`, {} nodes under Patroni {version}, {store}{haproxy}{service}",
             cluster.scope_and_group(),
             cluster.nodes.len()
         )
@@ -233,7 +270,8 @@ mod tests {
     use netsplit_model::cluster::{Client, HaproxyEndpoints, Timings};
 
     fn args(out: &Path, force: bool) -> Args {
-        Args { targets: vec![Target::Local], out: out.to_owned(), force, patroni: None, haproxy: Vec::new() }
+        let targets = vec![Named::Target(Target::Local)];
+        Args { targets, out: out.to_owned(), force, patroni: None, haproxy: Vec::new(), container: None }
     }
 
     #[test]

@@ -65,7 +65,10 @@ fn virtual_addresses(inventory: &Inventory) -> BTreeSet<IpAddr> {
     let of_haproxy = inventory.haproxy.iter().map(|haproxy| haproxy.primary);
     let own: BTreeSet<IpAddr> = inventory.machines().into_iter().flat_map(Node::addresses).collect();
     // The HAProxy of a lab has a fixed address on a machine that the inventory does not list.
-    let guessed = of_route.chain(of_haproxy).filter(|_| inventory.lab.is_none());
+    let is_fixed = inventory.lab.is_some();
+    // The route to pods is a Service. Kubernetes translates its address, so no pod ever holds it.
+    let is_service = inventory.nodes.iter().all(|node| node.transport.pod().is_some());
+    let guessed = of_route.chain(of_haproxy).filter(|_| !is_fixed && !is_service);
     let all = guessed.map(|address| address.ip()).chain(inventory.virtual_address);
     all.filter(|address| !own.contains(address) && !address.is_loopback() && !address.is_unspecified())
         .collect()
@@ -75,6 +78,16 @@ fn virtual_addresses(inventory: &Inventory) -> BTreeSet<IpAddr> {
 mod tests {
     use super::*;
     use netsplit_model::cluster::{Client, Timings};
+
+    #[test]
+    fn the_address_of_a_service_is_not_virtual() {
+        let node = Node::new("pg-0", "pod:shop/pg-0".parse().unwrap(), "10.244.0.2".parse().unwrap());
+        let mut cluster = Inventory::new("main", Timings::FAST, vec![node]);
+        cluster.client = Some(Client { connect: "host=10.96.0.9 port=5432".to_owned(), from: None });
+        assert_eq!(virtual_addresses(&cluster), BTreeSet::new());
+        cluster.virtual_address = "10.244.0.100".parse().ok();
+        assert_eq!(virtual_addresses(&cluster).first(), cluster.virtual_address.as_ref());
+    }
 
     #[test]
     fn only_an_address_that_is_no_machines_own_can_be_virtual() {

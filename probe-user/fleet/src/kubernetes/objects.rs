@@ -25,6 +25,8 @@ pub struct Metadata {
     pub uid: String,
     pub labels: BTreeMap<String, String>,
     pub annotations: BTreeMap<String, String>,
+    /// The objects that have made this one, each with `kind`, `name` and `uid`.
+    pub owner_references: Vec<Value>,
     /// Set while the object is being deleted.
     pub deletion_timestamp: Option<String>,
 }

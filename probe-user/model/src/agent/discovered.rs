@@ -2,7 +2,7 @@
 
 use std::{
     fmt,
-    net::IpAddr,
+    net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
 };
 
@@ -14,7 +14,8 @@ use crate::cluster::{HaproxyConfig, Inventory, Node, Protected, Target};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Discovered {
     /// The cluster. Its first node is the one that was asked. Of the others, and of etcd's own machines, only name, address and ports are
-    /// known. It has no node if the target has only etcd or `HAProxy`, or if the choice does not fit exactly one of its Patronis.
+    /// known. It has no node if the target has only etcd or `HAProxy`, or if the choice does not fit exactly one of its Patronis. In a
+    /// pod without Patroni, the node is the PostgreSQL that runs there.
     pub cluster: Inventory,
     /// All Patronis that run at the target.
     pub patronis: Vec<FoundPatroni>,
@@ -30,7 +31,8 @@ pub struct Discovered {
     pub neighbours: Vec<Target>,
     /// The replication slots that the target's PostgreSQL has for members. Patroni 4 keeps a slot for some time after the member is gone.
     pub slots: Vec<String>,
-    /// The addresses of the servers with which the target's PostgreSQL replicates. They are only looked for if there is a `refusal`.
+    /// The addresses of the servers with which the target's PostgreSQL replicates. They are only looked for if there is a `refusal`,
+    /// or no Patroni.
     pub peers: Vec<IpAddr>,
     /// The names that the target's host has for the addresses of the cluster's other machines.
     pub names: Vec<(IpAddr, String)>,
@@ -38,6 +40,9 @@ pub struct Discovered {
     pub pgbouncer: Option<FoundPgbouncer>,
     /// The virtual address that vip-manager or keepalived has given to the target.
     pub virtual_address: Option<IpAddr>,
+    /// What only a node in a pod says.
+    #[serde(default)]
+    pub pod: FoundInPod,
     /// Why the target's Patroni did not give the cluster's members or settings by its REST API.
     pub refusal: Option<String>,
     /// What else could not be found out, and why.
@@ -60,10 +65,26 @@ impl Discovered {
             names: Vec::new(),
             pgbouncer: None,
             virtual_address: None,
+            pod: FoundInPod::default(),
             refusal: None,
             unknown: Vec::new(),
         }
     }
+}
+
+/// What the database's container says of its PostgreSQL, and of Kubernetes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FoundInPod {
+    /// PostgreSQL's system identifier. A primary and its standbys have the same one.
+    pub identifier: Option<u64>,
+    /// Whether PostgreSQL runs, and is no standby.
+    pub is_primary: bool,
+    /// The label that Patroni's configuration gives to the leader's pod, such as `role=primary`.
+    pub primary_label: Option<String>,
+    /// Where the pod reaches the API server.
+    pub api: Vec<SocketAddr>,
+    /// Why PostgreSQL refuses netsplit's own login.
+    pub no_login: Option<String>,
 }
 
 /// A Patroni that runs on a machine.

@@ -182,6 +182,30 @@ impl From<Period> for String {
 }
 
 impl System {
+    /// Returns PostgreSQL under another manager than Patroni, of which nothing else is known.
+    pub fn postgres(failover: Duration) -> Self {
+        Self {
+            kind: DeclaredKind::Postgres,
+            name: None,
+            failover: Period(failover),
+            ports: BTreeMap::new(),
+            role: None,
+            write: None,
+            read: None,
+            lookup: None,
+            ready: None,
+            prepare: None,
+            clean: None,
+            timeout: None,
+            every: None,
+            user: None,
+            nodes: None,
+            packages: Vec::new(),
+            env: BTreeMap::new(),
+            server: BTreeMap::new(),
+        }
+    }
+
     pub fn timeout(&self) -> Duration {
         self.timeout.map_or(Patience::USUAL, |span| span.0)
     }

@@ -93,7 +93,10 @@ pub(super) fn candidates(
         }
         Target::Netns(name) => vec![Target::Netns(alike(name))],
         // Patroni calls a member on Kubernetes by the name of its pod.
-        Target::Pod(pod) => vec![Target::Pod(Pod { name: node.name.clone(), ..pod.clone() })],
+        Target::Pod(pod) => {
+            let alike = Target::Pod(Pod { name: node.name.clone(), ..pod.clone() });
+            Pod::is_name(&node.name).then_some(alike).into_iter().collect()
+        }
         Target::Local => by_ssh(&SshHost { user: None, host: String::new(), port: None }),
     }
 }

@@ -248,9 +248,10 @@ impl DiscoveredCluster {
         // A firewall may keep the operator from these machines. So netsplit tries all at the same time.
         let entered = at_once(&machines, |machine| {
             let names = || names_at(machine.address, &self.names);
-            let candidates =
-                [candidates(&first, machine, &self.neighbours, names), self.others.clone()].concat();
-            enter(machine, &candidates, cluster)
+            let mut guesses = candidates(&first, machine, &self.neighbours, names);
+            // An ephemeral container cannot be removed, so netsplit enters such a pod only if the operator names it.
+            guesses.retain(|target| target.pod().is_none());
+            enter(machine, &[guesses, self.others.clone()].concat(), cluster)
         });
         let mut nodes = Vec::new();
         for (machine, entered) in machines.into_iter().zip(entered) {
@@ -288,7 +289,11 @@ impl DiscoveredCluster {
     pub(super) fn describe_refusals(&mut self) {
         let mut refusals = std::mem::take(&mut self.refusals);
         // Patroni's dynamic configuration always decides `failsafe`.
-        if self.cluster.as_ref().is_some_and(|cluster| cluster.patroni.failsafe.is_none()) {
+        if self
+            .cluster
+            .as_ref()
+            .is_some_and(|cluster| cluster.system.is_none() && cluster.patroni.failsafe.is_none())
+        {
             let why = format!("Patroni's REST API did not give them ({})", refusals.join("; "));
             let note = format!(
                 "These timings are assumed: they are Patroni's defaults, in seconds. {why}. Compare them with `patronictl show-config`, and add \

@@ -13,7 +13,7 @@ const LOGIN: &str = "username password";
 const OF_A_STORE: &str = "host hosts port use_proxies protocol srv srv_suffix url proxy cacert cert key namespace labels use_endpoints";
 
 /// For each section: its path, the beginning of its variables after `PATRONI_`, and its keys.
-const SECTIONS: [(&str, &str, &str); 16] = [
+const SECTIONS: [(&str, &str, &str); 17] = [
     ("", "", "name namespace scope"),
     ("restapi.", "RESTAPI_", "listen connect_address certfile keyfile keyfile_password cafile verify_client"),
     ("restapi.authentication.", "RESTAPI_", LOGIN),
@@ -33,6 +33,11 @@ const SECTIONS: [(&str, &str, &str); 16] = [
     ("etcd3.", "ETCD3_", OF_A_STORE),
     ("exhibitor.", "EXHIBITOR_", OF_A_STORE),
     ("kubernetes.", "KUBERNETES_", OF_A_STORE),
+    (
+        "kubernetes.",
+        "KUBERNETES_",
+        "role_label leader_label_value standby_leader_label_value bypass_api_service",
+    ),
     ("zookeeper.", "ZOOKEEPER_", OF_A_STORE),
 ];
 
@@ -67,9 +72,11 @@ pub(super) fn settings_in(variables: &[(OsString, OsString)]) -> Value {
 fn typed(key: &str, text: &str) -> Option<Value> {
     match (key, text.to_lowercase().as_str()) {
         ("port" | "group", number) => number.trim().parse::<u32>().ok().map(Value::from),
-        ("insecure" | "use_proxies", "on" | "true" | "yes" | "1") => Some(true.into()),
-        ("insecure" | "use_proxies", "off" | "false" | "no" | "0") => Some(false.into()),
-        ("insecure" | "use_proxies", _) => None,
+        ("insecure" | "use_proxies" | "bypass_api_service", "on" | "true" | "yes" | "1") => Some(true.into()),
+        ("insecure" | "use_proxies" | "bypass_api_service", "off" | "false" | "no" | "0") => {
+            Some(false.into())
+        }
+        ("insecure" | "use_proxies" | "bypass_api_service", _) => None,
         ("hosts" | "partner_addrs", list) if list.trim_start().starts_with('-') => {
             serde_saphyr::from_str(text).ok()
         }

@@ -15,6 +15,9 @@ use crate::{
     visible::visible,
 };
 
+/// The target in the hints below.
+const HOST: &str = "ssh:HOST";
+
 /// The parts that people most often add, if the inventory does not have them.
 const OBSERVER: &str = "\
 # The outside view is taken from a node that the scenario does not touch. Another host sees more:
@@ -41,7 +44,8 @@ const HAPROXY: &str = "
 
 impl Inventory {
     /// Returns the text of a new inventory. `title` says where it comes from. `notes` are about nodes, by their names, and about the
-    /// tables `[timings]`, `[etcd]`, `[haproxy]` and `[client]`. Those about `[[node]]` come after the nodes.
+    /// tables `[timings]`, `[system]`, `[postgres]`, `[kubernetes]`, `[etcd]`, `[haproxy]` and `[client]`.
+    /// Those about `[[node]]` come after the nodes.
     pub fn written(&self, title: &str, notes: &[(String, String)]) -> Result<String, toml::ser::Error> {
         let mut text = comment(title) + "\n";
         let remarks = |what: &str| -> Vec<&str> {
@@ -57,11 +61,10 @@ impl Inventory {
             // Writing to a string cannot fail.
             let _ = writeln!(text, "{about}{heading}{part}");
         };
-        add(
-            "Patroni's `scope` and `namespace`.",
-            "",
-            line("scope", &self.scope)? + &line("namespace", &self.namespace)?,
-        );
+        if self.system.is_none() {
+            let lines = line("scope", &self.scope)? + &line("namespace", &self.namespace)?;
+            add("Patroni's `scope` and `namespace`.", "", lines);
+        }
         if let Some(group) = &self.citus_group {
             add("The nodes are this group of a Citus cluster.", "", line("citus_group", group)?);
         }
@@ -72,13 +75,23 @@ impl Inventory {
         if let Some(address) = &self.virtual_address {
             add("Runs show which machines hold this address.", "", line("virtual_address", address)?);
         }
-        let about = remark_or("[timings]", "Patroni's dynamic configuration, in seconds.");
-        add(&about, "[timings]\n", described(&self.timings)?);
-        add(
-            "How Patroni is set up. Scenarios expect different things for it.",
-            "[patroni]\n",
-            described(&self.patroni)?,
-        );
+        if let Some(system) = &self.system {
+            add(&remark_or("[system]", "Patroni does not manage this cluster."), "", line("system", system)?);
+        } else {
+            let about = remark_or("[timings]", "Patroni's dynamic configuration, in seconds.");
+            add(&about, "[timings]\n", described(&self.timings)?);
+            let about = "How Patroni is set up. Scenarios expect different things for it.";
+            add(about, "[patroni]\n", described(&self.patroni)?);
+        }
+        if let Some(login) = &self.postgres {
+            add("The login for PostgreSQL.", "[postgres]\n", toml::to_string(login)?);
+        }
+        for note in remarks("[postgres]") {
+            add(note, "", String::new());
+        }
+        if let Some(table) = &self.kubernetes {
+            add(&remark_or("[kubernetes]", "The nodes are pods."), "[kubernetes]\n", described(table)?);
+        }
         if !self.etcd.is_empty() {
             let table = EtcdEndpoints { on: Vec::new(), ..self.etcd.clone() };
             add("The configuration store.", "[etcd]\n", described(&table)?);
@@ -99,9 +112,12 @@ impl Inventory {
             }
         }
         if let Some(client) = &self.client {
-            let about = "netsplit's client writes as your applications do. `dbname` and `user` can be added, and `from = \"ssh:HOST\"` \
-                         says where they run.";
-            add(about, "[client]\n", toml::to_string(client)?);
+            let about = format!(
+                "netsplit's client writes as your applications do. `dbname` and `user` can be added, and `from = \"{}\"` says where \
+                 they run.",
+                self.any_place()
+            );
+            add(&about, "[client]\n", toml::to_string(client)?);
         }
         for client in &self.clients {
             add(
@@ -117,26 +133,38 @@ impl Inventory {
                 toml::to_string(&self.accept)?,
             );
         }
-        // A key means the same in all nodes, so only its first line has an explanation.
-        let mut explained = BTreeSet::new();
-        for node in &self.nodes {
-            let lines = described(node)?;
-            let is_new = |line: &&str| !line.starts_with('#') || explained.insert((*line).to_owned());
-            let lines = lines.lines().filter(is_new).map(|line| line.to_owned() + "\n").collect();
+        for (node, lines) in self.nodes.iter().zip(self.lines_of_nodes()?) {
             add(&remarks(&node.name).join("\n"), "[[node]]\n", lines);
         }
         for note in remarks("[[node]]") {
             add(note, "", String::new());
         }
-        let client = format!("\n{}", comment(&remark_or("[client]", CLIENT)));
+        let client = remark_or("[client]", &CLIENT.replace(HOST, self.any_place()));
         for (is_known, hint) in [
-            (self.observer.is_some(), OBSERVER),
-            (self.client.is_some(), &client),
-            (self.haproxy.is_some(), HAPROXY),
+            (self.observer.is_some(), OBSERVER.replace(HOST, self.any_place())),
+            (self.client.is_some(), format!("\n{}", comment(&client))),
+            (self.haproxy.is_some() || self.kubernetes.is_some(), HAPROXY.to_owned()),
         ] {
-            text.push_str(if is_known { "" } else { hint });
+            text.push_str(if is_known { "" } else { &hint });
         }
         Ok(text)
+    }
+
+    /// Returns the lines of each node's table. A key means the same in all nodes, so only its first line has an explanation.
+    fn lines_of_nodes(&self) -> Result<Vec<String>, toml::ser::Error> {
+        let unused: &[&str] = if self.system.is_some() { &["rest_port"] } else { &[] };
+        let mut explained = BTreeSet::new();
+        let lines_of = |node| {
+            let lines = described_without(node, unused)?;
+            let is_new = |line: &&str| !line.starts_with('#') || explained.insert((*line).to_owned());
+            Ok(lines.lines().filter(is_new).map(|line| line.to_owned() + "\n").collect())
+        };
+        self.nodes.iter().map(lines_of).collect()
+    }
+
+    /// Returns the form of a target from which this cluster can be reached.
+    fn any_place(&self) -> &'static str {
+        if self.kubernetes.is_some() { "pod:NAMESPACE/NAME" } else { HOST }
     }
 }
 
@@ -184,12 +212,21 @@ fn line(key: &str, value: &impl Serialize) -> Result<String, toml::ser::Error> {
 
 /// Returns the lines of a table, each below its description in the schema.
 fn described<T: Serialize + JsonSchema>(table: &T) -> Result<String, toml::ser::Error> {
+    described_without(table, &[])
+}
+
+/// Does the same, and leaves some keys out.
+fn described_without<T: Serialize + JsonSchema>(
+    table: &T,
+    unused: &[&str],
+) -> Result<String, toml::ser::Error> {
     let schema = schema::read::<T>();
-    let about = |line: &str| {
+    let explained = |line: &str| {
         let key = line.split(' ').next().unwrap_or_default();
-        schema["properties"][key]["description"].as_str().map(comment).unwrap_or_default()
+        let about = schema["properties"][key]["description"].as_str().map(comment).unwrap_or_default();
+        (!unused.contains(&key)).then(|| about + line + "\n")
     };
-    Ok(toml::to_string(table)?.lines().map(|line| about(line) + line + "\n").collect())
+    Ok(toml::to_string(table)?.lines().filter_map(explained).collect())
 }
 
 #[cfg(test)]

@@ -228,10 +228,10 @@ impl PodSearch {
             found
                 .unknown
                 .push(format!("what only {} itself can say, such as its `socket_dir`: {why}", node.name));
-            let note = format!(
+            let comment = format!(
                 "netsplit could not ask this node ({why}). Run `netsplit discover` again with `--force` when it is up."
             );
-            found.notes.push((node.name.clone(), note));
+            found.notes.push((node.name.clone(), comment));
             nodes.push(node);
         }
         missing.extend(

@@ -24,7 +24,8 @@ impl PodOptions {
         let _ = OPTIONS.set(self);
     }
 
-    pub(super) fn get() -> &'static Self {
+    /// Returns the options of this process.
+    pub fn get() -> &'static Self {
         OPTIONS.get_or_init(Self::default)
     }
 

@@ -100,9 +100,13 @@ impl PodSearch {
     /// Returns the answer that says which cluster is meant: that of the wanted Patroni, or else the first of a Patroni, or else the first.
     fn first(&self) -> Option<(&PodObject, &Discovered)> {
         let is_wanted = |seen: &Discovered| {
-            self.wanted.as_ref().is_none_or(|word| seen.patronis.iter().any(|patroni| patroni.is_called(word)))
+            self.wanted
+                .as_ref()
+                .is_none_or(|word| seen.patronis.iter().any(|patroni| patroni.is_called(word)))
         };
-        self.databases().filter(|(_, seen)| is_wanted(seen)).min_by_key(|(_, seen)| seen.cluster.system.is_some())
+        self.databases()
+            .filter(|(_, seen)| is_wanted(seen))
+            .min_by_key(|(_, seen)| seen.cluster.system.is_some())
     }
 
     /// Returns the answers of that cluster's nodes.

@@ -14,7 +14,7 @@ use crate::cli::{
     discover::Args,
     output::{listed, say},
 };
-use netsplit_fleet::kubernetes::{Kubectl, PodObject};
+use netsplit_fleet::kubernetes::{Kubectl, PodObject, PodOptions};
 use netsplit_model::cluster::{Inventory, Kubernetes, Target};
 
 /// The Services of the pods' namespace, and the API servers, as far as the user may read them.
@@ -87,6 +87,7 @@ impl PodSearch {
         search.table = Kubernetes {
             server: Some(kubectl.server()).filter(|server| !server.is_empty()),
             container: args.container.clone().or(old.container),
+            image: PodOptions::get().image.clone().or(old.image),
             ..old
         };
         Ok(Some(search))
@@ -104,7 +105,16 @@ fn pods_of(named: &Named, is_chosen: bool) -> miette::Result<Vec<PodObject>> {
         }
         Named::Target(_) => return Ok(Vec::new()),
     };
-    let pods: Vec<PodObject> = pods.map_err(refused)?;
+    let pods: Vec<PodObject> = pods.map_err(|refusal| {
+        if refusal.said.contains("(BadRequest)") {
+            miette!(
+                help = "write the selector as `KEY=VALUE`, with commas between several labels",
+                "{refusal}"
+            )
+        } else {
+            refused(refusal)
+        }
+    })?;
     if pods.is_empty() {
         let help = match namespace {
             Some(namespace) => format!("`kubectl get pods --namespace {namespace} --show-labels` lists the pods and their labels"),

@@ -159,7 +159,6 @@ pub(in crate::cli::discover) fn keep_old_keys(cluster: &mut Inventory, old: &Inv
         !connect.split(' ').map(|word| word.split('=').next()).eq([Some("host"), Some("port")])
     };
     table.reads = before.reads.clone().filter(is_edited).or(table.reads.take()).or(before.reads);
-    table.image = table.image.take().or(before.image);
     table.primary_label = table.primary_label.take().or(before.primary_label);
     table.service = table.service.take().or(before.service);
     table.replica_service = table.replica_service.take().or(before.replica_service);

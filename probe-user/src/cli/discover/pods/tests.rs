@@ -323,8 +323,7 @@ fn a_new_inventory_of_pods_keeps_what_the_operator_added() {
         });
         old.system = Some(System::postgres(Duration::from_secs(20)));
         let table = old.kubernetes.as_mut().expect("a table");
-        (table.image, table.service, table.reads) =
-            (Some("tools:1".to_owned()), Some("rw".to_owned()), Some(reads.to_owned()));
+        (table.service, table.reads) = (Some("rw".to_owned()), Some(reads.to_owned()));
         let mut new = found.clone();
         keep_old_keys(&mut new, &old);
         old.kubernetes.as_mut().expect("a table").reads = Some(expected.to_owned());

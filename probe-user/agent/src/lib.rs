@@ -16,5 +16,6 @@ pub mod observe;
 mod serve;
 
 pub use act::{ServiceManager, Systemd, keep_link};
+pub use examine::judge_log;
 pub use local::Local;
 pub use serve::{boot, serve};

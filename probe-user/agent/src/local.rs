@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     fs,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, OnceLock},
     time::Duration,
 };
 
@@ -14,7 +14,7 @@ use crate::{
     discover::discover,
     examine::{examine, inspect},
     explain::{self, TrialError},
-    host::{Process, check_whereabouts, identify, installed_servers, is_here, is_own},
+    host::{Following, Process, check_whereabouts, identify, installed_servers, is_here, is_own},
     observe::{
         HitCount, ObserveError, Watch, identity_now, node_roles,
         probe::{ProbeHosts, Prover, ThisMachine, probe_edges},
@@ -46,6 +46,8 @@ pub struct Local {
     watch: Mutex<Option<Watch>>,
     /// The identity of the cluster, if the controller has named it.
     expected: Mutex<Option<ClusterIdentity>>,
+    /// Set once a pod has moved. It is dropped last, because the others still reach the pods while they end.
+    following: OnceLock<Following>,
 }
 
 impl Local {
@@ -65,6 +67,7 @@ impl Local {
             until_end: UntilEnd::default(),
             watch: Mutex::default(),
             expected: Mutex::default(),
+            following: OnceLock::new(),
         }
     }
 
@@ -200,6 +203,9 @@ impl Agent for Local {
             Request::Roles => return Ok(Answer::Roles(roles_now(self.cluster()?)?)),
             Request::ClusterIdentity => return Ok(Answer::Identity(identity_now(self.cluster()?)?)),
             Request::ExpectCluster(identity) => *lock(&self.expected) = Some(identity),
+            Request::Moved(addresses) => {
+                self.following.get_or_init(|| Following).note(self.cluster()?, &addresses);
+            }
             Request::Preview { node, choice } => {
                 return Ok(Answer::Hooks(cut::plan_enforcement(&node, choice)?));
             }

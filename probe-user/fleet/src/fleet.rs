@@ -28,13 +28,22 @@ use netsplit_model::{
     policy::Roles,
 };
 
-use super::members::{FleetMember, FleetMembers};
+use super::{
+    kubernetes::{Announcer, PodLogs, SeenAddresses, inspect_logs},
+    members::{FleetMember, FleetMembers},
+};
 
 /// How long a host may take to switch maintenance mode off.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The agents of several hosts.
 pub struct Fleet {
+    /// Tells the agents when a pod moves. It ends before they do.
+    _announcer: Option<Announcer>,
+    /// The inventory if it has pods, and the sink for what the controller itself sees of them.
+    of_pods: Option<(Inventory, EventSink)>,
+    /// The logs that the controller follows during a watch.
+    logs: Mutex<Option<PodLogs>>,
     members: Arc<FleetMembers>,
     /// Where the outside view is taken from.
     observer: Target,
@@ -64,7 +73,15 @@ impl Fleet {
         let machines = cluster.iter().flat_map(|cluster| cluster.machines());
         let written = cluster.filter(|cluster| cluster.why_no_client().is_none());
         let members = Arc::new(FleetMembers(members));
+        let of_pods = cluster.filter(|cluster| !cluster.pods().is_empty()).map(|cluster| {
+            let (seen, events) = SeenAddresses::of(cluster, events.clone());
+            (Announcer::start(cluster, &seen, &members), (cluster.clone(), events))
+        });
+        let (announcer, of_pods) = of_pods.unzip();
         Self {
+            _announcer: announcer,
+            of_pods,
+            logs: Mutex::default(),
             observer: cluster.map_or(Target::Local, |cluster| cluster.observed_from().clone()),
             client: written.map(|cluster| cluster.written_from().clone()),
             machines: machines.map(|machine| (machine.name.clone(), machine.transport.clone())).collect(),
@@ -403,17 +420,24 @@ impl Agent for Fleet {
             // A cluster is also seen from hosts without a node.
             Request::Inspect => {
                 self.introduce_cluster(stop);
-                findings(at_once(&self.members.0, |member| member.ask(Request::Inspect, stop)))
+                let mut found = at_once(&self.members.0, |member| member.ask(Request::Inspect, stop));
+                found.extend(self.of_pods.iter().map(|(cluster, _)| Ok(inspect_logs(cluster))));
+                findings(found)
             }
             Request::Watch(_) => {
+                *lock(&self.logs) =
+                    self.of_pods.as_ref().map(|(cluster, events)| PodLogs::follow(cluster, events));
                 self.introduce_cluster(stop);
                 self.tell_all(&request, stop)
             }
-            Request::ExpectCluster(_) | Request::Repeat(_) | Request::Seen { .. } | Request::EndClients => {
-                self.tell_all(&request, stop)
-            }
+            Request::ExpectCluster(_)
+            | Request::Moved(_)
+            | Request::Repeat(_)
+            | Request::Seen { .. }
+            | Request::EndClients => self.tell_all(&request, stop),
             Request::StartClients(order) => self.start_clients(&order, stop),
             Request::EndWatch { .. } => {
+                drop(lock(&self.logs).take());
                 // A host that does not answer refuses the next request, too.
                 let _ = self.tell_all(&Request::EndClients, stop);
                 self.tell_all(&request, stop)

@@ -60,6 +60,8 @@ struct Connection {
     clients: Mutex<Option<ClientsOrder>>,
     /// The commands that the agent runs again and again, if there are any.
     repeated: Mutex<Option<Request>>,
+    /// The last addresses of the pods, if one has moved.
+    moved: Mutex<Option<Request>>,
     /// The run for which the host is reserved, if it is.
     reserved: Mutex<Option<Reservation>>,
     /// Whether the controller watches for a live view, not for the record of a run.
@@ -164,6 +166,7 @@ impl Connection {
             watching: Mutex::default(),
             clients: Mutex::default(),
             repeated: Mutex::default(),
+            moved: Mutex::default(),
             reserved: Mutex::default(),
             is_live_view: AtomicBool::new(false),
             cuts: Mutex::default(),
@@ -263,6 +266,10 @@ impl Connection {
         {
             // The other hosts are still reserved.
             tracing::debug!(refused = in_a_line(&refused), "{} is no longer reserved", self.order.host);
+        }
+        // The lock is held meanwhile, so that these addresses cannot overtake newer ones.
+        if let Some(moved) = &*lock(&self.moved) {
+            self.session().ask(moved.clone(), TO_THE_END)?;
         }
         let whom = *lock(&self.watching);
         let clients = lock(&self.clients).as_mut().map(|order| {
@@ -480,6 +487,7 @@ impl Agent for Remote {
             }
             Request::StartClients(order) => *lock(&connection.clients) = Some(order.clone()),
             Request::Repeat(_) => *lock(&connection.repeated) = Some(request.clone()),
+            Request::Moved(_) => *lock(&connection.moved) = Some(request.clone()),
             Request::EndClients => *lock(&connection.clients) = None,
             Request::EndWatch { .. } => *lock(&connection.watching) = None,
             Request::Reserve(run) => *lock(&connection.reserved) = Some(run.clone()),

@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     clients::{ClientsOrder, ClusterIdentity},
     clock::BootInstant,
-    cluster::{Misplaced, Node, Target},
+    cluster::{Misplaced, Node, PodAddresses, Target},
     cut::{self, BackendChoice, Cut, CutId, CutStatus, PlannedHooks},
     events::{EdgeProbe, HostSeen, NodeRole, ProbeMet},
     explain::Decision,
@@ -85,6 +85,8 @@ pub enum Request {
     ClusterIdentity,
     /// Let clients use only the cluster with this identity. Their host may reach nothing but a load balancer, and so cannot ask for it.
     ExpectCluster(ClusterIdentity),
+    /// Reach the pods at these addresses from now on, in place of those in the inventory. Observers and clients go on.
+    Moved(PodAddresses),
     /// Say which hooks would enforce each rule of a node, without changing anything. Answer: a [`PlannedHooks`] for each.
     Preview {
         node: NodePlan,

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 
 use super::{ExitCode, HostCannot};
 use netsplit_agent::{Local, ServiceManager, Systemd};
-use netsplit_fleet::{Fleet, FleetMember};
+use netsplit_fleet::{Fleet, FleetMember, kubernetes};
 use netsplit_judge::runner::Connect;
 use netsplit_lab::{LabName, LabServices};
 use netsplit_model::{
@@ -35,6 +35,11 @@ impl Connect for HostConnector {
         }
         let (agent, others) = reachable_of(&hosts, cluster, &events);
         others.into_iter().next().map_or(Ok(agent), |(_, refused)| Err(refused))
+    }
+
+    fn locate(&self, cluster: &Inventory) -> Result<Inventory, Refused> {
+        // The runner itself waits.
+        kubernetes::locate(cluster, Duration::ZERO)
     }
 }
 
@@ -82,6 +87,7 @@ pub(super) fn hosts_of(cluster: &Inventory) -> BTreeSet<Target> {
 pub(super) fn chosen_hosts(on: &[Target], inventory: Option<&Path>) -> miette::Result<Vec<Target>> {
     let Some(file) = inventory else { return Ok(on.to_vec()) };
     let cluster = Inventory::load(file)?;
+    kubernetes::check_server(&cluster).map_err(refused)?;
     let is_here = cluster.machines().iter().any(|machine| machine.transport.is_here());
     Ok(is_here.then_some(Target::Local).into_iter().chain(hosts_of(&cluster)).collect())
 }

@@ -9,6 +9,7 @@ use serde::Serialize;
 use super::{
     ExitCode,
     agent::{agent_on, check_whereabouts, reachable, refused},
+    cluster::partly_located,
     output::{Format, listed, print, print_json, width},
 };
 use netsplit_agent::backend::kernels::{MILESTONES, Milestone, OLDEST, Release};
@@ -75,7 +76,7 @@ pub(super) struct Report<'a> {
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
-    let cluster = args.cluster.as_ref().map(|file| Inventory::load(file)).transpose()?;
+    let cluster = args.cluster.as_ref().map(|file| partly_located(&Inventory::load(file)?)).transpose()?;
     let (agent, away) = match &cluster {
         Some(cluster) => {
             check_whereabouts(cluster.machines())?;

@@ -7,7 +7,7 @@ use comfy_table::Row;
 use super::output::say;
 use super::{
     agent::{refused, roles_of},
-    cluster::{ClusterArgs, report},
+    cluster::{ClusterArgs, located, report},
 };
 use netsplit_lab::LabError;
 use netsplit_model::{
@@ -55,7 +55,7 @@ impl PolicyArgs {
             return Ok(None);
         }
         match self.cluster.inventory() {
-            Ok(file) => Ok(Some(Inventory::load(&file)?)),
+            Ok(file) => located(&Inventory::load(&file)?).map(Some),
             // The error of the policy itself is better: it points at the rule that needs a cluster.
             Err(LabError::NoneUp) => Ok(None),
             Err(error) => Err(report(error)),

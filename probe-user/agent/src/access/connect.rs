@@ -17,6 +17,7 @@ use tokio_postgres::{
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{Tls, passfile};
+use crate::host::{address_now, with_addresses_now};
 pub(super) use operator::Operator;
 use settings::Settings;
 
@@ -174,22 +175,22 @@ pub(crate) async fn connect(config: &Config, tls: MakeRustlsConnect) -> Result<C
 /// The library's message for a failed TLS handshake. The library marks this error in no other way.
 const FAILED_HANDSHAKE: &str = "error performing TLS handshake";
 
-/// Returns the settings for each host alone, in their order. The caller must limit the time, because the library's own limit covers only
+/// Returns the settings for each host alone, in their order, and with today's addresses of pods. The caller must limit the time, because the library's own limit covers only
 /// the TCP connection, not the login.
 pub(crate) fn each_host(config: &Config) -> Vec<Config> {
     let (hosts, addresses, ports) = (config.get_hosts(), config.get_hostaddrs(), config.get_ports());
     let alone = |place: usize| {
         let mut one = without_hosts(config);
-        let address = addresses.get(place);
+        let address = addresses.get(place).copied().map(address_now);
         match hosts.get(place) {
-            Some(Host::Tcp(name)) => one.host(name),
+            Some(Host::Tcp(name)) => one.host(with_addresses_now(name)),
             // PostgreSQL has no TLS on Unix sockets.
             Some(Host::Unix(folder)) => one.host_path(folder).ssl_mode(SslMode::Disable),
             // TLS needs a name.
-            None => one.host(address.map(ToString::to_string).unwrap_or_default()),
+            None => one.host(address.as_ref().map(ToString::to_string).unwrap_or_default()),
         };
         if let Some(address) = address {
-            one.hostaddr(*address);
+            one.hostaddr(address);
         }
         if let Some(port) = ports.get(place).or(ports.first()) {
             one.port(*port);

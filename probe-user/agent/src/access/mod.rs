@@ -23,7 +23,7 @@ pub(crate) use connect::{
 pub(crate) use haproxy::{HaproxyFiles, haproxy_files};
 pub(crate) use tls::{Tls, TlsError};
 
-use crate::host::{is_here, is_own};
+use crate::host::{is_here, is_own, socket_address_now};
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Certificates, Inventory, Login, Node},
@@ -146,6 +146,7 @@ impl Access {
 /// Patroni's REST API on one node.
 #[derive(Clone, Debug)]
 pub(crate) struct RestApi {
+    /// Its address in the inventory.
     pub(crate) address: SocketAddr,
     /// `None` for HTTP.
     pub(crate) tls: Option<Tls>,
@@ -154,7 +155,7 @@ pub(crate) struct RestApi {
 impl RestApi {
     pub(crate) fn url(&self, path: &str) -> String {
         let scheme = if self.tls.is_some() { "https" } else { "http" };
-        format!("{scheme}://{}{path}", self.address)
+        format!("{scheme}://{}{path}", socket_address_now(self.address))
     }
 }
 

@@ -18,7 +18,7 @@ use netsplit_model::{
     at_once,
     causes::in_a_line,
     clients::ClusterIdentity,
-    cluster::{Inventory, Node, Server},
+    cluster::{Inventory, LogLocation, Node, Server},
     events::LeftBehind,
     system::SystemKind,
 };
@@ -42,7 +42,9 @@ pub(crate) fn inspect(
             let inside = block_on(from_inside(node, &access))?;
             has_session = inside.verdict == Ability::Works;
             found.push(inside);
-            found.extend((cluster.kind() == SystemKind::Patroni).then(|| log(cluster, node)));
+            let reads_log =
+                cluster.kind() == SystemKind::Patroni && node.patroni_log != Some(LogLocation::Kubectl);
+            found.extend(reads_log.then(|| log(cluster, node)));
         }
         let servers = cluster.servers_on(&machine.name);
         if !servers.is_empty() {

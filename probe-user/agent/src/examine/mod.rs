@@ -14,6 +14,7 @@ use crate::backend::{
 };
 pub(crate) use cluster::inspect;
 use netsplit_model::agent::{Ability, CheckResult};
+pub use patroni::log::judge_log;
 
 /// Tries each way of cutting. Changes nothing outside network namespaces that it makes itself.
 pub(crate) fn examine() -> Vec<CheckResult> {

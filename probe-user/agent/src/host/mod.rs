@@ -5,6 +5,7 @@ mod container;
 mod described;
 #[cfg(test)]
 pub(crate) mod fakes;
+mod moved;
 mod namespace;
 pub(crate) mod netlink;
 mod own;
@@ -23,6 +24,9 @@ pub(crate) use address::{address_towards, resolve, resolve_beside};
 pub(crate) use container::{Container, command_of, names_of_containers};
 pub use container::{ContainerError, path_on};
 pub use described::note_process;
+pub(crate) use moved::{
+    Following, address_in_inventory, address_now, socket_address_now, with_addresses_now,
+};
 pub(crate) use namespace::has_address;
 pub(crate) use namespace::within_new;
 pub use namespace::{

@@ -18,7 +18,7 @@ use rustix::{
     process::{Pid, Signal, kill_process_group},
 };
 
-use super::{Process, on_own_thread, user::Identity, within};
+use super::{Process, on_own_thread, user::Identity, with_addresses_now, within};
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Node, Target},
@@ -35,6 +35,10 @@ code=$?
 kill "$guard"
 wait "$guard" 2>/dev/null
 exit "$code""#;
+
+/// The variables that have addresses of nodes.
+const WITH_ADDRESSES: [&str; 5] =
+    ["NETSPLIT_ADDRESS", "NETSPLIT_FIRST", "NETSPLIT_NODES", "NETSPLIT_MEMBERS", "NETSPLIT_CONNECT"];
 
 /// The most output that a command may have, in bytes. That is four million ids.
 const MOST_OUTPUT: u64 = 64 << 20;
@@ -190,6 +194,9 @@ impl Shell {
         let identity = self.identity()?;
         identity.describe(&mut command);
         command.envs(&self.variables).current_dir(self.folder.as_deref().unwrap_or("/".as_ref()));
+        for (name, value) in WITH_ADDRESSES.iter().filter_map(|name| self.variables.get_key_value(*name)) {
+            command.env(name, with_addresses_now(value));
+        }
         // The thread takes the place and the user, and the child inherits them. So no code runs between fork and exec.
         let start = || {
             on_own_thread(|| -> io::Result<Child> {

@@ -43,12 +43,15 @@ mod process;
 mod reach;
 mod subject;
 mod system;
+#[cfg(test)]
+mod tests_of_moves;
 mod watch;
 
 pub(crate) use commands::{node_roles, read_ids};
 pub use kernel::HitCount;
 pub use observers::ObserveError;
 pub(crate) use patroni::etcd::{EtcdMember, KeySpace, gateways};
+pub use patroni::log::LogEntries;
 pub(crate) use patroni::log::journal_has;
 pub(crate) use patroni::roles::Roster;
 pub(crate) use postgres::clients::{Leader, OwnCluster, Unproven, identity_now};

@@ -10,7 +10,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::access::RestApi;
+use crate::{access::RestApi, host::socket_address_now};
 use netsplit_model::{causes::in_a_line, cluster::Login, events::PortState};
 
 /// While a SYN has no answer, another connection is tried after this time. The kernel repeats a SYN only after a second
@@ -45,11 +45,11 @@ pub(super) fn port_state(error: &io::Error) -> Option<PortState> {
     })
 }
 
-/// Connects. Waits forever if nothing answers.
+/// Connects to the machine that has this address in the inventory. Waits forever if nothing answers.
 pub(super) async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     let mut attempts = FuturesUnordered::new();
     loop {
-        attempts.push(TcpStream::connect(address));
+        attempts.push(TcpStream::connect(socket_address_now(address)));
         if let Ok(Some(first)) = timeout(RETRY, attempts.next()).await {
             return first;
         }
@@ -64,9 +64,10 @@ pub(crate) async fn get_within(limit: Duration, api: &RestApi, path: &str) -> Re
 /// Sends a `GET` over a new connection, and returns the answer's status and body.
 pub(super) async fn get(api: &RestApi, path: &str) -> io::Result<(u16, Vec<u8>)> {
     let stream = connect(api.address).await?;
+    let address = socket_address_now(api.address);
     match &api.tls {
-        Some(tls) => ask(tls.connect(api.address.ip(), stream).await?, api.address, path, None).await,
-        None => ask(stream, api.address, path, None).await,
+        Some(tls) => ask(tls.connect(address.ip(), stream).await?, address, path, None).await,
+        None => ask(stream, address, path, None).await,
     }
 }
 

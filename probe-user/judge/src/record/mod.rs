@@ -6,6 +6,7 @@ mod figures;
 mod history;
 mod holders;
 mod metrics;
+mod moves;
 pub(crate) mod patroni;
 mod primaries;
 #[cfg(any(test, feature = "made-up"))]
@@ -29,6 +30,7 @@ pub(crate) use history::{as_app, blind_spots, unseen};
 pub use holders::{AddressHolders, HANDOVER, two_holders};
 pub use metrics::{AllClients, Metrics, TwoHolders, TwoWritable, metrics};
 pub(crate) use metrics::{before, member_back};
+pub(crate) use moves::outdated_cuts;
 pub use patroni::traceback::{Traceback, traceback};
 pub use primaries::{TwoPrimaries, two_primaries};
 pub(crate) use system::lacks_now;

@@ -30,10 +30,9 @@ use netsplit_model::{
     at_once,
     causes::in_a_line,
     clock::BootInstant,
-    cluster::{Inventory, Setup, Target},
+    cluster::{Inventory, Setup},
     cut::DEFAULT_LEASE,
     events::{Acted, Answered, Event, EventKind, EventSink, LeftBehind, OfKind, Source, StepMark, Trouble},
-    policy::{Targets, resolve},
 };
 
 /// How often a waiting step reads the record.
@@ -338,13 +337,13 @@ impl<'run> Attempt<'run> {
         let policy = policy.ok_or_else(|| EarlyEnd::Failed("no policy was read for it".to_owned()))?;
         self.live.look(self.progress);
         let roles = roles_now(&self.live.events, &mut self.at_start);
-        let targets = Targets { cluster: Some(self.inventory), local: Target::Local };
-        let plan = resolve(policy, &targets, &roles).map_err(|error| EarlyEnd::Failed(in_a_line(&error)))?;
+        let located = self.locate(policy, &roles)?;
         let lease = match &step.lease {
             Some(lease) => self.span(lease)?,
             None => self.rest_of_scenario(index, Some(&step.name)),
         };
-        Ok(self.cuts.apply(&step.name, &plan, lease)?)
+        self.cuts.apply(&step.name, &located, lease)?;
+        self.check_located(&located)
     }
 
     /// Returns the longest time that the scenario can take from a step to the revert of its cut, plus a margin. Without a cut's

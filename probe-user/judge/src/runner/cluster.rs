@@ -20,6 +20,11 @@ pub struct Cluster<'a> {
 pub trait Connect {
     /// Returns an agent for this cluster. It sends its events to the sink.
     fn connect(&self, cluster: &Inventory, events: EventSink) -> Result<Box<dyn Agent + '_>, Refused>;
+
+    /// Returns the cluster with the addresses that its machines have now. Only pods change theirs.
+    fn locate(&self, cluster: &Inventory) -> Result<Inventory, Refused> {
+        Ok(cluster.clone())
+    }
 }
 
 /// The settings for the cuts of a run.

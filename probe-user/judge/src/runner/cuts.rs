@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{attempt::ARRIVAL, cluster::Cluster};
+use super::{attempt::ARRIVAL, cluster::Cluster, moves::Located};
 use crate::recorder::Recorder;
 use netsplit_model::{
     agent::{Agent, RefusalReason, Refused, Request, TO_THE_END},
@@ -44,9 +44,11 @@ impl<'run> Cuts<'run> {
     }
 
     /// Applies a plan, and keeps the cut under this name.
-    pub(super) fn apply(&mut self, name: &str, plan: &Plan, lease: Duration) -> Result<(), Refused> {
-        let Cluster { inventory, cutting, .. } = self.cluster;
-        let edges = planned_edges(plan, Some(inventory), &self.in_force());
+    pub(super) fn apply(&mut self, name: &str, located: &Located, lease: Duration) -> Result<(), Refused> {
+        let (Located { plan, inventory, addresses }, cutting) = (located, self.cluster.cutting);
+        let mut edges = planned_edges(plan, Some(inventory), &self.in_force());
+        // A pod that is not there can neither send nor get a probe.
+        edges.retain(|edge| !addresses.missing().contains(&edge.peer.as_str()));
         let protect = cutting.protect.iter().chain(&inventory.protect).filter(|_| !cutting.cut_protected);
         let request = cut::CutRequest {
             id: None,

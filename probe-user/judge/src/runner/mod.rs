@@ -16,6 +16,7 @@ mod cluster;
 mod commands;
 mod cuts;
 mod live;
+mod moves;
 mod patroni;
 mod roles;
 mod system;
@@ -37,6 +38,7 @@ pub use live::{RunListener, RunNotice};
 
 use crate::{
     journal::JournalError,
+    record::{in_order, outdated_cuts},
     recorder::{RecordError, Recorder},
     scenario::{Briefing, PreparedScenario, Scenario},
     verdict::{INVENTORY, RunResult, SCENARIO},
@@ -45,7 +47,7 @@ use netsplit_model::{
     agent::{Agent, HostFacts, RefusalReason, Refused, Request, StopCheck, TO_THE_END},
     causes::{Failure, full_disk, in_a_line},
     cluster::{Inventory, InventoryError, Observer},
-    events::{Event, EventSink, StepMark},
+    events::{Event, EventSink, StepMark, Trouble},
     policy::Roles,
 };
 
@@ -95,13 +97,15 @@ pub fn run(
     let scenario = prepared.scenario();
     let until = Instant::now() + patience(cluster.inventory);
     let mut connector = Connector { until, stop, progress, said: String::new() };
-    let placed = place_observer(prepared, cluster, &mut connector);
+    let located = connector.retry(|| cluster.connect.locate(cluster.inventory));
+    let cluster = &Cluster { inventory: located.as_ref().unwrap_or(cluster.inventory), ..*cluster };
+    let placed = located.as_ref().ok().and_then(|_| place_observer(prepared, cluster, &mut connector));
     let inventory = &placed.as_ref().unwrap_or(cluster.inventory).with_clients(&scenario.clients);
     let cluster = &Cluster { inventory, ..*cluster };
     let recorder = Recorder::create(directory)?;
     keep(directory, scenario, cluster.inventory)?;
     let sink = recorder.sink();
-    let agent = connector.connect(cluster, &sink);
+    let agent = located.as_ref().map_err(Clone::clone).and_then(|_| connector.connect(cluster, &sink));
     let facts = agent.as_ref().ok().and_then(|agent| agent.call(Request::Describe, TO_THE_END).ok());
     let environment = system::environment(scenario, cluster.inventory, facts.unwrap_or_default());
     sink.send(event(environment));
@@ -114,6 +118,9 @@ pub fn run(
         let ended = attempt.end(outcome.is_ok());
         outcome.and(ended)
     });
+    for outdated in outdated_cuts(&in_order(&recorder.events())) {
+        sink.send(event(Trouble(outdated.to_string())).seen_at(outdated.at));
+    }
     let error = if recorder.has_failed() {
         Some("the record could not be written".to_owned())
     } else {
@@ -151,16 +158,21 @@ impl Connector<'_> {
         cluster: &Cluster<'c>,
         events: &EventSink,
     ) -> Result<Box<dyn Agent + 'c>, Refused> {
+        self.retry(|| cluster.connect.connect(cluster.inventory, events.clone()))
+    }
+
+    /// Calls `attempt` again while it fails because of a host.
+    fn retry<T>(&mut self, attempt: impl Fn() -> Result<T, Refused>) -> Result<T, Refused> {
         loop {
             if (self.stop)() {
                 return Err(Refused::of(RefusalReason::Interrupted, "interrupted".to_owned()));
             }
-            match cluster.connect.connect(cluster.inventory, events.clone()) {
+            match attempt() {
                 Err(refused)
                     if refused.reason == RefusalReason::Host
                         && self.waits(format!("waiting until all hosts answer: {}", in_a_line(&refused))) => {
                 }
-                connected => return connected,
+                outcome => return outcome,
             }
         }
     }

@@ -9,8 +9,8 @@ use super::{
 use crate::{
     causes::{Run, causes},
     record::{
-        Accepted, AllClients, ClientResult, Figures, History, Metrics, Zero, hits, in_order, own_probes,
-        setup, zero,
+        Accepted, AllClients, ClientResult, Figures, History, Metrics, Zero, hits, in_order, outdated_cuts,
+        own_probes, setup, zero,
     },
     scenario::{Evidence, ExpectationVerdict, Judgement, Scenario, StepKind},
 };
@@ -90,6 +90,8 @@ struct StepsAndCuts {
     steps: Vec<StepRecord>,
     cuts: Vec<RuleResult>,
     end: EndMark,
+    /// Why a cut did not stay what the scenario asked for, if a pod has moved.
+    outdated: Option<String>,
 }
 
 /// The state of the mark after the last step.
@@ -100,7 +102,8 @@ enum EndMark {
 }
 
 fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Option<Zero>) -> StepsAndCuts {
-    let mut record = StepsAndCuts { steps: Vec::new(), cuts: Vec::new(), end: EndMark::Missing };
+    let outdated = outdated_cuts(ordered).first().map(ToString::to_string);
+    let mut record = StepsAndCuts { steps: Vec::new(), cuts: Vec::new(), end: EndMark::Missing, outdated };
     let Some(zero) = zero else { return record };
     let mut counters: BTreeMap<(String, String, usize), HitSummary> = BTreeMap::new();
     let mut origins = Vec::new();
@@ -222,6 +225,10 @@ fn verdict(
     let Some(setup) = setup else {
         return error("the record does not describe the cluster, so no time limit can be computed");
     };
+    if let Some(outdated) = &record.outdated {
+        let fix = "revert such a cut before the pod is replaced, or write its rules without `peers`";
+        return Some((RunVerdict::Invalid, Some(format!("{outdated}; {fix}"))));
+    }
     for step in scenario.steps.iter().filter(|step| step.is_for(setup)) {
         let StepKind::Apply(apply) = &step.kind else { continue };
         if let Some(leak) = proof::leak(&record.cuts, &apply.name) {

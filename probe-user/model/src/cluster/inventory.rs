@@ -13,7 +13,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Kubernetes, LabFacts, Node, Observer,
+    Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Kubernetes, LabFacts, LogLocation, Node, Observer,
     PatroniSetup, Postgres, Protected, SshHost, Target, Timings,
 };
 use crate::{
@@ -282,6 +282,10 @@ impl Inventory {
             }
             if !names.insert(name) {
                 report(format!("two nodes are named `{name}`"), ONE_MACHINE, name);
+            }
+            if machine.patroni_log == Some(LogLocation::Kubectl) && machine.transport.pod().is_none() {
+                let help = "write the path of the log; a file of this name is `./kubectl`";
+                report(format!("`{name}` is no pod, so kubectl cannot read its log"), help, "kubectl");
             }
             for address in machine.addresses() {
                 if !addresses.insert(address) {

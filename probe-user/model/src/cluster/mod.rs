@@ -1,5 +1,6 @@
 //! The cluster under test, as its inventory describes it.
 
+mod addresses;
 mod endpoints;
 mod haproxy;
 mod inventory;
@@ -12,6 +13,7 @@ mod patroni;
 mod protected;
 mod target;
 
+pub use addresses::{PodAddresses, replace_addresses};
 pub use endpoints::{
     Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Login, Observer, Postgres, without_password,
 };

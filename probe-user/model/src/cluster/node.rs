@@ -39,7 +39,7 @@ pub struct Node {
     /// PostgreSQL's data directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data_dir: Option<PathBuf>,
-    /// Patroni's log: the path of a file, or `journal:` and the name of Patroni's systemd unit.
+    /// Patroni's log: the path of a file, `journal:` and the name of Patroni's systemd unit, or `kubectl` for the output of a pod's container.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub patroni_log: Option<LogLocation>,
@@ -101,18 +101,25 @@ fn default_rest_port() -> u16 {
     8008
 }
 
-/// A log file, or a unit whose output systemd keeps in its journal: `journal:patroni.service`.
+/// The place of a log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
 pub enum LogLocation {
     File(PathBuf),
+    /// A unit whose output systemd keeps in its journal: `journal:patroni.service`.
     Journal(String),
+    /// The output of the database's container in a pod: `kubectl`. The controller reads it.
+    Kubectl,
 }
 
 const JOURNAL: &str = "journal:";
+const KUBECTL: &str = "kubectl";
 
 impl From<String> for LogLocation {
     fn from(text: String) -> Self {
+        if text == KUBECTL {
+            return Self::Kubectl;
+        }
         text.strip_prefix(JOURNAL)
             .map_or_else(|| Self::File(text.clone().into()), |unit| Self::Journal(unit.to_owned()))
     }
@@ -127,6 +134,8 @@ impl From<LogLocation> for String {
 impl fmt::Display for LogLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Kubectl => f.write_str(KUBECTL),
+            Self::File(path) if path.as_os_str() == KUBECTL => write!(f, "./{KUBECTL}"),
             Self::File(path) => path.display().fmt(f),
             Self::Journal(unit) => write!(f, "{JOURNAL}{unit}"),
         }

@@ -35,7 +35,7 @@ pub use event::{Event, EventSink};
 pub use haproxy::ServerState;
 pub use kind::{Change, LaneState, Payload, Trouble};
 pub use kubernetes::{PodState, ServiceState};
-pub use patroni::{ClusterMember, ClusterView, LogEntry, MemberList, RestState};
+pub use patroni::{ClusterMember, ClusterView, LogEntry, MemberList, RestState, UNREAD_LOG};
 pub use pgbouncer::PoolerState;
 pub use postgres::{
     Inside, InsideState, OpenSession, PeerPort, PortState, ServerProcess, Standbys, Streaming, WalPosition,

@@ -112,6 +112,9 @@ impl Payload for MemberList {
     }
 }
 
+/// The beginning of the trouble that a log is not read from now on. An empty [`LogEntry`] ends that, and says that no entry was lost.
+pub const UNREAD_LOG: &str = "Patroni's log cannot be read: ";
+
 /// An entry of Patroni's log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct LogEntry {

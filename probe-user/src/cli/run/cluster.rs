@@ -5,7 +5,7 @@ use miette::miette;
 use super::briefing::agreed;
 use crate::cli::{
     agent::check_whereabouts,
-    cluster::{ClusterArgs, report},
+    cluster::{ClusterArgs, located, report},
     lab::{Preset, SystemArgs},
     labs::Labs,
     protect::ProtectArgs,
@@ -110,11 +110,16 @@ impl RunClusterArgs {
 
     /// Returns the existing cluster, or the lab as it will be. Asks no host, and makes no lab.
     pub(in crate::cli) fn planned(&self) -> miette::Result<Inventory> {
-        self.options("run")?.map_or_else(|| self.inventory(), |options| Ok(options.inventory()))
+        self.options("run")?.map_or_else(|| self.written(), |options| Ok(options.inventory()))
     }
 
-    /// Returns the existing cluster.
+    /// Returns the existing cluster, with today's addresses.
     pub(in crate::cli) fn inventory(&self) -> miette::Result<Inventory> {
+        located(&self.written()?)
+    }
+
+    /// Returns the existing cluster as its file describes it.
+    fn written(&self) -> miette::Result<Inventory> {
         let inventory = Inventory::load(&self.standing.inventory().map_err(report)?)?;
         check_whereabouts(inventory.machines())?;
         Ok(inventory)

@@ -14,14 +14,16 @@ use super::hosts::{self, HostReport, PERIOD};
 use crate::cli::{
     HostCannot,
     agent::{agent_here, check_whereabouts, namespace_of, this_machine},
+    cluster::partly_located,
     output::say,
 };
+use netsplit_fleet::kubernetes::{PodLogs, SeenAddresses};
 use netsplit_judge::record::Transition;
 use netsplit_model::{
     agent::{Agent, NamespaceId, RefusalReason, Refused, Request, TO_THE_END, Watching},
     causes::in_a_line,
     clock::BootInstant,
-    cluster::{Inventory, InventoryError, Node, Observer, Target},
+    cluster::{Inventory, InventoryError, Node, Observer, PodAddresses, Target},
     events::{Event, EventSink, Source, Trouble},
 };
 use netsplit_report::screen::{ClusterState, Now};
@@ -40,12 +42,15 @@ pub(super) struct Feed {
     events: Receiver<Event>,
     /// The state of each host, this machine included.
     hosts: Receiver<HostReport>,
+    /// The addresses of the pods, and those that the agent of this machine has.
+    addresses: (SeenAddresses, PodAddresses),
+    _logs: PodLogs,
 }
 
 impl Feed {
     /// Reads the inventory and starts the observers.
     pub(super) fn begin(file: PathBuf, writes: bool) -> miette::Result<Self> {
-        let inventory = load(&file)?;
+        let inventory = partly_located(&load(&file)?)?;
         check_whereabouts(inventory.machines())?;
         if let Some(why) = inventory.why_no_client().filter(|_| writes) {
             let is_standby = inventory.patroni.standby_cluster.is_some();
@@ -57,10 +62,10 @@ impl Feed {
             );
         }
         let (sender, events) = mpsc::channel();
-        let sink = EventSink::new(sender);
+        let (addresses, sink) = SeenAddresses::of(&inventory, EventSink::new(sender));
         let watch = watch(&inventory, &sink, writes).map_err(cannot)?;
         let (reports, hosts) = mpsc::sync_channel(inventory.machines().len());
-        let missing = hosts::watch(&inventory, &sink, writes, &reports).map_err(cannot)?;
+        let missing = hosts::watch(&inventory, &addresses, &sink, writes, &reports).map_err(cannot)?;
         if inventory.machines().iter().any(|machine| machine.transport.is_here()) {
             read_cuts_here(reports).into_diagnostic()?;
         }
@@ -77,6 +82,8 @@ impl Feed {
             namespace_due: Instant::now() + PERIOD,
             watch: Some(watch),
             hosts,
+            addresses: (addresses, PodAddresses::of(&inventory)),
+            _logs: PodLogs::follow(&inventory, &sink),
             file,
             writes,
             sink,
@@ -90,6 +97,10 @@ impl Feed {
         if self.seen.cluster().observed_from().is_here() && Instant::now() >= self.namespace_due {
             self.namespace_due = Instant::now() + PERIOD;
             self.follow_the_namespace(now);
+        }
+        if let Some(agent) = &self.watch {
+            let (seen, known) = &mut self.addresses;
+            seen.tell(&**agent, known, TO_THE_END);
         }
         self.events.try_iter().for_each(|event| self.seen.take(&event));
         for HostReport { host, cuts, observes } in self.hosts.try_iter() {
@@ -115,6 +126,7 @@ impl Feed {
         self.seen.place_is_gone(now.boot);
         // The inventory is written before a lab is complete; the observers report the rest.
         let begun = load(&self.file).ok().and_then(|inventory| {
+            let inventory = inventory.with_addresses(&self.addresses.1);
             let namespace = namespace_of(inventory.observed_from())?;
             let watch = watch(&inventory, &self.sink, self.writes).ok()?;
             Some((inventory, namespace, watch))

@@ -11,12 +11,12 @@ use std::{
 };
 
 use crate::cli::agent::hosts_of;
-use netsplit_fleet::FleetMember;
+use netsplit_fleet::{FleetMember, kubernetes::SeenAddresses};
 use netsplit_model::{
     agent::{RefusalReason, Refused, Request, TO_THE_END, Watching},
     at_once,
     clients::ClusterIdentity,
-    cluster::{Inventory, Observer, Target},
+    cluster::{Inventory, Observer, PodAddresses, Target},
     cut::CutStatus,
     events::EventSink,
     lock,
@@ -47,6 +47,7 @@ struct ViewClosed;
 /// What the threads of all hosts share.
 struct Shared {
     cluster: Inventory,
+    addresses: SeenAddresses,
     writes: bool,
     events: EventSink,
     /// The host that takes the outside view.
@@ -66,12 +67,15 @@ struct Watcher {
 struct Connected {
     agent: FleetMember,
     observes: bool,
+    /// The addresses of the pods that the agent had when it began to watch.
+    addresses: PodAddresses,
 }
 
 /// Watches the other hosts of a cluster until the receiver is dropped. Returns why some of them cannot be reached yet. Returns an error if
 /// the inventory is wrong, or if no host can take the outside view.
 pub(super) fn watch(
     cluster: &Inventory,
+    addresses: &SeenAddresses,
     events: &EventSink,
     writes: bool,
     reports: &SyncSender<HostReport>,
@@ -79,6 +83,7 @@ pub(super) fn watch(
     let observer = cluster.observed_from().clone();
     let shared = Arc::new(Shared {
         cluster: cluster.clone(),
+        addresses: addresses.clone(),
         writes,
         events: events.clone(),
         observer: Mutex::new(observer.clone()),
@@ -158,17 +163,20 @@ impl Watcher {
         }
         meanwhile();
         let agent = agent?;
+        let mut addresses = PodAddresses::of(&self.shared.cluster);
+        self.shared.addresses.tell(agent.agent(), &mut addresses, TO_THE_END);
         if let Some(identity) = identity.get() {
             agent.agent().call::<()>(Request::ExpectCluster(identity.clone()), TO_THE_END)?;
         }
         agent.agent().call::<()>(Request::Watch(Watching::Live { writes: *writes }), TO_THE_END)?;
-        Ok(Connected { agent, observes })
+        Ok(Connected { agent, observes, addresses })
     }
 
     /// Reads the cuts once a second. Returns why the host no longer answers, or `None` if it has to begin or end the outside view.
     fn read_cuts(&self, connected: &Connected) -> Result<Option<Refused>, ViewClosed> {
-        let agent = connected.agent.agent();
+        let (agent, mut addresses) = (connected.agent.agent(), connected.addresses.clone());
         while self.observes() == connected.observes {
+            self.shared.addresses.tell(agent, &mut addresses, TO_THE_END);
             match agent.call(Request::Status, TO_THE_END) {
                 Err(refused) if !connected.agent.answers() => return Ok(Some(refused)),
                 cuts => self.tell(cuts, connected.observes.then_some(true))?,

@@ -20,7 +20,10 @@ use super::{
     notes::{FOLDER, Note, NotedChange, orphans, place_of},
     said,
 };
-use crate::{cut::own_connections, host::within};
+use crate::{
+    cut::own_connections,
+    host::{address_now, within},
+};
 use keeper::Keeper;
 use netsplit_model::{
     agent::{ActionOutcome, LinkChange, LinkRequest},
@@ -85,14 +88,14 @@ fn choose<'n>(
     let name = &node.name;
     let link = match interface {
         Some(interface) => network.links.iter().find(|link| link.name == interface),
-        None => network.link_with(node.address),
+        None => network.link_with(address_now(node.address)),
     };
     let Some(link) = link.filter(|link| link.name != "lo") else {
         let others = network.links.iter().map(|link| link.name.as_str()).filter(|name| *name != "lo");
         let missing = match (link, interface) {
             (Some(_), _) => format!("`lo` on {name} is not a link to other hosts"),
             (None, Some(interface)) => format!("{name} has no interface `{interface}`"),
-            (None, None) => format!("no interface of {name} has the address {}", node.address),
+            (None, None) => format!("no interface of {name} has the address {}", address_now(node.address)),
         };
         return Err(ActError::Impossible(format!(
             "{missing}: write `interface` with {}",

@@ -21,7 +21,12 @@ const WHAT: &str = "Patroni's log";
 const TAIL: u64 = 64 * 1024;
 
 pub(in crate::examine) fn log(cluster: &Inventory, node: &Node) -> CheckResult {
-    let (source, tail) = match tail(node) {
+    judge_log(cluster, tail(node))
+}
+
+/// Returns the finding for a log, from where it is and its end, or from why it cannot be read.
+pub fn judge_log(cluster: &Inventory, tail: Result<(String, Vec<u8>), String>) -> CheckResult {
+    let (source, tail) = match tail {
         Ok(read) => read,
         Err(why) => {
             let fix = "correct `patroni_log`; without it, expectations about the log are not judged";
@@ -56,6 +61,7 @@ fn tail(node: &Node) -> Result<(String, Vec<u8>), String> {
                 Err(error) => Err(format!("{} cannot be read: {error}", file.display())),
             }
         }
+        LogLocation::Kubectl => Err("only the controller reads the output of a container".to_owned()),
         LogLocation::Journal(unit) => {
             let not_started = |error| format!("journalctl cannot be started: {error}");
             if !journal_has(unit).map_err(not_started)? {

@@ -16,7 +16,7 @@ use super::{
     SharedRoles, read, run,
     writable::Writability,
 };
-use crate::host::{Ended, NoResult, Shell, last_line};
+use crate::host::{Ended, NoResult, Shell, address_now, last_line};
 use netsplit_model::{
     clients::{APP, ClientOrder, ClientPlan, Does, Patience, Route},
     clock::BootInstant,
@@ -228,8 +228,10 @@ impl CommandClient {
                 last_line(&printed.replace('\n', " "))
             ));
         };
-        let found =
-            self.nodes.iter().find(|(node, _)| node.name == address || node.address.to_string() == address);
+        let found = self
+            .nodes
+            .iter()
+            .find(|(node, _)| node.name == address || address_now(node.address).to_string() == address);
         Ok(found.map_or_else(
             || (None, shell.with("NETSPLIT_ADDRESS", address.to_owned())),
             |(node, shell)| (Some(node.name.clone()), shell.clone()),

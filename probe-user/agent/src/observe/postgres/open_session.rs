@@ -5,9 +5,9 @@
 //! hangs. The observer then waits for the answer or the end of the connection, as an application without a timeout
 //! does. An ICMP refusal does not end the session: for an established TCP connection it is a soft error (RFC 1122,
 //! 4.2.3.9), which Linux does not report. After the end of a session, the observer tries every second to open a new
-//! one. An event's time is accurate to 1 s.
+//! one. It leaves a session with a pod when a new pod has another address. An event's time is accurate to 1 s.
 
-use std::{io, time::Duration};
+use std::{io, net::SocketAddr, time::Duration};
 
 use tokio::time::{sleep, timeout};
 use tokio_postgres::{Client, Config};
@@ -15,6 +15,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::{
     access::{Access, connect},
+    host::{address_now, socket_address_now},
     observe::{
         reach::port_state,
         subject::{Reporter, Subject},
@@ -40,7 +41,9 @@ const CLOSED: &str = "closed the session";
 
 /// The observer that keeps a session with one node.
 pub(in crate::observe) struct KeptSession {
+    /// The login, without a host.
     config: Config,
+    address: SocketAddr,
     tls: MakeRustlsConnect,
     state: Subject<OpenSession>,
     trouble: Subject<Trouble>,
@@ -48,10 +51,9 @@ pub(in crate::observe) struct KeptSession {
 
 impl KeptSession {
     pub(in crate::observe) fn new(reporter: &Reporter, node: &Node, access: &Access) -> Self {
-        let mut config = access.postgres();
-        config.host(node.address.to_string()).port(node.postgres_port);
         Self {
-            config,
+            config: access.postgres(),
+            address: SocketAddr::new(node.address, node.postgres_port),
             tls: access.connector(),
             state: reporter.subject(Some(&node.name), Source::Postgres),
             trouble: reporter.trouble(Some(&node.name), Source::Postgres),
@@ -61,7 +63,9 @@ impl KeptSession {
     /// Opens a session, keeps it while it lives, then opens the next one. Never returns.
     pub(in crate::observe) async fn run(mut self) {
         loop {
-            match timeout(OPENING, connect(&self.config, self.tls.clone())).await {
+            let (mut config, address) = (self.config.clone(), socket_address_now(self.address));
+            config.host(address.ip().to_string()).port(address.port());
+            match timeout(OPENING, connect(&config, self.tls.clone())).await {
                 Err(_) => self.state.saw(OpenSession::Ended(PortState::TimesOut)),
                 Ok(Err(error)) => self.ended(&error),
                 Ok(Ok((client, connection))) => {
@@ -71,6 +75,7 @@ impl KeptSession {
                         biased;
                         end = connection => end.err(),
                         error = keep_asking(&client, &mut self.state) => Some(error),
+                        () = has_moved(self.address, address) => continue,
                     };
                     match end {
                         Some(error) => self.ended(&error),
@@ -88,6 +93,17 @@ impl KeptSession {
         match why(error) {
             Some(state) => self.state.saw(OpenSession::Ended(state)),
             None => self.trouble.saw(format!("no session can be kept: {}", in_a_line(error))),
+        }
+    }
+}
+
+/// Waits until a pod has another address than the `used` one. During a cut, the end of the old pod does not reach its sessions.
+async fn has_moved(named: SocketAddr, used: SocketAddr) {
+    loop {
+        sleep(PERIOD).await;
+        let now = address_now(named.ip());
+        if now != used.ip() && !now.is_multicast() {
+            return;
         }
     }
 }
@@ -132,11 +148,12 @@ mod tests {
     async fn reported(server: &fakes::Fake) -> Vec<OpenSession> {
         let (reporter, events) = fakes::reporter();
         let mut config = Config::new();
-        config.host("127.0.0.1").port(server.address.port()).user("postgres").password("secret");
+        config.user("postgres").password("secret");
         config.ssl_mode(tokio_postgres::config::SslMode::Disable);
         let kept = KeptSession {
             tls: crate::access::connector(),
             config,
+            address: server.address,
             state: reporter.subject(Some("pg1"), Source::Postgres),
             trouble: reporter.trouble(Some("pg1"), Source::Postgres),
         };

@@ -3,6 +3,7 @@
 use std::{
     collections::BTreeMap,
     mem,
+    net::IpAddr,
     sync::{
         Arc, Mutex,
         atomic::{AtomicUsize, Ordering},
@@ -16,11 +17,11 @@ use netsplit_agent::Local;
 use netsplit_model::{
     agent::{ActionOutcome, Agent, Answer, HostFacts, PutBack, RefusalReason, Refused, Request, StopCheck},
     clock::BootInstant,
-    cluster::{Inventory, Target},
+    cluster::{Inventory, PodAddresses, Target},
     cut::{self, Backend, Cut, CutId, CutStatus, RuleStatus},
     events::{
         Answered, ClientWrite, ClusterView, EdgeProbe, Event, EventSink, HitSummary, Inside, InsideState,
-        LeaderKey, MemberList, OfKind, ProbeMet, Reverted, RowsFound, Source, WriteOutcome,
+        LeaderKey, MemberList, OfKind, PodState, ProbeMet, Reverted, RowsFound, Source, WriteOutcome,
     },
     lock,
     policy::{Action, NodePlan, PlannedRule},
@@ -55,6 +56,11 @@ pub(super) struct MadeUp {
     pub(super) slowness: Option<Duration>,
     /// The answer to every action, in place of the real agent's.
     pub(super) patronictl: Option<Answered>,
+    /// The addresses of the pods when the run begins.
+    pub(super) today: PodAddresses,
+    /// The address that the pod of pg2 gets when a cut is reverted, or else while it is in force.
+    pub(super) moves_at_revert: Option<IpAddr>,
+    pub(super) moves_in_cut: Option<IpAddr>,
 }
 
 impl Default for MadeUp {
@@ -75,11 +81,18 @@ impl Default for MadeUp {
             unseen: None,
             slowness: None,
             patronictl: None,
+            today: PodAddresses::default(),
+            moves_at_revert: None,
+            moves_in_cut: None,
         }
     }
 }
 
 impl Connect for MadeUp {
+    fn locate(&self, cluster: &Inventory) -> Result<Inventory, Refused> {
+        Ok(cluster.with_addresses(&self.today))
+    }
+
     fn connect(&self, cluster: &Inventory, events: EventSink) -> Result<Box<dyn Agent + '_>, Refused> {
         if counts_down(&self.boots) {
             return Err(Refused::of(RefusalReason::Host, "pg2: ssh cannot connect".to_owned()));
@@ -133,6 +146,9 @@ impl MadeUpAgent<'_> {
                 assert!(!self.world.panics, "an observer of the kernel that is broken");
                 self.count_hits(&cut);
                 self.probe(&cut, &edges);
+                if let Some(address) = self.world.moves_in_cut {
+                    self.tell_slowly(Some("pg2"), Some(pod_at(address)));
+                }
             }
             Request::Revert(_) if counts_down(&self.world.stubborn) => return refused("the kernel is busy"),
             Request::Revert(id) => {
@@ -143,6 +159,9 @@ impl MadeUpAgent<'_> {
                 let ended: Vec<_> = bare.map(|node| status(&id, &node, packets)).collect();
                 for last in &ended {
                     self.tell(Some(&last.node), Reverted::of(last));
+                }
+                if let Some(address) = self.world.moves_at_revert {
+                    self.tell(Some("pg2"), Some(pod_at(address)));
                 }
                 let standby = Inside { in_recovery: true, read_only: true, timeline: 2 };
                 self.tell_slowly(Some("pg1"), InsideState::Answers(standby));
@@ -201,6 +220,9 @@ impl MadeUpAgent<'_> {
     }
 
     fn watch(&self) {
+        for (node, address) in self.world.today.present() {
+            self.tell(Some(node), Some(pod_at(address)));
+        }
         self.tell_leader("pg1");
         self.tell(None, MemberList(self.world.list.clone()));
         for node in self.nodes.iter().filter(|node| self.world.unseen != Some(node.as_str())) {
@@ -274,6 +296,10 @@ impl MadeUpAgent<'_> {
             self.tell(Some(&edge.node), probe);
         }
     }
+}
+
+fn pod_at(address: IpAddr) -> PodState {
+    PodState { address: Some(address), ..PodState::default() }
 }
 
 fn status(id: &CutId, node: &NodePlan, packets: u64) -> CutStatus {

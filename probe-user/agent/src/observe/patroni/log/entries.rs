@@ -9,7 +9,7 @@ const TRACEBACK: &str = LogEntry::TRACEBACK;
 
 /// The part of a log that was read but not reported yet.
 #[derive(Debug, Default)]
-pub(super) struct Entries {
+pub struct Entries {
     /// The beginning of an unfinished line.
     line: Vec<u8>,
     /// An entry that may continue.
@@ -20,7 +20,7 @@ pub(super) struct Entries {
 
 impl Entries {
     /// Takes new bytes, and returns the entries that they complete.
-    pub(super) fn take(&mut self, bytes: &[u8]) -> Vec<LogEntry> {
+    pub fn take(&mut self, bytes: &[u8]) -> Vec<LogEntry> {
         let mut complete = Vec::new();
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             self.line.extend_from_slice(part);
@@ -33,7 +33,7 @@ impl Entries {
     }
 
     /// Returns the open entry, which is complete if no more bytes came. An unfinished line is kept.
-    pub(super) fn rest(&mut self) -> Option<LogEntry> {
+    pub fn rest(&mut self) -> Option<LogEntry> {
         self.open.take().map(trimmed)
     }
 

@@ -44,7 +44,7 @@ pub(in crate::observe) async fn follow(logs: &mut [NodeLog]) {
 }
 
 impl NodeLog {
-    /// Follows the log from its current end. Returns `None` if the inventory names no log. An empty entry shows that netsplit can read the
+    /// Follows the log from its current end. Returns `None` if the inventory names no log, or the controller reads it. An empty entry shows that netsplit can read the
     /// log, because a healthy Patroni may log nothing for hours.
     pub(in crate::observe) fn new(reporter: &Reporter, node: &Node) -> Option<Self> {
         let mut trouble = reporter.trouble(Some(&node.name), events::Source::Log);
@@ -59,6 +59,7 @@ impl NodeLog {
                 let readable = file.open.is_some();
                 (LogSource::File { target, path, file }, readable)
             }
+            cluster::LogLocation::Kubectl => return None,
             cluster::LogLocation::Journal(unit) => {
                 let readable = journal_has(&unit).unwrap_or_default();
                 (LogSource::Journal(JournalReader { unit, reader: None }), readable)

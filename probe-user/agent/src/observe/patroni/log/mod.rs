@@ -8,5 +8,6 @@
 mod entries;
 mod follow;
 
+pub use entries::Entries as LogEntries;
 pub(crate) use follow::journal_has;
 pub(in crate::observe) use follow::{NodeLog, follow};

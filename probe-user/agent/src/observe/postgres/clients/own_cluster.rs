@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use crate::{
     access::{Access, RestApi},
-    host::{block_on, within},
+    host::{address_in_inventory, block_on, within},
     observe::{
         observers::ObserveError,
         postgres::{
@@ -99,7 +99,7 @@ impl OwnCluster {
 
     /// Returns the name of the node with this address.
     pub(super) fn node_at(&self, address: &str) -> Option<String> {
-        self.nodes.get(&address.parse().ok()?).cloned()
+        self.nodes.get(&address_in_inventory(address.parse().ok()?)).cloned()
     }
 
     /// Asks the session's server who it is, and waits at most `limit` for its answer.

@@ -21,6 +21,7 @@ use super::{
 };
 use crate::{
     access::Access,
+    host::address_now,
     observe::{patroni::roles::Roster, postgres::session::PostgresSession, subject::Reporter},
 };
 use netsplit_model::{
@@ -213,7 +214,7 @@ impl Leader {
             }
         }
         refusals.dedup();
-        Err(format!("{leader} at {address}:{port}: {}", refusals.join("; ")))
+        Err(format!("{leader} at {}:{port}: {}", address_now(*address), refusals.join("; ")))
     }
 
     async fn name(&self) -> Result<String, String> {

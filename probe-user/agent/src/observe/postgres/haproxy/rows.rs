@@ -1,4 +1,4 @@
-//! Reads the servers of one cluster from `HAProxy`'s statistics. Pure.
+//! Reads the servers of one cluster from `HAProxy`'s statistics.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,6 +8,7 @@ use std::{
 
 use serde::Deserialize;
 
+use crate::host::address_in_inventory;
 use netsplit_model::{
     cluster::{HaproxyEndpoints, Node},
     events::ServerState,
@@ -95,7 +96,7 @@ impl Names {
     }
 
     fn node_at(&self, row: &Row) -> Option<&Node> {
-        let address = row.address()?.ip();
+        let address = address_in_inventory(row.address()?.ip());
         self.nodes.iter().find(|node| node.addresses().any(|own| own == address))
     }
 

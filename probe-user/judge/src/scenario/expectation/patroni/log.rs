@@ -10,7 +10,7 @@ use crate::{
 };
 use netsplit_model::{
     clock::BootInstant,
-    events::{Environment, Event, LogEntry},
+    events::{Environment, Event, LogEntry, Trouble, UNREAD_LOG},
     policy::Role,
     visible::in_short,
 };
@@ -90,8 +90,23 @@ fn hidden(evidence: &Evidence<'_>, level: Option<&str>) -> Option<String> {
     Some(format!("unknown: Patroni's log has only entries from {lowest} on"))
 }
 
-/// Returns why it is unknown whether Patroni wrote an entry with this text: a line has the text, but netsplit does not know its level.
+/// Returns why a part of a node's log is not in the record, if one is not.
+fn gap(evidence: &Evidence<'_>, node: &Role) -> Option<String> {
+    evidence.nodes_of(node).into_iter().find_map(|name| {
+        let of_node = evidence.events.iter().rev().filter(|event| event.node.as_ref() == Some(&name));
+        let since_whole = of_node.take_while(|event| event.after() != Some(&LogEntry::default()));
+        let why =
+            since_whole.filter_map(|event| event.after::<Trouble>()?.0.strip_prefix(UNREAD_LOG)).last()?;
+        Some(format!("unknown: the log of {name} was not read completely: {why}"))
+    })
+}
+
+/// Returns why it is unknown whether Patroni wrote an entry with this text: a part of the log is missing, or a line has the text, but
+/// netsplit does not know its level.
 fn unread(evidence: &Evidence<'_>, node: &Role, text: &str) -> Option<String> {
+    if let Some(why) = gap(evidence, node) {
+        return Some(why);
+    }
     let mut all = entries(evidence, node, evidence.zero?.at);
     let (event, _) = all.find(|(event, entry)| {
         let has_levels = || own(evidence, event.node.as_deref()).any(|entry| !entry.level.is_empty());
@@ -215,6 +230,7 @@ fn watched(evidence: &Evidence<'_>, node: &Role) -> Result<(Vec<String>, BootIns
     let unseen: Vec<&str> = nodes.iter().filter(|name| !logs(name)).map(String::as_str).collect();
     match evidence.zero {
         Some(zero) if unseen.is_empty() => Ok((nodes, zero.at)),
+        _ if let Some(why) = gap(evidence, node) => Err(why),
         _ => {
             let logs = unseen.join(" and ");
             Err(match lowest_above(evidence, INFO) {
@@ -258,6 +274,22 @@ mod tests {
         let scenario = Scenario::parse("s.toml", "s", EXPECTS).expect("a good scenario");
         let evidence = Evidence::new(&story.events, FAST);
         scenario.expectations.iter().map(|one| one.judge(&evidence).verdict).collect()
+    }
+
+    #[test]
+    fn a_log_that_was_not_read_completely_is_unknown() {
+        let scenario = Scenario::parse("s.toml", "s", EXPECTS).expect("a good scenario");
+        let verdicts = |story: &Story| -> Vec<_> {
+            let evidence = Evidence::new(&story.events, FAST);
+            scenario.expectations.iter().map(|one| one.judge(&evidence).verdict).collect()
+        };
+        let read = NODES.iter().fold(Story::healthy().applied(0.0, "pg1"), |story, node| {
+            story.log(1.0, node, "INFO", "no action")
+        });
+        let broken = read.tell(2.0, "pg2", Source::Log, Trouble(format!("{UNREAD_LOG}no answer")));
+        assert_eq!(verdicts(&broken), [ExpectationVerdict::Error; 2]);
+        let caught_up = broken.tell(3.0, "pg2", Source::Log, LogEntry::default());
+        assert_eq!(verdicts(&caught_up), [ExpectationVerdict::Pass; 2]);
     }
 
     #[test]

@@ -18,4 +18,4 @@ mod serve;
 pub use act::{ServiceManager, Systemd, keep_link};
 pub use examine::judge_log;
 pub use local::Local;
-pub use serve::{boot, serve};
+pub use serve::{boot, serve, serve_in_pod};

@@ -29,7 +29,7 @@ use netsplit_model::{
 };
 
 use super::{
-    kubernetes::{Announcer, PodLogs, SeenAddresses, inspect_logs},
+    kubernetes::{Announcer, ApiWatch, PodLogs, SeenAddresses, inspect_logs},
     members::{FleetMember, FleetMembers},
 };
 
@@ -40,10 +40,6 @@ const PATIENCE: Duration = Duration::from_secs(10);
 pub struct Fleet {
     /// Tells the agents when a pod moves. It ends before they do.
     _announcer: Option<Announcer>,
-    /// The inventory if it has pods, and the sink for what the controller itself sees of them.
-    of_pods: Option<(Inventory, EventSink)>,
-    /// The logs that the controller follows during a watch.
-    logs: Mutex<Option<PodLogs>>,
     members: Arc<FleetMembers>,
     /// Where the outside view is taken from.
     observer: Target,
@@ -58,6 +54,10 @@ pub struct Fleet {
     cuts: Cuts,
     /// Maintenance mode that no host could switch off yet.
     maintenance: Mutex<Option<LeftBehind>>,
+    /// The cluster, if it has pods, and the receiver of what Kubernetes says of them.
+    in_pods: Option<(Inventory, EventSink)>,
+    api_watch: Mutex<Option<ApiWatch>>,
+    logs: Mutex<Option<PodLogs>>,
 }
 
 impl Fleet {
@@ -73,20 +73,21 @@ impl Fleet {
         let machines = cluster.iter().flat_map(|cluster| cluster.machines());
         let written = cluster.filter(|cluster| cluster.why_no_client().is_none());
         let members = Arc::new(FleetMembers(members));
-        let of_pods = cluster.filter(|cluster| !cluster.pods().is_empty()).map(|cluster| {
+        let in_pods = cluster.filter(|cluster| !cluster.pods().is_empty()).map(|cluster| {
             let (seen, events) = SeenAddresses::of(cluster, events.clone());
             (Announcer::start(cluster, &seen, &members), (cluster.clone(), events))
         });
-        let (announcer, of_pods) = of_pods.unzip();
+        let (announcer, in_pods) = in_pods.unzip();
         Self {
             _announcer: announcer,
-            of_pods,
+            in_pods,
             logs: Mutex::default(),
             observer: cluster.map_or(Target::Local, |cluster| cluster.observed_from().clone()),
             client: written.map(|cluster| cluster.written_from().clone()),
             machines: machines.map(|machine| (machine.name.clone(), machine.transport.clone())).collect(),
             patronis: cluster.iter().flat_map(|cluster| cluster.names()).map(str::to_owned).collect(),
             has_sql: cluster.is_none_or(|cluster| cluster.kind().has_sql()),
+            api_watch: Mutex::default(),
             cuts: Cuts::new(Arc::clone(&members), events),
             maintenance: Mutex::default(),
             members,
@@ -421,12 +422,14 @@ impl Agent for Fleet {
             Request::Inspect => {
                 self.introduce_cluster(stop);
                 let mut found = at_once(&self.members.0, |member| member.ask(Request::Inspect, stop));
-                found.extend(self.of_pods.iter().map(|(cluster, _)| Ok(inspect_logs(cluster))));
+                found.extend(self.in_pods.iter().map(|(cluster, _)| Ok(inspect_logs(cluster))));
                 findings(found)
             }
             Request::Watch(_) => {
-                *lock(&self.logs) =
-                    self.of_pods.as_ref().map(|(cluster, events)| PodLogs::follow(cluster, events));
+                if let Some((cluster, events)) = &self.in_pods {
+                    *lock(&self.api_watch) = Some(ApiWatch::begin(cluster, events));
+                    *lock(&self.logs) = Some(PodLogs::follow(cluster, events));
+                }
                 self.introduce_cluster(stop);
                 self.tell_all(&request, stop)
             }
@@ -438,6 +441,8 @@ impl Agent for Fleet {
             Request::StartClients(order) => self.start_clients(&order, stop),
             Request::EndWatch { .. } => {
                 drop(lock(&self.logs).take());
+                // Kubernetes is watched until the hosts have ended their watches.
+                let _api_watch = lock(&self.api_watch).take();
                 // A host that does not answer refuses the next request, too.
                 let _ = self.tell_all(&Request::EndClients, stop);
                 self.tell_all(&request, stop)

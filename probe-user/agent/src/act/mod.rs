@@ -4,6 +4,7 @@ mod containers;
 mod context;
 mod error;
 mod holders;
+mod kubelet;
 mod left_behind;
 mod link;
 mod notes;
@@ -21,6 +22,7 @@ pub(crate) use containers::manager_of;
 use context::ActionContext;
 use error::ActError;
 pub(crate) use holders::Presence;
+pub(crate) use kubelet::Kubelet;
 pub(crate) use left_behind::left_behind;
 pub use link::keep_link;
 pub(crate) use reserve::reserve;
@@ -57,7 +59,7 @@ pub(crate) fn perform(
         Operation::Stop(server) => server::stop(*server, &context),
         Operation::Start(server) => server::start(*server, &context),
         Operation::Reboot { clean, off } => reboot::reboot(*clean, *off, &context),
-        Operation::DeletePod { .. } => {
+        Operation::DeletePod { .. } | Operation::RehearseDeletePod => {
             Err(ActError::Impossible(format!("{} is not a pod", context.named()?.name)))
         }
         Operation::Run(words) => run(words, &context),

@@ -32,7 +32,8 @@ fn wait_for(events: &Receiver<Event>, node: &str, wanted: impl Fn(&RestState) ->
 /// One test has all of this, because a process has one table of addresses.
 #[test]
 fn observers_clients_and_commands_follow_a_pod() {
-    let patroni = fakes::says(b"HTTP/1.0 200 OK\r\n\r\n{\"state\": \"running\", \"role\": \"primary\"}");
+    let patroni =
+        fakes::says_late(&[0], b"HTTP/1.0 200 OK\r\n\r\n{\"state\": \"running\", \"role\": \"primary\"}");
     let [of_a, of_b] = [[127, 35, 0, 1], [127, 35, 0, 2]].map(IpAddr::from);
     let port = patroni.address.port();
     let node = |name: &str, address| Node {

@@ -97,7 +97,8 @@ pub fn run(
     let scenario = prepared.scenario();
     let until = Instant::now() + patience(cluster.inventory);
     let mut connector = Connector { until, stop, progress, said: String::new() };
-    let located = connector.retry(|| cluster.connect.locate(cluster.inventory));
+    let locate = || cluster.connect.locate(cluster.inventory);
+    let located = locate().or_else(|_| connector.retry(locate));
     let cluster = &Cluster { inventory: located.as_ref().unwrap_or(cluster.inventory), ..*cluster };
     let placed = located.as_ref().ok().and_then(|_| place_observer(prepared, cluster, &mut connector));
     let inventory = &placed.as_ref().unwrap_or(cluster.inventory).with_clients(&scenario.clients);

@@ -17,7 +17,7 @@ use crate::cli::{
     cluster::partly_located,
     output::say,
 };
-use netsplit_fleet::kubernetes::{PodLogs, SeenAddresses};
+use netsplit_fleet::kubernetes::{ApiWatch, PodLogs, SeenAddresses};
 use netsplit_judge::record::Transition;
 use netsplit_model::{
     agent::{Agent, NamespaceId, RefusalReason, Refused, Request, TO_THE_END, Watching},
@@ -35,6 +35,7 @@ pub(super) struct Feed {
     writes: bool,
     /// The agent of this machine, while it watches.
     watch: Option<Box<dyn Agent>>,
+    _kubernetes: ApiWatch,
     /// The network namespace of the observers.
     namespace: Option<NamespaceId>,
     namespace_due: Instant,
@@ -81,6 +82,7 @@ impl Feed {
             namespace: namespace_of(inventory.observed_from()),
             namespace_due: Instant::now() + PERIOD,
             watch: Some(watch),
+            _kubernetes: ApiWatch::begin(&inventory, &sink),
             hosts,
             addresses: (addresses, PodAddresses::of(&inventory)),
             _logs: PodLogs::follow(&inventory, &sink),

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ClientHistory, History, Read, RoleHistory, Write};
-use crate::record::{View, Zero, ZeroFrom, cut_ends, holders::two_holders, two_primaries};
+use crate::record::{
+    MarkedTwice, PrimaryMark, View, Zero, ZeroFrom, cut_ends, holders::two_holders, two_primaries,
+};
 use netsplit_model::{
     clients::{APP, ClientPlan, Session},
     clock::BootInstant,
@@ -173,6 +175,8 @@ fn roles(ordered: &[&Event], zero: Zero) -> RoleHistory {
             .filter(|_| on_standby_cluster(ordered))
             .map(|(node, _)| node.to_owned()),
         two_holders: two_holders(ordered),
+        two_labelled: MarkedTwice::of(ordered, PrimaryMark::Label),
+        two_endpoints: MarkedTwice::of(ordered, PrimaryMark::Service),
         unseen_holders: unseen_holders.into_iter().collect(),
     }
 }
@@ -284,6 +288,7 @@ fn members(ordered: &[&Event]) -> BTreeSet<String> {
 /// Returns the members whose PostgreSQL was not watched from inside since the zero, each with the reason. If nothing was done to
 /// the cluster, it is enough that they were watched at some time.
 pub(crate) fn unseen(ordered: &[&Event], zero: Zero) -> Vec<String> {
+    let ordered = &super::starts::without_harmless_starts(ordered);
     if let Some(system) = system(ordered).filter(|system| !system.kind.has_sql()) {
         let of_each =
             || members(ordered).iter().filter_map(|member| unseen_by_client(ordered, member, zero)).collect();

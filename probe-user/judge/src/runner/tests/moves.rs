@@ -25,7 +25,8 @@ fn moved() -> (Inventory, MadeUp) {
 fn each_cut_names_the_address_that_the_pod_has_then() {
     let ((inventory, world), folder) = (moved(), tempfile::tempdir().unwrap());
     let (world, run) = (MadeUp { moves_at_revert: Some(ip(6)), ..world }, folder.path().join("run"));
-    let result = go_into(&run, &inventory, &world, &format!("{HEAD}{CUT}[[step]]\nrevert = true\n{CUT}"));
+    let again = CUT.replacen('\n', "\nas = 'again'\n", 1);
+    let result = go_into(&run, &inventory, &world, &format!("{HEAD}{CUT}[[step]]\nrevert = true\n{again}"));
     assert_eq!(result.verdict, RunVerdict::Pass, "{:?}", result.reason);
     let [first, second] = &result.cuts[..] else { panic!("{:?}", result.cuts) };
     assert!(first.rule.contains("10.244.0.5") && second.rule.contains("10.244.0.6"), "{:?}", result.cuts);

@@ -36,6 +36,9 @@ const GLANCE: Duration = Duration::from_millis(250);
 /// The pause before the controller asks for a log again.
 const PAUSE: Duration = Duration::from_secs(1);
 
+/// The same after RBAC has refused.
+const LONG_PAUSE: Duration = Duration::from_secs(30);
+
 /// How long the controller waits for the first answer about each log, and for the last entries.
 const START: Duration = Duration::from_secs(10);
 const END: Duration = Duration::from_secs(1);
@@ -249,8 +252,12 @@ impl<O: Output> Follower<O> {
             let has_begun = self.last.is_some();
             self.attempt(stop);
             drop(begins.take());
-            // The first attempt only finds the end.
-            let mut pause = if has_begun || self.last.is_none() { PAUSE } else { Duration::ZERO };
+            let mut pause = match &self.trouble {
+                Some(why) if why.contains("forbidden") => LONG_PAUSE,
+                // The first attempt only finds the end.
+                _ if !has_begun && self.last.is_some() => Duration::ZERO,
+                _ => PAUSE,
+            };
             while !pause.is_zero() && !stop() {
                 thread::sleep(GLANCE);
                 pause = pause.saturating_sub(GLANCE);

@@ -6,7 +6,8 @@ use super::{assert_ends, go_into, go_on, inventory, world::MadeUp};
 use crate::verdict::{INVENTORY, RunVerdict};
 use netsplit_model::cluster::{Inventory, PodAddresses};
 
-const CUT: &str = "[[step]]\n[[step.rule]]\nnode = 'pg1'\npeers = ['pg2']\naction = 'drop'\n";
+const CUT: &str =
+    "[[step]]\nmust_hit = false\n[[step.rule]]\nnode = 'pg1'\npeers = ['pg2']\naction = 'drop'\n";
 const HEAD: &str = "title = 'x'\nexpect = []\n";
 
 fn ip(last: u8) -> IpAddr {

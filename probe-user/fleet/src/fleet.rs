@@ -28,14 +28,18 @@ use netsplit_model::{
     policy::Roles,
 };
 
-use super::members::{FleetMember, FleetMembers};
-use crate::kubernetes::ApiWatch;
+use super::{
+    kubernetes::{Announcer, ApiWatch, PodLogs, SeenAddresses, inspect_logs},
+    members::{FleetMember, FleetMembers},
+};
 
 /// How long a host may take to switch maintenance mode off.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The agents of several hosts.
 pub struct Fleet {
+    /// Tells the agents when a pod moves. It ends before they do.
+    _announcer: Option<Announcer>,
     members: Arc<FleetMembers>,
     /// Where the outside view is taken from.
     observer: Target,
@@ -53,6 +57,7 @@ pub struct Fleet {
     /// The cluster, if it has pods, and the receiver of what Kubernetes says of them.
     in_pods: Option<(Inventory, EventSink)>,
     api_watch: Mutex<Option<ApiWatch>>,
+    logs: Mutex<Option<PodLogs>>,
 }
 
 impl Fleet {
@@ -68,13 +73,20 @@ impl Fleet {
         let machines = cluster.iter().flat_map(|cluster| cluster.machines());
         let written = cluster.filter(|cluster| cluster.why_no_client().is_none());
         let members = Arc::new(FleetMembers(members));
+        let in_pods = cluster.filter(|cluster| !cluster.pods().is_empty()).map(|cluster| {
+            let (seen, events) = SeenAddresses::of(cluster, events.clone());
+            (Announcer::start(cluster, &seen, &members), (cluster.clone(), events))
+        });
+        let (announcer, in_pods) = in_pods.unzip();
         Self {
+            _announcer: announcer,
+            in_pods,
+            logs: Mutex::default(),
             observer: cluster.map_or(Target::Local, |cluster| cluster.observed_from().clone()),
             client: written.map(|cluster| cluster.written_from().clone()),
             machines: machines.map(|machine| (machine.name.clone(), machine.transport.clone())).collect(),
             patronis: cluster.iter().flat_map(|cluster| cluster.names()).map(str::to_owned).collect(),
             has_sql: cluster.is_none_or(|cluster| cluster.kind().has_sql()),
-            in_pods: cluster.filter(|it| !it.pods().is_empty()).map(|it| (it.clone(), events.clone())),
             api_watch: Mutex::default(),
             cuts: Cuts::new(Arc::clone(&members), events),
             maintenance: Mutex::default(),
@@ -409,19 +421,26 @@ impl Agent for Fleet {
             // A cluster is also seen from hosts without a node.
             Request::Inspect => {
                 self.introduce_cluster(stop);
-                findings(at_once(&self.members.0, |member| member.ask(Request::Inspect, stop)))
+                let mut found = at_once(&self.members.0, |member| member.ask(Request::Inspect, stop));
+                found.extend(self.in_pods.iter().map(|(cluster, _)| Ok(inspect_logs(cluster))));
+                findings(found)
             }
             Request::Watch(_) => {
-                *lock(&self.api_watch) =
-                    self.in_pods.as_ref().map(|(pods, events)| ApiWatch::begin(pods, events));
+                if let Some((cluster, events)) = &self.in_pods {
+                    *lock(&self.api_watch) = Some(ApiWatch::begin(cluster, events));
+                    *lock(&self.logs) = Some(PodLogs::follow(cluster, events));
+                }
                 self.introduce_cluster(stop);
                 self.tell_all(&request, stop)
             }
-            Request::ExpectCluster(_) | Request::Repeat(_) | Request::Seen { .. } | Request::EndClients => {
-                self.tell_all(&request, stop)
-            }
+            Request::ExpectCluster(_)
+            | Request::Moved(_)
+            | Request::Repeat(_)
+            | Request::Seen { .. }
+            | Request::EndClients => self.tell_all(&request, stop),
             Request::StartClients(order) => self.start_clients(&order, stop),
             Request::EndWatch { .. } => {
+                drop(lock(&self.logs).take());
                 // Kubernetes is watched until the hosts have ended their watches.
                 let _api_watch = lock(&self.api_watch).take();
                 // A host that does not answer refuses the next request, too.

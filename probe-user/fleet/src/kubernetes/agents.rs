@@ -200,6 +200,12 @@ impl Agent for PodAgents {
                 found.extend(own.map(|node| delete::check(&self.pod).of(&node.name)));
                 return Ok(Answer::Findings(found));
             }
+            Request::Moved(_) if let Some(cuts) = self.started(Duty::Cut) => {
+                // That agent finds the pod's link by its address. If it is away, the next one gets the addresses when it starts.
+                let watches = self.agent(Duty::Watch)?.ask(request.clone(), stop);
+                let _ = cuts.ask(request, stop);
+                return watches;
+            }
             Request::Probe(_) | Request::Identify(_) | Request::Locate(_) => self.main_duty(),
             Request::Preview { .. }
             | Request::Decide { .. }

@@ -7,6 +7,7 @@ mod history;
 mod holders;
 mod kubernetes;
 mod metrics;
+mod moves;
 pub(crate) mod patroni;
 mod primaries;
 #[cfg(any(test, feature = "made-up"))]
@@ -31,6 +32,7 @@ pub use holders::{AddressHolders, HANDOVER, two_holders};
 pub use kubernetes::{KubernetesView, MarkedTwice, PrimaryMark};
 pub use metrics::{AllClients, Metrics, TwoHolders, TwoPods, TwoWritable, metrics};
 pub(crate) use metrics::{before, member_back};
+pub(crate) use moves::outdated_cuts;
 pub use patroni::traceback::{Traceback, traceback};
 pub use primaries::{TwoPrimaries, two_primaries};
 pub(crate) use system::lacks_now;

@@ -4,8 +4,9 @@ use std::{collections::BTreeSet, fmt};
 
 use super::{RuleResult, RunResult};
 use netsplit_model::{
+    cut::Backend,
     events::EdgeProbe,
-    proof::{Edge, EdgeVerdict, PlannedEdge, RuleHits, RuleId, edges},
+    proof::{Edge, EdgeVerdict, PlannedEdge, RuleHits, RuleId, edges_enforced},
 };
 
 /// Adds to each record its edges, and how many of its hits may come from probes. `origins` are the rules of the records, and
@@ -31,7 +32,8 @@ pub(super) fn prove(
         };
         let own: u64 = of_cut.iter().filter(|probe| by(probe)).map(|probe| probe.own_hits).sum();
         record.of_probes = own.min(record.packets);
-        record.edges = edges(&here, &of_cut, &[RuleHits { rule: id, packets: record.packets }]);
+        let hits = [RuleHits { rule: id, packets: record.packets }];
+        record.edges = edges_enforced(&here, &of_cut, &hits, record.backend == Backend::Nft.to_string());
     }
 }
 

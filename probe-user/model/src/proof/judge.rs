@@ -6,6 +6,16 @@ use super::{Edge, EdgeProbe, EdgeVerdict, PlannedEdge, ProbeMet, RuleHits};
 ///
 /// If one probe leaked, the edge has leaked. Otherwise the best verdict counts, with the reason of the last such probe.
 pub fn edges(planned: &[PlannedEdge], probes: &[EdgeProbe], counters: &[RuleHits]) -> Vec<Edge> {
+    edges_enforced(planned, probes, counters, false)
+}
+
+/// Does the same, and knows whether nft enforces the rules. The kernel limits the rate of its ICMP errors.
+pub fn edges_enforced(
+    planned: &[PlannedEdge],
+    probes: &[EdgeProbe],
+    counters: &[RuleHits],
+    by_nft: bool,
+) -> Vec<Edge> {
     planned
         .iter()
         .map(|edge| {
@@ -13,7 +23,7 @@ pub fn edges(planned: &[PlannedEdge], probes: &[EdgeProbe], counters: &[RuleHits
             let packets =
                 counters.iter().filter(|one| one.rule == edge.rule_id()).map(|one| one.packets).sum();
             let own = probes.iter().filter(|probe| is_of(probe, edge));
-            let judged: Vec<_> = own.map(|probe| judge(edge, probe)).collect();
+            let judged: Vec<_> = own.map(|probe| judge(edge, probe, by_nft)).collect();
             let worst = judged.iter().rev().find(|(verdict, _)| *verdict == EdgeVerdict::Leaked);
             let best = || judged.iter().rev().min_by_key(|(verdict, _)| *verdict);
             let (verdict, why) =
@@ -56,7 +66,7 @@ fn unprobed(edge: &PlannedEdge, packets: u64, alone: bool) -> (EdgeVerdict, Stri
 }
 
 /// Returns what one probe proves.
-fn judge(edge: &PlannedEdge, probe: &EdgeProbe) -> (EdgeVerdict, String) {
+fn judge(edge: &PlannedEdge, probe: &EdgeProbe, by_nft: bool) -> (EdgeVerdict, String) {
     let Ok(planned) = &edge.probe else { return (EdgeVerdict::NoTraffic, "it is not for probes".to_owned()) };
     let met = in_words(&probe.met);
     match &probe.met {
@@ -67,6 +77,12 @@ fn judge(edge: &PlannedEdge, probe: &EdgeProbe) -> (EdgeVerdict, String) {
         ProbeMet::NobodyListens => (
             EdgeVerdict::NoTraffic,
             "no server listens there, so there is no connection whose packets could be hit".to_owned(),
+        ),
+        ProbeMet::Silence if by_nft && planned.expect == ProbeMet::Rejected && probe.hits >= probe.probes => (
+            EdgeVerdict::NoTraffic,
+            "a probe was hit, and got no ICMP error: with nft, the kernel limits their rate, as it does with iptables; eBPF refuses every \
+             attempt"
+                .to_owned(),
         ),
         _ if probe.met != planned.expect && planned.tries > 1 => {
             let why = format!(

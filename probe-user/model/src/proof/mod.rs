@@ -18,6 +18,6 @@ mod power;
 mod probe;
 
 pub use edge::{Edge, EdgeVerdict, PlannedEdge, PlannedProbe, ProbeKind, RuleHits};
-pub use judge::edges;
+pub use judge::{edges, edges_enforced};
 pub use plan::planned_edges;
 pub use probe::{EdgeProbe, ProbeMet, RuleId};

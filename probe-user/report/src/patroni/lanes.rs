@@ -24,7 +24,9 @@ fn role_of(view: &View, node: &str) -> Option<LaneState> {
         (Some(Some(key)), false) if key.role == "primary" => {
             LaneState::new(State::Odd, "primary, without the leader key")
         }
-        (Some(Some(key)), false) if ["running", "streaming"].contains(&key.state.as_str()) => LaneState::new(State::Well, &key.role),
+        (Some(Some(key)), false) if ["running", "streaming"].contains(&key.state.as_str()) => {
+            LaneState::new(State::Well, &key.role)
+        }
         (Some(Some(key)), false) => LaneState::new(State::Odd, format!("{}, {}", key.role, key.state)),
         (None, false) => return None,
     })

@@ -11,7 +11,7 @@ use netsplit_model::{
     cut::{Backend, CutId, CutStatus, HookStatus, RuleStatus},
     events::EdgeProbe,
     policy::PlannedRule,
-    proof::{PlannedEdge, edges},
+    proof::{PlannedEdge, edges_enforced},
 };
 
 /// The programs and qdiscs that are attached in a namespace. This list is written right after each change. So if
@@ -114,6 +114,7 @@ impl CutRecord {
         };
         let rules: Vec<_> = self.rules.iter().zip(sums).map(rule).collect();
         let hits: Vec<_> = rules.iter().map(|rule| rule.hits_on(&self.node)).collect();
+        let by_nft = rules.iter().any(|rule| rule.backend == Backend::Nft);
         let status = CutStatus {
             id: self.id.clone(),
             node: self.node.clone(),
@@ -122,7 +123,7 @@ impl CutRecord {
             deadline: self.deadline,
             expired: self.deadline <= now,
             hooks,
-            edges: edges(&self.edges, &self.probes, &hits),
+            edges: edges_enforced(&self.edges, &self.probes, &hits, by_nft),
             rules,
         };
         status.without_stale_proof()

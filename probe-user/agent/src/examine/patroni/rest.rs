@@ -86,6 +86,7 @@ async fn store(cluster: &Inventory, access: &Access) -> Result<CheckResult, Obse
     let by = if by_patroni {
         let why = match cluster.setup().store {
             None | Some(Store::Etcd3) => "the inventory has no [etcd]".to_owned(),
+            Some(Store::Kubernetes) => "it does not read Patroni's objects in Kubernetes".to_owned(),
             Some(store) => format!("it cannot watch {store} itself"),
         };
         format!(

@@ -160,3 +160,18 @@ fn one_leak_decides_before_all_confirmations() {
         assert_eq!(one(&edge(ProbeMet::Silence), &probes, 1).0, verdict, "{probes:?}");
     }
 }
+
+#[test]
+fn a_rejection_that_the_kernel_holds_back_is_no_leak() {
+    use EdgeVerdict::{Confirmed, Leaked, NoTraffic};
+    use ProbeMet::{Passes, Rejected, Silence};
+    for (probes, by_nft, verdict) in [
+        (vec![probe(Silence, 1, 1)], true, NoTraffic),
+        (vec![probe(Rejected, 1, 1), probe(Silence, 1, 1)], true, Confirmed),
+        (vec![probe(Silence, 1, 1)], false, Leaked),
+        (vec![probe(Silence, 0, 1)], true, Leaked),
+        (vec![probe(Passes, 1, 1)], true, Leaked),
+    ] {
+        assert_eq!(edges_enforced(&[edge(Rejected)], &probes, &[], by_nft)[0].verdict, verdict, "{probes:?}");
+    }
+}

@@ -9,7 +9,7 @@ use netsplit_model::events::{
     Event, EventKind, KubernetesUnseen, LaneState, Observation, Payload, PodState, State,
 };
 
-const LABEL: &str = "Primary's label";
+pub(crate) const LABEL: &str = "Primary's label";
 const WRITES: &str = "Service for writes";
 const READS: &str = "Service for reads";
 

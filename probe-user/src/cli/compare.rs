@@ -109,6 +109,9 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     if let Some(standing) = &mut labs[0].given {
         complete(scenarios.clone(), standing, reserved.as_deref())?;
         check_needs(&variants, standing)?;
+        if let Some(why) = scenarios.clone().find_map(super::pods::unmet_in_pods(standing)?) {
+            return Err(super::HostCannot::new(format!("the comparison cannot run: {why}"), None).into());
+        }
     }
     if !args.cluster.agrees(scenarios, &labs, reserved.as_deref())? {
         return Ok(ExitCode::Interrupted);

@@ -82,6 +82,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         "netsplit did not make the cluster `{}`",
         cluster.name()
     );
+    super::pods::check_hunt(&cluster)?;
     let _reserved = reserve(&mut labs, true)?;
     let settings = HuntSettings {
         seed: args.seed.unwrap_or_else(|| fastrand::u32(..).into()),

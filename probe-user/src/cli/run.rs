@@ -180,6 +180,14 @@ fn fit(suite: &mut Suite, cluster: &mut Inventory, reserved: Option<&dyn Agent>)
     for left_out in suite.fitting(cluster) {
         say(&left_out);
     }
+    let (unmet, fitted) = (super::pods::unmet_in_pods(cluster)?, !suite.sections.is_empty());
+    for left_out in suite.without(|prepared| Vec::from_iter(unmet(prepared))) {
+        say(&left_out);
+    }
+    if fitted && suite.sections.is_empty() {
+        let why = "no scenario can run with NET_ADMIN alone".to_owned();
+        return Err(super::HostCannot::new(why, Some("add `--capabilities ebpf`".to_owned())).into());
+    }
     miette::ensure!(
         !suite.sections.is_empty(),
         help = "`--lab fast` makes the clusters that they need, and `netsplit lab hosts --standby` a standby cluster",

@@ -85,3 +85,18 @@ fn a_stored_comparison_has_the_same_numbers() {
     assert_eq!(now.lines().count(), 3, "{now}");
     assert!(now.lines().zip(then.lines()).all(|(now, then)| now.starts_with(then)), "{now}\n{then}");
 }
+
+/// The primary rejects its port by nft, and the kernel holds most ICMP errors back.
+#[test]
+fn a_stored_run_on_pods_passes() {
+    let (folder, _) = stored("pods", &["events.jsonl", "scenario.toml"]);
+    let (code, result) = report(&folder.path().join("pods"));
+    assert_eq!((code, &result["verdict"]), (Some(0), &json!("pass")), "{result:#}");
+    let edges = result["cuts"][0]["edges"].as_array().unwrap();
+    assert_eq!(
+        edges.iter().filter(|edge| edge["why"].as_str().unwrap().contains("limits their rate")).count(),
+        2
+    );
+    let page = fs::read_to_string(folder.path().join("pods/report.html")).unwrap();
+    assert!(page.contains("Service for writes") && page.contains("pod:three/pg-0"));
+}

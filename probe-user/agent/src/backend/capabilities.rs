@@ -3,7 +3,7 @@
 
 use netsplit_model::{
     cut::{Backend, UnsupportedRule},
-    policy::{Action, Direction, Narrowing, PlannedRule},
+    policy::{Action, Direction, Narrowing, PlannedRule, Terms},
 };
 
 #[expect(clippy::struct_excessive_bools, reason = "a table of what can be done and what cannot")]
@@ -55,9 +55,14 @@ impl Capabilities {
 
     /// Returns an error if the backend cannot enforce the rule.
     pub fn check(&self, rule: &PlannedRule) -> Result<(), UnsupportedRule> {
+        self.check_terms(rule)
+    }
+
+    /// Does the same for a rule or a topology as it is written.
+    pub fn check_terms<Peer, Port>(&self, rule: &Terms<Peer, Port>) -> Result<(), UnsupportedRule> {
         // This names every term and condition, so that a new one does not compile until it is decided here which backends enforce
         // it. All backends enforce the terms with `_`.
-        let PlannedRule {
+        let Terms {
             origin,
             direction,
             narrowing:

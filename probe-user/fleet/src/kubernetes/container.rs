@@ -8,7 +8,10 @@ use std::{
 use serde_json::{Value, json};
 
 use super::{ContainerSpec, ContainerStatus, Kubectl, PodObject, PodOptions};
-use netsplit_model::agent::{RefusalReason, Refused};
+use netsplit_model::{
+    agent::{RefusalReason, Refused},
+    cluster::Inventory,
+};
 
 /// How long the kubelet may take to start a container, and to pull its image.
 const PATIENCE: Duration = Duration::from_mins(2);
@@ -55,6 +58,10 @@ impl Kind {
     /// Returns the pod's containers of this kind, the newest first.
     fn among(self, pod: &PodObject) -> impl Iterator<Item = &ContainerSpec> {
         pod.spec.ephemeral_containers.iter().rev().filter(move |one| one.name.starts_with(self.prefix()))
+    }
+
+    fn runs_in(self, pod: &PodObject) -> bool {
+        self.among(pod).any(|one| pod.status_of(&one.name).is_some_and(ContainerStatus::is_running))
     }
 
     /// Returns the sets of capabilities to ask for, one after the other.
@@ -130,7 +137,17 @@ pub(super) fn has_cut(pod: &PodObject) -> bool {
 
 /// Returns whether a container runs in which agents watch.
 pub(super) fn has_running_watch(pod: &PodObject) -> bool {
-    Kind::Watch.among(pod).any(|one| pod.status_of(&one.name).is_some_and(ContainerStatus::is_running))
+    Kind::Watch.runs_in(pod)
+}
+
+/// Returns whether only nft can cut in a pod of this cluster: the operator has not asked for eBPF, and no container for it runs there.
+pub fn lacks_ebpf(cluster: &Inventory) -> Result<bool, Refused> {
+    for (_, pod) in cluster.pods().into_iter().filter(|_| !PodOptions::get().ebpf) {
+        if !Kubectl::of(pod).pod(&pod.name)?.is_some_and(|object| Kind::Ebpf.runs_in(&object)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 impl Wanted<'_> {

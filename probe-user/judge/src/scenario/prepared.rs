@@ -57,6 +57,12 @@ impl PreparedScenario {
         self
     }
 
+    /// Returns the policies of the steps that are for this cluster.
+    pub fn policies_on(&self, cluster: &Inventory) -> Vec<&Policy> {
+        let (setup, steps) = (cluster.setup(), self.scenario.steps.iter().zip(&self.policies));
+        steps.filter(|(step, _)| step.is_for(&setup)).filter_map(|(_, policy)| policy.as_ref()).collect()
+    }
+
     /// Returns a line for each cut that may do less than its author expects.
     pub fn notices(&self) -> impl Iterator<Item = String> {
         let cuts = (1..).zip(&self.policies).filter_map(|(step, policy)| Some((step, policy.as_ref()?)));

@@ -161,9 +161,14 @@ pub struct UnknownScenario {
 impl Suite {
     /// Leaves out the scenarios that need another cluster than this one, and returns for each what it needs.
     pub fn fitting(&mut self, cluster: &Inventory) -> Vec<String> {
+        self.without(|prepared| prepared.unmet(cluster))
+    }
+
+    /// Does the same for the needs that `unmet` names.
+    pub fn without(&mut self, unmet: impl Fn(&PreparedScenario) -> Vec<String>) -> Vec<String> {
         let before = self.left_out.len();
         self.leave_out(|prepared| {
-            let unmet = prepared.unmet(cluster);
+            let unmet = unmet(prepared);
             (!unmet.is_empty()).then(|| format!("for another cluster: {}", unmet.join("; ")))
         });
         self.left_out[before..].iter().map(|one| format!("`{}` is {}", one.id, one.reason)).collect()

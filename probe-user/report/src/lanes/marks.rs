@@ -79,6 +79,9 @@ fn general_place(what: TransitionKind) -> Option<MarkPlace> {
         TransitionKind::WritesStopped | TransitionKind::WritesBack => MarkPlace::Clients(WRITES),
         TransitionKind::RoleChanged => MarkPlace::Node(NodeRole::LANE?),
         TransitionKind::NodeWritable | TransitionKind::NodeNotWritable => MarkPlace::Node(Writable::LANE?),
+        TransitionKind::KubernetesUnknown | TransitionKind::KubernetesKnown => {
+            MarkPlace::Cluster(kubernetes::LABEL)
+        }
         _ => kubernetes::place(what)?.0,
     })
 }

@@ -34,7 +34,7 @@ use netsplit_model::{
     cluster::{Inventory, SshHost, Target},
     events::EventSink,
     lock,
-    wire::{FromAgent, Hello, PROTOCOL, ToAgent},
+    wire::{FromAgent, Hello, PROTOCOL, PodOrder, ToAgent},
 };
 use outbox::Outbox;
 
@@ -47,16 +47,20 @@ const GLANCE: Duration = Duration::from_millis(500);
 /// How long the end of a session waits for requests that are under way.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Does what [`serve`] does, in an ephemeral container. `order` is a [`PodOrder`](netsplit_model::wire::PodOrder) in JSON.
+/// Does what [`serve`] does, in an ephemeral container. `order` is a [`PodOrder`] in JSON.
 pub fn serve_in_pod(order: &str) -> io::Result<()> {
-    drop_unneeded_capabilities();
-    pod::settle(serde_json::from_str(order)?)?;
+    let order: PodOrder = serde_json::from_str(order)?;
+    // The kernel lets root look at another process of root only if it has all capabilities of that process.
+    if order.enters.is_none() {
+        drop_unneeded_capabilities();
+    }
+    pod::settle(order)?;
     serve()
 }
 
 /// Serves one session, and returns after everything that it did has ended.
 pub fn serve() -> io::Result<()> {
-    // The agent of a pod has done that before it started a thread.
+    // The agent of a pod has decided that before it started a thread.
     if !pod::is_in_pod() {
         drop_unneeded_capabilities();
     }

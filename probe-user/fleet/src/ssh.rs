@@ -153,18 +153,24 @@ fn command(host: &SshHost, patience: Option<Duration>) -> Command {
     command
 }
 
-/// Connects once. Returns `None` if sudo has refused the password.
-fn begin(mut command: Command, host: &str, version: &str) -> Result<Option<Started>, Refused> {
-    let cannot = |error: io::Error| Refused::of(RefusalReason::Host, format!("ssh cannot be run: {error}"));
-    let pipes = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = pipes.spawn().map_err(cannot)?;
-    let (Some(mut input), Some(output), Some(errors)) =
+/// Starts the program that leads to a host. Returns it, its input, its output, and what it says on stderr.
+pub(crate) fn spawn(
+    command: &mut Command,
+    host: &str,
+) -> io::Result<(Child, ChildStdin, BufReader<ChildStdout>, Said)> {
+    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
+    let (Some(input), Some(output), Some(errors)) =
         (child.stdin.take(), child.stdout.take(), child.stderr.take())
     else {
         unreachable!("the pipes were asked for")
     };
-    let said = Said::read(errors, host.to_owned());
-    let mut output = BufReader::new(output);
+    Ok((child, input, BufReader::new(output), Said::read(errors, host.to_owned())))
+}
+
+/// Connects once. Returns `None` if sudo has refused the password.
+fn begin(mut command: Command, host: &str, version: &str) -> Result<Option<Started>, Refused> {
+    let cannot = |error: io::Error| Refused::of(RefusalReason::Host, format!("ssh cannot be run: {error}"));
+    let (mut child, mut input, mut output, said) = spawn(&mut command, host).map_err(cannot)?;
     let mut greeting = Greeting {
         child: &child,
         input: &mut input,

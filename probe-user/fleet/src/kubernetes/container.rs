@@ -65,7 +65,7 @@ impl Kind {
     }
 
     /// Returns the sets of capabilities to ask for, one after the other.
-    fn capabilities(self) -> Vec<Value> {
+    fn capabilities(self, database: &ContainerSpec) -> Vec<Value> {
         let only = |add: &[&str]| vec![json!({"drop": ["ALL"], "add": add})];
         match self {
             Self::Nft => only(&["NET_ADMIN"]),
@@ -79,8 +79,15 @@ impl Kind {
                 "FOWNER",
                 "MKNOD",
             ]),
-            // containerd gives that to every container, and CRI-O does not. A policy of the cluster may forbid asking for it.
-            Self::Watch => vec![json!({"add": ["SYS_CHROOT"]}), json!({})],
+            Self::Watch => {
+                // Root can enter only a container whose capabilities it has, too.
+                let context = &database.security_context;
+                let mut same = context["capabilities"]["add"].as_array().cloned().unwrap_or_default();
+                same.extend((context["privileged"] == true).then(|| json!("SYS_PTRACE")));
+                // containerd gives that to every container, and CRI-O does not. A policy of the cluster may forbid asking for it.
+                let more = [same.clone(), vec![json!("SYS_CHROOT")]].concat();
+                vec![json!({"add": more}), json!({"add": same})]
+            }
         }
     }
 
@@ -223,7 +230,7 @@ impl Wanted<'_> {
         arguments.extend((kind == Kind::Watch).then_some(target.as_str()));
         arguments.extend(["--", "sh", "-c", &script]);
         let mut first_refusal = None;
-        for capabilities in kind.capabilities() {
+        for capabilities in kind.capabilities(self.database) {
             match kubectl.run(&arguments, &kind.fields(&capabilities).to_string()) {
                 Ok(_) => return Ok(name),
                 Err(refused) => drop(first_refusal.get_or_insert(refused)),
@@ -306,6 +313,21 @@ mod tests {
             let (pod, options) = (pod(&containers), PodOptions { ebpf: wants_ebpf, ..PodOptions::default() });
             let wanted = Wanted { duty, database: &pod.spec.containers[0], image, options: &options };
             assert_eq!(wanted.find(&pod).map(|one| one.name.as_str()), expected, "{containers:?}");
+        }
+    }
+
+    #[test]
+    fn the_container_that_watches_can_look_into_the_database() {
+        for (context, expected) in [
+            (Value::Null, json!(["SYS_CHROOT"])),
+            (
+                json!({"capabilities": {"add": ["SYS_NICE"], "drop": ["ALL"]}}),
+                json!(["SYS_NICE", "SYS_CHROOT"]),
+            ),
+            (json!({"privileged": true}), json!(["SYS_PTRACE", "SYS_CHROOT"])),
+        ] {
+            let database = ContainerSpec { security_context: context, ..ContainerSpec::default() };
+            assert_eq!(Kind::Watch.capabilities(&database)[0]["add"], expected);
         }
     }
 

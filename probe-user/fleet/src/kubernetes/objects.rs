@@ -48,6 +48,7 @@ pub struct ContainerSpec {
     pub name: String,
     pub image: String,
     pub ports: Vec<ContainerPort>,
+    pub security_context: Value,
     /// Only of an ephemeral container: the container whose processes it sees.
     pub target_container_name: Option<String>,
 }

@@ -3,11 +3,11 @@
 
 use std::{
     io::{self, BufReader, Write},
-    process::{ChildStdin, ChildStdout, Stdio},
+    process::{ChildStdin, ChildStdout},
 };
 
 use super::{Duty, Kubectl, PodObject, PodOptions, container::Wanted, programs::Bundle};
-use crate::ssh::{Said, Started, limit, lines};
+use crate::ssh::{Started, limit, lines, spawn};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     cluster::{Inventory, Pod, Target},
@@ -92,14 +92,8 @@ fn exec(kubectl: &Kubectl, pod: &Pod, container: &str, order: &PodOrder) -> Resu
     let container = format!("--container={container}");
     let mut command = kubectl
         .command(&["exec", "--stdin", &pod.name, &container, "--", "sh", "-c", SCRIPT, "sh", &argument]);
-    let pipes = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = pipes.spawn().map_err(cannot)?;
-    let (Some(mut input), Some(output), Some(errors)) =
-        (child.stdin.take(), child.stdout.take(), child.stderr.take())
-    else {
-        unreachable!("the pipes were asked for")
-    };
-    let (said, mut output) = (Said::read(errors, order.own.to_string()), BufReader::new(output));
+    let (mut child, mut input, mut output, said) =
+        spawn(&mut command, &order.own.to_string()).map_err(cannot)?;
     let greeted = {
         let _limit = limit(&child);
         greet(&mut input, &mut output, order.enters.is_none())

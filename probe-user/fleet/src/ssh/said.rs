@@ -25,7 +25,7 @@ struct Kept {
 }
 
 impl Said {
-    pub(crate) fn read(errors: ChildStderr, host: String) -> Self {
+    pub(super) fn read(errors: ChildStderr, host: String) -> Self {
         let said = Self::default();
         let kept = Arc::clone(&said.0);
         thread::spawn(move || {

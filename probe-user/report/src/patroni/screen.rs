@@ -44,7 +44,11 @@ pub(crate) fn is_ill(event: &Event) -> Option<bool> {
 /// leads.
 pub(crate) fn is_seen(cluster: &Inventory, view: &View) -> bool {
     let seen = |node: &str| view.rest.contains_key(node) && view.ports.contains_key(node);
-    (view.etcd.is_some() || view.leader.is_some()) && cluster.names().into_iter().all(seen)
+    // Until the leader has listed its standbys, none of them seems to stream.
+    let leader = view.holder().and_then(|name| cluster.node(name)).filter(|node| node.socket_dir.is_some());
+    let has_listed =
+        view.replication.is_empty() || leader.is_none_or(|node| view.replication.contains_key(&node.name));
+    (view.etcd.is_some() || view.leader.is_some()) && has_listed && cluster.names().into_iter().all(seen)
 }
 
 /// Returns whether it is too early to say that the cluster lacks this. Before etcd has answered, the leader is unknown.
@@ -124,4 +128,27 @@ fn role(role: &str) -> String {
         other => other,
     }
     .to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::{
+        cluster::{Node, Target, Timings},
+        events::{PortState, RestState},
+    };
+
+    #[test]
+    fn the_first_look_lasts_until_the_leader_has_listed_its_standbys() {
+        let node =
+            Node { socket_dir: Some("/run".into()), ..Node::new("pg1", Target::Local, [10, 0, 0, 1].into()) };
+        let cluster = Inventory::new("main", Timings::FAST, vec![node]);
+        let mut view = View { leader: Some(Some("pg1".to_owned())), ..View::default() };
+        view.ports.insert("pg1".to_owned(), PortState::Accepts);
+        view.rest.insert("pg1".to_owned(), RestState::Silent(PortState::Accepts));
+        for (node, is_complete) in [("pg2", false), ("pg1", true)] {
+            view.replication.insert(node.to_owned(), None);
+            assert_eq!(is_seen(&cluster, &view), is_complete, "{node}");
+        }
+    }
 }

@@ -7,7 +7,7 @@ use std::{
     os::unix::fs::PermissionsExt,
     process::{Child, ChildStderr, Stdio},
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use netsplit_judge::{
@@ -241,10 +241,19 @@ fn runs_are_watched_compared_and_killed() {
 fn a_suite_is_watched(cluster: &Cluster) {
     fs::write(cluster.hosts.on_laptop("stopped.toml"), STOPPED).unwrap();
     fs::write(cluster.hosts.on_laptop("short.toml"), SHORT).unwrap();
-    let (mut watch, said, mut changes) = cluster.watch();
-    let mut said = said.map_while(Result::ok);
-    let first = said.find(|line| line.starts_with("watching")).unwrap();
-    assert!(first.ends_with("pg2 leads; healthy"), "{first}");
+    // HAProxy needs a few checks before it takes a standby that has just started.
+    let end = Instant::now() + Duration::from_mins(1);
+    let (mut watch, _said, mut changes) = loop {
+        let (mut watch, said, changes) = cluster.watch();
+        let mut said = said.map_while(Result::ok);
+        let first = said.find(|line| line.starts_with("watching")).unwrap();
+        if first.ends_with("pg2 leads; healthy") {
+            break (watch, said, changes);
+        }
+        assert!(Instant::now() < end && first.ends_with("HAProxy has it DOWN"), "{first}");
+        drop(changes);
+        watch.wait().unwrap();
+    };
 
     let (output, suite): (_, SuiteResult) = cluster.hosts.run(&["stopped.toml", "short.toml"], "suite");
     assert_eq!((output.code, suite.verdict), (Some(0), SuiteVerdict::Pass), "{output:?}");

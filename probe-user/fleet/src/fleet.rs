@@ -281,11 +281,7 @@ impl Fleet {
         let undone = self.members.ask::<PutBack>(&self.members.all(), &Request::PutBack);
         for (member, undone) in self.members.0.iter().zip(undone) {
             match undone {
-                Ok(PutBack { done, failed, unknown }) => {
-                    all.done.extend(done);
-                    all.failed.extend(failed);
-                    all.unknown = all.unknown.or(unknown);
-                }
+                Ok(undone) => all.join(undone),
                 Err(refused) => all.failed.push(LeftBehind {
                     what: format!(
                         "it is unknown what the actions changed on {}: {}",

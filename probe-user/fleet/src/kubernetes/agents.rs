@@ -111,10 +111,7 @@ impl PodAgents {
         };
         let mut all = PutBack::default();
         for duty in [Duty::Cut, Duty::Watch].into_iter().filter(is_asked) {
-            let PutBack { done, failed, unknown } = self.call(duty, request.clone(), stop)?;
-            all.done.extend(done);
-            all.failed.extend(failed);
-            all.unknown = all.unknown.or(unknown);
+            all.join(self.call(duty, request.clone(), stop)?);
         }
         all.done.dedup();
         all.failed.dedup();

@@ -114,7 +114,7 @@ impl Kubectl {
     fn fix(&self, words: &str) -> Option<String> {
         let quoted = |before: &str| Some(words.split_once(before)?.1.split_once('"')?.0);
         let namespace = quoted("in the namespace \"").or(self.namespace.as_deref()).unwrap_or("NAMESPACE");
-        if let Some(resource) = quoted(" resource \"").filter(|_| words.contains("forbidden")) {
+        if let Some(resource) = quoted(" resource \"").filter(|_| is_forbidden(words)) {
             let verb = words.split_once(" cannot ")?.1.split(' ').next()?;
             // kubectl tries WebSocket first, which older API servers take for `get`.
             let verbs = if resource == "pods/exec" { "create, get" } else { verb };
@@ -137,6 +137,11 @@ impl Kubectl {
             ["connect", "no answer within", "logged in"].iter().any(|part| words.contains(part));
         is_unreachable.then(|| "`kubectl get pods` has to work without a question".to_owned())
     }
+}
+
+/// Returns whether kubectl's words say that the API server does not allow a request.
+pub(super) fn is_forbidden(words: &str) -> bool {
+    words.contains("forbidden")
 }
 
 /// Reads a stream to its end, on a thread of its own.

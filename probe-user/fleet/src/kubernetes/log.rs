@@ -8,7 +8,7 @@ mod lines;
 mod tests;
 
 use std::{
-    io::{BufRead, BufReader, Read},
+    io::{BufReader, Read},
     process::{Command, Stdio},
     sync::{
         Arc,
@@ -19,7 +19,8 @@ use std::{
     time::Duration,
 };
 
-use super::{Kubectl, PodObject};
+use super::{Kubectl, PodObject, kubectl::is_forbidden};
+use crate::ssh;
 use lines::{Lines, split};
 use netsplit_agent::judge_log;
 use netsplit_model::{
@@ -219,9 +220,8 @@ fn stream(command: &Command, take: &mut dyn FnMut(Option<&str>) -> bool) -> Resu
 fn lines_of(stream: Option<impl Read + Send + 'static>) -> Receiver<String> {
     let (sender, lines) = mpsc::channel();
     thread::spawn(move || {
-        let mut all =
-            stream.into_iter().flat_map(|stream| BufReader::new(stream).split(b'\n').map_while(Result::ok));
-        all.try_for_each(|line| sender.send(String::from_utf8_lossy(&line).into_owned() + "\n"))
+        let mut all = stream.into_iter().flat_map(|stream| ssh::lines(BufReader::new(stream)));
+        all.try_for_each(|line| sender.send(line + "\n"))
     });
     lines
 }
@@ -253,7 +253,7 @@ impl<O: Output> Follower<O> {
             self.attempt(stop);
             drop(begins.take());
             let mut pause = match &self.trouble {
-                Some(why) if why.contains("forbidden") => LONG_PAUSE,
+                Some(why) if is_forbidden(why) => LONG_PAUSE,
                 // The first attempt only finds the end.
                 _ if !has_begun && self.last.is_some() => Duration::ZERO,
                 _ => PAUSE,

@@ -21,6 +21,7 @@ use rustix::process::{Signal, set_parent_process_death_signal};
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::kubectl::is_forbidden;
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     clock::BootInstant,
@@ -199,8 +200,4 @@ impl Watcher {
         }
         Ok(())
     }
-}
-
-fn is_forbidden(words: &str) -> bool {
-    words.contains("forbidden")
 }

@@ -162,3 +162,12 @@ pub struct PutBack {
     /// Why it is unknown what is left to restore on a host: its watchdog may have reset it. Ask again when it has booted.
     pub unknown: Option<Refused>,
 }
+
+impl PutBack {
+    /// Adds what another agent has restored.
+    pub fn join(&mut self, Self { done, failed, unknown }: Self) {
+        self.done.extend(done);
+        self.failed.extend(failed);
+        self.unknown = self.unknown.take().or(unknown);
+    }
+}

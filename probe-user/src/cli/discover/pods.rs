@@ -77,11 +77,16 @@ impl PodSearch {
             });
             self.answers.extend(next.into_iter().zip(answers));
             self.check_one_cluster()?;
-            let is_new =
-                |pod: &&PodObject| !self.answers.iter().any(|(asked, _)| target_of(asked) == target_of(pod));
-            next = self.all.iter().filter(is_new).filter(|pod| self.may_be_node(pod)).cloned().collect();
+            next = self.unasked().filter(|pod| self.may_be_node(pod)).cloned().collect();
         }
         Ok(())
+    }
+
+    /// Returns the pods of the namespaces that have not been asked.
+    fn unasked(&self) -> impl Iterator<Item = &PodObject> {
+        self.all
+            .iter()
+            .filter(|pod| !self.answers.iter().any(|(asked, _)| target_of(asked) == target_of(pod)))
     }
 
     /// Returns the database's container, if the operator has named it, or the fleet would take another one.
@@ -243,9 +248,7 @@ impl PodSearch {
                 .iter()
                 .map(|member| format!("the pod of the member {} at {}", member.name, member.address)),
         );
-        let is_unasked =
-            |pod: &&PodObject| !self.answers.iter().any(|(asked, _)| target_of(asked) == target_of(pod));
-        let peers = self.all.iter().filter(is_unasked).filter(|pod| self.replicates_with(pod));
+        let peers = self.unasked().filter(|pod| self.replicates_with(pod));
         missing.extend(peers.map(|pod| {
             format!("whether {} is a node: it replicates with one, and is not selected", target_of(pod))
         }));

@@ -7,7 +7,7 @@ use std::{
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
-        mpsc::{self, Receiver, RecvTimeoutError, Sender},
+        mpsc::{self, Receiver, RecvTimeoutError},
     },
     thread::{self, JoinHandle},
     time::{Duration, Instant},
@@ -55,7 +55,7 @@ pub enum RecordError {
 /// run can revert its cuts, and [`Recorder::finish`] returns the error.
 #[derive(Debug)]
 pub struct Recorder {
-    sender: Sender<Event>,
+    sink: EventSink,
     kept: Arc<Mutex<Vec<Event>>>,
     ending: Arc<AtomicBool>,
     failed: Arc<AtomicBool>,
@@ -86,12 +86,22 @@ impl Recorder {
                 log.failure.map_or(Ok(()), |source| Err(RecordError::Write { path, source }))
             }
         });
-        Self { sender, kept, ending, failed, writer: Some(writer) }
+        Self { sink: EventSink::new(sender), kept, ending, failed, writer: Some(writer) }
+    }
+
+    /// Makes a recorder without a file and without a thread. It has each event as soon as it is sent.
+    pub(crate) fn in_memory() -> Self {
+        let kept = Arc::new(Mutex::new(Vec::new()));
+        let sink = EventSink::to({
+            let kept = Arc::clone(&kept);
+            move |event| keep(&kept, event)
+        });
+        Self { sink, kept, ending: Arc::default(), failed: Arc::default(), writer: None }
     }
 
     /// Returns a sink for events. If the sink outlives the recorder, later events are dropped.
     pub fn sink(&self) -> EventSink {
-        EventSink::new(self.sender.clone())
+        self.sink.clone()
     }
 
     /// Returns whether an event could not be written. That is known before [`Recorder::events`] has the event.

@@ -3,7 +3,12 @@
 //! The boot clock is `CLOCK_BOOTTIME` (`clock_gettime(2)`). `bpf_ktime_get_boot_ns` reads the same clock in the kernel, so packet
 //! hits and observers' events can be put in order.
 
-use std::{cell::Cell, time::Duration};
+use std::{
+    cell::{Cell, RefCell},
+    rc::Rc,
+    thread,
+    time::Duration,
+};
 
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -18,6 +23,9 @@ pub struct BootInstant {
 
 impl BootInstant {
     pub fn now() -> Self {
+        if let Some(time) = virtual_time() {
+            return time.now();
+        }
         let time = clock_gettime(ClockId::Boottime);
         let (seconds, nanos) = (time.tv_sec.cast_unsigned(), time.tv_nsec.cast_unsigned());
         Self { ns: seconds * 1_000_000_000 + nanos }
@@ -50,6 +58,35 @@ impl BootInstant {
 thread_local! {
     /// How far the other host's boot clock is ahead of this one, in nanoseconds, while a message is written or read.
     static AHEAD: Cell<i64> = const { Cell::new(0) };
+}
+
+/// The time of a simulation. It passes only while the simulated code sleeps.
+pub trait VirtualTime {
+    fn now(&self) -> BootInstant;
+
+    /// Lets this much time pass.
+    fn sleep(&self, span: Duration);
+}
+
+thread_local! {
+    static VIRTUAL: RefCell<Option<Rc<dyn VirtualTime>>> = const { RefCell::new(None) };
+}
+
+pub(crate) fn virtual_time() -> Option<Rc<dyn VirtualTime>> {
+    VIRTUAL.with_borrow(Clone::clone)
+}
+
+/// Runs `work` in virtual time: on this thread, [`BootInstant::now`] and [`sleep`] use `time`, and [`at_once`](crate::at_once) starts no thread.
+pub fn in_virtual_time<T>(time: Rc<dyn VirtualTime>, work: impl FnOnce() -> T) -> T {
+    let before = VIRTUAL.replace(Some(time));
+    let done = work();
+    VIRTUAL.set(before);
+    done
+}
+
+/// Sleeps on the clock of [`BootInstant::now`].
+pub fn sleep(span: Duration) {
+    virtual_time().map_or_else(|| thread::sleep(span), |time| time.sleep(span));
 }
 
 /// Runs `work`, which writes or reads messages of another host. That host's boot clock is ahead of this one by `ahead`

@@ -14,6 +14,9 @@ pub fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Does the same work for all items at the same time. Returns the results in the order of the items.
 pub fn at_once<I: Send, T: Send>(items: impl IntoIterator<Item = I>, work: impl Fn(I) -> T + Sync) -> Vec<T> {
+    if crate::clock::virtual_time().is_some() {
+        return items.into_iter().map(work).collect();
+    }
     thread::scope(|scope| {
         let work = &work;
         let working: Vec<_> = items.into_iter().map(|item| scope.spawn(move || work(item))).collect();

@@ -1,9 +1,6 @@
 //! One execution of a scenario, from the first look at the cluster to the last revert.
 
-use std::{
-    thread,
-    time::{Duration, Instant},
-};
+use std::time::Duration;
 
 use super::{
     PAUSE,
@@ -29,7 +26,7 @@ use netsplit_model::{
     agent::{self, ActionOutcome, Agent, PutBack, RefusalReason, Refused, Request, TO_THE_END, Watching},
     at_once,
     causes::in_a_line,
-    clock::BootInstant,
+    clock::{BootInstant, sleep},
     cluster::{Inventory, Setup},
     cut::DEFAULT_LEASE,
     events::{Acted, Answered, Event, EventKind, EventSink, LeftBehind, OfKind, Source, StepMark, Trouble},
@@ -126,7 +123,7 @@ impl<'run> Attempt<'run> {
     }
 
     /// Waits for a healthy cluster until this moment, then runs the steps.
-    pub(super) fn go(&mut self, until: Instant) -> Result<(), EarlyEnd> {
+    pub(super) fn go(&mut self, until: BootInstant) -> Result<(), EarlyEnd> {
         let unmet = self.prepared.unmet(self.inventory);
         if !unmet.is_empty() {
             return Err(EarlyEnd::Failed(format!(
@@ -254,14 +251,14 @@ impl<'run> Attempt<'run> {
         restored
     }
 
-    fn baseline(&mut self, until: Instant) -> Result<(), EarlyEnd> {
+    fn baseline(&mut self, until: BootInstant) -> Result<(), EarlyEnd> {
         self.progress.notice(RunNotice::Phase("starting the observers"));
         self.agent.call::<()>(Request::Watch(Watching::Run), self.stop)?;
         self.is_watched = true;
         // Wait in short intervals, so that an interrupt is noticed.
-        let deadline = Instant::now() + READY;
+        let deadline = BootInstant::now() + READY;
         while let Err(refused) = self.agent.call::<()>(Request::Seen { within: GLANCE }, self.stop) {
-            if Instant::now() >= deadline {
+            if BootInstant::now() >= deadline {
                 self.live.look(self.progress);
                 // A client that must not write has said why.
                 let of_clients = self.live.events.iter().rev().filter(|event| event.source == Source::Client);
@@ -277,7 +274,7 @@ impl<'run> Attempt<'run> {
         }
         self.check_system()?;
         self.progress.notice(RunNotice::Waiting("waiting for a healthy cluster"));
-        if self.wait_for(&Condition::Healthy, until.saturating_duration_since(Instant::now()))? {
+        if self.wait_for(&Condition::Healthy, until.since(BootInstant::now()))? {
             return Ok(());
         }
         let lacks = lacks_now(&in_order(&self.live.events), &self.inventory.names()).join("; ");
@@ -376,13 +373,13 @@ impl<'run> Attempt<'run> {
         patience: Duration,
         mut ask: impl FnMut(&mut Self) -> Vec<(String, Refused)>,
     ) -> Result<(), EarlyEnd> {
-        let deadline = Instant::now() + patience;
+        let deadline = BootInstant::now() + patience;
         let mut said = String::new();
         loop {
             let failed = ask(self);
             let Some((_, refused)) = failed.first() else { return Ok(()) };
             let may_boot = failed.iter().all(|(_, refused)| refused.reason == RefusalReason::Reset);
-            if !may_boot || Instant::now() >= deadline {
+            if !may_boot || BootInstant::now() >= deadline {
                 let failed = failed.iter().map(|(what, refused)| format!("{what}: {}", in_a_line(refused)));
                 return Err(EarlyEnd::Failed(failed.collect::<Vec<_>>().join("; ")));
             }
@@ -463,34 +460,34 @@ impl<'run> Attempt<'run> {
         within: Duration,
         holds: impl Fn(&[Event]) -> bool,
     ) -> Result<bool, EarlyEnd> {
-        let deadline = Instant::now() + within;
+        let deadline = BootInstant::now() + within;
         loop {
             self.live.look(self.progress);
             if holds(&self.live.events) {
                 return Ok(true);
             }
-            let now = Instant::now();
+            let now = BootInstant::now();
             if now >= deadline {
                 return Ok(false);
             }
-            self.nap(GLANCE.min(deadline - now))?;
+            self.nap(GLANCE.min(deadline.since(now)))?;
         }
     }
 
     /// Waits until an event that was already sent has reached the record. An interrupt does not end this.
     pub(super) fn wait_for_arrival(&mut self, has_arrived: impl Fn(&[Event]) -> bool) {
-        let deadline = Instant::now() + ARRIVAL;
+        let deadline = BootInstant::now() + ARRIVAL;
         loop {
             self.live.look(self.progress);
-            if has_arrived(&self.live.events) || Instant::now() >= deadline {
+            if has_arrived(&self.live.events) || BootInstant::now() >= deadline {
                 return;
             }
-            thread::sleep(Duration::from_millis(5));
+            sleep(Duration::from_millis(5));
         }
     }
 
     fn nap(&self, span: Duration) -> Result<(), EarlyEnd> {
-        thread::sleep(span);
+        sleep(span);
         self.check_interrupt()
     }
 

@@ -2,11 +2,7 @@
 //!
 //! Only the controller knows the roles of all nodes. So it chooses the node on which `read` runs, and not the client's agent.
 
-use std::{
-    collections::BTreeSet,
-    thread,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeSet, time::Duration};
 
 use super::attempt::{Attempt, EarlyEnd, GLANCE};
 use crate::{
@@ -17,6 +13,7 @@ use netsplit_model::{
     agent::{RepeatedCommand, Request, TO_THE_END},
     causes::in_a_line,
     clients::{APP, ClientPlan},
+    clock::{BootInstant, sleep},
     events::{
         ClientReady, ClientWrite, Event, NOT_READ_BACK, RowsFound, RowsKept, Source, Trouble, WriteOutcome,
     },
@@ -75,7 +72,7 @@ impl Attempt<'_> {
         if !is_wanted || self.inventory.why_no_client().is_some() {
             return false;
         }
-        let (written, began) = (acknowledged(&self.live.events), Instant::now());
+        let (written, began) = (acknowledged(&self.live.events), BootInstant::now());
         loop {
             let missing = self
                 .read_on_leader(READ)
@@ -87,11 +84,11 @@ impl Attempt<'_> {
                 }
                 Err(why) => why,
             };
-            if began.elapsed() >= TRIAL || (self.stop)() {
+            if BootInstant::now().since(began) >= TRIAL || (self.stop)() {
                 self.say_unread(&why);
                 return false;
             }
-            thread::sleep(GLANCE);
+            sleep(GLANCE);
             self.live.look(self.progress);
         }
     }
@@ -100,18 +97,18 @@ impl Attempt<'_> {
     pub(super) fn read_back(&mut self, limit: Duration) {
         // The clients of a host that does not answer have ended with its agent.
         let _ = self.agent.call::<()>(Request::EndClients, TO_THE_END);
-        let began = Instant::now();
+        let began = BootInstant::now();
         let kept = loop {
-            thread::sleep(GLANCE);
+            sleep(GLANCE);
             self.live.look(self.progress);
             // An old leader has the rows that it acknowledged, and may lose them when it begins to follow.
             let is_split = View::after(in_order(&self.live.events)).roles.leaders().len() > 1;
-            if is_split && began.elapsed() < limit / 2 {
+            if is_split && BootInstant::now().since(began) < limit / 2 {
                 continue;
             }
             match self.read_on_leader(limit.min(READ)) {
                 Ok(kept) => break kept,
-                Err(why) if began.elapsed() >= limit => return self.say_unread(&why),
+                Err(why) if BootInstant::now().since(began) >= limit => return self.say_unread(&why),
                 Err(_) => {}
             }
         };

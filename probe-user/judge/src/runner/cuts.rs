@@ -1,9 +1,6 @@
 //! The cuts that a run has in force. Dropping them reverts them.
 
-use std::{
-    thread,
-    time::{Duration, Instant},
-};
+use std::time::Duration;
 
 use super::{attempt::ARRIVAL, cluster::Cluster, moves::Located};
 use crate::recorder::Recorder;
@@ -11,7 +8,7 @@ use netsplit_model::{
     agent::{Agent, RefusalReason, Refused, Request, TO_THE_END},
     at_once,
     causes::in_a_line,
-    clock::BootInstant,
+    clock::{BootInstant, sleep},
     cut::{self, Cut, CutId, CutStatus, TcFlavour},
     events::{Applied, Event, Reverted, Source},
     policy::{NodePlan, Plan},
@@ -127,14 +124,14 @@ impl<'run> Cuts<'run> {
 
     /// Returns the nodes on which another command has ended a cut: they are not in `ended`, and the record gets no end for them soon.
     fn ended_by_others<'cut>(&self, held: &'cut AppliedCut, ended: &[CutStatus]) -> Vec<&'cut str> {
-        let until = Instant::now() + ARRIVAL;
+        let until = BootInstant::now() + ARRIVAL;
         loop {
             let mut nodes = self.without_end(held);
             nodes.retain(|node| ended.iter().all(|last| last.node != *node));
-            if nodes.is_empty() || Instant::now() >= until {
+            if nodes.is_empty() || BootInstant::now() >= until {
                 return nodes;
             }
-            thread::sleep(Duration::from_millis(50));
+            sleep(Duration::from_millis(50));
         }
     }
 

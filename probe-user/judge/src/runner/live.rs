@@ -12,6 +12,22 @@ use netsplit_model::{clock::BootInstant, events::Event};
 pub trait RunListener {
     /// Shows a notice, or updates the display.
     fn notice(&mut self, notice: RunNotice<'_>);
+
+    /// Returns whether it shows [changes](RunNotice::Change). A run does not look for them otherwise.
+    fn shows_changes(&self) -> bool {
+        true
+    }
+}
+
+/// The listener of a run that shows nothing.
+pub(super) struct Unheard;
+
+impl RunListener for Unheard {
+    fn notice(&mut self, _: RunNotice<'_>) {}
+
+    fn shows_changes(&self) -> bool {
+        false
+    }
 }
 
 impl<F: FnMut(RunNotice<'_>)> RunListener for F {
@@ -53,7 +69,7 @@ impl<'run> LiveEvents<'run> {
         let now = BootInstant::now();
         // Identify a reported transition by its number, since a zero or a beginning can still move a little.
         let mut counts: HashMap<(TransitionKind, &str), usize> = HashMap::new();
-        let transitions = transitions(&self.events);
+        let transitions = if progress.shows_changes() { transitions(&self.events) } else { Vec::new() };
         for transition in &transitions {
             let count = counts.entry((transition.what, &transition.subject)).or_insert(0);
             *count += 1;

@@ -25,15 +25,16 @@ mod tests;
 mod undecided;
 
 use std::{
+    convert::Infallible,
     fs, io,
     path::{Path, PathBuf},
-    thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 pub use actions::{needs_rehearsal, rehearse};
 use attempt::{Attempt, EarlyEnd, event, patience};
 pub use cluster::{Cluster, Connect, Cutting};
+use live::Unheard;
 pub use live::{RunListener, RunNotice};
 
 use crate::{
@@ -46,6 +47,7 @@ use crate::{
 use netsplit_model::{
     agent::{Agent, HostFacts, RefusalReason, Refused, Request, StopCheck, TO_THE_END},
     causes::{Failure, full_disk, in_a_line},
+    clock::{BootInstant, sleep},
     cluster::{Inventory, InventoryError, Observer},
     events::{Event, EventSink, StepMark, Trouble},
     policy::Roles,
@@ -95,7 +97,39 @@ pub fn run(
     progress: &mut dyn RunListener,
 ) -> Result<RunResult, RunError> {
     let scenario = prepared.scenario();
-    let until = Instant::now() + patience(cluster.inventory);
+    let begin = |inventory: &Inventory| {
+        let recorder = Recorder::create(directory)?;
+        keep(directory, scenario, inventory).map(|()| recorder)
+    };
+    let recorder = record(prepared, cluster, begin, stop, progress)?;
+    let kept = recorder.events();
+    let (events, lost) = match recorder.finish() {
+        Ok(events) => (events, None),
+        Err(error) => (kept, Some(error)),
+    };
+    let id = directory.file_name().unwrap_or_default().to_string_lossy();
+    let result = RunResult::of(&id, scenario, &events);
+    let written = write_reports(directory, &result, &events).map_err(RunError::Report);
+    lost.map_or(written, |error| Err(error.into())).map(|()| result)
+}
+
+/// Runs a scenario as [`run`] does, and writes no file. Returns the record, in the order of arrival.
+pub fn run_in_memory(prepared: &PreparedScenario, cluster: &Cluster<'_>) -> Vec<Event> {
+    let begin = |_: &Inventory| Ok::<_, Infallible>(Recorder::in_memory());
+    let Ok(recorder) = record(prepared, cluster, begin, &|| false, &mut Unheard);
+    recorder.events()
+}
+
+/// Runs a scenario into the recorder that `begin` makes. `begin` gets the inventory of the run.
+fn record<E>(
+    prepared: &PreparedScenario,
+    cluster: &Cluster<'_>,
+    begin: impl FnOnce(&Inventory) -> Result<Recorder, E>,
+    stop: &(dyn Fn() -> bool + Sync),
+    progress: &mut dyn RunListener,
+) -> Result<Recorder, E> {
+    let scenario = prepared.scenario();
+    let until = BootInstant::now() + patience(cluster.inventory);
     let mut connector = Connector { until, stop, progress, said: String::new() };
     let locate = || cluster.connect.locate(cluster.inventory);
     let located = locate().or_else(|_| connector.retry(locate));
@@ -103,8 +137,7 @@ pub fn run(
     let placed = located.as_ref().ok().and_then(|_| place_observer(prepared, cluster, &mut connector));
     let inventory = &placed.as_ref().unwrap_or(cluster.inventory).with_clients(&scenario.clients);
     let cluster = &Cluster { inventory, ..*cluster };
-    let recorder = Recorder::create(directory)?;
-    keep(directory, scenario, cluster.inventory)?;
+    let recorder = begin(cluster.inventory)?;
     let sink = recorder.sink();
     let agent = located.as_ref().map_err(Clone::clone).and_then(|_| connector.connect(cluster, &sink));
     let facts = agent.as_ref().ok().and_then(|agent| agent.call(Request::Describe, TO_THE_END).ok());
@@ -131,22 +164,13 @@ pub fn run(
     let what = StepMark::END_OF_RUN.to_owned();
     let mark = StepMark { index, what, phase: "end".to_owned(), error, ..StepMark::default() };
     sink.send(event(mark));
-
-    let kept = recorder.events();
-    let (events, lost) = match recorder.finish() {
-        Ok(events) => (events, None),
-        Err(error) => (kept, Some(error)),
-    };
-    let id = directory.file_name().unwrap_or_default().to_string_lossy();
-    let result = RunResult::of(&id, scenario, &events);
-    let written = write_reports(directory, &result, &events).map_err(RunError::Report);
-    lost.map_or(written, |error| Err(error.into())).map(|()| result)
+    Ok(recorder)
 }
 
 /// Connects to the hosts of a cluster. After an earlier run, a host may still boot, or no node may lead. So this waits until the moment by
 /// which the cluster must be healthy.
 struct Connector<'run> {
-    until: Instant,
+    until: BootInstant,
     stop: &'run StopCheck<'run>,
     progress: &'run mut dyn RunListener,
     /// What the operator was told last.
@@ -180,14 +204,14 @@ impl Connector<'_> {
 
     /// Says what the run waits for, and pauses. Returns whether there is time for another attempt.
     fn waits(&mut self, what: String) -> bool {
-        if Instant::now() >= self.until {
+        if BootInstant::now() >= self.until {
             return false;
         }
         if self.said != what {
             self.progress.notice(RunNotice::Waiting(&what));
             self.said = what;
         }
-        thread::sleep(PAUSE);
+        sleep(PAUSE);
         true
     }
 }

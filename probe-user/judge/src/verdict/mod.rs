@@ -9,6 +9,7 @@ mod patroni;
 pub mod proof;
 mod rebuild;
 mod result;
+mod steps;
 mod system;
 mod troubles;
 

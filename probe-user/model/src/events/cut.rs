@@ -52,8 +52,8 @@ impl Payload for Applied {
 pub struct Reverted {
     /// The cut's id.
     pub cut: String,
-    /// Why the cut ended: `revert` (netsplit reverted it), `lease` (its lease ended), `reset` (the host was reset) or `pod-gone` (the
-    /// pod was deleted or replaced).
+    /// Why the cut ended: `revert` (netsplit reverted it), `lease` (its lease ended), `reset` (the host was reset), `pod-gone` (the
+    /// pod was deleted or replaced) or `agent-gone` (its agent ended, and reverted it).
     pub why: String,
     /// The last counters of the cut's rules.
     pub rules: Vec<HitSummary>,
@@ -71,6 +71,9 @@ impl Reverted {
 
     /// The reason if the pod was deleted or replaced.
     pub const POD_GONE: &'static str = "pod-gone";
+
+    /// The reason if the agent ended before the run did. The event has the last moment at which the cut was known to be in force.
+    pub const AGENT_GONE: &'static str = "agent-gone";
 
     /// Describes the end of a cut that netsplit has reverted, from its last status on a node.
     pub fn of(last: &CutStatus) -> Self {

@@ -13,6 +13,7 @@ mod cut;
 mod environment;
 mod etcd;
 mod event;
+mod gap;
 mod haproxy;
 mod kind;
 mod kubernetes;
@@ -32,6 +33,7 @@ pub use cut::{Applied, HitSummary, Reverted, closed_in_words, within_in_words};
 pub use environment::{CONTAINER_STARTS, ClockOffset, Environment, HostSeen, LostAgent};
 pub use etcd::{EtcdState, LeaderKey, LeaderLease, MemberKey, UNSEEN_LEADER};
 pub use event::{Event, EventSink};
+pub use gap::{Checkpoint, Gap, GapCause, SeenAgain, Watched};
 pub use haproxy::ServerState;
 pub use kind::{Change, LaneState, Payload, Trouble};
 pub use kubernetes::{KubernetesUnseen, PodState, ServiceState};
@@ -131,6 +133,12 @@ kinds! {
     TableRemoved(TableRemoved),
     /// netsplit lost the connection to its agent on a host.
     LostAgent(LostAgent),
+    /// netsplit did not see something from this moment on.
+    Gap(Gap),
+    /// netsplit sees something again.
+    SeenAgain(SeenAgain),
+    /// The run has checked what it rests on.
+    Checkpoint(Checkpoint),
     /// netsplit met a problem while it watched the cluster. The problem says nothing about the state of the cluster.
     Trouble(Trouble),
 }

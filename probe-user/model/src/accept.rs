@@ -1,8 +1,8 @@
 //! What is acceptable: the `[accept]` table of a scenario, a suite or an inventory.
 //!
 //! An expectation predicts what the cluster does. A limit says what the operator accepts. A run passes only if both hold.
-//! Without a table, no acknowledged write may be lost, two nodes may never be writable at the same time, and an outage may last
-//! for any time.
+//! Without a table, no acknowledged write may be lost, two nodes may never be writable at the same time, the cluster must
+//! recover, and an outage may last for any time.
 
 use std::{fmt, str::FromStr, time::Duration};
 
@@ -15,6 +15,7 @@ use crate::document::{NoSpan, Problem, Reported, Scalar, Value, any_time_span};
 /// The limits for an acceptable result. If a limit is missing, the next table decides. The order is: scenario, suite, inventory, default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[non_exhaustive]
 pub struct Accept {
     /// The longest acceptable time without an acknowledged write (RTO), such as `30s`, or `any`. The default is `any`, if no table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -33,6 +34,10 @@ pub struct Accept {
     /// The largest acceptable age of what a client reads, such as `5s`, or `any`. The default is `any`, if no table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale_reads: Option<TimeLimit>,
+    /// The longest acceptable time until the cluster is healthy after all is put back, such as `2m`. With `any`, the run does not wait. If no
+    /// table sets it, the run waits for a minute more than two failovers take.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<TimeLimit>,
     /// The reason for the limits. Required if they accept lost writes or two writable nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub because: Option<String>,
@@ -83,7 +88,7 @@ impl Accept {
         let (outage, split_brain) = (span("outage"), span("split_brain"));
         let number = |key| table.optional(key).map(|value| value.own()).transpose();
         let (lost_writes, anywhere) = (number("lost_writes"), number("lost_writes_anywhere"));
-        let stale_reads = span("stale_reads");
+        let (stale_reads, recovery) = (span("stale_reads"), span("recovery"));
         let because = table.optional("because").map(|value| value.text()).transpose();
         let (place, problems) = (table.span(), table.problems());
         table.finish();
@@ -94,6 +99,7 @@ impl Accept {
             split_brain: split_brain?,
             lost_writes_anywhere: anywhere?,
             stale_reads: stale_reads?,
+            recovery: recovery?,
             because,
         };
         match read.mistake() {
@@ -132,6 +138,7 @@ impl Accept {
             split_brain: self.split_brain.or(outer.split_brain),
             lost_writes_anywhere: self.lost_writes_anywhere.or(outer.lost_writes_anywhere),
             stale_reads: self.stale_reads.or(outer.stale_reads),
+            recovery: self.recovery.or(outer.recovery),
             because: (!reasons.is_empty()).then(|| reasons.join(" ")),
         }
     }
@@ -159,6 +166,15 @@ impl Accept {
     /// Returns the largest acceptable age of a read in seconds; `None` for any.
     pub fn stale_reads_s(&self) -> Option<f64> {
         self.stale_reads?.seconds()
+    }
+
+    /// Returns how long a run waits for a healthy cluster after all is put back; `None` if it does not wait.
+    pub fn recovery(&self, failover: Duration) -> Option<Duration> {
+        match self.recovery {
+            None => Some(failover.saturating_mul(2).saturating_add(Duration::from_mins(1))),
+            Some(TimeLimit::AtMost(most)) => Some(most),
+            Some(TimeLimit::Any) => None,
+        }
     }
 
     /// Returns the longest acceptable split brain in seconds; `None` for any.

@@ -1,4 +1,4 @@
-//! `junit.xml`: one suite for each run. Its cases are the figures, the expectations, the edges of cuts, and the run itself.
+//! `junit.xml`: one suite for each run. Its cases are the figures, the recovery, the expectations, the edges of cuts, and the run itself.
 //!
 //! The format has no standard, so this file suits two servers. Jenkins' xUnit plugin validates files with its own schema
 //! (junit-10.xsd). GitLab identifies cases by `classname` and `name` alone, and shows the text of a failure, not its `message`:
@@ -86,6 +86,17 @@ pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
         };
         let mut case = case(name, &format!("{} ({})", row.name, row.term), status, None);
         case.set_system_out(said);
+        suite.add_test_case(case);
+    }
+    if result.grounds.recovery_limit_s.is_some() {
+        let said = &result.grounds.recovery.said;
+        let status = match result.grounds.accepted() {
+            Accepted::No => non_success(NonSuccessKind::Failure, said),
+            Accepted::Unknown => non_success(NonSuccessKind::Error, said),
+            Accepted::Yes => TestCaseStatus::success(),
+        };
+        let mut case = case(name, "the cluster recovers", status, result.grounds.healthy_after_s);
+        case.set_system_out(said.as_str());
         suite.add_test_case(case);
     }
     for one in &result.expectations {

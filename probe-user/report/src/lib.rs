@@ -9,6 +9,7 @@ pub mod compare;
 mod directory;
 mod exposition;
 mod figures;
+mod grounds;
 mod html;
 pub mod hunt;
 mod junit;

@@ -1,7 +1,7 @@
 //! `report.md`.
 
 use crate::{
-    causes, clients, figures,
+    causes, clients, figures, grounds,
     html::facts_of_run,
     numbers,
     table::plain,
@@ -57,6 +57,7 @@ fn summary(result: &RunResult) -> Vec<String> {
         format!("\n**{}**\n", plain(&verdict_sentence(result))),
     ];
     lines.extend(left_behind(result).map(|line| format!("**{}**\n", plain(&line))));
+    lines.extend(grounds::sentences(result).iter().map(|(_, sentence)| format!("{}\n", plain(sentence))));
     lines.extend(result.started.map(|started| format!("Run {}, begun {started:.0}.\n", code(&result.id))));
     lines.extend(result.description.iter().map(|description| paragraphs(description)));
     lines.extend(result.document.iter().map(|claim| format!("The procedure says: *{}*\n", plain(claim))));

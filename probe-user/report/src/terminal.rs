@@ -1,7 +1,7 @@
 //! The report on a terminal.
 
 use super::{
-    Paint, Tone, causes, clients, figures, numbers,
+    Paint, Tone, causes, clients, figures, grounds, numbers,
     text::trimmed,
     timeline::{Line, signed, timeline, warning},
     verdict::{edge_tone, expectation_sign, left_behind, verdict_sentence, verdict_word},
@@ -81,7 +81,7 @@ pub fn closing(result: &RunResult, paint: Paint) -> String {
     unmet.map(|one| expectation(one, paint) + "\n").collect::<String>() + "\n" + &ending(result, paint)
 }
 
-/// Returns the last lines of every report: the clients, the causes, the figures and the verdict.
+/// Returns the last lines of every report: the clients, the causes, the figures, the grounds and the verdict.
 fn ending(result: &RunResult, paint: Paint) -> String {
     let mut lines = Vec::new();
     if result.has_begun() {
@@ -92,6 +92,7 @@ fn ending(result: &RunResult, paint: Paint) -> String {
             lines.push(String::new());
         }
         lines.extend(figures::in_terminal(&figures::of_run(&result.figures, Default::default()), paint));
+        lines.extend(grounds::sentences(result).iter().map(|(tone, sentence)| paint.tone(sentence, *tone)));
     }
     let (word, tone) = verdict_word(result.verdict);
     lines.push(format!("\n{}  {}", paint.tone(word, tone), verdict_sentence(result)));

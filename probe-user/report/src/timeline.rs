@@ -2,7 +2,7 @@
 
 use crate::{kubernetes, system};
 use netsplit_judge::{
-    record::{PrimaryMark, Transition, TransitionKind, TwoHolders, TwoWritable},
+    record::{PrimaryMark, RESOLUTION, Transition, TransitionKind, TwoHolders, TwoWritable},
     verdict::RunResult,
 };
 use netsplit_model::{
@@ -62,7 +62,7 @@ impl Tone {
     }
 }
 
-/// Returns the timeline of a run: its transitions, and the steps that cause no transition of their own.
+/// Returns the timeline of a run: its transitions, the steps that cause no transition of their own, and the gaps.
 pub(super) fn timeline(result: &RunResult) -> Vec<Line> {
     let kind = system::kind_of(result);
     let mut lines: Vec<Line> = result.transitions.iter().map(|one| line_on(kind, one)).collect();
@@ -81,6 +81,15 @@ pub(super) fn timeline(result: &RunResult) -> Vec<Line> {
             let text = format!("{}: {error}", step.what);
             lines.push(Line { at_s, tone: Tone::Bad, subject: "scenario".to_owned(), text });
         }
+    }
+    for gap in &result.grounds.gaps {
+        if gap.to_s.is_some_and(|to_s| to_s - gap.from_s < RESOLUTION.as_secs_f64()) {
+            continue;
+        }
+        let of: Vec<_> = gap.of.iter().map(ToString::to_string).collect();
+        let until = gap.to_s.map_or("to the end".to_owned(), |to_s| format!("until {} s", signed(to_s)));
+        let text = format!("not seen {until}: {}; {}", of.join(", "), gap.why);
+        lines.push(Line { at_s: gap.from_s, tone: Tone::Change, subject: "netsplit".to_owned(), text });
     }
     lines.sort_by(|one, other| one.at_s.total_cmp(&other.at_s));
     lines
@@ -104,6 +113,10 @@ pub fn line_on(kind: SystemKind, transition: &Transition) -> Line {
     let words = system::words(kind, what, from, to).or_else(|| words(what, from, to));
     let (tone, text) = words.unwrap_or_else(|| (Tone::Change, format!("{what:?}: {to}, was {from}")));
     let text = if transition.times > 1 { format!("{text} ({} times)", transition.times) } else { text };
+    let late = transition
+        .earliest_s
+        .map(|since| format!(" (seen late: it happened at some time since {} s)", signed(since)));
+    let text = text + &late.unwrap_or_default();
     Line { at_s: transition.at_s, tone, subject: transition.subject.clone(), text }
 }
 
@@ -119,6 +132,9 @@ pub(crate) fn words(what: TransitionKind, from: &str, to: &str) -> Option<(Tone,
         }
         TransitionKind::CutReverted if to == Reverted::POD_GONE => {
             (Tone::Cut, "cut ended with its pod".to_owned())
+        }
+        TransitionKind::CutReverted if to == Reverted::AGENT_GONE => {
+            (Tone::Bad, "cut ended, because its agent was lost".to_owned())
         }
         TransitionKind::CutReverted => (Tone::Cut, format!("cut reverted: {to}")),
         TransitionKind::CutsUnknown => (Tone::Bad, format!("cuts are unknown: {to}")),

@@ -285,7 +285,8 @@ mod tests {
             let node = Node::new("db1", host.parse().expect("a target"), [10, 0, 0, last].into());
             Inventory { client, ..Inventory::new(scope, Timings::DEFAULT, vec![node]) }
         };
-        let accept = Accept { outage: Some("60s".parse().expect("a limit")), ..Accept::default() };
+        let mut accept = Accept::default();
+        accept.outage = Some("60s".parse().expect("a limit"));
         let same = |client| cluster("main", "ssh:db1", 1, client);
         for (old, found, force, is_kept, expected) in [
             (same(Some(client(6432))), None, true, true, Some(client(6432))),

@@ -1,7 +1,7 @@
 //! Why the figures of a run are as they are, and which setting would change them.
 //!
 //! Causes are a pure function of the record. Each kind is a function that looks for its own evidence, and returns nothing without it. It also
-//! returns nothing if neither a figure nor a failed expectation needs it. The causes of one system are in a folder with its name.
+//! returns nothing if neither a figure nor a failed expectation needs it. A cause is left out if the time of its evidence is unknown. The causes of one system are in a folder with its name.
 
 mod kubernetes;
 mod patroni;
@@ -65,6 +65,7 @@ pub(crate) fn causes(run: &Run<'_>) -> Vec<Cause> {
     };
     let mut causes: Vec<Cause> = finders.iter().filter_map(|find| find(run)).collect();
     causes.extend(kubernetes::service_led_astray(run));
+    causes.retain(|cause| !cause.events.iter().any(|witness| run.is_late(witness)));
     for cause in &mut causes {
         cause.events.sort_by(|one, other| one.at_s.total_cmp(&other.at_s));
     }

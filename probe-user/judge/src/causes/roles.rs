@@ -4,7 +4,7 @@ use super::{
     Cause, Finder, Run, Witness,
     run::{lasted, later},
 };
-use crate::record::{Outage, Transition, TransitionKind, Write};
+use crate::record::{Outage, Transition, TransitionKind, Write, sources_of_lead};
 use netsplit_model::clock::BootInstant;
 
 pub(super) const CAUSES: [Finder; 4] = [old_leader_wrote, failover, no_failover, after_the_revert];
@@ -108,7 +108,8 @@ fn no_failover(run: &Run<'_>) -> Option<Cause> {
     let leader = run.view(outage.begin).holder()?.to_owned();
     let has_moved =
         takeovers(run).any(|(one, _)| outage.begin <= one.at && one.at <= later(outage.seen_until, 1));
-    let is_seen = run.history.roles.unseen.is_empty();
+    let roles = sources_of_lead(run.environment.kind(), &run.evidence.nodes);
+    let is_seen = run.evidence.coverage.hiding(&roles, outage.begin, outage.seen_until).is_none();
     (!has_moved && is_seen).then(|| {
         cause(
             "no-failover",

@@ -2,7 +2,7 @@
 
 use super::Witness;
 use crate::{
-    record::{History, Outage, View, Zero, before, outages, setup},
+    record::{History, Outage, View, Zero, app, before, setup, stops, watched_by},
     scenario::{Evidence, Scenario},
 };
 use netsplit_model::{
@@ -42,7 +42,14 @@ impl<'r> Run<'r> {
     ) -> Option<Self> {
         let (events, zero) = (&evidence.events, evidence.zero?);
         let environment = events.iter().find_map(|event| event.after())?;
-        let outages = outages(events).into_iter().filter(|outage| outage.seen_until > zero.at).collect();
+        // No cause can account for an outage of which only a part was seen.
+        let is_whole = |outage: &Outage| {
+            let (from, to) =
+                (evidence.coverage.earliest(&app(), outage.begin), outage.end.unwrap_or(evidence.end));
+            evidence.coverage.hiding(&app(), from, to).is_none()
+        };
+        let stops = stops(events, &evidence.coverage).into_iter();
+        let outages = stops.filter(|outage| outage.seen_until > zero.at && is_whole(outage)).collect();
         Some(Self {
             scenario,
             evidence,
@@ -103,6 +110,15 @@ impl<'r> Run<'r> {
     /// Returns a moment in words, such as `9.3 s`.
     pub(super) fn when(&self, at: BootInstant) -> String {
         in_seconds(self.zero.seconds(at))
+    }
+
+    /// Returns whether the event was seen only after a gap, so that its time is unknown.
+    pub(super) fn is_late(&self, witness: &Witness) -> bool {
+        let event =
+            self.evidence.events.iter().find(|event| event.line.is_some() && event.line == witness.line);
+        event.is_some_and(|event| {
+            self.evidence.coverage.late_since(watched_by(event).as_slice(), event.boot_ns).is_some()
+        })
     }
 
     pub(super) fn witness(&self, event: &Event, shows: impl Into<String>) -> Witness {

@@ -4,7 +4,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::MEASURES;
-use crate::record::Metrics;
+use crate::{
+    record::{Accepted, Metrics},
+    verdict::RunResult,
+};
 use Unit::{Count, Seconds, SecondsUntil};
 
 /// A number that a run can have.
@@ -16,6 +19,18 @@ pub struct Measure {
     pub title: &'static str,
     pub unit: Unit,
     pub read: fn(&Metrics) -> Reading,
+}
+
+impl Measure {
+    /// Returns its value in a run. A gap can hide an event, or a part of a figure, so such a run has no value.
+    pub(super) fn of(&self, result: &RunResult) -> Reading {
+        let reading = (self.read)(&result.metrics);
+        let figure =
+            FIGURES.iter().position(|it| it.name == self.name).map(|place| result.figures.each()[place]);
+        let is_open = reading == Reading::NEVER || figure.is_some_and(|it| it.at_least || it.value.is_none());
+        let has_gaps = !result.grounds.gaps.is_empty() && result.grounds.coverage.holds != Accepted::Yes;
+        if is_open && has_gaps { Reading::Nothing } else { reading }
+    }
 }
 
 /// The unit of a measure.

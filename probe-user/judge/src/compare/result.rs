@@ -262,7 +262,7 @@ fn cell_of(
 }
 
 fn readings(result: &RunResult, measures: &[Measure]) -> BTreeMap<String, Reading> {
-    measures.iter().map(|measure| (measure.name.to_owned(), (measure.read)(&result.metrics))).collect()
+    measures.iter().map(|measure| (measure.name.to_owned(), measure.of(result))).collect()
 }
 
 /// Returns the values of a measure in the runs that count, in the form that the statistics need.

@@ -79,8 +79,6 @@ pub struct MarkedTwice {
     pub(super) open: Option<TwoPrimaries>,
     /// Whether netsplit has seen the mark at all.
     pub(super) was_seen: bool,
-    /// Whether it did not see the mark at some time.
-    pub(super) has_gap: bool,
 }
 
 impl MarkedTwice {
@@ -99,7 +97,6 @@ impl MarkedTwice {
     pub(super) fn take(&mut self, view: &KubernetesView, event: &Event, mark: PrimaryMark) {
         let (at, marked) = (event.boot_ns, view.marked(mark));
         self.was_seen |= marked.is_some();
-        self.has_gap |= hides(event, mark);
         self.open = marked.filter(|nodes| nodes.len() > 1).map(|nodes| {
             let begin = self.open.as_ref().filter(|open| open.nodes == nodes).map_or(at, |open| open.begin);
             TwoPrimaries { nodes, begin, end: None, seen_until: at }

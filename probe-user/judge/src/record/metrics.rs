@@ -7,14 +7,17 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     ClientResult, ClientsMet, Figures, MarkedTwice, Outage, PrimaryMark, Transition, TransitionKind,
-    TwoPrimaries, View, Zero, ZeroFrom,
+    TwoPrimaries, View, Zero, ZeroFrom, checkpoint,
     clients::clients_met,
     outages, transitions, two_holders, two_primaries,
     zero::{in_order, milliseconds, zero},
 };
 use netsplit_model::{
     clock::BootInstant,
-    events::{ClientWrite, Event, EventKind, InsideState, OfKind, RowsFound, StepMark, WriteOutcome},
+    events::{
+        Checkpoint, ClientWrite, Event, EventKind, InsideState, NodeRole, OfKind, RowsFound, StepMark,
+        WriteOutcome,
+    },
 };
 
 /// The measurements of a run. Times count from the event in `zero`. `null` means that something did not happen, or that netsplit could not
@@ -37,10 +40,10 @@ pub struct Metrics {
     /// member key exists, its REST API answers 200, and `HAProxy` has it UP.
     #[serde(default)]
     pub member_lost_s: Option<f64>,
-    /// When all nodes that had a cut or an action [took part](View::takes_part) in the cluster again, in seconds. Only the time after the
-    /// last revert or action counts.
+    /// When all nodes that had a cut or an action [served](View::serves) again, in seconds: each takes part, and leads or replicates. Only
+    /// the time after the last revert or action counts.
     pub member_back_s: Option<f64>,
-    /// The time in seconds from the last revert or action until all nodes that had a cut or an action took part in the cluster again.
+    /// The time in seconds from the last revert or action until all nodes that had a cut or an action served again.
     pub member_back_after_revert_s: Option<f64>,
     /// The longest time without an acknowledged write, in seconds, as far as netsplit saw it. Times below 2 seconds do not count.
     pub write_outage_longest_s: Option<f64>,
@@ -255,12 +258,17 @@ fn member_lost(ordered: &[&Event], zero: Zero) -> Option<BootInstant> {
     let mut view = View::default();
     ordered.iter().find_map(|event| {
         view.take(event);
-        let lost = event.boot_ns >= zero.at && nodes.iter().any(|node| !view.takes_part(node));
+        let lost = event.boot_ns >= zero.at && nodes.iter().any(|node| is_away(&view, node));
         lost.then_some(event.boot_ns)
     })
 }
 
-/// Returns the last revert or action on a node, and when every node that was cut or acted on took part again after it. Returns
+/// Returns whether the node is seen not to take part.
+fn is_away(view: &View, node: &str) -> bool {
+    !view.takes_part(node) && !matches!(view.roles.of(node), Some(NodeRole::Unknown(_)))
+}
+
+/// Returns the last revert or action on a node, and when every node that was cut or acted on served again after it. Returns
 /// `None` if none of these nodes ever stopped taking part, or if some never came back.
 ///
 /// Each action is judged by itself: a node must have been away since the last action began, or at that moment.
@@ -281,14 +289,16 @@ pub(crate) fn member_back(ordered: &[&Event]) -> Option<(BootInstant, BootInstan
     let mut begins = starts.max();
     let mut view = View::default();
     let mut was_away = false;
+    // A record without a baseline keeps the meaning with which its steps have waited.
+    let is_back =
+        if checkpoint(ordered, Checkpoint::Baseline).is_some() { View::serves } else { View::takes_part };
     for event in ordered {
         if begins.take_if(|began| event.boot_ns >= *began).is_some() {
-            was_away = nodes.iter().any(|node| !view.takes_part(node));
+            was_away = nodes.iter().any(|node| is_away(&view, node));
         }
         view.take(event);
-        let present = nodes.iter().all(|node| view.takes_part(node));
-        was_away |= event.boot_ns >= first && !present;
-        if event.boot_ns >= last && present && was_away {
+        was_away = was_away || event.boot_ns >= first && nodes.iter().any(|node| is_away(&view, node));
+        if event.boot_ns >= last && was_away && nodes.iter().all(|node| is_back(&view, node)) {
             return Some((last, event.boot_ns));
         }
     }
@@ -308,7 +318,7 @@ fn actions(ordered: &[&Event]) -> impl Iterator<Item = (String, BootInstant, Boo
 }
 
 /// Returns the nodes that were cut or that an action was done to.
-fn touched(ordered: &[&Event]) -> BTreeSet<String> {
+pub(crate) fn touched(ordered: &[&Event]) -> BTreeSet<String> {
     let cut = cuts(ordered).filter_map(|event| event.node.clone());
     cut.chain(actions(ordered).map(|(node, ..)| node)).collect()
 }

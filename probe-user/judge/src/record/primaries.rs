@@ -2,8 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::history::writable_now;
-use netsplit_model::{clock::BootInstant, events::Event};
+use super::{Coverage, history::writable_now};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{Event, Watched},
+};
 
 /// A time in which the same two or more nodes were writable, or held an address.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,8 +16,16 @@ pub struct TwoPrimaries {
     pub begin: BootInstant,
     /// When one of them became read-only, or netsplit no longer saw it; `None` if neither happened.
     pub end: Option<BootInstant>,
-    /// `end`, or the last event of the run.
+    /// `end`, the beginning of a gap before it, or the last event of the run.
     pub seen_until: BootInstant,
+}
+
+impl TwoPrimaries {
+    /// Returns the part of this time that was seen, if the event ends it. After a gap, a node reports late that it is no longer writable.
+    pub(super) fn as_seen(self, event: &Event, coverage: &Coverage) -> Option<Self> {
+        let earliest = coverage.earliest(event.node.clone().map(Watched::Node).as_slice(), event.boot_ns);
+        (earliest == event.boot_ns || earliest > self.begin).then_some(Self { seen_until: earliest, ..self })
+    }
 }
 
 /// Returns every such time, in order. `None` means unknown: no node was seen from inside.
@@ -23,9 +34,9 @@ pub struct TwoPrimaries {
 /// reach the node does not matter.
 /// `events` must be in order.
 pub fn two_primaries(events: &[&Event]) -> Option<Vec<TwoPrimaries>> {
-    let mut writable = Holders::default();
+    let (mut writable, coverage) = (Holders::default(), Coverage::of(events));
     let mut windows: Vec<TwoPrimaries> =
-        events.iter().filter_map(|event| writable.take_role(event)).collect();
+        events.iter().filter_map(|event| writable.take_role(event)?.as_seen(event, &coverage)).collect();
     events.iter().find(|event| writable_now(event).is_some())?;
     windows.extend(writable.together.map(|window| TwoPrimaries {
         seen_until: events.last().map_or(window.seen_until, |last| last.boot_ns),

@@ -14,10 +14,10 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{PatroniSetup, Target, Timings},
     events::{
-        Acted, Applied, Change, ClientWrite, ClusterMember, ClusterView, EdgeProbe, Environment, Event,
-        EventKind, HitSummary, Inside, InsideState, LeaderKey, LogEntry, MemberKey, MemberList, Observation,
-        OfKind, PortState, ProbeMet, RestState, Reverted, RowsFound, ServerProcess, ServerState, Source,
-        Standbys, StepMark, Streaming,
+        Acted, Applied, Change, Checkpoint, ClientWrite, ClusterMember, ClusterView, EdgeProbe, Environment,
+        Event, EventKind, Gap, GapCause, HitSummary, Inside, InsideState, LeaderKey, LogEntry, MemberKey,
+        MemberList, Observation, OfKind, PortState, ProbeMet, RestState, Reverted, RowsFound, ServerProcess,
+        ServerState, Source, Standbys, StepMark, Streaming, Watched,
     },
     policy::{Action, PlannedRule},
     proof::{PlannedEdge, PlannedProbe, ProbeKind, RuleId},
@@ -172,6 +172,16 @@ impl Story {
     pub fn over(self, at: f64, steps: usize, error: Option<&str>) -> Self {
         let mark = StepMark { error: error.map(str::to_owned), ..mark(steps, StepMark::END_OF_RUN, "end") };
         self.tell(at, "", Source::Scenario, mark)
+    }
+
+    pub fn checked(self, at: f64, checkpoint: Checkpoint) -> Self {
+        self.tell(at, "", Source::Scenario, checkpoint)
+    }
+
+    /// Adds a time in which these things were not seen.
+    pub fn gap(self, at: f64, until: Option<f64>, cause: GapCause, of: &[Watched]) -> Self {
+        let gap = Gap { of: of.to_vec(), cause, why: "it was so".to_owned(), until: until.map(boot) };
+        self.tell(at, "", Source::Agent, gap)
     }
 
     pub fn applied(self, at: f64, node: &str) -> Self {

@@ -1,8 +1,8 @@
 //! The seam between the record and the kinds of system: when a cluster is healthy.
 
-use super::{View, writing};
+use super::{Coverage, View, app, writing};
 use netsplit_model::{
-    events::{ClientWrite, CommandResult, Event, EventKind, LostAgent, NodeRole, PortState},
+    events::{ClientWrite, CommandResult, Event, EventKind, GapCause, NodeRole, PortState},
     system::SystemKind,
 };
 
@@ -11,7 +11,9 @@ use netsplit_model::{
 pub(crate) fn lacks_now(ordered: &[&Event], nodes: &[&str]) -> Vec<String> {
     let view = View::after(ordered.iter().copied());
     let mut lacks = view.lacks(nodes);
-    let is_gone = ordered.iter().any(|event| event.after::<LostAgent>().is_some_and(|lost| lost.observer));
+    let is_gone = Coverage::of(ordered)
+        .gaps(&app())
+        .any(|gap| gap.until.is_none() && gap.cause == GapCause::Connection);
     let writes = !is_gone && ordered.iter().any(|event| event.kind() == EventKind::Write);
     if writes && writing(ordered).is_none() {
         // The words of a system's own command show what is wrong with it.
@@ -45,6 +47,18 @@ impl View {
         self.kubernetes.lacks().chain(own).collect()
     }
 
+    /// Returns whether the node serves as it does in a healthy cluster: it [takes part](Self::takes_part), and leads or replicates.
+    pub fn serves(&self, node: &str) -> bool {
+        let is_well = match self.kind {
+            SystemKind::Patroni => self.holder().is_some() && self.node_lacks(node, self.holder()).is_empty(),
+            SystemKind::Postgres => {
+                self.lacks_of_role(node).is_empty() && self.lacks_of_server(node).is_empty()
+            }
+            SystemKind::Commands | SystemKind::Nodes => self.lacks_of_role(node).is_empty(),
+        };
+        is_well && self.takes_part(node) && !self.unseen.contains(node)
+    }
+
     /// In a healthy cluster, one node leads, all others follow, and `ready` succeeds on each.
     fn lacks_by_roles(&self, nodes: &[&str]) -> Vec<String> {
         let mut lacks = Vec::new();
@@ -53,37 +67,33 @@ impl View {
             [] | [_] => {}
             ref several => lacks.push(format!("{} say that they lead", several.join(" and "))),
         }
-        for node in nodes {
-            match self.roles.of(node) {
-                Some(NodeRole::Leader | NodeRole::Follower) => {}
-                Some(other) => lacks.push(format!("{node} is {other}")),
-                None if self.roles.is_empty() => {}
-                None => lacks.push(format!("{node}: not seen yet")),
-            }
-            let ready = self.commands.get(&((*node).to_owned(), CommandResult::READY.to_owned()));
-            lacks.extend(
-                ready
-                    .filter(|it| it.exit != Some(0))
-                    .map(|it| format!("{node} is not ready: {}", it.outcome())),
-            );
-        }
+        lacks.extend(nodes.iter().flat_map(|node| self.lacks_of_role(node)));
         lacks
     }
 
-    /// Each PostgreSQL accepts clients, and each standby streams. A standby has its manager's name on the primary, so only its own word counts.
+    fn lacks_of_role(&self, node: &str) -> Vec<String> {
+        let role = match self.roles.of(node) {
+            Some(NodeRole::Leader | NodeRole::Follower) => None,
+            Some(other) => Some(format!("{node} is {other}")),
+            None => (!self.roles.is_empty()).then(|| format!("{node}: not seen yet")),
+        };
+        let ready = self.commands.get(&(node.to_owned(), CommandResult::READY.to_owned()));
+        let ready =
+            ready.filter(|it| it.exit != Some(0)).map(|it| format!("{node} is not ready: {}", it.outcome()));
+        role.into_iter().chain(ready).collect()
+    }
+
     fn lacks_by_sql(&self, nodes: &[&str]) -> Vec<String> {
-        let mut lacks: Vec<_> = self
-            .unserved_leader()
-            .map(|leader| format!("{leader} leads, but HAProxy has no primary"))
-            .into_iter()
-            .collect();
-        for node in nodes {
-            let port = self.ports.get(*node).filter(|port| **port != PortState::Accepts);
-            lacks.extend(port.map(|port| format!("{node}: its PostgreSQL port: {port}")));
-            if self.roles.of(node) == Some(&NodeRole::Follower) && self.denies_streaming(node) {
-                lacks.push(format!("{node}: it does not stream"));
-            }
-        }
-        lacks
+        let unserved =
+            self.unserved_leader().map(|leader| format!("{leader} leads, but HAProxy has no primary"));
+        unserved.into_iter().chain(nodes.iter().flat_map(|node| self.lacks_of_server(node))).collect()
+    }
+
+    /// Each PostgreSQL accepts clients, and each standby streams. A standby has its manager's name on the primary, so only its own word counts.
+    fn lacks_of_server(&self, node: &str) -> Vec<String> {
+        let port = self.ports.get(node).filter(|port| **port != PortState::Accepts);
+        let is_cut_off = self.roles.of(node) == Some(&NodeRole::Follower) && self.denies_streaming(node);
+        let port = port.map(|port| format!("{node}: its PostgreSQL port: {port}"));
+        port.into_iter().chain(is_cut_off.then(|| format!("{node}: it does not stream"))).collect()
     }
 }

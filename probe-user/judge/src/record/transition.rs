@@ -7,12 +7,17 @@ use netsplit_model::clock::BootInstant;
 
 /// A change that matters, such as a lost leader key.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Transition {
     /// When the change happened, on the boot clock.
     #[serde(rename = "at_boot_ns")]
     pub at: BootInstant,
     /// When the change happened, in seconds from the run's [zero](super::Zero), to the millisecond.
     pub at_s: f64,
+    /// The earliest moment at which the change can have happened, in seconds from the run's zero. Missing unless a gap came before it: `at_s`
+    /// is then only the moment at which netsplit saw it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub earliest_s: Option<f64>,
     /// What the change happened to: a node's name, `cluster`, `clients` or `etcd`.
     pub subject: String,
     /// The kind of change.
@@ -36,6 +41,18 @@ fn is_once(times: &u32) -> bool {
 }
 
 impl Transition {
+    /// Makes a change that was seen once, and in time.
+    pub fn new(
+        at: BootInstant,
+        at_s: f64,
+        subject: &str,
+        what: TransitionKind,
+        from: Option<String>,
+        to: Option<String>,
+    ) -> Self {
+        Self { at, at_s, earliest_s: None, subject: subject.to_owned(), what, from, to, times: 1 }
+    }
+
     /// Returns whether a node other than this one took the leader key.
     pub(crate) fn elects_another_than(&self, leader: Option<&str>) -> bool {
         matches!(self.what, TransitionKind::LeaderElected | TransitionKind::LeaderMoved)

@@ -10,6 +10,7 @@
 //! - `patronictl list` gives only changes of state: the member keys show who is on it, and the leader key shows who leads.
 //! - Replication gives the beginning and the end of each stream. If a PostgreSQL stops answering, that is reported, but not also
 //!   that no standby streams from it.
+//! - A change that was seen after a gap says since when it can have happened. A gap of the client is no stop of writes.
 //! - Patroni's log gives its decisions and its tracebacks. Repetitions are counted.
 //!
 //! Events are sorted by the boot clock, so their order in the file does not matter.
@@ -27,15 +28,19 @@ use std::{
 };
 
 use super::{
-    AddressHolders, MarkedTwice, Outage, PrimaryMark, Transition, TransitionKind, View,
+    AddressHolders, Coverage, MarkedTwice, Outage, PrimaryMark, Transition, TransitionKind, View, app,
     primaries::Holders,
+    watched_by,
     writes::Pace,
     zero::{hits, in_order, milliseconds, zero},
 };
 use netsplit_model::{
     clock::BootInstant,
     cluster::PatroniSetup,
-    events::{Applied, Event, InsideState, NodeRole, Reverted, Writable, closed_in_words, within_in_words},
+    events::{
+        Applied, Event, EventKind, InsideState, NodeRole, Reverted, Watched, Writable, closed_in_words,
+        within_in_words,
+    },
     policy::rule_in_words,
     system::SystemKind,
 };
@@ -63,6 +68,9 @@ pub struct Follower {
     /// Transitions that were not returned yet, in the order in which they were found.
     transitions: Vec<Transition>,
     view: View,
+    coverage: Coverage,
+    /// What the present event is about.
+    source: Option<Watched>,
     /// The last role that each node was known to have.
     known_roles: BTreeMap<String, NodeRole>,
     /// The node that held the leader key when it was last lost.
@@ -105,6 +113,8 @@ impl Follower {
     }
 
     pub fn take(&mut self, event: &Event) {
+        self.coverage.take(event);
+        self.source = watched_by(event);
         self.cut(event);
         self.log(event);
         self.cluster(event);
@@ -124,6 +134,7 @@ impl Follower {
 
     /// Adds that the cuts on a node are unknown from now on, for this reason, or known again.
     pub fn see_cuts(&mut self, at: BootInstant, node: &str, unknown: Option<String>) {
+        self.source = None;
         let what = if unknown.is_some() { TransitionKind::CutsUnknown } else { TransitionKind::CutsKnown };
         self.push(at, node, what, None, unknown);
     }
@@ -151,8 +162,10 @@ impl Follower {
             self.transitions.remove(last);
             return;
         }
-        let at_s = milliseconds(at.seconds_after(self.zero));
-        self.transitions.push(Transition { at, at_s, subject: subject.to_owned(), what, from, to, times: 1 });
+        let seconds = |at: BootInstant| milliseconds(at.seconds_after(self.zero));
+        let earliest_s = self.coverage.late_since(self.source.as_slice(), at).map(seconds);
+        self.transitions
+            .push(Transition { earliest_s, ..Transition::new(at, seconds(at), subject, what, from, to) });
     }
 
     fn cut(&mut self, event: &Event) {
@@ -189,31 +202,46 @@ impl Follower {
     }
 
     fn writes(&mut self, event: &Event) {
-        let ended = self.pace.take(event).filter(Outage::is_stop);
-        if let Some(outage) = ended.or_else(|| self.pace.wait().filter(Outage::is_stop))
-            && !self.outage_reported
-        {
-            self.outage_reported = true;
-            self.push(outage.begin, "clients", TransitionKind::WritesStopped, None, None);
+        if event.kind() != EventKind::Write {
+            return;
         }
-        if let Some((outage, end)) = ended.and_then(|outage| Some((outage, outage.end?))) {
-            self.outage_reported = false;
-            let paused = format!("none for {:.1} s", outage.length().as_secs_f64());
+        let Some(wait) = self.pace.take(event).or_else(|| self.pace.wait()) else { return };
+        let parts = wait.without(self.coverage.gaps(&app()));
+        let mut stops = parts.into_iter().filter(Outage::is_stop).peekable();
+        let Some(begin) = stops.peek().map(|first| first.begin) else { return };
+        if !std::mem::replace(&mut self.outage_reported, wait.end.is_none()) {
+            self.push(begin, "clients", TransitionKind::WritesStopped, None, None);
+        }
+        if let Some((end, longest)) = wait.end.zip(stops.map(|stop| stop.length()).max()) {
+            let at_least = if longest < wait.length() { "at least " } else { "" };
+            let paused = format!("none for {at_least}{:.1} s", longest.as_secs_f64());
             self.push(end, "clients", TransitionKind::WritesBack, Some(paused), None);
         }
     }
 
     fn primaries(&mut self, event: &Event) {
         let known = self.writable.together.as_ref().map(|window| window.begin);
-        if let Some(window) = self.writable.take_role(event)
-            && let Some(end) = window.end
-            // A node that is no longer seen may still be writable.
-            && !matches!(event.after(), Some(InsideState::Unseen { .. }))
-            && !matches!(event.after(), Some(Writable::Unknown(_)))
-        {
-            let lasted = format!("{:.1} s", end.since(window.begin).as_secs_f64());
-            let nodes = window.nodes.join(" and ");
-            self.push(end, "cluster", TransitionKind::TwoPrimariesEnd, Some(nodes), Some(lasted));
+        if let Some(window) = self.writable.take_role(event) {
+            let (begin, nodes) = (window.begin, window.nodes.join(" and "));
+            match window.as_seen(event, &self.coverage) {
+                None => self
+                    .transitions
+                    .retain(|it| it.what != TransitionKind::TwoPrimariesBegin || it.at != begin),
+                // A node that is no longer seen may still be writable.
+                Some(_) if matches!(event.after(), Some(InsideState::Unseen { .. })) => {}
+                Some(_) if matches!(event.after(), Some(Writable::Unknown(_))) => {}
+                Some(seen) => {
+                    let at_least = if seen.seen_until < event.boot_ns { "at least " } else { "" };
+                    let lasted = format!("{at_least}{:.1} s", seen.seen_until.since(begin).as_secs_f64());
+                    self.push(
+                        event.boot_ns,
+                        "cluster",
+                        TransitionKind::TwoPrimariesEnd,
+                        Some(nodes),
+                        Some(lasted),
+                    );
+                }
+            }
         }
         if let Some(window) = &self.writable.together
             && known != Some(window.begin)

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{ClientHistory, Write, milliseconds};
+use super::{ClientHistory, Coverage, Unseen, Write, app, milliseconds};
 use netsplit_model::{
     clients::Session,
     clock::BootInstant,
@@ -15,11 +15,11 @@ pub const WRITE_PAUSE: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Outage {
-    /// The beginning of the first attempt that was not acknowledged, or not in time.
+    /// The beginning of the first attempt that was not acknowledged, or not in time. After a gap of the client, the end of that gap.
     pub begin: BootInstant,
     /// The next acknowledgement; `None` if there was none.
     pub end: Option<BootInstant>,
-    /// `end`, or the client's last event.
+    /// `end`, the client's last event, or the beginning of a gap of the client.
     pub seen_until: BootInstant,
 }
 
@@ -38,29 +38,64 @@ impl Outage {
     pub fn is_stop(&self) -> bool {
         self.length() >= WRITE_PAUSE
     }
+
+    /// Returns the parts of a wait in which the client worked, and was seen. There is at least one, which can be empty.
+    ///
+    /// A short gap does not divide a stop that was seen on both sides of it.
+    pub(super) fn without<'g>(self, gaps: impl IntoIterator<Item = &'g Unseen>) -> Vec<Self> {
+        let mut gaps: Vec<_> =
+            gaps.into_iter().filter(|gap| gap.overlaps(self.begin, self.seen_until)).collect();
+        gaps.sort_by_key(|gap| gap.since);
+        let (mut pieces, mut begin) = (Vec::new(), self.begin);
+        for gap in gaps {
+            pieces.extend((begin < gap.since).then_some(Self { begin, seen_until: gap.since, ..self }));
+            begin = begin.max(gap.end());
+        }
+        pieces.extend((begin < self.seen_until).then_some(Self { begin, ..self }));
+        let near = pieces.chunk_by(|one, next| next.begin.since(one.seen_until) < WRITE_PAUSE);
+        let parts: Vec<_> = near.filter_map(joined).collect();
+        if parts.is_empty() { vec![Self { seen_until: self.begin, ..self }] } else { parts }
+    }
 }
 
-/// Returns every outage of the client `app` of at least [`WRITE_PAUSE`], in order.
+/// Joins pieces of a wait with only short gaps between them, if they are a stop. Otherwise returns the longest piece.
+fn joined(pieces: &[Outage]) -> Option<Outage> {
+    // A client needs a moment after a gap to find that writes are back.
+    let is_sure = |piece: &Outage| piece.length() >= WRITE_PAUSE / 2;
+    let sure = pieces.iter().position(is_sure).zip(pieces.iter().rposition(is_sure));
+    match sure.map(|(first, last)| &pieces[first..=last]) {
+        Some(sure @ [first, .., last])
+            if sure.iter().map(Outage::length).sum::<Duration>() >= WRITE_PAUSE =>
+        {
+            Some(Outage { seen_until: last.seen_until, ..*first })
+        }
+        _ => pieces.iter().copied().max_by_key(Outage::length),
+    }
+}
+
+/// Returns every outage of the client `app` of at least [`WRITE_PAUSE`], in order, as far as it was seen.
 pub fn outages(events: &[&Event]) -> Vec<Outage> {
-    waits(events).into_iter().filter(Outage::is_stop).collect()
+    stops(events, &Coverage::of(events))
 }
 
-/// Returns whether the record ends during an outage. That outage may have become the longest one.
-pub(crate) fn ends_in_outage(events: &[&Event]) -> bool {
-    outages(events).last().is_some_and(|outage| outage.end.is_none())
+/// Does the same with the record's coverage.
+pub(crate) fn stops(events: &[&Event], coverage: &Coverage) -> Vec<Outage> {
+    waits(events, coverage).into_iter().filter(Outage::is_stop).collect()
 }
 
 /// Returns every time that the client waited for an acknowledgement, in order, however short.
 ///
 /// Counts from the first acknowledgement on. At the end of the record, a wait ends with the client's last event.
 /// `events` must be in order.
-pub(super) fn waits(events: &[&Event]) -> Vec<Outage> {
+fn waits(events: &[&Event], coverage: &Coverage) -> Vec<Outage> {
     let writes = events.iter().filter_map(|event| Some(Write::of(event, event.after()?, Session::Kept)));
-    waits_of(&writes.collect::<Vec<_>>())
+    let gaps: Vec<_> = coverage.gaps(&app()).collect();
+    let whole = whole_waits(&writes.collect::<Vec<_>>());
+    whole.into_iter().flat_map(|wait| wait.without(gaps.iter().copied())).collect()
 }
 
-/// Does the same for the writes of one session.
-fn waits_of<'w>(writes: impl IntoIterator<Item = &'w Write>) -> Vec<Outage> {
+/// Returns the waits of one session, with the client's gaps in them.
+pub(super) fn whole_waits<'w>(writes: impl IntoIterator<Item = &'w Write>) -> Vec<Outage> {
     let mut pace = Pace::default();
     let mut waits: Vec<Outage> = writes.into_iter().filter_map(|write| pace.add(write)).collect();
     waits.extend(pace.wait());
@@ -68,9 +103,13 @@ fn waits_of<'w>(writes: impl IntoIterator<Item = &'w Write>) -> Vec<Outage> {
 }
 
 impl ClientHistory {
-    /// Returns every time that a session of the client waited for an acknowledgement, however short.
+    /// Returns every time that a session of the client waited for an acknowledgement, however short. A gap of the client is no wait.
     pub fn waits(&self) -> Vec<(Session, Outage)> {
-        let of = |session| waits_of(self.writes_of(session)).into_iter().map(move |wait| (session, wait));
+        let of = |session| {
+            let seen =
+                whole_waits(self.writes_of(session)).into_iter().flat_map(|wait| wait.without(&self.gaps));
+            seen.map(move |wait| (session, wait))
+        };
         of(Session::Kept).chain(of(Session::New)).collect()
     }
 }
@@ -88,7 +127,7 @@ pub(crate) fn writing(events: &[&Event]) -> Option<Write> {
 
 /// Returns the longest wait for an acknowledgement that was over at this moment.
 pub(crate) fn longest_wait_before(events: &[&Event], at: BootInstant) -> Duration {
-    let waits = waits(events).into_iter().filter(|wait| wait.seen_until <= at);
+    let waits = waits(events, &Coverage::of(events)).into_iter().filter(|wait| wait.seen_until <= at);
     waits.map(|wait| wait.length()).max().unwrap_or_default()
 }
 

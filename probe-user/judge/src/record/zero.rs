@@ -81,8 +81,8 @@ pub(crate) fn own_probes<'run>(ordered: &[&'run Event]) -> Vec<&'run EdgeProbe> 
 }
 
 /// Returns when the first action on the cluster began.
-pub(crate) fn first_action(events: &[Event]) -> Option<BootInstant> {
-    let actions = events.iter().filter_map(|event| event.after::<StepMark>()?.action.as_ref());
+pub(crate) fn first_action<'e>(events: impl IntoIterator<Item = &'e Event>) -> Option<BootInstant> {
+    let actions = events.into_iter().filter_map(|event| event.after::<StepMark>()?.action.as_ref());
     actions.map(|action| action.began).min()
 }
 

@@ -29,7 +29,10 @@ use netsplit_model::{
     clock::{BootInstant, sleep},
     cluster::{Inventory, Setup},
     cut::DEFAULT_LEASE,
-    events::{Acted, Answered, Event, EventKind, EventSink, LeftBehind, OfKind, Source, StepMark, Trouble},
+    events::{
+        Acted, Answered, Checkpoint, Event, EventKind, EventSink, LeftBehind, OfKind, Source, StepMark,
+        Trouble,
+    },
 };
 
 /// How often a waiting step reads the record.
@@ -131,7 +134,7 @@ impl<'run> Attempt<'run> {
                 unmet.join("; ")
             )));
         }
-        self.baseline(until)?;
+        self.wait_for_health(until)?;
         let roles = roles_now(&self.live.events, &mut None);
         rehearse(self.prepared.scenario(), self.inventory, &roles, self.agent).map_err(EarlyEnd::Failed)?;
         self.start_clients()?;
@@ -139,9 +142,13 @@ impl<'run> Attempt<'run> {
         self.can_read_back = self.try_reading_back();
         let setup = self.setup();
         let mut first = true;
-        for (index, step) in self.prepared.scenario().steps.iter().enumerate() {
-            if !step.is_for(&setup) {
-                continue;
+        let steps = self.prepared.scenario().steps.iter().enumerate().filter(|(_, step)| step.is_for(&setup));
+        let is_fault =
+            |(_, step): &(usize, &Step)| matches!(step.kind, StepKind::Apply(_) | StepKind::Act(_));
+        let first_fault = steps.clone().find(is_fault).or(steps.clone().next()).map(|(index, _)| index);
+        for (index, step) in steps {
+            if first_fault == Some(index) {
+                self.check_baseline()?;
             }
             let what = step.in_words();
             self.progress.notice(RunNotice::Phase(&what));
@@ -195,8 +202,10 @@ impl<'run> Attempt<'run> {
     pub(super) fn end(&mut self, is_complete: bool) -> Result<(), EarlyEnd> {
         let mut restored = self.restore(if is_complete { LONGEST_BOOT } else { Duration::ZERO });
         if is_complete && restored.is_ok() {
-            restored = self.watch_until_decided(|_| true);
+            self.sink.send(event(Checkpoint::PutBack));
+            restored = self.watch_until_decided(|_| true).and_then(|()| self.wait_for_recovery());
         }
+        self.sink.send(event(Checkpoint::End));
         let last_check = if is_complete && restored.is_ok() { LAST_CHECK } else { HASTY_CHECK };
         let watched = if std::mem::take(&mut self.is_watched) {
             if self.inventory.system_facts().is_none_or(|system| system.why_unread().is_none()) {
@@ -251,7 +260,7 @@ impl<'run> Attempt<'run> {
         restored
     }
 
-    fn baseline(&mut self, until: BootInstant) -> Result<(), EarlyEnd> {
+    fn wait_for_health(&mut self, until: BootInstant) -> Result<(), EarlyEnd> {
         self.progress.notice(RunNotice::Phase("starting the observers"));
         self.agent.call::<()>(Request::Watch(Watching::Run), self.stop)?;
         self.is_watched = true;

@@ -1,11 +1,12 @@
 //! The runner: executes a scenario, and always reverts its cuts.
 //!
 //! 1. The cluster must have what the scenario needs, be watched, be healthy, and react to faults. Then all clients start.
+//!    The first fault begins only when they write steadily.
 //! 2. The steps run in order. If a step waits for an event that does not come, the run goes on and the expectations judge it,
 //!    unless the step is `required`. After the last step, the run watches until each expectation is decided.
 //! 3. Every cut is reverted, and the effects of actions are undone (paused processes continue, stopped ones are started,
 //!    maintenance mode is switched off): at the end, on an error, on an interrupt, on a panic (by drop). A complete run then watches
-//!    until the expectations about the time after the revert are decided, too.
+//!    until the expectations about the time after the revert are decided, too, and until the cluster is healthy.
 //! 4. The observers end; the client's rows are read back.
 //! 5. The record is judged and the caller writes the reports, even if the run failed.
 
@@ -15,6 +16,7 @@ mod clients;
 mod cluster;
 mod commands;
 mod cuts;
+mod grounds;
 mod live;
 mod moves;
 mod patroni;

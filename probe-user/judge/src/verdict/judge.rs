@@ -1,7 +1,7 @@
 //! Judges a run from its record.
 
 use super::{
-    NOT_AS_EXPECTED, RunResult, RunVerdict, SCHEMA, deviation, figures, proof,
+    Grounds, NOT_AS_EXPECTED, RunResult, RunVerdict, SCHEMA, deviation, figures, proof,
     result::INTERRUPTED,
     steps::{EndMark, StepsAndCuts, steps_and_cuts},
     system, troubles,
@@ -37,8 +37,10 @@ impl RunResult {
             history.map(|(history, zero)| ClientResult::all(history, zero, accept)).unwrap_or_default();
         let figures = Figures::of(history, &clients, accept);
         let all_clients = AllClients::of(&clients, &figures);
-        let judged = verdict(scenario, &record, environment.map(|_| &setup), &expectations)
-            .unwrap_or_else(|| acceptance(&figures));
+        let error = if let EndMark::Failed(error) = &record.end { Some(error.as_str()) } else { None };
+        let grounds = Grounds::of(scenario, &evidence, history.map(|(history, _)| history), error);
+        let judged = verdict(scenario, &record, &grounds, environment.map(|_| &setup), &expectations)
+            .unwrap_or_else(|| acceptance(&figures, &grounds));
         let marks = ordered.iter().filter_map(|event| event.after::<StepMark>());
         let left_behind: Vec<_> = marks.flat_map(|mark| mark.left_behind.clone()).collect();
         let (verdict, reason) = with_left_behind(&left_behind, judged);
@@ -60,13 +62,14 @@ impl RunResult {
             started: ordered.first().map(|event| event.wall),
             verdict,
             reason,
-            accepted: figures.accepted(),
+            accepted: figures.accepted().max(grounds.accepted()),
             figures,
+            grounds,
             clients,
             because: accept.because.clone(),
             causes,
             left_behind,
-            interrupted: matches!(&record.end, EndMark::Failed(error) if error == INTERRUPTED),
+            interrupted: error == Some(INTERRUPTED),
             expectations,
             transitions: evidence.transitions,
             metrics: Metrics { all_clients, ..evidence.metrics },
@@ -82,14 +85,16 @@ impl RunResult {
 type Judged = (RunVerdict, Option<String>);
 
 /// Returns the verdict of a run that did what was expected.
-fn acceptance(figures: &Figures) -> Judged {
-    let verdict = match figures.accepted() {
+fn acceptance(figures: &Figures, grounds: &Grounds) -> Judged {
+    let accepted = figures.accepted().max(grounds.accepted());
+    let verdict = match accepted {
         Accepted::Yes => return (RunVerdict::Pass, None),
         Accepted::Unknown => RunVerdict::Unknown,
         Accepted::No => RunVerdict::NotAcceptable,
     };
-    let decided = figures::all_rows(figures).filter(|row| row.figure.accepted == figures.accepted());
-    let reasons: Vec<String> = decided.map(|row| row.reason()).collect();
+    let decided = figures::all_rows(figures).filter(|row| row.figure.accepted == accepted);
+    let recovery = (grounds.accepted() == accepted).then(|| grounds.recovery.said.clone());
+    let reasons: Vec<String> = decided.map(|row| row.reason()).chain(recovery).collect();
     (verdict, Some(reasons.join("; ")))
 }
 
@@ -110,6 +115,7 @@ fn with_left_behind(left: &[LeftBehind], (verdict, reason): Judged) -> Judged {
 fn verdict(
     scenario: &Scenario,
     record: &StepsAndCuts,
+    grounds: &Grounds,
     setup: Option<&Setup>,
     expectations: &[Judgement],
 ) -> Option<Judged> {
@@ -124,9 +130,11 @@ fn verdict(
     let Some(setup) = setup else {
         return error("the record does not describe the cluster, so no time limit can be computed");
     };
-    if let Some(outdated) = &record.outdated {
-        let fix = "revert such a cut before the pod is replaced, or write its rules without `peers`";
-        return Some((RunVerdict::Invalid, Some(format!("{outdated}; {fix}"))));
+    if grounds.baseline.holds == Accepted::No {
+        return error(&grounds.baseline.said);
+    }
+    if grounds.fault.holds == Accepted::No {
+        return Some((RunVerdict::Invalid, Some(grounds.fault.said.clone())));
     }
     for step in scenario.steps.iter().filter(|step| step.is_for(setup)) {
         let StepKind::Apply(apply) = &step.kind else { continue };

@@ -4,6 +4,7 @@
 
 mod deviation;
 pub mod figures;
+mod grounds;
 mod judge;
 mod patroni;
 pub mod proof;
@@ -15,6 +16,7 @@ mod troubles;
 
 pub use deviation::deviations;
 pub(crate) use deviation::measured;
+pub use grounds::{GapRecord, Ground, Grounds};
 pub use rebuild::{INVENTORY, RebuildError, SCENARIO, name, rebuild};
 pub(crate) use result::INTERRUPTED;
 pub use result::{DeviationRecord, NOT_AS_EXPECTED, RuleResult, RunResult, RunVerdict, SCHEMA, StepRecord};

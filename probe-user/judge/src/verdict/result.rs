@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::Grounds;
 use crate::{
     causes::Cause,
     record::{Accepted, ClientResult, Figures, Metrics, Transition},
@@ -18,6 +19,7 @@ pub const SCHEMA: u32 = 1;
 
 /// A run and its verdict.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct RunResult {
     /// The version of this file format.
     pub schema: u32,
@@ -47,6 +49,9 @@ pub struct RunResult {
     pub accepted: Accepted,
     /// The three figures that decide whether the run is acceptable: RTO, RPO and split brain.
     pub figures: Figures,
+    /// What the run rests on: its baseline, its faults, the coverage of its observers and clients, and the recovery of the cluster.
+    #[serde(default)]
+    pub grounds: Grounds,
     /// Each client of the run, and what it met.
     #[serde(default)]
     pub clients: Vec<ClientResult>,
@@ -105,11 +110,11 @@ pub enum RunVerdict {
     Pass,
     /// Every expectation was met. But netsplit saw too little to say whether what happened is acceptable.
     Unknown,
-    /// Every expectation was met. But what happened is not acceptable, or the run left changes in the cluster.
+    /// Every expectation was met. But what happened is not acceptable, the cluster did not recover, or the run left changes in the cluster.
     NotAcceptable,
     /// An expectation was not met.
     Fail,
-    /// A cut hit no packet although it had to, or it leaked. So the run shows nothing.
+    /// A cut hit no packet although it had to, leaked, or ended too early. So the run shows nothing.
     Invalid,
     /// netsplit could not complete the run, or could not judge it.
     Error,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{RuleResult, StepRecord, proof};
 use crate::{
-    record::{Zero, hits, outdated_cuts, own_probes},
+    record::{Zero, hits, own_probes},
     scenario::{Scenario, StepKind},
 };
 use netsplit_model::{
@@ -17,8 +17,6 @@ pub(super) struct StepsAndCuts {
     pub(super) steps: Vec<StepRecord>,
     pub(super) cuts: Vec<RuleResult>,
     pub(super) end: EndMark,
-    /// Why a cut did not stay what the scenario asked for, if a pod has moved.
-    pub(super) outdated: Option<String>,
 }
 
 /// The state of the mark after the last step.
@@ -29,8 +27,7 @@ pub(super) enum EndMark {
 }
 
 pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Option<Zero>) -> StepsAndCuts {
-    let outdated = outdated_cuts(ordered).first().map(ToString::to_string);
-    let mut record = StepsAndCuts { steps: Vec::new(), cuts: Vec::new(), end: EndMark::Missing, outdated };
+    let mut record = StepsAndCuts { steps: Vec::new(), cuts: Vec::new(), end: EndMark::Missing };
     let Some(zero) = zero else { return record };
     let mut counters: BTreeMap<(String, String, usize), HitSummary> = BTreeMap::new();
     let mut origins = Vec::new();

@@ -64,6 +64,17 @@ impl Environment {
         of_system.map_or_else(|| self.timings.failover(), |span| span.0)
     }
 
+    /// Returns why netsplit cannot know whether this cluster is healthy, if it cannot.
+    pub fn why_no_health(&self) -> Option<&'static str> {
+        let system = self.system.as_ref()?;
+        system.why_no_client().and(system.why_no_roles())
+    }
+
+    /// Returns how long the run waits for a healthy cluster after all is put back; `None` if it does not wait.
+    pub fn recovery(&self) -> Option<Duration> {
+        self.accept.as_ref()?.recovery(self.failover()).filter(|_| self.why_no_health().is_none())
+    }
+
     /// Returns what was known of Patroni's configuration.
     pub fn setup(&self) -> PatroniSetup {
         let setup = self.patroni.clone().or_of(self.lab.as_ref());

@@ -15,6 +15,14 @@ use crate::clock::BootInstant;
 pub enum Watched {
     /// A machine from inside: the state and the role of its server, its processes, its commands and its addresses.
     Node(String),
+    /// What the PostgreSQL of a node says of itself.
+    State(String),
+    /// The role of a node.
+    Role(String),
+    /// Whether a node of a system that commands describe is writable.
+    Writable(String),
+    /// The virtual addresses of a machine.
+    Addresses(String),
     /// The log on a node.
     Log(String),
     /// What the observer's place sees over the network: ports, REST APIs and the configuration store.
@@ -23,21 +31,42 @@ pub enum Watched {
     Store,
     /// The load balancer's view of its servers.
     Proxy,
-    /// What the API server of Kubernetes says.
-    Kubernetes,
+    /// What the API server of Kubernetes says of the pod of a node.
+    Pod(String),
+    /// What the API server says of the Service for writes.
+    Service,
     /// The operations of the client with this name.
     Client(String),
+}
+
+impl Watched {
+    /// Returns whether the other thing is this one, or a part of it.
+    pub fn covers(&self, other: &Self) -> bool {
+        match (self, other) {
+            (
+                Self::Node(node),
+                Self::State(of) | Self::Role(of) | Self::Writable(of) | Self::Addresses(of),
+            ) => node == of,
+            (Self::Outside, Self::Store) => true,
+            _ => self == other,
+        }
+    }
 }
 
 impl fmt::Display for Watched {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Node(node) => f.write_str(node),
+            Self::State(node) => write!(f, "the state of {node}"),
+            Self::Role(node) => write!(f, "the role of {node}"),
+            Self::Writable(node) => write!(f, "whether {node} is writable"),
+            Self::Addresses(node) => write!(f, "the addresses of {node}"),
             Self::Log(node) => write!(f, "the log of {node}"),
             Self::Outside => f.write_str("the cluster from outside"),
             Self::Store => f.write_str("the configuration store"),
             Self::Proxy => f.write_str("the load balancer"),
-            Self::Kubernetes => f.write_str("the API server"),
+            Self::Pod(node) => write!(f, "the pod of {node}"),
+            Self::Service => f.write_str("the Service for writes"),
             Self::Client(name) => write!(f, "the client {name}"),
         }
     }

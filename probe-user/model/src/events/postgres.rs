@@ -178,6 +178,17 @@ pub fn inside_in_words(inside: Option<&Inside>) -> &'static str {
 #[serde(transparent)]
 pub struct WalPosition(pub String);
 
+impl WalPosition {
+    /// Returns the number of bytes before the position.
+    pub fn bytes(&self) -> Option<u64> {
+        let (high, low) = self.0.split_once('/')?;
+        Some(
+            u64::from(u32::from_str_radix(high, 16).ok()?) << 32
+                | u64::from(u32::from_str_radix(low, 16).ok()?),
+        )
+    }
+}
+
 impl Payload for WalPosition {}
 
 /// The standbys that stream from a server, by name.

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::{RunData, anchor, signature};
 use crate::{
-    causes, clients, figures,
+    causes, clients, figures, grounds,
     numbers::OF_FIGURES,
     page::{figure, paragraphs, prose},
     system,
@@ -12,12 +12,13 @@ use crate::{
     verdict::{left_behind, verdict_sentence, verdict_word},
 };
 use netsplit_judge::{
-    record::{TransitionKind, ZeroFrom},
+    record::{TransitionKind, ZeroFrom, sources_of_lead},
     verdict::deviations,
 };
 use netsplit_model::{
+    clients::APP,
     clock::in_seconds,
-    events::{Applied, NodeRole, State, UNSEEN_LEADER},
+    events::{Applied, NodeRole, State, Watched},
 };
 
 pub(super) fn header(run: &RunData<'_>) -> Markup {
@@ -32,6 +33,7 @@ pub(super) fn header(run: &RunData<'_>) -> Markup {
             p { strong { (word) } span.told { (prose(&verdict_sentence(result))) } }
             @for line in left_behind(result) { p { strong { (prose(&line)) } } }
             p.told { (story(run)) }
+            @for (_, sentence) in grounds::sentences(result) { p.told { (prose(&sentence)) } }
         }
         @if !warning.is_empty() {
             div.warning role="note" {
@@ -83,13 +85,14 @@ fn leadership(run: &RunData<'_>) -> Markup {
     let has_lost =
         changes().any(|it| matches!(it.what, TransitionKind::LeaderLost | TransitionKind::LeaderMoved));
     let has_new_leader = changes().any(|it| it.what == TransitionKind::LeaderElected && it.from != it.to);
-    let is_unseen = run.result.troubles.iter().any(|trouble| trouble == UNSEEN_LEADER)
-        || roles().any(|role| matches!(role, NodeRole::Unknown(_)));
+    let nodes = run.result.environment.as_ref().map(|on| on.nodes.as_slice()).unwrap_or_default();
+    let is_unseen = run.is_hidden(&sources_of_lead(system::kind_of(run.result), nodes));
     html! {
         @match (metrics.leader_lost_s, metrics.new_leader_s) {
             (Some(lost), Some(new)) if (lost - new).abs() < 1e-9 => { "Leadership moved to another node after " (seconds(new)) ". " }
             (Some(lost), Some(new)) => { "The leader " (lost_it) " after " (seconds(lost)) ", another node led after " (seconds(new)) ". " }
             (Some(lost), None) if has_new_leader => { "The leader " (lost_it) " after " (seconds(lost)) ", and another node took over at an unknown time. " }
+            (Some(lost), None) if is_unseen => { "The leader " (lost_it) " after " (seconds(lost)) ", and netsplit did not see all the time who leads. " }
             (Some(lost), None) => { "The leader " (lost_it) " after " (seconds(lost)) ", and no other node took over. " }
             (None, _) if has_lost => { "The leader " (lost_it) " while netsplit did not see " (watched) ", so the time is unknown. " }
             (None, _) if is_unseen => "For some time netsplit did not see who leads; it saw no other leader. ",
@@ -112,6 +115,7 @@ fn story(run: &RunData<'_>) -> Markup {
     let cut = run.result.cuts.first();
     let more = run.result.cuts.len().saturating_sub(1);
     let outage = metrics.write_outage_longest_s;
+    let has_gap = run.is_hidden(&[Watched::Client(APP.to_owned())]);
     // These sentences are about `app`. The table of the clients has the others.
     let (who, whose) = if metrics.all_clients.is_some() {
         ("The client app", "app")
@@ -132,6 +136,10 @@ fn story(run: &RunData<'_>) -> Markup {
         "Times count from " (since) ". "
         (leadership(run))
         @match (metrics.writes_stopped_s, outage, metrics.writes_back_s) {
+            (Some(stopped), Some(outage), _) if has_gap => {
+                (who) " could not write for at least " (figure(format!("{outage:.1} s"), run.line_at(Some(stopped)))) ". "
+            }
+            (None, ..) if has_gap => { (who) " could write as long as netsplit saw it, which was not all the time. " }
             (Some(stopped), Some(outage), Some(_)) => {
                 (who) " could not write for " (figure(format!("{outage:.1} s"), run.line_at(Some(stopped)))) ". "
             }

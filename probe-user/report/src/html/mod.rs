@@ -17,10 +17,10 @@ use super::{
     verdict::verdict_word,
 };
 use netsplit_judge::{
-    record::{Zero, ZeroFrom, in_order, zero},
+    record::{Coverage, RESOLUTION, Zero, ZeroFrom, in_order, zero},
     verdict::RunResult,
 };
-use netsplit_model::events::Event;
+use netsplit_model::events::{Event, Watched};
 
 pub(super) use environment::{described, facts, facts_of, facts_of_run, signature, table_of_facts};
 pub(super) use numbers::anchor;
@@ -57,6 +57,14 @@ impl<'a> RunData<'a> {
     /// Returns the event behind a moment that a report names.
     fn at(&self, at_s: f64) -> Option<&'a Event> {
         trace::of_moment(self.ordered, self.zero?, &self.result.transitions, at_s)
+    }
+
+    /// Returns whether a gap after the zero can hide a state of these things.
+    fn is_hidden(&self, of: &[Watched]) -> bool {
+        let times = self.zero.zip(self.ordered.last());
+        times.is_some_and(|(zero, last)| {
+            Coverage::of(self.ordered).hiding(of, zero.at, last.boot_ns + RESOLUTION).is_some()
+        })
     }
 
     /// Returns the line of the event behind this moment.

@@ -1,13 +1,13 @@
 //! A lane for each client beside `app` that met something: an outage, lost writes, or stale reads. On some systems, `app` has one for its
 //! lost writes.
 
-use super::{CLIENTS, Lane, Record, Span};
+use super::{CLIENTS, Lane, Record, Span, gaps};
 use crate::system;
 use netsplit_judge::record::{ClientHistory, History, WRITE_PAUSE, stale_reads};
 use netsplit_model::{
     clients::{APP, Session},
     clock::BootInstant,
-    events::State,
+    events::{State, Watched},
 };
 
 pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
@@ -31,7 +31,9 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
                 (_, Session::New) => format!("{}, new", client.name),
             };
             if spans.iter().any(|span| span.state != State::Well) {
-                lanes.push(Lane { group: CLIENTS.to_owned(), name, spans, ..Lane::default() });
+                let mut lane = Lane { group: CLIENTS.to_owned(), name, spans, ..Lane::default() };
+                gaps::cut_out(record, &mut lane, &Watched::Client(client.name.clone()));
+                lanes.push(lane);
             }
         }
     }

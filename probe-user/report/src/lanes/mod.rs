@@ -8,6 +8,7 @@
 mod clients;
 mod cluster;
 mod cut;
+mod gaps;
 mod marks;
 mod model;
 mod node;
@@ -25,7 +26,7 @@ pub(crate) use model::{
 pub(crate) use marks::lane_of;
 pub(crate) use {marks::MarkPlace, node::process, track::DerivedState};
 
-use netsplit_judge::record::{View, Zero, in_order, transitions, zero};
+use netsplit_judge::record::{Coverage, View, Zero, in_order, transitions, zero};
 use netsplit_model::{
     events::{Environment, Event, OfKind},
     system::SystemKind,
@@ -35,6 +36,7 @@ use netsplit_model::{
 struct Record<'e> {
     zero: Zero,
     system: SystemKind,
+    coverage: Coverage,
     events: &'e [&'e Event],
 }
 
@@ -62,7 +64,7 @@ pub(crate) fn lanes(events: &[Event]) -> Lanes {
     let Some(zero) = zero(events) else { return Lanes::default() };
     let ordered = in_order(events);
     let system = ordered.iter().find_map(|event| event.after()).map(Environment::kind).unwrap_or_default();
-    let record = Record { zero, system, events: &ordered };
+    let record = Record { zero, system, coverage: Coverage::of(&ordered), events: &ordered };
     let mut rows = Vec::from_iter(scenario::lane(&record));
     rows.extend(cut::lanes(&record));
     rows.extend(cluster::lanes(&record));

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{Lane, Record, Span};
-use netsplit_model::events::{Event, EventKind, LaneState};
+use super::{Lane, Record, Span, gaps};
+use netsplit_judge::record::watched_by;
+use netsplit_model::events::{Event, EventKind, LaneState, Watched};
 
 /// A state of a lane that no event shows by itself.
 pub(crate) struct DerivedState {
@@ -25,7 +26,8 @@ impl DerivedState {
 pub(super) struct Tracks<'r> {
     record: &'r Record<'r>,
     group: &'r str,
-    lanes: BTreeMap<(EventKind, String), Lane>,
+    /// Each lane, and the thing that it shows.
+    lanes: BTreeMap<(EventKind, String), (Lane, Option<Watched>)>,
 }
 
 impl<'r> Tracks<'r> {
@@ -49,8 +51,15 @@ impl<'r> Tracks<'r> {
     pub(super) fn derive(&mut self, event: &Event, derived: Option<DerivedState>) {
         let Some(DerivedState { about, key, name, shown }) = derived else { return };
         let LaneState { state, words, since } = shown;
-        let fresh = || Lane { group: self.group.to_owned(), name, ..Lane::default() };
-        let spans = &mut self.lanes.entry((about, key)).or_insert_with(fresh).spans;
+        let fresh = || (Lane { group: self.group.to_owned(), name, ..Lane::default() }, None);
+        let (Lane { spans, .. }, watched) = self.lanes.entry((about, key)).or_insert_with(fresh);
+        // A lane of the cluster that follows from all nodes says itself when one of them is unknown.
+        if watched.is_none()
+            && event.kind() == about
+            && event.node.as_deref().is_none_or(|node| node == self.group)
+        {
+            *watched = watched_by(event);
+        }
         // The time cannot be before the last known state.
         let at_s = since.map_or_else(|| self.record.at(event), |since| self.record.zero.seconds(since));
         let at_s = spans.last().map_or(at_s, |last| at_s.max(last.from_s));
@@ -68,11 +77,14 @@ impl<'r> Tracks<'r> {
     /// Returns the lanes that have a state. The last state of each lasts until the end of the record.
     pub(super) fn lanes(self) -> impl Iterator<Item = Lane> {
         let end_s = self.record.end_s();
-        self.lanes.into_values().filter_map(move |mut lane| {
+        self.lanes.into_values().filter_map(move |(mut lane, watched)| {
             if let Some(open) = lane.spans.last_mut() {
                 open.to_s = end_s;
             }
             lane.spans.retain(|span| !span.words.is_empty());
+            if let Some(of) = watched.filter(|_| !lane.spans.is_empty()) {
+                gaps::cut_out(self.record, &mut lane, &of);
+            }
             (!lane.spans.is_empty()).then_some(lane)
         })
     }

@@ -1,10 +1,11 @@
 //! The client's writes by their outcome, and the times in which none was acknowledged.
 
-use super::{Bin, CLIENTS, Lane, Plot, Record, Span};
+use super::{Bin, CLIENTS, Lane, Plot, Record, Span, gaps};
 use netsplit_judge::record::outages;
 use netsplit_model::{
+    clients::APP,
     clock::BootInstant,
-    events::{ClientWrite, Event, State, WriteOutcome},
+    events::{ClientWrite, Event, State, Watched, WriteOutcome},
 };
 
 pub(super) const WRITES: &str = "Writes";
@@ -22,20 +23,28 @@ pub(super) fn lane(record: &Record<'_>) -> Option<Lane> {
     for outage in outages(record.events) {
         spans.extend(served(record, &writes, from, outage.begin));
         let attempts = counted(&writes, outage.begin, outage.seen_until);
-        let open = if outage.end.is_none() { ", and none until the end" } else { "" };
+        let open = if outage.end.is_none() && outage.seen_until == last.boot_ns {
+            ", and none until the end"
+        } else {
+            ""
+        };
+        let at_least = if outage.end.is_some_and(|end| end > outage.seen_until) { "at least " } else { "" };
         let met = others(attempts);
         spans.push(Span {
             from_s: record.zero.seconds(outage.begin),
             to_s: record.zero.seconds(outage.seen_until),
             state: State::Bad,
-            words: format!("no write for {:.1} s{open}{met}", outage.length().as_secs_f64()),
+            words: format!("no write for {at_least}{:.1} s{open}{met}", outage.length().as_secs_f64()),
             line: writes.iter().find(|(event, _)| event.boot_ns >= outage.begin).and_then(|one| one.0.line),
         });
         from = outage.seen_until;
     }
     spans.extend(served(record, &writes, from, last.boot_ns));
     let plot = Plot::Writes(bins(record, &writes));
-    Some(Lane { group: CLIENTS.to_owned(), name: WRITES.to_owned(), spans, plot, ..Lane::default() })
+    let mut lane =
+        Lane { group: CLIENTS.to_owned(), name: WRITES.to_owned(), spans, plot, ..Lane::default() };
+    gaps::cut_out(record, &mut lane, &Watched::Client(APP.to_owned()));
+    Some(lane)
 }
 
 /// Returns the span between two outages.

@@ -122,9 +122,13 @@ fn of_pods(one: &ScenarioRecord) -> Option<String> {
 fn needs_reason(one: &ScenarioRecord) -> bool {
     let mut judged = one.runs.iter().flat_map(|run| &run.expectations);
     match one.verdict {
-        SuiteVerdict::Pass | SuiteVerdict::Unknown | SuiteVerdict::NotAcceptable | SuiteVerdict::Fail => {
-            false
-        }
+        SuiteVerdict::Pass | SuiteVerdict::Fail => false,
+        // The cluster has not recovered, or the run has left something behind.
+        SuiteVerdict::Unknown | SuiteVerdict::NotAcceptable => one.runs.iter().any(|run| {
+            let shown = if run.verdict == SuiteVerdict::Unknown { Accepted::Unknown } else { Accepted::No };
+            run.verdict == one.verdict
+                && run.figures.as_ref().is_some_and(|figures| figures.accepted() < shown)
+        }),
         SuiteVerdict::Error => judged.all(|judged| judged.verdict != ExpectationVerdict::Error),
         SuiteVerdict::Invalid | SuiteVerdict::NotRun | SuiteVerdict::Interrupted => true,
     }

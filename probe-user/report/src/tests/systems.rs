@@ -245,15 +245,7 @@ fn every_kind_of_change_has_words_and_a_lane() {
     assert!(kinds.len() > 40);
     for kind in kinds {
         let what = serde_json::from_value(json!(kind["const"])).unwrap();
-        let change = Transition {
-            at: BootInstant::default(),
-            at_s: 0.0,
-            subject: String::new(),
-            what,
-            from: None,
-            to: None,
-            times: 1,
-        };
+        let change = Transition::new(BootInstant::default(), 0.0, "", what, None, None);
         assert!(!line_on(SystemKind::Patroni, &change).text.starts_with(&format!("{what:?}")), "{what:?}");
         assert!(lane_of(SystemKind::Patroni, &change).is_some(), "{what:?}");
     }

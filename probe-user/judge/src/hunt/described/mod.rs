@@ -44,11 +44,12 @@ impl Hunted for Described {
     /// failover: a client can begin a write to the old leader at the last moment.
     fn tolerable(&self, cluster: &Inventory) -> Accept {
         let write = cluster.system.as_ref().map(System::timeout).unwrap_or_default();
-        cluster.accept.or(&Accept {
-            outage: Some(TimeLimit::AtMost(self.failover + write.max(self.failover / 2))),
-            lost_writes_anywhere: Some(cluster.accept.lost_writes.unwrap_or(CountLimit::AtMost(0))),
-            ..Accept::default()
-        })
+        let mut limits = cluster.accept.clone();
+        limits.outage.get_or_insert(TimeLimit::AtMost(self.failover + write.max(self.failover / 2)));
+        limits.lost_writes_anywhere.get_or_insert(limits.lost_writes.unwrap_or(CountLimit::AtMost(0)));
+        // The last step of a hunt's scenario waits for a healthy cluster.
+        limits.recovery.get_or_insert(TimeLimit::Any);
+        limits
     }
 
     fn scenario(&self, recipe: &Recipe, facts: Option<&FindFacts<'_>>) -> String {

@@ -134,11 +134,14 @@ fn writes_that_only_a_client_beside_a_node_lost_are_harm() {
     };
     assert_eq!(harm(&cluster(), true), Some(HarmKind::LostWrites));
     assert_eq!(harm(&cluster(), false), None);
-    let accepting = |accept| Inventory { accept, ..cluster() };
-    let lossy = accepting(Accept { lost_writes: Some(CountLimit::AtMost(500)), ..Accept::default() });
+    let accepting = |change: fn(&mut Accept)| {
+        let mut cluster = cluster();
+        change(&mut cluster.accept);
+        cluster
+    };
+    let lossy = accepting(|it| it.lost_writes = Some(CountLimit::AtMost(500)));
     assert_eq!(harm(&lossy, true), Some(HarmKind::SplitBrain));
-    let hasty =
-        accepting(Accept { outage: Some(TimeLimit::AtMost(Duration::from_secs(3))), ..Accept::default() });
+    let hasty = accepting(|it| it.outage = Some(TimeLimit::AtMost(Duration::from_secs(3))));
     assert_eq!(harm(&hasty, false), Some(HarmKind::Outage));
     assert_eq!(system().tolerable(&cluster()).outage_s(), Some(15.0));
 }

@@ -56,5 +56,9 @@ impl Hunted for Patroni {
 /// begins when the leader key expires.
 pub fn tolerable(owner: &Accept, timings: Timings) -> Accept {
     let failover = timings.ttl() + Duration::from_secs(timings.loop_wait + 8);
-    owner.or(&Accept { outage: Some(TimeLimit::AtMost(failover)), ..Accept::default() })
+    let mut limits = owner.clone();
+    limits.outage.get_or_insert(TimeLimit::AtMost(failover));
+    // The last step of a hunt's scenario waits for a healthy cluster.
+    limits.recovery.get_or_insert(TimeLimit::Any);
+    limits
 }

@@ -6,11 +6,13 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Figure;
-use crate::record::{ClientHistory, History, Outage, Read, Zero, milliseconds};
+use crate::record::{
+    ClientHistory, History, Outage, Read, Unseen, WRITE_PAUSE, Zero, milliseconds, writes::whole_waits,
+};
 use netsplit_model::{
     accept::Accept,
     clients::{Counts, Does, Patience, Session},
-    clock::BootInstant,
+    clock::{BootInstant, in_seconds},
     cluster::Target,
     events::{Rows, WriteOutcome},
 };
@@ -80,7 +82,7 @@ impl ClientResult {
             Counts::WithStaleReads => (accept.stale_reads_s().is_some(), Some("stale_reads")),
             Counts::Shown => (false, None),
         };
-        let outage = outage(client, history, zero);
+        let outage = outage(client, history, zero).map(|longest| longest.figure);
         let ages = stale_reads(client, history).into_iter().filter(|(read, _)| !writes && read.end > zero.at);
         let seen: Rows = client.reads.iter().flat_map(|read| read.rows.ranges()).collect();
         Self {
@@ -110,33 +112,106 @@ fn is_on_a_route(client: &ClientHistory) -> bool {
     !client.is_beside() && client.plan.as_ref().is_none_or(|plan| plan.does == Does::Write)
 }
 
+/// A gap leaves a figure exact if it can make it longer by only this much.
+const NEGLIGIBLE: Duration = Duration::from_millis(500);
+
+/// A client's longest wait for an acknowledgement.
+pub(super) struct Longest {
+    pub(super) figure: Figure,
+    /// The longest that it can have been, in seconds. `None` if there is no such bound.
+    pub(super) at_most: Option<f64>,
+}
+
 /// Returns the client's longest wait for an acknowledgement from the zero on. Returns `None` if it has no outage, or had no turn to write.
-pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> Option<Figure> {
+pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> Option<Longest> {
     if !is_on_a_route(client) {
         return None;
     }
+    let open = |figure| Some(Longest { figure, at_most: None });
     let waits: Vec<_> = client.waits().into_iter().filter(|(_, wait)| wait.seen_until > zero.at).collect();
     let Some(&(session, longest)) = waits.iter().max_by_key(|(_, wait)| wait.length()) else {
-        let had_no_turn =
-            client.plan.is_some() && client.unseen.is_none() && client.acknowledged().next().is_some();
-        return (!had_no_turn).then(|| Figure::unknown("no write of the client was acknowledged"));
+        return match &client.unseen {
+            Some(why) => open(Figure::unknown(format!("the client was not seen: {why}"))),
+            None if client.plan.is_some() && client.acknowledged().next().is_some() => None,
+            None => open(Figure::unknown("no write of the client was acknowledged")),
+        };
     };
     let seconds = longest.seconds();
-    if let Some(why) = &client.unseen {
-        return Some(Figure::at_least(seconds, format!("the client was not seen to the end: {why}")));
+    let hidden = at_most(client, zero.at)
+        .filter(|(most, _)| most.is_none_or(|most| most > longest.length() + NEGLIGIBLE));
+    if let Some((None, gap)) = hidden {
+        return open(Figure::at_least(seconds, format!("the client was not seen to the end: {}", gap.why)));
     }
-    // An outage that is not over may become the longest one.
-    if longest.end.is_none() || waits.iter().any(|(_, wait)| wait.end.is_none() && wait.is_stop()) {
-        return Some(Figure::at_least(seconds, "clients still could not write when the run ended"));
+    // An outage that is not over may become the longest one. A write that is in flight for a moment is none.
+    if waits.iter().any(|(_, wait)| wait.end.is_none() && wait.is_stop()) {
+        return open(Figure::at_least(seconds, "clients still could not write when the run ended"));
     }
-    let is_within = |at: &BootInstant| longest.begin < *at && *at <= longest.seen_until;
-    if longest.is_stop()
+    let is_within =
+        |at: &BootInstant| longest.begin < *at && *at <= longest.end.unwrap_or(longest.seen_until);
+    let needed_revert = longest.is_stop()
         && history.reverts.iter().any(is_within)
-        && !is_one_slow_connection(client, session, longest)
-    {
-        return Some(Figure::at_least(seconds, "clients could write again only after the cut was reverted"));
+        && !is_one_slow_connection(client, session, longest);
+    let most = hidden.and_then(|(most, _)| most).unwrap_or(longest.length());
+    let at_most = Some(milliseconds(most.as_secs_f64()));
+    match hidden.filter(|_| most >= WRITE_PAUSE) {
+        Some((_, gap)) => {
+            let most = in_seconds(most.as_secs_f64());
+            let why = format!(
+                "it can have been up to {most}, because the client was not seen all the time: {}",
+                gap.why
+            );
+            // An outage that a gap hides may have lasted until the revert, too.
+            let near = |at: &BootInstant| {
+                client.gaps.iter().any(|gap| gap.is_long() && gap.overlaps(*at, *at + WRITE_PAUSE))
+            };
+            let at_most = at_most.filter(|_| !needed_revert && !history.reverts.iter().any(near));
+            Some(Longest { figure: Figure::at_least(seconds, why), at_most })
+        }
+        None if needed_revert => {
+            open(Figure::at_least(seconds, "clients could write again only after the cut was reverted"))
+        }
+        None => {
+            let figure =
+                Figure::exactly(seconds, "the longest wait of netsplit's client for an acknowledgement");
+            Some(Longest { figure, at_most })
+        }
     }
-    Some(Figure::exactly(seconds, "the longest wait of netsplit's client for an acknowledgement"))
+}
+
+/// Returns the longest outage that a gap of the client can hide after `from`, and that gap. The length is `None` if no write was acknowledged
+/// after the gap.
+pub(crate) fn at_most(client: &ClientHistory, from: BootInstant) -> Option<(Option<Duration>, &Unseen)> {
+    let gaps = || client.gaps.iter().filter(|gap| gap.end() > from);
+    gaps().next()?;
+    let mut hidden = Vec::new();
+    for session in [Session::Kept, Session::New] {
+        let Some(first) = client.writes_of(session).find(|it| it.outcome == WriteOutcome::Acknowledged)
+        else {
+            continue;
+        };
+        let mut last = first.end;
+        for wait in whole_waits(client.writes_of(session)) {
+            let Some(end) = wait.end else { break };
+            // The client may simply have had nothing to write between its last acknowledgement and this wait.
+            let mut within = gaps().filter(|gap| gap.overlaps(last, end));
+            let since = within.clone().map(|gap| gap.since.max(last)).min().unwrap_or(end).min(wait.begin);
+            let until =
+                within.clone().map(Unseen::end).max().filter(|until| *until < wait.begin && !wait.is_stop());
+            hidden.extend(
+                within
+                    .find(|gap| gap.is_long())
+                    .or(gaps().find(|gap| gap.overlaps(last, end)))
+                    .map(|gap| (Some(until.unwrap_or(end).since(since.max(from))), gap)),
+            );
+            last = end;
+        }
+        hidden.extend(
+            gaps()
+                .find(|gap| gap.is_long() && gap.end().since(last.max(gap.since)) >= WRITE_PAUSE)
+                .map(|gap| (None, gap)),
+        );
+    }
+    hidden.into_iter().max_by_key(|(most, _)| most.unwrap_or(Duration::MAX))
 }
 
 /// Returns whether a wait is a single connection that gave up on a host, and succeeded with another. A revert does not shorten that.

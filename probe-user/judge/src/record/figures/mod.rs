@@ -10,15 +10,17 @@ mod tests;
 #[cfg(test)]
 mod tests_of_clients;
 
+pub(crate) use client::at_most;
 pub use client::{ClientResult, CutOff, stale_reads};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{History, MarkedTwice, TwoPrimaries, Zero, milliseconds};
+use super::{History, MarkedTwice, PrimaryMark, TwoPrimaries, Zero, milliseconds};
 use netsplit_model::{
     accept::Accept,
     clients::{APP, Counts, Does},
+    events::Watched,
 };
 
 /// The three figures of a run: RTO, RPO and split brain.
@@ -125,15 +127,13 @@ impl Figures {
     /// nothing was recorded.
     pub(crate) fn of(run: Option<(&History, Zero)>, clients: &[ClientResult], accept: &Accept) -> Self {
         let unknown = || Figure::unknown(NOTHING);
-        let outage = run.map_or_else(unknown, outage);
+        let outage =
+            run.map_or_else(|| unknown().judge(accept.outage_s()), |run| outage(run, accept.outage_s()));
         let lost = |of: &dyn Fn(Counts) -> bool| {
             let writers = run.iter().flat_map(|(history, _)| history.clients.iter().zip(clients));
             let writers: Vec<_> =
                 writers.filter(|(client, _)| of(client.counts())).map(|(_, it)| it).collect();
-            run.map_or_else(
-                || Figure::unknown("no client wrote"),
-                |(history, _)| lost_writes(history, &writers),
-            )
+            run.map_or_else(|| Figure::unknown("no client wrote"), |run| lost_writes(run, &writers))
         };
         let counted = lost(&|counts| counts == Counts::Always).judge(accept.lost_writes());
         let anywhere = accept.lost_writes_anywhere().map(|limit| lost(&|_| true).judge(Some(limit)));
@@ -144,13 +144,14 @@ impl Figures {
             .or_else(|| accept.stale_reads_s().map(|_| Figure::unknown("no client read")));
         Self {
             uncounted: uncounted(clients, &outage, anywhere.is_some(), run.map(|(history, _)| history)),
-            outage: outage.judge(accept.outage_s()),
+            outage,
             lost_writes: anywhere.unwrap_or(counted),
             split_brain: run.map_or_else(unknown, split_brain).judge(accept.split_brain_s()),
             stale_reads: stale_reads.map(|figure| figure.judge(accept.stale_reads_s())),
             two_holders: run.and_then(two_holders).map(|figure| figure.judge(accept.split_brain_s())),
-            two_labelled: run.and_then(|run| two_pods(&run.0.roles.two_labelled, run)),
-            two_endpoints: run.and_then(|run| two_pods(&run.0.roles.two_endpoints, run)),
+            two_labelled: run.and_then(|run| two_pods(&run.0.roles.two_labelled, PrimaryMark::Label, run)),
+            two_endpoints: run
+                .and_then(|run| two_pods(&run.0.roles.two_endpoints, PrimaryMark::Service, run)),
         }
     }
 
@@ -170,11 +171,28 @@ const NOTHING: &str = "nothing was recorded";
 /// An uncounted client's outage is worth a word if it is longer than the RTO by this many seconds.
 const CLEARLY_LONGER_S: f64 = 3.0;
 
-/// Returns the longest outage of the clients that count. It is a lower bound if any of theirs is.
-fn outage((history, zero): (&History, Zero)) -> Figure {
+/// Returns the longest outage of the clients that count, and judges it.
+fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> Figure {
     let counted = history.clients.iter().filter(|client| client.counts() == Counts::Always);
     let outages: Vec<_> =
         counted.filter_map(|it| Some((&it.name, client::outage(it, history, zero)?))).collect();
+    let at_most = outages.iter().try_fold(0.0, |most: f64, (_, longest)| Some(most.max(longest.at_most?)));
+    let figures: Vec<_> = outages.into_iter().map(|(name, longest)| (name, longest.figure)).collect();
+    let figure = longest_of(&figures, history).judge(limit);
+    match (at_most.zip(limit), figure.accepted) {
+        (Some((most, limit)), Accepted::Unknown) if figure.value.is_some() && most <= limit => {
+            Figure { accepted: Accepted::Yes, ..figure }
+        }
+        (Some((most, limit)), Accepted::Yes) if most > limit => {
+            let rests_on = format!("a short gap of a client can hide a pause of {most:.1} s");
+            Figure { at_least: true, rests_on, accepted: Accepted::Unknown, ..figure }
+        }
+        _ => figure,
+    }
+}
+
+/// Returns the longest of these outages. It is a lower bound if any of them is.
+fn longest_of(outages: &[(&String, Figure)], history: &History) -> Figure {
     let of = |name: &str, figure: &Figure| {
         if outages.len() == 1 || name == APP {
             figure.rests_on.clone()
@@ -198,7 +216,7 @@ fn outage((history, zero): (&History, Zero)) -> Figure {
 
 /// Returns the sum of the lost writes of these clients.
 #[expect(clippy::cast_precision_loss, reason = "a client writes ten rows a second")]
-fn lost_writes(history: &History, clients: &[&ClientResult]) -> Figure {
+fn lost_writes((history, zero): (&History, Zero), clients: &[&ClientResult]) -> Figure {
     let writers: Vec<_> = clients.iter().filter(|client| client.does == Does::Write).collect();
     if writers.is_empty() {
         return Figure::unknown(history.no_client);
@@ -221,9 +239,8 @@ fn lost_writes(history: &History, clients: &[&ClientResult]) -> Figure {
             "was writable when netsplit last saw it, and may still have been when the rows were read back";
         return at_least(format!("{node} {why}"));
     }
-    // The client `app` counts its lost rows itself.
     if let Some(why) =
-        writers.iter().filter(|client| client.name != APP).find_map(|client| not_seen(history, client))
+        writers.iter().find_map(|client| history.hides_losses(history.client(&client.name)?, zero.at))
     {
         return at_least(why);
     }
@@ -316,10 +333,13 @@ fn two_holders((history, zero): (&History, Zero)) -> Option<Figure> {
     ))
 }
 
-fn two_pods(marked: &MarkedTwice, (history, zero): (&History, Zero)) -> Option<Figure> {
+fn two_pods(marked: &MarkedTwice, mark: PrimaryMark, (history, zero): (&History, Zero)) -> Option<Figure> {
     let windows: Vec<_> = marked.windows().collect();
-    let unseen =
-        Vec::from_iter(marked.has_gap.then(|| "the API server was not watched all the time".to_owned()));
+    let has_gap = history
+        .kubernetes_gaps
+        .iter()
+        .any(|gap| (gap.of == Watched::Service) == (mark == PrimaryMark::Service));
+    let unseen = Vec::from_iter(has_gap.then(|| "the API server was not watched all the time".to_owned()));
     let seen = overlap(&windows, &unseen, "it was still so when the run ended", history, zero);
     let exactly = |seconds| Figure::exactly(seconds, "the API server was watched all the time");
     marked.was_seen.then(|| seen.map_or_else(|bound| bound, exactly))

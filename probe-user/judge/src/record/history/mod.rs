@@ -3,22 +3,23 @@
 //! Only `read` knows the events of a product. The types here, and the code that uses them, are the same for every system.
 
 mod read;
-mod starts;
+mod unseen;
 
 pub(super) use read::writable_now;
 pub(crate) use read::{as_app, blind_spots, unseen};
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use super::{MarkedTwice, TwoPrimaries};
+use super::{MarkedTwice, TwoPrimaries, Unseen};
 use netsplit_model::{
     clients::{ClientPlan, Counts, Session},
     clock::BootInstant,
-    events::{Rows, WriteOutcome},
+    events::{GapCause, Rows, WriteOutcome},
 };
 
 /// The operations of all clients of a run, and the roles of its nodes.
 #[derive(Clone, Debug, Default)]
+#[non_exhaustive]
 pub struct History {
     /// The clients, `app` first.
     pub clients: Vec<ClientHistory>,
@@ -33,10 +34,15 @@ pub struct History {
     pub cuts: Vec<(BootInstant, BootInstant)>,
     /// When cuts were ended by the run or by their leases.
     pub reverts: Vec<BootInstant>,
+    /// When the lead last went to another node, if it did after the zero.
+    pub last_takeover: Option<BootInstant>,
+    /// The gaps of the pods' labels, and of the Service for writes.
+    pub kubernetes_gaps: Vec<Unseen>,
 }
 
 /// The operations of one client.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct ClientHistory {
     pub name: String,
     /// Where it ran, and how it behaved. A record of a single client may not say that.
@@ -51,6 +57,8 @@ pub struct ClientHistory {
     pub found_lost: Option<Vec<u64>>,
     /// Why netsplit did not see the client all the time, if it did not.
     pub unseen: Option<String>,
+    /// The times in which it did not work, or was not seen.
+    pub gaps: Vec<Unseen>,
 }
 
 /// One attempt to write a numbered row.
@@ -127,6 +135,15 @@ impl History {
                     .collect(),
             )
         })
+    }
+
+    /// Returns why the client may have lost more writes than the record shows, or would have if it had worked: its acknowledgements were not
+    /// recorded, or it did not write for a time before a takeover.
+    pub(crate) fn hides_losses(&self, client: &ClientHistory, zero: BootInstant) -> Option<String> {
+        let before_takeover =
+            |gap: &Unseen| self.last_takeover.is_some_and(|at| gap.is_long() && gap.overlaps(zero, at));
+        let gap = client.gaps.iter().find(|gap| gap.cause == GapCause::Connection || before_takeover(gap))?;
+        Some(format!("{} was not seen all the time: {}", client.name, gap.why))
     }
 
     /// Returns how many of these rows, which the client saw, were gone after the run. `None` if that is unknown.

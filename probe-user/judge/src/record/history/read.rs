@@ -2,16 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{ClientHistory, History, Read, RoleHistory, Write};
+use super::{ClientHistory, History, Read, RoleHistory, Write, unseen::hiding_two_writable};
 use crate::record::{
-    MarkedTwice, PrimaryMark, View, Zero, ZeroFrom, cut_ends, holders::two_holders, two_primaries,
+    Coverage, MarkedTwice, PrimaryMark, View, Zero, ZeroFrom, app, cut_ends, holders::two_holders,
+    two_primaries,
 };
 use netsplit_model::{
     clients::{APP, ClientPlan, Session},
     clock::BootInstant,
     events::{
-        Change, ClientWrite, Environment, Event, EventKind, HeldAddresses, Inside, InsideState, LostAgent,
-        NOT_READ_BACK, NamedWrite, Observation, OfKind, Payload, Reverted, Trouble, Writable,
+        Change, ClientWrite, Environment, Event, EventKind, Gap, Inside, InsideState, NOT_READ_BACK,
+        NamedWrite, Observation, OfKind, Reverted, Source, Trouble, Watched, Writable,
     },
     system::SystemFacts,
 };
@@ -19,10 +20,15 @@ use netsplit_model::{
 impl History {
     /// `ordered` must be in order. `zero` is the run's zero.
     pub fn of(ordered: &[&Event], zero: Zero) -> Self {
+        let coverage = Coverage::of(ordered);
+        let of_kubernetes =
+            coverage.all().iter().filter(|gap| matches!(gap.of, Watched::Pod(_) | Watched::Service));
         let mut history = Self {
+            last_takeover: last_takeover(ordered).filter(|at| *at >= zero.at),
+            kubernetes_gaps: of_kubernetes.cloned().collect(),
             no_client: no_client(ordered),
             unread: unread(ordered),
-            roles: roles(ordered, zero),
+            roles: roles(ordered, &coverage, zero),
             cuts: cuts(ordered),
             // If a cut ends with a reset of its host, that is the cluster's own reaction.
             reverts: cut_ends(ordered)
@@ -37,10 +43,10 @@ impl History {
         for event in ordered {
             history.take(event);
         }
-        for lost in ordered.iter().filter_map(|event| event.after::<LostAgent>()) {
-            for client in history.clients.iter_mut().filter(|client| ran_there(client, lost)) {
-                client.unseen.get_or_insert_with(|| lost.in_words());
-            }
+        for client in &mut history.clients {
+            client.gaps = coverage.gaps(&[Watched::Client(client.name.clone())]).cloned().collect();
+            let long = client.gaps.iter().find(|gap| gap.is_long() && gap.end() > zero.at);
+            client.unseen = long.map(|gap| gap.why.clone());
         }
         history.clients.retain(|client| client.plan.is_some() || !client.writes.is_empty());
         history
@@ -56,6 +62,7 @@ impl History {
                 reads: Vec::new(),
                 found_lost: None,
                 unseen: None,
+                gaps: Vec::new(),
             });
             self.clients.len() - 1
         });
@@ -102,20 +109,33 @@ fn began(event: &Event, took_ms: u64) -> BootInstant {
     BootInstant { ns: event.boot_ns.ns.saturating_sub(took_ms.saturating_mul(1_000_000)) }
 }
 
-fn ran_there(client: &ClientHistory, lost: &LostAgent) -> bool {
-    match &client.plan {
-        Some(ClientPlan { from, .. }) if !from.is_here() => from.host_name() == lost.host,
-        _ => client.name == APP && lost.observer,
+/// Returns when the lead last went from one node to another.
+fn last_takeover(ordered: &[&Event]) -> Option<BootInstant> {
+    let (mut view, mut leader, mut last) = (View::default(), None, None);
+    for event in ordered.iter().filter(|event| matches!(event.kind(), EventKind::LeaderKey | EventKind::Role))
+    {
+        view.take(event);
+        if let Some(now) = view.holder()
+            && leader.replace(now.to_owned()).is_some_and(|before| before != now)
+        {
+            last = Some(event.boot_ns);
+        }
     }
+    last
 }
 
-/// Returns the record with the writes of this client in the place of those of `app`. Of several sessions, it keeps the one that waited
-/// longest.
+/// Returns the record with the writes and the gaps of this client in the place of those of `app`. Of several sessions, it keeps the one that
+/// waited longest.
 pub(crate) fn as_app(ordered: &[&Event], client: &ClientHistory) -> Vec<Event> {
     let longest = client.waits().into_iter().max_by_key(|(_, wait)| wait.length());
     let session = longest.map(|(session, _)| session);
     let replaced = ordered.iter().filter_map(|&event| match &event.observation {
         Observation::Write(_) if client.name != APP => None,
+        // The client's gaps are known already.
+        Observation::Gap(_)
+        | Observation::SeenAgain(_)
+        | Observation::LostAgent(_)
+        | Observation::Checkpoint(_) => None,
         Observation::ClientWrite(named) => {
             let is_meant =
                 named.after.client == client.name && session.is_none_or(|it| it == named.after.session);
@@ -127,7 +147,13 @@ pub(crate) fn as_app(ordered: &[&Event], client: &ClientHistory) -> Vec<Event> {
         }
         _ => Some(event.clone()),
     });
-    replaced.collect()
+    let gaps = client.gaps.iter().filter_map(|gap| {
+        let after = Gap { of: app().into(), cause: gap.cause, why: gap.why.clone(), until: gap.until };
+        let observation = Gap::observation(Change { before: None, after });
+        let (wall, boot_ns) = (ordered.first()?.wall, gap.since);
+        Some(Event { wall, boot_ns, node: None, source: Source::Client, observation, line: None })
+    });
+    replaced.chain(gaps).collect()
 }
 
 /// Returns the beginning and the end of each cut on each node.
@@ -150,20 +176,25 @@ fn cuts(ordered: &[&Event]) -> Vec<(BootInstant, BootInstant)> {
     cuts
 }
 
-fn roles(ordered: &[&Event], zero: Zero) -> RoleHistory {
+fn roles(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> RoleHistory {
     let view = View::after(ordered.iter().copied());
     let was_writable = |node: &&String| {
         let inside = view.inside.get(*node).and_then(Option::as_ref);
         inside.is_some_and(Inside::writable) && view.holder() != Some(node.as_str())
     };
     let first_writable = ordered.iter().filter_map(|event| writable_now(event)).find(|(_, is)| *is);
-    let is_unseen = |event: &&&Event| event.after::<Option<HeldAddresses>>() == Some(&None);
-    let unseen_holders: BTreeSet<_> =
-        ordered.iter().filter(is_unseen).filter_map(|it| it.node.clone()).collect();
+    let holders: BTreeSet<_> = ordered
+        .iter()
+        .filter(|event| event.kind() == EventKind::Addresses)
+        .filter_map(|it| it.node.clone())
+        .collect();
+    let is_unseen = |machine: &String| {
+        coverage.gaps(&[Watched::Addresses(machine.clone())]).any(|gap| gap.is_long() && gap.end() > zero.at)
+    };
     RoleHistory {
         members: members(ordered).len(),
         by_clients: !view.kind.has_sql(),
-        unseen: unseen(ordered, zero),
+        unseen: unseen(ordered, coverage, zero),
         two_writable: two_primaries(ordered).unwrap_or_default(),
         last_seen_writable: view
             .unseen
@@ -177,7 +208,7 @@ fn roles(ordered: &[&Event], zero: Zero) -> RoleHistory {
         two_holders: two_holders(ordered),
         two_labelled: MarkedTwice::of(ordered, PrimaryMark::Label),
         two_endpoints: MarkedTwice::of(ordered, PrimaryMark::Service),
-        unseen_holders: unseen_holders.into_iter().collect(),
+        unseen_holders: holders.into_iter().filter(is_unseen).collect(),
     }
 }
 
@@ -256,7 +287,7 @@ pub(crate) fn blind_spots(ordered: &[&Event]) -> Vec<String> {
     if let Some(why) = unread(ordered).filter(|_| spots.is_empty()) {
         spots.push(format!("whether acknowledged writes are lost (RPO): {why}"));
     }
-    let unseen = unseen(ordered, Zero { at: now, from: ZeroFrom::Start });
+    let unseen = unseen(ordered, &Coverage::of(ordered), Zero { at: now, from: ZeroFrom::Start });
     if !unseen.is_empty() {
         let why = unseen.join("; ");
         let has_sql = system(ordered).is_none_or(|system| system.kind.has_sql());
@@ -285,54 +316,32 @@ fn members(ordered: &[&Event]) -> BTreeSet<String> {
     members
 }
 
-/// Returns the members whose PostgreSQL was not watched from inside since the zero, each with the reason. If nothing was done to
-/// the cluster, it is enough that they were watched at some time.
-pub(crate) fn unseen(ordered: &[&Event], zero: Zero) -> Vec<String> {
-    let ordered = &super::starts::without_harmless_starts(ordered);
-    if let Some(system) = system(ordered).filter(|system| !system.kind.has_sql()) {
-        let of_each =
-            || members(ordered).iter().filter_map(|member| unseen_by_client(ordered, member, zero)).collect();
-        return system.why_not_seen_writable().map_or_else(of_each, |why| vec![why.to_owned()]);
+/// Returns the members of which it is not known since the zero whether they were writable beside another node, each with the reason. If
+/// nothing was done to the cluster, it is enough that they were watched at some time.
+pub(crate) fn unseen(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Vec<String> {
+    let by_clients = system(ordered).filter(|system| !system.kind.has_sql());
+    if let Some(why) = by_clients.and_then(SystemFacts::why_not_seen_writable) {
+        return vec![why.to_owned()];
     }
-    let why = |member: &String| {
-        let here = ordered.iter().filter(|event| event.node.as_ref() == Some(member));
-        let mut looks =
-            here.filter_map(|event| Some((event.boot_ns, event.after::<InsideState>()?))).peekable();
-        match looks.peek() {
-            None => return Some(format!("{member} is not watched from inside")),
-            Some((first, _)) if zero.from != ZeroFrom::Start && *first > zero.at => {
-                return Some(format!("{member} was watched from inside too late"));
-            }
-            Some(_) => {}
-        }
-        looks.find_map(|(_, state)| match state {
-            InsideState::Refuses(words) => Some(format!("{member} refuses netsplit's session: {words}")),
-            InsideState::Unseen { unseen } => {
-                Some(format!("{member} was not watched all the time: {unseen}"))
-            }
-            InsideState::Answers(_) | InsideState::Silent => None,
-        })
-    };
     let members = members(ordered);
     if members.is_empty() {
         return vec!["the record does not name the cluster's members".to_owned()];
     }
+    let hidden = hiding_two_writable(ordered, coverage, members.iter().map(String::as_str), zero.at);
+    let why = |member: &String| {
+        let mut here = ordered.iter().filter(|event| event.node.as_ref() == Some(member));
+        let first = here.find(|event| matches!(event.kind(), EventKind::Inside | EventKind::Writable));
+        let is_late = first.is_some_and(|first| zero.from != ZeroFrom::Start && first.boot_ns > zero.at);
+        Some(match (first, by_clients) {
+            (None, None) => format!("{member} is not watched from inside"),
+            (None, Some(_)) => format!("no client wrote beside {member}"),
+            (_, None) if is_late => format!("{member} was watched from inside too late"),
+            (_, Some(_)) if is_late => format!("the client beside {member} began too late"),
+            _ => {
+                let (_, gap) = hidden.iter().find(|(node, _)| node == member)?;
+                format!("{member} was not watched all the time: {}", gap.why)
+            }
+        })
+    };
     members.iter().filter_map(why).collect()
-}
-
-/// Returns why the client beside a member did not show all the time whether the member was writable.
-fn unseen_by_client(ordered: &[&Event], member: &String, zero: Zero) -> Option<String> {
-    let here = ordered.iter().filter(|event| event.node.as_ref() == Some(member));
-    let mut states = here.filter_map(|event| Some((event.boot_ns, event.after::<Writable>()?))).peekable();
-    match states.peek() {
-        None => return Some(format!("no client wrote beside {member}")),
-        Some((first, _)) if zero.from != ZeroFrom::Start && *first > zero.at => {
-            return Some(format!("the client beside {member} began too late"));
-        }
-        Some(_) => {}
-    }
-    states.find_map(|(_, state)| match state {
-        Writable::Unknown(why) => Some(format!("{member} was not watched all the time: {why}")),
-        Writable::Yes | Writable::No => None,
-    })
 }

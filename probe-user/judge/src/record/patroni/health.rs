@@ -61,7 +61,7 @@ impl View {
         lacks
     }
 
-    fn node_lacks(&self, node: &str, leader: Option<&str>) -> Vec<String> {
+    pub(in crate::record) fn node_lacks(&self, node: &str, leader: Option<&str>) -> Vec<String> {
         let (key, rest) = (self.members.get(node), self.rest.get(node));
         if key.is_none() && rest.is_none() && !self.inside.contains_key(node) {
             return vec!["not seen yet".to_owned()];

@@ -27,6 +27,7 @@ use crate::{
     verdict::{RunResult, RunVerdict, rebuild},
 };
 use netsplit_model::{
+    accept::TimeLimit,
     causes::Failure,
     cluster::{Client, Inventory, Login, Target},
     events::{ClusterView, Event, ProbeMet},
@@ -54,7 +55,10 @@ within = "20s"
 "#;
 
 fn inventory() -> Inventory {
-    Inventory::parse(INVENTORY, "inventory.toml").expect("a good inventory")
+    // This cluster has no time in which it could recover. The simulator tests that.
+    let mut inventory = Inventory::parse(INVENTORY, "inventory.toml").expect("a good inventory");
+    inventory.accept.recovery = Some(TimeLimit::Any);
+    inventory
 }
 
 fn go(world: &MadeUp, text: &str) -> RunResult {

@@ -5,18 +5,17 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::store::StoreGaps;
 use crate::{
     record::{
-        Metrics, Transition, View, Zero, before, cut_ends, first_action, in_order, metrics, new_leader,
-        setup, transitions, zero,
+        Coverage, Metrics, Transition, View, Zero, before, cut_ends, first_action, in_order, member_back,
+        metrics, new_leader, setup, touched, transitions, zero,
     },
     scenario::{Expression, Scope},
 };
 use netsplit_model::{
     clock::{BootInstant, in_seconds},
     cluster::Timings,
-    events::{Environment, Event, EventKind},
+    events::{Environment, Event, EventKind, Watched},
     policy::{Role, Roles},
     system::SystemKind,
 };
@@ -46,7 +45,10 @@ pub struct Evidence<'run> {
     /// Every node of the inventory, and every other one with a member key or a REST API, by name.
     pub nodes: Vec<String>,
     pub scope: Scope,
-    pub(super) store_gaps: StoreGaps,
+    /// The times in which something was not seen.
+    pub(crate) coverage: Coverage,
+    /// Why more writes may have been lost than the metrics say, if the evidence is that of several clients.
+    pub(super) hidden_losses: Option<String>,
 }
 
 impl<'run> Evidence<'run> {
@@ -72,16 +74,24 @@ impl<'run> Evidence<'run> {
         let environment = ordered.iter().find_map(|event| event.after::<Environment>());
         let failover =
             environment.filter(|it| it.system.is_some()).map_or(timings.failover(), Environment::failover);
-        let store_gaps = StoreGaps::of(&ordered);
+        let coverage = Coverage::of(&ordered);
         let mut metrics = metrics(events);
         // The time of a change that was seen late is unknown.
-        for at_s in [&mut metrics.leader_lost_s, &mut metrics.new_leader_s] {
+        let Metrics { detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s, .. } =
+            &mut metrics;
+        for at_s in [detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s] {
             let change = transitions.iter().find(|change| Some(change.at_s) == *at_s);
-            at_s.take_if(|_| change.is_some_and(|change| store_gaps.earliest(change.at).is_some()));
+            at_s.take_if(|_| change.is_some_and(|change| change.earliest_s.is_some()));
+        }
+        if member_back(&ordered)
+            .is_some_and(|(_, at)| coverage.late_since(&member_sources(&ordered), at).is_some())
+        {
+            (metrics.member_back_s, metrics.member_back_after_revert_s) = (None, None);
         }
         Self {
             metrics,
-            store_gaps,
+            coverage,
+            hidden_losses: None,
             transitions,
             zero,
             first_cut,
@@ -116,15 +126,6 @@ impl<'run> Evidence<'run> {
     /// Returns what a leader has, in the words of the system.
     pub(super) fn lead(&self) -> &'static str {
         if self.last.kind == SystemKind::Patroni { "the leader key" } else { "the lead" }
-    }
-
-    /// Returns what shows who leads, in the words of the system.
-    pub(super) fn source_of_roles(&self) -> &'static str {
-        if self.last.kind == SystemKind::Patroni {
-            "the configuration store"
-        } else {
-            "the roles of all nodes"
-        }
     }
 
     /// Returns the seconds from the run's zero.
@@ -163,23 +164,39 @@ impl<'run> Evidence<'run> {
         self.transitions.iter().find(|change| change.at >= from && wanted(change))
     }
 
-    /// Returns when a condition was first true at or after `from`: `from` itself if it was true then.
-    pub(super) fn first_time(&self, from: BootInstant, sees: impl Fn(&View) -> Option<bool>) -> FirstTime {
+    /// Returns when a condition on these things was first seen to be true at or after `from`: `from` itself if it was true then.
+    pub(super) fn first_time(
+        &self,
+        of: &[Watched],
+        from: BootInstant,
+        sees: impl Fn(&View) -> Option<bool>,
+    ) -> FirstTime {
         let mut view = View::default();
-        let (mut now, mut was_seen) = (None, false);
+        let (mut now, mut was_seen, mut is_first) = (None, false, true);
         for event in &self.events {
-            if event.boot_ns >= from && now == Some(true) {
+            if event.boot_ns >= from
+                && std::mem::take(&mut is_first)
+                && now == Some(true)
+                && !self.coverage.is_blind(of, from)
+            {
                 return FirstTime::At(from);
             }
             view.take(event);
             now = sees(&view);
             was_seen |= now.is_some();
-            if event.boot_ns >= from && now == Some(true) {
+            if event.boot_ns >= from && now == Some(true) && !self.coverage.is_blind(of, event.boot_ns) {
                 return FirstTime::At(event.boot_ns);
             }
         }
         if was_seen { FirstTime::Never } else { FirstTime::NotSeen }
     }
+}
+
+/// Returns what shows whether the nodes serve that had a cut or an action.
+pub(super) fn member_sources(ordered: &[&Event]) -> Vec<Watched> {
+    let of_nodes =
+        touched(ordered).into_iter().flat_map(|node| [Watched::State(node.clone()), Watched::Role(node)]);
+    of_nodes.chain([Watched::Store, Watched::Proxy]).collect()
 }
 
 /// Returns whether no outage was seen of clients that may notice none. If they find the leader themselves, an outage begins at once, and a

@@ -10,7 +10,7 @@ use crate::{
 use netsplit_model::{
     clock::BootInstant,
     document::{Reported, Value},
-    events::WalPosition,
+    events::{WalPosition, Watched},
     policy::Role,
 };
 
@@ -83,15 +83,25 @@ pub(super) fn lag(
         Some((size(lag), lag.node.clone(), lag.at))
     };
     let is_unseen = |node: &&String| {
-        let mut views = evidence.events.iter().scan(View::default(), |view, event| {
-            view.take(event);
-            Some(view.unseen.contains(*node))
-        });
-        views.any(|is_unseen| is_unseen) || lags.iter().all(|lag| lag.node != **node)
+        let (state, zero) =
+            ([Watched::State((*node).clone())], evidence.zero.map(|zero| zero.at).unwrap_or_default());
+        evidence.coverage.hiding(&state, zero, evidence.end).is_some()
+            || lags.iter().all(|lag| lag.node != **node)
+    };
+    let is_hidden = |leader: &&String| {
+        evidence
+            .coverage
+            .hiding(
+                &[Watched::State((*leader).clone())],
+                evidence.first_cut.unwrap_or_default(),
+                evidence.end,
+            )
+            .is_some()
     };
     let unseen = nodes
         .iter()
         .find(is_unseen)
+        .or(evidence.roles.leader.iter().find(is_hidden))
         .map(|node| format!("the WAL position of {node} was not seen all the time"));
     let unseen = unseen.or_else(|| nodes.is_empty().then(|| format!("no node was {role} in this run")));
     bounded(evidence, &what, [at_least, at_most], peak, unseen)
@@ -172,7 +182,9 @@ fn lags(evidence: &Evidence<'_>, nodes: &[String]) -> Vec<Lag> {
     let mut lags = Vec::new();
     for event in &evidence.events {
         view.take(event);
-        let (Some(node), Some(position)) = (&event.node, event.after().and_then(bytes_of)) else { continue };
+        let (Some(node), Some(position)) = (&event.node, event.after().and_then(WalPosition::bytes)) else {
+            continue;
+        };
         positions.insert(node, position);
         if view.holder() != Some(node) {
             continue;
@@ -181,9 +193,12 @@ fn lags(evidence: &Evidence<'_>, nodes: &[String]) -> Vec<Lag> {
             written.clear();
         }
         written.push((position, event.boot_ns));
-        let standbys = nodes
-            .iter()
-            .filter(|other| *other != node && Some(event.boot_ns) > evidence.zero.map(|it| it.at));
+        // The position of a standby that is not seen is out of date.
+        let is_seen =
+            |other: &String| !evidence.coverage.is_blind(&[Watched::State(other.clone())], event.boot_ns);
+        let standbys = nodes.iter().filter(|other| {
+            *other != node && is_seen(other) && Some(event.boot_ns) > evidence.zero.map(|it| it.at)
+        });
         lags.extend(standbys.filter_map(|standby| {
             let own = *positions.get(standby)?;
             let missing = written.get(written.partition_point(|(position, _)| *position <= own));
@@ -192,9 +207,4 @@ fn lags(evidence: &Evidence<'_>, nodes: &[String]) -> Vec<Lag> {
         }));
     }
     lags
-}
-
-fn bytes_of(WalPosition(text): &WalPosition) -> Option<u64> {
-    let (high, low) = text.split_once('/')?;
-    Some(u64::from(u32::from_str_radix(high, 16).ok()?) << 32 | u64::from(u32::from_str_radix(low, 16).ok()?))
 }

@@ -1,8 +1,8 @@
 //! Expectations about the leader.
 
-use super::{Evaluation, Evidence, TimeOrigin, Window, store};
+use super::{Evaluation, Evidence, TimeOrigin, Window, gaps::Sighting};
 use crate::{
-    record::{Transition, TransitionKind, View},
+    record::{RESOLUTION, Transition, TransitionKind, View, sources_of_lead},
     scenario::Expression,
 };
 use netsplit_model::policy::Role;
@@ -11,7 +11,18 @@ pub(super) fn lost(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let Some(leader) = &evidence.roles.leader else { return no_leader(evidence, "leader lost") };
     let lead = evidence.lead();
     let what = format!("{leader} loses {lead}");
-    first(evidence, window, &what, |change| change.what.ends_a_leadership())
+    first(evidence, window, &what, |change| change.what.ends_a_leadership(), ended)
+}
+
+/// Returns when a leadership ended. The old leader, or its successor, can have been unseen.
+fn ended(evidence: &Evidence<'_>, change: &Transition) -> Sighting {
+    let nodes: Vec<_> = change.from.iter().chain(&change.to).cloned().collect();
+    evidence.sighting(&sources_of_lead(evidence.last.kind, &nodes), change.at)
+}
+
+/// Returns when a node began to lead.
+fn began(evidence: &Evidence<'_>, change: &Transition) -> Sighting {
+    evidence.sighting(&sources_of_lead(evidence.last.kind, change.to.as_slice()), change.at)
 }
 
 /// Judges the first such change of the leader key.
@@ -20,19 +31,27 @@ fn first(
     window: &Window,
     what: &str,
     wanted: impl Fn(&Transition) -> bool,
+    when: fn(&Evidence<'_>, &Transition) -> Sighting,
 ) -> Evaluation {
     let bounds = match window.bounds(what, evidence) {
         Ok(bounds) => bounds,
         Err(evaluation) => return evaluation,
     };
     let change = evidence.first_change(evidence.first_effect(bounds.from), wanted);
-    store::judge(window, what, evidence, bounds, change.map(|change| change.at))
+    window.judge(
+        what,
+        evidence,
+        bounds,
+        &evidence.lead_sources(),
+        change.map(|change| when(evidence, change)),
+    )
 }
 
 pub(super) fn elected(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let Some(leader) = &evidence.roles.leader else { return no_leader(evidence, "new leader") };
     let what = format!("another leader than {leader}");
-    let mut evaluation = first(evidence, window, &what, |change| change.elects_another_than(Some(leader)));
+    let mut evaluation =
+        first(evidence, window, &what, |change| change.elects_another_than(Some(leader)), began);
     if let (Some(at_s), Some(holder)) = (evaluation.at_s, &evidence.roles.new_leader) {
         let same = evidence
             .transitions
@@ -53,6 +72,7 @@ pub(super) fn unchanged(
 ) -> Evaluation {
     const WHAT: &str = "leader unchanged";
     let lead = evidence.lead();
+    let sources = evidence.lead_sources();
     let (leader, from, start, since) = if *after == TimeOrigin::Hit {
         let Some(leader) = evidence.roles.leader.clone() else { return no_leader(evidence, WHAT) };
         (leader, evidence.first_cut.unwrap_or_default(), evidence.zero.map(|zero| zero.at), String::new())
@@ -66,14 +86,16 @@ pub(super) fn unchanged(
         let expected = format!("one node holds {lead} throughout{since}");
         let is_vague = |change: &Transition| {
             (change.what.ends_a_leadership() || change.what == TransitionKind::LeaderElected)
-                && evidence.store_gaps.earliest(change.at).is_some_and(|earliest| earliest < from)
+                && ended(evidence, change).earliest < from
         };
         match then.leader {
             // The key may have changed its holder before this moment, or after it.
-            _ if evidence.first_change(from, is_vague).is_some() => {
+            _ if evidence.first_change(from, is_vague).is_some()
+                || evidence.coverage.is_blind(&sources, from) =>
+            {
                 return Evaluation::unknown(
                     expected,
-                    format!("unknown: netsplit did not see {} then", evidence.source_of_roles()),
+                    format!("unknown: netsplit did not see who held {lead} then"),
                 );
             }
             None => return Evaluation::unknown(expected, format!("{lead} was never seen")),
@@ -88,20 +110,22 @@ pub(super) fn unchanged(
         }
         _ => (format!("{leader} holds {lead} throughout{since}"), evidence.end),
     };
-    let earliest = |change: &Transition| evidence.store_gaps.earliest(change.at);
-    let may_be_in_time = |change: &Transition| earliest(change).unwrap_or(change.at) <= to;
+    let may_be_in_time = |change: &Transition| ended(evidence, change).earliest <= to;
     let Some(change) =
         evidence.first_change(from, |change| change.what.ends_a_leadership() && may_be_in_time(change))
     else {
-        return match evidence.store_gaps.unseen(evidence, &expected, to) {
+        return match evidence.hidden(&sources, &expected, start.unwrap_or(from), to) {
             Some(unseen) => unseen,
             None if to > evidence.end => Evaluation::too_early(evidence, expected, to),
             None => Evaluation::met(true, expected, format!("{leader} kept {lead}")),
         };
     };
     let now = format!("{} held {lead}", change.to.as_deref().unwrap_or("no node"));
-    let Some(earliest) = earliest(change) else { return evidence.seen_at(false, expected, &now, change.at) };
-    let observed = format!("{leader} lost {lead} {}", store::between(evidence, earliest, change.at));
+    let seen = ended(evidence, change);
+    if change.at <= to && seen.at.since(seen.earliest) < RESOLUTION {
+        return evidence.seen_at(false, expected, &now, change.at);
+    }
+    let observed = format!("{leader} lost {lead} {}", evidence.between(&sources, seen));
     if change.at <= to {
         Evaluation::met(false, expected, observed)
     } else {
@@ -120,7 +144,7 @@ pub(super) fn is(evidence: &Evidence<'_>, node: &Role) -> Evaluation {
     let Some(holder) = &evidence.last.leader else {
         return Evaluation::unknown(expected, format!("{lead} was never seen"));
     };
-    if let Some(unseen) = evidence.store_gaps.still_unseen(evidence, &expected, evidence.end) {
+    if let Some(unseen) = evidence.hidden_at_the_end(&evidence.lead_sources(), &expected) {
         return unseen;
     }
     let mut changes = evidence.transitions.iter();

@@ -5,12 +5,12 @@
 
 mod evidence;
 mod freshness;
+mod gaps;
 mod leader;
 mod origin;
 mod patroni;
 mod postgres;
 mod seen;
-mod store;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -163,7 +163,8 @@ impl Expectation {
     pub(crate) fn evaluate(&self, evidence: &Evidence<'_>) -> Evaluation {
         match self.client.as_deref() {
             Some(name) if name != APP && !matches!(self.check, Check::StaleReads { .. }) => {
-                writes::of_client(evidence, name, |evidence| self.check(evidence))
+                let is_about_losses = matches!(self.check, Check::WritesLost { .. });
+                writes::of_client(evidence, name, is_about_losses, |evidence| self.check(evidence))
             }
             _ => self.check(evidence),
         }

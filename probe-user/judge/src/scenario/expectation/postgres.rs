@@ -5,6 +5,7 @@ use crate::{
     record::{TransitionKind, unseen},
     scenario::Expression,
 };
+use netsplit_model::events::Watched;
 
 /// Checks how long more than one node would have accepted writes.
 pub(super) fn two_writable(
@@ -35,7 +36,8 @@ pub(super) fn two_writable(
         (Some(seconds), Some(window)) => format!("{} for {seconds:.1} s", window.nodes.join(" and ")),
         _ => "two nodes were never writable at once".to_owned(),
     };
-    let unseen = evidence.zero.map(|zero| unseen(&evidence.events, zero)).unwrap_or_default();
+    let unseen =
+        evidence.zero.map(|zero| unseen(&evidence.events, &evidence.coverage, zero)).unwrap_or_default();
     // The real time can only be longer than what was seen.
     let settled = if met { at_most.is_none() } else { at_most.is_some() && at_least.is_none() };
     if !unseen.is_empty() && !settled {
@@ -58,5 +60,10 @@ pub(super) fn timeline(evidence: &Evidence<'_>, grows: bool) -> Evaluation {
     } else {
         format!("the WAL timeline went from {before} to {after}")
     };
-    Evaluation::met((after > before) == grows, expected, observed).at(grew.map(|grew| grew.at_s))
+    // A node that is seen again shows the timeline that it has begun meanwhile.
+    let states: Vec<_> = evidence.nodes.iter().cloned().map(Watched::State).collect();
+    let hidden = evidence.hidden_at_the_end(&states, expected).filter(|_| after == before);
+    hidden.unwrap_or_else(|| {
+        Evaluation::met((after > before) == grows, expected, observed).at(grew.map(|grew| grew.at_s))
+    })
 }

@@ -1,11 +1,13 @@
 //! Expectations about nodes: that a condition comes true or stays true, and that they take part again.
 
-use super::{Evaluation, Evidence, FirstTime, Stretch, Timing, Window, store, timing::Extent};
+use super::{
+    Evaluation, Evidence, FirstTime, Stretch, Timing, Window, evidence::member_sources, timing::Extent,
+};
 use crate::{
-    record::{View, member_back},
+    record::{RESOLUTION, View, member_back},
     scenario::{ExpectedState, NodeCondition},
 };
-use netsplit_model::{clock::BootInstant, policy::Role};
+use netsplit_model::{clock::BootInstant, events::Watched, policy::Role};
 
 pub(super) fn seen(evidence: &Evidence<'_>, condition: &NodeCondition, timing: &Timing) -> Evaluation {
     let nodes = evidence.nodes_of(&condition.node);
@@ -30,7 +32,7 @@ pub(super) fn seen(evidence: &Evidence<'_>, condition: &NodeCondition, timing: &
 pub(super) fn members_back(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let what = "the nodes that were cut take part again";
     let back = member_back(&evidence.events).map(|(_, back)| back);
-    let mut evaluation = window.judge_first(what, evidence, |_| back);
+    let mut evaluation = window.judge_first(what, evidence, &member_sources(&evidence.events), |_| back);
     if back.is_none() && evaluation.observed.starts_with("never") {
         evaluation.observed += " (or they had never stopped taking part)";
     }
@@ -49,7 +51,10 @@ fn within(
         Ok(bounds) => bounds,
         Err(evaluation) => return evaluation,
     };
-    let moment = match evidence.first_time(bounds.from, |view| condition.all(&evidence.start, view, nodes)) {
+    let sources = sources(evidence, condition, nodes);
+    let moment = match evidence
+        .first_time(&sources, bounds.from, |view| condition.all(&evidence.start, view, nodes))
+    {
         FirstTime::At(moment) => Some(moment),
         FirstTime::Never => None,
         FirstTime::NotSeen => return not_seen(evidence, condition, nodes, what, "was never seen"),
@@ -62,11 +67,9 @@ fn within(
                 .open(evidence, bounds.to());
         }
     }
-    let mut evaluation = if is_stored(condition) {
-        store::judge(window, &what, evidence, bounds, moment)
-    } else {
-        window.judge(&what, evidence, bounds, moment)
-    };
+    // What was true when the window began is no change.
+    let seen = moment.map(|at| evidence.sighting(if at == bounds.from { &[] } else { &sources }, at));
+    let mut evaluation = window.judge(&what, evidence, bounds, &sources, seen);
     if moment.is_none() {
         let last = condition.shown_of(&evidence.last, nodes);
         evaluation.observed = format!("{} ({last} at the end)", evaluation.observed);
@@ -74,9 +77,21 @@ fn within(
     evaluation
 }
 
-/// Returns whether netsplit reads the condition in the configuration store.
-fn is_stored(condition: &NodeCondition) -> bool {
-    matches!(condition.state, ExpectedState::MemberKey { .. } | ExpectedState::Listed(_))
+/// Returns what shows the condition on these nodes.
+fn sources(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String]) -> Vec<Watched> {
+    let each = |of: fn(String) -> Watched| nodes.iter().cloned().map(of);
+    match condition.state {
+        ExpectedState::Server { .. } => vec![Watched::Proxy],
+        ExpectedState::Rest(_) | ExpectedState::Port(_) => vec![Watched::Outside],
+        ExpectedState::MemberKey { .. } | ExpectedState::Listed(_) => vec![Watched::Store],
+        ExpectedState::Command(_) | ExpectedState::Process { .. } => each(Watched::Node).collect(),
+        ExpectedState::Role(_) | ExpectedState::Inside { .. } => {
+            each(Watched::State).chain(each(Watched::Role)).collect()
+        }
+        ExpectedState::Replication { .. } => each(Watched::State)
+            .chain(evidence.last.holder().map(|leader| Watched::State(leader.to_owned())))
+            .collect(),
+    }
 }
 
 /// Checks that the condition was true of all selected nodes all the time.
@@ -93,15 +108,11 @@ fn throughout(
     };
     let expected = format!("{what} {}", stretch.in_words(extent));
     let to = evidence.first_effect(extent.to).max(extent.from);
-    match stay(evidence, condition, nodes, Extent { to, ..extent }) {
+    let sources = sources(evidence, condition, nodes);
+    match stay(evidence, condition, nodes, &sources, Extent { to, ..extent }) {
         Stay::NotSeen => not_seen(evidence, condition, nodes, expected, "was never seen"),
         Stay::SeenInPart => not_seen(evidence, condition, nodes, expected, "was not seen all the time"),
-        Stay::Whole
-            if is_stored(condition)
-                && let Some(unseen) = evidence.store_gaps.unseen(evidence, &expected, to) =>
-        {
-            unseen
-        }
+        Stay::Whole if let Some(unknown) = evidence.hidden(&sources, &expected, extent.from, to) => unknown,
         Stay::Whole if extent.to > evidence.end => Evaluation::too_early(evidence, expected, extent.to),
         Stay::Whole => Evaluation::met(true, expected, "true the whole time").at(evidence.seconds(extent.to)),
         Stay::Broken { at, shown } => evidence.seen_at(false, expected, &shown, at),
@@ -115,18 +126,27 @@ enum Stay {
     NotSeen,
 }
 
-fn stay(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String], extent: Extent) -> Stay {
+fn stay(
+    evidence: &Evidence<'_>,
+    condition: &NodeCondition,
+    nodes: &[String],
+    sources: &[Watched],
+    extent: Extent,
+) -> Stay {
     let mut view = View::default();
     let mut broken: Option<(BootInstant, String)> = None;
-    let (mut seen, mut unseen) = (false, false);
+    let (mut seen, mut unseen, mut unseen_since) = (false, false, None);
     let mut events = evidence.events.iter().peekable();
     while let Some(event) = events.next_if(|event| event.boot_ns <= extent.from) {
         view.take(event);
     }
     let mut at = extent.from;
     loop {
-        let so = condition.all(&evidence.start, &view, nodes);
-        (seen, unseen) = (seen || so.is_some(), unseen || so.is_none());
+        let known = condition.all(&evidence.start, &view, nodes);
+        seen |= known.is_some();
+        unseen_since = unseen_since.or(Some(at)).filter(|_| known.is_none());
+        // What was last seen before a gap may be out of date in it.
+        let so = known.filter(|_| !evidence.coverage.is_blind(sources, at));
         match so {
             Some(false) => {
                 broken.get_or_insert_with(|| (at, condition.shown_of(&view, nodes)));
@@ -137,6 +157,7 @@ fn stay(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String], ex
         // The state at `at` holds until the next event.
         let next = events.next_if(|event| event.boot_ns <= extent.to);
         let until = next.map_or(extent.to, |next| next.boot_ns);
+        unseen |= unseen_since.is_some_and(|since| until.since(since) >= RESOLUTION);
         let flicker = condition.flicker(&view, nodes);
         match broken {
             Some((at, shown)) if flicker.is_zero() || until.since(at) > flicker => {

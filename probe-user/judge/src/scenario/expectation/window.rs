@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use super::{Evaluation, Evidence, TimeOrigin, origin::Named};
-use crate::scenario::Expression;
+use super::{Evaluation, Evidence, ExpectationVerdict, TimeOrigin, gaps::Sighting, origin::Named};
+use crate::{record::RESOLUTION, scenario::Expression};
 use netsplit_model::{
     clock::BootInstant,
     document::{Reported, Table},
+    events::Watched,
 };
 
 /// The time in which an event must happen.
@@ -62,8 +63,40 @@ impl Window {
         Ok(Bounds { from, not_before, within: span(&self.within)? })
     }
 
-    /// Judges a moment; `None` is a moment that did not come; it fails only if the window was watched to its end.
+    /// Judges the first change of these things that was seen; `None` is one that was never seen. A gap leaves unknown what it can hide.
     pub(super) fn judge(
+        &self,
+        what: &str,
+        evidence: &Evidence<'_>,
+        bounds: Bounds,
+        of: &[Watched],
+        seen: Option<Sighting>,
+    ) -> Evaluation {
+        let plain = self.judge_moment(what, evidence, bounds, seen.map(|seen| seen.at));
+        let hidden = |to| evidence.hidden(of, &plain.expected, bounds.from, to);
+        let Some(seen) = seen else { return hidden(bounds.to()).unwrap_or(plain) };
+        let seen = Sighting { earliest: seen.earliest.max(bounds.from).min(seen.at), ..seen };
+        let at_earliest = self.judge_moment(what, evidence, bounds, Some(seen.earliest)).verdict;
+        let is_met = [at_earliest, plain.verdict] == [ExpectationVerdict::Pass; 2];
+        // Another change can have come and gone before this one.
+        let unknown = match (is_met, seen.earliest > bounds.to()) {
+            (true, _) => hidden(bounds.earliest()).filter(|_| self.not_before.is_some()),
+            (false, true) => hidden(bounds.to()),
+            (false, false) if seen.at < bounds.earliest() => None,
+            (false, false) => {
+                let between = format!("unknown: it happened {}", evidence.between(of, seen));
+                Some(Evaluation::unknown(&plain.expected, between))
+            }
+        };
+        match unknown {
+            Some(unknown) => unknown,
+            None if seen.at.since(seen.earliest) < RESOLUTION => plain,
+            None => Evaluation::met(is_met, plain.expected, evidence.between(of, seen)),
+        }
+    }
+
+    /// Judges a moment; `None` is a moment that did not come; it fails only if the window was watched to its end.
+    fn judge_moment(
         &self,
         what: &str,
         evidence: &Evidence<'_>,
@@ -99,15 +132,19 @@ impl Window {
         Evaluation::met(met, expected, observed).at(evidence.seconds(moment))
     }
 
-    /// Judges the first matching event. `moment` gets the window's beginning, and returns the time of that event.
+    /// Judges the first matching event of these things. `moment` gets the window's beginning, and returns the time of that event.
     pub(super) fn judge_first(
         &self,
         what: &str,
         evidence: &Evidence<'_>,
+        of: &[Watched],
         moment: impl FnOnce(BootInstant) -> Option<BootInstant>,
     ) -> Evaluation {
         match self.bounds(what, evidence) {
-            Ok(bounds) => self.judge(what, evidence, bounds, moment(evidence.first_effect(bounds.from))),
+            Ok(bounds) => {
+                let seen = moment(evidence.first_effect(bounds.from)).map(|at| evidence.sighting(of, at));
+                self.judge(what, evidence, bounds, of, seen)
+            }
             Err(evaluation) => evaluation,
         }
     }

@@ -4,45 +4,83 @@ use std::time::Duration;
 
 use super::{Evaluation, Evidence, ExpectationVerdict, Window, uninterrupted};
 use crate::{
-    record::{ClientHistory, History, TransitionKind, WRITE_PAUSE, as_app, ends_in_outage},
+    record::{
+        ClientHistory, History, TransitionKind, WRITE_PAUSE, app, as_app, at_most as hidden_outage, stops,
+    },
     scenario::Expression,
 };
 use netsplit_model::{
-    clients::BESIDE,
+    clients::{APP, BESIDE},
     clock::BootInstant,
     events::EventKind,
     policy::{Namer, Role},
 };
 
 /// Evaluates an expectation about writes for another client than `app`. In the name of a client beside a node, a role can stand for the node.
-/// `*` stands for the client with the longest outage, and for the lost writes of all.
+/// `*` stands for each client that has outages, and for the lost writes of all.
 pub(super) fn of_client(
     evidence: &Evidence<'_>,
     name: &str,
+    is_about_losses: bool,
     evaluate: impl Fn(&Evidence<'_>) -> Evaluation,
 ) -> Evaluation {
     let role = name.strip_prefix(BESIDE).and_then(|word| Role::known(word, Namer::Action));
     let node = role.and_then(|role| evidence.nodes_of(&role).pop());
     let name = node.map_or_else(|| name.to_owned(), |node| format!("{BESIDE}{node}"));
+    let zero = evidence.zero.map(|zero| zero.at).unwrap_or_default();
     let history = evidence.zero.map(|zero| History::of(&evidence.events, zero)).unwrap_or_default();
-    let writers =
-        history.clients.iter().filter(|it| !it.writes.is_empty() && (name == "*" || it.name == name));
-    let longest = |client: &&ClientHistory| {
-        (!client.is_beside(), client.waits().iter().map(|(_, wait)| wait.length()).max())
-    };
-    let found = match writers.clone().max_by_key(longest) {
-        Some(client) => {
-            let events = as_app(&evidence.events, client);
-            let mut own = Evidence::new(&events, evidence.scope.timings);
+    let writers: Vec<_> = history
+        .clients
+        .iter()
+        .filter(|it| !it.writes.is_empty() && (name == "*" || it.name == name))
+        .collect();
+    let of = |client: &ClientHistory| {
+        let events = as_app(&evidence.events, client);
+        let mut own = Evidence::new(&events, evidence.scope.timings);
+        if is_about_losses {
             own.metrics.writes_acknowledged =
-                Some(writers.clone().map(|it| it.acknowledged().count() as u64).sum());
-            own.metrics.writes_lost = writers.map(|it| Some(history.lost_by(it)?.len() as u64)).sum();
-            evaluate(&own)
+                Some(writers.iter().map(|it| it.acknowledged().count() as u64).sum());
+            own.metrics.writes_lost = writers.iter().map(|it| Some(history.lost_by(it)?.len() as u64)).sum();
+            own.hidden_losses = writers.iter().find_map(|it| history.hides_losses(it, zero));
         }
+        evaluate(&own)
+    };
+    let with_outages = writers.iter().copied().filter(|it| name != "*" || has_outages(it, &history, zero));
+    let longest =
+        with_outages.clone().max_by_key(|client| client.waits().iter().map(|(_, wait)| wait.length()).max());
+    let found = match longest.or(writers.first().copied()) {
         None => Evaluation::unknown(evaluate(evidence).expected, "this client did not write"),
+        Some(client) => {
+            let mut found = (client, of(client));
+            // A gap of another client can hide a longer outage.
+            for other in with_outages.filter(|it| it.unseen.is_some() && !is_about_losses) {
+                if found.1.verdict == ExpectationVerdict::Pass {
+                    let evaluation = of(other);
+                    found = if evaluation.verdict == ExpectationVerdict::Error {
+                        (other, evaluation)
+                    } else {
+                        found
+                    };
+                }
+            }
+            let (client, found) = found;
+            let is_named = name == "*" && !is_about_losses && found.verdict != ExpectationVerdict::Pass;
+            let observed =
+                if is_named { format!("{}: {}", client.name, found.observed) } else { found.observed };
+            Evaluation { observed, ..found }
+        }
     };
     let name = if name == "*" { "all clients" } else { &name };
     Evaluation { expected: format!("{name}: {}", found.expected), ..found }
+}
+
+/// Returns whether a time without an acknowledgement is an outage of this client. It is none for a client beside a node if only the leader
+/// takes writes, and the lead has moved.
+fn has_outages(client: &ClientHistory, history: &History, zero: BootInstant) -> bool {
+    let wrote_before =
+        |it: &ClientHistory| it.is_beside() && it.acknowledged().any(|write| write.end <= zero);
+    let all_take_writes = || history.clients.iter().filter(|it| wrote_before(it)).count() > 1;
+    !client.is_beside() || wrote_before(client) && (history.last_takeover.is_none() || all_take_writes())
 }
 
 /// How long the client can take to give up a write, if it tries several hosts.
@@ -77,15 +115,16 @@ fn at_most_for(evidence: &Evidence<'_>, at_most: &Expression) -> Evaluation {
     };
     let at_most = limit.as_secs_f64();
     let expected = format!("{what} {at_most:.1} s");
-    if evidence.metrics.writes_acknowledged.is_none() {
-        return no_writes(&expected);
+    if let Some(unknown) = no_writes(evidence, &expected) {
+        return unknown;
     }
-    match evidence.metrics.write_outage_longest_s {
+    let is_open = stops(&evidence.events, &evidence.coverage).last().is_some_and(|stop| stop.end.is_none());
+    let found = match evidence.metrics.write_outage_longest_s {
         None => Evaluation::met(true, expected, never_stopped()),
         Some(longest) => {
             let observed = format!("longest outage: {longest:.1} s");
             let open = format!("{observed}, and clients still could not write when the run ended");
-            match (ends_in_outage(&evidence.events), longest <= at_most) {
+            match (is_open, longest <= at_most) {
                 (false, is_short) => Evaluation::met(is_short, expected, observed),
                 (true, false) => Evaluation::met(false, expected, open),
                 (true, true) => {
@@ -97,6 +136,30 @@ fn at_most_for(evidence: &Evidence<'_>, at_most: &Expression) -> Evaluation {
             }
             .at(evidence.metrics.writes_back_s.or(evidence.metrics.writes_stopped_s))
         }
+    };
+    unless_longer_hidden(evidence, limit, found)
+}
+
+/// Takes back that no outage was longer than the limit, if a gap of the client can hide one.
+fn unless_longer_hidden(evidence: &Evidence<'_>, limit: Duration, found: Evaluation) -> Evaluation {
+    let has_gaps = evidence.coverage.gaps(&app()).next().is_some();
+    let Some(zero) = evidence.zero.filter(|_| has_gaps && found.verdict == ExpectationVerdict::Pass) else {
+        return found;
+    };
+    let history = History::of(&evidence.events, zero);
+    match history.client(APP).and_then(|client| hidden_outage(client, zero.at)) {
+        Some((most, gap)) if most.is_none_or(|most| most > limit.max(WRITE_PAUSE)) => {
+            let short = || {
+                Evaluation::unknown(
+                    &found.expected,
+                    format!("unknown: the client was not seen all the time: {}", gap.why),
+                )
+            };
+            evidence
+                .hidden(&app(), &found.expected, gap.since, gap.end().min(evidence.end))
+                .unwrap_or_else(short)
+        }
+        _ => found,
     }
 }
 
@@ -109,12 +172,9 @@ pub(super) fn back(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     {
         // A cut that was not reverted can still stop them.
         let open_until = found.open_until.filter(|_| evidence.first_cut > evidence.revert);
-        return Evaluation {
-            verdict: ExpectationVerdict::Pass,
-            observed: never_stopped(),
-            open_until,
-            ..found
-        };
+        let never =
+            Evaluation { verdict: ExpectationVerdict::Pass, observed: never_stopped(), open_until, ..found };
+        return evidence.unless_hidden(&app(), never);
     }
     found
 }
@@ -122,11 +182,11 @@ pub(super) fn back(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
 /// Checks that writes never stopped.
 pub(super) fn go_on(evidence: &Evidence<'_>) -> Evaluation {
     let expected = "writes go on throughout";
-    if evidence.metrics.writes_acknowledged.is_none() {
-        return no_writes(expected);
+    if let Some(unknown) = no_writes(evidence, expected) {
+        return unknown;
     }
     match evidence.metrics.writes_stopped_s {
-        None => Evaluation::met(true, expected, never_stopped()),
+        None => unless_longer_hidden(evidence, WRITE_PAUSE, Evaluation::met(true, expected, never_stopped())),
         Some(at_s) => {
             let longest = evidence.metrics.write_outage_longest_s.unwrap_or_default();
             Evaluation::met(false, expected, format!("none was acknowledged for {longest:.1} s"))
@@ -145,6 +205,13 @@ pub(super) fn lost(evidence: &Evidence<'_>, at_least: u64, at_most: Option<u64>)
     };
     match evidence.metrics.writes_lost {
         None => Evaluation::unknown(expected, "the rows were not read back after the run"),
+        // The real number can only be larger.
+        Some(lost)
+            if at_most.map_or(lost < at_least, |most| lost <= most)
+                && let Some(why) = hidden_losses(evidence) =>
+        {
+            Evaluation::unknown(expected, format!("unknown: at least {lost} lost; {why}"))
+        }
         Some(lost) => {
             let written = evidence.metrics.writes_acknowledged.unwrap_or_default();
             let read_back = evidence.events.iter().rev().find(|event| event.kind() == EventKind::RowsFound);
@@ -158,11 +225,19 @@ pub(super) fn lost(evidence: &Evidence<'_>, at_least: u64, at_most: Option<u64>)
     }
 }
 
+fn hidden_losses(evidence: &Evidence<'_>) -> Option<String> {
+    evidence.hidden_losses.clone().or_else(|| {
+        let zero = evidence.zero.filter(|_| evidence.coverage.gaps(&app()).next().is_some())?;
+        let history = History::of(&evidence.events, zero);
+        history.hides_losses(history.client(APP)?, zero.at)
+    })
+}
+
 fn timed(evidence: &Evidence<'_>, window: &Window, expected: &str, what: TransitionKind) -> Evaluation {
-    if evidence.metrics.writes_acknowledged.is_none() {
-        return no_writes(expected);
+    if let Some(unknown) = no_writes(evidence, expected) {
+        return unknown;
     }
-    window.judge_first(expected, evidence, |from| {
+    window.judge_first(expected, evidence, &app(), |from| {
         // An attempt that meets the cut began a moment before its packet did. So an outage that lasts beyond the window's
         // beginning belongs to the window.
         let stopped = |at_s: Option<f64>| {
@@ -191,6 +266,11 @@ fn never_stopped() -> String {
     format!("no pause of writes reached {} s", WRITE_PAUSE.as_secs())
 }
 
-fn no_writes(expected: &str) -> Evaluation {
-    Evaluation::unknown(expected, "no client wrote")
+/// Returns the evaluation for a client that never had an acknowledgement. Its writes can neither stop nor go on.
+fn no_writes(evidence: &Evidence<'_>, expected: &str) -> Option<Evaluation> {
+    match evidence.metrics.writes_acknowledged {
+        None => Some(Evaluation::unknown(expected, "no client wrote")),
+        Some(0) => Some(Evaluation::unknown(expected, "no write of the client was acknowledged")),
+        Some(_) => None,
+    }
 }

@@ -87,7 +87,7 @@ fn the_environment_stands_once_with_its_settings_and_its_differences() {
         let on = result.environment.as_mut().expect("an environment");
         let clock = ClockOffset { ahead_us, error_us: 5 };
         on.hosts.insert("ssh:db1".to_owned(), HostSeen { kernel: "6.1.7".to_owned(), clock, through: None });
-        on.accept = Some(Accept { because: Some(id.to_owned()), ..Accept::default() });
+        on.accept.insert(Accept::default()).because = Some(id.to_owned());
         (on.patroni.failsafe, on.patroni.local) = (Some(id != "a"), Some(LocalConnection::Socket));
         result
     };

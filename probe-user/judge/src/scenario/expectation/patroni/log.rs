@@ -10,7 +10,7 @@ use crate::{
 };
 use netsplit_model::{
     clock::BootInstant,
-    events::{Environment, Event, LogEntry, Trouble, UNREAD_LOG},
+    events::{Environment, Event, LogEntry, Watched},
     policy::Role,
     visible::in_short,
 };
@@ -58,7 +58,9 @@ fn search(evidence: &Evidence<'_>, logged: &Logged, window: Option<&Window>) -> 
     };
     let what = format!("the log of {} has {}", nodes.join(" or "), logged.entry());
     if let Some(window) = window {
-        return window.judge_first(&what, evidence, |from| Some(logged.first(evidence, from)?.0.boot_ns));
+        return window.judge_first(&what, evidence, &logs_of(evidence, &logged.node), |from| {
+            Some(logged.first(evidence, from)?.0.boot_ns)
+        });
     }
     match logged.first(evidence, from) {
         Some((event, _)) => found(evidence, true, what, event, None),
@@ -92,13 +94,13 @@ fn hidden(evidence: &Evidence<'_>, level: Option<&str>) -> Option<String> {
 
 /// Returns why a part of a node's log is not in the record, if one is not.
 fn gap(evidence: &Evidence<'_>, node: &Role) -> Option<String> {
-    evidence.nodes_of(node).into_iter().find_map(|name| {
-        let of_node = evidence.events.iter().rev().filter(|event| event.node.as_ref() == Some(&name));
-        let since_whole = of_node.take_while(|event| event.after() != Some(&LogEntry::default()));
-        let why =
-            since_whole.filter_map(|event| event.after::<Trouble>()?.0.strip_prefix(UNREAD_LOG)).last()?;
-        Some(format!("unknown: the log of {name} was not read completely: {why}"))
-    })
+    let zero = evidence.zero?.at;
+    let gap = evidence.coverage.hiding(&logs_of(evidence, node), zero, BootInstant { ns: u64::MAX })?;
+    Some(format!("unknown: {} was not read completely: {}", gap.of, gap.why))
+}
+
+fn logs_of(evidence: &Evidence<'_>, node: &Role) -> Vec<Watched> {
+    evidence.nodes_of(node).into_iter().map(Watched::Log).collect()
 }
 
 /// Returns why it is unknown whether Patroni wrote an entry with this text: a part of the log is missing, or a line has the text, but
@@ -193,9 +195,11 @@ pub(in crate::scenario::expectation) fn tracebacks(
     }
     let first = of(true).next();
     match (benign, first, window) {
-        (Benign::Expected, _, Some(window)) => window.judge_first(&expected, evidence, |from| {
-            of(true).map(|(event, _)| event.boot_ns).find(|at| *at >= from)
-        }),
+        (Benign::Expected, _, Some(window)) => {
+            window.judge_first(&expected, evidence, &logs_of(evidence, node), |from| {
+                of(true).map(|(event, _)| event.boot_ns).find(|at| *at >= from)
+            })
+        }
         (Benign::Expected, Some(first), None) => evaluation(true, first, expected),
         (Benign::None, Some(first), _) => evaluation(false, first, expected),
         (Benign::Expected, None, None) => Evaluation::met(false, expected, "the log has no such traceback"),

@@ -1,0 +1,239 @@
+//! Reads the gaps from the events of a run. Each way in which a source says that it does not see something has its arm here.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use super::{Coverage, Unseen};
+use crate::record::Write;
+use netsplit_model::{
+    clients::{APP, ClientPlan, Counts, Does, Session},
+    clock::BootInstant,
+    events::{
+        Checkpoint, EtcdState, Event, GapCause, InsideState, LogEntry, LostAgent, NodeRole, Observation,
+        Payload, UNREAD_LOG, UNSEEN_LEADER, Watched, Writable,
+    },
+};
+
+/// A client that counts begins a write at least once a second. One that begins none for this long does not work.
+const SILENCE: Duration = Duration::from_secs(3);
+
+/// etcd needs about this long to elect its own leader. A shorter gap of the store is ignored.
+const ELECTION: Duration = Duration::from_secs(3);
+
+/// What ends a gap.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Ends {
+    /// The next state that its source reports.
+    WithState,
+    /// A `seen-again` event.
+    WhenSaid,
+}
+
+/// What the events so far leave open.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Reader {
+    /// The places of the gaps that are not over.
+    open: BTreeMap<(Watched, Ends), usize>,
+    /// Since when etcd does not answer, or when Patroni has last said in its place who leads.
+    without_etcd: Option<BootInstant>,
+    plans: Vec<ClientPlan>,
+    /// The words of the last lost connection.
+    lost: Option<String>,
+    /// The end of the last write of each session that counts.
+    last_writes: BTreeMap<(String, Session), BootInstant>,
+    /// Whether the run has seen these sessions write steadily. Only then is their silence a gap.
+    has_baseline: bool,
+    /// When the run began to end its clients.
+    end: Option<BootInstant>,
+}
+
+impl Coverage {
+    /// Processes one event. Events must come in order.
+    pub(in crate::record) fn take(&mut self, event: &Event) {
+        let at = event.boot_ns;
+        let node = || event.node.clone().unwrap_or_default();
+        match &event.observation {
+            Observation::Gap(gap) => {
+                let gap = &gap.after;
+                for of in &gap.of {
+                    let caught_up = gap.cause == GapCause::Stall && matches!(of, Watched::Log(_));
+                    let (of, why) = (of.clone(), gap.why.clone());
+                    let unseen = Unseen { of, since: at, until: gap.until, cause: gap.cause, why, caught_up };
+                    self.add(unseen, Ends::WhenSaid);
+                }
+            }
+            Observation::SeenAgain(seen) => {
+                for of in &seen.after.of {
+                    self.close(of.clone(), Ends::WhenSaid, at);
+                }
+            }
+            Observation::LostAgent(lost) => self.lose_clients(&lost.after, at),
+            Observation::Inside(inside) => {
+                let why = match &inside.after {
+                    InsideState::Unseen { unseen } => Some(unseen.clone()),
+                    InsideState::Refuses(words) => Some(format!("it refuses netsplit's session: {words}")),
+                    InsideState::Answers(_) | InsideState::Silent => None,
+                };
+                self.state(Watched::State(node()), why.as_deref(), at);
+            }
+            Observation::Role(role) => {
+                let why = if let NodeRole::Unknown(why) = &role.after { Some(why.as_str()) } else { None };
+                self.state(Watched::Role(node()), why, at);
+            }
+            Observation::Writable(is) => {
+                let why = if let Writable::Unknown(why) = &is.after { Some(why.as_str()) } else { None };
+                self.state(Watched::Writable(node()), why, at);
+            }
+            Observation::Addresses(held) => {
+                let lost = self.reader.lost.clone().unwrap_or_else(|| "they cannot be read".to_owned());
+                self.state(Watched::Addresses(node()), held.after.is_none().then_some(&*lost), at);
+            }
+            Observation::KubernetesUnseen(unseen) => match &event.node {
+                Some(node) => self.state(Watched::Pod(node.clone()), Some(&unseen.after.why), at),
+                None if unseen.after.writes => self.state(Watched::Service, Some(&unseen.after.why), at),
+                None => {}
+            },
+            Observation::Pod(_) => self.state(Watched::Pod(node()), None, at),
+            Observation::Service(service) if service.after.writes => self.state(Watched::Service, None, at),
+            Observation::Trouble(said) if let Some(why) = said.after.0.strip_prefix(UNREAD_LOG) => {
+                self.state(Watched::Log(node()), Some(why), at);
+            }
+            Observation::Log(entry) if entry.after == LogEntry::default() => {
+                if let Some(gap) = self.close(Watched::Log(node()), Ends::WithState, at) {
+                    gap.caught_up = true;
+                }
+            }
+            Observation::Client(plan) => self.reader.plans.push(plan.after.clone()),
+            Observation::Checkpoint(point) => match point.after {
+                Checkpoint::Baseline => self.reader.has_baseline = true,
+                Checkpoint::End => self.reader.end = Some(at),
+                _ => {}
+            },
+            Observation::Write(write) => self.write(APP, &Write::of(event, &write.after, Session::Kept)),
+            Observation::ClientWrite(named) => {
+                self.write(&named.after.client, &Write::of(event, &named.after.write, named.after.session));
+            }
+            Observation::ClientRead(read) => {
+                self.close(Watched::Client(read.after.client.clone()), Ends::WithState, at);
+            }
+            _ => self.take_store(event),
+        }
+    }
+
+    /// Adds the sessions that fell silent, and stayed so until the run ended its clients.
+    pub(super) fn finish(&mut self) {
+        let Some(end) = self.reader.end else { return };
+        for ((client, _), last) in std::mem::take(&mut self.reader.last_writes) {
+            if end.since(last) > SILENCE {
+                self.silence(&client, last, None);
+            }
+        }
+    }
+
+    /// Follows the configuration store. Patroni can answer from an old copy of it. So what etcd adds when it is back is late, too.
+    fn take_store(&mut self, event: &Event) {
+        let at = event.boot_ns;
+        let gap = |since, until: Option<BootInstant>| Unseen {
+            of: Watched::Store,
+            since,
+            until,
+            cause: GapCause::NoAnswer,
+            why: "it did not answer".to_owned(),
+            caught_up: until.is_some(),
+        };
+        let by_etcd = match &event.observation {
+            Observation::Trouble(said) if said.after.0 == UNSEEN_LEADER => {
+                return self.add(gap(self.reader.without_etcd.unwrap_or(at), None), Ends::WithState);
+            }
+            Observation::EtcdReachable(etcd) if etcd.after != EtcdState::Reachable => {
+                self.reader.without_etcd.get_or_insert(at);
+                return;
+            }
+            Observation::EtcdReachable(_) => self.reader.without_etcd.take(),
+            Observation::LeaderKey(_) => {
+                self.reader.without_etcd = self.reader.without_etcd.map(|_| at);
+                None
+            }
+            _ => return,
+        };
+        match self.close(Watched::Store, Ends::WithState, at) {
+            Some(closed) => closed.caught_up = true,
+            None => {
+                let long = by_etcd.filter(|since| at.since(*since) > ELECTION);
+                self.gaps.extend(long.map(|since| gap(since, Some(at))));
+            }
+        }
+    }
+
+    /// Takes a state of one thing. `why` is the reason if the state is unknown.
+    fn state(&mut self, of: Watched, why: Option<&str>, at: BootInstant) {
+        let Some(why) = why else { return drop(self.close(of, Ends::WithState, at)) };
+        let is_lost = self.reader.lost.as_deref() == Some(why);
+        let cause = if is_lost { GapCause::Connection } else { GapCause::NoAnswer };
+        if self.reader.open.get(&(of.clone(), Ends::WithState)).is_some_and(|it| self.gaps[*it].why != why) {
+            self.close(of.clone(), Ends::WithState, at);
+        }
+        self.add(
+            Unseen { of, since: at, until: None, cause, why: why.to_owned(), caught_up: false },
+            Ends::WithState,
+        );
+    }
+
+    /// Opens a gap for each client on the host. Its next operation ends that.
+    fn lose_clients(&mut self, lost: &LostAgent, at: BootInstant) {
+        let elsewhere = || self.reader.plans.iter().filter(|plan| !plan.from.is_here());
+        let there =
+            elsewhere().filter(|plan| plan.from.host_name() == lost.host).map(|plan| plan.name.clone());
+        let has_app = lost.observer && elsewhere().all(|plan| plan.name != APP);
+        let names: Vec<_> = there.chain(has_app.then(|| APP.to_owned())).collect();
+        let why = lost.in_words();
+        self.reader.lost = Some(why.clone());
+        for name in names {
+            self.state(Watched::Client(name), Some(&why), at);
+        }
+    }
+
+    fn write(&mut self, client: &str, write: &Write) {
+        if !self.reader.open.is_empty() {
+            self.close(Watched::Client(client.to_owned()), Ends::WithState, write.begin);
+        }
+        let counts = |plan: &ClientPlan| plan.counts == Counts::Always && plan.does == Does::Write;
+        if client != APP && !self.reader.plans.iter().any(|plan| plan.name == client && counts(plan)) {
+            return;
+        }
+        let last = self.reader.last_writes.insert((client.to_owned(), write.session), write.end);
+        if let Some(last) = last.filter(|last| write.begin.since(*last) > SILENCE) {
+            self.silence(client, last, Some(write.begin));
+        }
+    }
+
+    /// Adds a time in which a client began no write, unless another gap explains it.
+    fn silence(&mut self, client: &str, since: BootInstant, until: Option<BootInstant>) {
+        let (of, why) = (Watched::Client(client.to_owned()), format!("the client {client} began no write"));
+        let gap = Unseen { of, since, until, cause: GapCause::Client, why, caught_up: false };
+        let explains = |other: &Unseen| {
+            other.of == gap.of
+                && other.since <= since + super::RESOLUTION
+                && gap.end() <= other.end() + super::RESOLUTION
+        };
+        if self.reader.has_baseline && !self.gaps.iter().any(explains) {
+            self.gaps.push(gap);
+        }
+    }
+
+    fn add(&mut self, gap: Unseen, ends: Ends) {
+        if gap.until.is_none() {
+            let key = (gap.of.clone(), ends);
+            if self.reader.open.contains_key(&key) {
+                return;
+            }
+            self.reader.open.insert(key, self.gaps.len());
+        }
+        self.gaps.push(gap);
+    }
+
+    fn close(&mut self, of: Watched, ends: Ends, at: BootInstant) -> Option<&mut Unseen> {
+        let gap = &mut self.gaps[self.reader.open.remove(&(of, ends))?];
+        gap.until = Some(at.max(gap.since));
+        Some(gap)
+    }
+}

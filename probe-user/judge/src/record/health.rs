@@ -1,0 +1,83 @@
+//! When the cluster became healthy after all was put back. The runner waits by this, and the verdict says it.
+
+use std::time::Duration;
+
+use super::{Coverage, Unseen, View, app, lacks_now, stops};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{Checkpoint, Event, NodeRole, Reverted, StepMark, Watched},
+};
+
+/// A cluster has recovered when it has stayed healthy for this long. It may react to the end of a fault only a moment later.
+const SETTLE: Duration = Duration::from_secs(2);
+
+/// The state of the cluster at one moment after all was put back.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Health {
+    /// It has been healthy since this moment. If a gap came before that, it may have been so since `earliest`.
+    Since { at: BootInstant, earliest: BootInstant },
+    /// It looks healthy, but has not stayed so yet.
+    Unsettled,
+    /// It lacks these things.
+    Lacks(Vec<String>),
+    /// netsplit does not see this part of it.
+    Unseen(Unseen),
+}
+
+/// Returns when the last cut was reverted, or the last action done or undone.
+pub(crate) fn put_back(ordered: &[&Event]) -> Option<BootInstant> {
+    let changes = |event: &&&Event| {
+        event.after::<Reverted>().is_some()
+            || event.after::<StepMark>().is_some_and(|mark| mark.action.is_some())
+    };
+    ordered.iter().rfind(changes).map(|event| event.boot_ns)
+}
+
+/// Returns when the run has checked something.
+pub(crate) fn checkpoint(ordered: &[&Event], which: Checkpoint) -> Option<BootInstant> {
+    ordered.iter().find(|event| event.after() == Some(&which)).map(|event| event.boot_ns)
+}
+
+/// Returns the health of the cluster of these nodes at `now`, counted from the moment `from`.
+pub(crate) fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootInstant) -> Health {
+    let ordered = &ordered[..ordered.partition_point(|event| event.boot_ns <= now)];
+    let coverage = Coverage::of(ordered);
+    let of_nodes =
+        nodes.iter().flat_map(|node| [Watched::State((*node).to_owned()), Watched::Role((*node).to_owned())]);
+    let sources: Vec<_> = of_nodes.chain([Watched::Store, Watched::Proxy]).collect();
+    // What was not watched before the first fault either is no part of this cluster's health.
+    let baseline = checkpoint(ordered, Checkpoint::Baseline).unwrap_or_default();
+    let gaps = || coverage.gaps(&sources).filter(|gap| gap.since > baseline && !gap.caught_up);
+    if let Some(gap) = gaps().find(|gap| gap.end() >= now && gap.of != Watched::Store) {
+        return Health::Unseen(gap.clone());
+    }
+    let lacks = lacks_now(ordered, nodes);
+    if !lacks.is_empty() {
+        return Health::Lacks(lacks);
+    }
+    let (mut view, mut since, mut was_healthy) = (View::default(), from, false);
+    for event in ordered.iter().filter(|event| View::holds(event.kind())) {
+        // A role that is unknown for a moment is no change of the cluster.
+        if event.after().is_some_and(|role| matches!(role, NodeRole::Unknown(_))) {
+            continue;
+        }
+        if event.boot_ns > from && since == from && !was_healthy {
+            was_healthy = view.healthy(nodes);
+        }
+        view.take(event);
+        if event.boot_ns > from {
+            let is_healthy = view.healthy(nodes);
+            if !was_healthy || !is_healthy {
+                since = event.boot_ns;
+            }
+            was_healthy = is_healthy;
+        }
+    }
+    let written = stops(ordered, &coverage).last().and_then(|stop| stop.end);
+    let seen = gaps().filter(|gap| gap.is_long()).filter_map(|gap| gap.until);
+    let at = seen.chain(written).fold(since, BootInstant::max);
+    if now.since(at) < SETTLE {
+        return Health::Unsettled;
+    }
+    Health::Since { at, earliest: coverage.earliest(&[&sources[..], &app()].concat(), at).max(from) }
+}

@@ -1,0 +1,63 @@
+//! What a run checks before its first fault, and after it has put everything back.
+
+use std::time::Duration;
+
+use super::{
+    attempt::{Attempt, EarlyEnd, event, patience},
+    live::RunNotice,
+};
+use crate::record::{Health, health, in_order, lacks_for_a_fault, put_back};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{Checkpoint, Environment, Event},
+};
+
+/// A run says what it waits for only after this time.
+const QUIET: Duration = Duration::from_secs(5);
+
+/// How long a run still watches a cluster that became healthy just before its limit.
+const LAST_LOOK: Duration = Duration::from_secs(4);
+
+impl Attempt<'_> {
+    /// Waits until a fault may begin: the cluster is healthy, every node has what the clients need, and the clients write steadily.
+    pub(super) fn check_baseline(&mut self) -> Result<(), EarlyEnd> {
+        let (nodes, patience) = (self.inventory.names(), patience(self.inventory));
+        let lacks = |events: &[Event]| lacks_for_a_fault(&in_order(events), &nodes, BootInstant::now());
+        let mut holds = self.wait(QUIET.min(patience), |events| lacks(events).is_empty())?;
+        if !holds {
+            let what = format!("waiting for a steady cluster: {}", lacks(&self.live.events).join("; "));
+            self.progress.notice(RunNotice::Waiting(&what));
+            holds = self.wait(patience.saturating_sub(QUIET), |events| lacks(events).is_empty())?;
+        }
+        if !holds {
+            let lacks = lacks(&self.live.events).join("; ");
+            let seconds = patience.as_secs();
+            return Err(EarlyEnd::Failed(format!(
+                "the cluster was not steady within {seconds} s, so no fault began: {lacks}"
+            )));
+        }
+        self.sink.send(event(Checkpoint::Baseline));
+        Ok(())
+    }
+
+    /// Waits until the cluster is healthy, as long as `[accept]` allows. The verdict judges the result.
+    pub(super) fn wait_for_recovery(&mut self) -> Result<(), EarlyEnd> {
+        let environment = self.live.events.iter().find_map(Event::after::<Environment>);
+        let limit = environment.and_then(Environment::recovery);
+        let Some(limit) = limit else { return Ok(()) };
+        let from = put_back(&in_order(&self.live.events)).unwrap_or_else(BootInstant::now);
+        let nodes = self.inventory.names();
+        let state = |events: &[Event]| health(&in_order(events), &nodes, from, BootInstant::now());
+        let is_healthy = |events: &[Event]| matches!(state(events), Health::Since { .. });
+        if !is_healthy(&self.live.events) {
+            let left = (from + limit).since(BootInstant::now());
+            let what =
+                format!("waiting for a healthy cluster, for at most {:.0} s", left.as_secs_f64().ceil());
+            self.progress.notice(RunNotice::Waiting(&what));
+            if !self.wait(left, is_healthy)? {
+                self.wait(LAST_LOOK, |events| state(events) != Health::Unsettled)?;
+            }
+        }
+        Ok(())
+    }
+}

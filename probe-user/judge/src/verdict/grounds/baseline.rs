@@ -1,0 +1,44 @@
+//! Whether the first fault met a steady cluster.
+
+use super::Ground;
+use crate::{
+    record::{Accepted, History, WRITE_PAUSE, Zero, ZeroFrom, checkpoint, first_action},
+    scenario::Evidence,
+};
+use netsplit_model::{clients::Counts, clock::in_seconds, events::Checkpoint};
+
+pub(super) fn of(evidence: &Evidence<'_>, history: &History, zero: Zero, error: Option<&str>) -> Ground {
+    if checkpoint(&evidence.events, Checkpoint::Baseline).is_none() {
+        return match error {
+            Some(error) if zero.from == ZeroFrom::Start && error != super::super::INTERRUPTED => {
+                Ground::new(Accepted::No, error)
+            }
+            _ => Ground::default(),
+        };
+    }
+    // A cut needs a moment after the runner's check.
+    let fault = evidence
+        .first_cut
+        .into_iter()
+        .chain(first_action(evidence.events.iter().copied()))
+        .fold(zero.at, Ord::min);
+    let counted = history.clients.iter().filter(|client| client.counts() == Counts::Always);
+    let mut waits =
+        counted.flat_map(|client| client.waits().into_iter().map(move |(_, wait)| (&client.name, wait)));
+    match waits.find(|(_, wait)| fault.since(wait.begin) >= WRITE_PAUSE && wait.seen_until > fault) {
+        Some((name, wait)) => {
+            let before = in_seconds(fault.seconds_after(wait.begin));
+            let said = format!(
+                "the client `{name}` had not written for {before} when the first fault began, so its outage is not that of the fault. Run \
+                 the scenario again"
+            );
+            Ground::new(Accepted::No, said)
+        }
+        None if history.clients.is_empty() => {
+            Ground::new(Accepted::Yes, "the cluster lacked nothing that netsplit watches")
+        }
+        None => {
+            Ground::new(Accepted::Yes, "the cluster was healthy, and each client that counts wrote steadily")
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! The gaps of a run, as its result lists them.
+
+use super::{GapRecord, Ground};
+use crate::{
+    record::{Accepted, RESOLUTION, Zero, checkpoint},
+    scenario::Evidence,
+};
+use netsplit_model::{
+    clock::in_seconds,
+    events::{Checkpoint, GapCause, Watched},
+};
+
+/// The number of reasons that the words name.
+const MOST_REASONS: usize = 3;
+
+/// Returns the gaps in order. Those with the same reason and beginning are one.
+pub(super) fn gaps(evidence: &Evidence<'_>, zero: Zero) -> Vec<GapRecord> {
+    let from = checkpoint(&evidence.events, Checkpoint::Baseline).unwrap_or(zero.at);
+    let to = checkpoint(&evidence.events, Checkpoint::End).unwrap_or(evidence.end);
+    let all = evidence.coverage.all().iter().filter(|gap| gap.overlaps(from, to));
+    let mut all: Vec<_> = all
+        .filter(|gap| gap.cause == GapCause::Stall || gap.end().min(to).since(gap.since) >= RESOLUTION)
+        .collect();
+    all.sort_by_key(|gap| (gap.since, &gap.why));
+    let each = all.chunk_by(|one, next| (one.since, &one.why) == (next.since, &next.why)).map(|same| {
+        let mut of: Vec<Watched> = same.iter().map(|gap| gap.of.clone()).collect();
+        of.sort();
+        of.dedup_by(|part, whole| whole.covers(part));
+        let whole: Vec<_> = of.iter().filter(|it| matches!(it, Watched::Node(_))).cloned().collect();
+        of.retain(|part| whole.iter().all(|whole| whole == part || !whole.covers(part)));
+        let until = same.iter().map(|gap| gap.end()).max().filter(|until| until.ns != u64::MAX);
+        let (from_s, to_s) = (zero.seconds(same[0].since), until.map(|until| zero.seconds(until)));
+        GapRecord { of, from_s, to_s, cause: same[0].cause, why: same[0].why.clone() }
+    });
+    each.collect()
+}
+
+pub(super) fn of(gaps: &[GapRecord]) -> Ground {
+    let mut reasons: Vec<Vec<&GapRecord>> = Vec::new();
+    for gap in gaps {
+        match reasons
+            .iter_mut()
+            .find(|same| same[0].why == gap.why && (gap.cause != GapCause::NoAnswer || same[0].of == gap.of))
+        {
+            Some(same) => same.push(gap),
+            None => reasons.push(vec![gap]),
+        }
+    }
+    if reasons.is_empty() {
+        return Ground::new(Accepted::Yes, "no observer and no client had a gap");
+    }
+    let mut said: Vec<_> = reasons.iter().take(MOST_REASONS).map(|same| in_words(same)).collect();
+    said.extend((reasons.len() > MOST_REASONS).then(|| format!("and {} more", reasons.len() - MOST_REASONS)));
+    let is_long = gaps.iter().any(|gap| length(gap) >= RESOLUTION.as_secs_f64());
+    Ground::new(if is_long { Accepted::Unknown } else { Accepted::Yes }, said.join("; "))
+}
+
+fn length(gap: &GapRecord) -> f64 {
+    gap.to_s.map_or(f64::INFINITY, |to_s| to_s - gap.from_s)
+}
+
+/// Describes the gaps with one reason.
+fn in_words(same: &[&GapRecord]) -> String {
+    let first = same[0];
+    let when = match (same, same.iter().find(|gap| gap.to_s.is_none())) {
+        (_, Some(open)) => format!("from {} on", in_seconds(open.from_s)),
+        ([one], None) => {
+            format!("from {} to {}", in_seconds(one.from_s), in_seconds(one.to_s.unwrap_or_default()))
+        }
+        (all, None) => {
+            format!("{} times, {} in all", all.len(), in_seconds(all.iter().map(|gap| length(gap)).sum()))
+        }
+    };
+    match &first.of[..] {
+        [one] if first.cause == GapCause::NoAnswer => format!("{one} was not seen ({when}): {}", first.why),
+        _ => format!("{} ({when})", first.why),
+    }
+}

@@ -1,0 +1,104 @@
+//! The four grounds that a run rests on. A laboratory checks its instruments before it believes a reading.
+
+mod baseline;
+mod coverage;
+mod fault;
+mod recovery;
+#[cfg(test)]
+mod tests;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    record::{Accepted, History},
+    scenario::{Evidence, Scenario},
+};
+use netsplit_model::events::{GapCause, Watched};
+
+/// What a run rests on.
+#[derive(Clone, Debug, Default, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Grounds {
+    /// Whether the cluster was healthy before the first fault, every node had what the clients need, and each client that counts wrote
+    /// steadily. If not, the verdict is `error`.
+    pub baseline: Ground,
+    /// Whether each cut was in force for as long as the scenario says. If not, the verdict is `invalid`.
+    pub fault: Ground,
+    /// Whether each observer and each client worked all the time. A statement that needs a gap is unknown, or a bound.
+    pub coverage: Ground,
+    /// Whether the cluster became healthy after all was put back. It counts for the verdict if `recovery_limit_s` is set.
+    pub recovery: Ground,
+    /// The gaps after the baseline: each stall, and all others of at least 2 seconds.
+    pub gaps: Vec<GapRecord>,
+    /// The time in seconds from the moment when all was put back until the cluster was healthy. `null` if that was not seen.
+    pub healthy_after_s: Option<f64>,
+    /// How long the run would wait for that, in seconds. `null` if it did not wait.
+    pub recovery_limit_s: Option<f64>,
+}
+
+/// One thing that a run rests on.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Ground {
+    /// Whether it holds.
+    pub holds: Accepted,
+    /// What netsplit saw of it, in words.
+    pub said: String,
+}
+
+/// A time in which netsplit did not see some things.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct GapRecord {
+    /// What netsplit did not see.
+    pub of: Vec<Watched>,
+    /// When the gap began, in seconds from the run's zero.
+    pub from_s: f64,
+    /// When it ended, in seconds from the run's zero. `null` if it lasted until the run ended.
+    pub to_s: Option<f64>,
+    /// The kind of the reason.
+    pub cause: GapCause,
+    /// The reason in words.
+    pub why: String,
+}
+
+impl Ground {
+    fn new(holds: Accepted, said: impl Into<String>) -> Self {
+        Self { holds, said: said.into() }
+    }
+}
+
+impl Default for Ground {
+    fn default() -> Self {
+        Self::new(Accepted::Unknown, "the record does not say it")
+    }
+}
+
+impl Grounds {
+    /// Judges the grounds. `error` is the error that ended the run, if one did.
+    pub(super) fn of(
+        scenario: &Scenario,
+        evidence: &Evidence<'_>,
+        history: Option<&History>,
+        error: Option<&str>,
+    ) -> Self {
+        let Some((zero, history)) = evidence.zero.zip(history) else { return Self::default() };
+        let gaps = coverage::gaps(evidence, zero);
+        let recovered = recovery::of(evidence);
+        Self {
+            baseline: baseline::of(evidence, history, zero, error),
+            fault: fault::of(scenario, &evidence.events),
+            coverage: coverage::of(&gaps),
+            recovery: recovered.ground,
+            gaps,
+            healthy_after_s: recovered.after_s,
+            recovery_limit_s: recovered.limit_s,
+        }
+    }
+
+    /// Returns whether the way in which the cluster ended is acceptable. Every way is, unless the run has waited for it.
+    pub fn accepted(&self) -> Accepted {
+        if self.recovery_limit_s.is_some() { self.recovery.holds } else { Accepted::Yes }
+    }
+}

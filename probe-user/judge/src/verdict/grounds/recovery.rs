@@ -1,0 +1,119 @@
+//! How the cluster ended.
+
+use std::time::Duration;
+
+use super::Ground;
+use crate::{
+    record::{Accepted, Health, checkpoint, health, milliseconds, put_back},
+    scenario::Evidence,
+};
+use netsplit_model::{
+    accept::TimeLimit,
+    clock::{BootInstant, in_seconds},
+    events::{Checkpoint, Environment},
+};
+
+/// The runner has ended its wait by what it knew then. An event of the last moment can have reached it later.
+const LAST_MOMENT: Duration = Duration::from_millis(1500);
+
+#[derive(Default)]
+pub(super) struct Recovered {
+    pub(super) ground: Ground,
+    pub(super) after_s: Option<f64>,
+    pub(super) limit_s: Option<f64>,
+}
+
+pub(super) fn of(evidence: &Evidence<'_>) -> Recovered {
+    let events = &evidence.events;
+    let Some(on) = events.iter().find_map(|event| event.after::<Environment>()) else {
+        return Recovered::default();
+    };
+    let unknown = |said: String| Ground::new(Accepted::Unknown, said);
+    if let Some(why) = on.why_no_health() {
+        return Recovered {
+            ground: unknown(format!("whether the cluster is healthy is unknown: {why}")),
+            ..Recovered::default()
+        };
+    }
+    let waited_from = checkpoint(events, Checkpoint::PutBack);
+    let limit = on.recovery().filter(|_| waited_from.is_some());
+    // Without a checkpoint, the clients have ended before the record did.
+    let last_write = || {
+        events
+            .iter()
+            .rfind(|event| event.kind() == netsplit_model::events::EventKind::Write)
+            .map(|it| it.boot_ns)
+    };
+    let end = checkpoint(events, Checkpoint::End).or_else(last_write).unwrap_or(evidence.end);
+    let Some(from) = put_back(events).or(evidence.zero.map(|zero| zero.at)) else {
+        return Recovered::default();
+    };
+    let nodes: Vec<_> = on.nodes.iter().map(String::as_str).collect();
+    let at = |now| health(events, &nodes, from, now);
+    let a_moment_before = || {
+        at(BootInstant {
+            ns: end.ns.saturating_sub(u64::try_from(LAST_MOMENT.as_nanos()).unwrap_or_default()),
+        })
+    };
+    let after = |at: BootInstant| in_seconds(at.since(from).as_secs_f64());
+    let mut state = at(end);
+    if let (Health::Unseen(_) | Health::Unsettled, before @ Health::Since { .. }) =
+        (&state, a_moment_before())
+    {
+        state = before;
+    }
+    let mut after_s = None;
+    let ground = match state {
+        Health::Since { at, earliest } => {
+            let is_exact = at.since(earliest) < crate::record::RESOLUTION;
+            after_s = is_exact.then(|| milliseconds(at.since(from).as_secs_f64()));
+            let said = match (put_back(events), at > from) {
+                (Some(_), true) => {
+                    format!(
+                        "the cluster was healthy {}{} after all was put back",
+                        if is_exact { "" } else { "at most " },
+                        after(at)
+                    )
+                }
+                (Some(_), false) => "the cluster was healthy when all was put back, and stayed so".to_owned(),
+                (None, _) => "the cluster was healthy when the run ended".to_owned(),
+            };
+            // The default only says how long a run waits. A scenario may wait longer itself.
+            match on.accept.as_ref().and_then(|accept| accept.recovery) {
+                Some(TimeLimit::AtMost(most)) if at > from + most => {
+                    let holds = if earliest > from + most { Accepted::No } else { Accepted::Unknown };
+                    Ground::new(
+                        holds,
+                        format!("{said}, and {} is acceptable", in_seconds(most.as_secs_f64())),
+                    )
+                }
+                _ => Ground::new(Accepted::Yes, said),
+            }
+        }
+        _ if end < from || (end == from && waited_from.is_none()) => {
+            unknown("the run ended before it saw whether the cluster recovers".to_owned())
+        }
+        Health::Lacks(lacks) if limit.is_some_and(|limit| end >= from + limit) => {
+            let said = format!(
+                "the cluster was not healthy {} after all was put back: {}",
+                after(end),
+                lacks.join("; ")
+            );
+            Ground::new(Accepted::No, said)
+        }
+        Health::Lacks(lacks) => unknown(format!(
+            "the cluster was not healthy yet when the run ended, {} after all was put back: {}",
+            after(end),
+            lacks.join("; ")
+        )),
+        Health::Unsettled => unknown(format!(
+            "the cluster looked healthy for a moment when the run ended, {} after all was put back",
+            after(end)
+        )),
+        Health::Unseen(gap) => unknown(format!(
+            "whether the cluster recovered is unknown, because {} was not seen at the end: {}",
+            gap.of, gap.why
+        )),
+    };
+    Recovered { ground, after_s, limit_s: limit.map(|limit| limit.as_secs_f64()) }
+}

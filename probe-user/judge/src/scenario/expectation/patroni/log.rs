@@ -254,7 +254,7 @@ mod tests {
         record::story::{FAST, NODES, Story},
         scenario::Scenario,
     };
-    use netsplit_model::events::Source;
+    use netsplit_model::events::{Source, Trouble, UNREAD_LOG};
 
     const EXPECTS: &str = "title = 't'\n[[step]]\nwait = '1s'\n\
         [[expect]]\nthat = 'log'\nlacks = 'Error communicating with DCS'\nlevel = 'ERROR'\n\

@@ -7,7 +7,7 @@ use netsplit_judge::{
 };
 use netsplit_model::{
     clock::{in_seconds, in_short_seconds},
-    events::Reverted,
+    events::{Reverted, Watched},
     system::SystemKind,
 };
 
@@ -83,7 +83,9 @@ pub(super) fn timeline(result: &RunResult) -> Vec<Line> {
         }
     }
     for gap in &result.grounds.gaps {
-        if gap.to_s.is_some_and(|to_s| to_s - gap.from_s < RESOLUTION.as_secs_f64()) {
+        // What the API server does not say has transitions of its own.
+        let has_transition = gap.of.iter().all(|of| matches!(of, Watched::Pod(_) | Watched::Service));
+        if has_transition || gap.to_s.is_some_and(|to_s| to_s - gap.from_s < RESOLUTION.as_secs_f64()) {
             continue;
         }
         let of: Vec<_> = gap.of.iter().map(ToString::to_string).collect();

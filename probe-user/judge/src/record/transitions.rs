@@ -163,7 +163,9 @@ impl Follower {
             return;
         }
         let seconds = |at: BootInstant| milliseconds(at.seconds_after(self.zero));
-        let earliest_s = self.coverage.late_since(self.source.as_slice(), at).map(seconds);
+        let late = self.coverage.late_since(self.source.as_slice(), at);
+        // The end of a gap is seen when it happens.
+        let earliest_s = late.filter(|_| what != TransitionKind::KubernetesKnown).map(seconds);
         self.transitions
             .push(Transition { earliest_s, ..Transition::new(at, seconds(at), subject, what, from, to) });
     }

@@ -54,7 +54,7 @@ fn what_was_not_watched_has_not_gone_on_throughout() {
             ("that = 'leader-is'; node = 'pg1'", Pass),
             ("that = 'new-leader'; within = '30s'", Error),
             ("that = 'no-acknowledged-write-lost'", Error),
-            ("that = 'port'; node = 'pg1'; state = 'accepts'; throughout = true", Error),
+            ("that = 'port'; node = 'pg1'; meets = 'accepts'; throughout = true", Error),
             ("that = 'inside'; node = 'pg3'; writable = false; throughout = true", Error),
             ("that = 'inside'; node = 'pg2'; writable = false; throughout = true", Pass),
         ],

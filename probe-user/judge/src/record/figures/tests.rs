@@ -45,7 +45,8 @@ fn two_primaries_are_unknown_unless_every_member_was_watched() {
 
     let refusal = InsideState::Refuses("sorry, too many clients already".to_owned());
     let refused = Story::healthy().tell(5.0, "pg3", Source::Postgres, refusal);
-    let why = "pg3 refuses netsplit's session: sorry, too many clients already";
+    let why =
+        "pg3 was not watched all the time: it refuses netsplit's session: sorry, too many clients already";
     assert_eq!(parts(&of(&refused).split_brain), (None, false, why));
 }
 

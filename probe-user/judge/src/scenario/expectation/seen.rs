@@ -109,7 +109,7 @@ fn throughout(
     let expected = format!("{what} {}", stretch.in_words(extent));
     let to = evidence.first_effect(extent.to).max(extent.from);
     let sources = sources(evidence, condition, nodes);
-    match stay(evidence, condition, nodes, &sources, Extent { to, ..extent }) {
+    match stay(evidence, condition, nodes, Extent { to, ..extent }) {
         Stay::NotSeen => not_seen(evidence, condition, nodes, expected, "was never seen"),
         Stay::SeenInPart => not_seen(evidence, condition, nodes, expected, "was not seen all the time"),
         Stay::Whole if let Some(unknown) = evidence.hidden(&sources, &expected, extent.from, to) => unknown,
@@ -126,14 +126,10 @@ enum Stay {
     NotSeen,
 }
 
-fn stay(
-    evidence: &Evidence<'_>,
-    condition: &NodeCondition,
-    nodes: &[String],
-    sources: &[Watched],
-    extent: Extent,
-) -> Stay {
+fn stay(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String], extent: Extent) -> Stay {
     let mut view = View::default();
+    let of_node = |node: &String| (node.clone(), sources(evidence, condition, std::slice::from_ref(node)));
+    let watched: Vec<_> = nodes.iter().map(of_node).collect();
     let mut broken: Option<(BootInstant, String)> = None;
     let (mut seen, mut unseen, mut unseen_since) = (false, false, None);
     let mut events = evidence.events.iter().peekable();
@@ -146,7 +142,13 @@ fn stay(
         seen |= known.is_some();
         unseen_since = unseen_since.or(Some(at)).filter(|_| known.is_none());
         // What was last seen before a gap may be out of date in it.
-        let so = known.filter(|_| !evidence.coverage.is_blind(sources, at));
+        let in_sight = watched.iter().filter(|(_, sources)| !evidence.coverage.is_blind(sources, at));
+        let in_sight: Vec<_> = in_sight.map(|(node, _)| node.clone()).collect();
+        let so = if in_sight.len() == nodes.len() {
+            known
+        } else {
+            condition.all(&evidence.start, &view, &in_sight).filter(|so| !so)
+        };
         match so {
             Some(false) => {
                 broken.get_or_insert_with(|| (at, condition.shown_of(&view, nodes)));

@@ -61,7 +61,10 @@ fn what_the_api_server_does_not_say_is_unknown() {
     let story = pod(pod(story, 20.0, "pg1", false), 20.0, "pg2", true);
     let text = terminal(&judged(&story), Paint::Plain);
     assert!(text.contains("label for at least 4.0 s.") && !text.contains("no longer"), "{text}");
-    assert!(text.contains("its pod is known again: ready") && !text.contains("still when the run ended"), "{text}");
+    assert!(
+        text.contains("its pod is known again: ready") && !text.contains("still when the run ended"),
+        "{text}"
+    );
     let lanes = lanes(&story.events).rows;
     let lane = lanes.iter().find(|lane| lane.name == "Primary's label").unwrap();
     let states: Vec<_> = lane.spans.iter().map(|span| span.state).collect();

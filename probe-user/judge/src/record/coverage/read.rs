@@ -208,8 +208,7 @@ impl Coverage {
 
     /// Adds a time in which a client began no write, unless another gap explains it.
     fn silence(&mut self, client: &str, since: BootInstant, until: Option<BootInstant>) {
-        let (of, why) = (Watched::Client(client.to_owned()), format!("the client {client} began no write"));
-        let gap = Unseen { of, since, until, cause: GapCause::Client, why, caught_up: false };
+        let gap = silent(client, since, until);
         let explains = |other: &Unseen| {
             other.of == gap.of
                 && other.since <= since + super::RESOLUTION
@@ -236,4 +235,17 @@ impl Coverage {
         gap.until = Some(at.max(gap.since));
         Some(gap)
     }
+}
+
+fn silent(client: &str, since: BootInstant, until: Option<BootInstant>) -> Unseen {
+    let (of, why) = (Watched::Client(client.to_owned()), format!("the client {client} began no write"));
+    Unseen { of, since, until, cause: GapCause::Client, why, caught_up: false }
+}
+
+/// Returns the silences of a client that may pause, up to the moment at which the run ended its clients. They are no gaps of the run.
+pub(in crate::record) fn silences(client: &str, writes: &[Write], end: Option<BootInstant>) -> Vec<Unseen> {
+    let between = writes.windows(2).filter(|pair| pair[1].begin.since(pair[0].end) > SILENCE);
+    let last = writes.last().filter(|last| end.is_some_and(|end| end.since(last.end) > SILENCE));
+    let between = between.map(|pair| silent(client, pair[0].end, Some(pair[1].begin)));
+    between.chain(last.map(|last| silent(client, last.end, None))).collect()
 }

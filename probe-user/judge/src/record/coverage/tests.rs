@@ -139,6 +139,12 @@ fn all_clients_include_one_beside_a_node_that_takes_writes_and_does_not_lead() {
     let beside = |story: Story, node: &str, to| story.others_write(&format!("beside-{node}"), node, -8.0, to);
     let story = beside(beside(cut().with_clients().writing(0.5, 60.0), "pg1", 60.0), "pg2", 0.0);
     let story = story.others_write("new-connections", "pg1", -8.0, 60.0);
+    // If its attempts are not in the record, they have not been seen to succeed.
+    let silent = story.clone().others_write("beside-pg2", "pg2", 20.0, 60.0);
+    verdicts(
+        &silent,
+        &[("that = 'writes-continue'; client = '*'", Error), ("that = 'writes-continue'", Pass)],
+    );
     let story = story.other_write("beside-pg2", "pg2", 20.0, 20.0, "acknowledged");
     let judgement =
         judged(story, "[[expect]]; that = 'writes-continue'; client = '*'").expectations.remove(0);

@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ClientHistory, History, Read, RoleHistory, Write, unseen::hiding_two_writable};
 use crate::record::{
-    Coverage, MarkedTwice, PrimaryMark, View, Zero, ZeroFrom, app, cut_ends, holders::two_holders,
-    two_primaries,
+    Coverage, MarkedTwice, PrimaryMark, View, Zero, ZeroFrom, app, checkpoint, coverage::silences, cut_ends,
+    holders::two_holders, two_primaries,
 };
 use netsplit_model::{
     clients::{APP, ClientPlan, Session},
     clock::BootInstant,
     events::{
-        Change, ClientWrite, Environment, Event, EventKind, Gap, Inside, InsideState, NOT_READ_BACK,
-        NamedWrite, Observation, OfKind, Reverted, Source, Trouble, Watched, Writable,
+        Change, Checkpoint, ClientWrite, Environment, Event, EventKind, Gap, Inside, InsideState,
+        NOT_READ_BACK, NamedWrite, Observation, OfKind, Reverted, Source, Trouble, Watched, Writable,
     },
     system::SystemFacts,
 };
@@ -125,7 +125,7 @@ fn last_takeover(ordered: &[&Event]) -> Option<BootInstant> {
 }
 
 /// Returns the record with the writes and the gaps of this client in the place of those of `app`. Of several sessions, it keeps the one that
-/// waited longest.
+/// waited longest. A client beside a node pauses while the node follows, and its writes have not gone on then.
 pub(crate) fn as_app(ordered: &[&Event], client: &ClientHistory) -> Vec<Event> {
     let longest = client.waits().into_iter().max_by_key(|(_, wait)| wait.length());
     let session = longest.map(|(session, _)| session);
@@ -147,7 +147,9 @@ pub(crate) fn as_app(ordered: &[&Event], client: &ClientHistory) -> Vec<Event> {
         }
         _ => Some(event.clone()),
     });
-    let gaps = client.gaps.iter().filter_map(|gap| {
+    let end = checkpoint(ordered, Checkpoint::End);
+    let silences = if client.is_beside() { silences(&client.name, &client.writes, end) } else { Vec::new() };
+    let gaps = client.gaps.iter().chain(&silences).filter_map(|gap| {
         let after = Gap { of: app().into(), cause: gap.cause, why: gap.why.clone(), until: gap.until };
         let observation = Gap::observation(Change { before: None, after });
         let (wall, boot_ns) = (ordered.first()?.wall, gap.since);

@@ -52,8 +52,9 @@ pub(super) fn of_client(
         None => Evaluation::unknown(evaluate(evidence).expected, "this client did not write"),
         Some(client) => {
             let mut found = (client, of(client));
-            // A gap of another client can hide a longer outage.
-            for other in with_outages.filter(|it| it.unseen.is_some() && !is_about_losses) {
+            // A gap or a pause of another client can hide a longer outage.
+            for other in with_outages.filter(|it| (it.unseen.is_some() || it.is_beside()) && !is_about_losses)
+            {
                 if found.1.verdict == ExpectationVerdict::Pass {
                     let evaluation = of(other);
                     found = if evaluation.verdict == ExpectationVerdict::Error {

@@ -114,7 +114,7 @@ async fn reach(
     let session = PostgresSession::open(config, tls).await.map_err(|error| match error {
         OpenError::NoLogin(why) => (fails(Ability::Lacking, why), false),
         OpenError::NoLoginYet(why) => (fails(Ability::Lacking, why), true),
-        OpenError::Down(why) | OpenError::Refused(why) => missing(why),
+        OpenError::Down(why) | OpenError::Refused(why) | OpenError::Own(why) => missing(why),
     })?;
     let reached = own.prove(&session, PATIENCE).await.map_err(|why| {
         let (verdict, fix) = match why {

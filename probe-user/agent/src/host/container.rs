@@ -56,6 +56,13 @@ pub enum ContainerError {
     Stopped { name: String, engine: &'static str },
 }
 
+impl ContainerError {
+    /// Returns whether the container certainly does not run.
+    pub(crate) fn is_down(&self) -> bool {
+        matches!(self, Self::Stopped { .. } | Self::Unknown { is_gone: true, .. })
+    }
+}
+
 /// An answer of docker and podman, and when it came.
 type EngineAnswer = (Instant, Result<Container, ContainerError>);
 

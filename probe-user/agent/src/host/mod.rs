@@ -34,7 +34,7 @@ pub use namespace::{
     NamespaceError, check_whereabouts, identify, namespace_file, namespace_files, namespace_id, namespace_of,
     namespace_of_process, pids, target_of, within, within_file, within_mounts,
 };
-pub(crate) use own::{call_this_host, is_here, is_own, observer, revert_command};
+pub(crate) use own::{call_this_host, is_here, is_own, observer, own_name, revert_command};
 pub(crate) use patroni::{PATRONICTL_CONFIG, PatroniProcess};
 pub use process::{Paused, Process, ProcessError};
 pub(crate) use process::{arguments, file_name};
@@ -44,6 +44,6 @@ pub(crate) use scope::give_scope;
 pub(crate) use shell::last_line;
 pub use shell::{Ended, NoResult, Shell};
 pub use stat::is_stopped;
-pub(crate) use stat::{begin_of, environment_of, ids_of, parent_of};
+pub(crate) use stat::{begin_of, environment_of, ids_of, is_runnable, parent_of};
 pub(crate) use threads::{block_on, on_own_thread};
 pub use versions::installed_servers;

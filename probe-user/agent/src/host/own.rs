@@ -26,6 +26,13 @@ pub(crate) fn is_here(target: &Target) -> bool {
     is_own(target) || target.is_here()
 }
 
+/// Returns the name of this machine in reports: that of its node, or else the one by which the controller knows it.
+pub(crate) fn own_name(cluster: &Inventory) -> String {
+    let node = cluster.machines().into_iter().find(|machine| is_own(&machine.transport));
+    let name = node.map(|node| node.name.clone()).or_else(|| OWN_NAME.get().map(Target::host_name));
+    name.unwrap_or_else(|| "the controller's machine".to_owned())
+}
+
 /// Returns the command with which an operator ends what netsplit has left on this host.
 pub(crate) fn revert_command() -> String {
     let on = OWN_NAME.get().map(|host| format!(" --on {host}")).unwrap_or_default();

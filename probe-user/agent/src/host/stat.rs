@@ -25,6 +25,15 @@ pub fn is_stopped(pid: u32) -> bool {
     behind_the_name(pid).is_some_and(|fields| fields.trim_start().starts_with('T'))
 }
 
+/// Returns whether a thread of the process runs, or waits for a CPU (`proc_pid_stat(5)`: `R`).
+pub(crate) fn is_runnable(pid: u32) -> bool {
+    let mut threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    threads.any(|thread| {
+        let fields = behind_the_name(format_args!("{pid}/task/{}", thread.file_name().display()));
+        fields.is_some_and(|fields| fields.trim_start().starts_with('R'))
+    })
+}
+
 /// Returns the fields of `/proc/PID/stat` from the third on. The second is the name, which can contain anything, so it
 /// ends at the last `)`.
 fn behind_the_name(process: impl Display) -> Option<String> {

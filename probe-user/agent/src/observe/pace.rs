@@ -5,10 +5,13 @@ use std::time::Duration;
 use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
 
 use super::observers::StopSignal;
-use netsplit_model::events::Trouble;
+use netsplit_model::{clock::BootInstant, events::Trouble};
 
 /// The watch is ready when this was seen: one completed write of `app`.
 pub(super) const WRITES: &str = "client write";
+
+/// The error of a write that was in flight when its client was stopped.
+pub(super) const ENDED_FIRST: &str = "the run ended first";
 
 /// How long a running operation may continue after its client is stopped.
 const LAST_GRACE: Duration = Duration::from_millis(400);
@@ -53,6 +56,10 @@ pub(super) async fn unless_stopped<T>(mut stop: StopSignal, work: impl Future<Ou
         done = work => Some(done),
         () = stopped => None,
     }
+}
+
+pub(super) fn milliseconds(since: BootInstant) -> u64 {
+    u64::try_from(BootInstant::now().since(since).as_millis()).unwrap_or(u64::MAX)
 }
 
 /// Reports a problem of a client that says nothing about the cluster.

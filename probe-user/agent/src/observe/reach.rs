@@ -7,9 +7,9 @@ use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     net::TcpStream,
-    time::timeout,
 };
 
+use super::stall::timeout;
 use crate::{access::RestApi, host::socket_address_now};
 use netsplit_model::{causes::in_a_line, cluster::Login, events::PortState};
 

@@ -10,7 +10,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use netsplit_model::{
     clock::BootInstant,
-    events::{Event, EventSink, OfKind, Source, Trouble},
+    events::{Event, EventSink, Gap, GapCause, OfKind, Source, Trouble, Watched},
     lock,
 };
 
@@ -60,6 +60,17 @@ impl Reporter {
         self.sink.send(Event::now(node, source, None, after).seen_at(at));
     }
 
+    /// Sends a gap with its beginning, and with its end if it is over.
+    pub(super) fn gap(
+        &self,
+        of: Vec<Watched>,
+        cause: GapCause,
+        why: &str,
+        (from, until): (BootInstant, Option<BootInstant>),
+    ) {
+        self.send_at(from, None, Source::Agent, Gap { of, cause, why: why.to_owned(), until });
+    }
+
     pub(super) fn awaited(&self) -> &Awaited {
         &self.awaited
     }
@@ -78,19 +89,32 @@ pub(super) struct Subject<T> {
 impl<T: OfKind> Subject<T> {
     /// Reports the current state. It becomes an event if it is the first one or differs from the last.
     pub(super) fn saw(&mut self, after: impl Into<T>) {
+        self.saw_at(BootInstant::now(), after);
+    }
+
+    /// Does the same for a state that began earlier. `at` must not be before the last report.
+    pub(super) fn saw_at(&mut self, at: BootInstant, after: impl Into<T>) {
         let node = self.node.take();
-        self.saw_by(node.as_deref(), after);
+        self.report(at, node.as_deref(), after.into());
         self.node = node;
     }
 
     /// Like [`Subject::saw`], for a subject that different nodes may report.
     pub(super) fn saw_by(&mut self, node: Option<&str>, after: impl Into<T>) {
-        let after = after.into();
+        self.report(BootInstant::now(), node, after.into());
+    }
+
+    fn report(&mut self, at: BootInstant, node: Option<&str>, after: T) {
         if self.last.as_ref() == Some(&after) {
             return;
         }
         let before = self.last.replace(after.clone());
-        self.reporter.sink.send(Event::now(node, self.source, before, after));
+        self.reporter.sink.send(Event::now(node, self.source, before, after).seen_at(at));
+        self.stop_awaiting();
+    }
+
+    /// Lets the watch be ready without this subject. Its observer has reported why it cannot see it.
+    pub(super) fn stop_awaiting(&mut self) {
         if let Some(name) = self.awaited_as.take() {
             self.reporter.awaited.seen(&name);
         }

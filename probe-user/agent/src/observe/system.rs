@@ -18,6 +18,7 @@ use crate::{
 };
 use netsplit_model::{
     cluster::{Inventory, Node},
+    events::Watched,
     policy::Roles,
     system::SystemKind,
 };
@@ -69,14 +70,16 @@ fn of_patroni(
     Ok(())
 }
 
-/// Returns the observers of the nodes that this process can enter. Cuts do not affect Unix sockets and processes.
+/// Returns the observers of the nodes that this process can enter, and what they watch. Cuts do not affect Unix sockets and processes.
 pub(super) fn inside(
     reporter: &Reporter,
     inventory: &Inventory,
     access: &Access,
     roles: &SharedRoles,
-) -> Observers {
+) -> (Observers, Vec<Watched>) {
     let mut observers = Observers::default();
+    let here = inventory.machines().into_iter().filter(|machine| is_here(&machine.transport));
+    let mut watched: Vec<_> = here.map(|machine| Watched::Node(machine.name.clone())).collect();
     for node in inventory.nodes.iter().filter(|node| is_here(&node.transport)) {
         if inventory.kind().has_sql() {
             of_postgres(&mut observers, reporter, inventory, node, access);
@@ -95,9 +98,10 @@ pub(super) fn inside(
         observers.add(addresses, Addresses::run);
     }
     if let Some(servers) = haproxy::Servers::new(reporter, inventory) {
+        watched.push(Watched::Proxy);
         observers.add(servers, haproxy::Servers::run);
     }
-    observers
+    (observers, watched)
 }
 
 fn of_postgres(

@@ -16,18 +16,19 @@ use super::{
     pace::WRITES,
     patroni::log::{NodeLog, follow},
     postgres::clients::{App, Neighbours, OwnCluster},
+    stall::Stalls,
     subject::Reporter,
     system::{inside, outside_of},
 };
 use crate::{
     access::Access,
-    host::{block_on, is_here, within},
+    host::{block_on, is_here, own_name, within},
 };
 use netsplit_model::{
     agent::{RepeatedCommand, Watching},
-    clients::{ClientsOrder, ClusterIdentity},
+    clients::{APP, ClientsOrder, ClusterIdentity},
     cluster::{Inventory, Target},
-    events::{EventSink, Source, Trouble},
+    events::{EventSink, Source, Trouble, Watched},
     policy::Roles,
     system::RunNumber,
 };
@@ -45,6 +46,9 @@ pub struct Watch {
     clients_stopper: Sender<Option<Duration>>,
     /// One channel for each thread of these clients. It closes when they have stopped.
     clients: Vec<mpsc::Receiver<()>>,
+    /// These clients.
+    joined: Vec<Watched>,
+    stalls: Stalls,
     reporter: Reporter,
     roles: SharedRoles,
     threads: Vec<JoinHandle<()>>,
@@ -76,6 +80,8 @@ impl Watch {
             stopper: Sender::new(None),
             clients_stopper: Sender::new(None),
             clients: Vec::new(),
+            joined: Vec::new(),
+            stalls: Stalls::new(&reporter, &own_name(inventory)),
             reporter,
             roles: SharedRoles::default(),
             threads: Vec::new(),
@@ -87,11 +93,13 @@ impl Watch {
         if by_sql && is_here(inventory.observed_from()) {
             let reporter = watch.reporter.clone();
             let observers = outside_of(&reporter, inventory, &access, watching != Watching::Run)?;
+            watch.stalls.watch([Watched::Outside]);
             watch.spawn(inventory.observed_from(), async move |mut stop| {
                 observers.attend(&reporter, stop.asked()).await;
             })?;
         }
         if let Some(app) = app {
+            watch.stalls.watch([Watched::Client(APP.to_owned())]);
             watch.spawn(inventory.written_from(), |stop| app.run(stop))?;
         }
         if writes && !by_sql {
@@ -109,8 +117,16 @@ impl Watch {
             |app| CommandClient::new(app, (RunNumber::random(), 0), &self.reporter, inventory, &self.roles);
         let Some(app) = orders.first().and_then(new) else { return Ok(()) };
         self.reporter.awaited().expect(WRITES);
+        self.join(APP);
         let (stop, runs) = self.client_thread();
         self.spawn(&Target::Local, |end| run_app(app, stop, || drop(runs), end))
+    }
+
+    /// Adds a client that [`Watch::end_clients`] stops to the things that a stall hides.
+    fn join(&mut self, client: &str) {
+        let client = Watched::Client(client.to_owned());
+        self.stalls.watch([client.clone()]);
+        self.joined.push(client);
     }
 
     /// Returns the signal that stops the clients of a new thread, and what that thread drops when they have stopped.
@@ -137,6 +153,9 @@ impl Watch {
 
     /// Starts the clients that join `app`. This process must be able to enter their places.
     pub fn start_clients(&mut self, inventory: &Inventory, order: &ClientsOrder) -> Result<(), ObserveError> {
+        for client in &order.clients {
+            self.join(&client.plan.name);
+        }
         if !inventory.kind().has_sql() {
             let run = order
                 .app
@@ -166,14 +185,16 @@ impl Watch {
         for has_stopped in self.clients.drain(..) {
             let _ = has_stopped.recv();
         }
+        self.stalls.unwatch(self.joined.drain(..));
     }
 
     /// Starts the observers of the nodes that this process can enter.
     fn look_inside(&mut self, inventory: &Inventory, access: &Access) -> Result<(), ObserveError> {
         let reporter = self.reporter.clone();
-        let inside = inside(&reporter, inventory, access, &self.roles);
+        let (inside, watched) = inside(&reporter, inventory, access, &self.roles);
         let here = inventory.nodes.iter().filter(|node| is_here(&node.transport));
         let mut logs: Vec<_> = here.filter_map(|node| NodeLog::new(&reporter, node)).collect();
+        self.stalls.watch(watched.into_iter().chain(logs.iter().map(NodeLog::watched)));
         self.spawn(&Target::Local, async move |mut stop| {
             let work = async {
                 tokio::select! {
@@ -193,13 +214,16 @@ impl Watch {
         work: impl FnOnce(StopSignal) -> W + Send + 'static,
     ) -> Result<(), ObserveError> {
         let (place, stop) = (place.clone(), StopSignal(self.stopper.subscribe()));
-        let (there, arrival) = mpsc::channel();
+        let (stalls, (there, arrival)) = (self.stalls.clone(), mpsc::channel());
         let thread = thread::Builder::new().name("netsplit-observe".to_owned()).spawn(move || {
             let entered = within(&place, || {
                 block_on(async {
-                    if there.send(Ok(())).is_ok() {
-                        LocalSet::new().run_until(work(stop)).await;
-                    }
+                    let work = async {
+                        if there.send(Ok(())).is_ok() {
+                            Box::pin(work(stop)).await;
+                        }
+                    };
+                    LocalSet::new().run_until(stalls.during(work)).await;
                 })
             });
             // A successful start was reported above. If the `Watch` no longer listens, it does not need the error.
@@ -235,11 +259,46 @@ impl Watch {
                 self.reporter.send(None, Source::Client, Trouble(words));
             }
         }
+        self.stalls.end();
     }
 }
 
 impl Drop for Watch {
     fn drop(&mut self) {
         self.end(Duration::ZERO);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::observe::fakes;
+    use netsplit_model::{
+        cluster::{LogLocation, Node, Timings},
+        events::GapCause,
+    };
+
+    #[test]
+    fn a_stall_of_any_thread_hides_all_that_the_watch_sees() {
+        let (closed, log) = (fakes::refuses().address, tempfile::NamedTempFile::new().unwrap());
+        let node = Node {
+            postgres_port: closed.port(),
+            rest_port: closed.port(),
+            patroni_log: Some(LogLocation::File(log.path().to_owned())),
+            ..Node::new("db2", Target::Local, closed.ip())
+        };
+        let (sender, events) = mpsc::channel();
+        let inventory = Inventory::new("main", Timings::DEFAULT, vec![node]);
+        let mut watch = Watch::start(&inventory, EventSink::new(sender), Watching::Run).unwrap();
+        watch.spawn(&Target::Local, async |_| thread::sleep(Duration::from_secs(1))).unwrap();
+        drop(watch);
+        let (_, gap) =
+            fakes::gaps(&events).into_iter().rfind(|(_, gap)| gap.cause == GapCause::Stall).unwrap();
+        let db2 = || "db2".to_owned();
+        assert_eq!(
+            gap.of,
+            [Watched::Node(db2()), Watched::Log(db2()), Watched::Outside, Watched::Client(APP.to_owned())]
+        );
+        assert_eq!(gap.why, "netsplit stalled on db2");
     }
 }

@@ -22,12 +22,13 @@ use std::{collections::BTreeMap, io, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use serde::Deserialize;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use crate::{
     access::{Access, RestApi},
     observe::{
         reach::{get, get_within, port_state},
+        stall::timeout,
         subject::{Reporter, Subject, poll},
     },
 };
@@ -75,11 +76,10 @@ impl RestObserver {
     pub(in crate::observe) async fn run(mut self) {
         let (mut answered, mut first) = (true, true);
         loop {
-            let asked = Instant::now();
-            let answer = self.ask().await;
+            let (answer, is_late) = self.ask().await;
             let answers = matches!(answer, Some(Ok(_)));
             // The first answer after a silence may belong to a request that was sent during the silence.
-            if answers && answered && asked.elapsed() > PROMPT {
+            if answers && answered && is_late {
                 self.slow_until = Instant::now() + REMEMBERED;
             } else if answers && first {
                 self.slow_until = Instant::now();
@@ -99,14 +99,16 @@ impl RestObserver {
     }
 
     /// Returns the first answer to any request, or `None` after [`SLOW`]. Requests without an answer do not delay new
-    /// ones: if the API answers again, this is seen at once, even while an older request hangs.
-    async fn ask(&mut self) -> Option<io::Result<(u16, Vec<u8>)>> {
-        let mut requests = FuturesUnordered::new();
+    /// ones: if the API answers again, this is seen at once, even while an older request hangs. Also returns whether that took
+    /// longer than [`PROMPT`].
+    async fn ask(&mut self) -> (Option<io::Result<(u16, Vec<u8>)>>, bool) {
+        let (mut requests, mut is_late) = (FuturesUnordered::new(), false);
         loop {
             requests.push(timeout(SLOW, get(&self.api, "/patroni")));
             if let Ok(first) = timeout(PROMPT, requests.next()).await {
-                return first?.ok();
+                return (first.and_then(Result::ok), is_late);
             }
+            is_late = true;
             if Instant::now() >= self.slow_until {
                 self.state.saw(RestState::Silent(PortState::TimesOut));
             }

@@ -3,7 +3,7 @@
 //! Every 200 ms the observer sends `show stat` to the Unix socket, over a new connection without any network. `HAProxy`
 //! notices a change when a check ends, so an event's time is within 0.2 s of `HAProxy`'s own. While a check is running,
 //! its fields describe neither the last check nor this one, so the row is skipped. Without a socket, the observer asks for
-//! the statistics page, from the network of `HAProxy`'s own machine.
+//! the statistics page, from the network of `HAProxy`'s own machine. Without an answer, the servers' states are a gap.
 
 mod rows;
 
@@ -19,22 +19,24 @@ use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpStream, UnixStream},
     task::spawn_blocking,
-    time::timeout,
 };
 
 use crate::{
     access::haproxy_files,
     host::{is_here, path_on, within},
     observe::{
+        gaps::Sight,
         reach::ask,
+        stall::timeout,
         subject::{Reporter, Subject, poll},
     },
 };
 use netsplit_model::{
     agent::{Ability, CheckResult},
     causes::in_a_line,
+    clock::BootInstant,
     cluster::{HaproxyConfig, Inventory, Login, Node, Target},
-    events::{ServerState, Source, Trouble},
+    events::{ServerState, Source, Trouble, Watched},
 };
 use rows::{ListedServer, Names};
 
@@ -49,6 +51,7 @@ pub(in crate::observe) struct Servers {
     view: NamedStatistics,
     seen: BTreeMap<(String, String), Subject<ServerState>>,
     trouble: Subject<Trouble>,
+    sight: Sight,
     reporter: Reporter,
 }
 
@@ -61,24 +64,30 @@ impl Servers {
             view,
             seen: BTreeMap::new(),
             trouble: reporter.trouble(None, Source::Haproxy),
+            sight: Sight::new(reporter, Watched::Proxy),
             reporter: reporter.clone(),
         })
     }
 
     pub(in crate::observe) async fn run(mut self) {
-        poll(PERIOD, async || match self.view.look().await {
+        poll(PERIOD, async || self.look().await).await;
+    }
+
+    async fn look(&mut self) {
+        let began = BootInstant::now();
+        match self.view.look().await {
             Ok(servers) => {
-                if self.trouble.forget() {
-                    // The states are known again, so they are reported even if they have not changed.
-                    for server in self.seen.values_mut() {
-                        server.forget();
-                    }
-                }
+                self.trouble.forget();
                 self.tell(servers);
             }
-            Err(error) => self.trouble.saw(format!("{}: {}", self.view.statistics, in_a_line(&error))),
-        })
-        .await;
+            Err(error) => {
+                let why = format!("{}: {}", self.view.statistics, in_a_line(&error));
+                self.sight.lost(began, &why);
+                self.trouble.saw(why);
+                // After the gap, the states are reported even if they have not changed.
+                self.seen.clear();
+            }
+        }
     }
 
     fn tell(&mut self, servers: Vec<ListedServer>) {
@@ -90,8 +99,12 @@ impl Servers {
                 .or_insert_with(|| self.reporter.optional(Some(&node), Source::Haproxy))
                 .saw(state);
         }
+        if self.seen.len() < count {
+            return;
+        }
+        self.sight.regained();
         let proxies: BTreeSet<_> = self.seen.keys().map(|(proxy, _)| proxy).collect();
-        if self.seen.len() >= count && proxies.len() == self.view.names.proxies.len() {
+        if proxies.len() == self.view.names.proxies.len() {
             self.reporter.awaited().seen(SERVERS);
         }
     }
@@ -268,5 +281,40 @@ mod tests {
         // Each byte arrives soon, but the page takes three seconds.
         let error = page_of(fakes::says_slowly(Duration::from_millis(100), PAGE)).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
+    }
+
+    #[tokio::test]
+    async fn a_socket_that_does_not_answer_is_a_gap_until_all_servers_are_reported_again() {
+        use netsplit_model::events::EventKind::{Gap, SeenAgain, Server, Trouble};
+        let (folder, (reporter, events)) = (tempfile::tempdir().unwrap(), fakes::reporter());
+        let socket = folder.path().join("stats");
+        let listener = tokio::net::UnixListener::bind(&socket).unwrap();
+        let haproxy = format!(
+            "[haproxy]\nprimary = '127.0.0.1:5000'\nstats_socket = '{}'\nproxies = {{ primary = 'rw' }}",
+            socket.display()
+        );
+        let inventory = toml::from_str(&(crate::host::fakes::INVENTORY.to_owned() + &haproxy)).unwrap();
+        let mut servers = Servers::new(&reporter, &inventory).unwrap();
+        for (check, expected) in [
+            (Some("L7OK"), &[Server][..]),
+            (None, &[Gap, Trouble]),
+            (Some("* L7OK"), &[]),
+            (Some("L7OK"), &[Server, SeenAgain]),
+        ] {
+            let answer = async {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                let Some(check) = check else { return Some(stream) };
+                stream.read_exact(&mut [0; 10]).await.unwrap();
+                let csv = format!("# pxname,svname,status,check_status\nrw,pg1,UP,{check}\n");
+                stream.write_all(csv.as_bytes()).await.unwrap();
+                None
+            };
+            tokio::join!(servers.look(), answer);
+            assert_eq!(
+                events.try_iter().map(|event| event.kind()).collect::<Vec<_>>(),
+                expected,
+                "{check:?}"
+            );
+        }
     }
 }

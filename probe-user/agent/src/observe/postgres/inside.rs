@@ -1,10 +1,10 @@
 //! Reads PostgreSQL's own state over its Unix socket, which cuts do not affect.
 //!
 //! The observer keeps one session with each node and queries it every 200 ms. If the session has ended, it opens a new
-//! one at once, so that the end of a session alone is no event. A node that does not answer within 1 s counts as
-//! silent. An event's time is accurate to 0.2 s while PostgreSQL answers, and to 1.2 s when it falls silent. If a
-//! running server refuses the session, the observer reports its message; whether it is writable is unknown then. The
-//! LSN is reported at most once a second.
+//! one at once, so that the end of a session alone is no event. PostgreSQL is silent if its socket is missing or refuses, if it says that it
+//! starts or shuts down, or if a signal has stopped it. If it only does not answer within 1 s, it is unseen from the beginning of that query.
+//! If a running server refuses the session, the observer reports its message; whether it is writable is unknown then. An event's time is
+//! accurate to 0.2 s, and to 1.2 s when the server is paused. The LSN is reported at most once a second.
 //!
 //! The same query returns the standbys that stream from this server, whatever its role: a standby may have standbys of
 //! its own. It also returns whether this server streams itself, because a primary can list a dead standby for a minute.
@@ -14,29 +14,42 @@
 //!
 //! Between queries the session is idle outside a transaction: it holds no lock and no snapshot, and delays nothing.
 
-use std::{path::PathBuf, time::Duration};
+use std::{path::PathBuf, pin::pin, time::Duration};
 
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 use tokio_postgres::{Config, SimpleQueryRow};
 
-use super::session::{OpenError, PostgresSession, StatementError, socket_of};
+use super::{
+    own_errors::socket_on,
+    session::{OpenError, PostgresSession, StatementError, socket_of},
+};
 use crate::{
     access::Access,
-    host::path_on,
-    observe::subject::{Reporter, Subject, poll},
+    host::{Process, path_on},
+    observe::{
+        stall::timeout,
+        subject::{Reporter, Subject, poll},
+    },
 };
 use netsplit_model::{
-    cluster::{Node, Target},
+    clock::BootInstant,
+    cluster::{Node, Server, Target},
     events::{Inside, InsideState, NodeRole, Source, Standbys, Streaming, Trouble, WalPosition, WalReceiver},
 };
 
 const PERIOD: Duration = Duration::from_millis(200);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How many times [`ANSWER_TIMEOUT`] the observer waits before it opens another session. On a busy machine, a new one is slower still.
+const WAITS: u32 = 5;
+
 const LSN_PERIOD: Duration = Duration::from_secs(1);
 
 /// In recovery, the timeline is that of the WAL being received. If no WAL is being received, it is the control file's.
 /// On a primary, it is in the name of the current WAL file, immediately after a promotion; the control file has it only
 /// after the next checkpoint.
+///
+/// A standby's LSN is the end of the WAL that it has: received by streaming, or replayed from any source.
 ///
 /// A standby's name is its `application_name`, which Patroni sets to the member's name. If two connections have the
 /// same name, the one that streams counts, or else the younger one. A base backup is not a standby.
@@ -50,7 +63,7 @@ SELECT pg_is_in_recovery(),
                           (SELECT min_recovery_end_timeline FROM pg_control_recovery()))::text
             ELSE left(pg_walfile_name(pg_current_wal_lsn()), 8) END,
        CASE WHEN pg_is_in_recovery()
-            THEN coalesce(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
+            THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
             ELSE pg_current_wal_lsn() END,
        (SELECT json_object_agg(application_name, json_build_object(
                    'state', coalesce(state, 'unknown'), 'sync_state', coalesce(sync_state, 'unknown'))
@@ -89,6 +102,16 @@ async fn first_column(node: &Node, access: &Access, sql: &str) -> Result<Vec<Str
 
 /// The observer of one PostgreSQL's own state.
 pub(in crate::observe) struct PostgresInside {
+    node: Node,
+    asker: Asker,
+    states: States,
+    lsn: Subject<WalPosition>,
+    lsn_due: Instant,
+    trouble: Subject<Trouble>,
+}
+
+/// The observer's session, and what it needs to open the next one.
+struct Asker {
     config: Config,
     /// The socket, as the node's own processes see it.
     socket: (Target, PathBuf),
@@ -96,14 +119,15 @@ pub(in crate::observe) struct PostgresInside {
     /// The highest timeline that this session has seen in recovery. The control file lags behind the received WAL, and
     /// a server in recovery never returns to an older timeline.
     followed: u32,
+}
+
+/// What the observer reports of the server.
+struct States {
     inside: Subject<InsideState>,
     /// The role that follows from that, if no Patroni says who leads.
     role: Option<Subject<NodeRole>>,
     replication: Subject<Option<Standbys>>,
     receiver: Subject<Option<WalReceiver>>,
-    lsn: Subject<WalPosition>,
-    lsn_due: Instant,
-    trouble: Subject<Trouble>,
 }
 
 impl PostgresInside {
@@ -113,15 +137,16 @@ impl PostgresInside {
         access: &Access,
         socket: PathBuf,
     ) -> Self {
+        let socket = (node.transport.clone(), socket);
         Self {
-            config: access.postgres(),
-            socket: (node.transport.clone(), socket),
-            session: None,
-            followed: 0,
-            role: None,
-            inside: reporter.subject(Some(&node.name), Source::Postgres),
-            replication: reporter.subject(Some(&node.name), Source::Postgres),
-            receiver: reporter.subject(Some(&node.name), Source::Postgres),
+            node: node.clone(),
+            asker: Asker { config: access.postgres(), socket, session: None, followed: 0 },
+            states: States {
+                role: None,
+                inside: reporter.subject(Some(&node.name), Source::Postgres),
+                replication: reporter.subject(Some(&node.name), Source::Postgres),
+                receiver: reporter.subject(Some(&node.name), Source::Postgres),
+            },
             lsn: reporter.optional(Some(&node.name), Source::Postgres),
             lsn_due: Instant::now(),
             trouble: reporter.trouble(Some(&node.name), Source::Postgres),
@@ -129,72 +154,108 @@ impl PostgresInside {
     }
 
     /// Makes it report the node's role, too.
-    pub(in crate::observe) fn with_role(self, reporter: &Reporter, node: &Node) -> Self {
-        Self { role: Some(reporter.subject(Some(&node.name), Source::Postgres)), ..self }
+    pub(in crate::observe) fn with_role(mut self, reporter: &Reporter, node: &Node) -> Self {
+        self.states.role = Some(reporter.subject(Some(&node.name), Source::Postgres));
+        self
     }
 
-    fn saw(&mut self, state: InsideState) {
-        if let Some(role) = &mut self.role {
-            role.saw(match &state {
+    pub(in crate::observe) async fn run(mut self) {
+        poll(PERIOD, async || self.look().await).await;
+    }
+
+    async fn look(&mut self) {
+        let answer = self.answer().await;
+        match answer {
+            Some((_, Ok(row))) => return self.tell(&row),
+            Some((_, Err(OpenError::Down(_)))) => self.states.without_session(InsideState::Silent),
+            Some((since, Err(OpenError::Own(why)))) => {
+                self.states.unseen(since, format!("netsplit cannot ask PostgreSQL: {why}"));
+            }
+            Some((_, Err(refused))) => self.states.without_session(InsideState::Refuses(refused.into())),
+            None => {}
+        }
+        self.asker.session = None;
+    }
+
+    /// Asks the server, and reports while it does not answer. Returns the answer, and the beginning of the last wait for it.
+    async fn answer(&mut self) -> Option<(BootInstant, Result<SimpleQueryRow, OpenError>)> {
+        let mut asking = pin!(self.asker.ask());
+        for _ in 0..WAITS {
+            let since = BootInstant::now();
+            if let Ok(answer) = timeout(ANSWER_TIMEOUT, &mut asking).await {
+                return Some((since, answer));
+            }
+            if Process::of(Server::Postgres, &self.node).is_ok_and(|server| server.is_paused()) {
+                self.states.without_session(InsideState::Silent);
+            } else {
+                self.states.unseen(since, "PostgreSQL did not answer in time".to_owned());
+            }
+        }
+        None
+    }
+
+    fn tell(&mut self, row: &SimpleQueryRow) {
+        let Some((mut inside, lsn, standbys)) = read(row) else {
+            return self.trouble.saw(format!("cannot read PostgreSQL's answer: {row:?}"));
+        };
+        if inside.in_recovery {
+            self.asker.followed = self.asker.followed.max(inside.timeline);
+            inside.timeline = self.asker.followed;
+        }
+        self.states.saw(BootInstant::now(), InsideState::Answers(inside));
+        self.states.replication.saw(standbys);
+        self.states.receiver.saw(receiver(row.try_get(5).ok().flatten()));
+        if Instant::now() >= self.lsn_due {
+            self.lsn.saw(WalPosition(lsn));
+            self.lsn_due = Instant::now() + LSN_PERIOD;
+        }
+    }
+}
+
+impl States {
+    fn saw(&mut self, at: BootInstant, state: InsideState) {
+        if let Some(subject) = &mut self.role {
+            let role = match &state {
                 InsideState::Answers(inside) if inside.in_recovery => NodeRole::Follower,
                 InsideState::Answers(_) => NodeRole::Leader,
                 InsideState::Silent => NodeRole::Down("PostgreSQL does not answer".to_owned()),
                 InsideState::Refuses(why) | InsideState::Unseen { unseen: why } => {
                     NodeRole::Unknown(why.clone())
                 }
-            });
-        }
-        self.inside.saw(state);
-    }
-
-    pub(in crate::observe) async fn run(mut self) {
-        poll(PERIOD, async || {
-            let answer = timeout(ANSWER_TIMEOUT, self.ask()).await;
-            let row = match answer.unwrap_or_else(|_| Err(OpenError::Down("no answer in time".to_owned()))) {
-                Ok(row) => row,
-                Err(error) => {
-                    self.session = None;
-                    self.saw(match error {
-                        OpenError::Down(_) => InsideState::Silent,
-                        refused => InsideState::Refuses(refused.into()),
-                    });
-                    self.replication.saw(None);
-                    self.receiver.saw(None);
-                    return;
-                }
             };
-            match read(&row) {
-                Some((mut inside, lsn, standbys)) => {
-                    if inside.in_recovery {
-                        self.followed = self.followed.max(inside.timeline);
-                        inside.timeline = self.followed;
-                    }
-                    self.saw(InsideState::Answers(inside));
-                    self.replication.saw(standbys);
-                    self.receiver.saw(receiver(row.try_get(5).ok().flatten()));
-                    if Instant::now() >= self.lsn_due {
-                        self.lsn.saw(WalPosition(lsn));
-                        self.lsn_due = Instant::now() + LSN_PERIOD;
-                    }
-                }
-                None => self.trouble.saw(format!("cannot read PostgreSQL's answer: {row:?}")),
-            }
-        })
-        .await;
+            subject.saw_at(at, role);
+        }
+        self.inside.saw_at(at, state);
     }
 
+    /// Reports a server that is down, or that refuses the observer.
+    fn without_session(&mut self, state: InsideState) {
+        self.saw(BootInstant::now(), state);
+        self.replication.saw(None);
+        self.receiver.saw(None);
+    }
+
+    /// Reports that the state is unknown. The server may stream as before.
+    fn unseen(&mut self, since: BootInstant, why: String) {
+        self.saw(since, InsideState::Unseen { unseen: why });
+        self.replication.stop_awaiting();
+        self.receiver.stop_awaiting();
+    }
+}
+
+impl Asker {
+    /// Does not end by a timeout before the observer has stopped waiting.
     async fn ask(&mut self) -> Result<SimpleQueryRow, OpenError> {
-        let no_row = || OpenError::Down("an answer without a row".to_owned());
+        let no_row = || OpenError::Own("an answer without a row".to_owned());
         if let Some(session) = &self.session
             && let Ok(rows) = session.run(LOOK).await
         {
             return rows.into_iter().next().ok_or_else(no_row);
         }
-        let (target, socket) = &self.socket;
-        // A container that was started again has its files elsewhere.
-        let socket = path_on(target, socket).map_err(|error| OpenError::Down(error.to_string()))?;
+        let socket = socket_on(&self.socket.0, &self.socket.1)?;
+        let limit = 2 * WAITS * ANSWER_TIMEOUT;
         let session =
-            PostgresSession::open_inside(&self.config, &socket, ANSWER_TIMEOUT).await.inspect_err(|why| {
+            PostgresSession::open_inside(&self.config, &socket, limit).await.inspect_err(|why| {
                 tracing::debug!(?why, "PostgreSQL does not answer over its socket");
             })?;
         self.followed = 0;
@@ -241,7 +302,50 @@ fn parse(recovery: &str, read_only: &str, timeline: &str) -> Option<Inside> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::net::UnixListener;
+
     use super::*;
+    use crate::{host::fakes::Postmaster, observe::fakes};
+    use netsplit_model::{
+        cluster::{Inventory, Timings},
+        events::{Event, EventKind},
+    };
+
+    /// Returns the first events of an observer whose socket is `socket` in the server's folder.
+    async fn first_events(server: &Postmaster) -> Vec<Event> {
+        let ((reporter, events), node) = (fakes::reporter(), server.node());
+        let access = Access::of(&Inventory::new("main", Timings::DEFAULT, vec![node.clone()]));
+        let observer = PostgresInside::new(&reporter, &node, &access, server.data_dir().join("socket"));
+        tokio::select! {
+            () = observer.with_role(&reporter, &node).run() => unreachable!("it goes on forever"),
+            events = fakes::next_events(&events) => events,
+        }
+    }
+
+    #[tokio::test]
+    async fn a_server_that_only_does_not_answer_is_unseen_and_not_stopped() {
+        let server = Postmaster::start();
+        let _listens = UnixListener::bind(server.data_dir().join("socket")).unwrap();
+        let events = first_events(&server).await;
+        let kinds: Vec<_> = events.iter().map(Event::kind).collect();
+        assert_eq!(kinds, [EventKind::Role, EventKind::Inside], "replication is as it was");
+        assert!(matches!(events[0].after(), Some(NodeRole::Unknown(_))), "{events:?}");
+        assert!(matches!(events[1].after(), Some(InsideState::Unseen { .. })), "{events:?}");
+        assert!(BootInstant::now().since(events[1].boot_ns) >= ANSWER_TIMEOUT, "it began with the query");
+    }
+
+    #[tokio::test]
+    async fn a_server_is_silent_if_its_socket_is_missing_or_refuses_or_it_is_paused() {
+        let server = Postmaster::start();
+        let is_silent = async || first_events(&server).await[1].after() == Some(&InsideState::Silent);
+        assert!(is_silent().await, "missing");
+        let listens = UnixListener::bind(server.data_dir().join("socket")).unwrap();
+        let _paused = Process::of(Server::Postgres, &server.node()).unwrap().pause().unwrap();
+        server.wait_for_state('T');
+        assert!(is_silent().await, "paused");
+        drop(listens);
+        assert!(is_silent().await, "refuses");
+    }
 
     #[test]
     fn the_standbys_are_read_from_json() {

@@ -9,7 +9,7 @@
 
 use std::{io, net::SocketAddr, time::Duration};
 
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tokio_postgres::{Client, Config};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
@@ -18,6 +18,7 @@ use crate::{
     host::{address_now, socket_address_now},
     observe::{
         reach::port_state,
+        stall::timeout,
         subject::{Reporter, Subject},
     },
 };

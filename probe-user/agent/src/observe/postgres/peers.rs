@@ -4,12 +4,11 @@
 
 use std::{io, net::SocketAddr, time::Duration};
 
-use tokio::time::timeout;
-
 use crate::{
     access::{Access, RestApi},
     observe::{
         reach::{connect, get, port_state},
+        stall::timeout,
         subject::{Reporter, Subject, poll},
     },
 };

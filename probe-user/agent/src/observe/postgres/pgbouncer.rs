@@ -9,27 +9,32 @@ use std::{
     time::Duration,
 };
 
-use tokio::{net::TcpStream, time::timeout};
+use tokio::net::TcpStream;
 use tokio_postgres::Config;
 
-use super::session::PostgresSession;
-use crate::{
-    host::path_on,
-    observe::subject::{Reporter, Subject, poll},
+use super::{
+    own_errors::socket_on,
+    session::{OpenError, PostgresSession},
+};
+use crate::observe::{
+    stall::timeout,
+    subject::{Reporter, Subject, poll},
 };
 use netsplit_model::{
     agent::FoundPgbouncer,
     cluster::{Node, Target},
-    events::{PoolerState, Source},
+    events::{PoolerState, Source, Trouble},
 };
 
 const PERIOD: Duration = Duration::from_secs(1);
+const PATIENCE: Duration = Duration::from_secs(1);
 
 pub(in crate::observe) struct Pooler {
     /// Its socket, as the node's own processes see it.
     socket: (Target, PathBuf),
     session: Option<PostgresSession>,
     state: Subject<PoolerState>,
+    trouble: Subject<Trouble>,
 }
 
 impl Pooler {
@@ -38,35 +43,52 @@ impl Pooler {
             socket: (node.transport.clone(), socket.to_owned()),
             session: None,
             state: reporter.subject(Some(&node.name), Source::Pgbouncer),
+            trouble: reporter.trouble(Some(&node.name), Source::Pgbouncer),
         }
     }
 
     pub(in crate::observe) async fn run(mut self) {
-        poll(PERIOD, async || {
-            let waiting = timeout(PERIOD, self.waiting()).await.ok().flatten();
-            if waiting.is_none() {
-                self.session = None;
-            }
-            self.state.saw(PoolerState { waiting });
-        })
-        .await;
+        poll(PERIOD, async || self.look().await).await;
     }
 
-    async fn waiting(&mut self) -> Option<u32> {
+    /// Without an answer in time, the last state stays, and a trouble says that it is unknown.
+    async fn look(&mut self) {
+        let late = |_| Err(OpenError::Own("no answer in time".to_owned()));
+        let waiting = match timeout(PATIENCE, self.waiting()).await.unwrap_or_else(late) {
+            Err(OpenError::Own(why)) => {
+                self.session = None;
+                self.state.stop_awaiting();
+                return self.trouble.saw(format!("it is unknown whether clients of pgbouncer wait: {why}"));
+            }
+            answer => answer.ok().flatten(),
+        };
+        if waiting.is_none() {
+            self.session = None;
+        }
+        if self.trouble.forget() {
+            self.state.forget();
+        }
+        self.state.saw(PoolerState { waiting });
+    }
+
+    async fn waiting(&mut self) -> Result<Option<u32>, OpenError> {
         let session = match self.session.take() {
             Some(session) => session,
-            None => open(&self.socket.0, &self.socket.1).await?,
+            None => open(&self.socket.0, &self.socket.1, 2 * PATIENCE).await?,
         };
-        let pools = self.session.insert(session).run("SHOW POOLS").await.ok()?;
-        pools.iter().map(|pool| pool.try_get("cl_waiting").ok()??.parse::<u32>().ok()).sum()
+        let pools = self
+            .session
+            .insert(session)
+            .run("SHOW POOLS")
+            .await
+            .map_err(|why| OpenError::Down(why.into()))?;
+        Ok(pools.iter().map(|pool| pool.try_get("cl_waiting").ok()??.parse::<u32>().ok()).sum())
     }
 }
 
-async fn open(target: &Target, socket: &Path) -> Option<PostgresSession> {
-    let socket = path_on(target, socket).ok()?;
-    PostgresSession::open_inside(Config::new().user("pgbouncer").dbname("pgbouncer"), &socket, PERIOD)
-        .await
-        .ok()
+async fn open(target: &Target, socket: &Path, limit: Duration) -> Result<PostgresSession, OpenError> {
+    let socket = socket_on(target, socket)?;
+    PostgresSession::open_inside(Config::new().user("pgbouncer").dbname("pgbouncer"), &socket, limit).await
 }
 
 /// Finds the socket of a node's pgbouncer. `process` is any process of the node.
@@ -78,7 +100,7 @@ pub(in crate::observe) async fn find(node: &Node, process: u32) -> Option<PathBu
     candidates.sort_unstable();
     candidates.dedup();
     for path in candidates {
-        if open(&node.transport, Path::new(path)).await.is_some() {
+        if open(&node.transport, Path::new(path), PATIENCE).await.is_ok() {
             return Some(path.into());
         }
     }
@@ -91,7 +113,7 @@ pub(crate) async fn pgbouncer_of(node: &Node) -> Option<FoundPgbouncer> {
     // pgbouncer has the same port by TCP.
     let port = socket.extension()?.to_str()?.parse().ok()?;
     timeout(PERIOD, TcpStream::connect((node.address, port))).await.ok()?.ok()?;
-    let session = open(&node.transport, socket).await?;
+    let session = open(&node.transport, socket, PATIENCE).await.ok()?;
     let databases = session.run_within(PERIOD, "SHOW DATABASES").await.ok()?;
     let databases = databases.iter().filter_map(|row| row.get(0)).filter(|name| *name != "pgbouncer");
     Some(FoundPgbouncer { node: node.name.clone(), port, databases: databases.map(str::to_owned).collect() })
@@ -118,6 +140,20 @@ mod tests {
         let node = Node::new("pg1", Target::Local, server.address.ip());
         let pooler = Pooler::new(&fakes::reporter().0, &node, Path::new("/nowhere"));
         let mut pooler = Pooler { session: Some(session), ..pooler };
-        assert_eq!(pooler.waiting().await, Some(3));
+        assert_eq!(pooler.waiting().await, Ok(Some(3)));
+    }
+
+    #[tokio::test]
+    async fn a_late_answer_is_no_state_and_a_missing_socket_is_one() {
+        let ((reporter, events), server) = (fakes::reporter(), fakes::says_and_hangs(&[LOGGED_IN]));
+        let node = Node::new("pg1", Target::Local, server.address.ip());
+        let mut pooler = Pooler::new(&reporter, &node, Path::new("/nowhere"));
+        pooler.session = fakes::session(&[&server], "").await.ok();
+        let mut look = async || {
+            pooler.look().await;
+            events.try_iter().find_map(|event| event.after().cloned())
+        };
+        assert_eq!(look().await, None);
+        assert_eq!(look().await, Some(PoolerState { waiting: None }));
     }
 }

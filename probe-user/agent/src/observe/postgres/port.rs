@@ -23,7 +23,7 @@ use postgres_protocol::message::{
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    time::{Instant, sleep, timeout},
+    time::{Instant, sleep},
 };
 use tokio_postgres::{Config, error::SqlState};
 
@@ -31,6 +31,7 @@ use crate::{
     access::Access,
     observe::{
         reach::{connect, port_state},
+        stall::timeout,
         subject::{Reporter, Subject},
     },
 };
@@ -176,5 +177,13 @@ mod tests {
         ] {
             assert_eq!(look(server.address, &login()).await.unwrap(), expected);
         }
+    }
+
+    #[tokio::test]
+    async fn a_port_does_not_time_out_because_the_agent_stalls() {
+        let (server, login) = (fakes::says(b"R\0\0\0\x08\0\0\0\0"), login());
+        let stall = async { std::thread::sleep(ANSWER_TIMEOUT + ANSWER_TIMEOUT / 2) };
+        let (seen, ()) = tokio::join!(biased; look(server.address, &login), stall);
+        assert_eq!(seen.unwrap(), PortState::Accepts);
     }
 }

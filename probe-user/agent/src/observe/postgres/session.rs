@@ -20,7 +20,7 @@ use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::UnixStream,
     task::JoinHandle,
-    time::{Instant, timeout},
+    time::Instant,
 };
 use tokio_postgres::{
     CancelToken, Config, Connection, Error, NoTls, SimpleQueryMessage, SimpleQueryRow,
@@ -29,9 +29,11 @@ use tokio_postgres::{
 };
 use tokio_postgres_rustls::MakeRustlsConnect;
 
+use super::{cancelled_waits::CancelledWaits, own_errors::is_own};
 use crate::{
     access::{CONNECT, connect, each_address, each_host},
     host::on_own_thread,
+    observe::stall::timeout,
 };
 use netsplit_model::{causes::in_a_line, cluster::Node};
 
@@ -43,6 +45,7 @@ const FAREWELL: Duration = Duration::from_secs(1);
 pub(crate) struct PostgresSession {
     client: tokio_postgres::Client,
     connection: Driver,
+    cancelled_waits: CancelledWaits,
 }
 
 /// The task that drives a connection. Dropping it ends the task.
@@ -82,6 +85,8 @@ pub(crate) enum OpenError {
     NoLogin(String),
     /// One host does not accept netsplit's login, and another one failed in another way. That one may be the next primary.
     NoLoginYet(String),
+    /// netsplit could not try, for example because it has no file descriptor left. That says nothing about the server.
+    Own(String),
 }
 
 impl From<OpenError> for String {
@@ -90,7 +95,8 @@ impl From<OpenError> for String {
             OpenError::Down(words)
             | OpenError::Refused(words)
             | OpenError::NoLogin(words)
-            | OpenError::NoLoginYet(words) => words,
+            | OpenError::NoLoginYet(words)
+            | OpenError::Own(words) => words,
         }
     }
 }
@@ -119,6 +125,8 @@ impl PostgresSession {
         let (mut no_login, mut other) = (None, None);
         let mut failed = |error| match error {
             OpenError::NoLogin(words) => no_login = Some(words),
+            // The host that netsplit could not try may be the primary.
+            _ if matches!(other, Some(OpenError::Own(_))) => {}
             error => other = Some(error),
         };
         for host in each_host(config) {
@@ -172,7 +180,7 @@ impl PostgresSession {
         socket: &Path,
         limit: Duration,
     ) -> Result<Self, OpenError> {
-        let stream = stream_to(socket).map_err(|error| OpenError::Down(error.to_string()))?;
+        let stream = stream_to(socket).map_err(|error| OpenError::of_socket(&error))?;
         // PostgreSQL has no TLS there, even if the login over the network requires it.
         let mut config = config.clone();
         config.ssl_mode(SslMode::Disable);
@@ -193,18 +201,23 @@ impl PostgresSession {
             Some(code) if NO_LOGIN.contains(code) => OpenError::NoLogin(words_of(&error)),
             Some(code) if !NOT_NOW.contains(code) => OpenError::Refused(words_of(&error)),
             None if CANNOT_LOG_IN.contains(&&*error.to_string()) => OpenError::NoLogin(words_of(&error)),
+            None if is_own(&error) => OpenError::Own(words_of(&error)),
             _ => OpenError::Down(words_of(&error)),
         })?;
         // The caller that waits for a statement gets the connection's errors.
-        let connection = tokio::spawn(async {
-            let _ = connection.await;
-        });
-        Ok(Self { client, connection: Driver(connection) })
+        let cancelled_waits = CancelledWaits::default();
+        let connection = tokio::spawn(cancelled_waits.clone().drive(connection));
+        Ok(Self { client, connection: Driver(connection), cancelled_waits })
+    }
+
+    /// Returns whether the server has warned that a commit in this session stopped waiting for a standby.
+    pub(crate) fn has_cancelled_wait(&self) -> bool {
+        self.cancelled_waits.any()
     }
 
     /// Tells the server that the session ends, and closes the socket after that. The caller does not wait for it.
     pub(crate) fn close(self) {
-        let Self { client, mut connection } = self;
+        let Self { client, mut connection, .. } = self;
         drop(client);
         tokio::spawn(async move {
             let _ = timeout(FAREWELL, &mut connection.0).await;

@@ -6,13 +6,14 @@
 use std::{convert::Infallible, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::sleep;
 
 use crate::{
     access::{Access, RestApi},
     observe::{
         patroni::rest::{Keys, cluster_view},
         reach::get_within,
+        stall::timeout,
         subject::Reporter,
     },
 };
@@ -53,20 +54,20 @@ impl Fallback {
         let mut previous = vec![known.clone(); self.apis.len()];
         let mut requests: FuturesUnordered<_> =
             (0..self.apis.len()).map(|place| ask(place, Duration::ZERO)).collect();
-        let mut deadline = Instant::now() + SILENCE;
         loop {
-            let (place, answer) = match timeout_at(deadline, requests.next()).await {
-                Ok(Some(answered)) => answered,
-                Ok(None) => return std::future::pending().await,
-                Err(_) => {
-                    self.keys.saw_nothing();
-                    deadline = Instant::now() + SILENCE;
-                    continue;
+            let next_answer = async {
+                while let Some((place, answer)) = requests.next().await {
+                    requests.push(ask(place, PAUSE));
+                    if let Some(view) = answer {
+                        return (place, view);
+                    }
                 }
+                std::future::pending().await
             };
-            requests.push(ask(place, PAUSE));
-            let Some(view) = answer else { continue };
-            deadline = Instant::now() + SILENCE;
+            let Ok((place, view)) = timeout(SILENCE, next_answer).await else {
+                self.keys.saw_nothing();
+                continue;
+            };
             if view == previous[place] {
                 self.keys.saw_no_change(&known);
             } else {

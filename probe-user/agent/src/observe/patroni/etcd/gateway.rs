@@ -19,16 +19,13 @@ use serde::{
     de::{DeserializeOwned, Error as _},
 };
 use serde_json::{Value, json};
-use tokio::time::timeout;
 
-use crate::access::Access;
+use crate::{access::Access, observe::stall::timeout};
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Login},
     lock,
 };
-
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Longer in tests, because other tests use the processor at the same time.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 1 });
@@ -56,7 +53,7 @@ pub(crate) struct Gateway {
 /// Returns every endpoint that the inventory names.
 pub(crate) fn gateways(inventory: &Inventory, access: &Access) -> Result<Vec<Gateway>, reqwest::Error> {
     // A kept connection would hang where a new one is refused.
-    let http = access.etcd_client().pool_max_idle_per_host(0).connect_timeout(CONNECT_TIMEOUT).build()?;
+    let http = access.etcd_client().pool_max_idle_per_host(0).build()?;
     let gateway = |endpoint| Gateway {
         login: access.etcd_login.clone(),
         token: access.etcd_token.clone(),
@@ -126,21 +123,25 @@ impl Gateway {
     /// Sends a request. If this etcd does not have the path, tries that of the other versions. If etcd refuses the request because of a
     /// missing or old token, logs in and sends it again.
     async fn ask<T: DeserializeOwned>(&self, path: &str, request: &Value) -> Result<T, Unanswered> {
-        let send = |token| self.post(path, request, token).timeout(ANSWER_TIMEOUT).send();
+        let send = |token| self.in_time(self.post(path, request, token).send());
         let (token, is_beta) = (self.token(), self.is_beta.load(Relaxed));
-        let mut answer = send(token.clone()).await;
+        let mut answer = send(token.clone()).await?;
         if answer.as_ref().is_ok_and(|answer| answer.status() == StatusCode::NOT_FOUND) {
             self.is_beta.store(!is_beta, Relaxed);
-            answer = send(token.clone()).await;
+            answer = send(token.clone()).await?;
         }
         if let (Some(login), Ok(refusal)) = (&self.login, &answer)
             && is_about_login(refusal.status())
         {
             let login = timeout(LOGIN_TIMEOUT, self.log_in(login, token));
             login.await.map_err(|_| self.unanswered("no answer to the login in time"))??;
-            answer = send(self.token()).await;
+            answer = send(self.token()).await?;
         }
-        self.read(answer).await
+        self.in_time(self.read(answer)).await?
+    }
+
+    async fn in_time<T>(&self, work: impl Future<Output = T>) -> Result<T, Unanswered> {
+        timeout(ANSWER_TIMEOUT, work).await.map_err(|_| self.unanswered("no answer in time"))
     }
 
     /// Watches the keys from `first` up to `end` for every change since `revision`, including that one. Does not log in, so

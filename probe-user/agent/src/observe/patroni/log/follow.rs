@@ -16,12 +16,16 @@ use rustix::io::ioctl_fionbio;
 use super::entries::Entries;
 use crate::{
     host::path_on,
-    observe::subject::{Reporter, Subject, poll},
+    observe::{
+        gaps::Sight,
+        subject::{Reporter, Subject, poll},
+    },
 };
 use netsplit_model::{
     causes::in_a_line,
+    clock::BootInstant,
     cluster::{self, Node, Target},
-    events::{self, LogEntry, Trouble},
+    events::{self, LogEntry, Trouble, Watched},
 };
 
 const PERIOD: Duration = Duration::from_millis(250);
@@ -35,6 +39,9 @@ pub(in crate::observe) struct NodeLog {
     source: LogSource,
     entries: Entries,
     trouble: Subject<Trouble>,
+    sight: Sight,
+    /// Whether the last read has worked. One read proves little, because the first read of the journal only starts its reader.
+    was_read: bool,
     reporter: Reporter,
 }
 
@@ -73,12 +80,20 @@ impl NodeLog {
             source,
             entries: Entries::default(),
             trouble,
+            sight: Sight::new(reporter, Watched::Log(node.name.clone())),
+            was_read: false,
             reporter: reporter.clone(),
         })
     }
 
+    pub(in crate::observe) fn watched(&self) -> Watched {
+        Watched::Log(self.node.clone())
+    }
+
     fn look(&mut self) {
-        match self.source.read() {
+        let (began, read) = (BootInstant::now(), self.source.read());
+        let was_read = std::mem::replace(&mut self.was_read, read.is_ok());
+        match read {
             Ok(bytes) if bytes.is_empty() => {
                 let rest = self.entries.rest();
                 self.tell(rest);
@@ -88,7 +103,14 @@ impl NodeLog {
                 let complete = self.entries.take(&bytes);
                 self.tell(complete);
             }
-            Err(error) => self.trouble.saw(format!("Patroni's log {}: {}", self.source, in_a_line(&error))),
+            Err(error) => {
+                let why = format!("Patroni's log {}: {}", self.source, in_a_line(&error));
+                self.sight.lost(began, &why);
+                return self.trouble.saw(why);
+            }
+        }
+        if was_read {
+            self.sight.regained();
         }
     }
 
@@ -332,5 +354,23 @@ mod tests {
         assert_eq!(read(&mut log), "");
         append(&path, "back\n");
         assert_eq!(read(&mut log), "back\n");
+    }
+
+    #[test]
+    fn a_log_that_cannot_be_read_is_a_gap() {
+        let folder = tempfile::tempdir().unwrap();
+        let (reporter, events) = fakes::reporter();
+        let patroni_log = Some(cluster::LogLocation::File(folder.path().join("logs/patroni.log")));
+        let node = Node { patroni_log, ..Node::new("pg1", Target::Local, [127, 0, 0, 1].into()) };
+        let mut log = NodeLog::new(&reporter, &node).unwrap();
+        fs::write(folder.path().join("logs"), "no folder").unwrap();
+        log.look();
+        log.look();
+        let [(_, gap)] = fakes::gaps(&events).try_into().expect("one gap");
+        assert_eq!((gap.of, gap.until), (vec![log.watched()], None));
+        fs::remove_file(folder.path().join("logs")).unwrap();
+        log.look();
+        log.look();
+        assert!(events.try_iter().any(|event| event.after::<events::SeenAgain>().is_some()));
     }
 }

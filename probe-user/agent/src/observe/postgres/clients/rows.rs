@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tokio_postgres::Config;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
@@ -22,7 +22,9 @@ use super::{
 use crate::{
     access::Access,
     host::address_now,
-    observe::{patroni::roles::Roster, postgres::session::PostgresSession, subject::Reporter},
+    observe::{
+        patroni::roles::Roster, postgres::session::PostgresSession, stall::timeout, subject::Reporter,
+    },
 };
 use netsplit_model::{
     clients::APP,

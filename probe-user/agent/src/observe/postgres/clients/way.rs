@@ -2,15 +2,17 @@
 
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
-use tokio::time::timeout;
 use tokio_postgres::{CancelToken, Config, NoTls, SimpleQueryRow, config::TargetSessionAttrs};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::{
     access::{Access, CONNECT, connector, without_hosts},
-    host::path_on,
     observe::{
-        postgres::session::{OpenError, PostgresSession, StatementError, socket_of, stream_to},
+        postgres::{
+            own_errors::socket_on,
+            session::{OpenError, PostgresSession, StatementError, socket_of, stream_to},
+        },
+        stall::timeout,
         subject::Reporter,
     },
 };
@@ -35,7 +37,7 @@ pub(super) struct Way {
 /// The answer to a statement.
 pub(super) struct Answer {
     pub(super) rows: Result<Vec<SimpleQueryRow>, StatementError>,
-    /// Whether the client had asked the server to cancel the statement.
+    /// Whether the client had asked the server to cancel the statement. The request can still hit any later statement of the session.
     pub(super) was_cancelled: bool,
 }
 
@@ -95,7 +97,7 @@ impl Way {
     /// Returns where the socket is now. A container that was started again has its files elsewhere.
     fn socket_now(&self) -> Option<Result<PathBuf, OpenError>> {
         let (node, socket) = self.socket.as_ref()?;
-        Some(path_on(&node.transport, socket).map_err(|error| OpenError::Down(error.to_string())))
+        Some(socket_on(&node.transport, socket))
     }
 
     /// Runs a statement. If the answer takes too long and `cancels` is set, asks the server to cancel it, and waits a little longer.

@@ -5,6 +5,7 @@
 //!
 //! **Invariant: clients use only the cluster of the inventory.** Each new session proves that before anything else (`own_cluster`).
 
+mod attempt;
 mod own_cluster;
 mod reader;
 mod rows;
@@ -31,6 +32,7 @@ use crate::{
         subject::Reporter,
     },
 };
+use attempt::Late;
 use netsplit_model::{
     agent::Watching,
     clients::{
@@ -44,7 +46,7 @@ use reader::Reader;
 use rows::ReadBack;
 use table::Table;
 use way::Way;
-use writer::{Late, Writer};
+use writer::Writer;
 
 /// How many rows a client can write before its numbers meet those of the next agent on its host.
 const ROWS_OF_AN_AGENT: u64 = 1_000_000_000;

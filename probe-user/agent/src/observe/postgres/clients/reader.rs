@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout};
-
 use super::{
     OwnCluster, Pace, Unproven,
     table::{Table, rows_in},
@@ -11,12 +9,16 @@ use super::{
     way::{Way, limit},
 };
 use crate::observe::{
+    gaps::OwnTrouble,
     observers::StopSignal,
+    pace::milliseconds,
     postgres::session::{OpenError, PostgresSession, StatementError},
+    stall::timeout,
     subject::Reporter,
 };
 use netsplit_model::{
     clients::{ClientPlan, OnTimeout, Session},
+    clock::BootInstant,
     events::{ClientRead, ClientReady, Rows, Source},
 };
 
@@ -44,7 +46,10 @@ pub(super) struct Reader {
 /// Why a read has no answer.
 enum Failure {
     Down(String),
+    /// The server refuses the login or the query. That is the client's own trouble, and it will last.
     Refused(String),
+    /// Other trouble of the client's own.
+    Own(String),
 }
 
 impl From<StatementError> for Failure {
@@ -83,12 +88,20 @@ impl Reader {
     pub(super) async fn read(mut self, period: Duration, mut stop: StopSignal) {
         let mut pace = Pace::new(period);
         let mut problem = self.reporter.trouble(None, Source::Client);
+        let mut own_trouble = OwnTrouble::new(&self.reporter, &self.plan.name);
         loop {
-            let began = Instant::now();
+            let began = BootInstant::now();
             let Some(answer) = unless_stopped(stop.clone(), self.read_next()).await else { return };
+            let what = match &answer {
+                Err(Failure::Refused(why) | Failure::Own(why)) => {
+                    Some(format!("cannot read for a reason of its own: {why}"))
+                }
+                Ok(_) | Err(Failure::Down(_)) => None,
+            };
+            own_trouble.attempted(began, what.as_deref());
             let (seen, pause) = match answer {
                 Ok(seen) => (seen.map(Ok), None),
-                Err(Failure::Down(why)) => (Some(Err(why)), Some(BACK_OFF)),
+                Err(Failure::Down(why) | Failure::Own(why)) => (Some(Err(why)), Some(BACK_OFF)),
                 Err(Failure::Refused(why)) => {
                     problem.saw(trouble(&self.plan.name, &format!("cannot read: {why}")));
                     (Some(Err(why)), Some(REFUSED))
@@ -112,17 +125,19 @@ impl Reader {
         };
         let look = timeout(limit(self.plan.timeout), self.table.look(&session)).await;
         let look = look.map_err(|_| StatementError::late())??;
+        let mut was_cancelled = false;
         let rows = if self.only_standbys && !look.is_standby {
             None
         } else if look.has_table {
             let cancels = self.plan.on_timeout == OnTimeout::Cancel;
             let answer = self.way.ask(&session, &self.table.newest(), self.plan.timeout, cancels).await;
+            was_cancelled = answer.was_cancelled;
             Some(rows_in(&answer.rows?).map_err(Failure::Refused)?)
         } else {
             Some(Rows::default())
         };
         self.reads += 1;
-        if self.reads.is_multiple_of(self.reads_per_session) {
+        if was_cancelled || self.reads.is_multiple_of(self.reads_per_session) {
             session.close();
         } else {
             self.session = Some(session);
@@ -134,10 +149,12 @@ impl Reader {
     async fn open(&mut self) -> Result<PostgresSession, Failure> {
         let session = self.way.open().await.map_err(|error| match error {
             OpenError::NoLogin(why) => Failure::Refused(why),
-            other => Failure::Down(other.into()),
+            OpenError::NoLoginYet(why) | OpenError::Own(why) => Failure::Own(why),
+            OpenError::Down(why) | OpenError::Refused(why) => Failure::Down(why),
         })?;
         let reached = self.own.prove(&session, limit(self.plan.timeout)).await.map_err(|why| match why {
-            Unproven::Lost(_) | Unproven::Unknown(_) | Unproven::NoMember(_) => Failure::Down(why.into()),
+            Unproven::Lost(_) => Failure::Down(why.into()),
+            Unproven::Unknown(_) | Unproven::NoMember(_) => Failure::Own(why.into()),
             Unproven::Foreign { .. } | Unproven::Refused(_) => Failure::Refused(why.into()),
         })?;
         if !std::mem::replace(&mut self.is_ready, true) {
@@ -152,8 +169,8 @@ impl Reader {
         Ok(session)
     }
 
-    fn record(&self, seen: Result<(Option<String>, Rows), String>, began: Instant) {
-        let took_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+    fn record(&self, seen: Result<(Option<String>, Rows), String>, began: BootInstant) {
+        let took_ms = milliseconds(began);
         let (node, rows, error) = match seen {
             Ok((node, rows)) => (node, Some(rows), None),
             Err(why) => (None, None, Some(why)),

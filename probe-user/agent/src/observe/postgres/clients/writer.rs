@@ -2,6 +2,12 @@
 //!
 //! It writes one row at a time, each in its own transaction, and tries again 200 ms after a failure. For a new session it tries the hosts
 //! of the connection string in turn. Every write is an event with the time of its end; it began [`ClientWrite::took_ms`] earlier.
+//!
+//! **Invariant: a session in which a statement was cancelled gets no further write.** PostgreSQL cancels whichever statement runs when the
+//! request arrives, and a commit that waits for a standby then reports success.
+
+#[cfg(test)]
+mod tests;
 
 use std::{
     collections::BTreeSet,
@@ -12,21 +18,28 @@ use std::{
     time::Duration,
 };
 
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::sleep;
+use tokio_postgres::error::SqlState;
 
 use super::{
-    OwnCluster, Pace, period,
+    OwnCluster, Pace,
+    attempt::{Attempt, Late, NoSession},
+    period,
     table::{Table, rows_in},
     trouble, unless_stopped,
     way::{Answer, Way, limit},
 };
 use crate::observe::{
+    gaps::OwnTrouble,
     observers::StopSignal,
+    pace::milliseconds,
     postgres::session::{PostgresSession, StatementError},
+    stall::timeout,
     subject::Reporter,
 };
 use netsplit_model::{
     clients::{APP, Does, Patience, Session},
+    clock::BootInstant,
     events::{ClientRead, ClientReady, ClientWrite, NamedWrite, Source, WriteOutcome},
 };
 
@@ -37,25 +50,15 @@ const STARTING: Duration = Duration::from_secs(1);
 
 const READ_ONLY: &str = "the server is read-only";
 
-/// What a client does when an answer takes too long.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Late {
-    Close,
-    /// Closes the session, and cancels the statement. A commit that waits for a standby does not notice the end of its session, so such
-    /// commits would use up the server's connections.
-    CloseAndCancel,
-    /// Cancels the statement. If the commit only waited for a standby, PostgreSQL reports success with a warning, and so do drivers.
-    Cancel,
-    /// Cancels the statement, and does not rely on a success after that.
-    CancelAndDoubt,
-}
-
 pub(super) struct Writer {
     name: String,
     way: Way,
     table: Table,
     own: OwnCluster,
     reporter: Reporter,
+    own_trouble: OwnTrouble,
+    /// Whether this client has made the table. Only it makes the table again, because the owner has to remove it.
+    owns_table: bool,
     /// The open session, and whether its server has said that it is writable.
     session: Option<(PostgresSession, bool)>,
     /// The last row that a session of this client has tried.
@@ -70,28 +73,6 @@ pub(super) struct Writer {
     pub(super) acknowledged: Option<BTreeSet<u64>>,
 }
 
-/// The result of one attempt to write.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Attempt {
-    /// There was no session with a writable server, so the statement was not sent.
-    NotSent(String),
-    /// The statement was sent. The result is the address of the node that executed it, or an error.
-    Sent(Result<String, StatementError>),
-    /// The server at this address reported success after the client had cancelled the statement.
-    Cancelled(String),
-}
-
-impl Attempt {
-    fn outcome(&self, late: Late) -> WriteOutcome {
-        match self {
-            Self::Cancelled(_) if late == Late::CancelAndDoubt => WriteOutcome::Unknown,
-            Self::Sent(Ok(_)) | Self::Cancelled(_) => WriteOutcome::Acknowledged,
-            Self::NotSent(_) | Self::Sent(Err(StatementError::Refused(..))) => WriteOutcome::Failed,
-            Self::Sent(Err(StatementError::Lost(_))) => WriteOutcome::Unknown,
-        }
-    }
-}
-
 impl Writer {
     /// Returns a writer that behaves as `app` does.
     pub(super) fn new(name: &str, reporter: &Reporter, own: &OwnCluster, way: Way, table: Table) -> Self {
@@ -101,6 +82,8 @@ impl Writer {
             table,
             own: own.clone(),
             reporter: reporter.clone(),
+            own_trouble: OwnTrouble::new(reporter, name),
+            owns_table: false,
             session: None,
             last_id: Arc::default(),
             kind: Session::Kept,
@@ -133,6 +116,7 @@ impl Writer {
             match found.await {
                 Ok((session, database)) => {
                     self.session = Some((session, false));
+                    self.owns_table = has_tried;
                     let (client, table) = (self.name.clone(), self.table.name().to_owned());
                     let ready = ClientReady {
                         client,
@@ -168,25 +152,34 @@ impl Writer {
 
     /// Returns the pause before the next attempt, if this one has failed.
     async fn write_next(&mut self, stop: &StopSignal) -> Option<Duration> {
-        let began = Instant::now();
+        let began = BootInstant::now();
         let ready = unless_stopped(stop.clone(), self.get_ready()).await;
-        let ready = ready.unwrap_or_else(|| Err("no session in time".to_owned()));
-        if ready.is_err() && self.waits_for_its_node {
+        if self.waits_for_its_node && ready != Some(Ok(())) {
+            self.tell_own_trouble(
+                began,
+                &ready.and_then(Result::err).map_or(Attempt::Unfinished, Attempt::NotSent),
+            );
             return Some(if self.session.is_some() { BACK_OFF } else { STARTING });
         }
         let id = self.last_id.fetch_add(1, Ordering::Relaxed) + 1;
         let attempt = match ready {
-            Ok(()) => {
-                let sent = unless_stopped(stop.clone(), self.send(id)).await;
-                sent.unwrap_or_else(|| Attempt::Sent(Err(StatementError::late())))
-            }
-            Err(why) => Attempt::NotSent(why),
+            Some(Ok(())) => unless_stopped(stop.clone(), self.send(id)).await.unwrap_or(Attempt::Unfinished),
+            Some(Err(why)) => Attempt::NotSent(why),
+            None => Attempt::Unfinished,
         };
         let node = self.record(id, &attempt, began);
+        let has_table_again = attempt.lacks_table()
+            && unless_stopped(stop.clone(), self.make_table_again()).await == Some(true);
+        self.tell_own_trouble(began, &attempt);
         match attempt {
-            Attempt::Sent(Ok(_)) => {}
-            Attempt::Cancelled(_) => drop(unless_stopped(stop.clone(), self.read_own(id, node)).await),
-            Attempt::Sent(Err(StatementError::Lost(_))) => {
+            _ if has_table_again => return Some(Duration::ZERO),
+            Attempt::Sent(Ok(_)) if self.kind == Session::Kept => {}
+            Attempt::Sent(Ok(_)) => self.close(),
+            Attempt::Cancelled(_) | Attempt::Unconfirmed(_) => {
+                unless_stopped(stop.clone(), self.read_own(id, node)).await;
+                self.close();
+            }
+            Attempt::Sent(Err(StatementError::Lost(_))) | Attempt::Unfinished => {
                 if let Some((session, _)) = self.session.take().filter(|_| self.late == Late::CloseAndCancel)
                 {
                     self.way.cancel(&session);
@@ -198,14 +191,22 @@ impl Writer {
                 return Some(BACK_OFF);
             }
         }
-        if self.kind == Session::New {
-            self.close();
-        }
         None
     }
 
+    fn tell_own_trouble(&mut self, began: BootInstant, attempt: &Attempt) {
+        let what = attempt.own_trouble().map(|why| format!("cannot write for a reason of its own: {why}"));
+        self.own_trouble.attempted(began, what.as_deref());
+    }
+
+    /// Makes the table on a new primary that never got it. The old rows stay lost. Returns whether the session can write now.
+    async fn make_table_again(&self) -> bool {
+        let Some((session, _)) = self.session.as_ref().filter(|_| self.owns_table) else { return false };
+        self.table.make(session).await.is_ok() && !session.has_cancelled_wait()
+    }
+
     /// Makes sure that there is a session with a writable server of the cluster. A write to a standby would be an error in its log.
-    async fn get_ready(&mut self) -> Result<(), String> {
+    async fn get_ready(&mut self) -> Result<(), NoSession> {
         let limit = limit(self.patience);
         let (session, is_writable) = match self.session.take().filter(|(session, _)| !session.is_over()) {
             Some((session, true)) => (session, true),
@@ -220,11 +221,13 @@ impl Writer {
             }
         };
         self.session = Some((session, is_writable));
-        if is_writable { Ok(()) } else { Err(READ_ONLY.to_owned()) }
+        if is_writable { Ok(()) } else { Err(NoSession::Cluster(READ_ONLY.to_owned())) }
     }
 
     async fn send(&self, id: u64) -> Attempt {
-        let Some((session, _)) = &self.session else { return Attempt::NotSent("no session".to_owned()) };
+        let Some((session, _)) = &self.session else {
+            return Attempt::NotSent(NoSession::Own("no session".to_owned()));
+        };
         let cancels = matches!(self.late, Late::Cancel | Late::CancelAndDoubt);
         let sql = self.table.insert(&self.name, id);
         let Answer { rows, was_cancelled } = self.way.ask(session, &sql, self.patience, cancels).await;
@@ -233,32 +236,25 @@ impl Writer {
         });
         match address {
             Ok(address) if was_cancelled => Attempt::Cancelled(address),
+            Ok(address) if session.has_cancelled_wait() => Attempt::Unconfirmed(address),
             answer => Attempt::Sent(answer),
         }
     }
 
     /// Sends the event of a write. Returns the node that executed it, if that is known.
-    fn record(&mut self, id: u64, attempt: &Attempt, began: Instant) -> Option<String> {
-        let outcome = attempt.outcome(self.late);
-        let (address, error) = match attempt {
-            Attempt::Sent(Ok(address)) => (Some(address), None),
-            Attempt::Cancelled(address) => {
-                let doubt = "the client cancelled the commit, so a standby may lack the row".to_owned();
-                (Some(address), (outcome == WriteOutcome::Unknown).then_some(doubt))
-            }
-            Attempt::Sent(Err(error)) => (None, Some(error.clone().into())),
-            Attempt::NotSent(why) => (None, Some(why.clone())),
-        };
+    fn record(&mut self, id: u64, attempt: &Attempt, began: BootInstant) -> Option<String> {
+        let (outcome, address, error) =
+            (attempt.outcome(self.late), attempt.address(), attempt.error(self.late));
         if let Some(all) = self.acknowledged.as_mut().filter(|_| outcome == WriteOutcome::Acknowledged) {
             all.insert(id);
         }
         // PostgreSQL has no address for a session over its Unix socket.
-        let is_local = address.is_some_and(String::is_empty);
+        let is_local = address.is_some_and(str::is_empty);
         let node = match self.way.node() {
             Some(node) => address.map(|_| node.to_owned()),
             None => address.and_then(|address| self.own.node_at(address)),
         };
-        let took_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let took_ms = milliseconds(began);
         let write =
             ClientWrite { id, outcome, took_ms, pooled: is_local && self.way.node().is_none(), error };
         if self.name == APP {
@@ -273,10 +269,14 @@ impl Writer {
     /// Looks for a row whose commit the client has cancelled, as an application does that wants to know the outcome.
     async fn read_own(&self, id: u64, node: Option<String>) {
         let Some((session, _)) = &self.session else { return };
-        let began = Instant::now();
-        let answer = session.run_within(Patience::USUAL, &self.table.row(&self.name, id)).await;
+        let began = BootInstant::now();
+        let sql = self.table.row(&self.name, id);
+        let mut answer = session.run_within(Patience::USUAL, &sql).await;
+        if matches!(&answer, Err(StatementError::Refused(code, _)) if *code == SqlState::QUERY_CANCELED) {
+            answer = session.run_within(Patience::USUAL, &sql).await;
+        }
         let rows = answer.map_err(String::from).and_then(|answer| rows_in(&answer));
-        let took_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+        let took_ms = milliseconds(began);
         let error = rows.as_ref().err().cloned();
         let read = ClientRead { client: self.name.clone(), took_ms, rows: rows.ok(), error };
         self.reporter.send(node.as_deref(), Source::Client, read);
@@ -285,29 +285,6 @@ impl Writer {
     fn close(&mut self) {
         if let Some((session, _)) = self.session.take() {
             session.close();
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use tokio_postgres::error::SqlState;
-
-    use super::*;
-
-    #[test]
-    fn each_attempt_to_write_has_an_outcome() {
-        let words = || "words".to_owned();
-        let refused = StatementError::Refused(SqlState::READ_ONLY_SQL_TRANSACTION, words());
-        for (attempt, late, outcome) in [
-            (Attempt::NotSent(words()), Late::Close, WriteOutcome::Failed),
-            (Attempt::Sent(Ok("10.88.0.11".to_owned())), Late::Close, WriteOutcome::Acknowledged),
-            (Attempt::Sent(Err(refused)), Late::Close, WriteOutcome::Failed),
-            (Attempt::Sent(Err(StatementError::Lost(words()))), Late::Close, WriteOutcome::Unknown),
-            (Attempt::Cancelled(words()), Late::Cancel, WriteOutcome::Acknowledged),
-            (Attempt::Cancelled(words()), Late::CancelAndDoubt, WriteOutcome::Unknown),
-        ] {
-            assert_eq!(attempt.outcome(late), outcome, "{attempt:?}");
         }
     }
 }

@@ -41,6 +41,17 @@ pub enum NamespaceError {
     Enter { target: Target, source: io::Error },
 }
 
+impl NamespaceError {
+    /// Returns whether the namespace certainly does not exist. Otherwise, this process may only be unable to enter it.
+    pub(crate) fn is_gone(&self) -> bool {
+        match self {
+            Self::Open { source, .. } => source.kind() == io::ErrorKind::NotFound,
+            Self::Container(error) => error.is_down(),
+            Self::AnotherHost(_) | Self::Enter { .. } => false,
+        }
+    }
+}
+
 /// Returns the file of a target's network namespace. A container uses its first process's namespace.
 pub fn namespace_file(target: &Target) -> Result<PathBuf, NamespaceError> {
     match target {

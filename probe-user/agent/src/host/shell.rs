@@ -134,6 +134,16 @@ impl Shell {
 
     /// Runs a command, and waits until it ends, `limit` has passed, or `stop` returns true. In the last two cases, it kills the command.
     pub fn run(&self, text: &str, limit: Duration, stop: &dyn Fn() -> bool) -> Result<Ended, NoResult> {
+        self.run_watched(text, limit, &|_| stop())
+    }
+
+    /// Does the same. `stop` gets the id of the command's first process, about every 50 ms.
+    pub(crate) fn run_watched(
+        &self,
+        text: &str,
+        limit: Duration,
+        stop: &dyn Fn(u32) -> bool,
+    ) -> Result<Ended, NoResult> {
         let file = || {
             memfd_create("netsplit-output", MemfdFlags::CLOEXEC).map(File::from).map_err(|it| unusable(&it))
         };
@@ -145,10 +155,12 @@ impl Shell {
         let mut child = self.spawn(command, false)?;
         // `Child::wait` would close it.
         let _input = child.stdin.take();
+        let first = child.id();
+        let stop = || stop(first);
         let size = |file: &File| file.metadata().map_or(0, |file| file.len());
         let is_flood = || size(&stdout) + size(&stderr) > MOST_OUTPUT;
         let has_ended =
-            Process::open(child.id()).is_none_or(|it| it.ended_within(limit, &|| stop() || is_flood()));
+            Process::open(first).is_none_or(|it| it.ended_within(limit, &|| stop() || is_flood()));
         if let Some(group) = i32::try_from(child.id()).ok().and_then(Pid::from_raw).filter(|_| !has_ended) {
             let _ = kill_process_group(group, Signal::KILL);
         }
@@ -204,7 +216,13 @@ impl Shell {
                 command.spawn()
             })
         };
-        let started = within(&self.place, start).map_err(|error| NoResult::NoPlace(in_a_line(&error)))?;
+        let started = within(&self.place, start).map_err(|error| {
+            if error.is_gone() {
+                NoResult::NoPlace(in_a_line(&error))
+            } else {
+                NoResult::Unusable(in_a_line(&error))
+            }
+        })?;
         started.map_err(|error| match &self.folder {
             Some(folder) if error.kind() == io::ErrorKind::NotFound => {
                 NoResult::Unusable(format!("/bin/sh or the folder {} is missing", folder.display()))
@@ -219,8 +237,15 @@ impl Shell {
 
 /// Returns whether the shell says in this line that it cannot run the command. dash, ash and bash begin such lines with their own name.
 fn is_complaint_of_shell(line: &str) -> bool {
-    let words = ["not found", "syntax error", "permission denied"];
-    line.starts_with("/bin/sh: ") && words.iter().any(|word| line.to_lowercase().contains(word))
+    let has = |words: &[&str]| words.iter().any(|word| line.to_lowercase().contains(word));
+    let is_exhausted =
+        || has(&["cannot fork", "can't fork", "fork: ", "pipe call failed", "too many open files"]);
+    if line.starts_with("/bin/sh: ") {
+        has(&["not found", "syntax error", "permission denied"]) || is_exhausted()
+    } else {
+        // That is the name of the shell that runs `GUARD`.
+        line.starts_with("sh: ") && is_exhausted()
+    }
 }
 
 fn unusable(error: &impl ToString) -> NoResult {
@@ -262,6 +287,15 @@ mod tests {
         for text in ["no-such-program", "no-such-program | cat", "no-such-program | grep x", "if", "yes"] {
             assert!(matches!(run(text, LONG), Err(NoResult::Unusable(_))), "{text}");
         }
+    }
+
+    #[test]
+    fn a_shell_without_processes_or_files_is_no_result() {
+        for line in ["sh: 0: Cannot fork", "/bin/sh: fork: retry: Resource temporarily unavailable"] {
+            assert!(is_complaint_of_shell(line), "{line}");
+        }
+        assert!(!is_complaint_of_shell("ERR the server cannot fork"));
+        assert!(matches!(run("ulimit -n 3; true | true", LONG), Err(NoResult::Unusable(_))));
     }
 
     #[test]

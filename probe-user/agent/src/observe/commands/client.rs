@@ -3,20 +3,27 @@
 //! It behaves as an application with a list of nodes: it stays with a node while that works, and else takes the next one. The client beside a
 //! node has only this node.
 
+mod attempt;
+#[cfg(test)]
+mod tests;
+
 use std::{pin::pin, sync::Arc, time::Duration};
 
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::{
     super::{
+        gaps::OwnTrouble,
         observers::StopSignal,
-        pace::{Pace, WRITES, trouble, unless_stopped},
+        pace::{ENDED_FIRST, Pace, WRITES, milliseconds, trouble, unless_stopped},
+        stall::timeout,
         subject::Reporter,
     },
-    SharedRoles, read, run,
+    SharedRoles, read,
     writable::Writability,
 };
 use crate::host::{Ended, NoResult, Shell, address_now, last_line};
+use attempt::Attempt;
 use netsplit_model::{
     clients::{APP, ClientOrder, ClientPlan, Does, Patience, Route},
     clock::BootInstant,
@@ -54,6 +61,7 @@ pub(in crate::observe) struct CommandClient {
     /// For a client beside a node: the roles that this host sees.
     roles: Option<SharedRoles>,
     writable: Writability,
+    own_trouble: OwnTrouble,
     reporter: Reporter,
 }
 
@@ -93,6 +101,7 @@ impl CommandClient {
             last_row: restarts * ROWS_OF_AN_AGENT,
             roles: only.is_some().then(|| Arc::clone(roles)),
             writable: Writability::default(),
+            own_trouble: OwnTrouble::new(reporter, &plan.name),
             reporter: reporter.clone(),
         })
     }
@@ -118,6 +127,10 @@ impl CommandClient {
         self.plan.timeout.0.unwrap_or(Patience::LONGEST)
     }
 
+    fn attempt(&self) -> Attempt {
+        Attempt::new(self.roles.is_some())
+    }
+
     fn next_node(&mut self) {
         self.current = (self.current + 1) % self.nodes.len();
     }
@@ -129,38 +142,53 @@ impl CommandClient {
 
     /// Returns the pause before the next write, if it is not the usual one.
     async fn write_next(&mut self, stop: &StopSignal) -> Option<Duration> {
-        let (begin, row) = (BootInstant::now(), self.last_row + 1);
+        let (attempt, row) = (self.attempt(), self.last_row + 1);
+        let begin = attempt.begin;
         self.last_row = row;
         let mut writable = std::mem::take(&mut self.writable);
         let written = {
-            let mut writing = pin!(unless_stopped(stop.clone(), self.write(row)));
-            if let Ok(written) = timeout(STALL, &mut writing).await {
-                written
-            } else {
-                self.report(writable.stalls());
-                writing.await
+            let mut writing = pin!(unless_stopped(stop.clone(), self.write(&attempt, row)));
+            loop {
+                if let Ok(written) = timeout(STALL, &mut writing).await {
+                    break written;
+                }
+                if !attempt.is_mostly_busy() {
+                    self.report(self.role().and_then(|role| writable.stalls(&role)));
+                }
             }
         };
-        let unfinished = || ((WriteOutcome::Unknown, None, Some("the run ended first".to_owned())), false);
+        let is_finished = written.is_some();
+        let unfinished = || ((WriteOutcome::Unknown, None, Some(ENDED_FIRST.to_owned())), false);
         let ((outcome, node, error), is_looked_up) = written.unwrap_or_else(unfinished);
         let (end, role) = (BootInstant::now(), self.role());
-        self.report(role.as_ref().and_then(|role| writable.wrote(role, outcome, [begin, end])));
-        self.writable = writable;
+        let is_acknowledged = outcome == WriteOutcome::Acknowledged;
         let follows = matches!(role, Some(NodeRole::Follower | NodeRole::Down(_)));
         // A follower that refuses a write does what it should.
-        if !follows || outcome == WriteOutcome::Acknowledged {
+        let counts = !follows || is_acknowledged;
+        let own_trouble = if counts {
+            attempt.end(&mut self.own_trouble)
+        } else {
+            self.own_trouble.attempted(begin, None);
+            None
+        };
+        self.report(role.filter(|_| is_finished).and_then(|role| match &own_trouble {
+            Some(why) if !is_acknowledged => writable.is_unseen(why, begin),
+            _ => writable.wrote(&role, outcome, [begin, end]),
+        }));
+        self.writable = writable;
+        if counts {
             self.record(
                 node.as_deref(),
                 ClientWrite { id: row, outcome, took_ms: milliseconds(begin), pooled: false, error },
             );
         }
-        if outcome != WriteOutcome::Acknowledged && !is_looked_up {
+        if !is_acknowledged && !is_looked_up {
             self.next_node();
         }
         if follows {
             self.wait_while_following(stop.clone()).await;
         }
-        (outcome != WriteOutcome::Acknowledged && !follows).then_some(BACK_OFF)
+        (!is_acknowledged && !follows).then_some(BACK_OFF)
     }
 
     async fn wait_while_following(&self, mut stop: StopSignal) {
@@ -196,16 +224,21 @@ impl CommandClient {
     }
 
     /// Also returns whether the current node has said where to write. The client then stays with it, even if the write fails.
-    async fn write(&self, row: u64) -> (Written, bool) {
-        match self.destination().await {
-            Ok((node, shell)) => (self.write_to(node, shell, row).await, self.system.lookup.is_some()),
+    async fn write(&self, attempt: &Attempt, row: u64) -> (Written, bool) {
+        match self.destination(attempt).await {
+            Ok((node, shell)) => {
+                (self.write_to(attempt, node, shell, row).await, self.system.lookup.is_some())
+            }
             Err(why) => ((WriteOutcome::Failed, None, Some(why)), false),
         }
     }
 
-    async fn write_to(&self, node: Option<String>, shell: Shell, row: u64) -> Written {
+    async fn write_to(&self, attempt: &Attempt, node: Option<String>, shell: Shell, row: u64) -> Written {
         let shell = shell.with("NETSPLIT_ID", self.run.id(self.clients.1, row).to_string());
-        match run(shell, self.system.write.as_deref().unwrap_or("exit 1"), self.limit()).await {
+        match attempt
+            .run("write", shell, self.system.write.as_deref().unwrap_or("exit 1"), self.limit())
+            .await
+        {
             Ok(Ended { code: 0, .. }) => (WriteOutcome::Acknowledged, node, None),
             Ok(ended @ Ended { code: 1, .. }) => (WriteOutcome::Failed, None, Some(ended.why())),
             Ok(ended) => (WriteOutcome::Unknown, None, Some(ended.why())),
@@ -215,12 +248,12 @@ impl CommandClient {
     }
 
     /// Returns the node to write to, if it is one, and the shell with its address.
-    async fn destination(&self) -> Result<(Option<String>, Shell), String> {
+    async fn destination(&self, attempt: &Attempt) -> Result<(Option<String>, Shell), String> {
         let (node, shell) = self.nodes[self.current].clone();
         let Some(lookup) = self.system.lookup.as_ref().filter(|_| self.roles.is_none()) else {
             return Ok((Some(node.name), shell));
         };
-        let printed = Ended::output(run(shell.clone(), lookup, self.limit()).await)
+        let printed = Ended::output(attempt.run("lookup", shell.clone(), lookup, self.limit()).await)
             .map_err(|why| format!("`lookup` {why}"))?;
         let [address] = printed.split_whitespace().collect::<Vec<_>>()[..] else {
             return Err(format!(
@@ -239,16 +272,18 @@ impl CommandClient {
     }
 
     async fn read_next(&mut self, stop: &StopSignal) -> Option<Duration> {
-        let (begin, (node, shell)) = (BootInstant::now(), self.nodes[self.current].clone());
-        let reading = run(shell, self.system.read.as_deref().unwrap_or("exit 1"), self.limit());
+        let (attempt, (node, shell)) = (self.attempt(), self.nodes[self.current].clone());
+        let reading =
+            attempt.run("read", shell, self.system.read.as_deref().unwrap_or("exit 1"), self.limit());
         let ids = match unless_stopped(stop.clone(), reading).await? {
             Ok(Ended { code: 0, stdout, .. }) => read::parse(&stdout),
             Ok(failed) => Err(failed.why()),
             Err(why) => Err(format!("`read` {why}")),
         };
+        attempt.end(&mut self.own_trouble);
         let rows = ids.as_ref().ok().map(|ids| self.run.rows(&self.clients.0, ids));
         let (client, answered) = (self.plan.name.clone(), rows.is_some().then_some(node.name));
-        let read = ClientRead { client, took_ms: milliseconds(begin), rows, error: ids.err() };
+        let read = ClientRead { client, took_ms: milliseconds(attempt.begin), rows, error: ids.err() };
         self.reporter.send(answered.as_deref(), Source::Client, read);
         if answered.is_none() {
             self.next_node();
@@ -257,11 +292,12 @@ impl CommandClient {
     }
 
     /// Runs a command about one node after the other, until it succeeds. Tries each node once.
-    async fn on_any_node(&mut self, command: &str) -> Result<(), String> {
+    async fn on_any_node(&mut self, key: &'static str, command: &str) -> Result<(), String> {
         let mut why = String::new();
         for _ in 0..self.nodes.len() {
-            why = match self.destination().await {
-                Ok((_, shell)) => match Ended::output(run(shell, command, CHORE).await) {
+            let attempt = self.attempt();
+            why = match self.destination(&attempt).await {
+                Ok((_, shell)) => match Ended::output(attempt.run(key, shell, command, CHORE).await) {
                     Ok(_) => return Ok(()),
                     Err(why) => why,
                 },
@@ -283,7 +319,7 @@ pub(in crate::observe) async fn run_app(
     let mut problem = app.reporter.trouble(None, Source::Client);
     let preparing = async {
         let Some(prepare) = app.system.prepare.clone() else { return };
-        while let Err(why) = app.on_any_node(&prepare).await {
+        while let Err(why) = app.on_any_node("prepare", &prepare).await {
             problem.saw(trouble(APP, &format!("does not write, because `prepare` {why}")));
             sleep(SLOW_PACE).await;
         }
@@ -299,13 +335,9 @@ pub(in crate::observe) async fn run_app(
     end.asked().await;
     let Some(clean) = app.system.clean.clone().filter(|_| is_prepared) else { return };
     let limit = end.last_check().clamp(Patience::USUAL, CHORE);
-    let cleaned = timeout(limit, app.on_any_node(&clean)).await;
+    let cleaned = timeout(limit, app.on_any_node("clean", &clean)).await;
     if let Err(why) = cleaned.unwrap_or_else(|_| Err(NoResult::Late(limit).to_string())) {
         problem
             .saw(format!("the ids that begin with {} may still be in the cluster: `clean` {why}", app.run));
     }
-}
-
-fn milliseconds(since: BootInstant) -> u64 {
-    u64::try_from(BootInstant::now().since(since).as_millis()).unwrap_or(u64::MAX)
 }

@@ -1,5 +1,6 @@
 //! The observers and clients of a system that commands describe, and the commands of scenarios.
 
+mod busy;
 mod client;
 mod read;
 mod repeat;
@@ -13,6 +14,7 @@ pub(crate) use role::node_roles;
 pub(super) use role::{RoleObserver, SharedRoles};
 
 use std::{
+    cell::RefCell,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -23,10 +25,13 @@ use std::{
 
 use tokio::sync::oneshot;
 
+use super::stall::timeout;
 use crate::host::{Ended, NoResult, Shell};
+use busy::Busy;
+use netsplit_model::clients::Patience;
 
-/// Runs a command on a thread of its own. Dropping the future kills the command.
-async fn run(shell: Shell, text: &str, limit: Duration) -> Result<Ended, NoResult> {
+/// Runs a command on a thread of its own, and adds the time in which it is busy itself to `busy`. Dropping the future kills the command.
+async fn run(shell: Shell, text: &str, limit: Duration, busy: &Busy) -> Result<Ended, NoResult> {
     struct StopOnDrop(Arc<AtomicBool>);
     impl Drop for StopOnDrop {
         fn drop(&mut self) {
@@ -35,7 +40,27 @@ async fn run(shell: Shell, text: &str, limit: Duration) -> Result<Ended, NoResul
     }
     let guard = StopOnDrop(Arc::default());
     let (is_dropped, text, (sender, result)) = (Arc::clone(&guard.0), text.to_owned(), oneshot::channel());
-    let work = move || drop(sender.send(shell.run(&text, limit, &|| is_dropped.load(Ordering::Relaxed))));
+    let sampler = RefCell::new(busy.sampler());
+    let work = move || {
+        let stop = |first| {
+            sampler.borrow_mut().sample(first);
+            is_dropped.load(Ordering::Relaxed)
+        };
+        // The shell's own limit would count the agent's stalls.
+        drop(sender.send(shell.run_watched(&text, Patience::LONGEST + limit, &stop)));
+    };
     thread::Builder::new().spawn(work).map_err(|error| NoResult::Unusable(error.to_string()))?;
-    result.await.unwrap_or(Err(NoResult::Stopped))
+    let result = timeout(limit, result).await.map_err(|_| NoResult::Late(limit))?;
+    result.unwrap_or_else(|_| Err(NoResult::Unusable("netsplit cannot start a thread for it".to_owned())))
+}
+
+/// Runs the command of an observer. A command that fails after it was too slow by itself has no result: it may have met its own time limit.
+async fn observe(shell: &Shell, text: &str, limit: Duration) -> Result<Ended, NoResult> {
+    let busy = Busy::default();
+    match run(shell.clone(), text, limit, &busy).await {
+        Ok(ended) if ended.code != 0 && busy.is_too_slow() => {
+            Err(NoResult::Unusable(format!("{}; it {}", ended.why(), busy::SLOW)))
+        }
+        other => other,
+    }
 }

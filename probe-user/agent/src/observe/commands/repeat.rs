@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use super::{
     super::subject::{Reporter, Subject, poll},
-    run,
+    observe,
 };
 use crate::host::Shell;
 use netsplit_model::{
     agent::RepeatedCommand,
+    clock::BootInstant,
     cluster::{Inventory, Node},
     events::{CommandResult, Source},
 };
@@ -63,7 +64,8 @@ impl Repeated {
 
     pub(in crate::observe) async fn run(mut self) {
         poll(self.period, async || {
-            let (exit, output, said) = match run(self.shell.clone(), &self.command, self.timeout).await {
+            let began = BootInstant::now();
+            let (exit, output, said) = match observe(&self.shell, &self.command, self.timeout).await {
                 Ok(ended) => {
                     let all = ended.stdout.trim_end();
                     let kept = &all[all.ceil_char_boundary(all.len().saturating_sub(KEPT))..];
@@ -71,7 +73,8 @@ impl Repeated {
                 }
                 Err(why) => (None, String::new(), format!("the command {why}")),
             };
-            self.state.saw(CommandResult { command: self.shown.clone(), exit, output, said });
+            let at = if exit.is_some() { BootInstant::now() } else { began };
+            self.state.saw_at(at, CommandResult { command: self.shown.clone(), exit, output, said });
         })
         .await;
     }

@@ -11,11 +11,12 @@ use tokio::time::sleep;
 
 use super::{
     super::subject::{Reporter, Subject, poll},
-    run,
+    observe,
 };
 use crate::host::{Ended, NoResult, Process, Shell, is_here, last_line};
 use netsplit_model::{
     at_once,
+    clock::BootInstant,
     cluster::{Inventory, Node, Server},
     events::{NodeRole, Source, Trouble},
     lock,
@@ -23,6 +24,9 @@ use netsplit_model::{
 
 /// A command that has not answered after this time may wait for a server that is paused.
 const PAUSED: Duration = Duration::from_millis(500);
+
+/// The exit codes of `timeout` when its time is over, and of a command that SIGKILL or SIGTERM has ended.
+const CUT_SHORT: [i32; 3] = [124, 137, 143];
 
 /// The last role of each node on this host. The clients beside the nodes read it.
 pub(in crate::observe) type SharedRoles = Arc<Mutex<BTreeMap<String, NodeRole>>>;
@@ -63,6 +67,7 @@ impl RoleObserver {
     pub(in crate::observe) async fn run(mut self) {
         poll(self.period, async || {
             let before = lock(&self.shared).get(&self.node.name).cloned();
+            let began = BootInstant::now();
             let mut role = self.ask().await;
             // A tool can fail once although its server is well.
             if matches!(role, NodeRole::Down(_))
@@ -75,8 +80,10 @@ impl RoleObserver {
             if before.is_none_or(|before| discriminant(&before) != discriminant(&role)) {
                 if let NodeRole::Unknown(why) = &role {
                     self.trouble.saw(format!("the role is unknown: {why}"));
+                    self.state.saw_at(began, role);
+                } else {
+                    self.state.saw(role);
                 }
-                self.state.saw(role);
             }
         })
         .await;
@@ -92,7 +99,7 @@ impl RoleObserver {
             }
         };
         tokio::select! {
-            result = run(self.shell.clone(), &self.command, self.timeout) => role_in(result, &self.node),
+            result = observe(&self.shell, &self.command, self.timeout) => role_in(result, &self.node),
             server = is_paused => NodeRole::Down(format!("{server} is paused")),
         }
     }
@@ -111,6 +118,12 @@ pub(crate) fn node_roles(cluster: &Inventory) -> BTreeMap<String, NodeRole> {
 
 fn role_in(result: Result<Ended, NoResult>, node: &Node) -> NodeRole {
     let ended = match result {
+        Ok(ended) if CUT_SHORT.contains(&ended.code) => {
+            return paused(node).map_or_else(
+                || NodeRole::Unknown(format!("`role` did not end by itself: {}", ended.why())),
+                |server| NodeRole::Down(format!("{server} is paused")),
+            );
+        }
         Ok(ended) => ended,
         Err(NoResult::NoPlace(why)) => return NodeRole::Down(why),
         Err(NoResult::Late(_)) if let Some(server) = paused(node) => {
@@ -140,6 +153,7 @@ fn paused(node: &Node) -> Option<Server> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::observe::fakes;
     use netsplit_model::cluster::Target;
 
     #[test]
@@ -152,6 +166,7 @@ mod tests {
             (ended(0, " Leader\r\n", ""), "leader"),
             (ended(0, "follower\n", "a warning"), "follower"),
             (ended(1, "no server", ""), "down: no server (exit code 1)"),
+            (ended(124, "", ""), "unknown: `role` did not end by itself: exit code 124"),
             (ended(0, "", "refused"), "down: refused"),
             (
                 ended(0, "master\n42\n", ""),
@@ -162,5 +177,25 @@ mod tests {
         ] {
             assert_eq!(role_in(result, &node).to_string(), expected);
         }
+    }
+
+    #[tokio::test]
+    async fn a_role_without_an_answer_is_unknown_from_the_beginning_of_the_look() {
+        let limit = Duration::from_secs(4);
+        let unknown_for = async |command: &str| {
+            let ((reporter, events), cluster) =
+                (fakes::reporter(), fakes::system(&format!("role = '{command}'")));
+            let observer = RoleObserver::new(&reporter, &cluster, &cluster.nodes[0], &SharedRoles::default());
+            let events = tokio::select! {
+                () = RoleObserver { timeout: limit, ..observer.unwrap() }.run() => unreachable!("it goes on forever"),
+                events = fakes::next_events(&events) => events,
+            };
+            let role = events.last().unwrap();
+            assert!(matches!(role.after(), Some(NodeRole::Unknown(_))), "{role:?}");
+            BootInstant::now().since(role.boot_ns)
+        };
+        let (hung, slow) =
+            tokio::join!(unknown_for("sleep 60"), unknown_for("timeout 3 yes >/dev/null; exit 1"));
+        assert!(hung >= limit && slow >= Duration::from_secs(3), "{hung:?} {slow:?}");
     }
 }

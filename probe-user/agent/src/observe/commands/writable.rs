@@ -20,8 +20,10 @@ type Change = Option<(Writable, BootInstant)>;
 
 impl Writability {
     /// Takes a write that has waited for a while. Another node may take over meanwhile.
-    pub(super) fn stalls(&mut self) -> Change {
-        self.set(Writable::No, self.certain?)
+    pub(super) fn stalls(&mut self, role: &NodeRole) -> Change {
+        let state =
+            if let NodeRole::Unknown(why) = role { Writable::Unknown(why.clone()) } else { Writable::No };
+        self.set(state, self.certain?)
     }
 
     /// Takes a write that has ended, and the node's role then.
@@ -42,7 +44,14 @@ impl Writability {
             }
             _ => Writable::No,
         };
-        self.set(state, before.unwrap_or(end))
+        let first_seen = if matches!(state, Writable::Unknown(_)) { begin } else { end };
+        self.set(state, before.unwrap_or(first_seen))
+    }
+
+    /// Takes a write that says nothing about the node, because the client had trouble of its own.
+    pub(super) fn is_unseen(&mut self, why: &str, begin: BootInstant) -> Change {
+        let since = self.certain.take().unwrap_or(begin);
+        self.set(Writable::Unknown(why.to_owned()), since)
     }
 
     fn set(&mut self, state: Writable, at: BootInstant) -> Change {
@@ -66,14 +75,14 @@ mod tests {
         assert_eq!(node.wrote(&Follower, Acknowledged, [at(0), at(1)]), Some((Writable::No, at(1))));
         assert_eq!(node.wrote(&Leader, Acknowledged, [at(2), at(3)]), Some((Writable::Yes, at(3))));
         assert_eq!(node.wrote(&Leader, Acknowledged, [at(4), at(5)]), None);
-        assert_eq!(node.stalls(), Some((Writable::No, at(4))));
+        assert_eq!(node.stalls(&Leader), Some((Writable::No, at(4))));
         assert_eq!(
             node.wrote(&Leader, Acknowledged, [at(6), at(20)]),
             Some((Writable::Yes, at(4))),
             "it was only slow"
         );
         assert_eq!(node.wrote(&Leader, WriteOutcome::Unknown, [at(21), at(40)]), Some((Writable::No, at(6))));
-        assert_eq!(node.stalls(), None);
+        assert_eq!(node.stalls(&Leader), None);
     }
 
     #[test]
@@ -82,7 +91,7 @@ mod tests {
         assert_eq!(node.wrote(&role, Failed, [at(0), at(1)]), Some((Writable::No, at(1))));
         assert_eq!(
             node.wrote(&role, Acknowledged, [at(2), at(3)]),
-            Some((Writable::Unknown("late".to_owned()), at(3)))
+            Some((Writable::Unknown("late".to_owned()), at(2)))
         );
     }
 }

@@ -19,6 +19,9 @@ const SILENCE: Duration = Duration::from_secs(3);
 /// etcd needs about this long to elect its own leader. A shorter gap of the store is ignored.
 const ELECTION: Duration = Duration::from_secs(3);
 
+/// Gaps that touch on their host can be this far apart in the record, because the offset of the host's clock is measured again.
+const TOUCHING: Duration = Duration::from_millis(50);
+
 /// What ends a gap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Ends {
@@ -226,6 +229,14 @@ impl Coverage {
                 return;
             }
             self.reader.open.insert(key, self.gaps.len());
+        } else if let Some(last) =
+            self.gaps.iter_mut().rfind(|last| last.of == gap.of && last.cause == gap.cause)
+            && last.until.is_some_and(|until| last.since <= gap.since && gap.since.since(until) <= TOUCHING)
+            && matches!(gap.cause, GapCause::Client | GapCause::Stall)
+        {
+            // An agent reports such a gap in pieces, while it lasts.
+            last.until = last.until.max(gap.until);
+            return;
         }
         self.gaps.push(gap);
     }

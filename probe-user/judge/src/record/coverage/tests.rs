@@ -153,3 +153,15 @@ fn all_clients_include_one_beside_a_node_that_takes_writes_and_does_not_lead() {
         (Fail, "beside-pg2: none was acknowledged for 20.0 s")
     );
 }
+
+#[test]
+fn the_pieces_of_a_gap_are_one_gap() {
+    let pieces = [(10.0, 11.0), (11.0, 12.0), (12.01, 13.0), (14.0, 15.0)];
+    let story = pieces
+        .iter()
+        .fold(cut(), |story, (at, until)| story.gap(*at, Some(*until), GapCause::Client, &[app()]));
+    let coverage = super::Coverage::of(&crate::record::in_order(&story.events));
+    let lengths: Vec<_> =
+        coverage.all().iter().map(|gap| gap.end().seconds_after(gap.since).round()).collect();
+    assert_eq!(lengths, [3.0, 1.0]);
+}

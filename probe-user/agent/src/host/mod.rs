@@ -44,6 +44,6 @@ pub(crate) use scope::give_scope;
 pub(crate) use shell::last_line;
 pub use shell::{Ended, NoResult, Shell};
 pub use stat::is_stopped;
-pub(crate) use stat::{begin_of, environment_of, ids_of, is_runnable, parent_of};
+pub(crate) use stat::{begin_of, environment_of, ids_of, is_runnable, parent_of, pids_since};
 pub(crate) use threads::{block_on, on_own_thread};
 pub use versions::installed_servers;

@@ -25,6 +25,15 @@ pub fn is_stopped(pid: u32) -> bool {
     behind_the_name(pid).is_some_and(|fields| fields.trim_start().starts_with('T'))
 }
 
+/// Returns the ids of the process `first`, of all younger processes, and perhaps of older ones.
+pub(crate) fn pids_since(first: u32) -> impl Iterator<Item = u32> {
+    // The last field is the newest id (`proc_loadavg(5)`). If it is lower, the ids have started again from the lowest.
+    let load = fs::read_to_string("/proc/loadavg").unwrap_or_default();
+    let newest = load.split_whitespace().next_back().and_then(|id| id.parse::<u32>().ok());
+    let lowest = if newest.is_some_and(|newest| newest >= first) { first } else { 0 };
+    super::pids().filter(move |pid| *pid >= lowest)
+}
+
 /// Returns whether a thread of the process runs, or waits for a CPU (`proc_pid_stat(5)`: `R`).
 pub(crate) fn is_runnable(pid: u32) -> bool {
     let mut threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();

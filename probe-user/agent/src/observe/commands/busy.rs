@@ -1,23 +1,29 @@
-//! Measures for how long a command is busy itself: one of its threads runs, or waits for a CPU. That time says nothing about the cluster.
+//! Measures for how long a command is busy itself: it starts, runs, or waits for a CPU. That time says nothing about the cluster.
 //!
-//! The measure is the state `R` in `/proc`, which is sampled. The kernel's own counters would add up threads that run side by side, and they
-//! end with each short process of a script.
+//! A command counts as busy unless the last sample has shown that none of its threads has the state `R` in `/proc`. So a machine that is too
+//! busy to start or to sample a command does not make it look as if it waited for the cluster. The kernel's own counters would add up
+//! threads that run side by side, and they end with each short process of a script.
 
 use std::{
+    cell::Cell,
     collections::BTreeMap,
+    convert::Infallible,
     iter::successors,
-    sync::{Arc, Mutex},
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
     time::{Duration, Instant},
 };
 
-use crate::host::{is_runnable, parent_of, pids};
-use netsplit_model::lock;
+use tokio::time::sleep;
 
-/// A command that ends within this time is not sampled, so most commands cost nothing.
-const QUICK: Duration = Duration::from_millis(200);
+use crate::host::{is_runnable, parent_of, pids_since};
 
-/// The most time that one sample stands for. If the agent has stalled for longer, the command's state meanwhile is unknown.
-const LONGEST_SAMPLE: Duration = Duration::from_millis(500);
+const PERIOD: Duration = Duration::from_millis(50);
+
+/// The most time that one period stands for. If it took longer, the agent has stalled.
+const LONGEST_PERIOD: Duration = Duration::from_millis(500);
+
+/// Every command may be busy for this long. It includes the time until the first sample.
+const USUAL: Duration = Duration::from_millis(300);
 
 /// A command that is busy for this long is too slow to measure a cluster with.
 const TOO_SLOW: Duration = Duration::from_secs(1);
@@ -28,53 +34,62 @@ const DEEPEST: usize = 32;
 /// What to say of a command that is too slow.
 pub(super) const SLOW: &str = "is slow by itself: it computes, or waits for a CPU; use a tool that starts faster, or a machine with less load";
 
-/// The time in which the commands of one operation were busy. It can be read while they run.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Busy(Arc<Mutex<Duration>>);
+/// How the commands of one operation have spent their time so far.
+#[derive(Debug, Default)]
+pub(super) struct Busy {
+    busy: Cell<Duration>,
+    waiting: Cell<Duration>,
+}
 
 impl Busy {
     pub(super) fn time(&self) -> Duration {
-        *lock(&self.0)
+        self.busy.get()
     }
 
-    /// Returns whether the commands were busy for at least half of this time.
-    pub(super) fn fills(&self, time: Duration) -> bool {
-        2 * self.time() >= time
+    /// Returns whether the commands were busy for longer than they have waited.
+    pub(super) fn prevails(&self) -> bool {
+        self.time() > USUAL.max(self.waiting.get())
     }
 
     pub(super) fn is_too_slow(&self) -> bool {
         self.time() >= TOO_SLOW
     }
 
-    /// Returns the sampler for a command that starts now.
-    pub(super) fn sampler(&self) -> Sampler {
-        let now = Instant::now();
-        Sampler { busy: self.clone(), began: now, sampled: now, parents: BTreeMap::new() }
+    /// Counts the time of one command. `waits` has its last sample.
+    pub(super) async fn count(&self, waits: &AtomicBool) -> Infallible {
+        loop {
+            let began = Instant::now();
+            sleep(PERIOD).await;
+            let sum = if waits.load(Relaxed) { &self.waiting } else { &self.busy };
+            sum.set(sum.get() + began.elapsed().min(LONGEST_PERIOD));
+        }
     }
 }
 
-pub(super) struct Sampler {
-    busy: Busy,
-    began: Instant,
-    sampled: Instant,
-    /// The parent of each process of the machine. It is read once for each process.
-    parents: BTreeMap<u32, Option<u32>>,
+/// Returns whether all threads of the process `first` and of its descendants sleep.
+pub(super) fn all_wait(first: u32) -> bool {
+    let parents: BTreeMap<_, _> = pids_since(first).filter_map(|pid| Some((pid, parent_of(pid)?))).collect();
+    let line = |pid| successors(Some(pid), |pid| parents.get(pid).copied()).take(DEEPEST);
+    !parents.keys().any(|pid| line(*pid).any(|it| it == first) && is_runnable(*pid))
 }
 
-impl Sampler {
-    /// Looks at the process `first` and at its descendants. Their state counts for the time since the last sample.
-    pub(super) fn sample(&mut self, first: u32) {
-        if self.began.elapsed() < QUICK {
-            return;
-        }
-        let known = std::mem::take(&mut self.parents);
-        self.parents =
-            pids().map(|pid| (pid, known.get(&pid).copied().unwrap_or_else(|| parent_of(pid)))).collect();
-        let line = |pid| successors(Some(pid), |pid| *self.parents.get(pid)?).take(DEEPEST);
-        let is_busy = self.parents.keys().any(|pid| line(*pid).any(|it| it == first) && is_runnable(*pid));
-        let last = std::mem::replace(&mut self.sampled, Instant::now());
-        if is_busy {
-            *lock(&self.busy.0) += (self.sampled - last).min(LONGEST_SAMPLE);
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_command_that_was_not_seen_to_wait_is_busy() {
+        for waits in [false, true] {
+            let (busy, sample) = (Busy::default(), AtomicBool::new(waits));
+            let counted = async {
+                while busy.time() + busy.waiting.get() < TOO_SLOW {
+                    sleep(PERIOD).await;
+                }
+            };
+            tokio::select! {
+                () = counted => assert_eq!([busy.prevails(), busy.is_too_slow()], [!waits; 2]),
+                never = busy.count(&sample) => match never {},
+            }
         }
     }
 }

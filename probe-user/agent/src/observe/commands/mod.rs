@@ -14,7 +14,6 @@ pub(crate) use role::node_roles;
 pub(super) use role::{RoleObserver, SharedRoles};
 
 use std::{
-    cell::RefCell,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -40,17 +39,21 @@ async fn run(shell: Shell, text: &str, limit: Duration, busy: &Busy) -> Result<E
     }
     let guard = StopOnDrop(Arc::default());
     let (is_dropped, text, (sender, result)) = (Arc::clone(&guard.0), text.to_owned(), oneshot::channel());
-    let sampler = RefCell::new(busy.sampler());
+    let waits = Arc::new(AtomicBool::new(false));
+    let sample = Arc::clone(&waits);
     let work = move || {
         let stop = |first| {
-            sampler.borrow_mut().sample(first);
+            sample.store(busy::all_wait(first), Ordering::Relaxed);
             is_dropped.load(Ordering::Relaxed)
         };
         // The shell's own limit would count the agent's stalls.
         drop(sender.send(shell.run_watched(&text, Patience::LONGEST + limit, &stop)));
     };
     thread::Builder::new().spawn(work).map_err(|error| NoResult::Unusable(error.to_string()))?;
-    let result = timeout(limit, result).await.map_err(|_| NoResult::Late(limit))?;
+    let result = tokio::select! {
+        result = timeout(limit, result) => result.map_err(|_| NoResult::Late(limit))?,
+        never = busy.count(&waits) => match never {},
+    };
     result.unwrap_or_else(|_| Err(NoResult::Unusable("netsplit cannot start a thread for it".to_owned())))
 }
 

@@ -43,7 +43,7 @@ impl Attempt {
 
     /// Returns whether the commands have so far been busy for longer than they have waited.
     pub(super) fn is_mostly_busy(&self) -> bool {
-        self.busy.fills(BootInstant::now().since(self.begin))
+        self.busy.prevails()
     }
 
     /// Reports the client's own trouble as a gap. Returns that trouble if it explains how the attempt ended.

@@ -34,19 +34,25 @@ const JOINED: Duration = Duration::from_millis(500);
 const HELD_BACK: Duration = Duration::from_secs(5);
 
 /// Waits at most `limit` for `work`. Only the time in which this thread could run counts, so a stall causes no timeout.
-pub(super) async fn timeout<T>(limit: Duration, work: impl Future<Output = T>) -> Result<T, Elapsed> {
-    let (mut work, mut left) = (pin!(work), limit);
-    loop {
-        let (began, slice) = (Instant::now(), left.min(TICK));
-        let elapsed = match tokio::time::timeout(slice, &mut work).await {
-            Ok(done) => return Ok(done),
-            Err(elapsed) => elapsed,
-        };
-        let took = began.elapsed();
-        if took < slice + STALL {
-            left = left.saturating_sub(took.min(slice + JITTER));
-            if left.is_zero() {
-                return Err(elapsed);
+pub(super) fn timeout<T>(
+    limit: Duration,
+    work: impl Future<Output = T>,
+) -> impl Future<Output = Result<T, Elapsed>> {
+    // An `async fn` would have room for `work` twice.
+    let (mut work, mut left) = (Box::pin(work), limit);
+    async move {
+        loop {
+            let (began, slice) = (Instant::now(), left.min(TICK));
+            let elapsed = match tokio::time::timeout(slice, &mut work).await {
+                Ok(done) => return Ok(done),
+                Err(elapsed) => elapsed,
+            };
+            let took = began.elapsed();
+            if took < slice + STALL {
+                left = left.saturating_sub(took.min(slice + JITTER));
+                if left.is_zero() {
+                    return Err(elapsed);
+                }
             }
         }
     }

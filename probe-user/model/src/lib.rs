@@ -13,6 +13,7 @@ pub mod cut;
 pub mod document;
 pub mod events;
 pub mod explain;
+pub mod libpq;
 pub mod packet;
 pub mod policy;
 pub mod proof;

@@ -13,12 +13,12 @@ use std::{
 };
 
 use tokio_postgres::{Config, config::SslMode};
-use tokio_postgres_rustls::MakeRustlsConnect;
 
 use config::ConfigError;
 pub(crate) use config::PatroniConfig;
 pub(crate) use connect::{
-    CONNECT, connect, connector, each_address, each_host, names_timeout, names_user, only_host, without_hosts,
+    CONNECT, ConnectError, Connected, Connector, Destination, Reconnect, Server, connect, connector,
+    names_user, only_host,
 };
 pub(crate) use haproxy::{HaproxyFiles, haproxy_files};
 pub(crate) use tls::{Tls, TlsError};
@@ -48,6 +48,7 @@ pub(crate) struct Access {
     postgres: Config,
     /// The certificates of that login, if Patroni's configuration names some.
     postgres_tls: Option<Tls>,
+    is_lab: bool,
     /// What is missing, in words.
     pub(crate) troubles: Vec<String>,
 }
@@ -107,6 +108,7 @@ impl Access {
             etcd_token: Arc::default(),
             postgres,
             postgres_tls,
+            is_lab: cluster.lab.is_some(),
             troubles: if is_watched_from || is_written_from { troubles } else { Vec::new() },
         }
     }
@@ -133,13 +135,14 @@ impl Access {
     }
 
     /// Returns the connector for that login.
-    pub(crate) fn connector(&self) -> MakeRustlsConnect {
-        self.postgres_tls.as_ref().map_or_else(connector, |tls| MakeRustlsConnect::new(tls.config()))
+    pub(crate) fn connector(&self) -> Connector {
+        self.postgres_tls.as_ref().map_or_else(connector, Connector::new)
     }
 
     /// Reads an application's connection string. If it names no user, the client has netsplit's own login, and its certificate.
-    pub(crate) fn client(&self, text: &str) -> Result<(Config, MakeRustlsConnect, Option<String>), String> {
-        connect::client(text, &self.postgres, self.postgres_tls.as_ref().filter(|tls| tls.has_certificate()))
+    pub(crate) fn client(&self, text: &str) -> Result<(Destination, Option<String>), String> {
+        let tls = self.postgres_tls.as_ref().filter(|tls| tls.has_certificate());
+        connect::client(text, &connect::Own { login: &self.postgres, tls, is_lab: self.is_lab })
     }
 }
 

@@ -6,22 +6,24 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use tokio_postgres::{Config, config::Host};
+use tokio_postgres::Config;
 
-use super::connect::{Operator, each_host};
+use super::connect::Operator;
+use netsplit_model::libpq::Host;
 
-/// Returns the password for the first host that the file has, because all nodes of a cluster have the same passwords. `named` is the file
-/// that the connection string names. Returns an error if netsplit does not use the file.
-pub(super) fn password(
-    config: &Config,
+/// Returns what the file has for each host. `named` is the file that the connection string names. Returns an error if netsplit does not use
+/// the file.
+pub(super) fn passwords(
+    login: &Config,
+    hosts: &[Host],
     named: Option<PathBuf>,
     operator: &Operator,
-) -> Result<Option<String>, String> {
-    let Some(file) = named.or_else(|| usual_file(operator)) else { return Ok(None) };
+) -> Result<Vec<Option<String>>, String> {
+    let Some(file) = named.or_else(|| usual_file(operator)) else { return Ok(Vec::new()) };
     let text = read(&file).map_err(|why| {
         format!("netsplit does not use the password file {} of its client: {why}", file.display())
     })?;
-    Ok(each_host(config).iter().find_map(|host| text.lines().find_map(|line| password_in(line, host))))
+    Ok(hosts.iter().map(|host| text.lines().find_map(|line| password_in(line, host, login))).collect())
 }
 
 /// Reads the file if only its owner may do so, as libpq does.
@@ -41,7 +43,7 @@ fn usual_file(operator: &Operator) -> Option<PathBuf> {
 }
 
 /// Returns the password in a line `host:port:database:user:password`, if the line is about this host and user.
-fn password_in(line: &str, to: &Config) -> Option<String> {
+fn password_in(line: &str, host: &Host, to: &Config) -> Option<String> {
     let (mut fields, mut field, mut characters) = (Vec::new(), String::new(), line.chars());
     while let Some(next) = characters.next() {
         match next {
@@ -51,12 +53,12 @@ fn password_in(line: &str, to: &Config) -> Option<String> {
         }
     }
     fields.push(field);
-    let host = match to.get_hosts().first() {
-        Some(Host::Tcp(name)) => name,
-        _ => "localhost",
-    };
-    let port = to.get_ports().first().unwrap_or(&5432).to_string();
-    let wanted = [host, &port, to.get_dbname().unwrap_or_default(), to.get_user().unwrap_or_default()];
+    let port = host.port.to_string();
+    let wanted = [&*host.name, &port, to.get_dbname().unwrap_or_default(), to.get_user().unwrap_or_default()];
+    // `localhost` also stands for a Unix socket.
+    if host.is_socket() && fields[0] == "localhost" {
+        fields[0].clone_from(&host.name);
+    }
     let is_meant = fields.iter().zip(wanted).all(|(field, wanted)| field == "*" || field == wanted);
     fields.into_iter().nth(4).filter(|_| is_meant)
 }
@@ -65,7 +67,7 @@ fn password_in(line: &str, to: &Config) -> Option<String> {
 mod tests {
     use std::os::unix::fs::PermissionsExt;
 
-    use super::super::connect::client;
+    use super::super::connect::{Own, client};
     use super::*;
 
     #[test]
@@ -78,21 +80,28 @@ mod tests {
 *:*:*:app:second
 10.0.0.7:5432:*:*:third:more
 10.0.0.6
+localhost:1:*:*:fourth
+/run/pg:2:*:*:fifth
 ";
         fs::write(&file, lines).expect("a file");
         let mut own = Config::new();
         own.user("netsplit").password("own");
         let file_name = file.display();
         let password = |text: &str| {
-            let (config, _, why) = client(text, &own, None).expect(text);
+            let (to, why) = client(text, &Own { login: &own, tls: None, is_lab: false }).expect(text);
+            let (_, login) = to.each_host().pop().expect("a host");
             let password =
-                config.get_password().map(|password| String::from_utf8_lossy(password).into_owned());
+                login.get_password().map(|password| String::from_utf8_lossy(password).into_owned());
             (password, why.unwrap_or_default())
         };
         for (mode, text, expected) in [
             (0o600, "host=10.0.0.9 port=6432 dbname=shop user=app", Some(r"a:b\c")),
             (0o600, "host=10.0.0.9 dbname=shop user=app", Some("second")),
             (0o600, "host=10.0.0.8,10.0.0.7 user=jobs", Some("third")),
+            (0o600, "host=10.0.0.7,10.0.0.8 user=jobs", Some("third")),
+            (0o600, "host=10.0.0.9,10.0.0.8 port=6432 dbname=shop user=app", Some("second")),
+            (0o600, "host=/run/pg port=1 user=jobs", Some("fourth")),
+            (0o600, "host=/run/pg port=2 user=jobs", Some("fifth")),
             (0o600, "host=10.0.0.6 user=jobs", None),
             (0o600, "host=10.0.0.9 user=app password=x", Some("x")),
             (0o600, "host=10.0.0.9", Some("own")),

@@ -2,23 +2,35 @@
 
 mod key;
 mod name;
+mod revoked;
 #[cfg(test)]
 mod tests;
 mod verifier;
 mod version1;
 
-use std::{fs, io, net::IpAddr, path::Path, sync::Arc};
+use std::{
+    fs, io,
+    net::IpAddr,
+    path::Path,
+    sync::{Arc, OnceLock},
+};
 
 use rustls::{
-    ClientConfig, Error, InconsistentKeys,
+    ClientConfig, Error, InconsistentKeys, SupportedProtocolVersion,
+    client::ResolvesClientCert,
     crypto::CryptoProvider,
     pki_types::{CertificateDer, ServerName},
     sign::{CertifiedKey, SingleCertAndKey},
+    version::{TLS12, TLS13},
 };
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
-use netsplit_model::cluster::Certificates;
+use netsplit_model::{
+    cluster::Certificates,
+    libpq::{Ssl, TlsVersion},
+};
+pub(super) use revoked::Revoked;
 use verifier::Verifier;
 use version1::Version1;
 
@@ -41,19 +53,24 @@ impl TlsError {
     deprecated,
     reason = "a cluster's servers speak classical TLS, and the other provider needs minutes to build"
 )]
-fn provider() -> Arc<CryptoProvider> {
+pub(super) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
 /// What a client needs to connect by TLS.
 #[derive(Clone, Debug)]
-pub(crate) struct Tls(Arc<ClientConfig>);
+pub(crate) struct Tls {
+    verifier: Arc<Verifier>,
+    /// The client's certificate and its key.
+    own: Option<Arc<dyn ResolvesClientCert>>,
+    /// The usual settings. Connections that share them can resume a session, which spares the server a signature.
+    shared: Arc<OnceLock<Arc<ClientConfig>>>,
+}
 
 /// Accepts every server, and shows no certificate.
 impl Default for Tls {
     fn default() -> Self {
-        Self::new(&Certificates::default())
-            .expect("no file is read, and ring knows the default versions of TLS")
+        Self::new(&Certificates::default()).expect("no file is read")
     }
 }
 
@@ -70,36 +87,63 @@ impl Tls {
         password: Option<&str>,
         hosts: Vec<ServerName<'static>>,
     ) -> Result<Self, TlsError> {
-        let provider = provider();
         // A file can have both.
         let own =
             files.cert.as_ref().map(|cert| identity(cert, files.key.as_ref().unwrap_or(cert), password));
         let own = own.transpose()?;
         let trusted = files.cacert.as_deref().map(certificates).transpose()?;
-        let verifier = Verifier { trusted, hosts, algorithms: provider.signature_verification_algorithms };
-        let builder = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .map_err(TlsError::Identity)?
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(verifier));
-        Ok(Self(Arc::new(match own {
-            Some(own) => builder.with_client_cert_resolver(Arc::new(own)),
-            None => builder.with_no_client_auth(),
-        })))
+        let algorithms = provider().signature_verification_algorithms;
+        let verifier = Arc::new(Verifier { trusted, revoked: Revoked::default(), hosts, algorithms });
+        Ok(Self { verifier, own: own.map(|own| Arc::new(own) as _), shared: Arc::default() })
+    }
+
+    /// Also refuses servers with these certificates. Without an authority, every server is still accepted.
+    pub(super) fn refusing(mut self, revoked: Revoked) -> Self {
+        Arc::make_mut(&mut self.verifier).revoked = revoked;
+        Self { shared: Arc::default(), ..self }
     }
 
     /// Returns whether the client has a certificate of its own.
     pub(super) fn has_certificate(&self) -> bool {
-        self.0.client_auth_cert_resolver.has_certs()
+        self.own.is_some()
     }
 
     /// Returns the settings for a library that makes its own connections.
     pub(crate) fn config(&self) -> ClientConfig {
-        (*self.0).clone()
+        (*self.shared()).clone()
+    }
+
+    fn shared(&self) -> Arc<ClientConfig> {
+        Arc::clone(self.shared.get_or_init(|| Arc::new(self.with_versions(&[&TLS13, &TLS12]))))
+    }
+
+    /// Returns the settings for the handshake that a connection string asks for.
+    pub(super) fn for_postgres(&self, ssl: &Ssl) -> ClientConfig {
+        let mut config = match (ssl.oldest, ssl.newest) {
+            (Some(TlsVersion::V1_3), _) => self.with_versions(&[&TLS13]),
+            (_, Some(TlsVersion::V1_2)) => self.with_versions(&[&TLS12]),
+            _ => self.config(),
+        };
+        config.enable_sni = !ssl.is_without_sni;
+        // PostgreSQL closes a direct connection that does not name its protocol. Otherwise it needs none, and a proxy may refuse it.
+        config.alpn_protocols.extend(ssl.is_direct.then(|| b"postgresql".to_vec()));
+        config
+    }
+
+    fn with_versions(&self, versions: &[&'static SupportedProtocolVersion]) -> ClientConfig {
+        let builder = ClientConfig::builder_with_provider(provider())
+            .with_protocol_versions(versions)
+            .expect("ring knows TLS 1.2 and 1.3")
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::clone(&self.verifier) as _);
+        match &self.own {
+            Some(own) => builder.with_client_cert_resolver(Arc::clone(own)),
+            None => builder.with_no_client_auth(),
+        }
     }
 
     pub(crate) async fn connect(&self, to: IpAddr, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
-        TlsConnector::from(Arc::clone(&self.0)).connect(ServerName::from(to), stream).await
+        TlsConnector::from(self.shared()).connect(ServerName::from(to), stream).await
     }
 }
 

@@ -3,12 +3,10 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use tokio_postgres::Config;
-use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{cluster::PATIENCE, patroni::rest::NO_REST};
 use crate::{
-    access::{self, Access},
+    access::{Access, Destination},
     host::path_on,
     observe::{Leader, Members, ObserveError, OpenError, OwnCluster, PostgresSession, Roster, Unproven},
 };
@@ -104,14 +102,10 @@ fn is_by_hand(cluster: &Inventory) -> bool {
 
 /// Logs in as the client does, and returns the name of its database. Runs can do without the client only if its login is refused or a grant
 /// is missing. Everything else may be a fault of the cluster. An error also says whether it may pass, for example after a failover.
-async fn reach(
-    config: &Config,
-    tls: &MakeRustlsConnect,
-    own: &OwnCluster,
-) -> Result<String, (CheckResult, bool)> {
+async fn reach(to: &Destination, own: &OwnCluster) -> Result<String, (CheckResult, bool)> {
     let fails = |verdict, seen| CheckResult::fails(CheckResult::CLIENT, verdict, seen, NO_CLIENT);
     let missing = |seen| (fails(Ability::Missing, seen), true);
-    let session = PostgresSession::open(config, tls).await.map_err(|error| match error {
+    let session = PostgresSession::open_to(to).await.map_err(|error| match error {
         OpenError::NoLogin(why) => (fails(Ability::Lacking, why), false),
         OpenError::NoLoginYet(why) => (fails(Ability::Lacking, why), true),
         OpenError::Down(why) | OpenError::Refused(why) | OpenError::Own(why) => missing(why),
@@ -161,13 +155,15 @@ pub(super) async fn client(
     if let Some(why) = cluster.why_no_client() {
         return Ok(vec![CheckResult::fails(WHAT, Ability::Lacking, why.to_owned(), NO_CLIENT)]);
     }
-    let (config, tls, no_password) = match access.client(&cluster.written_to()) {
+    let (mut to, no_password) = match access.client(&cluster.written_to()) {
         Ok(read) => read,
         Err(why) => return Ok(vec![CheckResult::fails(WHAT, Ability::Missing, why, NO_CLIENT)]),
     };
+    // With `connect_timeout=0`, a silent host would hold this check up for ever.
+    to.patience.take_if(|patience| patience.0.is_none());
     let began = Instant::now();
     let database = loop {
-        match reach(&config, &tls, own).await {
+        match reach(&to, own).await {
             Ok(database) => break database,
             Err((_, true)) if began.elapsed() < REACHING => {
                 sleep(Duration::from_millis(500)).await;
@@ -180,7 +176,7 @@ pub(super) async fn client(
         }
     };
     let from = cluster.written_from();
-    let mut leader = Leader::new(cluster, access, own, (access::without_hosts(&config), tls))?;
+    let mut leader = Leader::new(cluster, access, own, (to.login, to.connector))?;
     leader.use_database(&database);
     Ok(vec![CheckResult::works(WHAT, format!("reaches the primary from {from}")), rows(&leader, from).await])
 }

@@ -9,7 +9,7 @@ use std::{
 use super::fakes;
 use crate::{
     Local,
-    access::each_host,
+    access::Access,
     host::{Shell, address_in_inventory},
 };
 use netsplit_model::{
@@ -58,9 +58,9 @@ fn observers_clients_and_commands_follow_a_pod() {
     today.set("a", Some(patroni.address.ip()), false);
     agent.ask(Request::Moved(today), TO_THE_END).unwrap();
     wait_for(&events, "a", |state| matches!(state, RestState::Answers { .. }));
-    let hosts = each_host(&cluster.written_to().parse().unwrap());
-    let hosts: Vec<_> = hosts.iter().map(|one| format!("{:?}", one.get_hosts())).collect();
-    assert_eq!(hosts, ["[Tcp(\"127.0.0.1\")]", "[Tcp(\"127.35.0.1\")]"]);
+    let hosts = Access::default().client(&cluster.written_to()).unwrap().0.each_host();
+    let hosts: Vec<_> = hosts.into_iter().map(|(host, _)| host.name).collect();
+    assert_eq!(hosts, ["127.0.0.1", "127.35.0.1"]);
     let shell = Shell::towards(&cluster, &cluster.nodes[1], &Target::Local);
     let printed =
         shell.succeed("echo $NETSPLIT_ADDRESS $NETSPLIT_MEMBERS", Duration::from_secs(20), &|| false);

@@ -30,6 +30,8 @@ impl PreparedScenario {
         all.dedup();
         all.extend(cluster.iter().flat_map(|cluster| self.foreign_parts(cluster)));
         all.extend(cluster.iter().flat_map(|cluster| self.without_pod(cluster)));
+        let refused = self.scenario().clients.iter().filter_map(|client| client.refused_connect(cluster?));
+        all.extend(refused.map(|mistake| Impossible { why: mistake.why, fix: mistake.fix }));
         all.extend(self.overflow(cluster));
         all
     }

@@ -1,5 +1,6 @@
 //! The clients of a run: those that every run has, and those of `[[clients]]`.
 
+mod connect;
 mod declared;
 mod identity;
 mod plan;

@@ -91,3 +91,19 @@ fn mistakes_in_clients_are_refused() {
         assert!(error.contains(words), "{table}: {error}");
     }
 }
+
+#[test]
+fn an_inventory_with_a_connection_string_that_netsplit_refuses_is_a_bad_file() {
+    let standby = "connect = 'host=a target_session_attrs=standby'";
+    for (more, words) in [
+        ("[client]\nconnect = 'host=a gssencmode=require'", "of [client] cannot be used: `gssencmode`"),
+        (&format!("[client]\n{standby}"), "the client writes"),
+        (&format!("[[clients]]\nname = 'x'\n{standby}"), "of the client `x` cannot be used"),
+        (&format!("[[clients]]\nname = 'x'\ndoes = 'read'\n{standby}"), ""),
+        // A run keeps its inventory in this form.
+        ("[client]\nconnect = '(not kept, because it contains a password)'", ""),
+    ] {
+        let said = cluster(more).err().unwrap_or_default();
+        assert!(said.contains(words) && said.is_empty() == words.is_empty(), "{more}: {said}");
+    }
+}

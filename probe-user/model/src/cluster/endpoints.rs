@@ -50,11 +50,14 @@ impl Client {
     }
 }
 
+/// The remark that stands for a connection string with a password.
+pub(crate) const NOT_KEPT: &str = "(not kept, because it contains a password)";
+
 /// Returns a connection string, or only a remark if it contains a password.
 pub fn without_password(connect: &str) -> String {
     let login = connect.split_once("://").and_then(|(_, rest)| rest.rsplit_once('@')).map(|(login, _)| login);
     let contains = connect.contains("password") || login.is_some_and(|login| login.contains(':'));
-    if contains { "(not kept, because it contains a password)".to_owned() } else { connect.to_owned() }
+    if contains { NOT_KEPT.to_owned() } else { connect.to_owned() }
 }
 
 /// Files in PEM format for TLS connections.

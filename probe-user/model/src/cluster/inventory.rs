@@ -19,7 +19,8 @@ use super::{
 use crate::{
     accept::Accept,
     clients::DeclaredClient,
-    document::{self, Problems, Rejected, not_a_file_name},
+    document::{self, Problem, Problems, Rejected, not_a_file_name},
+    libpq::Mistake,
     system::{System, SystemKind},
     visible::is_hidden,
 };
@@ -313,6 +314,14 @@ impl Inventory {
                 report(mistake.message, mistake.help, mistake.value);
             } else if let Some(why) = client.unmet(self) {
                 report(why, "correct `from`", client.from.as_deref().unwrap_or_default());
+            }
+        }
+        for (connect, Mistake { why, fix }) in self.refused_connects() {
+            // A problem with a place shows its line.
+            if super::without_password(connect) == connect {
+                report(why, &fix, connect);
+            } else {
+                problems.report(Problem::new(why).help(fix));
             }
         }
         let is_url = |url: &&String| url.starts_with("http://") || url.starts_with("https://");

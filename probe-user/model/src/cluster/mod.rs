@@ -14,6 +14,7 @@ mod protected;
 mod target;
 
 pub use addresses::{PodAddresses, replace_addresses};
+pub(crate) use endpoints::NOT_KEPT;
 pub use endpoints::{
     Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Login, Observer, Postgres, without_password,
 };

@@ -2,7 +2,7 @@
 
 use std::{
     env,
-    ffi::OsString,
+    ffi::{OsStr, OsString},
     path::PathBuf,
     process::Command,
     sync::{LazyLock, OnceLock},
@@ -11,7 +11,7 @@ use std::{
 
 use crate::host::{Program, environment_of, parent_of};
 
-/// How long the host may take to say where the operator's home is.
+/// How long the host may take to look a user up.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// The user, as before `sudo`.
@@ -53,8 +53,21 @@ impl Operator {
 
 /// Returns the home of the user who became root by `sudo`.
 fn home_before_sudo() -> Option<PathBuf> {
+    field_of_user(&env::var_os("SUDO_USER")?, 5).map(PathBuf::from)
+}
+
+/// Returns the id of the user in `requirepeer`.
+pub(super) fn id_of_peer(name: &str) -> Result<u32, String> {
+    let id = field_of_user(name.as_ref(), 2).and_then(|id| id.parse().ok());
+    id.ok_or_else(|| {
+        "`requirepeer` names no user of this host; write the user as whom the server runs".to_owned()
+    })
+}
+
+/// Returns a field of a user's entry in `passwd(5)`.
+fn field_of_user(name: &OsStr, field: usize) -> Option<String> {
     let mut ask = Command::new("getent");
-    ask.arg("passwd").arg(env::var_os("SUDO_USER")?);
+    ask.args(["passwd", "--"]).arg(name);
     let entry = Program::new(ask).succeed(PATIENCE, &|| false).ok()?.stdout;
-    entry.split(':').nth(5).map(PathBuf::from)
+    entry.split(':').nth(field).map(str::to_owned)
 }

@@ -2,10 +2,8 @@
 
 use std::{fs, io, path::PathBuf};
 
-use super::{
-    operator::Operator,
-    settings::{Settings, is_name},
-};
+use super::operator::Operator;
+use netsplit_model::libpq::{Settings, is_name};
 
 /// The folders of the system's file in the packages of Debian, of PostgreSQL for Red Hat, and of Red Hat, and after `make install`.
 const SYSTEM: [&str; 4] = ["/etc/postgresql-common", "/etc/sysconfig/pgsql", "/etc", "/usr/local/pgsql/etc"];
@@ -15,7 +13,7 @@ const SYSTEM: [&str; 4] = ["/etc/postgresql-common", "/etc/sysconfig/pgsql", "/e
 /// `PGSERVICE` counts only if `settings` has no host. netsplit makes many connection strings itself, and must not send them the password of
 /// a service that the operator uses for other work.
 pub(super) fn add_service(settings: &mut Settings, operator: &Operator) -> Result<(), String> {
-    let has_host = settings.get("host").or(settings.get("hostaddr")).is_some();
+    let has_host = settings.has_host();
     let usual = || operator.variable("PGSERVICE").filter(|_| !has_host);
     let Some(service) = settings.get("service").map(str::to_owned).or_else(usual) else { return Ok(()) };
     let named = operator.variable("PGSERVICEFILE").map(PathBuf::from);

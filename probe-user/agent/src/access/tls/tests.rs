@@ -29,7 +29,7 @@ fn refusal(sent: &str, trusted: &str, year: u64, host: Option<&'static str>) -> 
     let name = ServerName::try_from(host.unwrap_or("other")).unwrap();
     let hosts = host.map(|_| name.clone()).into_iter().collect();
     let algorithms = provider().signature_verification_algorithms;
-    let verifier = Verifier { trusted: Some(chain(trusted)), hosts, algorithms };
+    let verifier = Verifier { trusted: Some(chain(trusted)), revoked: Revoked::default(), hosts, algorithms };
     let now = UnixTime::since_unix_epoch(Duration::from_hours((year - 1970) * 8766));
     let sent = chain(sent);
     let outcome = verifier.verify_server_cert(&sent[0], &sent[1..], &name, &[], now);
@@ -106,7 +106,7 @@ fn handshake(
     let own = Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain(cert), secret)));
     let server = ServerConfig::builder_with_provider(provider()).with_protocol_versions(&[version])?;
     let server = ServerConnection::new(Arc::new(server.with_no_client_auth().with_cert_resolver(own)))?;
-    let client = ClientConnection::new(Arc::clone(&client.0), "node1".try_into().unwrap())?;
+    let client = ClientConnection::new(client.shared(), "node1".try_into().unwrap())?;
     let (mut from, mut to) = (Connection::from(client), Connection::from(server));
     while from.is_handshaking() || to.is_handshaking() {
         let mut bytes = Vec::new();

@@ -16,15 +16,16 @@ use rustls::{
 use x509_cert::{Certificate, TbsCertificate, der::Decode};
 
 use super::{
-    name,
+    Revoked, name,
     version1::{Version1, check_dates},
 };
 
 /// Accepts a server whose certificate an authority has signed. rustls verifies certificates of version 3, and [`Version1`] the others.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Verifier {
     /// The certificates of the authorities. Without them, every server is accepted that has the key of its certificate.
     pub(super) trusted: Option<Vec<CertificateDer<'static>>>,
+    pub(super) revoked: Revoked,
     /// The hosts that must have their name in their certificate.
     pub(super) hosts: Vec<ServerName<'static>>,
     pub(super) algorithms: WebPkiSupportedAlgorithms,
@@ -78,6 +79,9 @@ impl ServerCertVerifier for Verifier {
     ) -> Result<ServerCertVerified, Error> {
         if let Some(trusted) = &self.trusted {
             self.verify_chain(own, sent, trusted, now)?;
+            if [own].into_iter().chain(sent).flat_map(fields).any(|it| self.revoked.has(&it)) {
+                return Err(CertificateError::Revoked.into());
+            }
         }
         if self.hosts.iter().any(|named| named == host) {
             name::check(&fields(own)?, host)?;

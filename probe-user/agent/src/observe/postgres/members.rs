@@ -4,10 +4,9 @@ use std::{net::IpAddr, time::Duration};
 
 use futures_util::future::join_all;
 use tokio_postgres::Config;
-use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::session::PostgresSession;
-use crate::access::Access;
+use crate::access::{Access, Connector};
 use netsplit_model::{clients::ClusterIdentity, cluster::Inventory, system::SystemKind};
 
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -19,7 +18,7 @@ const ASK: &str = "SELECT system_identifier, current_setting('cluster_name'), \
 /// The nodes, as they are reached over the network.
 #[derive(Clone)]
 pub(crate) struct Members {
-    login: (Config, MakeRustlsConnect),
+    login: (Config, Connector),
     nodes: Vec<(String, IpAddr, u16)>,
 }
 

@@ -11,10 +11,9 @@ use std::{io, net::SocketAddr, time::Duration};
 
 use tokio::time::sleep;
 use tokio_postgres::{Client, Config};
-use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::{
-    access::{Access, connect},
+    access::{Access, ConnectError, Connected, Connector, connect},
     host::{address_now, socket_address_now},
     observe::{
         reach::port_state,
@@ -45,7 +44,7 @@ pub(in crate::observe) struct KeptSession {
     /// The login, without a host.
     config: Config,
     address: SocketAddr,
-    tls: MakeRustlsConnect,
+    tls: Connector,
     state: Subject<OpenSession>,
     trouble: Subject<Trouble>,
 }
@@ -64,12 +63,11 @@ impl KeptSession {
     /// Opens a session, keeps it while it lives, then opens the next one. Never returns.
     pub(in crate::observe) async fn run(mut self) {
         loop {
-            let (mut config, address) = (self.config.clone(), socket_address_now(self.address));
-            config.host(address.ip().to_string()).port(address.port());
-            match timeout(OPENING, connect(&config, self.tls.clone())).await {
+            let address = socket_address_now(self.address);
+            match timeout(OPENING, connect(&self.config, &self.tls, address.into())).await {
                 Err(_) => self.state.saw(OpenSession::Ended(PortState::TimesOut)),
                 Ok(Err(error)) => self.ended(&error),
-                Ok(Ok((client, connection))) => {
+                Ok(Ok(Connected { client, connection, .. })) => {
                     self.state.saw(OpenSession::Answers);
                     // The connection is polled first, because only it knows why it ended.
                     let end = tokio::select! {
@@ -79,7 +77,7 @@ impl KeptSession {
                         () = has_moved(self.address, address) => continue,
                     };
                     match end {
-                        Some(error) => self.ended(&error),
+                        Some(error) => self.ended(&error.into()),
                         None => {
                             self.state.saw(OpenSession::Ended(PortState::Answers(CLOSED.to_owned())));
                         }
@@ -90,7 +88,7 @@ impl KeptSession {
         }
     }
 
-    fn ended(&mut self, error: &tokio_postgres::Error) {
+    fn ended(&mut self, error: &ConnectError) {
         match why(error) {
             Some(state) => self.state.saw(OpenSession::Ended(state)),
             None => self.trouble.saw(format!("no session can be kept: {}", in_a_line(error))),
@@ -130,7 +128,7 @@ async fn keep_asking(client: &Client, state: &mut Subject<OpenSession>) -> tokio
 }
 
 /// Returns what ended a session, or `None` if the error does not concern the server.
-fn why(error: &tokio_postgres::Error) -> Option<PortState> {
+fn why(error: &ConnectError) -> Option<PortState> {
     if let Some(said) = error.as_db_error() {
         return Some(PortState::Answers(said.message().to_owned()));
     }

@@ -1,5 +1,7 @@
 //! A session with PostgreSQL that the caller can end at any time.
 
+mod hosts;
+
 use std::{
     fs::File,
     io,
@@ -20,18 +22,16 @@ use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::UnixStream,
     task::JoinHandle,
-    time::Instant,
 };
 use tokio_postgres::{
     CancelToken, Config, Connection, Error, NoTls, SimpleQueryMessage, SimpleQueryRow,
-    config::{SslMode, TargetSessionAttrs},
+    config::SslMode,
     error::{Severity, SqlState},
 };
-use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{cancelled_waits::CancelledWaits, own_errors::is_own};
 use crate::{
-    access::{CONNECT, connect, each_address, each_host},
+    access::{ConnectError, Connector, Destination, Reconnect},
     host::on_own_thread,
     observe::stall::timeout,
 };
@@ -46,6 +46,8 @@ pub(crate) struct PostgresSession {
     client: tokio_postgres::Client,
     connection: Driver,
     cancelled_waits: CancelledWaits,
+    /// `None` for a session from inside.
+    reconnect: Option<Box<Reconnect>>,
 }
 
 /// The task that drives a connection. Dropping it ends the task.
@@ -89,6 +91,26 @@ pub(crate) enum OpenError {
     Own(String),
 }
 
+impl OpenError {
+    fn late() -> Self {
+        Self::Down("no session in time".to_owned())
+    }
+}
+
+impl From<ConnectError> for OpenError {
+    fn from(error: ConnectError) -> Self {
+        let words = error.as_db_error().map_or_else(|| in_a_line(&error), |said| said.message().to_owned());
+        let is_forbidden = matches!(error, ConnectError::Method(_) | ConnectError::OtherPeer(_));
+        match error.code() {
+            Some(code) if NO_LOGIN.contains(code) => Self::NoLogin(words),
+            Some(code) if !NOT_NOW.contains(code) => Self::Refused(words),
+            None if is_forbidden || CANNOT_LOG_IN.contains(&&*error.to_string()) => Self::NoLogin(words),
+            None if is_own(&error) => Self::Own(words),
+            _ => Self::Down(words),
+        }
+    }
+}
+
 impl From<OpenError> for String {
     fn from(error: OpenError) -> Self {
         match error {
@@ -117,61 +139,9 @@ const NO_LOGIN: [SqlState; 3] = [
 const CANNOT_LOG_IN: [&str; 2] = ["invalid configuration", "authentication error"];
 
 impl PostgresSession {
-    /// Connects over the network and logs in. As libpq does, it tries each address of each host in turn, and each of them may take
-    /// the whole `connect_timeout`, login included. Returns the last error, or a refused login if there was one: if a standby accepts the
-    /// login later, its error only says that it is no primary.
-    pub(crate) async fn open(config: &Config, tls: &MakeRustlsConnect) -> Result<Self, OpenError> {
-        let limit = config.get_connect_timeout().copied().unwrap_or(CONNECT);
-        let (mut no_login, mut other) = (None, None);
-        let mut failed = |error| match error {
-            OpenError::NoLogin(words) => no_login = Some(words),
-            // The host that netsplit could not try may be the primary.
-            _ if matches!(other, Some(OpenError::Own(_))) => {}
-            error => other = Some(error),
-        };
-        for host in each_host(config) {
-            let found = timeout(limit, each_address(&host)).await;
-            match found.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
-                Ok(servers) => {
-                    for server in servers {
-                        match Self::open_one(server, tls, limit).await {
-                            Ok(session) => return Ok(session),
-                            Err(error) => failed(error),
-                        }
-                    }
-                }
-                Err(error) => failed(OpenError::Down(format!("the host's name is not resolved: {error}"))),
-            }
-        }
-        Err(match (no_login, other) {
-            (Some(words), None) => OpenError::NoLogin(words),
-            (Some(words), Some(_)) => OpenError::NoLoginYet(words),
-            (None, other) => other.unwrap_or_else(|| OpenError::Down("no host is named".to_owned())),
-        })
-    }
-
-    /// Connects to one server. The library would leave a server of the wrong kind without a word, and a server with TLS logs that as an
-    /// error. So this function checks `target_session_attrs` itself.
-    async fn open_one(
-        mut server: Config,
-        tls: &MakeRustlsConnect,
-        limit: Duration,
-    ) -> Result<Self, OpenError> {
-        let (began, wanted) = (Instant::now(), server.get_target_session_attrs());
-        server.target_session_attrs(TargetSessionAttrs::Any);
-        let session = Self::within(limit, connect(&server, tls.clone())).await?;
-        if wanted == TargetSessionAttrs::Any {
-            return Ok(session);
-        }
-        let is_writable = timeout(limit.saturating_sub(began.elapsed()), session.is_writable()).await;
-        let is_writable = is_writable.map_err(|_| OpenError::Down("no session in time".to_owned()))?;
-        let is_writable = is_writable.map_err(|error| OpenError::Down(error.into()))?;
-        if is_writable == (wanted == TargetSessionAttrs::ReadWrite) {
-            return Ok(session);
-        }
-        session.close();
-        let why = if is_writable { "database is not read only" } else { "database does not allow writes" };
-        Err(OpenError::Down(why.to_owned()))
+    /// Connects to any server at the hosts of `config`, and logs in.
+    pub(crate) async fn open(config: &Config, connector: &Connector) -> Result<Self, OpenError> {
+        Self::open_to(&Destination::of(config, connector)).await
     }
 
     /// Connects to a server's Unix socket and logs in.
@@ -184,30 +154,25 @@ impl PostgresSession {
         // PostgreSQL has no TLS there, even if the login over the network requires it.
         let mut config = config.clone();
         config.ssl_mode(SslMode::Disable);
-        Self::within(limit, config.connect_raw(stream, NoTls)).await
+        let connected =
+            timeout(limit, config.connect_raw(stream, NoTls)).await.map_err(|_| OpenError::late())?;
+        let (client, connection) = connected.map_err(ConnectError::from)?;
+        Ok(Self::of(client, connection, None))
     }
 
-    async fn within<S, T>(
-        limit: Duration,
-        connecting: impl Future<Output = Result<(tokio_postgres::Client, Connection<S, T>), Error>>,
-    ) -> Result<Self, OpenError>
+    fn of<S, T>(
+        client: tokio_postgres::Client,
+        connection: Connection<S, T>,
+        reconnect: Option<Reconnect>,
+    ) -> Self
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
         T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let connected = timeout(limit, connecting).await;
-        let connected = connected.map_err(|_| OpenError::Down("no session in time".to_owned()))?;
-        let (client, connection) = connected.map_err(|error| match error.code() {
-            Some(code) if NO_LOGIN.contains(code) => OpenError::NoLogin(words_of(&error)),
-            Some(code) if !NOT_NOW.contains(code) => OpenError::Refused(words_of(&error)),
-            None if CANNOT_LOG_IN.contains(&&*error.to_string()) => OpenError::NoLogin(words_of(&error)),
-            None if is_own(&error) => OpenError::Own(words_of(&error)),
-            _ => OpenError::Down(words_of(&error)),
-        })?;
         // The caller that waits for a statement gets the connection's errors.
         let cancelled_waits = CancelledWaits::default();
-        let connection = tokio::spawn(cancelled_waits.clone().drive(connection));
-        Ok(Self { client, connection: Driver(connection), cancelled_waits })
+        let connection = Driver(tokio::spawn(cancelled_waits.clone().drive(connection)));
+        Self { client, connection, cancelled_waits, reconnect: reconnect.map(Box::new) }
     }
 
     /// Returns whether the server has warned that a commit in this session stopped waiting for a standby.
@@ -227,6 +192,11 @@ impl PostgresSession {
 
     pub(crate) fn cancel_token(&self) -> CancelToken {
         self.client.cancel_token()
+    }
+
+    /// Returns the way for a cancel request, unless the session is from inside. The token does not know its server.
+    pub(crate) fn reconnect(&self) -> Option<Reconnect> {
+        self.reconnect.as_deref().cloned()
     }
 
     /// Returns whether the server would accept a write in this session.

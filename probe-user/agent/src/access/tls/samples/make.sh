@@ -56,6 +56,9 @@ sign v1-self node1 ec.key self 2150
 for issuer in last too-deep constrained v1; do sign "below-$issuer" node1 ec.key $issuer 2150; done
 sign named 10.0.0.2 ec.key v1-root 2150 named
 sign addressed 10.0.0.2 ec.key root 2150 addressed
+as_root() { openssl ca -config "$work/config" -cert root.crt -keyfile rsa.key "$@" 2> /dev/null; }
+as_root -revoke v1.crt
+as_root -gencrl -crldays 36500 -out root.crl
 
 encrypt() {
     name=$1

@@ -25,7 +25,7 @@ use std::{
 use futures_util::future::{LocalBoxFuture, join_all};
 
 use crate::{
-    access::{self, Access},
+    access::Access,
     observe::{
         observers::{ObserveError, StopSignal},
         pace::{Pace, WRITES, trouble, unless_stopped},
@@ -160,12 +160,7 @@ impl Setting<'_> {
         let Self { order, reporter, inventory, access, .. } = self;
         let own = || access.postgres().dbname(&order.app.database).clone();
         let by_string = |connect: &str| {
-            let way = Way::by_string(connect, access, reporter)?;
-            Ok::<_, String>(if access::names_timeout(connect) {
-                way
-            } else {
-                way.waiting(client.plan.timeout)
-            })
+            Way::by_string(connect, access, reporter).map(|way| way.waiting(client.plan.timeout))
         };
         Ok(match &client.route {
             Route::Connect(connect) => vec![by_string(connect)?],
@@ -174,10 +169,12 @@ impl Setting<'_> {
                 let sessions = if client.plan.name == READER { inventory.nodes.len() - 1 } else { 1 };
                 vec![by_string(login)?.to(*address); sessions]
             }
-            Route::Standbys => inventory.nodes.iter().map(|node| Way::to_node(own(), node, access)).collect(),
+            Route::Standbys => {
+                inventory.nodes.iter().map(|node| Way::to_node(&own(), node, access)).collect()
+            }
             Route::Commands { .. } => return Err("it is a client of another kind of system".to_owned()),
             Route::Beside(name) => {
-                let way = inventory.node(name).and_then(|node| Way::by_socket(own(), node));
+                let way = inventory.node(name).and_then(|node| Way::by_socket(&own(), node));
                 vec![way.ok_or_else(|| format!("the inventory has no `socket_dir` for {name}"))?]
             }
         })

@@ -12,7 +12,6 @@ use std::{
 
 use tokio::time::sleep;
 use tokio_postgres::Config;
-use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{
     OwnCluster,
@@ -20,7 +19,7 @@ use super::{
     way::Way,
 };
 use crate::{
-    access::Access,
+    access::{Access, Connector},
     host::address_now,
     observe::{
         patroni::roles::Roster, postgres::session::PostgresSession, stall::timeout, subject::Reporter,
@@ -169,7 +168,7 @@ async fn in_time<T>(limit: Duration, work: impl Future<Output = Result<T, String
 /// The node that leads, found and reached from the place where the client runs.
 pub(crate) struct Leader {
     /// The ways to log in, without a host: the client's, and netsplit's own.
-    logins: [(Config, MakeRustlsConnect); 2],
+    logins: [(Config, Connector); 2],
     nodes: BTreeMap<String, (IpAddr, u16)>,
     roster: Roster,
     own: OwnCluster,
@@ -181,7 +180,7 @@ impl Leader {
         inventory: &Inventory,
         access: &Access,
         own: &OwnCluster,
-        client: (Config, MakeRustlsConnect),
+        client: (Config, Connector),
     ) -> Result<Self, reqwest::Error> {
         let nodes = inventory.nodes.iter();
         Ok(Self {

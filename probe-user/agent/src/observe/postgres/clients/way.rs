@@ -2,11 +2,10 @@
 
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
-use tokio_postgres::{CancelToken, Config, NoTls, SimpleQueryRow, config::TargetSessionAttrs};
-use tokio_postgres_rustls::MakeRustlsConnect;
+use tokio_postgres::{CancelToken, Config, NoTls, SimpleQueryRow};
 
 use crate::{
-    access::{Access, CONNECT, connector, without_hosts},
+    access::{Access, CONNECT, Connector, Destination, Reconnect, connector},
     observe::{
         postgres::{
             own_errors::socket_on,
@@ -28,9 +27,8 @@ const FOR_EVER: Duration = Duration::from_hours(24 * 365);
 /// A way to PostgreSQL, with the login.
 #[derive(Clone)]
 pub(super) struct Way {
-    config: Config,
-    tls: MakeRustlsConnect,
-    /// The node, and its Unix socket as the node sees it. Without them, `config` names the hosts.
+    destination: Destination,
+    /// The node, and its Unix socket as the node sees it. Without them, `destination` names the hosts.
     socket: Option<(Node, PathBuf)>,
 }
 
@@ -44,36 +42,35 @@ pub(super) struct Answer {
 impl Way {
     /// Reads an application's connection string.
     pub(super) fn by_string(connect: &str, access: &Access, reporter: &Reporter) -> Result<Self, String> {
-        let (config, tls, no_password) = access.client(connect)?;
+        let (destination, no_password) = access.client(connect)?;
         if let Some(why) = no_password {
             reporter.send(None, Source::Client, Trouble(why));
         }
-        Ok(Self { config, tls, socket: None })
+        Ok(Self { destination, socket: None })
     }
 
-    pub(super) fn to_node(login: Config, node: &Node, access: &Access) -> Self {
-        Self { config: login, tls: access.connector(), socket: None }
-            .to((node.address, node.postgres_port).into())
+    pub(super) fn to_node(login: &Config, node: &Node, access: &Access) -> Self {
+        Self { destination: Destination::of(login, &access.connector()), socket: None }.to((
+            node.address,
+            node.postgres_port,
+        )
+            .into())
     }
 
     /// Returns `None` if the node's socket is unknown.
-    pub(super) fn by_socket(login: Config, node: &Node) -> Option<Self> {
+    pub(super) fn by_socket(login: &Config, node: &Node) -> Option<Self> {
         let socket = Some((node.clone(), socket_of(node)?));
-        Some(Self { config: login, tls: connector(), socket })
+        Some(Self { destination: Destination::of(login, &connector()), socket })
     }
 
     /// Returns the way with the same login to any server at this address.
     pub(super) fn to(self, address: SocketAddr) -> Self {
-        let mut config = without_hosts(&self.config);
-        config.host(address.ip().to_string()).port(address.port());
-        config.target_session_attrs(TargetSessionAttrs::Any);
-        config.connect_timeout(self.config.get_connect_timeout().copied().unwrap_or(CONNECT));
-        Self { config, ..self }
+        Self { destination: self.destination.at(address), ..self }
     }
 
-    /// Sets how long each host may take to accept a connection.
+    /// Sets how long each host may take to accept a connection, unless the connection string says it.
     pub(super) fn waiting(mut self, patience: Patience) -> Self {
-        self.config.connect_timeout(limit(patience));
+        self.destination.patience.get_or_insert(patience);
         self
     }
 
@@ -83,14 +80,14 @@ impl Way {
     }
 
     /// Returns the login, without a host.
-    pub(super) fn login(&self) -> (Config, MakeRustlsConnect) {
-        (without_hosts(&self.config), self.tls.clone())
+    pub(super) fn login(&self) -> (Config, Connector) {
+        (self.destination.login.clone(), self.destination.connector.clone())
     }
 
     pub(super) async fn open(&self) -> Result<PostgresSession, OpenError> {
         match self.socket_now() {
-            Some(socket) => PostgresSession::open_inside(&self.config, &socket?, CONNECT).await,
-            None => PostgresSession::open(&self.config, &self.tls).await,
+            Some(socket) => PostgresSession::open_inside(&self.destination.login, &socket?, CONNECT).await,
+            None => PostgresSession::open_to(&self.destination).await,
         }
     }
 
@@ -124,14 +121,14 @@ impl Way {
 
     /// Asks the server by another connection to cancel the session's statement. The server does not say whether it did.
     pub(super) fn cancel(&self, session: &PostgresSession) {
-        let (way, token) = (self.clone(), session.cancel_token());
-        tokio::spawn(timeout(Patience::USUAL, async move { way.send_cancel(&token).await }));
+        let (way, token, reconnect) = (self.clone(), session.cancel_token(), session.reconnect());
+        tokio::spawn(timeout(Patience::USUAL, async move { way.send_cancel(&token, reconnect).await }));
     }
 
-    async fn send_cancel(&self, token: &CancelToken) -> Option<()> {
+    async fn send_cancel(&self, token: &CancelToken, reconnect: Option<Reconnect>) -> Option<()> {
         match self.socket_now() {
             Some(socket) => token.cancel_query_raw(stream_to(&socket.ok()?).ok()?, NoTls).await.ok(),
-            None => token.cancel_query(self.tls.clone()).await.ok(),
+            None => reconnect?.cancel(token).await.ok(),
         }
     }
 }

@@ -225,6 +225,14 @@ mod tests {
     }
 
     #[test]
+    fn a_connection_string_that_netsplit_refuses_is_a_mistake() {
+        let client = "[[clients]]\nname = 'batch'\nconnect = 'host=a tcp_user_timeout=5s'";
+        let said = mistakes(client, Some(&cluster(3)));
+        assert!(said.contains("`batch` cannot be used: `tcp_user_timeout`"), "{said}");
+        assert_eq!(mistakes(client, None), "", "another system may read the string in its own way");
+    }
+
+    #[test]
     fn cuts_that_are_in_force_together_must_fit_together() {
         let rule = |port| {
             format!("[[step.rule]]\nnode = 'pg1'\nports = [{port}]\nprobability = 0.5\naction = 'drop'\n")

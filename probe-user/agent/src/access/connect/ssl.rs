@@ -56,8 +56,8 @@ pub(super) fn tls(ssl: &Ssl, hosts: &[Host], own: Option<&Tls>, operator: &Opera
     }
     let key = ssl.key.clone().or_else(|| usual("postgresql.key").filter(|key| key.exists()));
     // Folders of Unix sockets are no names.
-    let named = hosts.iter().filter(|_| mode == SslMode::VerifyFull);
-    let names = named.filter_map(|host| ServerName::try_from(host.name.clone()).ok()).collect();
+    let verified = hosts.iter().filter(|_| mode == SslMode::VerifyFull);
+    let names = verified.filter_map(|host| ServerName::try_from(host.name.clone()).ok()).collect();
     let tls =
         Tls::with(&Certificates { cacert, cert, key }, ssl.password.as_deref(), names).map_err(|error| {
             let fix =

@@ -30,6 +30,8 @@ impl PreparedScenario {
         all.dedup();
         all.extend(cluster.iter().flat_map(|cluster| self.foreign_parts(cluster)));
         all.extend(cluster.iter().flat_map(|cluster| self.without_pod(cluster)));
+        let refused = self.scenario().clients.iter().filter_map(|client| client.refused_connect(cluster?));
+        all.extend(refused.map(|mistake| Impossible { why: mistake.why, fix: mistake.fix }));
         all.extend(self.overflow(cluster));
         all
     }
@@ -220,6 +222,14 @@ mod tests {
             assert!(with("pg9").ends_with("has no node `pg9`; write `pg1`, `pg2` or `pg3`"), "{table}");
         }
         assert_eq!(mistakes("[[step]]\nswitchover = 'pg9'\nstatus = 412", Some(&cluster(3))), "");
+    }
+
+    #[test]
+    fn a_connection_string_that_netsplit_refuses_is_a_mistake() {
+        let client = "[[clients]]\nname = 'batch'\nconnect = 'host=a tcp_user_timeout=5s'";
+        let said = mistakes(client, Some(&cluster(3)));
+        assert!(said.contains("`batch` cannot be used: `tcp_user_timeout`"), "{said}");
+        assert_eq!(mistakes(client, None), "", "another system may read the string in its own way");
     }
 
     #[test]

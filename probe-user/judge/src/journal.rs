@@ -1,8 +1,8 @@
-//! The journal of a suite or a comparison, one JSON object a line. If netsplit is killed, no complete line is lost.
+//! The journal of a suite, a comparison or a hunt, one JSON object a line. netsplit only appends to it, so no line is lost.
 
 use std::{
     fs::{self, File},
-    io::{self, Seek, SeekFrom, Write},
+    io::{self, Write},
     path::{Path, PathBuf},
 };
 
@@ -43,24 +43,20 @@ impl<N: Serialize> Journal<N> {
         }
     }
 
-    /// Goes on with a journal that has these entries already. A line that was cut off is overwritten.
+    /// Goes on with a journal that has these entries already. Lines that cannot be read stay in the file.
     pub fn reopen(directory: &Path, name: &str, entries: Vec<N>) -> Result<Self, JournalError> {
         let path = directory.join(name);
-        match Self::behind(&path, entries.len()) {
+        match Self::at_end(&path) {
             Ok(file) => Ok(Self { path, file, entries }),
             Err(source) => Err(JournalError::Write { path, source }),
         }
     }
 
-    /// Opens a journal for writing after this many lines.
-    fn behind(path: &Path, lines: usize) -> io::Result<File> {
-        let text = fs::read_to_string(path)?;
-        let whole: usize = text.split_inclusive('\n').take(lines).map(str::len).sum();
-        let mut file = File::options().write(true).open(path)?;
-        file.set_len(whole as u64)?;
-        file.seek(SeekFrom::End(0))?;
-        // The last line may lack only its end.
-        if !text[..whole].ends_with('\n') {
+    /// Opens a journal for writing after its last line.
+    fn at_end(path: &Path) -> io::Result<File> {
+        let mut file = File::options().append(true).open(path)?;
+        // The last line may be cut off.
+        if fs::read(path)?.last().is_some_and(|byte| *byte != b'\n') {
             file.write_all(b"\n")?;
         }
         Ok(file)
@@ -79,14 +75,22 @@ impl<N: Serialize> Journal<N> {
     }
 }
 
-/// Reads a journal. Its first line must say what is run. Ends before the first incomplete line.
+/// Reads a journal. Its first entry must say what is run. Skips each line that it cannot parse, with a warning.
 pub fn read<N: DeserializeOwned>(
     path: &Path,
     begins: impl FnOnce(&N) -> bool,
 ) -> Result<Vec<N>, JournalError> {
     let read = |source| JournalError::Read { path: path.to_owned(), source };
-    let text = fs::read_to_string(path).map_err(read)?;
-    let entries: Vec<N> = text.lines().map_while(|line| serde_json::from_str(line).ok()).collect();
+    let bytes = fs::read(path).map_err(read)?;
+    let lines =
+        (1..).zip(bytes.split(|byte| *byte == b'\n')).filter(|(_, line)| !line.trim_ascii().is_empty());
+    let parse = |(number, line): (usize, &[u8])| {
+        let warn = |_: &_| {
+            tracing::warn!("line {number} of {} cannot be read, so netsplit skips it", path.display())
+        };
+        serde_json::from_slice(line).inspect_err(warn).ok()
+    };
+    let entries: Vec<N> = lines.filter_map(parse).collect();
     if entries.first().is_some_and(begins) {
         Ok(entries)
     } else {
@@ -109,6 +113,21 @@ mod tests {
             let mut journal = Journal::reopen(folder.path(), "j", entries).expect("a journal");
             journal.append(4).expect("room");
             assert_eq!(read::<u32>(&path, |_| true).expect("a journal"), [1, 2, 4], "{text:?}");
+        }
+    }
+
+    #[test]
+    fn a_line_that_cannot_be_read_hides_no_other_and_stays() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("j");
+        // A damaged line, one that is no UTF-8, and a last line that ends inside a character.
+        for bytes in [&b"1\n{?\n2\n"[..], b"1\n\xff\0\n2\n", b"1\n2\n\"\xe2\x9c"] {
+            fs::write(&path, bytes).expect("room");
+            let entries: Vec<u32> = read(&path, |first| *first == 1).expect("a journal");
+            assert_eq!(entries, [1, 2], "{bytes:?}");
+            Journal::reopen(folder.path(), "j", entries).expect("a journal").append(4).expect("room");
+            assert!(fs::read(&path).expect("a file").starts_with(bytes), "{bytes:?}");
+            assert_eq!(read::<u32>(&path, |_| true).expect("a journal"), [1, 2, 4], "{bytes:?}");
         }
     }
 }

@@ -19,16 +19,24 @@ use super::{
 use crate::{
     crew::{ClusterPool, Job},
     journal::{Journal, JournalError},
-    record::{in_order, longest_wait_before, zero},
+    record::{in_order, lacks_now, longest_wait_before, zero},
     recorder::{EVENTS_FILE, read_events},
     runner::RunNotice,
     scenario::LabNeeds,
     verdict::{RunResult, RunVerdict, name},
 };
-use netsplit_model::{causes::in_a_line, cluster::healing_patience, events::Event, lock};
+use netsplit_model::{
+    causes::in_a_line,
+    cluster::healing_patience,
+    events::{Event, EventKind},
+    lock,
+};
 
 /// The part of its time that a hunt spends on confirming and shrinking its finds.
 const LAST_PART: f64 = 0.35;
+
+/// How many runs in a row may fail to begin on a healthy cluster. One of them may only have a recipe that the cluster refuses.
+const MOST_REFUSALS: usize = 3;
 
 /// The receiver of a hunt's notices. Several threads call it, one at a time.
 pub trait HuntListener: Send {
@@ -124,6 +132,7 @@ impl<'h> Hunt<'h> {
         let Some(cluster) = pool.inventory(&main) else { return };
         let faults = hunted(cluster.system_facts().as_ref()).faults(cluster);
         let search = Search::among(faults, self.settings.seed, self.settings.by_chance);
+        let mut refusals = 0;
         while let Some(trial) = self.begin(&search) {
             let began = Instant::now();
             let outcome = self.outcome(pool, &trial);
@@ -131,7 +140,7 @@ impl<'h> Hunt<'h> {
                 || if pool.is_lab() {
                     pool.heal(&main, patience).is_ok() || self.make(pool)
                 } else {
-                    self.can_go_on(&outcome)
+                    self.can_go_on(&trial, &outcome, &mut refusals)
                 };
             // An interrupted run does not show what its recipe does.
             if (self.stop)() {
@@ -177,7 +186,11 @@ impl<'h> Hunt<'h> {
         let recipe = search.next(&shared.trials, last_part);
         // The journal has the trials in the order in which they ended.
         let number = shared.trials.iter().map(|trial| trial.number).max().unwrap_or_default() + 1;
-        let trial = Trial { number, recipe, outcome: None, error: None, took_s: 0.0 };
+        let mut trial = Trial { number, recipe, outcome: None, error: None, took_s: 0.0 };
+        // A run that was interrupted, or whose line of the journal is damaged, keeps its directory.
+        while self.directory.join(trial.directory()).exists() {
+            trial.number += 1;
+        }
         shared.trials.push(trial.clone());
         let Shared { trials, progress, .. } = &mut *shared;
         progress.notice(HuntNotice::Trial { trial: &trial, all: trials, left: self.left() });
@@ -194,33 +207,44 @@ impl<'h> Hunt<'h> {
         progress.notice(HuntNotice::Trial { trial, all: trials, left: self.left() });
     }
 
-    /// Returns whether a cluster that netsplit cannot repair was healthy for its last run. If not, the next one would not begin, either.
-    fn can_go_on(&self, last: &Result<TrialOutcome, NoOutcome>) -> bool {
-        let Err(NoOutcome { said, began: false }) = last else { return true };
-        self.tell(&format!("the hunt ends, because the cluster is not ready for another run: {said}"));
+    /// Returns whether the hunt goes on after a trial on a cluster that netsplit cannot repair. If not, says why. `refusals` counts the last
+    /// runs that did not begin.
+    fn can_go_on(&self, trial: &Trial, last: &Result<TrialOutcome, NoOutcome>, refusals: &mut usize) -> bool {
+        let failed = last.as_ref().err();
+        let is_refused = failed.is_some_and(|failed| failed.cause == Cause::Refused);
+        *refusals = if is_refused { *refusals + 1 } else { 0 };
+        let Some(NoOutcome { said, cause }) = failed else { return true };
+        let why = match cause {
+            Cause::NotReady => "the cluster is not ready for another run".to_owned(),
+            Cause::Refused if *refusals >= MOST_REFUSALS => format!("the last {refusals} runs did not begin"),
+            Cause::Own => format!("netsplit cannot write or read the files of run {}", trial.directory()),
+            Cause::Refused | Cause::Unjudged => return true,
+        };
+        self.tell(&format!("the hunt ends, because {why}: {said}"));
         false
     }
 
     /// Runs the trial's recipe.
     fn outcome(&self, pool: &mut dyn ClusterPool, trial: &Trial) -> Result<TrialOutcome, NoOutcome> {
         let main = LabNeeds::default();
-        let inventory = pool.inventory(&main).ok_or_else(|| "there is no cluster".to_owned())?;
+        let inventory =
+            pool.inventory(&main).ok_or_else(|| Cause::NotReady.with("there is no cluster".to_owned()))?;
         let hunted = hunted(inventory.system_facts().as_ref());
         let id = trial.directory();
         let prepared =
-            prepare(&hunted.scenario(&trial.recipe, None), &id)?.accepting(&hunted.tolerable(inventory));
+            prepare(&hunted.scenario(&trial.recipe, None), &id).map_err(|why| Cause::Refused.with(why))?;
+        let prepared = prepared.accepting(&hunted.tolerable(inventory));
         let job = Job { id: &id, prepared: &prepared, backend: None, repetition: 1, directory: id.clone() };
         let directory = self.directory.join(&id);
-        // A directory without an entry in the journal is from a trial that was interrupted.
-        let _ = std::fs::remove_dir_all(&directory);
         // The notices of several runs at the same time are too much to read.
         let mut silent = |_: RunNotice<'_>| {};
         let result = pool.run(&main, &job, &directory, &mut silent);
         if let Some(full) = result.as_ref().err().and_then(|error| error.ends_all(self.directory)) {
             self.shared().broken.get_or_insert(full);
         }
-        let result = result.map_err(|error| in_a_line(&error))?;
-        let events = read_events(&directory.join(EVENTS_FILE)).map_err(|error| in_a_line(&error))?;
+        let result = result.map_err(|error| Cause::Own.with(in_a_line(&error)))?;
+        let events =
+            read_events(&directory.join(EVENTS_FILE)).map_err(|error| Cause::Own.with(in_a_line(&error)))?;
         let outcome = TrialOutcome::of(&result, &events, &*hunted)?;
         let mut shared = self.shared();
         let is_recorded =
@@ -235,13 +259,38 @@ impl<'h> Hunt<'h> {
 /// Why a run has no outcome.
 struct NoOutcome {
     said: String,
-    /// Whether it did anything to the cluster.
-    began: bool,
+    cause: Cause,
 }
 
-impl From<String> for NoOutcome {
-    fn from(said: String) -> Self {
-        Self { said, began: false }
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cause {
+    /// The run did not begin, and the cluster was not seen to be healthy.
+    NotReady,
+    /// The run did not begin on a healthy cluster.
+    Refused,
+    /// The run began, and cannot be judged.
+    Unjudged,
+    /// netsplit cannot write or read the run's files.
+    Own,
+}
+
+impl Cause {
+    fn with(self, said: String) -> NoOutcome {
+        NoOutcome { said, cause: self }
+    }
+
+    /// Returns the cause of a run's ERROR.
+    fn of_error(result: &RunResult, events: &[Event]) -> Self {
+        if result.has_begun() {
+            return Self::Unjudged;
+        }
+        let nodes: Vec<_> = result.environment.iter().flat_map(|on| &on.nodes).map(String::as_str).collect();
+        let has_written = events.iter().any(|event| event.kind() == EventKind::Write);
+        if has_written && lacks_now(&in_order(events), &nodes).is_empty() {
+            Self::Refused
+        } else {
+            Self::NotReady
+        }
     }
 }
 
@@ -250,14 +299,14 @@ impl TrialOutcome {
     fn of(result: &RunResult, events: &[Event], hunted: &dyn Hunted) -> Result<Self, NoOutcome> {
         if result.verdict == RunVerdict::Error {
             let said = result.reason.clone().unwrap_or_else(|| "the run did not end".to_owned());
-            return Err(NoOutcome { said, began: result.has_begun() });
+            return Err(Cause::of_error(result, events).with(said));
         }
         let steps_s = result.steps.iter().filter_map(|step| Some(step.to_s? - step.from_s)).sum();
-        let zero = zero(events).ok_or_else(|| "nothing was recorded".to_owned())?;
+        let zero = zero(events).ok_or_else(|| Cause::Own.with("nothing was recorded".to_owned()))?;
         let pause_s = longest_wait_before(&in_order(events), zero.at).as_secs_f64();
         let harm = Harm::of(result, events, hunted);
         if let Some(said) = hunted.unseen(&result.figures).filter(|_| harm.is_none()) {
-            return Err(NoOutcome { said, began: true });
+            return Err(Cause::Unjudged.with(said));
         }
         Ok(Self { harm, figures: result.figures.clone(), steps_s, pause_s })
     }

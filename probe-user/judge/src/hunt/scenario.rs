@@ -19,6 +19,9 @@ use netsplit_model::{
 pub(super) const ALL_BUT_SSH: &str =
     "\n# All but SSH.\nports = [\"1-21\", \"23-65535\"]\npeer_ports = [\"1-21\", \"23-65535\"]";
 
+/// The step before a later one that names `@leader`.
+pub(super) const UNTIL_A_LEADER: &str = "# The next step needs a leader.\n[[step]]\nuntil = \"has-leader\"\nwithin = \"2 * failover\"\nrequired = true";
+
 /// What the file of a find says besides the recipe.
 pub(super) struct FindFacts<'s> {
     pub(super) harm: &'s Harm,
@@ -64,6 +67,16 @@ pub(super) fn sentence(mut words: String) -> String {
 }
 
 impl Disruption {
+    /// Returns whether its step names the node that leads at that moment.
+    pub(super) fn names_the_leader(self) -> bool {
+        match self {
+            Self::Cut(cut) => cut.node == NodeRole::Leader,
+            Self::Act(act) => act.names_the_leader(),
+            Self::Server(act) => act.node == NodeRole::Leader,
+            Self::Revert => false,
+        }
+    }
+
     pub(super) fn in_words(self) -> String {
         match self {
             Self::Cut(cut) => cut.in_words(),

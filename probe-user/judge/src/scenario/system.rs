@@ -98,7 +98,10 @@ impl Step {
         let own = match &self.kind {
             StepKind::Act(act) => act.action.needs(),
             StepKind::Until(until) => match &until.condition {
-                Condition::LeaderLost | Condition::NewLeader | Condition::MemberBack => Needs::Roles,
+                Condition::LeaderLost
+                | Condition::NewLeader
+                | Condition::HasLeader
+                | Condition::MemberBack => Needs::Roles,
                 Condition::Node(condition) => condition.needs(),
                 Condition::Logged(_) => Needs::Patroni,
                 _ => Needs::Nothing,

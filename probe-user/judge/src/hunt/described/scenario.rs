@@ -6,7 +6,7 @@ use toml_edit::Array;
 
 use crate::hunt::{
     CutAction, Disruption, HarmKind, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait,
-    scenario::{FindFacts, cut_head, sentence},
+    scenario::{FindFacts, UNTIL_A_LEADER, cut_head, sentence},
 };
 use netsplit_model::{accept::TimeLimit, policy::Direction, system::Period};
 
@@ -38,6 +38,7 @@ pub(super) fn text(recipe: &Recipe, failover: Duration, facts: Option<&FindFacts
     }
     parts.push(BEFORE.to_owned());
     for (number, RecipeStep { disruption, wait }) in (1..).zip(&recipe.0) {
+        parts.extend((number > 1 && disruption.names_the_leader()).then(|| UNTIL_A_LEADER.to_owned()));
         let keys = match disruption {
             Disruption::Cut(cut) => cut_step(*cut, number, failover),
             Disruption::Server(act) => act.step(),

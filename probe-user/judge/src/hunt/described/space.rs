@@ -115,7 +115,7 @@ impl Faults for SystemSpace {
             self.actions(NodeRole::FirstLeader)
                 .map(move |act| Recipe::of(&[(cut, Wait::Brief), (act, Wait::Long)]))
         });
-        one.chain(pairs).collect()
+        one.chain(pairs).filter(|recipe| self.allows(recipe)).collect()
     }
 
     /// TCP needs both directions, so one port in one direction often does the same harm. That saves the runs of two reductions.
@@ -153,19 +153,36 @@ impl Faults for SystemSpace {
     }
 }
 
+/// Returns the faults that last after these steps. A revert ends only cuts.
+fn in_force(steps: &[RecipeStep]) -> Vec<Disruption> {
+    let mut faults = Vec::new();
+    for step in steps {
+        match step.disruption {
+            Disruption::Revert => faults.retain(|fault| !matches!(fault, Disruption::Cut(_))),
+            fault => faults.push(fault),
+        }
+    }
+    faults
+}
+
 /// Returns whether a step can be done after these others.
 fn can_follow(step: Disruption, before: &[RecipeStep]) -> bool {
+    let faults = in_force(before);
+    // A server may hand its work to a peer before it ends, and wait for that peer as long as it is out of reach.
+    let hides_a_peer =
+        |fault: &Disruption| !matches!(fault, Disruption::Server(act) if act.verb != ServerVerb::Pause);
     match step {
+        Disruption::Server(ServerAction { verb: ServerVerb::Stop, .. }) if faults.iter().any(hides_a_peer) => false,
         // A server that has ended can be neither paused nor ended again.
         Disruption::Server(act) => !before.iter().any(|step| {
             matches!(step.disruption, Disruption::Server(other) if other.server == act.server && other.lasting_role() == act.lasting_role())
         }),
         // These cuts name the leader and a follower. That follower may lead by now.
         Disruption::Cut(RecipeCut { peers: PeerGroup::OneFollower | PeerGroup::Followers, .. }) => false,
-        // While a failover is under way, no node may be the leader.
+        // While a failover is under way, no node may be the leader. After two faults, there may be no majority to elect one.
         Disruption::Cut(RecipeCut { node: NodeRole::Leader, .. }) => {
             let mut since = before.iter().rev().take_while(|step| step.wait == Wait::Brief);
-            !since.any(|step| step.disruption.ousts_the_leader())
+            faults.len() < 2 && !since.any(|step| step.disruption.ousts_the_leader())
         }
         _ => true,
     }

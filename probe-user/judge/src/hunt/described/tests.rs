@@ -5,7 +5,7 @@ use std::{fs, path::Path, time::Duration};
 use miette::Diagnostic;
 
 use super::{
-    ServerVerb,
+    ServerAction, ServerVerb,
     made_up::{cluster, sample_of_a_system, story},
     space::SystemSpace,
 };
@@ -17,7 +17,7 @@ use crate::{
         system::{Faults, Hunted, hunted},
     },
     record::story::{Story, boot},
-    scenario::Scenario,
+    scenario::{Condition, Scenario, StepKind},
     verdict::{RunResult, RunVerdict},
 };
 use netsplit_model::{
@@ -107,6 +107,43 @@ fn every_recipe_of_a_long_hunt_can_run_also_on_a_small_cluster_without_ports_and
             assert_can_run(&trial.recipe, &cluster);
         }
     }
+}
+
+#[test]
+fn no_server_is_stopped_while_its_peers_are_out_of_reach() {
+    let space = SystemSpace::of(&cluster());
+    let act = |verb, node| Disruption::Server(ServerAction { verb, server: "db".parse().unwrap(), node });
+    let stop = (act(ServerVerb::Stop, NodeRole::FirstLeader), Wait::Long);
+    let cut = (Disruption::Cut(RecipeCut::isolation(PeerGroup::Nodes)), Wait::Brief);
+    for (steps, is_tried) in [
+        (&[cut, stop][..], false),
+        (&[(act(ServerVerb::Pause, NodeRole::Follower), Wait::Brief), stop], false),
+        (&[(act(ServerVerb::Kill, NodeRole::Follower), Wait::Brief), stop], true),
+        (&[cut, (Disruption::Revert, Wait::Brief), stop], true),
+        (&[cut, (act(ServerVerb::Kill, NodeRole::FirstLeader), Wait::Long)], true),
+    ] {
+        assert_eq!(space.allows(&Recipe::of(steps)), is_tried, "{steps:?}");
+    }
+    assert!(!space.likely().contains(&Recipe::of(&[cut, stop])));
+}
+
+#[test]
+fn the_leader_is_cut_only_when_a_node_leads() {
+    let cut = |node, peers| (Disruption::Cut(RecipeCut { node, ..RecipeCut::isolation(peers) }), Wait::Long);
+    let (first, last) = (cut(NodeRole::Leader, PeerGroup::Nodes), cut(NodeRole::Leader, PeerGroup::All));
+    let without_majority = Recipe::of(&[first, cut(NodeRole::Follower, PeerGroup::Nodes), last]);
+    assert!(!SystemSpace::of(&cluster()).allows(&without_majority));
+
+    for hunted in [system(), hunted(None)] {
+        let prepared = prepare(&hunted.scenario(&Recipe::of(&[first, last]), None), "one").unwrap();
+        let steps = &prepared.scenario().steps;
+        let second = steps.iter().rposition(|step| matches!(step.kind, StepKind::Apply(_))).unwrap();
+        let StepKind::Until(until) = &steps[second - 1].kind else { panic!("{steps:?}") };
+        assert_eq!((&until.condition, until.required), (&Condition::HasLeader, true));
+    }
+    let leads = |story: &Story| Condition::HasLeader.holds(&story.events, &[], Timings::DEFAULT);
+    let leaderless = Story::healthy().leader(1.0, None);
+    assert!(!leads(&leaderless) && leads(&leaderless.leader(2.0, Some("pg2"))));
 }
 
 #[test]

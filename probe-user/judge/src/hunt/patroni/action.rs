@@ -72,6 +72,10 @@ impl RecipeAction {
         }
     }
 
+    pub(in crate::hunt) fn names_the_leader(self) -> bool {
+        self.node == NodeRole::Leader && self.what != ActionKind::PauseStore
+    }
+
     pub(in crate::hunt) fn in_words(self) -> String {
         let (node, _) = self.node.words();
         match self.what {

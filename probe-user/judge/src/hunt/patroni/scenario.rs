@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use crate::hunt::{
     CutAction, Disruption, Harm, HarmKind, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait,
-    scenario::{FindFacts, cut_head, sentence},
+    scenario::{FindFacts, UNTIL_A_LEADER, cut_head, sentence},
 };
 use netsplit_model::policy::Direction;
 
@@ -41,6 +41,9 @@ impl Recipe {
         say("\n# Normal operation first, for comparison.\n[[step]]\nwait = \"2s\"");
         let mut expires = false;
         for (index, RecipeStep { disruption, wait }) in self.0.iter().enumerate() {
+            if index > 0 && disruption.names_the_leader() {
+                say(&format!("\n{UNTIL_A_LEADER}"));
+            }
             expires |= disruption.ousts_the_leader();
             say(&format!(
                 "\n# {}.\n[[step]]\n{}",

@@ -31,11 +31,14 @@ pub struct UntilStep {
 
 /// A condition on the record so far.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Condition {
     /// The leader key is gone, or another node holds it.
     LeaderLost,
     /// Another node than before the cut holds the leader key.
     NewLeader,
+    /// A node leads at this moment, so that `@leader` means one.
+    HasLeader,
     /// Clients' writes have stopped.
     WritesStopped,
     /// Clients can write again after an outage.
@@ -52,9 +55,10 @@ pub enum Condition {
     Logged(Logged),
 }
 
-pub(super) const WORDS: [(&str, Condition); 7] = [
+pub(super) const WORDS: [(&str, Condition); 8] = [
     ("leader-lost", Condition::LeaderLost),
     ("new-leader", Condition::NewLeader),
+    ("has-leader", Condition::HasLeader),
     ("writes-stopped", Condition::WritesStopped),
     ("writes-back", Condition::WritesBack),
     ("writing", Condition::Writing),
@@ -101,6 +105,7 @@ impl Condition {
         match self {
             Self::LeaderLost => metrics(events).leader_lost_s.is_some(),
             Self::NewLeader => metrics(events).new_leader_s.is_some(),
+            Self::HasLeader => View::after(in_order(events)).holder().is_some(),
             Self::WritesStopped => metrics(events).writes_stopped_s.is_some(),
             Self::WritesBack => writes_back(&in_order(events), &metrics(events), nodes, timings),
             Self::Writing => writing(&in_order(events)).is_some(),

@@ -10,7 +10,8 @@ use std::{
 use super::super::made_up::{cluster, story};
 use crate::{
     crew::{ClusterPool, Job, made_up::well},
-    hunt::{HarmKind, HuntListener, HuntNotice, HuntResult, HuntSettings, run},
+    hunt::{HarmKind, HuntListener, HuntNotice, HuntResult, HuntSettings, JOURNAL, run},
+    record::story::Story,
     recorder::EVENTS_FILE,
     runner::{RunError, RunListener},
     scenario::LabNeeds,
@@ -26,6 +27,17 @@ struct Pool<'p> {
     cluster: Inventory,
     loses: bool,
     runs: &'p AtomicUsize,
+    trouble: Option<Trouble>,
+}
+
+/// What goes wrong in each run.
+#[derive(Clone, Copy, PartialEq)]
+enum Trouble {
+    /// The run is complete, and its record is gone.
+    NoRecord,
+    NotHealthy,
+    /// The cluster is healthy, and refuses a step.
+    Refused,
 }
 
 impl ClusterPool for Pool<'_> {
@@ -68,28 +80,72 @@ impl ClusterPool for Pool<'_> {
         let scenario = job.prepared.scenario();
         let splits =
             self.loses && scenario.title.contains("the other nodes") && !scenario.title.ends_with("a moment");
-        let events = story(&self.cluster, Some(scenario.accept.clone()), splits).events;
+        let events = match self.trouble {
+            Some(Trouble::NotHealthy) => Story::healthy().leader(0.0, None).over(1.0, 99, Some("no leader")),
+            Some(Trouble::Refused) => {
+                Story::healthy().writing(0.0, 1.0).over(1.0, 99, Some("a protected address"))
+            }
+            _ => story(&self.cluster, Some(scenario.accept.clone()), splits),
+        }
+        .events;
         let lines: Vec<_> = events.iter().map(|event| serde_json::to_string(event).unwrap() + "\n").collect();
         fs::create_dir_all(directory)
             .and_then(|()| fs::write(directory.join(EVENTS_FILE), lines.concat()))
             .unwrap();
+        if self.trouble == Some(Trouble::NoRecord) {
+            fs::remove_file(directory.join(EVENTS_FILE)).unwrap();
+        }
         Ok(RunResult::of(job.id, scenario, &events))
     }
 }
 
-struct Silent;
+/// What a hunt has said about its cluster.
+struct Said(String);
 
-impl HuntListener for Silent {
-    fn notice(&mut self, _: HuntNotice<'_>) {}
+impl HuntListener for Said {
+    fn notice(&mut self, notice: HuntNotice<'_>) {
+        if let HuntNotice::Lab(text) = notice {
+            self.0.push_str(text);
+        }
+    }
 }
 
 /// Hunts until this many more runs are over.
 fn hunt(directory: &Path, loses: bool, more: usize) -> HuntResult {
-    let runs = AtomicUsize::new(0);
-    let mut pool = Pool { cluster: cluster(), loses, runs: &runs };
+    hunt_with(None, directory, loses, more).0
+}
+
+fn hunt_with(trouble: Option<Trouble>, directory: &Path, loses: bool, more: usize) -> (HuntResult, String) {
+    let (runs, mut said) = (AtomicUsize::new(0), Said(String::new()));
+    let mut pool = Pool { cluster: cluster(), loses, runs: &runs, trouble };
     let settings = HuntSettings { seed: 1, for_s: 600, labs: 1, by_chance: false };
     let stop = || runs.load(Ordering::Relaxed) > more;
-    run(&settings, directory, &mut [&mut pool], &stop, &mut Silent).unwrap()
+    (run(&settings, directory, &mut [&mut pool], &stop, &mut said).unwrap(), said.0)
+}
+
+#[test]
+fn a_hunt_that_ends_early_says_the_true_cause() {
+    for (trouble, errors, cause) in [
+        (Trouble::NoRecord, 1, "netsplit cannot write or read the files of run 0001: "),
+        (Trouble::NotHealthy, 1, "the cluster is not ready for another run: no leader"),
+        (Trouble::Refused, 3, "the last 3 runs did not begin: a protected address"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let (result, said) = hunt_with(Some(trouble), folder.path(), false, 9);
+        assert!(said.starts_with(&format!("the hunt ends, because {cause}")), "{said}");
+        assert_eq!(result.errors, errors);
+    }
+}
+
+#[test]
+fn a_run_whose_line_is_damaged_keeps_its_directory() {
+    let folder = tempfile::tempdir().unwrap();
+    hunt(folder.path(), false, 1);
+    let (journal, kept) = (folder.path().join(JOURNAL), folder.path().join("0001/notes"));
+    fs::write(&journal, fs::read_to_string(&journal).unwrap().replace("\"tried\"", "?")).unwrap();
+    fs::write(&kept, "").unwrap();
+    assert_eq!(hunt(folder.path(), false, 1).runs, 1);
+    assert!(kept.exists());
 }
 
 #[test]

@@ -18,6 +18,7 @@ use netsplit_model::{
     cut::CutId,
     events::{Event, EventSink, HitSummary, Source},
     packet::Packet,
+    policy::part_of,
 };
 
 /// How often counters are read.
@@ -101,7 +102,8 @@ impl NodeView {
             }
         };
         let cut = self.meter.record();
-        for (record, rule) in cut.rules.iter().zip(&mut self.rules) {
+        let origins: Vec<_> = cut.rules.iter().map(|record| record.rule.origin).collect();
+        for (place, (record, rule)) in cut.rules.iter().zip(&mut self.rules).enumerate() {
             if let Some(hit) = examples.get(&record.counter) {
                 rule.example.get_or_insert_with(|| Packet::from(hit).to_string());
             }
@@ -113,16 +115,10 @@ impl NodeView {
             if !due {
                 continue;
             }
-            let summary = HitSummary {
-                cut: cut.id.to_string(),
-                rule: record.rule.origin,
-                action: record.rule.action,
-                packets: sum.packets,
-                bytes: sum.bytes,
-                first: sum.first,
-                last: sum.last,
-                example: rule.example.clone(),
-            };
+            let mut summary = HitSummary::new(cut.id.to_string(), record.rule.origin, record.rule.action);
+            (summary.part, summary.example) = (part_of(&origins, place), rule.example.clone());
+            (summary.packets, summary.bytes) = (sum.packets, sum.bytes);
+            (summary.first, summary.last) = (sum.first, sum.last);
             let before =
                 rule.reported.replace((Instant::now(), summary.clone())).map(|(_, reported)| reported);
             sink.send(Event::now(Some(&cut.node), Source::Kernel, before, summary));

@@ -72,14 +72,8 @@ fn edge(peer: &str, to: Option<&str>) -> PlannedEdge {
         tries: 1,
         own_hits: 1,
     };
-    PlannedEdge {
-        node: "pg1".to_owned(),
-        rule: 0,
-        action: Action::Drop,
-        interfaces: Vec::new(),
-        peer: peer.to_owned(),
-        probe: to.map(planned).ok_or_else(|| "it is not a node of the inventory".to_owned()),
-    }
+    let probe = to.map(planned).ok_or_else(|| "it is not a node of the inventory".to_owned());
+    PlannedEdge::new(RuleId { node: "pg1".to_owned(), rule: 0 }, Action::Drop, peer.to_owned(), probe)
 }
 
 /// Returns the members of a list: nodes with their roles and states.
@@ -204,16 +198,10 @@ impl Story {
     }
 
     pub fn hit(self, at: f64, node: &str, first: f64, packets: u64) -> Self {
-        let hits = HitSummary {
-            cut: CUT.to_owned(),
-            rule: 0,
-            action: Action::Drop,
-            packets,
-            bytes: packets * 74,
-            first: Some(boot(first)),
-            last: Some(boot(at)),
-            example: Some("tcp 10.88.0.12:40000 > 10.88.0.11:5432 syn".to_owned()),
-        };
+        let mut hits = HitSummary::new(CUT.to_owned(), 0, Action::Drop);
+        (hits.packets, hits.bytes) = (packets, packets * 74);
+        (hits.first, hits.last) = (Some(boot(first)), Some(boot(at)));
+        hits.example = Some("tcp 10.88.0.12:40000 > 10.88.0.11:5432 syn".to_owned());
         self.tell(at, node, Source::Kernel, hits)
     }
 

@@ -116,16 +116,8 @@ fn the_zero_is_the_first_hit_else_the_cut_else_the_first_event() {
 
 #[test]
 fn the_last_counters_replace_a_missing_hit_event() {
-    let rule = HitSummary {
-        cut: "c0ffee".to_owned(),
-        rule: 0,
-        action: Action::Drop,
-        packets: 4,
-        bytes: 300,
-        first: Some(boot(1.5)),
-        last: Some(boot(2.0)),
-        example: None,
-    };
+    let mut rule = HitSummary::new("c0ffee".to_owned(), 0, Action::Drop);
+    (rule.packets, rule.bytes, rule.first, rule.last) = (4, 300, Some(boot(1.5)), Some(boot(2.0)));
     let reverted = Reverted { cut: "c0ffee".to_owned(), why: "revert".to_owned(), rules: vec![rule] };
     let story = Story::default().applied(1.0, "pg1").tell(5.0, "pg1", Source::Cut, reverted);
     assert_eq!(zero(&story.events).expect("there are events").from, ZeroFrom::Hit);

@@ -6,27 +6,51 @@ use super::{RuleResult, RunResult};
 use netsplit_model::{
     cut::Backend,
     events::EdgeProbe,
-    proof::{Edge, EdgeVerdict, PlannedEdge, RuleHits, RuleId, edges_enforced},
+    policy::Protocol,
+    proof::{Edge, EdgeVerdict, PlannedEdge, ProbeKind, RuleHits, RuleId, edges_enforced},
 };
 
-/// Adds to each record its edges, and how many of its hits may come from probes. `origins` are the rules of the records, and
+/// The rule of a line in the report.
+pub(super) struct RulePart {
+    /// Its place in the policy.
+    pub(super) rule: usize,
+    /// `None` if the line has the whole rule.
+    pub(super) part: Option<usize>,
+    /// The protocol of the part.
+    pub(super) protocol: Protocol,
+}
+
+impl RulePart {
+    fn can_hit(&self, probe: ProbeKind) -> bool {
+        let sent = if probe == ProbeKind::Datagram { Protocol::Udp } else { Protocol::Tcp };
+        // A datagram to a closed port is answered by ICMP.
+        let is_answer = (sent, self.protocol) == (Protocol::Udp, Protocol::Icmp);
+        self.part.is_none() || [sent, Protocol::Any].contains(&self.protocol) || is_answer
+    }
+}
+
+/// Adds to each record its edges, and how many of its hits may come from probes. `parts` are the rules of the records, and
 /// `planned` the edges with the ids of their cuts.
 pub(super) fn prove(
     records: &mut [RuleResult],
-    origins: &[usize],
+    parts: &[RulePart],
     planned: &[(&str, &PlannedEdge)],
     probes: &[&EdgeProbe],
 ) {
-    for (record, &rule) in records.iter_mut().zip(origins) {
-        let id = RuleId { node: record.node.clone(), rule };
+    for (record, part) in records.iter_mut().zip(parts) {
+        let id = RuleId { node: record.node.clone(), rule: part.rule };
         let of_cut: Vec<_> =
             probes.iter().filter(|probe| probe.cut == record.cut).map(|probe| (*probe).clone()).collect();
         let here = planned.iter().filter(|(cut, edge)| *cut == record.cut && edge.rule_id() == id);
-        let here: Vec<_> = here.map(|(_, edge)| (*edge).clone()).collect();
+        let here: Vec<_> = here
+            .map(|(_, edge)| (*edge).clone())
+            .filter(|edge| part.part.is_none() || edge.part == part.part)
+            .collect();
         let by = |probe: &EdgeProbe| {
             planned.iter().any(|(cut, edge)| {
-                let is_same =
-                    edge.probe.as_ref().is_ok_and(|planned| planned.to == probe.to && planned.by == id);
+                let is_same = edge.probe.as_ref().is_ok_and(|planned| {
+                    planned.to == probe.to && planned.by == id && part.can_hit(planned.kind)
+                });
                 is_same && *cut == probe.cut && edge.rule_id() == probe.rule_id() && edge.peer == probe.peer
             })
         };

@@ -2,14 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use super::{RuleResult, StepRecord, proof};
+use super::{
+    RuleResult, StepRecord,
+    proof::{self, RulePart},
+};
 use crate::{
     record::{Zero, hits, own_probes},
     scenario::{Scenario, StepKind},
 };
 use netsplit_model::{
-    events::{Event, HitSummary, Observation, StepMark},
-    policy::rule_in_words,
+    events::{Applied, Event, HitSummary, Observation, StepMark},
+    policy::{PlannedRule, part_of, rule_in_words},
 };
 
 /// What the events say about the steps and the cuts.
@@ -29,20 +32,11 @@ pub(super) enum EndMark {
 pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Option<Zero>) -> StepsAndCuts {
     let mut record = StepsAndCuts { steps: Vec::new(), cuts: Vec::new(), end: EndMark::Missing };
     let Some(zero) = zero else { return record };
-    let mut counters: BTreeMap<(String, String, usize), HitSummary> = BTreeMap::new();
-    let mut origins = Vec::new();
+    let counters = last_counters(ordered);
+    let mut parts = Vec::new();
     let mut planned = Vec::new();
     let mut step = None;
     for event in ordered {
-        for hit in hits(event) {
-            let key = (hit.cut.clone(), event.node.clone().unwrap_or_default(), hit.rule);
-            let known = counters.entry(key).or_insert_with(|| hit.clone());
-            let example = hit.example.clone().or(known.example.take());
-            if hit.packets >= known.packets {
-                *known = hit.clone();
-            }
-            known.example = example;
-        }
         match &event.observation {
             Observation::Step(mark) => {
                 let mark = &mark.after;
@@ -71,37 +65,146 @@ pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Opti
                     Some(StepKind::Apply(apply)) => apply.name.clone(),
                     _ => applied.cut.clone(),
                 };
-                for rule in &applied.rules {
+                let node = event.node.as_deref().unwrap_or_default();
+                for (part, rule) in lines(applied, node, &counters) {
+                    let hit = counters.get(&(applied.cut.as_str(), node, part.rule, part.part));
                     record.cuts.push(RuleResult {
                         cut: applied.cut.clone(),
                         name: name.clone(),
-                        node: event.node.clone().unwrap_or_default(),
-                        rule: rule_in_words(rule),
+                        node: node.to_owned(),
+                        rule,
                         backend: applied.backend.clone(),
                         hook: applied.hooks.join(", "),
-                        packets: 0,
+                        packets: hit.map_or(0, |hit| hit.packets),
                         of_probes: 0,
-                        bytes: 0,
-                        first_hit_s: None,
-                        last_hit_s: None,
-                        example: None,
+                        bytes: hit.map_or(0, |hit| hit.bytes),
+                        first_hit_s: hit.and_then(|hit| hit.first).map(|at| zero.seconds(at)),
+                        last_hit_s: hit.and_then(|hit| hit.last).map(|at| zero.seconds(at)),
+                        example: hit.and_then(|hit| hit.example.clone()),
                         edges: Vec::new(),
                     });
-                    origins.push(rule.origin);
+                    parts.push(part);
                 }
                 planned.extend(applied.edges.iter().map(|edge| (applied.cut.as_str(), edge)));
             }
             _ => {}
         }
     }
-    for (cut, &rule) in record.cuts.iter_mut().zip(&origins) {
-        let Some(hit) = counters.remove(&(cut.cut.clone(), cut.node.clone(), rule)) else { continue };
-        cut.packets = hit.packets;
-        cut.bytes = hit.bytes;
-        cut.first_hit_s = hit.first.map(|at| zero.seconds(at));
-        cut.last_hit_s = hit.last.map(|at| zero.seconds(at));
-        cut.example = hit.example;
-    }
-    proof::prove(&mut record.cuts, &origins, &planned, &own_probes(ordered));
+    proof::prove(&mut record.cuts, &parts, &planned, &own_probes(ordered));
     record
+}
+
+/// Counters by cut, node, rule and part.
+type Counters<'run> = BTreeMap<(&'run str, &'run str, usize, Option<usize>), HitSummary>;
+
+fn last_counters<'run>(ordered: &[&'run Event]) -> Counters<'run> {
+    let mut counters = Counters::new();
+    for event in ordered {
+        for hit in hits(event) {
+            let key = (hit.cut.as_str(), event.node.as_deref().unwrap_or_default(), hit.rule, hit.part);
+            let known = counters.entry(key).or_insert_with(|| hit.clone());
+            let example = hit.example.clone().or(known.example.take());
+            if hit.packets >= known.packets {
+                *known = hit.clone();
+            }
+            known.example = example;
+        }
+    }
+    counters
+}
+
+/// Returns the report's lines for a cut on a node, each with its rule in words. Each part of a rule has a line. An older record has only the
+/// sum of the parts, so they share one line.
+fn lines(applied: &Applied, node: &str, counters: &Counters<'_>) -> Vec<(RulePart, String)> {
+    let origins: Vec<_> = applied.rules.iter().map(|rule| rule.origin).collect();
+    let mut lines: Vec<(RulePart, String)> = Vec::new();
+    for (place, planned @ PlannedRule { origin, protocol, .. }) in applied.rules.iter().enumerate() {
+        let is_whole = counters.contains_key(&(applied.cut.as_str(), node, *origin, None))
+            || applied.edges.iter().any(|edge| edge.rule == *origin && edge.part.is_none());
+        let part = part_of(&origins, place).filter(|_| !is_whole);
+        let words = rule_in_words(planned);
+        match lines.iter_mut().find(|(line, _)| (line.rule, line.part) == (*origin, part)) {
+            Some((_, all)) => all.extend(["; ", &words]),
+            None => lines.push((RulePart { rule: *origin, part, protocol: *protocol }, words)),
+        }
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        fakes::INVENTORY,
+        record::{
+            in_order,
+            story::{Story, boot},
+            zero,
+        },
+    };
+    use netsplit_model::{
+        cluster::{Inventory, Target},
+        cut::{CutStatus, RuleStatus},
+        events::{Reverted, Source},
+        policy::{self, Protocol, Roles, Targets, resolve},
+        proof::planned_edges,
+    };
+
+    const ALL_BUT_SSH: &str = "[[rule]]\nnode = 'pg1'\ndirection = 'both'\nprotocol = 'any'\naction = 'drop'\n\
+        except = [{ protocol = 'tcp', ports = [22] }, { protocol = 'tcp', peer_ports = [22] }]";
+
+    /// Returns the events of a cut that hits 570 packets of TCP, and 2 of ICMP.
+    fn cut() -> (Applied, Reverted) {
+        let cluster = Inventory::parse(INVENTORY, "inventory.toml").unwrap();
+        let targets = Targets { cluster: Some(&cluster), local: Target::Local };
+        let plan =
+            resolve(&policy::parse("p.toml", ALL_BUT_SSH).unwrap(), &targets, &Roles::default()).unwrap();
+        let (rules, sample) = (plan.nodes[0].rules.clone(), CutStatus::sample());
+        let counted = |rule: &PlannedRule| {
+            let packets = match rule.protocol {
+                Protocol::Tcp => 570,
+                Protocol::Icmp => 2,
+                _ => 0,
+            };
+            RuleStatus { rule: rule.clone(), packets, first: Some(boot(1.0)), ..sample.rules[0].clone() }
+        };
+        let reverted =
+            Reverted::of(&CutStatus { rules: rules.iter().map(counted).collect(), ..sample.clone() });
+        let usual = Story::default().applied(0.0, "pg1").events[0].after::<Applied>().unwrap().clone();
+        let edges = planned_edges(&plan, Some(&cluster), &[]);
+        (Applied { cut: reverted.cut.clone(), rules, edges, ..usual }, reverted)
+    }
+
+    fn reported(applied: Applied, reverted: Reverted) -> Vec<RuleResult> {
+        let story =
+            Story::default().tell(0.0, "pg1", Source::Cut, applied).tell(2.0, "pg1", Source::Cut, reverted);
+        let scenario =
+            Scenario::parse("s", "s", "title = 't'\nstep = [{ wait = '1s' }]\nexpect = []").unwrap();
+        steps_and_cuts(&scenario, &in_order(&story.events), zero(&story.events)).cuts
+    }
+
+    #[test]
+    fn each_part_of_a_rule_has_its_own_hits_and_edges() {
+        let (applied, reverted) = cut();
+        let edges = applied.edges.len();
+        let lines = reported(applied, reverted);
+        let of = |protocol| lines.iter().find(|line| line.rule.contains(protocol)).unwrap();
+        assert_eq!(["udp", "icmp", "tcp"].map(|protocol| of(protocol).packets), [0, 2, 570]);
+        assert_eq!(lines.iter().map(|line| line.edges.len()).sum::<usize>(), edges);
+        assert!(!of("tcp").edges.is_empty() && of("icmp").edges.is_empty());
+    }
+
+    #[test]
+    fn an_older_record_has_one_line_for_all_parts() {
+        let (mut applied, mut reverted) = cut();
+        for edge in &mut applied.edges {
+            edge.part = None;
+        }
+        reverted.rules.truncate(1);
+        (reverted.rules[0].part, reverted.rules[0].packets) = (None, 572);
+        let edges = applied.edges.len();
+        let [line] = &reported(applied, reverted)[..] else { panic!("several lines") };
+        assert_eq!((line.packets, line.edges.len()), (572, edges));
+        assert!(line.rule.contains("udp") && line.rule.contains("tcp"), "{}", line.rule);
+    }
 }

@@ -1,6 +1,6 @@
 //! What a cut did: where it came into force, what it hit, what its probes met, and how it ended.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use super::{Payload, kind::as_recorded};
 use crate::{
     clock::BootInstant,
-    cut::CutStatus,
-    policy::{Action, PlannedRule, rule_in_words},
+    cut::{CutStatus, RuleStatus},
+    policy::{Action, PlannedRule, part_of, rule_in_words},
     proof::{EdgeProbe, PlannedEdge},
 };
 
@@ -77,26 +77,7 @@ impl Reverted {
 
     /// Describes the end of a cut that netsplit has reverted, from its last status on a node.
     pub fn of(last: &CutStatus) -> Self {
-        // One rule of the policy may be enforced in several places, such as by XDP on one interface and by TC on another.
-        let mut rules: BTreeMap<usize, HitSummary> = BTreeMap::new();
-        for part in &last.rules {
-            let rule = rules.entry(part.rule.origin).or_insert_with(|| HitSummary {
-                cut: last.id.to_string(),
-                rule: part.rule.origin,
-                action: part.rule.action,
-                packets: 0,
-                bytes: 0,
-                first: None,
-                last: None,
-                example: None,
-            });
-            rule.packets += part.packets;
-            rule.bytes += part.bytes;
-            rule.first = [rule.first, part.first].into_iter().flatten().min();
-            rule.last = rule.last.max(part.last);
-        }
-        let (cut, why) = (last.id.to_string(), Self::REVERT.to_owned());
-        Self { cut, why, rules: rules.into_values().collect() }
+        Self { cut: last.id.to_string(), why: Self::REVERT.to_owned(), rules: HitSummary::all_of(last) }
     }
 }
 
@@ -108,11 +89,16 @@ impl Payload for Reverted {
 
 /// The counters of a rule up to this moment.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct HitSummary {
     /// The cut's id.
     pub cut: String,
     /// The rule's place in the policy, from 0.
     pub rule: usize,
+    /// Which part of the rule these counters belong to, from 0, if exceptions or a topology give it several on the node. Missing if it has
+    /// one part, and in records of older versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub part: Option<usize>,
     /// What the rule does with a packet.
     pub action: Action,
     /// The number of packets that the rule has hit so far.
@@ -126,6 +112,27 @@ pub struct HitSummary {
     /// One of the packets that the rule hit, such as `tcp 10.88.0.12:40000 > 10.88.0.11:5432 syn`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub example: Option<String>,
+}
+
+impl HitSummary {
+    /// Returns the counters of a rule that has hit nothing.
+    pub fn new(cut: String, rule: usize, action: Action) -> Self {
+        Self { cut, rule, part: None, action, packets: 0, bytes: 0, first: None, last: None, example: None }
+    }
+
+    /// Returns the counters of each rule in a cut's status.
+    pub fn all_of(status: &CutStatus) -> Vec<Self> {
+        let origins: Vec<_> = status.rules.iter().map(|one| one.rule.origin).collect();
+        let summary = |(place, one): (usize, &RuleStatus)| Self {
+            part: part_of(&origins, place),
+            packets: one.packets,
+            bytes: one.bytes,
+            first: one.first,
+            last: one.last,
+            ..Self::new(status.id.to_string(), one.rule.origin, one.rule.action)
+        };
+        status.rules.iter().enumerate().map(summary).collect()
+    }
 }
 
 impl Payload for HitSummary {

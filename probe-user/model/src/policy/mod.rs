@@ -27,7 +27,7 @@ pub use narrow::Narrowing;
 #[cfg(feature = "clap")]
 pub use parse::RuleOptions;
 pub use parse::{parse, part, read_parts, reject_part, schema};
-pub use plan::{NodePlan, Plan};
+pub use plan::{NodePlan, Plan, part_of};
 pub use reject::RejectWith;
 pub use resolve::{ResolveError, Targets, resolve, too_large};
 pub use role::{Namer, Role, Roles};

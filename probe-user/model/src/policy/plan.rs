@@ -62,3 +62,11 @@ impl PlannedRule {
         }
     }
 }
+
+/// Returns which part of its rule the planned rule at this place is, from 0; `None` if it is the only one. `origins` has the origin of each
+/// planned rule of a node.
+pub fn part_of(origins: &[usize], place: usize) -> Option<usize> {
+    let origin = origins.get(place)?;
+    let count = |origins: &[usize]| origins.iter().filter(|other| *other == origin).count();
+    (count(origins) > 1).then(|| count(&origins[..place]))
+}

@@ -10,11 +10,16 @@ use crate::{cluster::Target, policy::Action};
 
 /// An edge before netsplit probes it. An edge is a node and a peer between which a rule cuts the traffic.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct PlannedEdge {
     /// The node that the rule is enforced on.
     pub node: String,
     /// The rule's place in the policy, from 0.
     pub rule: usize,
+    /// Which part of the rule has the edge, from 0, if exceptions or a topology give it several on the node. Missing if it has one part, and
+    /// in records of older versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub part: Option<usize>,
     /// What the rule does with a packet.
     pub action: Action,
     /// The interfaces that the rule names. Empty if it applies to all interfaces.
@@ -128,6 +133,11 @@ pub struct RuleHits {
 }
 
 impl PlannedEdge {
+    /// Returns an edge of a rule that has one part, and applies to all interfaces.
+    pub fn new(rule: RuleId, action: Action, peer: String, probe: Result<PlannedProbe, String>) -> Self {
+        Self { node: rule.node, rule: rule.rule, part: None, action, interfaces: Vec::new(), peer, probe }
+    }
+
     pub fn rule_id(&self) -> RuleId {
         RuleId { node: self.node.clone(), rule: self.rule }
     }

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     cluster::{Inventory, Node},
-    policy::{NodePlan, Plan, PlannedRule, PortRange, Protocol},
+    policy::{NodePlan, Plan, PlannedRule, PortRange, Protocol, part_of},
 };
 
 /// The port to probe for a rule without ports, if no inventory gives a better one.
@@ -43,9 +43,10 @@ pub fn planned_edges(plan: &Plan, cluster: Option<&Inventory>, earlier: &[NodePl
         let is_rest = |rule: &PlannedRule| {
             !has_ports(rule) && node.rules.iter().any(|other| other.origin == rule.origin && has_ports(other))
         };
-        for rule in node.rules.iter().filter(|rule| !is_rest(rule)) {
+        let origins: Vec<_> = node.rules.iter().map(|rule| rule.origin).collect();
+        for (place, rule) in node.rules.iter().enumerate().filter(|(_, rule)| !is_rest(rule)) {
             let own = cluster.and_then(|cluster| cluster.node(&node.node));
-            let rule = RuleOnNode { node, rule, own, port, rules: &rules };
+            let rule = RuleOnNode { node, rule, part: part_of(&origins, place), own, port, rules: &rules };
             edges.extend(rule.own_edges());
             edges.extend(rule.peers(cluster));
         }
@@ -57,6 +58,7 @@ pub fn planned_edges(plan: &Plan, cluster: Option<&Inventory>, earlier: &[NodePl
 struct RuleOnNode<'a> {
     node: &'a NodePlan,
     rule: &'a PlannedRule,
+    part: Option<usize>,
     /// The node in the inventory.
     own: Option<&'a Node>,
     /// The port to probe for a rule without ports, if `[system]` names one.
@@ -74,6 +76,7 @@ impl RuleOnNode<'_> {
         PlannedEdge {
             node: self.node.node.clone(),
             rule: self.rule.origin,
+            part: self.part,
             action: self.rule.action,
             interfaces: self.rule.interfaces.clone(),
             peer: peer.to_owned(),

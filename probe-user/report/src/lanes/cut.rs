@@ -73,7 +73,7 @@ pub(super) fn bands(record: &Record<'_>) -> Vec<Band> {
 
 /// Returns the counter of a cut on a node over time, as the sum of all its rules. `events` have its counters.
 fn counted(record: &Record<'_>, events: &[&Event]) -> Vec<Point> {
-    let mut rules: BTreeMap<usize, &HitSummary> = BTreeMap::new();
+    let mut rules: BTreeMap<_, &HitSummary> = BTreeMap::new();
     let mut points: Vec<Point> = Vec::new();
     for event in events {
         for hit in hits(event) {
@@ -81,7 +81,7 @@ fn counted(record: &Record<'_>, events: &[&Event]) -> Vec<Point> {
             if let Some(at_s) = first.filter(|_| points.is_empty()) {
                 points.push(Point { at_s, count: 0 });
             }
-            let known = rules.entry(hit.rule).or_insert(hit);
+            let known = rules.entry((hit.rule, hit.part)).or_insert(hit);
             if hit.packets >= known.packets {
                 *known = hit;
             }

@@ -9,7 +9,7 @@ use super::Now;
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Inventory, Target},
-    cut::{CutStatus, RuleStatus},
+    cut::CutStatus,
     events::{Applied, Event, HitSummary, OfKind, Reverted, Source},
     policy::rule_in_words,
     proof::EdgeVerdict,
@@ -107,7 +107,7 @@ impl Cuts {
         for (key, part) in before.iter().filter(|(key, _)| ends_are_seen && !parts.contains_key(*key)) {
             let ended = part.deadline <= at;
             let why = if ended { Reverted::LEASE } else { Reverted::REVERT }.to_owned();
-            let rules = part.rules.iter().map(|rule| summary(part, rule)).collect();
+            let rules = HitSummary::all_of(part);
             let reverted = Reverted { cut: part.id.to_string(), why, rules };
             let moment = if ended { part.deadline } else { at };
             events.push(self.event(now, key.0, moment, reverted));
@@ -119,10 +119,12 @@ impl Cuts {
             }
             let hit = |part: &CutStatus| part.rules.iter().any(|rule| rule.packets > 0);
             if !was.is_some_and(hit)
-                && let Some(rule) =
-                    part.rules.iter().filter(|rule| rule.packets > 0).min_by_key(|rule| rule.first)
+                && let Some(rule) = HitSummary::all_of(part)
+                    .into_iter()
+                    .filter(|rule| rule.packets > 0)
+                    .min_by_key(|rule| rule.first)
             {
-                events.push(self.event(now, key.0, at, summary(part, rule)));
+                events.push(self.event(now, key.0, at, rule));
             }
         }
         self.parts.append(&mut parts);
@@ -213,18 +215,5 @@ fn applied(part: &CutStatus) -> Applied {
         closed_sockets: None,
         within_us: None,
         clock_error_us: None,
-    }
-}
-
-fn summary(part: &CutStatus, rule: &RuleStatus) -> HitSummary {
-    HitSummary {
-        cut: part.id.to_string(),
-        rule: rule.rule.origin,
-        action: rule.rule.action,
-        packets: rule.packets,
-        bytes: rule.bytes,
-        first: rule.first,
-        last: rule.last,
-        example: None,
     }
 }

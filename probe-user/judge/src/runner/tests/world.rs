@@ -259,16 +259,8 @@ impl MadeUpAgent<'_> {
     fn count_hits(&self, cut: &CutId) {
         let now = Some(BootInstant::now());
         if self.world.hits {
-            let hit = HitSummary {
-                cut: cut.to_string(),
-                rule: 0,
-                action: Action::Drop,
-                packets: 1,
-                bytes: 74,
-                first: now,
-                last: now,
-                example: None,
-            };
+            let mut hit = HitSummary::new(cut.to_string(), 0, Action::Drop);
+            (hit.packets, hit.bytes, hit.first, hit.last) = (1, 74, now, now);
             self.tell(Some("pg1"), hit);
             self.tell_slowly(None, Some(LeaderKey { holder: "pg2".to_owned() }));
             if self.world.slowness.is_none() {

@@ -29,6 +29,7 @@ fn edge(expect: ProbeMet) -> PlannedEdge {
     PlannedEdge {
         node: "pg1".to_owned(),
         rule: 0,
+        part: None,
         action: Action::Drop,
         interfaces: Vec::new(),
         peer: "pg2".to_owned(),

@@ -139,6 +139,12 @@ impl Expression {
         Self::parse(text).unwrap_or_else(|error| unreachable!("`{text}`: {error}"))
     }
 
+    /// Returns the sum of two spans.
+    pub(super) fn plus(&self, other: &Self) -> Self {
+        let tree = Tree::Add(Box::new(self.tree.clone()), Box::new(other.tree.clone()));
+        Self { text: format!("{self} + {other}"), tree }
+    }
+
     pub fn evaluate(&self, scope: &Scope) -> Result<Duration, NotYetKnown> {
         let seconds = self.tree.value(scope)?;
         Ok(Duration::try_from_secs_f64(seconds.max(0.0)).unwrap_or(LONGEST_SPAN).min(LONGEST_SPAN))

@@ -1,8 +1,9 @@
-//! Finds the mistakes that would end a run after its first step: names that the cluster does not have, and cuts that do not fit.
+//! Finds the mistakes that would end a run after its first step: names that the cluster does not have, cuts that do not fit, and time
+//! spans that cannot work.
 
 use std::time::Duration;
 
-use super::{ActionStep, PreparedScenario, Scope, Step, StepKind, When};
+use super::{ActionStep, Expression, PreparedScenario, Scope, Step, StepKind, When};
 use netsplit_model::{
     cluster::{Inventory, Server, Timings},
     document::{did_you_mean, list_of},
@@ -31,6 +32,7 @@ impl PreparedScenario {
         all.extend(cluster.iter().flat_map(|cluster| self.foreign_parts(cluster)));
         all.extend(cluster.iter().flat_map(|cluster| self.without_pod(cluster)));
         all.extend(self.overflow(cluster));
+        all.extend(self.wrong_spans(cluster));
         all
     }
 
@@ -105,6 +107,44 @@ impl PreparedScenario {
             if let Some(name) = client.from.as_deref().filter(|it| !it.starts_with('@') && !is_of_server(it))
             {
                 check(&format!("the client `{}`", client.name), name, &machines);
+            }
+        }
+        all
+    }
+
+    /// Finds the time spans that have no value at their step, and the timeouts that end before their action can.
+    fn wrong_spans(&self, cluster: Option<&Inventory>) -> Vec<Impossible> {
+        let scope = cluster.map_or(Scope::with(Timings::DEFAULT), Scope::of);
+        let kind = cluster.map_or(SystemKind::Nodes, Inventory::kind);
+        let value =
+            |span: &Expression| span.evaluate(&scope).ok().filter(|_| span.unknown_on(kind).is_none());
+        let (mut all, mut reverted) = (Vec::new(), false);
+        for (number, step, _) in self.steps_for(cluster) {
+            let mut refuse = |what: &str, fix: &str| {
+                let why = format!("step {number} (`{}`) {what}", step.in_words());
+                all.push(Impossible { why, fix: fix.to_owned() });
+            };
+            let lease = if let StepKind::Apply(apply) = &step.kind { apply.lease.as_ref() } else { None };
+            if !reverted && step.bound().or(lease).is_some_and(Expression::needs_cut) {
+                refuse(
+                    "uses `cut`, but no step before it reverts a cut",
+                    "use it after the revert, or write a time span",
+                );
+            }
+            reverted |= matches!(step.kind, StepKind::Revert(_));
+            let StepKind::Act(act) = &step.kind else { continue };
+            if act.action.span().is_some_and(Expression::needs_cut) {
+                refuse(
+                    "uses `cut`, which an action has only in `timeout`",
+                    "write a time span such as \"10s\"",
+                );
+            }
+            if let Some((lasts, timeout)) = act.action.lasts().and_then(value).zip(value(&act.timeout))
+                && lasts >= timeout
+            {
+                let (lasts, timeout) = (lasts.as_secs_f64(), timeout.as_secs_f64());
+                let what = format!("takes more than {lasts} s, but its `timeout` is {timeout} s");
+                refuse(&what, "write a longer `timeout`, or leave it out");
             }
         }
         all
@@ -244,5 +284,32 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn a_machine_has_the_time_to_come_back() {
+        let off = |keys: &str| format!("[[step]]\npower_failure = true\nnode = 'pg1'\n{keys}");
+        for (keys, seconds) in [("", 60), ("after = '70s'", 130), ("after = '70s'\ntimeout = '71s'", 71)] {
+            let scenario = parsed(&format!("title = 'x'\nexpect = []\n{}", off(keys)));
+            let timeout = scenario.steps[0].bound().map(|it| it.evaluate(&Scope::of(&cluster(3))));
+            assert_eq!(timeout, Some(Ok(Duration::from_secs(seconds))), "{keys}");
+            assert_eq!(mistakes(&off(keys), Some(&cluster(3))), "");
+        }
+        let short = mistakes(&off("after = '70s'\ntimeout = '60s'"), None);
+        assert!(short.contains("takes more than 70 s, but its `timeout` is 60 s"), "{short}");
+        // Only a cluster says how long this is.
+        let by_ttl = off("after = '3 * ttl'\ntimeout = '60s'");
+        assert_eq!(mistakes(&by_ttl, None), "");
+        assert!(mistakes(&by_ttl, Some(&cluster(3))).contains("more than 90 s"));
+    }
+
+    #[test]
+    fn the_length_of_a_cut_is_refused_where_it_has_no_value() {
+        let cut = |keys: &str| format!("[[step]]\n{keys}\nrule = [{{ node = 'pg1', action = 'drop' }}]\n");
+        let reverted = cut("as = 'first'") + "[[step]]\nrevert = true\n";
+        assert!(mistakes(&cut("for = 'cut'"), None).contains("no step before it reverts"));
+        assert_eq!(mistakes(&(reverted.clone() + &cut("for = 'cut'")), None), "");
+        let link = reverted + "[[step]]\nlink = 'down'\nnode = 'pg1'\nfor = 'cut'";
+        assert!(mistakes(&link, None).contains("only in `timeout`"));
     }
 }

@@ -80,8 +80,11 @@ impl ActionStep {
         let node = node.transpose();
         let timeout = table.optional("timeout").map(Expression::read).transpose();
         let action = (spec.read)(table);
-        let timeout = timeout?.unwrap_or_else(|| Expression::built_in(spec.timeout));
-        Ok(Self { node: node?, timeout, action: Arc::from(action?) })
+        let (timeout, action) = (timeout?, action?);
+        let usual = Expression::built_in(spec.timeout);
+        let usual =
+            action.lasts().filter(|_| table.has("after")).map_or(usual.clone(), |after| after.plus(&usual));
+        Ok(Self { node: node?, timeout: timeout.unwrap_or(usual), action: Arc::from(action) })
     }
 
     pub fn in_words(&self) -> String {

@@ -65,12 +65,16 @@ fn read(table: &Table<'_>, key: &'static str, clean: bool) -> Result<Box<dyn Clu
 
 fn keys(key: &'static str, description: &str) -> Vec<Key> {
     let after = "How long a lab's machine or a container is off. The default is 5s. A host is off for as long as its \
-         boot takes.";
+         boot takes. The default `timeout` is longer by the time that is written here.";
     vec![Key::required(key, only_true(description)), Key::optional("after", expression(after))]
 }
 
 impl ClusterAction for Reboot {
     fn span(&self) -> Option<&Expression> {
+        Some(&self.off)
+    }
+
+    fn lasts(&self) -> Option<&Expression> {
         Some(&self.off)
     }
 

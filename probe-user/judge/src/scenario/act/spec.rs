@@ -35,6 +35,11 @@ pub trait ClusterAction: fmt::Debug + Send + Sync {
         None
     }
 
+    /// Returns how long the action takes at least: its `after`. Its timeout must be longer.
+    fn lasts(&self) -> Option<&Expression> {
+        None
+    }
+
     /// Returns the server that the action is about, if there is one.
     fn server(&self) -> Option<Server> {
         None

@@ -1,6 +1,6 @@
 //! `netsplit doctor`.
 
-use std::{fmt::Write, path::PathBuf};
+use std::{collections::BTreeMap, path::PathBuf};
 
 use comfy_table::{Cell, Table};
 use schemars::JsonSchema;
@@ -20,7 +20,9 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Target},
     cut::{BackendChoice, PlannedHooks},
+    events::NodeRole,
     policy::{Direction, NodePlan, PlannedRule},
+    system::SystemKind,
 };
 use netsplit_report::table::ruled;
 
@@ -28,7 +30,7 @@ use netsplit_report::table::ruled;
 ///
 /// Tries each thing in its own network namespace, and does not guess from version numbers. For `netns:NAME` and `container:NAME`,
 /// also says how a cut would be enforced there, and changes nothing there. Exits with 3 if `netsplit apply` could not drop, reject
-/// and reset in both directions, or if no run can be made on the cluster. With `-v`, prints the log of the kernel's verifier for each
+/// and reset in both directions, if no run can be made on the cluster, or if a command of [system] that runs need fails. With `-v`, prints the log of the kernel's verifier for each
 /// eBPF program that it refuses on this machine.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
@@ -90,10 +92,11 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     }
     let HostFacts { kernel, .. } = agent.call(Request::Describe, TO_THE_END).map_err(refused)?;
     let mut findings: Vec<CheckResult> = agent.call(Request::Examine, TO_THE_END).map_err(refused)?;
-    if cluster.is_some() {
+    if let Some(cluster) = &cluster {
         let mut of_cluster: Vec<CheckResult> = agent.call(Request::Inspect, TO_THE_END).map_err(refused)?;
         of_cluster.sort_by(|one, other| one.place.cmp(&other.place));
         findings.extend(of_cluster);
+        findings.extend(without_leader(cluster, &*agent).filter(|_| away.is_empty()));
         findings.extend(away.iter().map(|(host, why)| unreachable(host, why)));
     } else {
         findings.extend(match &args.on {
@@ -102,6 +105,8 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
             Target::Ssh(_) | Target::Pod(_) => Vec::new(),
         });
     }
+    let has_commands = cluster.as_ref().is_some_and(|cluster| cluster.kind() == SystemKind::Commands);
+    let failed = joined(findings.iter().filter(|one| has_commands && is_failed_command(one)));
     match args.format {
         Format::Json => print_json(&Report {
             schema: SCHEMA,
@@ -110,10 +115,32 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
             kernels: &MILESTONES,
             findings: &findings,
         })?,
-        Format::Table => print(&in_words(&kernel, &findings, cluster.is_some(), width()))?,
+        Format::Table => {
+            let failed: String = failed.iter().map(|one| problem("a command fails", one)).collect();
+            print(&(in_words(&kernel, &findings, cluster.is_some(), width()) + &failed))?;
+        }
     }
-    let can = findings.iter().all(|finding| finding.verdict != Ability::Missing);
+    let can = failed.is_empty() && findings.iter().all(|finding| finding.verdict != Ability::Missing);
     Ok(if can { ExitCode::Success } else { ExitCode::HostCannot })
+}
+
+/// Returns whether a command of `[system]` has failed, without which a run has no figures or does not begin.
+fn is_failed_command(finding: &CheckResult) -> bool {
+    let needed = ["ready", "prepare", "lookup", CheckResult::CLIENT, "read"];
+    finding.verdict == Ability::Lacking && needed.contains(&finding.what.as_str())
+}
+
+/// Returns a finding if every node says that it follows. Each host knows only the roles of its own nodes.
+fn without_leader(cluster: &Inventory, agent: &dyn Agent) -> Option<CheckResult> {
+    if cluster.kind() != SystemKind::Commands || cluster.why_no_roles().is_some() {
+        return None;
+    }
+    let roles: BTreeMap<String, NodeRole> = agent.call(Request::NodeRoles, TO_THE_END).ok()?;
+    roles.values().all(|role| *role == NodeRole::Follower).then(|| {
+        let seen = "no node leads, so `write` and `read` were not tried".to_owned();
+        let fix = "let the cluster elect a leader; if it has one, correct `role` in [system]";
+        CheckResult::fails(CheckResult::ROLE, Ability::Missing, seen, fix)
+    })
 }
 
 /// Returns the finding for a host whose agent cannot be reached.
@@ -171,11 +198,14 @@ fn in_words(kernel: &str, findings: &[CheckResult], of_cluster: bool, width: u16
     let cannot = if of_cluster { "no run can begin" } else { "no cut can be made" };
     let mut text = format!("Linux {kernel}\n{milestones}{}\n", findings_table(findings, width));
     for one in joined(findings.iter().filter(|one| one.verdict == Ability::Missing)) {
-        let fix = one.fix.as_ref().map(|fix| format!("\n  fix: {fix}")).unwrap_or_default();
-        // Writing to a string cannot fail.
-        let _ = writeln!(text, "\n{cannot}: {one}{fix}");
+        text += &problem(cannot, &one);
     }
     text
+}
+
+fn problem(effect: &str, finding: &CheckResult) -> String {
+    let fix = finding.fix.as_ref().map(|fix| format!("\n  fix: {fix}")).unwrap_or_default();
+    format!("\n{effect}: {finding}{fix}\n")
 }
 
 fn findings_table(findings: &[CheckResult], width: u16) -> Table {

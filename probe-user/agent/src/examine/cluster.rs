@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use super::{
     commands::commands,
-    patroni::{log::log, rest::from_outside},
+    patroni::{log::log, rest::from_outside, rewind::rewind},
     postgres::{client, from_inside, roles_by_sql},
 };
 use crate::{
@@ -45,6 +45,9 @@ pub(crate) fn inspect(
             let reads_log =
                 cluster.kind() == SystemKind::Patroni && node.patroni_log != Some(LogLocation::Kubectl);
             found.extend(reads_log.then(|| log(cluster, node)));
+            if cluster.kind() == SystemKind::Patroni && has_session {
+                found.extend(block_on(rewind(cluster, node, &access))?);
+            }
         }
         let servers = cluster.servers_on(&machine.name);
         if !servers.is_empty() {

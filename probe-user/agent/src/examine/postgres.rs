@@ -27,22 +27,21 @@ pub(super) async fn from_inside(node: &Node, access: &Access) -> CheckResult {
         let fix = "correct `socket_dir`, or the login in [postgres]; otherwise, split brain is not measured";
         CheckResult::fails(WHAT, Ability::Lacking, why, fix)
     };
-    let Some(folder) = &node.socket_dir else {
-        return lacks("the inventory names no `socket_dir`".to_owned());
-    };
-    let socket = folder.join(format!(".s.PGSQL.{}", node.postgres_port));
-    let socket = match path_on(&node.transport, &socket) {
-        Ok(socket) => socket,
-        Err(error) => return lacks(error.to_string()),
-    };
-    match PostgresSession::open_inside(&access.postgres(), &socket, PATIENCE).await {
-        Ok(session) => match recovery(&session).await {
-            Ok(true) => CheckResult::works(WHAT, "a standby".to_owned()),
-            Ok(false) => CheckResult::works(WHAT, "the primary".to_owned()),
-            Err(why) => lacks(why),
-        },
-        Err(why) => lacks(format!("{}: {}", socket.display(), String::from(why))),
+    let role = async { recovery(&session_inside(node, access).await?).await };
+    match role.await {
+        Ok(true) => CheckResult::works(WHAT, "a standby".to_owned()),
+        Ok(false) => CheckResult::works(WHAT, "the primary".to_owned()),
+        Err(why) => lacks(why),
     }
+}
+
+/// Opens a session over a node's Unix socket.
+pub(super) async fn session_inside(node: &Node, access: &Access) -> Result<PostgresSession, String> {
+    let folder = node.socket_dir.as_ref().ok_or("the inventory names no `socket_dir`")?;
+    let socket = folder.join(format!(".s.PGSQL.{}", node.postgres_port));
+    let socket = path_on(&node.transport, &socket).map_err(|error| error.to_string())?;
+    let session = PostgresSession::open_inside(&access.postgres(), &socket, PATIENCE).await;
+    session.map_err(|why| format!("{}: {}", socket.display(), String::from(why)))
 }
 
 async fn recovery(session: &PostgresSession) -> Result<bool, String> {

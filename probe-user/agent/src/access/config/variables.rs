@@ -13,7 +13,7 @@ const LOGIN: &str = "username password";
 const OF_A_STORE: &str = "host hosts port use_proxies protocol srv srv_suffix url proxy cacert cert key namespace labels use_endpoints";
 
 /// For each section: its path, the beginning of its variables after `PATRONI_`, and its keys.
-const SECTIONS: [(&str, &str, &str); 17] = [
+const SECTIONS: [(&str, &str, &str); 19] = [
     ("", "", "name namespace scope"),
     ("restapi.", "RESTAPI_", "listen connect_address certfile keyfile keyfile_password cafile verify_client"),
     ("restapi.authentication.", "RESTAPI_", LOGIN),
@@ -25,6 +25,8 @@ const SECTIONS: [(&str, &str, &str); 17] = [
         "SUPERUSER_",
         "username password sslmode sslcert sslkey sslpassword sslrootcert sslcrl sslcrldir gssencmode channel_binding sslnegotiation",
     ),
+    ("postgresql.authentication.replication.", "REPLICATION_", "username"),
+    ("postgresql.authentication.rewind.", "REWIND_", "username"),
     ("log.", "LOG_", "type level format dateformat dir"),
     ("citus.", "CITUS_", "group database"),
     ("raft.", "RAFT_", "data_dir self_addr partner_addrs bind_addr"),

@@ -2,5 +2,6 @@
 
 pub(super) mod log;
 pub(super) mod rest;
+pub(super) mod rewind;
 pub(super) mod settings;
 pub(super) mod streaming;

@@ -26,7 +26,7 @@ use netsplit_model::{
     clients::ClusterIdentity,
     clock::BootInstant,
     cluster::Inventory,
-    cut::{CutId, CutStatus},
+    cut::{CutId, CutRehearsal, CutStatus},
     events::{Event, EventSink, Reverted, Source},
     lock,
     proof::PlannedEdge,
@@ -197,6 +197,10 @@ impl Local {
 }
 
 impl Agent for Local {
+    fn rehearse_cut(&self, rehearsal: &CutRehearsal) -> Result<(), Refused> {
+        Ok(cut::rehearse(rehearsal)?)
+    }
+
     fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         match request {
             Request::Describe => return Ok(Answer::Host(self.describe())),

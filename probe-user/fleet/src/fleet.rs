@@ -1,6 +1,7 @@
 //! The agents of several hosts as one agent.
 
 mod cuts;
+mod rehearsal;
 #[cfg(test)]
 mod tests;
 
@@ -23,6 +24,7 @@ use netsplit_model::{
     causes::in_a_line,
     clients::{ClientOrder, ClientsOrder},
     cluster::{Inventory, Node, Target},
+    cut::CutRehearsal,
     events::{EventSink, HostSeen, LeftBehind, NodeRole},
     lock,
     policy::Roles,
@@ -352,6 +354,10 @@ impl Fleet {
 }
 
 impl Agent for Fleet {
+    fn rehearse_cut(&self, cut: &CutRehearsal) -> Result<(), Refused> {
+        rehearsal::rehearse(&self.members, cut)
+    }
+
     fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         match request {
             Request::Describe => self.describe().map(Answer::Host),

@@ -41,6 +41,12 @@ use crate::{
 pub trait Agent: Sync {
     /// Carries out a request, and returns when it is done. Gives up early when `stop` returns true.
     fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused>;
+
+    /// Fails if [`Request::Prepare`] would refuse such a cut, and changes nothing. The controller answers this for its hosts, because only it
+    /// knows all ways to them.
+    fn rehearse_cut(&self, _cut: &cut::CutRehearsal) -> Result<(), Refused> {
+        Ok(())
+    }
 }
 
 /// Returns true when the controller no longer wants the answer.

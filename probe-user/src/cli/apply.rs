@@ -18,12 +18,14 @@ use super::{
     protect::ProtectArgs,
     revert::revert_command,
 };
-use netsplit_agent::cut::check_way_in;
 use netsplit_model::{
     agent::{Agent, Refused, Request, TO_THE_END},
     clock::BootInstant,
     cluster::{Inventory, Node},
-    cut::{BackendChoice, Cut, CutId, CutRequest, CutStatus, DEFAULT_LEASE, PlannedHooks, TcFlavour},
+    cut::{
+        BackendChoice, Cut, CutId, CutRehearsal, CutRequest, CutStatus, DEFAULT_LEASE, PlannedHooks,
+        TcFlavour,
+    },
     events::{closed_in_words, within_in_words},
     policy::{NodePlan, Plan, Policy, too_large},
     proof::{Edge, EdgeVerdict, PlannedEdge, planned_edges},
@@ -132,9 +134,9 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         say(&format!("nft enforces it: {why}"));
     }
     if args.dry_run {
-        let protected = args.protect.all(cluster.as_ref())?;
-        check_way_in(&plan, args.cut_own_session, &protected)
-            .map_err(|error| args.policy.refused(error.into()))?;
+        let (protect, cut_own_session) = (args.protect.all(cluster.as_ref())?, args.cut_own_session);
+        let way_in = CutRehearsal { plan: plan.clone(), choice: None, cut_own_session, protect };
+        agent.rehearse_cut(&way_in).map_err(|error| args.policy.refused(error))?;
         return dry_run(args, &*agent, &policy, &plan);
     }
     let lease = args.lease.unwrap_or(DEFAULT_LEASE);

@@ -140,7 +140,7 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
         } else {
             refuse_unmet(suite.scenarios(), &cluster, args.single())?;
         }
-        return dry_run(suite.scenarios(), &cluster, args.format);
+        return dry_run(suite.scenarios(), &cluster, &args.cluster.cutting(args.backend)?, args.format);
     }
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();

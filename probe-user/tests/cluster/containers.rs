@@ -165,7 +165,7 @@ fn a_cluster_in_containers_fails_over_and_is_compared_and_watched() {
     let step = "reboot = true\nnode = \"@leader\"";
     fs::write(&reboot, SCENARIO.replace("wait = \"3s\"", step)).unwrap();
     let refused = netsplit(&["run", &reboot, "--cluster", &inventory, "--yes", "--out", &out]);
-    assert!(refused.code == Some(3) && refused.out.contains("revert the cut first"), "{refused:?}");
+    assert!(refused.code == Some(2) && refused.err.contains("`cut` would end on"), "{refused:?}");
     let compare = ["compare", &moment, "--vary", "step.2.wait=1s,2s", "--repeat", "1"];
     let comparison: Comparison = serde_json::from_str(&on_cluster(&compare, "comparison")).unwrap();
     assert_eq!(comparison.counted(), (2, 2));

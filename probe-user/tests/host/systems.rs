@@ -124,3 +124,26 @@ fn watch_follows_the_roles() {
         text.contains("b no longer leads") && text.contains("role is down")
     });
 }
+
+#[test]
+fn a_dry_run_refuses_a_cut_of_a_protected_address() {
+    let project = project();
+    let scenario = "title = 't'\nstep = [{ wait = '1s' }, { apply = 'cut.toml' }]\nexpect = []\n";
+    fs::write(project.path().join("port.toml"), scenario).unwrap();
+    let line = "run --dry-run port.toml --cluster cluster.toml --protect 192.0.2.9";
+    assert_says(&project, line, 2, &["`port` cannot run", "would cut the protected address 192.0.2.9"]);
+}
+
+#[test]
+fn doctor_fails_if_a_command_of_the_clients_does() {
+    let project = project();
+    let inventory = fs::read_to_string(project.path().join("cluster.toml")).unwrap();
+    for (works, fails, words) in [
+        ("\"touch $NETSPLIT_ID\"", "'exit 2'", "a command fails: b: client: `write`"),
+        ("write = ", "read = 'false'\nwrite = ", "a command fails: b: read: `read`"),
+        ("cat role", "echo follower", "no run can begin: role: no node leads"),
+    ] {
+        fs::write(project.path().join("broken.toml"), inventory.replace(works, fails)).unwrap();
+        assert_says(&project, "doctor --cluster broken.toml", 3, &[words]);
+    }
+}

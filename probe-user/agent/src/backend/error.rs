@@ -36,8 +36,9 @@ pub enum CutError {
     )]
     OwnSession { rule: usize, packet: String },
     #[error(
-        "rule {rule} would cut the protected address {address}: `{packet}`; leave its port or its peer out, \
-         or add --cut-protected"
+        "rule {rule} would cut the protected address {address}: `{packet}`; add `{}` to the rule, \
+         or add --cut-protected",
+        address.exception()
     )]
     Protected { rule: usize, address: Protected, packet: String },
     #[error(

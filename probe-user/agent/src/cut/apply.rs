@@ -33,10 +33,7 @@ pub(super) fn apply_for(
     let connections = ssh_session::check(&request.plan, request.cut_own_session)?;
     protect::check(&request.plan, &request.protect)?;
     request.plan.nodes.iter().try_for_each(sockets::check)?;
-    let mut seen = BTreeSet::new();
-    if let Some(twice) = request.plan.nodes.iter().find(|node| !seen.insert(&node.target)) {
-        return Err(CutError::TwiceTheSame(twice.target.clone()));
-    }
+    check_targets(&request.plan)?;
     let targets: Vec<&Target> = request.plan.nodes.iter().map(|node| &node.target).collect();
     // Another enforcer can take over only until the controller hears that the nodes are prepared.
     let outcome = with_enforcer(request.choice, |enforcer| {
@@ -62,6 +59,13 @@ pub(super) fn apply_for(
         }
         Outcome::NotStarted(error) => Err(error),
     }
+}
+
+/// Refuses a plan with two nodes in one place.
+pub(super) fn check_targets(plan: &Plan) -> Result<(), CutError> {
+    let mut seen = BTreeSet::new();
+    let twice = plan.nodes.iter().find(|node| !seen.insert(&node.target));
+    twice.map_or(Ok(()), |twice| Err(CutError::TwiceTheSame(twice.target.clone())))
 }
 
 type Prepared<'lock> = Vec<Box<dyn PreparedNode + 'lock>>;

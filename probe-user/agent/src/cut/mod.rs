@@ -3,6 +3,7 @@
 mod apply;
 mod protect;
 mod ready;
+mod rehearsal;
 mod revert;
 mod sockets;
 mod ssh;
@@ -13,6 +14,7 @@ mod status;
 pub use crate::backend::CutError;
 pub use apply::{check_way_in, plan_enforcement};
 pub use ready::{Ready, apply};
+pub use rehearsal::{check_way_to_host, rehearse};
 pub use revert::{Guard, revert, revert_all, revert_on, revert_targets};
 pub use sockets::SocketError;
 pub(crate) use ssh::own_connections;

@@ -6,6 +6,8 @@
 //! observers' connections to PostgreSQL, Patroni and the DCS are not protected: a run is meant to see what they can no
 //! longer reach, and a refusal would affect nearly every scenario of a lab.
 
+use std::net::SocketAddr;
+
 use probe_ebpf::abi::{Carries, Way};
 
 use super::{
@@ -26,6 +28,19 @@ pub(super) fn check(plan: &Plan, cut_own_session: bool) -> Result<Connections, C
     let own = own_sessions(&mut connections);
     judge(plan, &own, cut_own_session, |warning| tracing::warn!("{warning}"))?;
     Ok(connections)
+}
+
+/// Refuses rules that would cut one of these connections to their node. Each is the client's and the server's end.
+pub(super) fn check_connections(
+    node: &NodePlan,
+    connections: &[(SocketAddr, SocketAddr)],
+) -> Result<(), CutError> {
+    if connections.is_empty() {
+        return Ok(());
+    }
+    let tables = tables(node)?;
+    let cut = connections.iter().find_map(|&(client, server)| would_cut(node, &tables, client, server));
+    cut.map_or(Ok(()), |(rule, packet)| Err(CutError::OwnSession { rule, packet }))
 }
 
 /// Warns if a plan in force cuts another user's session. It never refuses a cut, so it runs after the cut is in force.
@@ -53,7 +68,9 @@ fn judge(
         }
         let tables = tables(node)?;
         for session in theirs {
-            let Some((rule, packet)) = would_cut(node, &tables, session) else { continue };
+            let Some((rule, packet)) = would_cut(node, &tables, session.client, session.server) else {
+                continue;
+            };
             if session.own && !cut_own_session {
                 return Err(CutError::OwnSession { rule, packet });
             }
@@ -65,8 +82,12 @@ fn judge(
 }
 
 /// Returns the rule that would end the session, counted from 1, and a packet that matches it in the compiled tables.
-fn would_cut(node: &NodePlan, tables: &Tables, session: &SshSession) -> Option<(usize, String)> {
-    let SshSession { client, server, .. } = *session;
+fn would_cut(
+    node: &NodePlan,
+    tables: &Tables,
+    client: SocketAddr,
+    server: SocketAddr,
+) -> Option<(usize, String)> {
     for (way, packet) in [
         (Way::Ingress, format!("tcp {client} > {server} ack")),
         (Way::Egress, format!("tcp {server} > {client} ack")),

@@ -87,7 +87,7 @@ pub(super) struct Attempt<'run> {
     at_start: Option<RolesAtStart>,
     disturbed: Disturbed,
     /// The cuts in force. Dropping them reverts them, also in a panic. The agent restores everything else when it ends.
-    cuts: Cuts<'run>,
+    pub(super) cuts: Cuts<'run>,
     is_watched: bool,
     /// Whether the controller reads the rows back, and has seen that work.
     can_read_back: bool,
@@ -137,6 +137,7 @@ impl<'run> Attempt<'run> {
         self.wait_for_health(until)?;
         let roles = roles_now(&self.live.events, &mut None);
         rehearse(self.prepared.scenario(), self.inventory, &roles, self.agent).map_err(EarlyEnd::Failed)?;
+        self.rehearse_steps(&roles)?;
         self.start_clients()?;
         self.start_commands(&roles)?;
         self.can_read_back = self.try_reading_back();

@@ -17,7 +17,7 @@ use netsplit_model::{
 
 pub(super) struct Cuts<'run> {
     agent: &'run dyn Agent,
-    cluster: &'run Cluster<'run>,
+    pub(super) cluster: &'run Cluster<'run>,
     recorder: &'run Recorder,
     held: Vec<AppliedCut>,
 }

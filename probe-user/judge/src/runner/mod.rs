@@ -20,6 +20,7 @@ mod grounds;
 mod live;
 mod moves;
 mod patroni;
+mod rehearsal;
 mod roles;
 mod system;
 #[cfg(test)]
@@ -38,6 +39,7 @@ use attempt::{Attempt, EarlyEnd, event, patience};
 pub use cluster::{Cluster, Connect, Cutting};
 use live::Unheard;
 pub use live::{RunListener, RunNotice};
+pub use rehearsal::rehearse_steps;
 
 use crate::{
     journal::JournalError,

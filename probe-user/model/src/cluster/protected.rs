@@ -28,6 +28,19 @@ pub struct Protected {
 )]
 pub struct ProtectedError(String);
 
+impl Protected {
+    /// Returns the key with which a rule leaves these packets alone.
+    pub fn exception(&self) -> String {
+        let peers = format!("peers = [\"{}\"]", Self { port: None, ..*self });
+        match self.port {
+            Some(port) => {
+                format!("except = [{{ {peers}, ports = [{port}] }}, {{ {peers}, peer_ports = [{port}] }}]")
+            }
+            None => format!("except = {{ {peers} }}"),
+        }
+    }
+}
+
 impl FromStr for Protected {
     type Err = ProtectedError;
 

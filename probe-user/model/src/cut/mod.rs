@@ -8,5 +8,7 @@ mod status;
 
 pub use backend::{Backend, HookKind, UnsupportedRule};
 pub use id::CutId;
-pub use request::{BackendChoice, Cut, CutRequest, DEFAULT_LEASE, InForce, PlannedHooks, TcFlavour};
+pub use request::{
+    BackendChoice, Cut, CutRehearsal, CutRequest, DEFAULT_LEASE, InForce, PlannedHooks, TcFlavour,
+};
 pub use status::{CutStatus, HookStatus, RuleStatus};

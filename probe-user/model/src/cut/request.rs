@@ -30,6 +30,18 @@ pub struct CutRequest {
     pub edges: Vec<PlannedEdge>,
 }
 
+/// The question whether the hosts would refuse a cut.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CutRehearsal {
+    pub plan: Plan,
+    /// The backend that tries the rules. Without one, only the way in is checked.
+    pub choice: Option<BackendChoice>,
+    /// Whether the cut may end the SSH sessions that netsplit uses.
+    pub cut_own_session: bool,
+    /// Addresses that it must not touch.
+    pub protect: Vec<Protected>,
+}
+
 /// The operator's choice of backend.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "clap", derive(clap::ValueEnum))]

@@ -74,7 +74,9 @@ fn placed<'a>(
             // The peers' ports are those of all nodes. They are most often the same on each.
             let peer_ports = port_numbers(&rule.terms.peer_ports, &nodes, targets)?;
             let names = except::OnTarget { rule, target: &target, nodes: &nodes, targets, roles };
-            let plain = rule.terms.planned(peers, ports, peer_ports).plain(&names)?;
+            let mut planned = rule.terms.planned(peers, ports, peer_ports);
+            planned.except.0.extend(names.ways_back()?);
+            let plain = planned.plain(&names)?;
             placed.extend(plain.into_iter().map(|planned| (target, planned)));
         }
     }

@@ -20,12 +20,15 @@ use crate::policy::LOOPBACK;
 /// clients could have any port, a cut of 5432 would also hit connections from 5432 to a protected 22.
 const CLIENTS: RangeInclusive<u16> = 32_768..=u16::MAX;
 
+/// The port of SSH, which uses only TCP.
+const SSH: u16 = 22;
+
 /// Every packet between a node and these addresses, either way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Traffic {
     pub peers: IpNet,
     /// The port of a service at either end, with a client's port at the other. Fragments show no port, so they may belong to it.
-    /// `None` means every packet.
+    /// Port 22 means only TCP. `None` means every packet.
     pub port: Option<u16>,
 }
 
@@ -109,7 +112,7 @@ impl Search<'_> {
         for (own, peer) in ends {
             let of_own = union(&rules.own_class, &rules.own_ports, own.clone());
             let of_both = of_own.and(&union(&rules.peer_class, &rules.peer_ports, peer.clone()));
-            for carries in [Carries::TcpNew, Carries::TcpEstablished, Carries::Udp] {
+            for carries in [Carries::TcpNew, Carries::TcpEstablished].into_iter().chain(udp_of(port)) {
                 let Some(rank) = self.first_matching(&of_both, carries) else { continue };
                 let has =
                     |masks: &[RuleMask; MAX_CLASSES], class: u16| masks[usize::from(class)].contains(rank);
@@ -124,7 +127,7 @@ impl Search<'_> {
     /// Looks at later fragments, and at protocols without ports. A fragment may belong to any port.
     fn without_ports(&self, port: Option<u16>) -> Option<(usize, PacketQuery)> {
         let other = [Carries::Icmp, Carries::Other].into_iter().filter(|_| port.is_none());
-        [Carries::TcpFragment, Carries::Udp].into_iter().chain(other).find_map(|carries| {
+        [Carries::TcpFragment].into_iter().chain(udp_of(port)).chain(other).find_map(|carries| {
             let rank = self.first_matching(&self.tables.ruleset.portless, carries)?;
             self.example(rank, carries, None)
         })
@@ -166,6 +169,11 @@ struct AddressClass {
     like: IpAddr,
     /// The peer-bound rules that they match.
     rules: RuleMask,
+}
+
+/// Returns UDP, if the traffic of this port has it.
+fn udp_of(port: Option<u16>) -> Option<Carries> {
+    (port != Some(SSH)).then_some(Carries::Udp)
 }
 
 fn ends(prefix: &Ipv6Net) -> (u128, u128) {

@@ -20,13 +20,13 @@ use serde::Serialize;
 use super::reserve::no_run;
 use crate::cli::{
     ExitCode,
-    agent::{HostConnector, refused, roles_of},
+    agent::{HostConnector, refused, roles_of, this_machine},
     doctor::joined,
     exit::Interrupted,
     output::{Format, say, width},
 };
 use netsplit_judge::{
-    runner::{Connect, needs_rehearsal, rehearse},
+    runner::{Connect, Cutting, needs_rehearsal, rehearse, rehearse_steps},
     scenario::{BriefAction, Briefing, PreparedScenario},
 };
 use netsplit_model::{
@@ -129,13 +129,19 @@ fn commands_of(cluster: &Inventory) -> Vec<&'static str> {
 pub(super) fn dry_run<'p>(
     scenarios: impl Iterator<Item = &'p PreparedScenario>,
     cluster: &Inventory,
+    cutting: &Cutting,
     format: Format,
 ) -> miette::Result<ExitCode> {
     let (scenarios, roles): (Vec<_>, _) = (scenarios.collect(), roles_now(cluster).map_err(refused)?);
-    if scenarios.iter().any(|prepared| needs_rehearsal(prepared.scenario(), cluster)) {
-        let agent = HostConnector.connect(cluster, EventSink::discard()).map_err(refused)?;
-        rehearse_all(&scenarios, cluster, &roles, &*agent)?;
-    }
+    let asks_hosts = |prepared: &&PreparedScenario| {
+        needs_rehearsal(prepared.scenario(), cluster) || !prepared.policies_on(cluster).is_empty()
+    };
+    let agent = if scenarios.iter().any(asks_hosts) {
+        HostConnector.connect(cluster, EventSink::discard()).map_err(refused)?
+    } else {
+        this_machine()
+    };
+    rehearse_all(&scenarios, cluster, cutting, &roles, &*agent)?;
     let dry_run = DryRun::of(scenarios.into_iter(), cluster, roles);
     format.print(&dry_run, |_| in_words(&dry_run, width()))?;
     Ok(ExitCode::Success)
@@ -144,12 +150,15 @@ pub(super) fn dry_run<'p>(
 fn rehearse_all(
     scenarios: &[&PreparedScenario],
     cluster: &Inventory,
+    cutting: &Cutting,
     roles: &Roles,
     agent: &dyn Agent,
 ) -> miette::Result<()> {
-    scenarios.iter().map(|prepared| prepared.scenario()).try_for_each(|scenario| {
-        rehearse(scenario, cluster, roles, agent)
-            .map_err(|why| miette!("`{}` cannot run: {why}", scenario.id))
+    scenarios.iter().try_for_each(|prepared| {
+        let cannot = |why: &str| format!("`{}` cannot run: {why}", prepared.scenario().id);
+        rehearse(prepared.scenario(), cluster, roles, agent).map_err(|why| miette!("{}", cannot(&why)))?;
+        rehearse_steps(prepared, cluster, cutting, roles, agent)
+            .map_err(|why| refused(Refused { said: cannot(&why.said), ..why }))
     })
 }
 
@@ -289,6 +298,7 @@ fn recovered(
 pub(super) fn agreed<'p>(
     scenarios: impl Iterator<Item = &'p PreparedScenario>,
     cluster: &Inventory,
+    cutting: &Cutting,
     agent: &dyn Agent,
     yes: bool,
     stop: &StopCheck<'_>,
@@ -300,7 +310,7 @@ pub(super) fn agreed<'p>(
         roles => roles.map_err(refused)?,
     };
     let scenarios: Vec<_> = scenarios.collect();
-    rehearse_all(&scenarios, cluster, &roles, agent)?;
+    rehearse_all(&scenarios, cluster, cutting, &roles, agent)?;
     let dry_run = DryRun::of(scenarios.into_iter(), cluster, roles);
     for line in summary(&dry_run, cluster) {
         say(&line);

@@ -10,7 +10,7 @@ use crate::cli::{
     labs::Labs,
     protect::ProtectArgs,
 };
-use netsplit_judge::scenario::PreparedScenario;
+use netsplit_judge::{runner::Cutting, scenario::PreparedScenario};
 use netsplit_lab::{EtcdMembers, Lab, LabName, Occupied, Options, Setting, Settings};
 use netsplit_model::{
     agent::Agent,
@@ -82,8 +82,15 @@ impl RunClusterArgs {
         labs: &[Labs<'_>],
         reserved: Option<&dyn Agent>,
     ) -> miette::Result<bool> {
-        let asked = labs.first().and_then(|labs| Some((labs.given.as_ref()?, reserved?, labs.stop)));
-        asked.map_or(Ok(true), |(cluster, agent, stop)| agreed(scenarios, cluster, agent, self.yes, stop))
+        let asked = labs.first().and_then(|labs| Some((labs, labs.given.as_ref()?, reserved?)));
+        asked.map_or(Ok(true), |(labs, cluster, agent)| {
+            agreed(scenarios, cluster, &labs.cutting, agent, self.yes, labs.stop)
+        })
+    }
+
+    /// Returns the settings for the cuts of a run.
+    pub(in crate::cli) fn cutting(&self, backend: BackendChoice) -> miette::Result<Cutting> {
+        self.protect.cutting(backend)
     }
 
     /// Refuses scenarios with a name that the cluster does not have, or with cuts that do not fit. Asks no host, and makes no lab.

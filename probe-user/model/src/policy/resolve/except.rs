@@ -5,7 +5,10 @@ use ipnet::IpNet;
 use super::{RuleTarget, Targets, Why, port_numbers, prefixes_of};
 use crate::{
     cluster::Node,
-    policy::{Peer, Port, PortRange, Roles, Rule, Terms, except::Names},
+    policy::{
+        Peer, Port, PortRange, Roles, Rule, Terms,
+        except::{Exception, Names},
+    },
 };
 
 /// A rule on one of its targets.
@@ -15,6 +18,38 @@ pub(super) struct OnTarget<'a> {
     pub(super) nodes: &'a [&'a Node],
     pub(super) targets: &'a Targets<'a>,
     pub(super) roles: &'a Roles,
+}
+
+impl OnTarget<'_> {
+    /// Returns more exceptions for the inventory's `protect`. `ADDRESS:22` protects connections from the address and to it, but
+    /// `except = { ports = [22] }` names only the first kind. So a rule that excepts a protected port on the node also excepts it on
+    /// that address.
+    pub(super) fn ways_back(&self) -> Result<Vec<Exception>, Why> {
+        let mut more = Vec::new();
+        for protected in self.targets.cluster.iter().flat_map(|cluster| &cluster.protect) {
+            let Some(port) = protected.port.map(|port| PortRange { first: port, last: port }) else {
+                continue;
+            };
+            for own in self
+                .rule
+                .terms
+                .except
+                .0
+                .iter()
+                .filter(|own| own.peers.is_empty() && own.peer_ports.is_empty())
+            {
+                if self.ports(&own.ports, true)?.iter().any(|range| range.contains(port)) {
+                    more.push(Exception {
+                        ports: Vec::new(),
+                        peer_ports: vec![Port::Range(port)],
+                        peers: vec![Peer::Prefix(protected.addresses)],
+                        ..own.clone()
+                    });
+                }
+            }
+        }
+        Ok(more)
+    }
 }
 
 impl Names for OnTarget<'_> {

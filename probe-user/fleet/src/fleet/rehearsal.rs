@@ -1,0 +1,126 @@
+//! Finds out whether any host would refuse its part of a cut, and changes nothing.
+
+use std::collections::BTreeMap;
+
+use netsplit_agent::cut::{self, check_way_to_host};
+use netsplit_model::{
+    agent::{Refused, Request, TO_THE_END},
+    at_once,
+    cut::{CutRehearsal, PlannedHooks},
+    policy::{NodePlan, Plan},
+};
+
+use crate::members::{FleetMember, FleetMembers};
+
+pub(super) fn rehearse(members: &FleetMembers, whole: &CutRehearsal) -> Result<(), Refused> {
+    let mut by_host: BTreeMap<usize, Vec<NodePlan>> = BTreeMap::new();
+    for node in &whole.plan.nodes {
+        by_host.entry(members.place_of(&node.target)?).or_default().push(node.clone());
+    }
+    let answers = at_once(by_host, |(place, nodes)| {
+        let member = &members.0[place];
+        let mut part = CutRehearsal { plan: Plan { description: String::new(), nodes }, ..whole.clone() };
+        if !part.cut_own_session {
+            part.protect.extend(members.jumps_from(member));
+        }
+        match &member.host {
+            None => Ok(cut::rehearse(&part)?),
+            Some(host) => on_host(member, &part).map_err(|refused| refused.by_name(&host.host_name())),
+        }
+    });
+    answers.into_iter().collect()
+}
+
+fn on_host(member: &FleetMember, part: &CutRehearsal) -> Result<(), Refused> {
+    let connections = if part.cut_own_session { Vec::new() } else { member.agent.way_in() };
+    check_way_to_host(&part.plan, &connections, &part.protect)?;
+    let Some(choice) = part.choice else { return Ok(()) };
+    // To try rules in a pod, netsplit would have to add a container that stays.
+    let mut on_hosts = part.plan.nodes.iter().filter(|node| node.target.pod().is_none());
+    on_hosts.try_for_each(|node| {
+        member.ask::<Vec<PlannedHooks>>(Request::Preview { node: node.clone(), choice }, TO_THE_END).map(drop)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{net::SocketAddr, sync::Arc};
+
+    use super::*;
+    use crate::{Fleet, members::Connected};
+    use netsplit_model::{
+        agent::{Agent, Answer, RefusalReason, StopCheck},
+        cluster::Target,
+        cut::BackendChoice,
+        events::{ClockOffset, EventSink},
+        policy::{Direction, PlannedRule, PortRange},
+    };
+
+    /// A host that has no XDP, with the client's and the server's end of its SSH connection.
+    struct Host(&'static str, &'static str);
+
+    impl Agent for Host {
+        fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
+            match request {
+                Request::Preview { choice: BackendChoice::Xdp, .. } => {
+                    Err(Refused::of(RefusalReason::Host, "no XDP".to_owned()))
+                }
+                Request::Preview { .. } => Ok(Answer::Hooks(Vec::new())),
+                other => panic!("a rehearsal must not ask {other:?}"),
+            }
+        }
+    }
+
+    impl Connected for Host {
+        fn compare_clocks(&self) -> Result<ClockOffset, Refused> {
+            Ok(ClockOffset::default())
+        }
+
+        fn boot(&self) -> String {
+            self.1.to_owned()
+        }
+
+        fn way_in(&self) -> Vec<(SocketAddr, SocketAddr)> {
+            vec![(self.0.parse().unwrap(), self.1.parse().unwrap())]
+        }
+    }
+
+    #[test]
+    fn a_rehearsal_refuses_what_a_host_would() {
+        let ssh = |name: &str| Target::Ssh(name.parse().unwrap());
+        // db2 is reached through db1.
+        let hosts =
+            [("db1", Host("192.0.2.9:50000", "10.0.0.1:22")), ("db2", Host("10.0.0.1:50000", "10.0.0.2:22"))];
+        let members = hosts.map(|(name, host)| FleetMember {
+            host: Some(ssh(name)),
+            agent: Arc::new(host),
+            has_machines: true,
+        });
+        let fleet = Fleet::new(members.into(), None, EventSink::discard());
+        let (usual, port) = (PlannedRule::sample, || vec![PortRange { first: 22, last: 22 }]);
+        let outward =
+            PlannedRule { direction: Direction::Out, ports: Vec::new(), peer_ports: port(), ..usual() };
+        for (host, rule, choice, refusal) in [
+            ("db1", usual(), BackendChoice::Auto, None),
+            ("db1", usual(), BackendChoice::Xdp, Some("db1: no XDP")),
+            (
+                "db2",
+                PlannedRule { ports: port(), ..usual() },
+                BackendChoice::Auto,
+                Some("would cut the SSH session"),
+            ),
+            ("db1", outward.clone(), BackendChoice::Auto, Some("protected address 10.0.0.2:22")),
+            ("db2", outward, BackendChoice::Auto, None),
+        ] {
+            let nodes = vec![NodePlan { node: host.to_owned(), target: ssh(host), rules: vec![rule] }];
+            let plan = Plan { description: String::new(), nodes };
+            let cut =
+                CutRehearsal { plan, choice: Some(choice), cut_own_session: false, protect: Vec::new() };
+            match (fleet.rehearse_cut(&cut), refusal) {
+                (Ok(()), None) => {}
+                (Err(refused), Some(words)) if refused.said.contains(words) => {}
+                other => panic!("{cut:?}: {other:?}"),
+            }
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! Finds the cuts and actions that the hosts would refuse, before the first step. Changes nothing.
+
+#[cfg(test)]
+mod tests;
+
+use std::{env, path::Path};
+
+use super::{
+    Cutting,
+    attempt::{Attempt, EarlyEnd},
+};
+use crate::scenario::{ActionStep, ApplyStep, PreparedScenario, Step, StepContext, StepKind};
+use netsplit_model::{
+    agent::{Agent, Operation, RefusalReason, Refused},
+    cluster::{Inventory, Node, Target},
+    cut::CutRehearsal,
+    policy::{Policy, Role, Roles, Targets, resolve},
+};
+
+/// Fails if a step would be refused when its time comes, as far as today's roles show that.
+pub fn rehearse_steps(
+    prepared: &PreparedScenario,
+    cluster: &Inventory,
+    cutting: &Cutting,
+    roles: &Roles,
+    agent: &dyn Agent,
+) -> Result<(), Refused> {
+    let roles = Roles { old_leader: roles.leader.clone(), old_sync: roles.sync.clone(), ..roles.clone() };
+    let mut rehearsal =
+        Rehearsal { cluster, cutting, agent, roles, stage: Stage::Calm, has_run: false, cut: Vec::new() };
+    let setup = cluster.setup();
+    let steps = prepared.scenario().steps.iter().zip(&prepared.policies);
+    steps.filter(|(step, _)| step.is_for(&setup)).try_for_each(|(step, policy)| {
+        rehearsal.step(step, policy.as_ref()).map_err(|refused| Refused {
+            said: format!("the step `{}` cannot be done: {}", step.in_words(), refused.said),
+            ..refused
+        })
+    })
+}
+
+impl Attempt<'_> {
+    pub(super) fn rehearse_steps(&self, roles: &Roles) -> Result<(), EarlyEnd> {
+        Ok(rehearse_steps(self.prepared, self.inventory, self.cuts.cluster.cutting, roles, self.agent)?)
+    }
+}
+
+struct Rehearsal<'r> {
+    cluster: &'r Inventory,
+    cutting: &'r Cutting,
+    agent: &'r dyn Agent,
+    roles: Roles,
+    stage: Stage,
+    /// Whether a program of the scenario has run. It may have made an interface, or another program.
+    has_run: bool,
+    /// The cuts that are certain to be in force, each with one of its nodes.
+    cut: Vec<(&'r str, String)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// Nothing was done to the cluster.
+    Calm,
+    /// A cut has just begun.
+    Cut,
+    /// Another node may lead by now.
+    Changed,
+}
+
+impl<'r> Rehearsal<'r> {
+    fn step(&mut self, step: &'r Step, policy: Option<&Policy>) -> Result<(), Refused> {
+        match (&step.kind, policy) {
+            (StepKind::Apply(apply), Some(policy)) => self.apply(apply, policy)?,
+            (StepKind::Act(act), _) => {
+                self.act(act).map_err(|why| Refused::of(RefusalReason::Request, why))?
+            }
+            (StepKind::Revert(name), _) => {
+                self.cut.retain(|(cut, _)| name.as_ref().is_some_and(|name| name != cut))
+            }
+            _ => {}
+        }
+        self.stage = match (&step.kind, self.stage) {
+            (StepKind::Apply(_), Stage::Calm | Stage::Cut) => Stage::Cut,
+            (StepKind::Wait(_) | StepKind::Until(_), Stage::Calm) => Stage::Calm,
+            _ => Stage::Changed,
+        };
+        Ok(())
+    }
+
+    /// Returns whether a role means today's nodes when the step begins.
+    fn is_certain(&self, role: &Role) -> bool {
+        self.stage != Stage::Changed
+            || !matches!(role, Role::Leader | Role::NewLeader | Role::Replica | Role::Sync)
+    }
+
+    fn apply(&mut self, step: &'r ApplyStep, policy: &Policy) -> Result<(), Refused> {
+        let Self { cluster, cutting, .. } = *self;
+        let targets = Targets { cluster: Some(cluster), local: Target::Local };
+        let plans: Vec<_> = if let Ok(plan) = resolve(policy, &targets, &self.roles) {
+            let is_certain =
+                policy.roles().into_iter().flat_map(Role::entries).all(|role| self.is_certain(role));
+            if is_certain && step.lease.is_none() {
+                self.cut.extend(plan.nodes.iter().map(|node| (step.name.as_str(), node.node.clone())));
+            }
+            vec![plan]
+        } else {
+            self.later_roles().filter_map(|roles| resolve(policy, &targets, &roles).ok()).collect()
+        };
+        let protect = cutting.protect.iter().chain(&cluster.protect).filter(|_| !cutting.cut_protected);
+        let protect: Vec<_> = protect.copied().collect();
+        plans.into_iter().try_for_each(|plan| {
+            let mut rules = plan.nodes.iter().flat_map(|node| &node.rules);
+            let may_be_made = self.has_run && rules.any(|rule| !rule.interfaces.is_empty());
+            let choice = (!may_be_made).then_some(cutting.choice);
+            self.agent.rehearse_cut(&CutRehearsal {
+                plan,
+                choice,
+                cut_own_session: false,
+                protect: protect.clone(),
+            })
+        })
+    }
+
+    /// Returns the roles after each failover that can happen. If no node has a role yet, all must agree.
+    fn later_roles(&self) -> impl Iterator<Item = Roles> {
+        let can_lead = |node: &&str| {
+            self.roles.leader.as_deref() != Some(node) && !self.roles.nofailover.contains(*node)
+        };
+        self.cluster.names().into_iter().filter(can_lead).map(|node| Roles {
+            leader: Some(node.to_owned()),
+            new_leader: Some(node.to_owned()),
+            ..self.roles.clone()
+        })
+    }
+
+    fn act(&mut self, step: &ActionStep) -> Result<(), String> {
+        let context = StepContext::new(self.cluster, &self.roles);
+        // An action that needs the roles of a later moment is none of those below.
+        let Ok(operation) = step.action.operation(&context) else { return Ok(()) };
+        if let Operation::Run(words) = &operation {
+            let is_first = !std::mem::replace(&mut self.has_run, true);
+            return words.first().filter(|_| is_first).map_or(Ok(()), |program| find(program));
+        }
+        let roles = step.node.iter().flat_map(Role::entries).filter(|role| self.is_certain(role));
+        let names = roles.flat_map(|role| context.names_of(role).unwrap_or_default());
+        let refusal =
+            names.filter_map(|name| self.cluster.machine(&name)).find_map(|machine| match operation {
+                Operation::Reboot { .. } => {
+                    self.why_no_reboot(machine).or_else(|| self.why_unmanaged(machine))
+                }
+                Operation::Start(_) => self.why_unmanaged(machine),
+                _ => None,
+            });
+        refusal.map_or(Ok(()), Err)
+    }
+
+    fn why_unmanaged(&self, machine: &Node) -> Option<String> {
+        (self.cluster.lab.is_none() && matches!(machine.transport, Target::Netns(_))).then(|| {
+            format!(
+                "{} is no machine of a lab, no container, and no host with systemd; write a step `run` with a command that does it",
+                machine.name
+            )
+        })
+    }
+
+    fn why_no_reboot(&self, Node { name, transport, .. }: &Node) -> Option<String> {
+        let cut = self.cut.iter().find(|(_, node)| node == name).map(|(cut, _)| cut);
+        let observer = self.cluster.observer.as_ref().map(|observer| &observer.transport);
+        let client = self.cluster.client.as_ref().and_then(|client| client.from.as_ref());
+        Some(match (transport, cut) {
+            (Target::Local, _) => {
+                format!("{name} is the machine that netsplit itself runs on; start the run on another host")
+            }
+            (Target::Ssh(_) | Target::Container(_), Some(cut)) => {
+                format!("the cut `{cut}` would end on {name}; revert the cut first")
+            }
+            (Target::Ssh(_), _) if observer == Some(transport) => {
+                format!("the cluster is watched from {name}; name another [observer]")
+            }
+            (Target::Ssh(_), _) if client == Some(transport) => {
+                format!("netsplit's client writes from {name}; name another `from` in [client]")
+            }
+            _ => return None,
+        })
+    }
+}
+
+/// Looks for a program on this machine, where the step `run` starts it.
+fn find(program: &str) -> Result<(), String> {
+    let is_there = match env::var_os("PATH") {
+        _ if program.contains('/') => Path::new(program).exists(),
+        Some(path) => env::split_paths(&path).any(|folder| folder.join(program).exists()),
+        // The system then has folders of its own.
+        None => true,
+    };
+    if is_there {
+        Ok(())
+    } else {
+        Err(format!("this machine has no program `{program}`; install it, or write its path"))
+    }
+}

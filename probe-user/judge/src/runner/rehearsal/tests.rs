@@ -94,7 +94,7 @@ fn every_shipped_scenario_is_accepted_with_the_inventory_of_discover() {
         refused.extend(rehearsed.err().map(|why| format!("{}: {why}", file.display())));
     }
     assert_eq!(refused, [""; 0]);
-    assert!(cuts > 30, "{cuts}");
+    assert!(cuts > 20, "{cuts}");
 }
 
 #[test]

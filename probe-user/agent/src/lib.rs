@@ -13,6 +13,7 @@ mod explain;
 pub mod host;
 mod local;
 pub mod observe;
+mod secrets;
 mod serve;
 
 pub use act::{ServiceManager, Systemd, keep_link};

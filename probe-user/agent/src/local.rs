@@ -20,6 +20,7 @@ use crate::{
         probe::{ProbeHosts, Prover, ThisMachine, probe_edges},
         read_ids, roles_now,
     },
+    secrets,
 };
 use netsplit_model::{
     agent::{Agent, Answer, HostFacts, RefusalReason, Refused, Request, StopCheck, Watching},
@@ -61,7 +62,7 @@ impl Local {
         Self {
             cluster: None,
             services: None,
-            events,
+            events: secrets::masking(events),
             ready: Mutex::default(),
             own_cuts: Mutex::default(),
             until_end: UntilEnd::default(),
@@ -198,6 +199,12 @@ impl Local {
 
 impl Agent for Local {
     fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
+        secrets::masked(self.answer(request, stop))
+    }
+}
+
+impl Local {
+    fn answer(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         match request {
             Request::Describe => return Ok(Answer::Host(self.describe())),
             Request::Roles => return Ok(Answer::Roles(roles_now(self.cluster()?)?)),

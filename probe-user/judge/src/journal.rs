@@ -8,6 +8,8 @@ use std::{
 
 use serde::{Serialize, de::DeserializeOwned};
 
+use netsplit_model::secrets::KNOWN;
+
 #[derive(Debug, thiserror::Error, miette::Diagnostic)]
 pub enum JournalError {
     #[error("{} holds runs already", path.display())]
@@ -72,6 +74,14 @@ impl<N: Serialize> Journal<N> {
             .map_err(|source| JournalError::Write { path: self.path.clone(), source })?;
         self.entries.push(entry);
         Ok(())
+    }
+
+    /// Appends an entry without the secrets that this process knows.
+    pub fn append_masked(&mut self, entry: N) -> Result<(), JournalError>
+    where
+        N: DeserializeOwned,
+    {
+        self.append(KNOWN.now().in_data(entry))
     }
 
     pub fn entries(&self) -> &[N] {

@@ -16,6 +16,7 @@ use std::{
 use netsplit_model::{
     events::{Event, EventSink},
     lock,
+    secrets::Secrets,
 };
 
 /// The name of the events file in a run directory.
@@ -53,9 +54,13 @@ pub enum RecordError {
 ///
 /// After the first write error the thread writes no more, and [`Recorder::has_failed`] says so. Events are still kept, so that the
 /// run can revert its cuts, and [`Recorder::finish`] returns the error.
+///
+/// The file and the result of [`Recorder::finish`] have no secrets. The events so far have them, because a run that goes on compares them
+/// with its scenario as it was written.
 #[derive(Debug)]
 pub struct Recorder {
     sink: EventSink,
+    secrets: Arc<Secrets>,
     kept: Arc<Mutex<Vec<Event>>>,
     ending: Arc<AtomicBool>,
     failed: Arc<AtomicBool>,
@@ -65,28 +70,34 @@ pub struct Recorder {
 impl Recorder {
     /// Creates `run_dir` if it is missing, and a new events file in it.
     pub fn create(run_dir: &Path) -> Result<Self, RecordError> {
+        Self::masking(run_dir, Arc::default())
+    }
+
+    /// Does the same as [`Recorder::create`], for a record without these secrets.
+    pub fn masking(run_dir: &Path, secrets: Arc<Secrets>) -> Result<Self, RecordError> {
         fs::create_dir_all(run_dir)
             .map_err(|source| RecordError::Create { path: run_dir.to_owned(), source })?;
         let path = run_dir.join(EVENTS_FILE);
         let file =
             File::create_new(&path).map_err(|source| RecordError::Create { path: path.clone(), source })?;
-        Ok(Self::onto(file, path))
+        Ok(Self::onto(file, path, secrets))
     }
 
-    fn onto(file: File, path: PathBuf) -> Self {
+    fn onto(file: File, path: PathBuf, secrets: Arc<Secrets>) -> Self {
         let (sender, receiver) = mpsc::channel();
         let kept = Arc::new(Mutex::new(Vec::new()));
         let ending = Arc::new(AtomicBool::new(false));
         let failed = Arc::new(AtomicBool::new(false));
         let writer = thread::spawn({
             let (kept, ending, failed) = (Arc::clone(&kept), Arc::clone(&ending), Arc::clone(&failed));
+            let secrets = Arc::clone(&secrets);
             move || {
-                let mut log = EventsFile { lines: BufWriter::new(file), failure: None, failed };
+                let mut log = EventsFile { lines: BufWriter::new(file), secrets, failure: None, failed };
                 record_until_end(&receiver, &kept, &ending, &mut log);
                 log.failure.map_or(Ok(()), |source| Err(RecordError::Write { path, source }))
             }
         });
-        Self { sink: EventSink::new(sender), kept, ending, failed, writer: Some(writer) }
+        Self { sink: EventSink::new(sender), secrets, kept, ending, failed, writer: Some(writer) }
     }
 
     /// Makes a recorder without a file and without a thread. It has each event as soon as it is sent.
@@ -96,7 +107,14 @@ impl Recorder {
             let kept = Arc::clone(&kept);
             move |event| keep(&kept, event)
         });
-        Self { sink, kept, ending: Arc::default(), failed: Arc::default(), writer: None }
+        Self {
+            sink,
+            secrets: Arc::default(),
+            kept,
+            ending: Arc::default(),
+            failed: Arc::default(),
+            writer: None,
+        }
     }
 
     /// Returns a sink for events. If the sink outlives the recorder, later events are dropped.
@@ -119,12 +137,17 @@ impl Recorder {
         lock(&self.kept).get(seen..).unwrap_or_default().to_vec()
     }
 
+    /// Returns the events so far as the file has them: without secrets.
+    pub fn masked_events(&self) -> Vec<Event> {
+        self.events().into_iter().map(|event| self.secrets.in_event(event)).collect()
+    }
+
     /// Writes all events that were sent before this call, and returns every event, sorted by the boot clock.
     ///
-    /// After [`RecordError::Write`] the file is incomplete. To have all events even then, call [`Recorder::events`] first.
+    /// After [`RecordError::Write`] the file is incomplete. To have all events even then, call [`Recorder::masked_events`] first.
     pub fn finish(mut self) -> Result<Vec<Event>, RecordError> {
         self.end()?;
-        let mut events = std::mem::take(&mut *lock(&self.kept));
+        let mut events = self.masked_events();
         events.sort_by_key(|event| event.boot_ns);
         Ok(events)
     }
@@ -149,14 +172,16 @@ impl Drop for Recorder {
 /// The events file. After the first error, nothing more is written to it.
 struct EventsFile {
     lines: BufWriter<File>,
+    secrets: Arc<Secrets>,
     failure: Option<io::Error>,
     failed: Arc<AtomicBool>,
 }
 
 impl EventsFile {
     fn write(&mut self, event: &Event) {
+        let event = self.secrets.in_event(event.clone());
         self.attempt(|lines| {
-            serde_json::to_writer(&mut *lines, event)?;
+            serde_json::to_writer(&mut *lines, &event)?;
             lines.write_all(b"\n")
         });
     }
@@ -247,7 +272,7 @@ mod tests {
     use super::*;
     use netsplit_model::{
         clock::BootInstant,
-        events::{EventKind, Source, WalPosition},
+        events::{EventKind, Source, Trouble, WalPosition},
     };
 
     fn event(boot_ns: u64) -> Event {
@@ -319,7 +344,7 @@ mod tests {
     #[test]
     fn a_full_disk_is_reported_at_once_and_events_are_still_kept() {
         let full = OpenOptions::new().write(true).open("/dev/full").unwrap();
-        let recorder = Recorder::onto(full, "/dev/full".into());
+        let recorder = Recorder::onto(full, "/dev/full".into(), Arc::default());
         for (n, count) in (1..=3).zip(1..) {
             recorder.sink().send(event(n));
             assert_eq!(kept(&recorder, count).last(), Some(&n));
@@ -350,8 +375,18 @@ mod tests {
                 (got, _) => panic!("{text}: {got:?}"),
             }
         }
-        fs::write(&path, [line.as_bytes(), b"\n{\"wall\": \"\xff\xfe"].concat()).unwrap();
-        assert_eq!(read_events(&path).unwrap().len(), 1, "torn inside a character");
+    }
+
+    #[test]
+    fn a_last_line_can_end_at_any_byte() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join(EVENTS_FILE);
+        let trouble = Event::now(None, Source::Agent, None, Trouble("größe – 🙂".to_owned()));
+        let line = serde_json::to_vec(&trouble).unwrap();
+        for end in 0..line.len() {
+            fs::write(&path, [&line[..], b"\n", &line[..end]].concat()).unwrap();
+            assert_eq!(read_events(&path).unwrap().len(), 1, "{end} bytes");
+        }
     }
 
     #[test]

@@ -17,6 +17,7 @@ pub mod packet;
 pub mod policy;
 pub mod proof;
 pub mod schema;
+pub mod secrets;
 pub mod system;
 pub mod tables;
 mod threads;

@@ -21,6 +21,7 @@ use netsplit_model::{
     cluster::{Inventory, Target},
     cut::{BackendChoice, PlannedHooks},
     policy::{Direction, NodePlan, PlannedRule},
+    secrets::KNOWN,
 };
 use netsplit_report::table::ruled;
 
@@ -102,6 +103,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
             Target::Ssh(_) | Target::Pod(_) => Vec::new(),
         });
     }
+    let findings = KNOWN.now().in_data(findings);
     match args.format {
         Format::Json => print_json(&Report {
             schema: SCHEMA,

@@ -2,10 +2,9 @@
 //!
 //! Names, descriptions, errors and answers of servers can contain escape sequences, which a terminal would obey. So all text goes
 //! through [`visible`]. Only netsplit itself adds colors: a function draws the text, first without colors. If that text contains
-//! an escape sequence, it is made visible and printed without colors.
+//! an escape sequence, it is made visible and printed without colors. So is a text with a secret, which is masked.
 
 use std::{
-    borrow::Cow,
     fmt,
     io::{self, IsTerminal, Write},
     path::Path,
@@ -15,7 +14,7 @@ use clap::ValueEnum;
 use miette::{Diagnostic, IntoDiagnostic, MietteHandlerOpts, ReportHandler, WrapErr};
 use serde::Serialize;
 
-use netsplit_model::visible::visible;
+use netsplit_model::{secrets::KNOWN, visible::visible};
 use netsplit_report::Paint;
 
 /// How data is printed.
@@ -41,7 +40,12 @@ impl Format {
 /// Prints a message to stderr, and ignores errors. `eprintln!` would panic if the disk behind stderr is full, and the cut would
 /// stay in force.
 pub(super) fn say(text: &str) {
-    let _ = writeln!(io::stderr(), "{}", visible(text));
+    let _ = writeln!(io::stderr(), "{}", shown(text));
+}
+
+/// Returns a message without secrets and hidden characters.
+pub(super) fn shown(text: &str) -> String {
+    visible(&KNOWN.now().in_message(text)).into_owned()
 }
 
 /// Lists the paths of these reports on stderr.
@@ -67,7 +71,7 @@ pub fn say_error(error: &dyn Diagnostic) {
 
 /// Prints data. If the reader has closed the pipe, this is no error.
 pub(super) fn print(text: &str) -> miette::Result<()> {
-    write_out(&visible(text))
+    write_out(&visible(&KNOWN.now().in_text(text)))
 }
 
 pub(super) fn print_lines(lines: impl IntoIterator<Item = impl fmt::Display>) -> miette::Result<()> {
@@ -113,11 +117,8 @@ pub(super) fn colors(stream: &impl IsTerminal) -> bool {
 /// Returns the text that `draw` makes, in colors unless it contains foreign escape sequences.
 pub(super) fn painted(colors: bool, draw: impl Fn(Paint) -> String) -> String {
     let plain = draw(Paint::Plain);
-    match visible(&plain) {
-        Cow::Borrowed(_) if colors => draw(Paint::Colors),
-        Cow::Borrowed(_) => plain,
-        Cow::Owned(shown) => shown,
-    }
+    let shown = shown(&plain);
+    if colors && shown == plain { draw(Paint::Colors) } else { shown }
 }
 
 #[cfg(test)]

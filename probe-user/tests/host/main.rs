@@ -9,6 +9,7 @@ mod check;
 mod examples;
 mod old_files;
 mod output;
+mod secrets;
 mod systems;
 mod watch;
 

@@ -100,6 +100,7 @@ impl PatroniConfig {
         let needs_no_file = variables.iter().any(|(name, _)| name == WHOLE || name == "PATRONI_SCOPE");
         let here = here.filter(|path| !needs_no_file || !matches!(path.try_exists(), Ok(false)));
         let content = combined(here.as_deref().map(read).transpose()?, variables)?;
+        crate::secrets::learn_config(&content);
         Ok(Self { path: path.filter(|_| here.is_some()), target: Some(target.clone()), folder, content })
     }
 

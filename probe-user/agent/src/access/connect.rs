@@ -89,6 +89,7 @@ pub(crate) fn client(
     if let Ok(Some(password)) = &found {
         config.password(password);
     }
+    crate::secrets::learn_password(&String::from_utf8_lossy(config.get_password().unwrap_or_default()));
     if config.get_connect_timeout().is_none() {
         config.connect_timeout(CONNECT);
     }

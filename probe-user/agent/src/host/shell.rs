@@ -23,7 +23,7 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Node, Target},
     system::RunNumber,
-    visible::visible,
+    visible::{in_short, visible},
 };
 
 /// Runs its first argument, and kills its whole process group when its input closes. The kernel closes that pipe if the agent is killed.
@@ -236,7 +236,7 @@ fn text_of(mut file: File) -> String {
 /// Returns the last line with text, short and without control characters.
 pub(crate) fn last_line(text: &str) -> String {
     let line = text.lines().map(str::trim).rfind(|line| !line.is_empty()).unwrap_or_default();
-    visible(&line.chars().take(LONGEST_LINE).collect::<String>()).into()
+    visible(&in_short(line, LONGEST_LINE)).into()
 }
 
 #[cfg(test)]

@@ -28,7 +28,8 @@ pub fn run(
 ) -> Result<Comparison, JournalError> {
     let began = Instant::now();
     let mut journal = Journal::create(directory, JOURNAL)?;
-    journal.append(ComparisonJournalEntry::Begun { at: Timestamp::now(), settings: settings.clone() })?;
+    journal
+        .append_masked(ComparisonJournalEntry::Begun { at: Timestamp::now(), settings: settings.clone() })?;
     let runs = design(variants.len(), settings.repeat, settings.seed);
     let job = |&PlannedRun { cell, repetition }: &PlannedRun| {
         let Variant { name, prepared, backend, .. } = &variants[cell];
@@ -37,11 +38,12 @@ pub fn run(
     };
     let jobs = runs.iter().map(job).collect();
     let crew = Crew { jobs, directory, go_on: GoOn::WhileAllLabsStand, stop };
-    let mut write =
-        |notice: &CrewNotice<'_>| entry_of(notice, &runs).map_or(Ok(()), |entry| journal.append(entry));
+    let mut write = |notice: &CrewNotice<'_>| {
+        entry_of(notice, &runs).map_or(Ok(()), |entry| journal.append_masked(entry))
+    };
     let outcome = crew.work(pools, &mut write, progress)?;
     let took_s = began.elapsed().as_secs_f64();
-    journal.append(ComparisonJournalEntry::Ended {
+    journal.append_masked(ComparisonJournalEntry::Ended {
         took_s,
         interrupted: stop(),
         stopped: outcome.stopped,

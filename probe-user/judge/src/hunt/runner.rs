@@ -93,7 +93,7 @@ pub fn run(
 
 impl Shared<'_> {
     fn append(&mut self, entry: HuntJournalEntry) {
-        if let Err(error) = self.journal.append(entry) {
+        if let Err(error) = self.journal.append_masked(entry) {
             self.broken.get_or_insert(error);
         }
     }

@@ -17,6 +17,7 @@ mod cluster;
 mod commands;
 mod cuts;
 mod grounds;
+mod kept;
 mod live;
 mod moves;
 mod patroni;
@@ -28,7 +29,7 @@ mod undecided;
 
 use std::{
     convert::Infallible,
-    fs, io,
+    io,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -43,8 +44,8 @@ use crate::{
     journal::JournalError,
     record::{in_order, outdated_cuts},
     recorder::{RecordError, Recorder},
-    scenario::{Briefing, PreparedScenario, Scenario},
-    verdict::{INVENTORY, RunResult, SCENARIO},
+    scenario::{Briefing, PreparedScenario},
+    verdict::RunResult,
 };
 use netsplit_model::{
     agent::{Agent, HostFacts, RefusalReason, Refused, Request, StopCheck, TO_THE_END},
@@ -98,13 +99,15 @@ pub fn run(
     stop: &(dyn Fn() -> bool + Sync),
     progress: &mut dyn RunListener,
 ) -> Result<RunResult, RunError> {
-    let scenario = prepared.scenario();
+    let mut masked = None;
     let begin = |inventory: &Inventory| {
-        let recorder = Recorder::create(directory)?;
-        keep(directory, scenario, inventory).map(|()| recorder)
+        let (recorder, scenario) = kept::begin(directory, prepared.scenario(), inventory)?;
+        masked = Some(scenario);
+        Ok::<_, RunError>(recorder)
     };
     let recorder = record(prepared, cluster, begin, stop, progress)?;
-    let kept = recorder.events();
+    let scenario = masked.as_ref().unwrap_or(prepared.scenario());
+    let kept = recorder.masked_events();
     let (events, lost) = match recorder.finish() {
         Ok(events) => (events, None),
         Err(error) => (kept, Some(error)),
@@ -243,10 +246,4 @@ fn place_observer(
     let briefing = Briefing::of(prepared, cluster.inventory, &now);
     let transport = briefing.observer_host(cluster.inventory, &facts.hosts)?.clone();
     Some(Inventory { observer: Some(Observer { transport }), ..cluster.inventory.clone() })
-}
-
-fn keep(directory: &Path, scenario: &Scenario, inventory: &Inventory) -> Result<(), RunError> {
-    let path = directory.join(SCENARIO);
-    fs::write(&path, &scenario.text).map_err(|source| RunError::Keep { path, source })?;
-    Ok(inventory.clone().without_passwords().save(&directory.join(INVENTORY))?)
 }

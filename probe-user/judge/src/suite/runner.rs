@@ -35,7 +35,7 @@ pub fn run(
     let began = Instant::now();
     let mut journal = Journal::create(directory, JOURNAL)?;
     let labs = u32::try_from(pools.len()).unwrap_or(u32::MAX);
-    journal.append(SuiteJournalEntry::Begun {
+    journal.append_masked(SuiteJournalEntry::Begun {
         at: Timestamp::now(),
         suite: Outline::of(suite, options.repeat, labs),
     })?;
@@ -45,10 +45,15 @@ pub fn run(
     };
     let jobs = (1..=options.repeat).flat_map(|time| suite.scenarios().map(move |one| job(time, one)));
     let crew = Crew { jobs: jobs.collect(), directory, go_on: options.go_on, stop };
-    let mut write = |notice: &CrewNotice<'_>| entry_of(notice).map_or(Ok(()), |entry| journal.append(entry));
+    let mut write =
+        |notice: &CrewNotice<'_>| entry_of(notice).map_or(Ok(()), |entry| journal.append_masked(entry));
     let outcome = crew.work(pools, &mut write, progress)?;
     let took_s = began.elapsed().as_secs_f64();
-    journal.append(SuiteJournalEntry::Ended { took_s, interrupted: stop(), stopped: outcome.stopped })?;
+    journal.append_masked(SuiteJournalEntry::Ended {
+        took_s,
+        interrupted: stop(),
+        stopped: outcome.stopped,
+    })?;
     Ok((SuiteResult::of(&name(directory), journal.entries(), &outcome.runs), outcome.runs))
 }
 

@@ -20,6 +20,7 @@ use crate::{
     accept::Accept,
     clients::DeclaredClient,
     document::{self, Problems, Rejected, not_a_file_name},
+    secrets::{KNOWN, Secrets},
     system::{System, SystemKind},
     visible::is_hidden,
 };
@@ -136,10 +137,13 @@ impl Inventory {
         }
     }
 
+    /// Reads a file. From then on, this process masks the inventory's secrets.
     pub fn load(path: &Path) -> Result<Self, InventoryError> {
         let text = document::text_of_file(path)
             .map_err(|source| InventoryError::Read { path: path.to_owned(), source })?;
-        Ok(Self::parse(&text, &path.display().to_string())?)
+        let inventory = Self::parse(&text, &path.display().to_string())?;
+        KNOWN.learn(|secrets| secrets.add_inventory(&inventory));
+        Ok(inventory)
     }
 
     /// Parses and validates an inventory; `name` is the file's name in errors.
@@ -174,6 +178,8 @@ impl Inventory {
     /// Returns the inventory as a run's directory keeps it.
     #[must_use]
     pub fn without_passwords(mut self) -> Self {
+        let mut secrets = Secrets::default();
+        secrets.add_inventory(&self);
         if let Some(client) = &mut self.client {
             client.connect = client.without_password();
         }
@@ -187,7 +193,8 @@ impl Inventory {
         for password in of_postgres.chain(self.etcd.login.iter_mut().map(|login| &mut login.password)) {
             "(not kept)".clone_into(password);
         }
-        Self { system: self.system.map(System::without_secrets), ..self }
+        // A command or a URL can have them, too.
+        secrets.in_data(Self { system: self.system.map(System::without_secrets), ..self })
     }
 
     /// Returns the inventory as the agent of another host needs it. Places on the controller's machine are other hosts there.

@@ -6,7 +6,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::System;
-use crate::document::{self, LoadError, Problems, Rejected, did_you_mean, list_of};
+use crate::{
+    document::{self, LoadError, Problems, Rejected, did_you_mean, list_of},
+    secrets::KNOWN,
+};
 
 /// A system for `--system FILE`. netsplit makes a lab of it.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -17,12 +20,13 @@ pub struct SystemFile {
 }
 
 impl SystemFile {
-    /// Reads a file. A system without a name gets that of the file.
+    /// Reads a file. A system without a name gets that of the file. From then on, this process masks the system's secrets.
     pub fn load(path: &Path) -> Result<System, LoadError> {
         let mut system = Self::parse(&document::load(path)?, &path.display().to_string())?;
         system
             .name
             .get_or_insert_with(|| path.file_stem().unwrap_or_default().to_string_lossy().into_owned());
+        KNOWN.learn(|secrets| secrets.add_system(&system));
         Ok(system)
     }
 
@@ -57,6 +61,7 @@ impl System {
         let (name, value) = setting.split_once('=').unwrap_or((setting, ""));
         if let Some(known) = self.env.get_mut(name) {
             value.clone_into(known);
+            KNOWN.learn(|secrets| secrets.add_variable(name, value));
             return Ok(());
         }
         let names = || self.env.keys().map(String::as_str);

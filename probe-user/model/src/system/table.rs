@@ -223,8 +223,7 @@ impl System {
     #[must_use]
     pub fn without_secrets(mut self) -> Self {
         for (name, value) in &mut self.env {
-            let name = name.to_ascii_uppercase();
-            if ["PASS", "PWD", "SECRET", "TOKEN", "AUTH", "KEY"].iter().any(|part| name.contains(part)) {
+            if crate::secrets::names_a_secret(name) {
                 "(not kept)".clone_into(value);
             }
         }

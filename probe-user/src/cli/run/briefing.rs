@@ -246,6 +246,7 @@ fn recovered(
     let (began, patience, mut told) = (Instant::now(), cluster.detection(), None);
     while !stop() {
         let findings: Vec<CheckResult> = agent.call(Request::Inspect, TO_THE_END).map_err(refused)?;
+        let findings = netsplit_model::secrets::KNOWN.now().in_data(findings);
         let missing = joined(findings.iter().filter(|finding| finding.verdict == Ability::Missing));
         let order = |one: &CheckResult| match &*one.what {
             // It lasts until an operator ends it.

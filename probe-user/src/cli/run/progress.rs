@@ -8,13 +8,13 @@ use std::{
 
 use indicatif::{ProgressBar, ProgressStyle};
 
-use crate::cli::output::{colors, painted, say};
+use crate::cli::output::{colors, painted, say, shown};
 use netsplit_judge::{
     record::Transition,
     runner::{RunListener, RunNotice},
     scenario::Scenario,
 };
-use netsplit_model::{system::SystemKind, visible::visible};
+use netsplit_model::system::SystemKind;
 use netsplit_report::{Line, Paint, Tone, line_on};
 
 /// The output on stderr.
@@ -39,7 +39,7 @@ impl ProgressOutput {
     /// Prints a permanent line.
     pub(in crate::cli) fn say(&self, text: &str) {
         match &self.bar {
-            Some(bar) => bar.println(visible(text)),
+            Some(bar) => bar.println(shown(text)),
             None => say(text),
         }
     }
@@ -64,7 +64,7 @@ impl ProgressOutput {
     /// Sets the text of the bar, if there is one.
     pub(in crate::cli) fn message(&self, text: &str) {
         if let Some(bar) = &self.bar {
-            bar.set_message(visible(text).into_owned());
+            bar.set_message(shown(text));
         }
     }
 

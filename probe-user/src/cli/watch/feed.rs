@@ -104,7 +104,8 @@ impl Feed {
             let (seen, known) = &mut self.addresses;
             seen.tell(&**agent, known, TO_THE_END);
         }
-        self.events.try_iter().for_each(|event| self.seen.take(&event));
+        let secrets = netsplit_model::secrets::KNOWN.now();
+        self.events.try_iter().for_each(|event| self.seen.take(&secrets.in_event(event)));
         for HostReport { host, cuts, observes } in self.hosts.try_iter() {
             let cuts = cuts.map_err(|refused| in_a_line(&refused));
             if let Some(answers) = observes {

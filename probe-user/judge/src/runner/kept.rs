@@ -1,0 +1,42 @@
+//! The copies of the scenario and of the inventory that a run's directory keeps, and the secrets that stay out of it.
+
+use std::{fs, path::Path, sync::Arc};
+
+use super::RunError;
+use crate::{
+    recorder::Recorder,
+    scenario::Scenario,
+    verdict::{INVENTORY, SCENARIO},
+};
+use netsplit_model::{
+    cluster::Inventory,
+    secrets::{KNOWN, Secrets},
+};
+
+/// Makes the directory of a run. Returns its recorder, and the scenario as the directory keeps it. The record is judged by that one, because
+/// both have the same masks.
+pub(super) fn begin(
+    directory: &Path,
+    scenario: &Scenario,
+    inventory: &Inventory,
+) -> Result<(Recorder, Scenario), RunError> {
+    let mut secrets = Secrets::default();
+    secrets.add_inventory(inventory);
+    secrets.add_scenario(&scenario.text);
+    // The run's progress and the journal of its suite have them, too.
+    KNOWN.learn(|known| known.extend(&secrets));
+    let kept = masked(scenario, &secrets);
+    let recorder = Recorder::masking(directory, Arc::new(secrets))?;
+    let path = directory.join(SCENARIO);
+    fs::write(&path, &kept.text).map_err(|source| RunError::Keep { path, source })?;
+    inventory.clone().without_passwords().save(&directory.join(INVENTORY))?;
+    Ok((recorder, kept))
+}
+
+fn masked(scenario: &Scenario, secrets: &Secrets) -> Scenario {
+    let parse = |text: &str| Scenario::parse(SCENARIO, &scenario.id, text).ok();
+    let text = secrets.in_file(&scenario.text, |text| parse(text).is_some());
+    let masked = (text != scenario.text).then(|| parse(&text)).flatten();
+    let Scenario { id, file, accept, .. } = scenario.clone();
+    masked.map_or_else(|| scenario.clone(), |masked| Scenario { id, file, accept, ..masked })
+}

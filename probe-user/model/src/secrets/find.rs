@@ -1,0 +1,129 @@
+//! Finds the secrets of an inventory, a system, a scenario and a connection string.
+
+use percent_encoding::percent_decode_str;
+
+use super::Secrets;
+use crate::{cluster::Inventory, system::System};
+
+/// The keys of a scenario with a text that it looks for.
+const WANTED: [&str; 4] = ["prints", "contains", "lacks", "body"];
+
+/// The keys of a scenario with a name that events repeat.
+const NAMES: [&str; 3] = ["id", "name", "as"];
+
+/// Returns whether the name of a variable suggests that its value is a secret.
+pub fn names_a_secret(name: &str) -> bool {
+    let name = name.to_ascii_uppercase();
+    ["PASS", "PWD", "SECRET", "TOKEN", "AUTH", "KEY"].iter().any(|part| name.contains(part))
+}
+
+impl Secrets {
+    pub fn add_inventory(&mut self, inventory: &Inventory) {
+        self.add_name(&inventory.scope);
+        inventory.machines().iter().for_each(|machine| self.add_name(&machine.name));
+        inventory.clients.iter().for_each(|client| self.add_name(&client.name));
+        if let Some(login) = &inventory.postgres {
+            self.add_name(&login.user);
+            self.add_name(&login.database);
+            self.add(&login.password);
+        }
+        if let Some(login) = &inventory.etcd.login {
+            self.add_name(&login.user);
+            self.add(&login.password);
+        }
+        let addresses = (inventory.client.iter().map(|client| &client.connect))
+            .chain(inventory.clients.iter().filter_map(|client| client.connect.as_ref()))
+            .chain(inventory.kubernetes.iter().filter_map(|kubernetes| kubernetes.reads.as_ref()))
+            .chain(inventory.haproxy.iter().filter_map(|haproxy| haproxy.stats_url.as_ref()))
+            .chain(&inventory.etcd.endpoints);
+        addresses.for_each(|address| self.add_connect(address));
+        inventory.system.iter().for_each(|system| self.add_system(system));
+    }
+
+    pub fn add_system(&mut self, system: &System) {
+        system.name.iter().chain(&system.user).for_each(|name| self.add_name(name));
+        system.server.keys().chain(system.ports.keys()).for_each(|name| self.add_name(&name.to_string()));
+        system.env.iter().for_each(|(name, value)| self.add_variable(name, value));
+    }
+
+    /// Adds a variable's value if its name suggests a secret, and the passwords in it if it is a connection string.
+    pub fn add_variable(&mut self, name: &str, value: &str) {
+        if names_a_secret(name) {
+            self.add(value);
+            // Such as `AUTH = "user:password"`.
+            if let Some((_, password)) = value.split_once(':').filter(|_| !value.contains("://")) {
+                self.add(password);
+            }
+        }
+        self.add_connect(value);
+    }
+
+    /// Adds the passwords of a scenario's clients, and notes which of its texts have to stay.
+    pub fn add_scenario(&mut self, text: &str) {
+        if let Ok(file) = text.parse() {
+            self.add_from_scenario("", &toml::Value::Table(file));
+        }
+    }
+
+    fn add_from_scenario(&mut self, key: &str, value: &toml::Value) {
+        match value {
+            toml::Value::Table(table) => table.iter().for_each(|(key, it)| self.add_from_scenario(key, it)),
+            toml::Value::Array(all) => all.iter().for_each(|it| self.add_from_scenario(key, it)),
+            toml::Value::String(text) if key == "connect" => self.add_connect(text),
+            toml::Value::String(text) if NAMES.contains(&key) => self.add_name(text),
+            _ if WANTED.contains(&key) => {
+                self.wanted.insert(value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+            }
+            _ => {}
+        }
+    }
+
+    /// Adds the passwords of a URL, or of a connection string in either of libpq's forms: as they are written, and as they are meant. A
+    /// text with mistakes has secrets, too, so nothing is refused.
+    pub fn add_connect(&mut self, text: &str) {
+        let mut add = |name: &str, written: &str, meant: &str| {
+            if name.to_ascii_lowercase().ends_with("password") || name.ends_with("_secret") {
+                self.add(written);
+                self.add(meant);
+            } else if ["user", "dbname"].contains(&name) {
+                self.add_name(meant);
+            }
+        };
+        if let Some((_, url)) = text.split_once("://").filter(|(scheme, _)| !scheme.contains('=')) {
+            for (name, written) in settings_of_url(url) {
+                add(name, written, &percent_decode_str(written).decode_utf8_lossy());
+            }
+            return;
+        }
+        let mut rest = text;
+        while let Some((before, after)) = rest.split_once('=') {
+            let (written, meant, behind) = first_value(after.trim_start());
+            add(before.split_whitespace().next_back().unwrap_or_default(), written, &meant);
+            rest = behind;
+        }
+    }
+}
+
+/// Returns the login and the settings of a URL without its scheme. Programs disagree on which `@` ends the login, so each one counts.
+fn settings_of_url(url: &str) -> Vec<(&str, &str)> {
+    let query = url.split_once('?').map_or("", |(_, query)| query);
+    let logins = url.match_indices('@').map(|(at, _)| &url[..at]);
+    let logins = logins.map(|login| login.split_once(':').unwrap_or((login, "")));
+    let logins = logins.flat_map(|(user, password)| [("user", user), ("password", password)]);
+    logins.chain(query.split('&').filter_map(|setting| setting.split_once('='))).collect()
+}
+
+/// Returns the value at the beginning of a text as it is written and without its escapes, and what follows it.
+fn first_value(text: &str) -> (&str, String, &str) {
+    let (text, is_quoted) = text.strip_prefix('\'').map_or((text, false), |text| (text, true));
+    let (mut meant, mut characters) = (String::new(), text.char_indices());
+    while let Some((at, c)) = characters.next() {
+        match c {
+            '\\' => meant.extend(characters.next().map(|(_, c)| c)),
+            '\'' if is_quoted => return (&text[..at], meant, &text[at + 1..]),
+            c if !is_quoted && c.is_whitespace() => return (&text[..at], meant, &text[at..]),
+            c => meant.push(c),
+        }
+    }
+    (text, meant, "")
+}

@@ -300,6 +300,18 @@ fn a_node_is_in_the_inventory_after_patroni_has_removed_it(hosts: &Hosts, before
     assert!(run.code == Some(3) && run.err.contains("pg3: ssh cannot connect"), "{run:?}");
 }
 
+/// Sends the clients of etcd to other members before it stops.
+///
+/// A member that shuts down answers a request that is under way with `Canceled`. Patroni tries another member after a failed connection, but
+/// takes this answer for the loss of its leader key. So the reboot of a standby can make the leader restart, and begin a new timeline.
+const DRAIN_ETCD: &str = "\
+[Service]
+ExecStop=+/usr/sbin/nft 'add table ip drain; add chain ip drain in { type filter hook input priority 0; }; \
+add rule ip drain in iif eth0 tcp dport 2379 reject with tcp reset'
+ExecStop=/bin/sleep 1
+ExecStopPost=-+/usr/sbin/nft delete table ip drain
+";
+
 #[test]
 fn the_procedure_passes_on_a_hardened_cluster() {
     // pg3 must stay in sight while pg1 reboots.
@@ -318,6 +330,10 @@ fn the_procedure_passes_on_a_hardened_cluster() {
         > /etc/systemd/system/watchdog.service.d/slow.conf";
     for host in Hosts::ALL {
         hosts.on(host, &["sh", "-c", slow]);
+        let folder = hosts.file(host, "/etc/systemd/system/etcd.service.d");
+        fs::create_dir_all(&folder).unwrap();
+        fs::write(folder.join("drain.conf"), DRAIN_ETCD).unwrap();
+        hosts.on(host, &["systemctl", "daemon-reload"]);
     }
     copy_rows(&hosts);
     let (run, result): (_, SuiteResult) = hosts.run(&["some/rows"], "procedure");

@@ -139,7 +139,8 @@ fn refused_connections_and_stale_reads_are_measured() {
     assert_eq!(result.verdict, RunVerdict::NotAcceptable, "{said}");
     assert_near(result.figures.outage.value, longest_gap(writes.iter().map(|(at, _)| *at)), &said);
     assert!(
-        client(&result, "app").outage < Some(2.0) && said.contains("The cut separated new-connections"),
+        client(&result, "app").outage.is_some_and(|seconds| seconds < 2.0)
+            && said.contains("The cut separated new-connections"),
         "{said}"
     );
 
@@ -277,7 +278,11 @@ fn a_list_of_hosts_hangs_and_a_cancelled_commit_is_lost() {
         longest_gap(connections.iter().map(|(at, ())| *at)),
         &said,
     );
-    assert!(result.figures.outage.value < Some(8.0) && has_cause(&result, "no-connect-timeout"), "{said}");
+    assert!(
+        result.figures.outage.value.is_some_and(|seconds| seconds < 8.0)
+            && has_cause(&result, "no-connect-timeout"),
+        "{said}"
+    );
 
     let direct = format!("host={} connect_timeout=2", nodes[2].address);
     let shop = format!(

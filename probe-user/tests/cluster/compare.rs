@@ -177,7 +177,7 @@ fn advice_is_measured(what: &str, ports: &str, seconds: u32, options: &[&str]) -
 
 #[test]
 fn the_advice_of_failsafe_mode_keeps_a_primary_without_the_store() {
-    assert_eq!(advice_is_measured("safe", "[2379]", 10, &[]), "failsafe_mode=true");
+    assert_eq!(advice_is_measured("safe", "[2379]", 14, &[]), "failsafe_mode=true");
 }
 
 #[test]

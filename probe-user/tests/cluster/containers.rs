@@ -174,18 +174,11 @@ fn a_cluster_in_containers_fails_over_and_is_compared_and_watched() {
     let own = Inventory::load(inventory.as_ref()).unwrap();
     systems::by_commands(&own, "netsplit").save(commands.as_ref()).unwrap();
     fs::write(&paused, systems::PAUSED).unwrap();
-    let ran = netsplit(&[
-        "run",
-        &paused,
-        "--cluster",
-        &commands,
-        "--yes",
-        "--format",
-        "json",
-        "--out",
-        &containers.file("paused"),
-    ]);
-    systems::assert_measured(&serde_json::from_str(&ran.data()).unwrap());
+    systems::assert_measured(Target::Netns(name("pg1")).namespace_path(), || {
+        let out = containers.file("paused");
+        netsplit(&["run", &paused, "--cluster", &commands, "--yes", "--out", &out]).data();
+        out.into()
+    });
 
     let view = || Terminal::start(watch(&inventory, &[]), (80, 24));
     let early = view();

@@ -20,6 +20,7 @@ mod containers;
 mod fixture;
 mod hosts;
 mod hunt;
+mod independent;
 mod lab;
 mod manual;
 mod observe;

@@ -1,113 +1,163 @@
-//! Tests the shipped systems against figures that independent clients have measured. The bounds are generous, because machines are busy.
+//! Tests the shipped systems. Independent clients write beside each run, and confirm its figures.
 
-use std::{ops::RangeInclusive, path::Path};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use netsplit_judge::{
-    record::Figure,
     scenario::ExpectationVerdict,
     suite::SuiteResult,
     verdict::{RunResult, RunVerdict},
 };
+use netsplit_lab::{Lab, hosts::address};
 use netsplit_model::{
     cluster::{Inventory, Node, Timings},
     system::SystemFile,
 };
 
 use crate::{
-    fixture::{Name, result, write},
+    fixture::{Name, poll_until, result, write},
     harness::{CommandOutput, at_once, netsplit_command, output_of},
+    independent::{Client, Reported, Write, written_during},
+    real_hosts::Hosts,
 };
 
-/// Runs a scenario or a suite on labs of a shipped system.
-fn run(system: &str, file: &Path, more: &[&str], out: &Path) -> CommandOutput {
-    let name = Name::new(&format!("{}{}", &system[..4], more.len()));
+/// Runs a scenario or a suite on the lab of this name.
+fn run(name: &Name, file: &Path, more: &[&str], out: &Path) -> CommandOutput {
     let mut command = netsplit_command();
     command.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../policies"));
-    command.arg("run").arg(file).args([
-        "--system",
-        &format!("systems/{system}.toml"),
-        "--name",
-        name.0.as_str(),
-    ]);
-    let output = output_of(command.args(more).arg("--out").arg(out));
-    assert_eq!(name.labs(), [], "labs stay");
-    output
+    output_of(command.arg("run").arg(file).args(["--name", name.0.as_str()]).args(more).arg("--out").arg(out))
 }
 
-fn assert_within(figure: &Figure, bounds: RangeInclusive<f64>) {
-    assert!(figure.value.is_some_and(|value| bounds.contains(&value)), "not in {bounds:?}: {figure:?}");
+/// Makes the lab of a shipped system. Returns an application that writes by the script `app`, and then a client on each node.
+fn up(name: &Name, options: &[&str], app: &'static str, beside: &'static str) -> Vec<Client> {
+    output_of(name.netsplit("up").arg("--system").args(options)).data();
+    let cluster = Lab::open(&name.0).unwrap().inventory().clone();
+    let hosts = cluster.nodes.iter().map(|node| node.address.to_string()).collect();
+    let app = Client { network: cluster.observed_from().namespace_path(), hosts, write: app };
+    let beside = cluster.nodes.iter().map(|node| Client {
+        network: node.transport.namespace_path(),
+        hosts: vec!["127.0.0.1".to_owned()],
+        write: beside,
+    });
+    [app].into_iter().chain(beside).collect()
 }
 
-/// Measured: an outage of 6.4 to 8 s. 135 to 193 lost writes and two primaries for 25 to 30 s, or with `min-replicas-to-write` 13 to 23 and none.
-/// The measured client asked a Sentinel, and so left the old primary at the revert. The client beside it goes on for 10 s more.
+/// Returns the ids that a script prints on n2, which leads or follows the new leader.
+fn kept(app: &Client, read: &str) -> BTreeSet<u64> {
+    let mut ids = None;
+    poll_until(read, || {
+        ids = app.call(read, 1, 0);
+        ids.is_some()
+    });
+    ids.unwrap().split_whitespace().map(|id| id.parse().unwrap()).collect()
+}
+
+/// Confirms the figures of a run in which n1 led, and was cut off. Returns the seconds of split brain that the clients met.
+fn confirm(run: &Reported, writes: &[Vec<Write>], kept: &BTreeSet<u64>) -> f64 {
+    let [app, old, others @ ..] = writes else { panic!("clients are missing") };
+    run.confirm_outage(app);
+    run.confirm_lost("beside-n1", old, kept);
+    run.confirm_split_brain(old, others)
+}
+
+const REDIS: &str = "timeout 1 redis-cli -e -h $HOST sadd independent $ID";
+const BY_SENTINEL: &str =
+    "set -e; primary=$(timeout 1 redis-cli -e -h $HOST -p 26379 sentinel get-master-addr-by-name main)
+    set -- $primary; timeout 1 redis-cli -e -h $1 sadd independent $ID";
+
+/// With `min-replicas-to-write`, the old primary stops before a new one begins.
 #[test]
 fn sentinel_loses_the_writes_beside_an_isolated_primary() {
-    let folder = tempfile::tempdir().unwrap();
-    let settings: [&[&str]; 2] = [&[], &["--set", "MIN_REPLICAS=1"]];
-    let results: Vec<RunResult> = at_once(settings, |more| {
-        let out = folder.path().join(more.len().to_string());
-        let output = run("redis-sentinel", "partitions/leader-isolated.toml".as_ref(), more, &out);
+    at_once([("MIN_REPLICAS=0", true), ("MIN_REPLICAS=1", false)], |(setting, splits)| {
+        let (name, out) = (Name::new(if splits { "redis0" } else { "redis1" }), tempfile::tempdir().unwrap());
+        let clients = up(&name, &["redis-sentinel", "--set", setting], BY_SENTINEL, REDIS);
+        let (scenario, out) = (Path::new("partitions/leader-isolated.toml"), &out.path().join("run"));
+        let (output, writes) = written_during(&clients, || run(&name, scenario, &[], out));
         assert!(output.out.contains("beside-n1"), "lost writes are never quiet: {output:?}");
-        result(&out)
+        let run = Reported::read(out);
+        let split = confirm(&run, &writes, &kept(&clients[0], "redis-cli -e -h $HOST smembers independent"));
+        let reported = run.result.figures.split_brain.value;
+        assert_eq!((split > 0.0, reported > Some(0.0)), (splits, splits), "{output:?}");
+        let losses = ["app", "beside-n2", "beside-n3"].map(|client| run.lost_by(client));
+        assert!(losses[0] <= 1 && losses[1..] == [0, 0], "{losses:?}");
+        assert!(run.result.causes.iter().any(|cause| cause.name == "old-leader-wrote"), "{output:?}");
     });
-    for (result, (lost, split)) in results.iter().zip([(70..=360, 14.0..=36.0), (3..=45, 0.0..=0.0)]) {
-        assert_within(&result.figures.outage, 5.0..=14.0);
-        assert_within(&result.figures.split_brain, split);
-        let losses: Vec<_> = result.clients.iter().map(|client| client.lost_writes.unwrap()).collect();
-        assert!(losses[0] <= 1 && lost.contains(&losses[1]) && losses[2..] == [0, 0], "{losses:?}");
-        assert!(result.causes.iter().any(|cause| cause.name == "old-leader-wrote"), "{:?}", result.causes);
-    }
 }
 
-/// Measured: no lost write, no write of an isolated leader, and outages of at most 3.4 s.
+const ETCD: &str = "timeout 1 etcdctl --endpoints $HOST:2379 put independent/$ID x";
+const ETCD_IDS: &str =
+    "etcdctl --endpoints $HOST:2379 get --prefix --keys-only independent/ | grep -o '[0-9]*$'";
+
+/// Runs these rows of the shipped suite, in none of which Raft can lose a write or have two leaders that write. Returns their directories.
+fn harmless_rows(name: &Name, rows: &[&str], more: &[&str], out: &Path) -> Vec<PathBuf> {
+    let output = run(name, "partitions".as_ref(), &[&["--only", &rows.join(",")], more].concat(), out);
+    let suite: SuiteResult = result(out);
+    assert_eq!(suite.scenarios.len(), rows.len(), "{output:?}");
+    let directories = suite.scenarios.iter().map(|row| out.join(row.runs[0].directory.as_ref().unwrap()));
+    for directory in directories.clone() {
+        let RunResult { verdict, reason, figures, .. } = result(&directory);
+        assert!(!matches!(verdict, RunVerdict::Invalid | RunVerdict::Error), "{reason:?}: {output:?}");
+        assert_eq!([figures.lost_writes.value, figures.split_brain.value], [Some(0.0); 2], "{output:?}");
+    }
+    directories.collect()
+}
+
 #[test]
 fn etcd_loses_nothing_in_any_partition() {
     let folder = tempfile::tempdir().unwrap();
-    let out = folder.path().join("out");
-    let output = run("etcd", "partitions".as_ref(), &["--labs", "2"], &out);
-    let suite: SuiteResult = result(&out);
-    assert_eq!(suite.scenarios.len(), 6, "{output:?}");
-    for row in &suite.scenarios {
-        let run: RunResult = result(&out.join(row.runs[0].directory.as_ref().unwrap()));
-        assert!(
-            !matches!(run.verdict, RunVerdict::Invalid | RunVerdict::Error),
-            "{}: {:?}",
-            row.id,
-            run.reason
-        );
-        assert_within(&run.figures.lost_writes, 0.0..=0.0);
-        // A machine that stalls for seconds makes a role unknown.
-        assert!(run.figures.split_brain.value.is_none_or(|seconds| seconds == 0.0), "{:?}", run.figures);
-        if row.id == "leader-isolated" {
-            assert_eq!(run.verdict, RunVerdict::Pass, "{:?}", run.reason);
-            assert_within(&run.figures.outage, 0.8..=9.0);
-        }
-    }
+    let out = |name| folder.path().join(name);
+    let on_a_lab_of_the_run = || {
+        let (name, system) = (Name::new("etcd0"), ["--system", "systems/etcd.toml"]);
+        harmless_rows(&name, &["bridge", "one-way", "flapping"], &system, &out("own"));
+        assert_eq!(name.labs(), [], "labs stay");
+    };
+    let beside_a_client = || {
+        let name = Name::new("etcd1");
+        let app = &up(&name, &["etcd"], ETCD, ETCD)[..1];
+        let (runs, writes) =
+            written_during(app, || harmless_rows(&name, &["leader-isolated"], &[], &out("one")));
+        let (run, kept) = (Reported::read(&runs[0]), kept(&app[0], ETCD_IDS));
+        assert_eq!(run.result.verdict, RunVerdict::Pass, "{:?}", run.result.reason);
+        run.confirm_outage(&writes[0]);
+        // The members begin an election after a second of silence.
+        assert!(run.result.figures.outage.value > Some(0.8), "{:?}", run.result.figures.outage);
+        assert!(writes[0].iter().all(|write| kept.contains(&write.id)), "etcd has lost a write");
+        harmless_rows(&name, &["follower-isolated", "leader-and-follower"], &[], &out("others"));
+    };
+    at_once([&on_a_lab_of_the_run as &(dyn Fn() + Sync), &beside_a_client], |half| half());
 }
 
 /// repmgr promotes a standby, and does not stop the old primary.
 const REPMGR: &str = r#"title = "The primary is cut off"
+accept.recovery = "any"
 step = [
+  { wait = "1s" },
   { rule = [{ node = "@leader", direction = "both", action = "drop" }] },
   { until = "new-leader", within = "3 * failover" },
   { until = "writes-back", within = "2 * failover" },
+  { wait = "6s" },
 ]
 expect = [{ that = "timeline-grows" }, { that = "role", node = "@leader", is = "leader", throughout = true }]
 "#;
 
+const INSERT: &str = r#"PGCONNECT_TIMEOUT=2 timeout 5 /usr/lib/postgresql/15/bin/psql -XU postgres -h $HOST -c "INSERT INTO independent VALUES ($ID)""#;
+
 #[test]
 fn postgres_under_repmgr_needs_no_command() {
-    let folder = tempfile::tempdir().unwrap();
-    let out = folder.path().join("out");
-    let output = run("repmgr", &write(folder.path(), "cut.toml", REPMGR), &[], &out);
-    let run: RunResult = result(&out);
+    let (name, folder) = (Name::new("repmgr"), tempfile::tempdir().unwrap());
+    let clients = up(&name, &["repmgr"], INSERT, INSERT);
+    clients[0].call("psql -XU postgres -h $HOST -c 'CREATE TABLE independent (id int)'", 0, 0).unwrap();
+    let (scenario, out) = (write(folder.path(), "cut.toml", REPMGR), folder.path().join("out"));
+    let (output, writes) = written_during(&clients, || run(&name, &scenario, &[], &out));
+    let run = Reported::read(&out);
     assert_eq!(output.code, Some(1), "{output:?}");
-    assert!(run.expectations.iter().all(|one| one.verdict == ExpectationVerdict::Pass), "{output:?}");
-    assert_within(&run.figures.outage, 3.0..=60.0);
-    assert_within(&run.figures.split_brain, 0.1..=60.0);
-    let lost =
-        |name: &str| run.clients.iter().find(|client| client.name == name).unwrap().lost_writes.unwrap();
-    assert!(lost("beside-n1") > 10 && lost("new-connections") <= 1, "{:?}", run.clients);
+    assert!(run.result.expectations.iter().all(|one| one.verdict == ExpectationVerdict::Pass), "{output:?}");
+    let split =
+        confirm(&run, &writes, &kept(&clients[0], "psql -XAtU postgres -h $HOST -c 'TABLE independent'"));
+    assert!(split > 4.0, "both primaries wrote during the last step, but only for {split} s");
+    assert!(run.lost_by("new-connections") <= 1, "{:?}", run.result.clients);
 }
 
 /// Describes PostgreSQL by commands. `manager` is Patroni, which netsplit does not know under this name.
@@ -145,11 +195,17 @@ pub(crate) fn by_commands(cluster: &Inventory, password: &str) -> Inventory {
     Inventory { system: Some(system), ..Inventory::new("", Timings::none(), nodes.collect()) }
 }
 
-/// Checks a run of [`PAUSED`].
-pub(crate) fn assert_measured(run: &RunResult) {
-    assert_eq!(run.verdict, RunVerdict::Pass, "{:?} {:?}", run.reason, run.expectations);
-    assert_within(&run.figures.outage, 0.0..=10.0);
-    assert_within(&run.figures.lost_writes, 0.0..=0.0);
-    assert_within(&run.figures.split_brain, 0.0..=0.0);
-    assert_eq!(run.troubles, [""; 0]);
+/// Only a primary can give a transaction an id.
+const TRANSACTION: &str = "PGPASSWORD=netsplit timeout 5 /usr/lib/postgresql/15/bin/psql -XU postgres -h $HOST -c 'SELECT txid_current()'";
+
+/// Checks a run of [`PAUSED`], whose directory `work` returns. An independent client writes from the network namespace of this file.
+pub(crate) fn assert_measured(network: PathBuf, work: impl FnOnce() -> PathBuf) {
+    let hosts = Hosts::ALL.map(|host| address(host).to_string()).into();
+    let (directory, writes) = written_during(&[Client { network, hosts, write: TRANSACTION }], work);
+    let run = Reported::read(&directory);
+    run.confirm_outage(&writes[0]);
+    let RunResult { verdict, reason, expectations, figures, troubles, .. } = run.result;
+    assert_eq!(verdict, RunVerdict::Pass, "{reason:?} {expectations:?}");
+    assert_eq!([figures.lost_writes.value, figures.split_brain.value], [Some(0.0); 2], "{figures:?}");
+    assert_eq!(troubles, [""; 0]);
 }

@@ -241,7 +241,7 @@ fn runs_are_watched_compared_and_killed() {
 fn a_suite_is_watched(cluster: &Cluster) {
     fs::write(cluster.hosts.on_laptop("stopped.toml"), STOPPED).unwrap();
     fs::write(cluster.hosts.on_laptop("short.toml"), SHORT).unwrap();
-    // HAProxy needs a few checks before it takes a standby that has just started.
+    // A standby has just started. HAProxy needs a few checks before it takes it, and its member key follows in Patroni's next loop.
     let end = Instant::now() + Duration::from_mins(1);
     let (mut watch, _said, mut changes) = loop {
         let (mut watch, said, changes) = cluster.watch();
@@ -250,7 +250,7 @@ fn a_suite_is_watched(cluster: &Cluster) {
         if first.ends_with("pg2 leads; healthy") {
             break (watch, said, changes);
         }
-        assert!(Instant::now() < end && first.ends_with("HAProxy has it DOWN"), "{first}");
+        assert!(Instant::now() < end && first.contains("pg2 leads"), "{first}");
         drop(changes);
         watch.wait().unwrap();
     };
@@ -296,12 +296,17 @@ fn commands_run_on_each_host(cluster: &Cluster) {
     )
     .unwrap();
     let compare = "compare paused.toml --cluster commands.toml --yes --vary step.2.wait=2s,3s --repeat 1 --format json --out paused";
-    let compared = output_of(&mut hosts.netsplit(&compare.split(' ').collect::<Vec<_>>())).data();
-    let comparison: Comparison = serde_json::from_str(&compared).unwrap();
-    assert_eq!(comparison.counted(), (2, 2));
-    let run = hosts.on_laptop("paused").join(&comparison.cells[0].runs[0].directory);
-    systems::assert_measured(&crate::fixture::result(&run));
-    assert!(!fs::read_to_string(run.join("inventory.toml")).unwrap().contains(&format!("\"{password}\"")));
+    let network = format!("/proc/{}/ns/net", hosts.first_process("ha").unwrap());
+    systems::assert_measured(network.into(), || {
+        let compared = output_of(&mut hosts.netsplit(&compare.split(' ').collect::<Vec<_>>())).data();
+        let comparison: Comparison = serde_json::from_str(&compared).unwrap();
+        assert_eq!(comparison.counted(), (2, 2));
+        let run = hosts.on_laptop("paused").join(&comparison.cells[0].runs[0].directory);
+        assert!(
+            !fs::read_to_string(run.join("inventory.toml")).unwrap().contains(&format!("\"{password}\""))
+        );
+        run
+    });
 }
 
 /// The cut of another operator would change what the run measures.
@@ -375,7 +380,10 @@ fn a_cut_ends_when_its_controller_or_its_agent_is_killed(cluster: &Cluster) {
     assert!(refused.code == Some(3) && is_said, "{refused:?}");
     run.kill().unwrap();
     run.wait().unwrap();
-    poll_until("the agent reverts and ends", Duration::from_secs(10), || cluster.traces("pg2").is_empty());
+    // Each agent keeps its host reserved until it has ended.
+    poll_until("the agents revert and end", Duration::from_secs(30), || {
+        Hosts::ALL.iter().chain(&["ha"]).all(|host| cluster.traces(host).is_empty())
+    });
 
     // Another agent takes the place of a killed one, and ends its cut.
     let (mut run, said) = cluster.begin("short.toml", "without-agent");
@@ -404,6 +412,8 @@ fn a_cut_ends_when_its_controller_or_its_agent_is_killed(cluster: &Cluster) {
     assert!(split_brain.value.is_none() && split_brain.rests_on.contains("pg2"), "{split_brain:?}");
     shows_a_cut_on("pg1");
     cluster.hosts.cut_off("pg2", false);
+    // The laptop may still wait for the answer to an ARP request that was lost. Then its next connection fails with "no route to host".
+    cluster.hosts.wait_for("pg2").unwrap();
     shows_a_cut_on("pg2");
     drop(changes);
     assert_eq!(watch.wait().unwrap().code(), Some(0));

@@ -18,12 +18,12 @@ use netsplit_lab::{LabMachine, Options};
 use netsplit_model::{
     agent::Watching,
     clock::BootInstant,
-    events::{ClusterMember, ClusterView, Event, EventKind, LogEntry, Standbys, Streaming},
+    events::{ClusterMember, ClusterView, Event, EventKind, LogEntry, MemberList, Standbys, Streaming},
 };
 use rustix::process::Signal;
 
 use super::{holder, recorded::RecordedEvents};
-use crate::fixture::TestLab;
+use crate::fixture::{TestLab, poll_until};
 
 /// A cluster and its record, to compare with `patronictl`.
 struct ListedCluster {
@@ -67,12 +67,17 @@ impl ListedCluster {
     fn agrees(&self, when: &str, wanted: impl Fn(&ClusterView) -> bool) {
         let deadline = Instant::now() + Duration::from_mins(1);
         loop {
+            let known = self.seen.recorder.events().len();
             let (before, printed, after) = (self.list(), self.patronictl_list(), self.list());
-            if before == after {
-                assert_eq!(after, printed, "{when}");
-                if wanted(&after) {
-                    return;
-                }
+            if before == after && after != printed {
+                // `patronictl` has read a change that is still on its way to the record, or one that was taken back.
+                poll_until(&format!("{when}: the record has {printed:#?}, not only {after:#?}"), || {
+                    let newer = self.seen.recorder.events_since(known);
+                    newer.iter().filter_map(Event::after).any(|MemberList(list)| *list == printed)
+                });
+            }
+            if after == printed && wanted(&after) {
+                return;
             }
             assert!(Instant::now() < deadline, "{when}: not seen in time: {after:#?}");
             // Each `patronictl` starts a Python, and the cluster and other tests need the processors, too.

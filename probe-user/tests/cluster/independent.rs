@@ -1,0 +1,153 @@
+//! Clients that share no code with netsplit's own: each write is a call of the system's own tool. They confirm the figures of a run.
+
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+    sync::atomic::AtomicBool,
+    thread,
+    time::Duration,
+};
+
+use netsplit_judge::{
+    record::{Figure, zero},
+    recorder::{EVENTS_FILE, read_events},
+    verdict::RunResult,
+};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{ClientWrite, Event, NamedWrite, WriteOutcome},
+};
+
+use crate::{
+    fixture::result,
+    harness::at_once,
+    scenario::poller::{every, then_over},
+};
+
+const PACE: Duration = Duration::from_millis(200);
+
+/// How far two clients can disagree about a time span, in seconds. Each waits a second or two for a node that does not answer.
+const TOLERANCE: f64 = 3.0;
+
+/// A client that stays with a host until a write fails there, and then takes the next one.
+pub(crate) struct Client {
+    /// The file of its network namespace.
+    pub(crate) network: PathBuf,
+    pub(crate) hosts: Vec<String>,
+    /// A script that writes `$ID` to `$HOST`, and soon gives up on a host that does not answer.
+    pub(crate) write: &'static str,
+}
+
+impl Client {
+    /// Runs a script for one of the hosts, and returns its output if it succeeds.
+    pub(crate) fn call(&self, script: &str, host: usize, id: u64) -> Option<String> {
+        let mut command = Command::new("nsenter");
+        command.arg(format!("--net={}", self.network.display())).args(["sh", "-c", script]);
+        command.env("HOST", &self.hosts[host % self.hosts.len()]).env("ID", id.to_string());
+        let output = command.stdin(Stdio::null()).output().unwrap();
+        output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
+    }
+
+    fn write_until(&self, over: &AtomicBool, mut id: u64) -> Vec<Write> {
+        let mut host = 0;
+        let writes = every(PACE, over, || {
+            id += 1;
+            let began = BootInstant::now();
+            let is_acknowledged = self.call(self.write, host, id).is_some();
+            host += usize::from(!is_acknowledged);
+            is_acknowledged.then_some((id, began))
+        });
+        writes.into_iter().map(|(acknowledged, (id, began))| Write { id, began, acknowledged }).collect()
+    }
+}
+
+/// A write that was acknowledged.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Write {
+    pub(crate) id: u64,
+    began: BootInstant,
+    acknowledged: BootInstant,
+}
+
+/// Lets the clients write while `work` runs. Returns the acknowledged writes of each.
+pub(crate) fn written_during<T>(clients: &[Client], work: impl FnOnce() -> T) -> (T, Vec<Vec<Write>>) {
+    let over = AtomicBool::new(false);
+    let write = |(client, number): (&Client, u64)| client.write_until(&over, number * 1_000_000);
+    thread::scope(|scope| {
+        let writes = scope.spawn(|| at_once(clients.iter().zip(1..), write));
+        (then_over(&over, work), writes.join().unwrap())
+    })
+}
+
+/// A run, to be compared with what independent clients met meanwhile.
+pub(crate) struct Reported {
+    pub(crate) result: RunResult,
+    events: Vec<Event>,
+    zero: BootInstant,
+    /// The end of the last write of netsplit's client.
+    end: BootInstant,
+}
+
+impl Reported {
+    pub(crate) fn read(directory: &Path) -> Self {
+        let result: RunResult = result(directory);
+        let events = read_events(&directory.join(EVENTS_FILE)).unwrap();
+        let zero = zero(&events).unwrap_or_else(|| panic!("no fault: {:?}", result.reason)).at;
+        let end = events.iter().rfind(|event| event.after::<ClientWrite>().is_some()).unwrap().boot_ns;
+        Self { result, events, zero, end }
+    }
+
+    /// Compares the outage with the longest pause of an application.
+    pub(crate) fn confirm_outage(&self, writes: &[Write]) {
+        assert!(
+            writes.first().is_some_and(|first| first.acknowledged < self.zero),
+            "no write before the fault"
+        );
+        let times = writes.iter().map(|write| write.acknowledged.clamp(self.zero, self.end));
+        let times: Vec<_> = times.chain([self.end]).collect();
+        let pause = times.windows(2).map(|pair| pair[1].seconds_after(pair[0])).fold(0.0, f64::max);
+        assert!(!self.result.figures.outage.at_least, "{:?}", self.result.figures.outage);
+        assert_between(&self.result.figures.outage, pause, pause);
+    }
+
+    /// Compares the split brain with the time in which the old leader and another node both acknowledged writes. Returns that time.
+    pub(crate) fn confirm_split_brain(&self, old: &[Write], others: &[Vec<Write>]) -> f64 {
+        let first = others.iter().flatten().map(|write| write.acknowledged).min().expect("a new leader");
+        let until = |end: BootInstant| {
+            let last = old.iter().rfind(|write| write.acknowledged <= end).unwrap();
+            last.acknowledged.since(first).as_secs_f64()
+        };
+        // The observers end some time after the clients.
+        let (least, most) = (until(self.end), until(self.events.last().unwrap().boot_ns));
+        assert_between(&self.result.figures.split_brain, least, most);
+        least
+    }
+
+    /// Compares the lost writes of a client on the old leader with those of an independent client there. Both are in one log, which the new
+    /// leader has received up to some point. So a write after a lost one is lost, too, and one before a kept one is kept.
+    pub(crate) fn confirm_lost(&self, client: &str, writes: &[Write], kept: &BTreeSet<u64>) {
+        let first_lost = writes.iter().position(|write| !kept.contains(&write.id)).expect("a lost write");
+        let (received, missing) = (writes[first_lost - 1], writes[first_lost]);
+        let own = self.events.iter().filter_map(|event| {
+            let NamedWrite { client: name, write, .. } = event.after()?;
+            let is_own = name == client && write.outcome == WriteOutcome::Acknowledged;
+            is_own.then_some((event.boot_ns, Duration::from_millis(write.took_ms + 1)))
+        });
+        let at_least = own.clone().filter(|(ended, took)| *ended > missing.acknowledged + *took).count();
+        let at_most = own.filter(|(ended, _)| *ended > received.began).count();
+        let reported = usize::try_from(self.lost_by(client)).unwrap();
+        assert!(at_least > 0, "`{client}` wrote to the old leader, too");
+        assert!((at_least..=at_most).contains(&reported), "{reported} lost, not {at_least} to {at_most}");
+    }
+
+    pub(crate) fn lost_by(&self, client: &str) -> u64 {
+        self.result.clients.iter().find(|one| one.name == client).unwrap().lost_writes.unwrap()
+    }
+}
+
+/// Fails unless the figure is known, and agrees with what independent clients measured.
+fn assert_between(figure: &Figure, least: f64, most: f64) {
+    let agrees = |value| (least - TOLERANCE..=most + TOLERANCE).contains(&value);
+    assert!(figure.value.is_some_and(agrees), "independent clients measured {least} to {most} s: {figure:?}");
+}

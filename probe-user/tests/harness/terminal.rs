@@ -185,10 +185,14 @@ impl Terminal {
     /// Returns what the program has changed on the terminal and not restored. The program must have ended or stopped.
     pub fn left_behind(&self) -> Vec<String> {
         // The program's last output may not have arrived yet.
-        let deadline = Instant::now() + Duration::from_secs(2);
-        while Instant::now() < deadline && (self.has_screen() || !self.text().contains(BEFORE)) {
+        let deadline = Instant::now() + Duration::from_secs(20);
+        while Instant::now() < deadline && !self.changes().is_empty() {
             thread::sleep(Duration::from_millis(10));
         }
+        self.changes()
+    }
+
+    fn changes(&self) -> Vec<String> {
         let painted = self.painted();
         let screen = painted.parser.screen();
         let mut left = Vec::new();

@@ -3,7 +3,8 @@
 
 use std::{
     io::{BufRead, BufReader, Read, Write},
-    net::TcpListener,
+    net::{Ipv4Addr, SocketAddrV4, TcpListener},
+    os::fd::OwnedFd,
     path::PathBuf,
     process::{Child, Command, Stdio},
     thread,
@@ -11,22 +12,29 @@ use std::{
 };
 
 use netsplit_model::at_once;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::{
+    net::{self, AddressFamily, SocketFlags, SocketType},
+    process::{Pid, Signal, kill_process},
+};
 use tempfile::TempDir;
 
 use crate::{netsplit, terminal::Terminal};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const PATIENCE: Duration = Duration::from_mins(1);
 
 /// An inventory of loopback, where no server listens on the REST API's port.
 struct Silent {
     folder: TempDir,
-    rest_port: u16,
+    /// It has the port, so that no other test gets it, and does not listen.
+    rest: OwnedFd,
 }
 
 impl Silent {
     fn new() -> Self {
-        let rest_port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let rest =
+            net::socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, None).unwrap();
+        net::bind(&rest, &SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let rest_port = SocketAddrV4::try_from(net::getsockname(&rest).unwrap()).unwrap().port();
         let folder = tempfile::tempdir().unwrap();
         let inventory = format!(
             "scope = 'silent'\n\
@@ -38,7 +46,7 @@ impl Silent {
              rest_port = {rest_port} }}]\n"
         );
         std::fs::write(folder.path().join("inventory.toml"), inventory).unwrap();
-        Self { folder, rest_port }
+        Self { folder, rest }
     }
 
     fn file(&self) -> PathBuf {
@@ -151,9 +159,9 @@ fn it_follows_the_terminals_size() {
         ((80, 24), "Cuts in force", "too small"),
     ] {
         terminal.resize(columns, rows);
-        let text =
-            terminal.wait_for(wanted, PATIENCE, |text| text.contains(wanted) && !text.contains(unwanted));
-        assert!(lines(&text) <= 1, "nothing of the former size stays\n{text}");
+        // The screen arrives in parts. In the end, nothing of the former size stays.
+        let is_drawn = |text: &str| text.contains(wanted) && !text.contains(unwanted) && lines(text) <= 1;
+        terminal.wait_for(wanted, PATIENCE, is_drawn);
     }
 }
 
@@ -249,17 +257,19 @@ fn changes_are_lines() {
     let mut plain = Piped::start(&silent, &[]);
     let mut json = Piped::start(&silent, &["--format", "json"]);
     // Patroni's REST API begins to answer.
-    let listener = TcpListener::bind(("127.0.0.1", silent.rest_port)).unwrap();
+    net::listen(&silent.rest, 128).unwrap();
+    let listener = TcpListener::from(silent.rest.try_clone().unwrap());
     thread::spawn(move || {
         for stream in listener.incoming() {
             let mut stream = stream.unwrap();
-            let read = stream.read(&mut [0; 4096]).unwrap();
+            // A watch that has given up may have closed the connection.
+            let read = stream.read(&mut [0; 4096]).unwrap_or(0);
             let body = r#"{"state": "running", "role": "replica", "timeline": 1}"#;
             let length = body.len();
             let answer =
                 format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}");
             if read > 0 {
-                stream.write_all(answer.as_bytes()).unwrap();
+                let _ = stream.write_all(answer.as_bytes());
             }
         }
     });

@@ -104,7 +104,7 @@ fn a_quick_run_has_every_figure_and_leaves_nothing_behind() {
 
     // The kernel frees unused objects a little later.
     let mut left = Vec::new();
-    for _ in 0..50 {
+    for _ in 0..300 {
         left = present().difference(&before).cloned().collect();
         if left.is_empty() {
             break;

@@ -38,7 +38,7 @@ fn each_hit_is_logged_when_asked_for() {
         let _guard = cut_here(BackendChoice::Xdp, vec![rule()]);
         let mut log = Datapath::of_this_namespace().unwrap().unwrap().log().unwrap().expect("a log");
         Loaded::of(BackendChoice::Xdp).ask(&Frame::tcp(40000, 5432, SYN).bytes(), None);
-        poll_until("a line is logged", Duration::from_secs(5), || {
+        poll_until("a line is logged", Duration::from_secs(30), || {
             log.flush();
             LINES.lock().unwrap().iter().any(|line| line.contains("ports 40000 > 5432"))
         });

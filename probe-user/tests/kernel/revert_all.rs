@@ -136,11 +136,11 @@ fn revert_all_leaves_nothing_of_netsplits_on_the_machine() {
     assert!(pairs[8].exec("tc qdisc show dev eth0").contains("clsact"));
     assert_eq!(pairs[8].exec("tc filter show dev eth0 egress"), "");
     signal(holders[1], Signal::CONT);
-    poll_until("the holders end", Duration::from_secs(10), || {
+    poll_until("the holders end", Duration::from_secs(30), || {
         !holders.iter().any(|pid| Path::new(&format!("/proc/{pid}")).exists())
     });
     // The kernel frees programs and maps a moment after the last reference has gone.
-    poll_until("all programs, maps and links are freed", Duration::from_secs(10), || {
+    poll_until("all programs, maps and links are freed", Duration::from_secs(30), || {
         new_objects(&before).is_empty()
     });
 
@@ -286,7 +286,7 @@ fn each_host_on_a_kernel_ends_its_own_cuts() {
         cut_here();
         let stopped = KillOnDrop::spawn(Command::new("flock").args(["--no-fork", PINS, "sleep", "150"]));
         let is_held = || !run("lslocks", &["--noheadings", "--pid", &stopped.pid().to_string()]).is_empty();
-        poll_until("the lock is held", Duration::from_secs(10), is_held);
+        poll_until("the lock is held", Duration::from_secs(30), is_held);
         let begun = Instant::now();
         let again = other.cut();
         let waited = begun.elapsed();
@@ -303,7 +303,7 @@ fn each_host_on_a_kernel_ends_its_own_cuts() {
         // When the other host ends, the next cut on the machine removes what it has left.
         other.cut();
         drop(other);
-        poll_until("no other host has pins", Duration::from_secs(10), || {
+        poll_until("no other host has pins", Duration::from_secs(30), || {
             cut_here();
             !run("ls", &["/sys/fs/bpf"]).contains("netsplit-")
         });

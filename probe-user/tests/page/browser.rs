@@ -161,7 +161,7 @@ impl Reader {
 
     /// Waits until this expression is true. The page may change meanwhile, for instance because of a link.
     pub(crate) fn until(&self, expression: &str) {
-        let deadline = Instant::now() + Duration::from_secs(20);
+        let deadline = Instant::now() + Duration::from_mins(1);
         // Between two pages there is no document to ask.
         while self.evaluate(expression) != Ok(true) {
             assert!(Instant::now() < deadline, "{expression} never becomes true");

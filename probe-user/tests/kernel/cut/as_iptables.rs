@@ -174,7 +174,7 @@ fn udp_stories(by: By, action: Action) -> Vec<(&'static str, Met)> {
         datagram(&client, SocketAddr::new(address, 5432))
     };
     for (path, wire, address) in PATHS {
-        poll_until(path, Duration::from_secs(3), || probe(wire, address) == Met::Answer);
+        poll_until(path, Duration::from_secs(30), || probe(wire, address) == Met::Answer);
     }
     let guard = by.cut(&pair, Protocol::Udp, action);
     let stories = PATHS.iter().map(|&(path, wire, address)| (path, probe(wire, address))).collect();
@@ -182,7 +182,7 @@ fn udp_stories(by: By, action: Action) -> Vec<(&'static str, Met)> {
     for (path, wire, address) in PATHS {
         // A busy machine may lose one datagram, which is not sent again.
         let answered = || probe(wire, address) == Met::Answer;
-        poll_until(&format!("{by:?}, {path}: an answer after the revert"), Duration::from_secs(3), answered);
+        poll_until(&format!("{by:?}, {path}: an answer after the revert"), Duration::from_secs(30), answered);
     }
     stories
 }

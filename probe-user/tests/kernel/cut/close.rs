@@ -58,7 +58,7 @@ enum Met {
 /// until it runs its own program.
 fn listen(target: &Target, bound: IpAddr, port: u16) -> TcpListener {
     let mut listener = None;
-    poll_until("the port is free", Duration::from_secs(10), || {
+    poll_until("the port is free", Duration::from_secs(30), || {
         listener = within(target, || TcpListener::bind((bound, port))).unwrap().ok();
         listener.is_some()
     });

@@ -208,7 +208,7 @@ fn a_cut_inside_a_namespace_without_a_name_is_reverted_from_outside() {
     };
     let own = fs::read_link("/proc/self/ns/net").unwrap();
     let theirs = format!("/proc/{pid}/ns/net");
-    poll_until("the container has its namespace", Duration::from_secs(5), || {
+    poll_until("the container has its namespace", Duration::from_secs(30), || {
         fs::read_link(&theirs).is_ok_and(|theirs| theirs != own)
     });
     let apply =

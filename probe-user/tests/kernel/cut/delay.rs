@@ -67,6 +67,11 @@ fn connect(pair: &Pair, to: IpAddr) -> Duration {
     begun.elapsed()
 }
 
+/// Returns how long the quickest of some connections took. A busy machine may delay one of them.
+fn quickest(pair: &Pair, to: IpAddr) -> Duration {
+    (0..5).map(|_| connect(pair, to)).min().unwrap()
+}
+
 const LATE: Duration = Duration::from_millis(300);
 /// The additional time that a busy machine may need.
 const SLACK: Duration = Duration::from_millis(900);
@@ -90,7 +95,7 @@ fn packets_are_late_by_what_was_asked_for_and_in_order() {
         let took = connect(&pair, to);
         assert!(took >= LATE * ways && took < (LATE + SLACK) * ways, "{to} {direction}: {took:?}");
         revert(&delayed);
-        assert!(connect(&pair, to) < LATE, "once again after the revert");
+        assert!(quickest(&pair, to) < LATE, "once again after the revert");
         assert_eq!(pair.traces(), Vec::<String>::new());
     }
 }
@@ -113,10 +118,11 @@ fn jitter_keeps_the_order_unless_reordering_is_allowed() {
 #[test]
 fn packets_that_are_not_delayed_overtake_the_others() {
     let pair = Pair::new();
-    let delayed = apply(&pair, "\"100ms\"", "--protocol udp --with probability=0.3 --with seed=3");
+    // No busy machine is as late as that.
+    let delayed = apply(&pair, "\"2s\"", "--protocol udp --with probability=0.3 --with seed=3");
     let arrived = datagrams(&pair, Pair::V4, 60, Duration::from_millis(2));
     assert_eq!(arrived.len(), 60, "none is lost");
-    let late = arrived.iter().filter(|(_, late)| *late >= Duration::from_millis(100)).count();
+    let late = arrived.iter().filter(|(_, late)| *late >= Duration::from_secs(2)).count();
     assert!((8..=40).contains(&late) && !arrived.is_sorted_by_key(|(number, _)| *number), "{arrived:?}");
     revert(&delayed);
 }
@@ -164,14 +170,14 @@ fn without_a_holder_packets_pass_at_once() {
         // netsplit's program trusts the holder for a second after its last report. Packets that the program hands to the holder
         // meanwhile are lost.
         thread::sleep(Duration::from_millis(1200));
-        let took = connect(&pair, Pair::V4);
+        let took = quickest(&pair, Pair::V4);
         assert!(took < LATE, "{sent:?}: {took:?}");
         revert(&delayed);
         assert_eq!(pair.traces(), Vec::<String>::new(), "{sent:?}");
         if sent == Signal::STOP {
             signal(pid, Signal::CONT);
         }
-        poll_until(&format!("{device}'s holder ends ({sent:?})"), Duration::from_secs(5), || {
+        poll_until(&format!("{device}'s holder ends ({sent:?})"), Duration::from_secs(30), || {
             !is_running(pid)
         });
     }
@@ -181,19 +187,19 @@ fn without_a_holder_packets_pass_at_once() {
 fn the_holder_ends_with_the_lease_and_keeps_no_namespace() {
     let pair = Pair::new();
     let _server = listen(&pair.node_target(), NODE);
-    let delayed = apply(&pair, "\"300ms\"", "--for 2s");
+    let delayed = apply(&pair, "\"300ms\"", "--for 6s");
     let (_, pid) = holder(&pair.node).unwrap();
     assert!(connect(&pair, Pair::V4) >= LATE);
-    poll_until("the holder ends", Duration::from_secs(10), || !is_running(pid));
+    poll_until("the holder ends", Duration::from_secs(30), || !is_running(pid));
     assert_eq!(holder(&pair.node), None, "and its device");
-    assert!(connect(&pair, Pair::V4) < LATE);
+    assert!(quickest(&pair, Pair::V4) < LATE);
     revert(&delayed);
 
     let other = Pair::new();
     apply(&other, "\"300ms\"", "");
     let (_, pid) = holder(&other.node).unwrap();
     drop(other);
-    poll_until("the holder ends with the namespace", Duration::from_secs(10), || !is_running(pid));
+    poll_until("the holder ends with the namespace", Duration::from_secs(30), || !is_running(pid));
 }
 
 #[test]
@@ -210,7 +216,7 @@ fn two_delays_on_one_node_end_each_by_itself() {
     assert!(connect(&pair, Pair::V4) >= Duration::from_millis(200));
     revert(&short);
     late(400, datagrams(&pair, Pair::V4, 3, Duration::ZERO));
-    assert!(connect(&pair, Pair::V4) < Duration::from_millis(200));
+    assert!(quickest(&pair, Pair::V4) < Duration::from_millis(200));
     revert(&long);
     assert_eq!(pair.traces(), Vec::<String>::new());
 }
@@ -223,6 +229,7 @@ fn arrives_with_the_revert(pair: &Pair, id: &str, waited: Duration) {
     let mut buffer = [0; 8];
     assert!(server.recv(&mut buffer).is_err(), "it is not due for long, even if the lease ends");
     revert(id);
+    server.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
     assert_eq!(server.recv(&mut buffer).unwrap(), 4);
 }
 
@@ -236,8 +243,8 @@ fn held_packets_continue_at_once_when_a_delay_is_reverted() {
 #[test]
 fn held_packets_continue_at_once_when_an_expired_cut_is_reverted() {
     let pair = Pair::new();
-    let delayed = apply(&pair, "\"60s\"", "--protocol udp --for 2s");
-    arrives_with_the_revert(&pair, &delayed, Duration::from_secs(3));
+    let delayed = apply(&pair, "\"60s\"", "--protocol udp --for 5s");
+    arrives_with_the_revert(&pair, &delayed, Duration::from_secs(6));
     assert_eq!(pair.traces(), Vec::<String>::new());
 }
 

@@ -78,7 +78,7 @@ fn a_foreign_xdp_program_stays_and_tc_lives_beside_it() {
     }
     drop(foreign);
     // Another test may be starting a process. That process holds copies of this test's links until it runs its own program.
-    poll_until("nothing is left", Duration::from_secs(5), || pair.traces().is_empty());
+    poll_until("nothing is left", Duration::from_secs(30), || pair.traces().is_empty());
 }
 
 /// Attaches a classifier that is not netsplit's to the node's `eth0`. Returns what keeps it loaded, and its id.

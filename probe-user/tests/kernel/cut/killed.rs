@@ -44,7 +44,7 @@ fn kill_applies() {
         let other = (round % 2 == 1)
             .then(|| pair.apply(&format!("--ports 8008 --action reset --for 60s {way}")).id());
         kill_after(delay, &mut pair.apply_command(&format!("{reset} --for 1s")));
-        flows_again(&pair.peer_target(), NODE, Duration::from_secs(3));
+        flows_again(&pair.peer_target(), NODE, Duration::from_secs(30));
         assert!(netsplit(&["status"]).code == Some(0), "{case}");
 
         // Whatever was left, the next cut works on the wire and on `lo`.

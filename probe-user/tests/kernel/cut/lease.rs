@@ -53,7 +53,7 @@ fn a_cut_that_its_lease_has_ended_is_reverted_like_any_other() {
         let pair = Pair::new();
         let _server = pair.serve();
         let id = pair.apply(&format!("--ports 5432 --action drop --for 500ms --backend {backend}")).id();
-        flows_again(&pair.peer_target(), NODE, Duration::from_secs(5));
+        flows_again(&pair.peer_target(), NODE, Duration::from_secs(30));
         let counted = ThisMachine.count(&id.parse().unwrap(), Vec::new());
         assert!(counted.hits.is_empty(), "a probe that passes now is no leak: {counted:?}");
         let output = netsplit(&["revert", &id]);

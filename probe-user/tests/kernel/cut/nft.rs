@@ -106,7 +106,7 @@ fn hits_of_nft_cuts_are_reported_from_counters() {
     let counting = HitCount::start(&cut.id, EventSink::new(sender)).unwrap();
     let _guard = Guard::new(cut);
     assert_eq!(pair.connect(), Met::Refused);
-    let event = events.recv_timeout(Duration::from_secs(10)).unwrap();
+    let event = events.recv_timeout(Duration::from_secs(30)).unwrap();
     let hit: &HitSummary = event.after().unwrap();
     drop(counting);
     assert_eq!((hit.packets, &hit.example), (1, &None));

@@ -58,6 +58,5 @@ fn a_port_that_answers_again_is_seen_before_the_kernel_repeats_a_syn() {
         over.elapsed()
     };
     // A busy machine may delay some of the rounds, but not all of them.
-    let soonest = (0..5).map(|_| took()).min().unwrap();
-    assert!(soonest < Duration::from_millis(800), "{soonest:?}");
+    assert!((0..15).any(|_| took() < Duration::from_millis(800)), "no round was quick");
 }

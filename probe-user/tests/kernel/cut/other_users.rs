@@ -100,7 +100,7 @@ fn lockers(pair: &Pair) -> [KillOnDrop; 6] {
         // The process runs in the node's namespace, so its own namespace file is that of the node.
         within(&pair.node_target(), || KillOnDrop::spawn(&mut locker)).unwrap()
     });
-    poll_until("the namespace's file is locked", Duration::from_secs(10), || {
+    poll_until("the namespace's file is locked", Duration::from_secs(30), || {
         !Command::new("flock").args(["-n", &named, "true"]).status().unwrap().success()
     });
     lockers

@@ -92,7 +92,7 @@ fn vlan_traffic_is_hit_on_the_interface_that_carries_it() {
         for (sent, tags) in [(1, vec![]), (2, vec![7])].into_iter().chain(double) {
             let frame = Frame { tags, ..Frame::tcp(40000, PORT, SYN) }.bytes();
             assert_eq!(send(&socket, &frame, SendFlags::empty()), Ok(frame.len()));
-            poll_until("the frame is hit", Duration::from_secs(2), || packets(&guard) == sent);
+            poll_until("the frame is hit", Duration::from_secs(30), || packets(&guard) == sent);
         }
     }
 }

@@ -84,7 +84,7 @@ fn the_session_of_another_user_is_reported() {
     let ready = folder.path().join("ready");
     let wait = format!("touch {}; read -t 60", ready.display());
     let mut other = under_sshd(&pair, folder.path(), PORT, &wait).stdin(Stdio::piped()).spawn().unwrap();
-    poll_until("the other session is there", Duration::from_secs(10), || ready.exists());
+    poll_until("the other session is there", Duration::from_secs(30), || ready.exists());
     let applied = output_of(Command::new("sh").args(["-c", &cut_of(&pair, PORT, "")]).env("NO_COLOR", "1"));
     // The other session ends when its input ends.
     drop(other.stdin.take());

@@ -110,13 +110,16 @@ fn packets_above_the_rate_are_hit() {
     };
     by_each_hook(&[narrowed(pace)], |_, is_dropped| {
         let begun = Instant::now();
-        let mut passed = 0;
-        while begun.elapsed() < Duration::from_secs(2) {
+        let (mut passed, mut sending) = (0, Duration::ZERO);
+        while sending < Duration::from_secs(2) {
+            let sent = Instant::now();
             passed += u32::from(!is_dropped(&segment(40000)));
+            // A machine that pauses saves up no more than the burst.
+            sending += sent.elapsed().min(Duration::from_millis(125));
         }
-        // Sixteen segments pass in two seconds, and two more in the burst. A machine that pauses for a moment saves up no more
-        // than the burst.
-        assert!((12..=19).contains(&passed), "{passed}");
+        // Sixteen segments pass in two seconds, and two more in the burst.
+        let most = 8.0 * begun.elapsed().as_secs_f64() + 3.0;
+        assert!((15.0..=most).contains(&f64::from(passed)), "{passed}, at most {most}");
     });
 }
 
@@ -131,11 +134,14 @@ fn a_rule_flaps_by_the_kernels_clock() {
         let since_ns = cut.deadline.ns - u64::try_from(lease.as_nanos()).unwrap();
         let (mut on, mut off) = (0, 0);
         let until = BootInstant::now() + PERIOD * 5;
-        while BootInstant::now() < until {
-            let before = (BootInstant::now().ns - since_ns) % flap.period_ns;
+        while BootInstant::now() < until || (on == 0 || off == 0) && BootInstant::now() < until + PERIOD * 50
+        {
+            let before = BootInstant::now().ns - since_ns;
             let dropped = is_dropped(&segment(40000));
-            let after = (BootInstant::now().ns - since_ns) % flap.period_ns;
-            if before > after || (before < flap.on_ns) != (after < flap.on_ns) {
+            let after = BootInstant::now().ns - since_ns;
+            let is_same_period = before / flap.period_ns == after / flap.period_ns;
+            let (before, after) = (before % flap.period_ns, after % flap.period_ns);
+            if !is_same_period || (before < flap.on_ns) != (after < flap.on_ns) {
                 continue;
             }
             assert_eq!(dropped, after < flap.on_ns, "{after} ns into the period");

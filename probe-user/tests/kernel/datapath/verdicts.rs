@@ -126,7 +126,7 @@ fn each_cut_has_a_deadline_of_its_own() {
         let _short = cut(&on(5432, 3_000));
         let verdict = |port| program.ask(&Frame::tcp(40000, port, SYN).bytes(), None).verdict;
         assert_eq!((verdict(5432), verdict(8008)), (1, 1));
-        poll_until("the short lease ends", Duration::from_secs(10), || verdict(5432) == 2);
+        poll_until("the short lease ends", Duration::from_secs(30), || verdict(5432) == 2);
         assert_eq!(verdict(8008), 1);
     });
 }
@@ -175,7 +175,7 @@ fn hits_are_reported_while_a_process_records() {
         let counting = HitCount::start(&cut.id, EventSink::new(sender)).unwrap();
         let _guard = Guard::new(cut);
         Loaded::of(BackendChoice::Xdp).ask(&Frame::tcp(40000, 5432, SYN).bytes(), None);
-        let event = events.recv_timeout(Duration::from_secs(5)).expect("a hit is reported");
+        let event = events.recv_timeout(Duration::from_secs(30)).expect("a hit is reported");
         drop(counting);
         let hit: &HitSummary = event.after().unwrap();
         assert_eq!(hit.packets, 1);

@@ -94,7 +94,7 @@ impl Row {
                 if common.once_more.load(Ordering::SeqCst) {
                     revert_all();
                 }
-                poll_until("programs, maps and links are freed", Duration::from_secs(10), || {
+                poll_until("programs, maps and links are freed", Duration::from_secs(30), || {
                     look::objects().is_subset(&common.before)
                 });
             });

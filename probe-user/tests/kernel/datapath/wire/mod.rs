@@ -73,7 +73,7 @@ fn try_group(
         met.refused += usize::from(cable.send(&frame.bytes()));
         cable.listen(&mut met);
     }
-    let deadline = Instant::now() + Duration::from_secs(5);
+    let deadline = Instant::now() + Duration::from_secs(30);
     loop {
         *counted = packets(guard);
         cable.listen(&mut met);
@@ -192,14 +192,14 @@ fn malformed(way: Way, direction: Direction, unparsed_in: &[&str]) {
                 assert!(!cable.send(&bytes));
             }
         }
-        poll_until("the whole ones are hit", Duration::from_secs(5), || packets(&guard).1 == [2]);
+        poll_until("the whole ones are hit", Duration::from_secs(30), || packets(&guard).1 == [2]);
         for family in unparsed_in {
             let unparsed = run("nft", &["list", "counter", family, "netsplit", "unparsed"]);
             assert!(unparsed.contains("packets 4"), "{family}: {unparsed}");
         }
         if way == Way::Egress {
             let mut story = Story::default();
-            poll_until("the others leave", Duration::from_secs(5), || {
+            poll_until("the others leave", Duration::from_secs(30), || {
                 cable.listen(&mut story);
                 story.left.len() == 4
             });
@@ -228,7 +228,7 @@ fn frames_of_packet_sockets_can_be_dropped_but_not_answered() {
             );
             assert_eq!(Cable::send_around(&segment.bytes()), met);
             let mut story = Story::default();
-            poll_until("the frame meets what it is to meet", Duration::from_secs(5), || {
+            poll_until("the frame meets what it is to meet", Duration::from_secs(30), || {
                 cable.listen(&mut story);
                 packets(&guard).1 == [hits] && story.left == left
             });

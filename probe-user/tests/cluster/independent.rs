@@ -44,21 +44,24 @@ impl Client {
     pub(crate) fn call(&self, script: &str, host: usize, id: u64) -> Option<String> {
         let mut command = Command::new("nsenter");
         command.arg(format!("--net={}", self.network.display())).args(["sh", "-c", script]);
-        command.env("HOST", &self.hosts[host % self.hosts.len()]).env("ID", id.to_string());
+        command.env("HOST", &self.hosts[host]).env("ID", id.to_string());
         let output = command.stdin(Stdio::null()).output().unwrap();
         output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
     }
 
     fn write_until(&self, over: &AtomicBool, mut id: u64) -> Vec<Write> {
-        let mut host = 0;
+        let (mut host, mut failed) = (0, vec![None; self.hosts.len()]);
         let writes = every(PACE, over, || {
             id += 1;
             let began = BootInstant::now();
-            let is_acknowledged = self.call(self.write, host, id).is_some();
-            host += usize::from(!is_acknowledged);
-            is_acknowledged.then_some((id, began))
+            if self.call(self.write, host, id).is_some() {
+                return Some(Write { id, failed: failed[host], began, acknowledged: BootInstant::now() });
+            }
+            failed[host] = Some(began);
+            host = (host + 1) % self.hosts.len();
+            None
         });
-        writes.into_iter().map(|(acknowledged, (id, began))| Write { id, began, acknowledged }).collect()
+        writes.into_iter().map(|(_, write)| write).collect()
     }
 }
 
@@ -66,6 +69,8 @@ impl Client {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Write {
     pub(crate) id: u64,
+    /// When the last write began that failed on the same host.
+    failed: Option<BootInstant>,
     began: BootInstant,
     acknowledged: BootInstant,
 }
@@ -107,8 +112,12 @@ impl Reported {
         let times = writes.iter().map(|write| write.acknowledged.clamp(self.zero, self.end));
         let times: Vec<_> = times.chain([self.end]).collect();
         let pause = times.windows(2).map(|pair| pair[1].seconds_after(pair[0])).fold(0.0, f64::max);
+        // While the client tried the other hosts, a write may have been possible already.
+        let refused = writes.windows(2).filter_map(|pair| {
+            Some(pair[1].failed?.min(self.end).seconds_after(pair[0].acknowledged.max(self.zero)))
+        });
         assert!(!self.result.figures.outage.at_least, "{:?}", self.result.figures.outage);
-        assert_between(&self.result.figures.outage, pause, pause);
+        assert_between(&self.result.figures.outage, refused.fold(0.0, f64::max), pause);
     }
 
     /// Compares the split brain with the time in which the old leader and another node both acknowledged writes. Returns that time.
@@ -127,7 +136,10 @@ impl Reported {
     /// Compares the lost writes of a client on the old leader with those of an independent client there. Both are in one log, which the new
     /// leader has received up to some point. So a write after a lost one is lost, too, and one before a kept one is kept.
     pub(crate) fn confirm_lost(&self, client: &str, writes: &[Write], kept: &BTreeSet<u64>) {
-        let first_lost = writes.iter().position(|write| !kept.contains(&write.id)).expect("a lost write");
+        let first_lost = writes.iter().position(|write| !kept.contains(&write.id));
+        let first_lost = first_lost.unwrap_or_else(|| {
+            panic!("none of {} writes was lost: {:?}", writes.len(), self.result.expectations)
+        });
         let (received, missing) = (writes[first_lost - 1], writes[first_lost]);
         let own = self.events.iter().filter_map(|event| {
             let NamedWrite { client: name, write, .. } = event.after()?;
@@ -139,6 +151,14 @@ impl Reported {
         let reported = usize::try_from(self.lost_by(client)).unwrap();
         assert!(at_least > 0, "`{client}` wrote to the old leader, too");
         assert!((at_least..=at_most).contains(&reported), "{reported} lost, not {at_least} to {at_most}");
+    }
+
+    /// Returns how many writes of a client a node has acknowledged since the fault.
+    pub(crate) fn acknowledged_by(&self, node: &str, client: &str) -> u64 {
+        let there =
+            self.events.iter().filter(|it| it.boot_ns > self.zero && it.node.as_deref() == Some(node));
+        let writes = there.filter_map(Event::after::<NamedWrite>).filter(|it| it.client == client);
+        writes.filter(|it| it.write.outcome == WriteOutcome::Acknowledged).count() as u64
     }
 
     pub(crate) fn lost_by(&self, client: &str) -> u64 {

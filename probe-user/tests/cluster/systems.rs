@@ -57,9 +57,10 @@ fn kept(app: &Client, read: &str) -> BTreeSet<u64> {
 /// Confirms the figures of a run in which n1 led, and was cut off. Returns the seconds of split brain that the clients met.
 fn confirm(run: &Reported, writes: &[Vec<Write>], kept: &BTreeSet<u64>) -> f64 {
     let [app, old, others @ ..] = writes else { panic!("clients are missing") };
-    run.confirm_outage(app);
     run.confirm_lost("beside-n1", old, kept);
-    run.confirm_split_brain(old, others)
+    let split = run.confirm_split_brain(old, others);
+    run.confirm_outage(app);
+    split
 }
 
 const REDIS: &str = "timeout 1 redis-cli -e -h $HOST sadd independent $ID";
@@ -157,7 +158,9 @@ fn postgres_under_repmgr_needs_no_command() {
     let split =
         confirm(&run, &writes, &kept(&clients[0], "psql -XAtU postgres -h $HOST -c 'TABLE independent'"));
     assert!(split > 4.0, "both primaries wrote during the last step, but only for {split} s");
-    assert!(run.lost_by("new-connections") <= 1, "{:?}", run.result.clients);
+    // After the revert, new connections reach the old primary again, which is the first of their hosts.
+    let (lost, on_old) = (run.lost_by("new-connections"), run.acknowledged_by("n1", "new-connections"));
+    assert!(lost.abs_diff(on_old) <= 1, "{on_old} on the old primary: {:?}", run.result.clients);
 }
 
 /// Describes PostgreSQL by commands. `manager` is Patroni, which netsplit does not know under this name.

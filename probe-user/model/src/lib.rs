@@ -18,6 +18,7 @@ pub mod packet;
 pub mod policy;
 pub mod proof;
 pub mod schema;
+pub mod secrets;
 pub mod system;
 pub mod tables;
 mod threads;

@@ -23,6 +23,7 @@ use netsplit_model::{
     events::NodeRole,
     policy::{Direction, NodePlan, PlannedRule},
     system::SystemKind,
+    secrets::KNOWN,
 };
 use netsplit_report::table::ruled;
 
@@ -107,6 +108,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     }
     let has_commands = cluster.as_ref().is_some_and(|cluster| cluster.kind() == SystemKind::Commands);
     let failed = joined(findings.iter().filter(|one| has_commands && is_failed_command(one)));
+    let findings = KNOWN.now().in_data(findings);
     match args.format {
         Format::Json => print_json(&Report {
             schema: SCHEMA,

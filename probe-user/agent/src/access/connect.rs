@@ -47,6 +47,10 @@ pub(super) fn client(text: &str, own: &Own<'_>) -> Result<(Destination, Option<S
         Some(_) => Ok(Vec::new()),
     };
     let passwords = found.clone().unwrap_or_default();
+    let own_password = login.get_password().map(String::from_utf8_lossy);
+    for password in passwords.iter().flatten().map(String::as_str).chain(own_password.as_deref()) {
+        crate::secrets::learn_password(password);
+    }
     // A cluster's nodes have the same passwords. This one is for hosts that the file lacks, such as the leader after a run.
     if let Some(password) = passwords.iter().flatten().next() {
         login.password(password);

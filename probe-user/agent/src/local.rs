@@ -74,7 +74,13 @@ impl Local {
     /// Reverts the cuts that the agent made for its cluster, undoes what actions left behind, and ends the observers.
     pub(crate) fn end(&self) {
         lock(&self.ready).clear();
-        lock(&self.own_cuts).clear();
+        for mut own_cut in std::mem::take(&mut *lock(&self.own_cuts)).into_values() {
+            let in_force = BootInstant::now();
+            for last in own_cut.revert().iter().flatten().filter(|last| !last.expired) {
+                let end = Reverted { why: Reverted::AGENT_GONE.to_owned(), ..Reverted::of(last) };
+                self.events.send(Event::now(Some(&last.node), Source::Cut, None, end).seen_at(in_force));
+            }
+        }
         self.until_end.end();
         drop(lock(&self.watch).take());
     }

@@ -14,10 +14,18 @@ pub(crate) struct Arrivals {
     late: Option<(u64, Duration)>,
 }
 
+/// What an event shows of those before it.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Arrival {
+    /// How many are lost.
+    pub(crate) missing: u64,
+    /// The note about those that came late, if this one is in time again.
+    pub(crate) late: Option<(u64, String)>,
+}
+
 impl Arrivals {
-    /// Adds an event. Returns the notes about late and lost events that the record needs before it: how many events, and what happened
-    /// to them. Returns `None` if the event has arrived already.
-    pub(crate) fn add(&mut self, number: u64, delay: Duration) -> Option<Vec<(u64, String)>> {
+    /// Adds an event. Returns `None` if it has arrived already.
+    pub(crate) fn add(&mut self, number: u64, delay: Duration) -> Option<Arrival> {
         let missing = number.checked_sub(self.last)?.checked_sub(1)?;
         self.last = number;
         let late = if delay > LATE {
@@ -27,9 +35,7 @@ impl Arrivals {
         } else {
             self.late()
         };
-        let lost =
-            (missing > 0).then(|| (missing, "were lost while the connection was interrupted".to_owned()));
-        Some(late.into_iter().chain(lost).collect())
+        Some(Arrival { missing, late })
     }
 
     /// Returns the note about late events, after the last of them.
@@ -46,25 +52,26 @@ mod tests {
     #[test]
     fn late_and_lost_events_are_counted() {
         let mut arrivals = Arrivals::default();
-        let lost = "were lost while the connection was interrupted";
         for (number, seconds, expected) in [
-            (1, 0, Some(vec![])),
+            (1, 0, Some((0, None))),
             // The connection is interrupted.
-            (2, 9, Some(vec![])),
-            (3, 8, Some(vec![])),
+            (2, 9, Some((0, None))),
+            (3, 8, Some((0, None))),
             (3, 8, None),
-            (7, 6, Some(vec![(3, lost)])),
-            (8, 5, Some(vec![(3, "came up to 9 s late")])),
-            (9, 0, Some(vec![])),
+            (7, 6, Some((3, None))),
+            (8, 5, Some((0, Some((3, "came up to 9 s late"))))),
+            (9, 0, Some((0, None))),
             (1, 20, None),
             // It is interrupted again.
-            (10, 7, Some(vec![])),
-            (12, 0, Some(vec![(1, "came up to 7 s late"), (1, lost)])),
-            (13, 6, Some(vec![])),
+            (10, 7, Some((0, None))),
+            (12, 0, Some((1, Some((1, "came up to 7 s late"))))),
+            (13, 6, Some((0, None))),
         ] {
             let said = arrivals.add(number, Duration::from_secs(seconds));
-            let expected: Option<Vec<_>> =
-                expected.map(|said| said.into_iter().map(|(count, what)| (count, what.to_owned())).collect());
+            let expected = expected.map(|(missing, late)| Arrival {
+                missing,
+                late: late.map(|(count, what)| (count, what.to_owned())),
+            });
             assert_eq!(said, expected, "event {number} after {seconds} s");
         }
         // The session ends before an event comes in time.
@@ -83,7 +90,7 @@ mod tests {
             for number in sent().flat_map(|newest| sent().take_while(move |number| *number <= newest)) {
                 if let Some(said) = arrivals.add(number, Duration::ZERO) {
                     arrived.push(number);
-                    lost += said.iter().map(|(count, _)| count).sum::<u64>();
+                    lost += said.missing;
                 }
             }
             assert!(arrived.iter().copied().eq(sent()), "{kept:b}: {arrived:?}");

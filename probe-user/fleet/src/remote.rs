@@ -1,6 +1,12 @@
 //! The agent of another host, also after a reboot of the host or the end of the agent.
 
 mod absence;
+mod cuts;
+mod keeper;
+#[cfg(test)]
+mod tests;
+mod undo;
+mod watched;
 
 use std::{
     collections::BTreeMap,
@@ -10,53 +16,44 @@ use std::{
         atomic::{AtomicBool, Ordering},
     },
     thread::{self, JoinHandle},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use super::{
     change::UndoableChange,
-    kubernetes::Duty,
     members::Connected,
     session::{Order, Session},
+    ssh::{Path, Started},
 };
 use absence::Absence;
+use cuts::HostCut;
 use netsplit_model::{
-    agent::{
-        ActionOutcome, ActionRequest, Agent, Answer, LinkChange, LinkRequest, Operation, PutBack,
-        RefusalReason, Refused, Request, Reservation, StopCheck, TO_THE_END, Watching,
-    },
-    causes::in_a_line,
+    agent::{Agent, Answer, Refused, Request, Reservation, StopCheck, TO_THE_END, Watching},
     clients::ClientsOrder,
-    clock::BootInstant,
-    cluster::{Inventory, Server, SshHost, Target},
-    cut::{CutId, CutStatus},
-    events::{ClockOffset, Event, EventSink, LeftBehind, Reverted, Source, Trouble},
+    cluster::{Inventory, SshHost, Target},
+    cut::CutId,
+    events::{ClockOffset, EventSink, Watched},
     lock,
 };
 
 /// How long a host that reboots may take to answer a connection.
 const ATTEMPT: Duration = Duration::from_secs(3);
 
-/// How long the controller waits between two attempts.
-const PAUSE: Duration = Duration::from_millis(500);
-
-/// How long a server may take to start again at the end of a run.
-const START: Duration = Duration::from_secs(20);
-
-/// How long a host may take to boot after an unexpected reset. The firmware of a server may need ten minutes.
-const LONGEST_BOOT: Duration = Duration::from_mins(15);
+/// Starts another agent on the host.
+type Start = Box<dyn Fn(Path) -> Result<Started, Refused> + Send + Sync>;
 
 /// The connection to the agent of another host. Dropping it ends the session, and waits until the agent has undone everything.
 pub struct Remote {
     connection: Arc<Connection>,
-    /// Connects again after a reset of the host or the end of the agent.
+    /// Connects again if the connection has ended or is silent.
     keeper: Option<JoinHandle<()>>,
 }
 
 struct Connection {
     order: Order,
+    start: Start,
     session: Mutex<Arc<Session>>,
-    /// Held while a new session is opened after the old one was lost.
+    /// Held while the session gets a new connection, or a new session takes its place.
     opening: Mutex<()>,
     /// The purpose of the agent's watch, if it watches.
     watching: Mutex<Option<Watching>>,
@@ -70,8 +67,8 @@ struct Connection {
     reserved: Mutex<Option<Reservation>>,
     /// Whether the controller watches for a live view, not for the record of a run.
     is_live_view: AtomicBool,
-    /// The cuts in force on the host, with the ends of their leases and their nodes.
-    cuts: Mutex<BTreeMap<CutId, (BootInstant, Vec<String>)>>,
+    /// The cuts in force on the host.
+    cuts: Mutex<BTreeMap<CutId, HostCut>>,
     /// What actions changed, and whether the agent that had to undo it has ended.
     changes: Mutex<BTreeMap<UndoableChange, bool>>,
     absence: Mutex<Absence>,
@@ -105,9 +102,16 @@ impl Remote {
     }
 
     pub(crate) fn open(order: Order, patience: Option<Duration>) -> Result<Self, Refused> {
+        let first = order.start(patience, Path::AsConfigured)?;
+        let again = order.clone();
+        Self::with(order, first, Box::new(move |path| again.start(Some(ATTEMPT), path)))
+    }
+
+    /// Opens a session with the first agent. `start` gives the later ones.
+    fn with(order: Order, first: Started, start: Start) -> Result<Self, Refused> {
         let runs = order.runs;
-        let session = Session::open(&order, patience)?;
-        let connection = Arc::new(Connection::new(order, session));
+        let session = Session::open(first, &order)?;
+        let connection = Arc::new(Connection::new(order, session, start));
         let keeper = runs.then(|| {
             let connection = Arc::clone(&connection);
             thread::spawn(move || connection.keep())
@@ -164,9 +168,10 @@ impl Drop for Remote {
 }
 
 impl Connection {
-    fn new(order: Order, session: Session) -> Self {
+    fn new(order: Order, session: Session, start: Start) -> Self {
         Self {
             order,
+            start,
             session: Mutex::new(Arc::new(session)),
             opening: Mutex::default(),
             watching: Mutex::default(),
@@ -190,44 +195,6 @@ impl Connection {
         Arc::clone(&lock(&self.session))
     }
 
-    /// Replaces the session, and records why the old one ended. If the host has booted since, it was reset, and its servers ended.
-    /// Otherwise only the agent has ended, and the host was not watched. Returns that in words.
-    fn replace(&self, new: Session) -> String {
-        let old = self.session();
-        let was_reset = new.hello.boot != old.hello.boot;
-        if !was_reset {
-            // The old agent may be alive. At the end of its connection, it would revert the run's cuts and undo its actions.
-            let _ = new.ask(Request::KillAgent(old.hello.process), TO_THE_END);
-        }
-        old.give_up();
-        // While the API server was away, a pod's container may have run for any time.
-        let absence = std::mem::take(&mut *lock(&self.absence));
-        let is_known_down = was_reset && !absence.was_unreachable;
-        let lost = old.lost_since();
-        let since = if is_known_down { old.was_reset() } else { old.stays_lost() };
-        if let Some(since) = since.filter(|_| is_known_down && self.order.duty.is_some()) {
-            old.may_run_since(absence.down_until(since));
-        }
-        let why = was_reset.then(|| self.why_cuts_ended(&old, &new));
-        *lock(&self.session) = Arc::new(new);
-        self.end_cuts(why, since.or(lost).unwrap_or_else(BootInstant::now));
-        let what = if let Some(why) = why {
-            self.reset_in_words(why).to_owned()
-        } else {
-            let seconds = since.map(|since| BootInstant::now().since(since).as_secs_f64());
-            let span = seconds.map(|seconds| format!(" for {seconds:.1} s")).unwrap_or_default();
-            format!("was not watched{span}")
-        };
-        let mut changes = lock(&self.changes);
-        if was_reset {
-            // The host starts its servers when it boots, and so does a container.
-            changes.retain(|change, _| *change == UndoableChange::Maintenance);
-        }
-        // The new agent does not know what the old one had to undo.
-        changes.values_mut().for_each(|is_orphaned| *is_orphaned = true);
-        what
-    }
-
     fn call<T>(&self, request: Request) -> Result<T, Refused>
     where
         Answer: TryInto<T>,
@@ -237,253 +204,28 @@ impl Connection {
         agent.call(request, TO_THE_END)
     }
 
-    fn open_again(
-        &self,
-        limit: Duration,
-        stop: &StopCheck<'_>,
-        is_new: impl Fn(&Session) -> bool,
-    ) -> Result<Duration, Refused> {
-        let _opening = lock(&self.opening);
-        let old = self.session();
-        let began = Instant::now();
-        loop {
-            thread::sleep(PAUSE);
-            if stop() {
-                return Err(Refused::of(RefusalReason::Interrupted, "interrupted".to_owned()));
-            }
-            // While the old connection lasts, the host has not gone down. Later it may still go down, or not be up yet.
-            let opened = (!old.is_up()).then(|| Session::open(&self.order, Some(ATTEMPT)));
-            let why = match opened {
-                Some(Ok(session)) if is_new(&session) => {
-                    self.replace(session);
-                    break;
-                }
-                Some(Err(refused)) => Some(Box::new(refused)),
-                _ => None,
-            };
-            if began.elapsed() > limit {
-                let said = format!(
-                    "{} is not back after {} s: if it needs longer to boot, write a longer `timeout` in the step",
-                    self.order.host.host_name(),
-                    limit.as_secs()
-                );
-                return Err(Refused { reason: RefusalReason::Host, said, cause: why });
-            }
-        }
-        self.watch_again()?;
-        Ok(began.elapsed())
+    /// Notes what a request makes the agent of a run watch, and returns it.
+    fn cover(&self, request: &Request) -> Vec<Watched> {
+        let is_run = !self.is_live_view.load(Ordering::Relaxed);
+        let watched = if is_run { watched::by(request, &self.order) } else { Vec::new() };
+        self.session().covers(&watched);
+        watched
     }
 
-    /// Lets a new agent watch the host as the old one did, and reserve it.
-    fn watch_again(&self) -> Result<(), Refused> {
-        let run = lock(&self.reserved).clone();
-        if let Some(refused) = run.and_then(|run| self.session().ask(Request::Reserve(run), TO_THE_END).err())
-        {
-            // The other hosts are still reserved.
-            tracing::debug!(refused = in_a_line(&refused), "{} is no longer reserved", self.order.host);
-        }
-        // The lock is held meanwhile, so that these addresses cannot overtake newer ones.
-        if let Some(moved) = &*lock(&self.moved) {
-            self.session().ask(moved.clone(), TO_THE_END)?;
-        }
-        let whom = *lock(&self.watching);
-        let clients = lock(&self.clients).as_mut().map(|order| {
-            order.restarts += 1;
-            order.clone()
-        });
-        let repeated = whom.and(lock(&self.repeated).clone());
-        let mut requests =
-            whom.map(Request::Watch).into_iter().chain(clients.map(Request::StartClients)).chain(repeated);
-        requests.try_for_each(|request| self.session().ask(request, TO_THE_END).map(drop))
-    }
-
-    /// Connects again whenever the connection has ended by itself, until the run is over. For example, a watchdog may have reset the host.
-    fn keep(&self) {
-        let mut lost_since = None;
-        while !self.over.load(Ordering::Relaxed) {
-            // The end of the run wakes it.
-            thread::park_timeout(PAUSE);
-            if !self.session().is_lost() {
-                lost_since = None;
-                continue;
-            }
-            if self.is_live_view.load(Ordering::Relaxed) {
-                // A live view shows at once that the host is not seen, and itself asks for the host again. The record of a run waits until
-                // it is known whether the host was reset.
-                self.session().stays_lost();
-                continue;
-            }
-            let since = *lost_since.get_or_insert_with(Instant::now);
-            if self.find_again(false).is_err() && since.elapsed() > LONGEST_BOOT {
-                self.session().stays_lost();
-            }
-        }
-    }
-
-    /// Opens a new session if the old one has ended or the host was reset, and watches the host again. The record says what happened.
-    ///
-    /// An agent that is only silent keeps its place, because it still watches the host. With `replaces_silent`, another agent takes its place,
-    /// because its process may be stopped.
-    fn find_again(&self, replaces_silent: bool) -> Result<(), Refused> {
-        let _opening = lock(&self.opening);
-        let old = self.session();
-        if old.answers() {
-            return Ok(());
-        }
-        let new =
-            Session::open(&self.order, Some(ATTEMPT)).map_err(|refused| self.why_absent(&old, refused))?;
-        // TCP may notice only minutes after a reset that the old connection has ended.
-        let was_reset = new.hello.boot != old.hello.boot;
-        if !was_reset && !old.has_ended() && !replaces_silent {
-            return Ok(());
-        }
-        let what = self.replace(new);
-        self.leave_out_client();
-        let now = match self.watch_again() {
-            Ok(()) => "it is watched again".to_owned(),
-            Err(refused) => format!("it cannot be watched again: {}", in_a_line(&refused)),
-        };
-        // The agent that watches a pod says what has happened to it.
-        if self.order.duty == Some(Duty::Cut) {
-            return Ok(());
-        }
-        let (host, events) = (self.order.host.host_name(), &self.order.events);
-        events.send(Event::now(None, Source::Agent, None, Trouble(format!("{host} {what}; {now}"))));
-        Ok(())
-    }
-
-    /// If the client of a run wrote from this host, the next watch starts no client. A new client would have a table of its own, and the
-    /// run would not look for the rows of the first one.
-    fn leave_out_client(&self) {
-        let mut watching = lock(&self.watching);
-        if *watching == Some(Watching::Run)
-            && self.order.cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(&self.order.host))
-        {
-            *watching = Some(Watching::Live { writes: false });
-            *lock(&self.clients) = None;
-        }
-    }
-
-    /// Records which cuts on the host ended with the agent at this moment: all, if there is a reason such as a reset. Otherwise the agent has
-    /// reverted them, unless it was killed. The runner records the ends of leases.
-    fn end_cuts(&self, why: Option<&str>, at: BootInstant) {
-        if lock(&self.cuts).is_empty() {
-            return;
-        }
-        let left = if why.is_some() { Ok(Vec::new()) } else { self.call::<Vec<CutStatus>>(Request::Status) };
-        let Ok(left) = left else { return };
-        let is_gone = |id: &CutId| left.iter().all(|cut| cut.id != *id);
-        let why = why.unwrap_or(Reverted::REVERT);
-        let mut cuts = lock(&self.cuts);
-        let gone = cuts.extract_if(.., |id, _| is_gone(id));
-        for (id, (_, nodes)) in gone.filter(|(_, (deadline, _))| at < *deadline) {
-            for node in nodes {
-                let reverted = Reverted { cut: id.to_string(), why: why.to_owned(), rules: Vec::new() };
-                self.order.events.send(Event::now(Some(&node), Source::Cut, None, reverted).seen_at(at));
-            }
-        }
-    }
-
-    /// Asks the agent to revert or to undo something. If it does not answer, asks another one.
+    /// Asks the agent to revert or to undo something. If the connection fails, asks over another one, or asks another agent.
     fn insist<T>(&self, request: &Request) -> Result<T, Refused>
     where
         Answer: TryInto<T>,
     {
         self.find_again(true)?;
-        self.call(request.clone()).or_else(|refused| {
-            if self.session().answers() {
+        let session = self.session();
+        let connections = session.connections();
+        <dyn Agent>::call(&*session, request.clone(), TO_THE_END).or_else(|refused| {
+            if session.answers() && session.connections() == connections {
                 return Err(refused);
             }
             self.find_again(true)?;
             self.call(request.clone())
-        })
-    }
-
-    /// Ends a cut on the host.
-    fn revert(&self, id: &CutId) -> Result<Vec<CutStatus>, Refused> {
-        let ended = self.insist(&Request::Revert(id.clone())).map_err(|refused| {
-            let has_ended = lock(&self.absence).is_gone && !lock(&self.cuts).contains_key(id);
-            if has_ended { Refused { reason: RefusalReason::NoSuchCut, ..refused } } else { refused }
-        });
-        if ended.as_ref().err().is_none_or(|refused| refused.reason == RefusalReason::NoSuchCut) {
-            lock(&self.cuts).remove(id);
-        }
-        ended
-    }
-
-    /// Undoes what actions changed. If their agent has ended before it could do so, the present one does.
-    fn put_back(&self) -> PutBack {
-        let undone = self.insist::<PutBack>(&Request::PutBack);
-        let mut changes = std::mem::take(&mut *lock(&self.changes));
-        let mut all = match undone {
-            Ok(undone) => {
-                changes.retain(|_, is_orphaned| *is_orphaned);
-                undone
-            }
-            Err(refused) if refused.reason == RefusalReason::Reset => {
-                // If the host was reset, it starts its servers when it boots. Any host can switch maintenance mode off.
-                let servers = changes.extract_if(.., |change, _| *change != UndoableChange::Maintenance);
-                *lock(&self.changes) = servers.collect();
-                PutBack { unknown: Some(refused), ..PutBack::default() }
-            }
-            Err(_) => PutBack::default(),
-        };
-        // Patroni needs its etcd, so it comes later.
-        for change in changes.into_keys().rev() {
-            match self.undo(change) {
-                Ok(done) => all.done.push(done),
-                Err(left) => all.failed.push(left),
-            }
-        }
-        all
-    }
-
-    /// Undoes what another agent has done: brings a link up, makes a server go on, or starts it.
-    fn undo(&self, change: UndoableChange) -> Result<String, LeftBehind> {
-        let Order { host, cluster, .. } = &self.order;
-        if let UndoableChange::Link(node, interface) = change {
-            let operation =
-                Operation::Link(LinkRequest { interface, change: LinkChange::Up, ssh: Vec::new() });
-            let act = ActionRequest { node: Some(node.clone()), timeout: START, operation };
-            let undone = self.call::<ActionOutcome>(Request::Act(act));
-            return undone.map(|outcome| outcome.said).map_err(|refused| LeftBehind {
-                what: format!("a link may still be down: {}", in_a_line(&refused)),
-                node: Some(node),
-                command: format!("netsplit revert --all --on {host}"),
-            });
-        }
-        let UndoableChange::Server(node, server) = change else {
-            // The whole cluster has this mode, so `Fleet` lets any host switch it off.
-            let what = format!(
-                "maintenance mode may still be on, because the connection to {} was lost",
-                host.host_name()
-            );
-            let scope = cluster.as_ref().map(|cluster| cluster.scope.as_str()).unwrap_or_default();
-            return Err(LeftBehind::in_maintenance(what, scope));
-        };
-        let ask = |operation| {
-            let act = ActionRequest { node: Some(node.clone()), timeout: START, operation };
-            self.call::<ActionOutcome>(Request::Act(act)).map(|outcome| outcome.said)
-        };
-        let undone = match ask(Operation::Resume(server)) {
-            // Patroni starts PostgreSQL.
-            Err(_) if server != Server::Postgres || !self.has_patroni() => ask(Operation::Start(server)),
-            resumed => resumed,
-        };
-        undone.map_err(|refused| LeftBehind {
-            what: format!("{server} may still be stopped: {}", in_a_line(&refused)),
-            command: match cluster
-                .clone()
-                .map(Inventory::spelled_out)
-                .as_ref()
-                .and_then(|cluster| cluster.machine(&node))
-            {
-                Some(known) if !known.leaves_to_manager(server) => {
-                    format!("systemctl restart {}", known.unit(server))
-                }
-                _ => "pkill -CONT postgres".to_owned(),
-            },
-            node: Some(node),
         })
     }
 }
@@ -516,6 +258,13 @@ impl Agent for Remote {
         );
         if needs_an_agent {
             connection.find_again(false)?;
+        } else if matches!(request, Request::ReadIds { .. } | Request::EndWatch { .. }) {
+            // If there is no agent, the session says so, and notes that the last events are missing.
+            let _ = connection.find_again(false);
+        }
+        connection.cover(&request);
+        if let Request::Follow { cut, .. } = &request {
+            connection.is_in_force(cut);
         }
         let change = if let Request::Act(act) = &request {
             UndoableChange::of(act, connection.has_patroni())
@@ -530,47 +279,8 @@ impl Agent for Remote {
             lock(&connection.changes).remove(change);
         }
         if let Answer::Cut(cut) = &answer {
-            let nodes = cut.nodes.iter().map(|status| status.node.clone()).collect();
-            lock(&connection.cuts).insert(cut.id.clone(), (cut.deadline, nodes));
+            lock(&connection.cuts).insert(cut.id.clone(), HostCut::of(cut));
         }
         Ok(answer)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::session::tests::{order, session};
-    use netsplit_model::events::InsideState;
-
-    #[test]
-    fn postgresql_ended_if_its_host_was_reset_and_is_unseen_if_only_the_connection_was_lost() {
-        let unseen = || InsideState::Unseen { unseen: "the connection to db1 was lost".to_owned() };
-        let (in_force, lease) = (CutStatus::sample(), Duration::from_mins(1));
-        // The old agent is killed first.
-        let left = |cuts| vec![Answer::Done, Answer::Parts(cuts)];
-        for (boot, answers, lease, state, why) in [
-            ("second", Vec::new(), lease, InsideState::Silent, Some(Reverted::RESET)),
-            ("second", Vec::new(), Duration::ZERO, InsideState::Silent, None),
-            // The old agent has reverted the cut, or has not.
-            ("first", left(Vec::new()), lease, unseen(), Some(Reverted::REVERT)),
-            ("first", left(vec![in_force.clone()]), lease, unseen(), None),
-        ] {
-            let (order, recorded) = order();
-            let old = session(&order, "first", Vec::new());
-            let connection = Connection::new(order, old);
-            let cut = (BootInstant::now() + lease, vec!["pg1".to_owned()]);
-            lock(&connection.cuts).insert(in_force.id.clone(), cut);
-            let watch = connection.session().ask(Request::Watch(Watching::Run), TO_THE_END);
-            assert!(watch.is_err(), "the agent has ended");
-            let new = session(&connection.order, boot, answers);
-            connection.replace(new);
-            let events: Vec<_> = recorded.try_iter().collect();
-            let seen: Vec<_> = events.iter().filter(|event| event.after::<InsideState>().is_some()).collect();
-            assert!(seen.len() == 1 && seen[0].after() == Some(&state), "{seen:?}");
-            let ended =
-                events.iter().find_map(|event| Some((event.boot_ns, &*event.after::<Reverted>()?.why)));
-            assert_eq!(ended, why.map(|why| (seen[0].boot_ns, why)), "the cut ended at the same moment");
-        }
     }
 }

@@ -3,45 +3,38 @@
 //! Each host has its own boot clock. Instants are converted where messages are written and read, so all instants on this side are
 //! of this host's clock.
 
+mod carrier;
+#[cfg(test)]
+pub(crate) mod fake;
+mod link;
 mod listener;
 mod loss;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
     env,
-    io::Write,
-    process::{Child, ChildStdin},
-    sync::{
-        Arc, LazyLock, Mutex, MutexGuard,
-        atomic::{AtomicBool, Ordering},
-        mpsc::{self, Receiver, RecvTimeoutError, Sender},
-    },
-    thread::{self, JoinHandle},
+    sync::{Arc, LazyLock, Mutex, atomic::Ordering},
+    thread,
     time::{Duration, Instant},
 };
 
 use jiff::Timestamp;
-use rustix::process::{Pid, Signal, kill_process};
 
 use super::{
-    clock::{Ahead, Exchange, best},
     kubernetes::{self, Duty},
-    ssh::{self, Started},
+    ssh::{self, Path, Started},
 };
-use listener::Listener;
+use carrier::Carriers;
+use link::Link;
 use netsplit_agent::backend::PRIVILEGE_FIX;
 use netsplit_model::{
     agent::{Agent, Answer, RefusalReason, Refused, Request, Reservation, StopCheck},
-    clock::{BootInstant, on_clock_ahead},
+    clock::BootInstant,
     cluster::{Inventory, SshHost, Target},
-    events::{ClockOffset, EventSink},
+    cut::CutId,
+    events::{ClockOffset, EventSink, Watched},
     lock,
-    system::SystemFacts,
     wire::{Hello, ToAgent},
 };
-
-/// How often the clocks are compared. It also shows that both ends still hear each other.
-const PACE: Duration = Duration::from_secs(2);
 
 /// How many questions for the time make an estimate.
 const EXCHANGES: usize = 30;
@@ -51,12 +44,6 @@ const FEW: usize = 4;
 
 /// How often a wait checks whether it should end.
 const GLANCE: Duration = Duration::from_millis(50);
-
-/// After this silence a host counts as unreachable, and requests to it fail.
-const SILENCE: Duration = Duration::from_secs(20);
-
-/// How long before a cut starts a host must have confirmed it. Otherwise there is still time to abandon the cut on all hosts.
-const LAST_CALL: Duration = Duration::from_millis(50);
 
 /// How long the end of a session waits until the agent has undone everything.
 const LAST_WORDS: Duration = Duration::from_mins(1);
@@ -88,98 +75,99 @@ pub(crate) struct Order {
     pub(crate) events: EventSink,
 }
 
+impl Order {
+    /// Starts an agent. `patience` limits the time in which the host must accept a connection.
+    pub(crate) fn start(&self, patience: Option<Duration>, path: Path) -> Result<Started, Refused> {
+        match (&self.host, self.duty) {
+            (Target::Ssh(host), _) => ssh::start(host, patience, path),
+            (Target::Pod(pod), Some(duty)) => kubernetes::start(pod, duty, self.cluster.as_ref()),
+            (here, _) => Err(Refused::of(RefusalReason::Request, format!("`{here}` is not another host"))),
+        }
+    }
+
+    /// Returns the name by which the agent knows its host.
+    fn own_name(&self) -> SshHost {
+        match &self.host {
+            Target::Ssh(host) => host.clone(),
+            other => {
+                let host = other.pod().map(|pod| pod.name.clone()).unwrap_or_default();
+                SshHost { user: None, host, port: None }
+            }
+        }
+    }
+}
+
 /// A session with an agent. Dropping it waits until the agent has undone everything.
 pub(crate) struct Session {
     link: Arc<Link>,
     pub(crate) hello: Hello,
     /// Why sudo has not started the agent, and the fix.
     no_sudo: Option<String>,
-    child: Child,
-    threads: Vec<JoinHandle<()>>,
-}
-
-/// What the threads of a connection share.
-struct Link {
-    host: String,
-    events: EventSink,
-    /// The nodes on the host.
-    nodes: Vec<String>,
-    /// Whether the client writes from the host.
-    has_client: bool,
-    /// The system, if Patroni does not manage the cluster.
-    system: Option<SystemFacts>,
-    /// The machines of which the agent watches the virtual addresses.
-    with_addresses: Mutex<BTreeSet<String>>,
-    input: Mutex<Option<ChildStdin>>,
-    waiting: Mutex<Waiting>,
-    ahead: Mutex<Ahead>,
-    last_message: Mutex<BootInstant>,
-    over: AtomicBool,
-    /// Whether the agent was asked to watch. Otherwise the record lacks nothing if the connection ends.
-    watches: AtomicBool,
-    goes_down: AtomicBool,
-    hung_up: AtomicBool,
-    /// Since when the host is not watched, if the connection ended by itself, and the record does not say why yet.
-    lost: Mutex<Option<BootInstant>>,
-}
-
-/// The answers that are waited for.
-#[derive(Default)]
-struct Waiting {
-    last: u64,
-    answers: BTreeMap<u64, Sender<Result<Answer, Refused>>>,
-    times: BTreeMap<u64, (BootInstant, Sender<Exchange>)>,
-}
-
-impl Waiting {
-    /// Returns the number for the next request or question for the time.
-    fn next_number(&mut self) -> u64 {
-        self.last += 1;
-        self.last
-    }
+    carriers: Mutex<Carriers>,
 }
 
 impl Session {
-    /// Starts the agent of a host, and opens a session. `patience` limits the time in which the host must accept a connection.
-    pub(crate) fn open(order: &Order, patience: Option<Duration>) -> Result<Self, Refused> {
-        let (started, own) = match (&order.host, order.duty) {
-            (Target::Ssh(host), _) => (ssh::start(host, patience)?, host.clone()),
-            (Target::Pod(pod), Some(duty)) => {
-                let own = SshHost { user: None, host: pod.name.clone(), port: None };
-                (kubernetes::start(pod, duty, order.cluster.as_ref())?, own)
-            }
-            (here, _) => {
-                return Err(Refused::of(RefusalReason::Request, format!("`{here}` is not another host")));
-            }
-        };
-        let said = started.said.clone();
-        let mut session = Self::listen_to(started, order);
+    /// Opens a session with an agent that has just started.
+    pub(crate) fn open(started: Started, order: &Order) -> Result<Self, Refused> {
+        let (said, link) = (started.said.clone(), Arc::new(Link::new(order)));
+        let (hello, no_sudo) = (started.hello.clone(), started.no_sudo.clone());
+        let session = Self { link, hello, no_sudo, carriers: Mutex::default() };
+        session.go_on_over(started);
         // The steps that need more compare again.
         session.link.compare_clocks(FEW)?;
-        let (answered, answer) = mpsc::channel();
-        session.link.waiting().answers.insert(0, answered);
-        let Order { cluster, runs, .. } = order;
-        let cluster = cluster.clone().map(Box::new);
-        session.link.send(&ToAgent::Open { own, cluster, runs: *runs, controller: this_run() })?;
-        session.link.wait_for(0, &answer, None, &|| false).map_err(|refused| {
+        let cluster = order.cluster.clone().map(Box::new);
+        let open = ToAgent::Open { own: order.own_name(), cluster, runs: order.runs, controller: this_run() };
+        session.link.exchange(0, &open, None, &|| false).map_err(|refused| {
             let why = Some(said.last()).filter(|_| refused.reason == RefusalReason::Host);
             let why = why.map(|why| format!(" ({why})")).unwrap_or_default();
             Refused { said: format!("{}{why}", refused.said), ..refused }
         })?;
-        session.threads.push(thread::spawn({
-            let link = Arc::clone(&session.link);
-            move || link.keep_comparing()
-        }));
+        let link = Arc::clone(&session.link);
+        thread::spawn(move || link.keep_comparing());
         Ok(session)
     }
 
-    /// Receives what a started agent sends.
-    fn listen_to(started: Started, order: &Order) -> Self {
-        let Started { child, input, output, hello, no_sudo, .. } = started;
-        let link = Arc::new(Link::new(order, Some(input)));
-        let listener = Listener::new(Arc::clone(&link));
-        let listening = thread::spawn(move || listener.listen(output));
-        Self { link, hello, no_sudo, child, threads: vec![listening] }
+    /// Speaks with the agent over this connection from now on.
+    pub(crate) fn go_on_over(&self, started: Started) {
+        lock(&self.carriers).add(started, &self.link);
+    }
+
+    /// Returns how many connections the session has had.
+    pub(crate) fn connections(&self) -> usize {
+        *lock(&self.link.newest)
+    }
+
+    /// Returns whether the session can go on over a new connection. It cannot once the record says that it has ended, because the agent would
+    /// not report the present state.
+    pub(crate) fn can_go_on(&self) -> bool {
+        !self.link.is_given_up()
+    }
+
+    /// Returns whether the connection has ended by itself, or does not carry questions and answers. TCP doubles its pause after each lost
+    /// packet, so it may try again only long after the network is back.
+    pub(crate) fn needs_connection(&self) -> bool {
+        self.is_lost() || self.can_go_on() && self.link.is_stuck()
+    }
+
+    /// Notes what the agent watches for the record of a run. If the agent is lost, the record has a gap of that.
+    pub(crate) fn covers(&self, watched: &[Watched]) {
+        lock(&self.link.watched).extend(watched.iter().cloned());
+    }
+
+    /// Ends the gaps of these things as soon as the agent has reported their present state.
+    pub(crate) fn end_gaps_when_seen(&self, watched: Vec<Watched>) {
+        let link = Arc::clone(&self.link);
+        thread::spawn(move || link.end_gaps_when_seen(watched));
+    }
+
+    /// Returns the last moment at which the agent was known to keep its cuts in force.
+    pub(crate) fn last_alive(&self) -> BootInstant {
+        lock(&self.link.inbox).alive
+    }
+
+    /// Returns whether the record has the agent's own event of the end of a cut on a node.
+    pub(crate) fn has_reported_end(&self, cut: &CutId, node: &str) -> bool {
+        lock(&self.link.inbox).ended_cuts.contains(&(cut.to_string(), node.to_owned()))
     }
 
     /// Compares the clocks again, more carefully than between the steps of a run.
@@ -196,6 +184,11 @@ impl Session {
     /// Returns whether the connection lasts, and the host has sent a message lately.
     pub(crate) fn answers(&self) -> bool {
         !self.has_ended() && !self.link.is_silent()
+    }
+
+    /// Returns how long the host has sent nothing.
+    pub(crate) fn silence(&self) -> Duration {
+        BootInstant::now().since(*lock(&self.link.last_message))
     }
 
     /// Returns whether the host has not gone down yet, as far as this connection shows: it lasts, and no message is overdue.
@@ -222,7 +215,7 @@ impl Session {
     /// record.
     pub(crate) fn was_reset(&self) -> Option<BootInstant> {
         let since = self.link.take_loss()?;
-        self.link.tell_silent(since);
+        self.link.tell_down(since);
         if self.link.has_client {
             self.link.tell_lost(since);
         }
@@ -234,34 +227,42 @@ impl Session {
         self.link.tell_starting(since);
     }
 
-    /// Records that netsplit no longer observes the host. Returns since when, or `None` if there is nothing to record.
-    pub(crate) fn stays_lost(&self) -> Option<BootInstant> {
-        let since = self.link.take_loss()?;
-        self.link.tell_unseen(since);
-        Some(since)
+    /// Records that netsplit no longer observes the host, if the connection has ended by itself.
+    pub(crate) fn stays_lost(&self) {
+        if self.link.take_loss().is_some() {
+            self.link.tell_unseen();
+        }
     }
 
     /// Ends the session while the value is kept, and waits until the agent has undone everything.
     pub(crate) fn hang_up(&self) {
         self.link.hung_up.store(true, Ordering::Relaxed);
         drop(lock(&self.link.input).take());
+        self.wait_for_end();
+    }
+
+    /// Waits until an agent that ends has sent its last line, or is silent.
+    pub(crate) fn wait_for_end(&self) {
         let end = Instant::now() + LAST_WORDS;
         while self.listens() && Instant::now() < end && !self.link.is_silent() {
             thread::sleep(GLANCE);
         }
     }
 
-    /// Ends the connection to an agent that does not answer, because another one has taken its place.
+    /// Ends the connections to an agent that does not answer, because another one has taken its place.
     pub(crate) fn give_up(&self) {
-        let _ = kill_process(Pid::from_child(&self.child), Signal::KILL);
+        self.link.given_up.store(true, Ordering::Relaxed);
+        lock(&self.carriers).kill();
         let end = Instant::now() + SOON;
         while self.listens() && Instant::now() < end {
             thread::sleep(GLANCE);
         }
+        // Another process may keep the pipes open, such as the master of a shared SSH connection.
+        self.link.has_ended(self.connections());
     }
 
     fn listens(&self) -> bool {
-        self.threads.first().is_some_and(|listening| !listening.is_finished())
+        lock(&self.carriers).listens()
     }
 
     /// Returns what the agent lacks for cuts, with the fix; `None` if it lacks nothing.
@@ -282,16 +283,6 @@ impl Session {
         let otherwise = || format!("give root on {} all capabilities, also below sudo", self.hello.host);
         self.no_sudo.clone().unwrap_or_else(otherwise)
     }
-
-    /// Sends a request to the agent, and waits for the answer.
-    fn exchange(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
-        let (answered, answer) = mpsc::channel();
-        let number = self.link.waiting().next_number();
-        self.link.waiting().answers.insert(number, answered);
-        let start = if let Request::Arm { at, .. } = &request { Some(*at) } else { None };
-        self.link.send(&ToAgent::Ask(number, Box::new(request)))?;
-        self.link.wait_for(number, &answer, start, stop)
-    }
 }
 
 impl Agent for Session {
@@ -311,14 +302,17 @@ impl Agent for Session {
         {
             if removes_agent {
                 // The agent cannot look for cuts, but it can remove its own file.
-                let _ = self.exchange(request, stop);
+                let _ = self.link.ask(request, stop);
             }
             return Err(Refused::of(RefusalReason::Host, lacks));
         }
         if matches!(request, Request::Watch(_)) {
             self.link.watches.store(true, Ordering::Relaxed);
+            self.link.ends_watch.store(false, Ordering::Relaxed);
         }
-        let mut answer = self.exchange(request, stop).map_err(|refused| match &self.no_sudo {
+        let ends_watch = matches!(request, Request::EndWatch { .. });
+        self.link.ends_watch.fetch_or(ends_watch, Ordering::Relaxed);
+        let mut answer = self.link.ask(request, stop).map_err(|refused| match &self.no_sudo {
             // Without privileges, the agent may not have seen the servers.
             Some(why) if may_need_privileges => {
                 let said = format!("the agent has no privileges: {why}");
@@ -326,6 +320,10 @@ impl Agent for Session {
             }
             _ => refused,
         })?;
+        if ends_watch {
+            // All events of the observers have come before this answer.
+            self.link.watches.store(false, Ordering::Relaxed);
+        }
         // The agent names the fix for a machine where netsplit is installed.
         if let Answer::Findings(found) = &mut answer {
             for one in found.iter_mut().filter(|one| one.fix.as_deref() == Some(PRIVILEGE_FIX)) {
@@ -342,226 +340,19 @@ impl Drop for Session {
         // The agent sees the end of its input, undoes everything, and ends. Its last events arrive before that.
         drop(lock(&self.link.input).take());
         let end = Instant::now() + LAST_WORDS;
-        while self.child.try_wait().is_ok_and(|status| status.is_none()) {
+        while self.listens() {
             if Instant::now() > end || self.link.is_silent() {
                 tracing::warn!(
                     "{} does not end its session; its leases end the cuts that are left",
                     self.link.host
                 );
                 // Its last events are missing, and the record has to say so.
-                self.link.over.store(false, Ordering::Relaxed);
-                let _ = self.child.kill();
-                let _ = self.child.wait();
+                *lock(&self.link.lost) = Some(self.link.last());
                 break;
             }
             thread::sleep(Duration::from_millis(10));
         }
-        // The first one listens.
-        for thread in self.threads.drain(..) {
-            let _ = thread.join();
-            self.link.over.store(true, Ordering::Relaxed);
-        }
+        self.give_up();
         self.stays_lost();
-    }
-}
-
-impl Link {
-    fn new(order: &Order, input: Option<ChildStdin>) -> Self {
-        let Order { host, cluster, events, .. } = order;
-        let own = cluster.iter().flat_map(|cluster| &cluster.nodes).filter(|node| node.transport == *host);
-        Self {
-            host: host.host_name(),
-            events: events.clone(),
-            nodes: own.map(|node| node.name.clone()).collect(),
-            system: cluster.as_ref().and_then(Inventory::system_facts),
-            has_client: cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(host)),
-            with_addresses: Mutex::default(),
-            input: Mutex::new(input),
-            waiting: Mutex::default(),
-            ahead: Mutex::new(Ahead::UNKNOWN),
-            last_message: Mutex::new(BootInstant::now()),
-            over: AtomicBool::new(false),
-            watches: AtomicBool::new(false),
-            goes_down: AtomicBool::new(false),
-            hung_up: AtomicBool::new(false),
-            lost: Mutex::default(),
-        }
-    }
-
-    fn waiting(&self) -> MutexGuard<'_, Waiting> {
-        lock(&self.waiting)
-    }
-
-    fn is_silent(&self) -> bool {
-        BootInstant::now().since(*lock(&self.last_message)) > SILENCE
-    }
-
-    /// Returns by when the next message arrives if the host still runs.
-    fn overdue(&self) -> BootInstant {
-        *lock(&self.last_message) + 2 * PACE
-    }
-
-    /// Returns until when the host can have run. A later message would have arrived.
-    fn last(&self) -> BootInstant {
-        BootInstant::now().min(self.overdue())
-    }
-
-    fn lost(&self) -> Refused {
-        Refused::of(RefusalReason::Host, format!("{}: the connection to the agent has ended", self.host))
-    }
-
-    fn send(&self, message: &ToAgent) -> Result<(), Refused> {
-        let ahead = lock(&self.ahead).boot;
-        let line = on_clock_ahead(ahead, || serde_json::to_string(message));
-        let line = line.map_err(|error| Refused::of(RefusalReason::Request, error.to_string()))?;
-        let mut input = lock(&self.input);
-        let input = input.as_mut().ok_or_else(|| self.lost())?;
-        writeln!(input, "{line}").and_then(|()| input.flush()).map_err(|_| self.lost())
-    }
-
-    /// Waits for an answer. If the request was about a cut that starts at a moment, waits only until shortly before it.
-    fn wait_for(
-        &self,
-        number: u64,
-        answer: &Receiver<Result<Answer, Refused>>,
-        start: Option<BootInstant>,
-        stop: &StopCheck<'_>,
-    ) -> Result<Answer, Refused> {
-        let (mut stopped, mut silent_since) = (false, None);
-        loop {
-            let left = start.map_or(GLANCE, |start| start.since(BootInstant::now() + LAST_CALL));
-            match answer.recv_timeout(left.min(GLANCE)) {
-                Ok(answer) => return answer,
-                Err(RecvTimeoutError::Disconnected) => return Err(self.lost()),
-                Err(RecvTimeoutError::Timeout) if left.is_zero() => {
-                    self.waiting().answers.remove(&number);
-                    let said = format!("{} has not confirmed the cut in time", self.host);
-                    return Err(Refused::of(RefusalReason::Host, said));
-                }
-                Err(RecvTimeoutError::Timeout) => {}
-            }
-            if self.is_silent() {
-                // If this process itself was stopped, the host can still answer.
-                if silent_since.get_or_insert_with(Instant::now).elapsed() > SOON {
-                    self.waiting().answers.remove(&number);
-                    let said = format!("{} has not answered for {} s", self.host, SILENCE.as_secs());
-                    return Err(Refused::of(RefusalReason::Host, said));
-                }
-            } else {
-                silent_since = None;
-            }
-            if !stopped && stop() {
-                stopped = true;
-                self.send(&ToAgent::Stop(number))?;
-            }
-        }
-    }
-
-    /// Asks for the time, and keeps the best estimate.
-    fn compare_clocks(&self, exchanges: usize) -> Result<(), Refused> {
-        let mut all = Vec::with_capacity(exchanges);
-        for _ in 0..exchanges {
-            let (answered, answer) = mpsc::channel();
-            let number = self.waiting().next_number();
-            self.waiting().times.insert(number, (BootInstant::now(), answered));
-            self.send(&ToAgent::Time(number))?;
-            all.push(answer.recv_timeout(SILENCE).map_err(|_| self.lost())?);
-        }
-        if let Some(newer) = best(&all) {
-            let mut ahead = lock(&self.ahead);
-            *ahead = ahead.or(newer);
-        }
-        Ok(())
-    }
-
-    fn keep_comparing(&self) {
-        let mut due = Instant::now() + PACE;
-        while !self.over.load(Ordering::Relaxed) {
-            if Instant::now() >= due {
-                if self.compare_clocks(FEW).is_err() && lock(&self.input).is_none() {
-                    return;
-                }
-                due = Instant::now() + PACE;
-            }
-            thread::sleep(GLANCE);
-        }
-    }
-}
-
-#[cfg(test)]
-pub(crate) mod tests {
-    use std::{
-        io::BufReader,
-        process::{Command, Stdio},
-    };
-
-    use super::*;
-    use crate::ssh::Said;
-    use netsplit_model::events::{Event, LostAgent};
-    use netsplit_model::{
-        agent::{TO_THE_END, Watching},
-        cluster::{Node, Timings},
-        wire::{FromAgent, PROTOCOL},
-    };
-
-    /// Returns an order for db1, the host of pg1, and the receiver of the events.
-    pub(crate) fn order() -> (Order, Receiver<Event>) {
-        let node = Node::new("pg1", "ssh:db1".parse().unwrap(), [10, 0, 0, 1].into());
-        let cluster = Some(Inventory::new("main", Timings::DEFAULT, vec![node]));
-        let (events, recorded) = mpsc::channel();
-        (
-            Order {
-                host: "ssh:db1".parse().unwrap(),
-                duty: None,
-                cluster,
-                runs: true,
-                events: EventSink::new(events),
-            },
-            recorded,
-        )
-    }
-
-    /// Returns a session with an agent that gives these answers to its first messages, and ends when it gets another one.
-    pub(crate) fn session(order: &Order, boot: &str, answers: Vec<Answer>) -> Session {
-        let answers =
-            (1..).zip(answers).map(|(number, answer)| FromAgent::Answer(number, Box::new(Ok(answer))));
-        let mut command = Command::new("sh");
-        command.args([
-            "-c",
-            r#"for line; do read -r message; printf '%s\n' "$line"; done; read -r message"#,
-            "sh",
-        ]);
-        command.args(answers.map(|answer| serde_json::to_string(&answer).unwrap()));
-        command.stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut child = command.spawn().unwrap();
-        let (input, output) = (child.stdin.take().unwrap(), child.stdout.take().unwrap());
-        let hello = Hello {
-            protocol: PROTOCOL,
-            version: String::new(),
-            host: "db1".to_owned(),
-            uid: 0,
-            kernel: String::new(),
-            boot: boot.to_owned(),
-            process: (0, 0),
-            way_in: Vec::new(),
-            missing: Vec::new(),
-        };
-        let output = BufReader::new(output);
-        Session::listen_to(
-            Started { child, input, output, hello, said: Said::default(), no_sudo: None },
-            order,
-        )
-    }
-
-    #[test]
-    fn a_connection_that_watched_nothing_records_no_loss() {
-        for (request, expected) in [(Request::Describe, 0), (Request::Watch(Watching::Run), 1)] {
-            let (order, recorded) = order();
-            let session = session(&order, "", Vec::new());
-            assert!(session.ask(request.clone(), TO_THE_END).is_err(), "the agent has ended");
-            drop(session);
-            let lost = recorded.try_iter().filter(|event| event.after::<LostAgent>().is_some());
-            assert_eq!(lost.count(), expected, "{request:?}");
-        }
     }
 }

@@ -7,7 +7,7 @@ mod greeting;
 mod said;
 
 use std::{
-    io::{self, BufRead, BufReader},
+    io::{self, BufRead, BufReader, Write},
     os::unix::process::ExitStatusExt,
     process::{Child, ChildStdin, ChildStdout, Command, Stdio},
     thread,
@@ -20,7 +20,7 @@ use greeting::{Greeting, Heard};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     cluster::SshHost,
-    wire::{Hello, PROTOCOL},
+    wire::{FromAgent, Hello, Joined, PROTOCOL, ToAgent},
 };
 pub(crate) use said::Said;
 
@@ -92,6 +92,15 @@ const SCRIPT: &str = concat!(
     r#"test "$how" = ask && exec sudo -k -S -p "${p%.}" "$f"; fi; fi; exec $s "$f""#,
 );
 
+/// Whether ssh may use a TCP connection that is open already (`ControlMaster`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Path {
+    /// The user's configuration decides.
+    AsConfigured,
+    /// It may not, because that one may be silent.
+    Own,
+}
+
 /// A started agent.
 pub(crate) struct Started {
     pub(crate) child: Child,
@@ -104,19 +113,42 @@ pub(crate) struct Started {
     pub(crate) no_sudo: Option<String>,
 }
 
+impl Started {
+    /// Asks the agent to pass its connection on to an earlier one. After an error, the connection has ended.
+    pub(crate) fn join(&mut self, earlier: &Hello) -> Result<Joined, Refused> {
+        let _limit = limit(&self.child);
+        let line = serde_json::to_string(&ToAgent::Join(earlier.process)).unwrap_or_default();
+        // If that fails, the end of the output follows.
+        let _ = writeln!(self.input, "{line}").and_then(|()| self.input.flush());
+        let answer = lines(&mut self.output).next().and_then(|line| serde_json::from_str(&line).ok());
+        if let Some(FromAgent::Join(joined)) = answer {
+            return Ok(joined);
+        }
+        self.end();
+        let said = format!("{}: the new connection has ended: {}", earlier.host, self.said.last());
+        Err(Refused::of(RefusalReason::Host, said))
+    }
+
+    /// Ends a connection that is not needed.
+    pub(crate) fn end(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
 /// Starts the agent of a host. `patience` limits the time in which the host must accept the connection, and ssh asks the operator nothing
 /// then: it may be the hundredth attempt, below a live view. Without `patience`, the user's configuration decides both.
-pub(crate) fn start(host: &SshHost, patience: Option<Duration>) -> Result<Started, Refused> {
+pub(crate) fn start(host: &SshHost, patience: Option<Duration>, path: Path) -> Result<Started, Refused> {
     let mut tries = 1;
     loop {
-        match attempt(host, patience, env!("CARGO_PKG_VERSION")) {
+        match attempt(host, patience, path, env!("CARGO_PKG_VERSION")) {
             Err(refused) if refused.said.contains(BUSY) && tries < TRIES => {
                 thread::sleep(PAUSE * tries);
                 tries += 1;
             }
             // A copy of this build's agent takes its place, if the host can run one.
             Err(refused) if refused.said.contains(FOREIGN) => {
-                let copied = attempt(host, patience, NOT_INSTALLED);
+                let copied = attempt(host, patience, path, NOT_INSTALLED);
                 return copied.map_err(|again| if again.said.contains(FOREIGN) { again } else { refused });
             }
             other => return other,
@@ -125,16 +157,21 @@ pub(crate) fn start(host: &SshHost, patience: Option<Duration>) -> Result<Starte
 }
 
 /// Connects. An agent that is installed on the host is started if it has this version.
-fn attempt(host: &SshHost, patience: Option<Duration>, version: &str) -> Result<Started, Refused> {
+fn attempt(
+    host: &SshHost,
+    patience: Option<Duration>,
+    path: Path,
+    version: &str,
+) -> Result<Started, Refused> {
     // A host that has refused the password does not get it again, so the second connection starts the agent without sudo.
     loop {
-        if let Some(started) = begin(command(host, patience), &host.to_string(), version)? {
+        if let Some(started) = begin(command(host, patience, path), &host.to_string(), version)? {
             return Ok(started);
         }
     }
 }
 
-fn command(host: &SshHost, patience: Option<Duration>) -> Command {
+fn command(host: &SshHost, patience: Option<Duration>, path: Path) -> Command {
     let mut command = Command::new("sh");
     // Ctrl-C is for this program, which then ends the session in order. ssh ignores it, as it was started so.
     command.args(["-c", "trap '' INT QUIT; exec ssh \"$@\"", "ssh", "-T"]);
@@ -142,6 +179,9 @@ fn command(host: &SshHost, patience: Option<Duration>) -> Command {
     command.args(["-o", "ServerAliveInterval=0"]);
     if let Some(patience) = patience {
         command.args(["-o", "BatchMode=yes", "-o", &format!("ConnectTimeout={}", patience.as_secs())]);
+    }
+    if path == Path::Own {
+        command.args(["-o", "ControlPath=none"]);
     }
     if let Some(port) = host.port {
         command.args(["-p", &port.to_string()]);

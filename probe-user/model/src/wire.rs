@@ -2,6 +2,9 @@
 //!
 //! The agent speaks first, and says who it is ([`Hello`]). The controller opens a session, then asks; several requests may be
 //! under way at once. When the controller's end closes, the agent ends what it did for the session.
+//!
+//! The session of a run can go on over a new connection ([`ToAgent::Join`]). Both ends then repeat what may not have arrived, and ignore
+//! what they get twice.
 
 use std::net::SocketAddr;
 
@@ -10,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     agent::{Answer, Refused, Request, Reservation},
+    clock::BootInstant,
     cluster::{Inventory, SshHost, Target},
     events::Event,
 };
@@ -66,7 +70,11 @@ pub struct Hello {
 /// A controller's line.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum ToAgent {
+    /// In place of all other first lines: pass this connection on to the earlier agent whose process [`Hello`] has named. The answer is
+    /// [`FromAgent::Join`]. The earlier agent leaves its old connection when the next line arrives.
+    Join((u32, u64)),
     /// Begin a session. The answer has the number 0.
     Open {
         /// The name under which the inventory and the plans know the agent's host. An agent in a pod has its name from its [`PodOrder`].
@@ -79,18 +87,40 @@ pub enum ToAgent {
         /// The command that opens the session. All its sessions say the same.
         controller: Reservation,
     },
-    /// A request with a number, from 1.
+    /// A request with a number, from 1. The agent carries out each number once.
     Ask(u64, Box<Request>),
     /// The controller no longer wants the answer to this request.
     Stop(u64),
     /// A question for the time, with a number.
     Time(u64),
+    /// The controller has all lines up to the [`FromAgent::Alive`] with this number, so the agent can forget them.
+    Got(u64),
+}
+
+/// What has become of an earlier agent that a new connection was to reach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Joined {
+    /// The connection leads to it, and its session goes on.
+    GoesOn,
+    /// The connection leads to it, but it is ending its session. It only sends its last lines.
+    Ends,
+    /// Its process exists, and does not answer. The connection still leads to the new agent.
+    Silent,
+    /// Its process has ended. The connection still leads to the new agent.
+    Gone,
 }
 
 /// An agent's line, after the first.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum FromAgent {
+    /// The answer to [`ToAgent::Join`].
+    Join(Joined),
+    /// A sign of life from the agent of a run, several times a second. At that moment, the agent had not begun to end its session. All its
+    /// earlier events come before this line.
+    Alive { number: u64, at: BootInstant },
     /// The answer to the request with this number.
     Answer(u64, Box<Result<Answer, Refused>>),
     /// An event. The agent numbers the events of a session from 1. If a number is missing, its event is lost: the controller did not take

@@ -46,7 +46,7 @@ impl Connection {
         let Some(pod) = self.order.host.pod() else { return self.perhaps_reset(refused) };
         let has_cuts = self.order.duty == Some(Duty::Cut) && !lock(&self.cuts).is_empty();
         if has_cuts && old.has_ended() && is_same_pod(pod, &old.hello.boot) == Some(false) {
-            self.end_cuts(Some(Reverted::POD_GONE), old.lost_since().unwrap_or_else(BootInstant::now));
+            self.end_cuts(old, Reverted::POD_GONE, old.lost_since().unwrap_or_else(BootInstant::now));
             lock(&self.absence).is_gone = true;
         }
         let mut absence = lock(&self.absence);

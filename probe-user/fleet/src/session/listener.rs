@@ -1,10 +1,6 @@
-//! Receives the lines of an agent: answers, times and events.
+//! Receives the lines of an agent: answers, times, signs of life and events.
 
-use std::{
-    io::BufReader,
-    process::ChildStdout,
-    sync::{Arc, atomic::Ordering},
-};
+use std::{collections::BTreeSet, io::BufReader, process::ChildStdout};
 
 use jiff::Timestamp;
 
@@ -12,78 +8,137 @@ use super::Link;
 use crate::{arrivals::Arrivals, clock::Exchange, ssh::lines};
 use netsplit_model::{
     clock::{BootInstant, on_clock_ahead},
-    events::{Event, EventKind},
+    events::{Event, EventKind, Gap, Reverted, SeenAgain, Watched},
     lock,
     wire::FromAgent,
 };
 
-pub(super) struct Listener {
-    link: Arc<Link>,
+/// What has arrived from an agent, over all connections of its session.
+pub(super) struct Inbox {
     arrivals: Arrivals,
+    /// The number of the last sign of life.
+    pub(super) sign: u64,
+    /// The time of that sign.
+    pub(super) alive: BootInstant,
+    /// The last moment at which the agent was known to report.
+    pub(super) reported: BootInstant,
+    /// Since when the agent has dropped events, and how many, until the record says so.
+    dropped: Option<(BootInstant, u64)>,
+    /// The things of which the agent has begun a gap, and has not ended it.
+    pub(super) open_gaps: BTreeSet<Watched>,
+    /// The cuts whose end the agent has reported, each with the node.
+    pub(super) ended_cuts: BTreeSet<(String, String)>,
+    /// The number of the last connection whose end was handled.
+    pub(super) ended: usize,
 }
 
-impl Listener {
-    pub(super) fn new(link: Arc<Link>) -> Self {
-        Self { link, arrivals: Arrivals::default() }
+impl Default for Inbox {
+    fn default() -> Self {
+        Self {
+            arrivals: Arrivals::default(),
+            sign: 0,
+            alive: BootInstant::default(),
+            reported: BootInstant::now(),
+            dropped: None,
+            open_gaps: BTreeSet::new(),
+            ended_cuts: BTreeSet::new(),
+            ended: 0,
+        }
     }
+}
 
-    /// Returns when the connection has ended.
-    pub(super) fn listen(mut self, output: BufReader<ChildStdout>) {
+impl Inbox {
+    /// Keeps what the controller has to know of an event if the agent is lost.
+    fn note(&mut self, event: &Event) {
+        self.reported = self.reported.max(event.boot_ns);
+        if let Some(Gap { of, until: None, .. }) = event.after() {
+            self.open_gaps.extend(of.iter().cloned());
+        } else if let Some(SeenAgain { of }) = event.after() {
+            self.open_gaps.retain(|one| !of.contains(one));
+        } else if let Some(Reverted { cut, .. }) = event.after() {
+            self.ended_cuts.extend(event.node.clone().map(|node| (cut.clone(), node)));
+        }
+    }
+}
+
+impl Link {
+    /// Returns when the connection with this number has ended.
+    pub(super) fn listen(&self, connection: usize, output: BufReader<ChildStdout>) {
         for line in lines(output) {
             // In this order, `clock::Exchange` gives right bounds for both clocks, also if this thread has to wait in between.
             let (wall, received) = (Timestamp::now(), BootInstant::now());
-            let ahead = lock(&self.link.ahead).boot;
-            *lock(&self.link.last_message) = received;
+            let ahead = lock(&self.ahead).boot;
+            *lock(&self.last_message) = received;
             match on_clock_ahead(ahead, || serde_json::from_str(&line)) {
                 Ok(message) => self.take(message, wall, received),
-                Err(error) => self.link.trouble(format!("a message of the agent cannot be read: {error}")),
+                // A connection can end inside a line.
+                Err(error) if error.is_eof() => {}
+                Err(error) => self.trouble(format!("a message of the agent cannot be read: {error}")),
             }
         }
-        let late = self.arrivals.late();
-        self.tell(late);
-        if self.link.goes_down.load(Ordering::Relaxed) {
-            self.link.tell_silent(self.link.last());
-        } else if self.link.hung_up.load(Ordering::Relaxed) {
-            self.link.tell_unseen(BootInstant::now());
-        } else if !self.link.over.load(Ordering::Relaxed) {
-            *lock(&self.link.lost) = Some(self.link.last());
-        }
-        drop(lock(&self.link.input).take());
-        let mut waiting = self.link.waiting();
-        waiting.answers.clear();
-        waiting.times.clear();
+        self.has_ended(connection);
     }
 
     /// Handles a message that came at this moment, on both clocks of this host.
-    fn take(&mut self, message: FromAgent, wall_here: Timestamp, received: BootInstant) {
+    fn take(&self, message: FromAgent, wall_here: Timestamp, received: BootInstant) {
         match message {
             FromAgent::Answer(number, answer) => {
-                if let Some(asked) = self.link.waiting().answers.remove(&number) {
-                    let _ = asked.send(*answer);
+                if let Some(asked) = self.waiting().answers.remove(&number) {
+                    let _ = asked.answered.send(*answer);
                 }
             }
             FromAgent::Time { number, boot_ns, wall } => {
-                if let Some((sent, asked)) = self.link.waiting().times.remove(&number) {
+                if let Some((sent, asked)) = self.waiting().times.remove(&number) {
                     let _ = asked.send(Exchange { sent, received, wall_here, boot_ns, wall });
                 }
             }
-            FromAgent::Event(number, event) => {
-                if event.kind() == EventKind::Addresses {
-                    lock(&self.link.with_addresses).extend(event.node.clone());
-                }
-                let delay = received.since(event.boot_ns);
-                if let Some(said) = self.arrivals.add(number, delay) {
-                    self.tell(said);
-                    self.link.events.send(Event { wall: wall_here - delay, ..*event });
+            FromAgent::Alive { number, at } => {
+                let mut inbox = lock(&self.inbox);
+                // An earlier connection may bring an old one.
+                if number > inbox.sign {
+                    (inbox.sign, inbox.alive, inbox.reported) = (number, at, inbox.reported.max(at));
+                    drop(inbox);
+                    self.tell_dropped(at);
                 }
             }
+            FromAgent::Event(number, event) => {
+                let delay = received.since(event.boot_ns);
+                // The lock keeps the events of two connections in order.
+                let mut inbox = lock(&self.inbox);
+                let Some(arrival) = inbox.arrivals.add(number, delay) else { return };
+                if arrival.missing > 0 {
+                    let since = inbox.reported;
+                    inbox.dropped.get_or_insert((since, 0)).1 += arrival.missing;
+                }
+                inbox.note(&event);
+                if event.kind() == EventKind::Addresses {
+                    lock(&self.with_addresses).extend(event.node.clone());
+                }
+                self.tell(arrival.late);
+                self.events.send(Event { wall: wall_here - delay, ..*event });
+            }
+            other => self.trouble(format!("the agent has sent a message out of turn: {other:?}")),
         }
     }
 
-    /// Records how many events came late or are lost.
-    fn tell(&self, said: impl IntoIterator<Item = (u64, String)>) {
-        for (count, what) in said {
-            self.link.trouble(format!("{count} events from {} {what}", self.link.host));
+    /// Records how many events came late, if the record does not say so yet.
+    pub(super) fn tell_late(&self) {
+        let late = lock(&self.inbox).arrivals.late();
+        self.tell(late);
+    }
+
+    fn tell(&self, late: Option<(u64, String)>) {
+        if let Some((count, what)) = late {
+            self.trouble(format!("{count} events from {} {what}", self.host));
+        }
+    }
+
+    /// Records the gap in which the agent has dropped events, if there is one. It keeps all changes of states, so the gap has an end.
+    pub(super) fn tell_dropped(&self, until: BootInstant) {
+        let Some((since, count)) = lock(&self.inbox).dropped.take() else { return };
+        let why = format!("{count} events from {} were lost while the connection was interrupted", self.host);
+        if !self.tell_gap((since, Some(until)), why.clone(), |_| true) {
+            self.trouble(why);
         }
     }
 }
@@ -93,38 +148,37 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::session::tests::order;
+    use crate::session::fake::order;
     use netsplit_model::events::{Source, Trouble};
 
     #[test]
-    fn the_record_says_which_events_came_late_and_how_many_are_lost() {
+    fn late_events_are_counted_and_dropped_ones_are_a_gap() {
         let (order, recorded) = order();
-        let mut listener = Listener::new(Arc::new(Link::new(&order, None)));
+        let link = Link::new(&order);
+        lock(&link.watched).insert(Watched::Outside);
+        let begin = BootInstant::now();
+        let at = |second| begin + Duration::from_secs(second);
         let event = |number: u64, words: &str| {
             let event = Event::now(None, Source::Agent, None, Trouble(words.to_owned()));
-            FromAgent::Event(number, Box::new(event))
+            FromAgent::Event(number, Box::new(Event { boot_ns: at(number), ..event }))
         };
         // The network fails for nine seconds.
-        for (message, seconds) in [
-            (event(1, "one"), 9),
-            (event(2, "two"), 7),
-            (event(2, "two again"), 7),
-            (event(3, "three"), 0),
-            (event(7, "seven"), 0),
+        for (message, second) in [
+            (event(1, "one"), 10),
+            (event(2, "two"), 10),
+            (event(2, "two again"), 10),
+            (event(6, "six"), 10),
+            (event(8, "eight"), 10),
+            (FromAgent::Alive { number: 1, at: at(10) }, 10),
         ] {
-            listener.take(message, Timestamp::now(), BootInstant::now() + Duration::from_secs(seconds));
+            link.take(message, Timestamp::now(), at(second));
         }
-        let words = |event: Event| event.after::<Trouble>().expect("only words").0.clone();
-        assert_eq!(
-            recorded.try_iter().map(words).collect::<Vec<_>>(),
-            [
-                "one",
-                "two",
-                "2 events from db1 came up to 9 s late",
-                "three",
-                "3 events from db1 were lost while the connection was interrupted",
-                "seven",
-            ]
-        );
+        let mut events: Vec<_> = recorded.try_iter().collect();
+        let last = events.pop().unwrap();
+        let gap = last.after::<Gap>().unwrap();
+        assert_eq!((last.boot_ns, gap.until, &gap.of[..]), (at(2), Some(at(10)), &[Watched::Outside][..]));
+        assert_eq!(gap.why, "4 events from db1 were lost while the connection was interrupted");
+        let words: Vec<_> = events.iter().map(|event| &*event.after::<Trouble>().unwrap().0).collect();
+        assert_eq!(words, ["one", "two", "2 events from db1 came up to 9 s late", "six", "eight"]);
     }
 }

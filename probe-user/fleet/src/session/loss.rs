@@ -1,24 +1,99 @@
 //! What the record says of a host whose agent can no longer speak for it.
 
-use std::sync::atomic::Ordering;
+use std::{sync::atomic::Ordering, thread, time::Duration};
 
-use super::Link;
+use super::{GLANCE, Link};
 use netsplit_model::{
+    agent::{Request, TO_THE_END},
     clock::BootInstant,
     events::{
-        CONTAINER_STARTS, Event, HeldAddresses, InsideState, LostAgent, NodeRole, Payload, Source, Trouble,
-        Writable,
+        CONTAINER_STARTS, Event, Gap, GapCause, HeldAddresses, InsideState, LostAgent, NodeRole, Payload,
+        SeenAgain, Source, Trouble, Watched, Writable,
     },
     lock,
 };
 
+/// How long one question waits until a new agent has seen everything.
+const FIRST_LOOK: Duration = Duration::from_millis(250);
+
 impl Link {
-    /// Returns since when the record lacks what the agent saw, and forgets it. Returns `None` if the record lacks nothing.
-    pub(super) fn take_loss(&self) -> Option<BootInstant> {
-        lock(&self.lost).take().filter(|_| self.watches.load(Ordering::Relaxed))
+    /// Handles the end of a connection. Does nothing if the session has a newer one, or if that was done before.
+    pub(super) fn has_ended(&self, connection: usize) {
+        let newest = lock(&self.newest);
+        if *newest != connection || std::mem::replace(&mut lock(&self.inbox).ended, connection) == connection
+        {
+            return;
+        }
+        self.tell_late();
+        let [goes_down, hung_up, over, ends_watch] =
+            [&self.goes_down, &self.hung_up, &self.over, &self.ends_watch]
+                .map(|it| it.load(Ordering::Relaxed));
+        if goes_down {
+            self.tell_down(self.last());
+        } else if hung_up {
+            self.tell_unseen();
+        } else if !over || ends_watch {
+            *lock(&self.lost) = Some(self.last());
+        }
+        drop(lock(&self.input).take());
+        let mut waiting = self.waiting();
+        waiting.answers.clear();
+        waiting.times.clear();
     }
 
-    pub(super) fn tell_silent(&self, since: BootInstant) {
+    /// Returns by when the connection was lost, and forgets it. Returns `None` if the record lacks nothing.
+    pub(super) fn take_loss(&self) -> Option<BootInstant> {
+        let since = lock(&self.lost).take()?;
+        self.given_up.store(true, Ordering::Relaxed);
+        self.watches.load(Ordering::Relaxed).then_some(since)
+    }
+
+    /// Records a gap of those things that the agent has watched for a run. Returns whether there are any.
+    pub(super) fn tell_gap(
+        &self,
+        (since, until): (BootInstant, Option<BootInstant>),
+        why: String,
+        is_missed: impl Fn(&Watched) -> bool,
+    ) -> bool {
+        let of: Vec<_> = lock(&self.watched).iter().filter(|one| is_missed(one)).cloned().collect();
+        let is_gap = !of.is_empty();
+        if is_gap {
+            let gap = Gap { of, cause: GapCause::Connection, why, until };
+            self.events.send(Event::now(None, Source::Agent, None, gap).seen_at(since));
+        }
+        is_gap
+    }
+
+    /// Returns the first moment of which the record may lack an event of an agent that sends no more.
+    fn unreported(&self) -> BootInstant {
+        let reported = lock(&self.inbox).reported;
+        self.tell_dropped(reported);
+        reported + Duration::from_nanos(1)
+    }
+
+    /// Asks a new agent until it has seen everything once, and records that. Its events come before its answer.
+    pub(super) fn end_gaps_when_seen(&self, mut of: Vec<Watched>) {
+        while self.ask(Request::Seen { within: FIRST_LOOK }, TO_THE_END).is_err() {
+            if self.is_given_up() {
+                return;
+            }
+            thread::sleep(GLANCE);
+        }
+        // The lock keeps the end of the connection, and the agent's own gaps, from overtaking this event.
+        let inbox = lock(&self.inbox);
+        // If the agent has begun a gap of its own, its end also ends the earlier one.
+        of.retain(|one| !inbox.open_gaps.contains(one));
+        if !of.is_empty() && !self.is_given_up() && !self.ends_watch.load(Ordering::Relaxed) {
+            // A gap of this agent would begin after its last report.
+            let seen = Event::now(None, Source::Agent, None, SeenAgain { of });
+            self.events.send(seen.seen_at(inbox.reported));
+        }
+    }
+
+    /// Records that the host has run no server since this moment. Its clients and its view of other machines are missing.
+    pub(super) fn tell_down(&self, since: BootInstant) {
+        let is_missed = |one: &Watched| !matches!(one, Watched::Node(_) | Watched::Log(_));
+        self.tell_gap((self.unreported(), None), format!("{} went down", self.host), is_missed);
         let down = NodeRole::Down("its host went down".to_owned());
         self.tell_nodes(since, Source::Agent, &(InsideState::Silent, down, Writable::No));
         self.tell_addresses(since, Some(&HeldAddresses::default()));
@@ -50,9 +125,14 @@ impl Link {
         why
     }
 
-    pub(super) fn tell_unseen(&self, since: BootInstant) {
+    /// Records that netsplit has seen nothing on the host since the agent's last report.
+    pub(super) fn tell_unseen(&self) {
+        let since = self.unreported();
         let why = self.tell_lost(since);
-        self.trouble(why.clone());
+        // A live view has no gaps.
+        if !self.tell_gap((since, None), why.clone(), |_| true) {
+            self.trouble(why.clone());
+        }
         let unseen = (
             InsideState::Unseen { unseen: why.clone() },
             NodeRole::Unknown(why.clone()),

@@ -38,7 +38,8 @@ pub enum RefusalReason {
     Interrupted,
     /// Another controller changes the host's cuts, and the request was not to wait for it.
     Busy,
-    /// The host does not answer, and its watchdog may have reset it, or it is a pod that starts. It answers again when it has booted.
+    /// The host does not answer, and its watchdog may have reset it, or it is a pod that starts, or the network has just failed. It is
+    /// expected to answer again.
     Reset,
 }
 

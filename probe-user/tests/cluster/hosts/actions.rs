@@ -147,7 +147,8 @@ fn servers_of_systemd_are_stopped_and_started_and_hosts_reboot() {
     let maintenance = "[[step]]\nmaintenance = true\nvia = 'patronictl'\n[[step]]";
     fs::write(hosts.on_laptop("killed.toml"), KILLED.replacen("[[step]]", maintenance, 1)).unwrap();
     let (run, result): (_, RunResult) = hosts.run(&["killed.toml"], "killed");
-    assert!(result.troubles.iter().any(|said| said.contains("it is watched again")), "{run:?}");
+    let events = fs::read_to_string(hosts.on_laptop("killed/events.jsonl")).unwrap();
+    assert!(events.contains(r#""cause":"connection""#) && events.contains("seen-again"), "{run:?}");
     let back = result.steps.last().unwrap().action.as_ref().unwrap().outcome.clone().unwrap();
     assert!(back.contains("Patroni on pg1") && result.left_behind.is_empty(), "{run:?} {back}");
     assert!(back.contains("maintenance mode is off again"), "{run:?} {back}");

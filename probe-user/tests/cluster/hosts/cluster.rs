@@ -20,7 +20,7 @@ use netsplit_judge::{
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Inventory, Store},
-    events::ClientWrite,
+    events::{ClientWrite, Gap, GapCause, Reverted},
 };
 use serde_json::Value;
 
@@ -205,8 +205,7 @@ fn a_run_goes_on_after_a_failure_of_the_laptop_s_network(cluster: &Cluster) {
     assert!(said.any(|line| line.unwrap().contains("writes are back")));
     cluster.hosts.cut_off("laptop", true);
     let begin = BootInstant::now();
-    // An event counts as late after 5 s. The run would fail if a host did not answer for 20 s. TCP doubles the pause between two attempts,
-    // so a host may be silent for 15 s.
+    // An event counts as late after 5 s.
     thread::sleep(Duration::from_secs(7));
     let end = BootInstant::now();
     cluster.hosts.cut_off("laptop", false);
@@ -231,6 +230,7 @@ fn runs_are_watched_compared_and_killed() {
     a_suite_is_watched(&cluster);
     an_operator_is_asked_after_one_connection_to_each_host(&cluster);
     commands_run_on_each_host(&cluster);
+    a_run_goes_on_over_new_connections(&cluster);
     no_run_begins_while_a_cut_is_in_force(&cluster);
     a_cut_ends_when_its_controller_or_its_agent_is_killed(&cluster);
     patroni_says_who_leads(&cluster);
@@ -302,6 +302,22 @@ fn commands_run_on_each_host(cluster: &Cluster) {
     let run = hosts.on_laptop("paused").join(&comparison.cells[0].runs[0].directory);
     systems::assert_measured(&crate::fixture::result(&run));
     assert!(!fs::read_to_string(run.join("inventory.toml")).unwrap().contains(&format!("\"{password}\"")));
+}
+
+/// A step stops each `ssh` of its own netsplit, so these connections stay silent for ever.
+fn a_run_goes_on_over_new_connections(cluster: &Cluster) {
+    let stop = "[[step]]\nrun = ['sh', '-c', 'kill -STOP $(pgrep -P $PPID -x ssh)']\n\n[[step]]\nwait";
+    fs::write(cluster.hosts.on_laptop("silent.toml"), SHORT.replace("[[step]]\nwait", stop)).unwrap();
+    let (output, result): (_, RunResult) = cluster.hosts.run(&["silent.toml"], "silent");
+    assert_eq!((output.code, result.verdict), (Some(0), RunVerdict::Pass), "{output:?}");
+    let events = read_events(&cluster.hosts.on_laptop("silent").join(EVENTS_FILE)).unwrap();
+    let rows: Vec<_> = events.iter().filter_map(|event| Some(event.after::<ClientWrite>()?.id)).collect();
+    assert!(rows.iter().copied().eq((1..).take(rows.len())), "each write is recorded once: {rows:?}");
+    let ends: Vec<_> = events.iter().filter_map(|event| Some(&*event.after::<Reverted>()?.why)).collect();
+    assert_eq!(ends, [Reverted::REVERT]);
+    let mut gaps = events.iter().filter_map(|event| event.after::<Gap>());
+    assert!(gaps.all(|gap| gap.cause != GapCause::Connection), "{output:?}");
+    poll_until("all agents end", Duration::from_mins(1), || cluster.traces("pg2").is_empty());
 }
 
 /// The cut of another operator would change what the run measures.

@@ -6,7 +6,7 @@ use netsplit_judge::{
     recorder::{EVENTS_FILE, read_events},
     suite::{SuiteResult, SuiteVerdict},
 };
-use netsplit_model::events::{Applied, Reverted};
+use netsplit_model::events::{Applied, Gap, GapCause, Reverted, SeenAgain, Watched};
 
 use crate::{
     fixture::result,
@@ -48,12 +48,53 @@ revert = true
 that = "leader-unchanged"
 "#;
 
+/// The second step kills those children of its own netsplit that carry the standby's agents.
+const KILLED: &str = r#"
+title = "kubectl is killed during a cut"
+
+[[step]]
+must_hit = false
+rule = [{ node = "STANDBY", ports = [5433], action = "drop" }]
+
+[[step]]
+run = ["sh", "-c", "kill -KILL $(pgrep -P $PPID -f 'exec --std[i]n STANDBY ')"]
+
+[[step]]
+wait = "5s"
+
+[[step]]
+revert = true
+
+[[step]]
+until = "healthy"
+within = "60s"
+
+[[expect]]
+that = "leader-unchanged"
+"#;
+
 pub(super) fn check(node: &Node) {
     let pods = node.patroni("runs");
     pods.grant_role();
     pods.netsplit("discover pods:runs/application=patroni").data();
     rows_of_the_procedure_pass_or_are_left_out(&pods);
+    a_cut_ends_with_its_kubectl(&pods);
     a_run_follows_a_pod_that_is_replaced(&pods);
+}
+
+fn a_cut_ends_with_its_kubectl(pods: &Namespace<'_>) {
+    let standby = pods.admin("get pods --selector role=replica --output jsonpath={.items[0].metadata.name}");
+    fs::write(pods.folder.join("killed.toml"), KILLED.replace("STANDBY", &standby)).unwrap();
+    let output = pods.netsplit("run killed.toml --cluster inventory.toml --yes --out killed");
+    let events = read_events(&pods.folder.join("killed").join(EVENTS_FILE)).unwrap();
+    let ends: Vec<_> = events.iter().filter_map(|event| Some(&*event.after::<Reverted>()?.why)).collect();
+    assert_eq!(ends, [Reverted::AGENT_GONE], "{}{}", output.err, output.out);
+    let node = Watched::Node(standby);
+    let is_gap = |gap: &Gap| gap.cause == GapCause::Connection && gap.of.contains(&node);
+    let from_gap = || events.iter().skip_while(|event| !event.after().is_some_and(is_gap));
+    let is_seen = from_gap().any(|event| event.after::<SeenAgain>().is_some_and(|it| it.of.contains(&node)));
+    assert!(is_seen, "{}{}", output.err, output.out);
+    assert_eq!(output.code, Some(4), "{}{}", output.err, output.out);
 }
 
 fn rows_of_the_procedure_pass_or_are_left_out(pods: &Namespace<'_>) {

@@ -9,7 +9,7 @@ mod undo;
 mod watched;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
     sync::{
         Arc, Mutex,
@@ -71,6 +71,8 @@ struct Connection {
     cuts: Mutex<BTreeMap<CutId, HostCut>>,
     /// What actions changed, and whether the agent that had to undo it has ended.
     changes: Mutex<BTreeMap<UndoableChange, bool>>,
+    /// The things of which earlier agents have begun a gap, and have not ended it.
+    open_gaps: Mutex<BTreeSet<Watched>>,
     absence: Mutex<Absence>,
     over: AtomicBool,
 }
@@ -182,6 +184,7 @@ impl Connection {
             is_live_view: AtomicBool::new(false),
             cuts: Mutex::default(),
             changes: Mutex::default(),
+            open_gaps: Mutex::default(),
             absence: Mutex::default(),
             over: AtomicBool::new(false),
         }

@@ -160,6 +160,11 @@ impl Session {
         thread::spawn(move || link.end_gaps_when_seen(watched));
     }
 
+    /// Returns the things of which the agent itself has begun a gap, and has not ended it.
+    pub(crate) fn open_gaps(&self) -> Vec<Watched> {
+        lock(&self.link.inbox).open_gaps.iter().cloned().collect()
+    }
+
     /// Returns the last moment at which the agent was known to keep its cuts in force.
     pub(crate) fn last_alive(&self) -> BootInstant {
         lock(&self.link.inbox).alive

@@ -17,7 +17,7 @@ use netsplit_model::{
     agent::{Agent, RefusalReason, Refused, Request, StopCheck, TO_THE_END, Watching},
     causes::in_a_line,
     clock::BootInstant,
-    events::{Event, Source, Trouble},
+    events::{Event, Source, Trouble, Watched},
     lock,
     wire::Joined,
 };
@@ -142,6 +142,7 @@ impl Connection {
             let _ = new.ask(Request::KillAgent(old.hello.process), TO_THE_END);
         }
         old.give_up();
+        lock(&self.open_gaps).extend(old.open_gaps());
         // While the API server was away, a pod's container may have run for any time.
         let absence = std::mem::take(&mut *lock(&self.absence));
         let lost = old.lost_since().unwrap_or_else(BootInstant::now);
@@ -236,7 +237,9 @@ impl Connection {
             let clients = self.cover(&request);
             session.ask(request, TO_THE_END).map(|_| watched.extend(clients))
         });
-        session.end_gaps_when_seen(watched);
+        let is_part = |part: &&Watched| !watched.contains(part) && watched.iter().any(|one| one.covers(part));
+        let parts: Vec<_> = lock(&self.open_gaps).iter().filter(is_part).cloned().collect();
+        session.end_gaps_when_seen([watched, parts].concat());
         started
     }
 

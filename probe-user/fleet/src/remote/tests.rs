@@ -237,6 +237,24 @@ fn a_gap_ends_only_when_the_new_agent_has_seen_everything() {
 }
 
 #[test]
+fn a_new_agent_ends_the_gaps_of_the_old_one_and_not_its_own() {
+    let begin = |watched| {
+        let gap = Gap { of: vec![watched], cause: GapCause::NoAnswer, why: String::new(), until: None };
+        FromAgent::Event(1, Box::new(Event::now(None, Source::Agent, None, gap)))
+    };
+    let mut run = Run::begin(true);
+    run.first.say(&begin(Watched::Store));
+    let (_, started) = FakeAgent::start("first", Joined::Gone, move |agent, request| {
+        agent.say(&begin(pg1()));
+        with_cuts(Vec::new())(agent, request)
+    });
+    lock(&run.next).push_back(started);
+    run.first.end();
+    run.wait_for::<SeenAgain>();
+    assert_eq!(run.all::<SeenAgain>(), [&SeenAgain { of: vec![Watched::Outside, Watched::Store] }]);
+}
+
+#[test]
 fn a_reset_ends_servers_and_cuts_and_is_a_gap_of_the_rest() {
     let mut run = Run::begin(true);
     // TCP does not notice it.

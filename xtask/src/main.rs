@@ -1,5 +1,5 @@
 //! The commands for contributors: `cargo xtask setup`, `bench`, `build-ebpf`, `demo`, `dist`, `fuzz`,
-//! `kernels`, `test`, `torture`.
+//! `kernels`, `simulate`, `test`, `torture`.
 
 mod bench;
 mod build_ebpf;
@@ -18,6 +18,7 @@ mod netsplit;
 mod object;
 mod qemu;
 mod setup;
+mod simulate;
 mod test;
 mod torture;
 
@@ -42,6 +43,7 @@ enum Verb {
     Dist(dist::Args),
     Fuzz(fuzz::Args),
     Kernels(kernels::Args),
+    Simulate(simulate::Args),
     Test(test::Args),
     Torture(torture::Args),
     Bench(bench::Args),
@@ -56,6 +58,7 @@ fn main() -> ExitCode {
         Verb::Dist(args) => dist::run(args),
         Verb::Fuzz(args) => fuzz::run(args),
         Verb::Kernels(args) => kernels::run(args),
+        Verb::Simulate(args) => simulate::run(args),
         Verb::Test(args) => test::run(args),
         Verb::Torture(args) => torture::run(args),
         Verb::Bench(args) => bench::run(args),

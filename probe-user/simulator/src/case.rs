@@ -1,0 +1,132 @@
+//! What a seed draws: the system, its behaviour, the scenario and the disturbances.
+
+use std::fmt::Write;
+
+use fastrand::Rng;
+use netsplit_model::cluster::Inventory;
+
+use crate::{Disturbance, Script, time::Ms};
+
+/// The nodes. Each runs on a host of its name, and the first one leads at the beginning.
+pub(crate) const NODES: [&str; 3] = ["n1", "n2", "n3"];
+
+/// All that decides one simulation.
+#[derive(Clone, Debug)]
+pub struct Case {
+    pub system: System,
+    pub behaviour: Behaviour,
+    pub script: Script,
+    pub disturbances: Vec<Disturbance>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum System {
+    Patroni,
+    /// A system that commands describe. Only a node that leads takes writes.
+    Commands,
+    /// The same, but each member that reaches the leader takes writes, as in etcd.
+    Quorum,
+}
+
+/// How the cluster reacts. All times are in milliseconds.
+#[derive(Clone, Debug)]
+pub struct Behaviour {
+    /// Whether another node takes over from a leader that is away.
+    pub fails_over: bool,
+    /// How long a node is away until the others notice it.
+    pub detection: Ms,
+    /// The time from then until another node leads.
+    pub election: Ms,
+    /// How long an isolated leader goes on. If that is longer than a failover, the cluster has a split brain.
+    pub demotion: Ms,
+    /// How long a node needs to take its place again.
+    pub rejoin: Ms,
+    /// Whether a replaced leader never follows again.
+    pub stays_broken: bool,
+    /// How far the standbys are behind. A failover loses the writes of that time.
+    pub lag: Ms,
+    /// How long after the beginning the standbys receive nothing, not even the clients' table.
+    pub backlog: Ms,
+    /// How long writes pause when a cut ends.
+    pub hiccup: Ms,
+    /// Whether the last write of `app` is stored, but has no answer when the run ends.
+    pub write_in_flight: bool,
+}
+
+impl Default for Behaviour {
+    /// Returns a cluster that fails over in five seconds, and does no harm.
+    fn default() -> Self {
+        Self {
+            fails_over: true,
+            detection: 4000,
+            election: 1000,
+            demotion: 2000,
+            rejoin: 2000,
+            stays_broken: false,
+            lag: 0,
+            backlog: 0,
+            hiccup: 0,
+            write_in_flight: false,
+        }
+    }
+}
+
+impl Case {
+    pub fn draw(seed: u64) -> Self {
+        let rng = &mut Rng::with_seed(seed);
+        let system = pick(rng, [System::Patroni, System::Patroni, System::Commands, System::Quorum]);
+        let (behaviour, script) = (Behaviour::draw(rng, system), Script::draw(rng));
+        let count = pick(rng, [0, 0, 1, 1, 1, 2, 3]);
+        let disturbances = (0..count).map(|_| Disturbance::draw(rng, system)).collect();
+        Self { system, behaviour, script, disturbances }
+    }
+}
+
+impl Behaviour {
+    fn draw(rng: &mut Rng, system: System) -> Self {
+        let has_backlog = system == System::Patroni && one_in(rng, 6);
+        Self {
+            fails_over: !one_in(rng, 5),
+            detection: rng.u64(1000..6000),
+            election: rng.u64(100..2500),
+            demotion: if one_in(rng, 2) { rng.u64(500..3000) } else { rng.u64(3000..20_000) },
+            rejoin: rng.u64(300..5000),
+            stays_broken: one_in(rng, 6),
+            lag: if system != System::Quorum && one_in(rng, 3) { rng.u64(300..1500) } else { 0 },
+            backlog: if has_backlog { pick(rng, [4000, 6000, 8000, 3_600_000]) } else { 0 },
+            hiccup: if one_in(rng, 8) { rng.u64(500..5000) } else { 0 },
+            write_in_flight: one_in(rng, 5),
+        }
+    }
+}
+
+impl System {
+    pub(crate) fn inventory(self) -> Inventory {
+        let (head, of_node) = match self {
+            Self::Patroni => (
+                "scope = 'main'\ntimings = { ttl = 20, loop_wait = 1, retry_timeout = 3 }",
+                "socket_dir = '/run'",
+            ),
+            Self::Commands | Self::Quorum => (
+                "[system]\nkind = 'commands'\nfailover = '8s'\nevery = '250ms'\ntimeout = '1s'\n\
+                 role = 'role'\nwrite = 'write'\nread = 'read'\nserver.db.unit = 'db'",
+                "",
+            ),
+        };
+        let mut text = format!("{head}\n[observer]\ntransport = 'ssh:mon'\n");
+        for (name, last) in NODES.iter().zip(1..) {
+            let node = format!("name = '{name}'\ntransport = 'ssh:{name}'\naddress = '192.0.2.{last}'");
+            let _ = writeln!(text, "[[node]]\n{node}\n{of_node}");
+        }
+        Inventory::parse(&text, "inventory.toml").expect("a good inventory")
+    }
+}
+
+pub(crate) fn one_in(rng: &mut Rng, cases: u8) -> bool {
+    rng.u8(..cases) == 0
+}
+
+pub(crate) fn pick<T: Copy, const N: usize>(rng: &mut Rng, all: [T; N]) -> T {
+    // The generator gives other numbers for `usize` on a machine with 32 bits.
+    all[usize::from(rng.u8(..u8::try_from(N).expect("a short list")))]
+}

@@ -1,0 +1,108 @@
+//! Checks the verdict on each expectation.
+
+use netsplit_judge::scenario::ExpectationVerdict;
+use netsplit_model::clients::APP;
+
+use super::{Fact, Oracle, RESOLUTION, is_stop};
+use crate::{
+    Expect, Fault, System,
+    time::{Ms, Span},
+    truth::State,
+};
+
+impl Oracle<'_> {
+    pub(super) fn check_expectations(&mut self) {
+        for (place, expect) in self.case.script.expectations.iter().enumerate() {
+            let kind: String = format!("{expect:?}").chars().take_while(char::is_ascii_alphabetic).collect();
+            let Some(judged) = self.result.expectations.iter().find(|it| it.name == format!("e{place}"))
+            else {
+                self.object(format!("expectation {kind}"), "nothing", "the scenario has it");
+                continue;
+            };
+            let said = format!("{:?}: {} ({})", judged.verdict, judged.expected, judged.observed);
+            match (judged.verdict, self.is_met(*expect)) {
+                (ExpectationVerdict::Pass, Fact::False) => {
+                    self.object(format!("expectation {kind}"), said, "it is not met")
+                }
+                (ExpectationVerdict::Fail, Fact::True) => {
+                    self.object(format!("expectation {kind}"), said, "it is met")
+                }
+                (ExpectationVerdict::Error, _) if !self.is_disturbed && !self.may_be_open(*expect) => {
+                    self.object(format!("vague expectation {kind}"), said, "nothing disturbed the run");
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Returns whether the run has ended before the cluster gave the answer.
+    pub(super) fn may_be_open(&self, expect: Expect) -> bool {
+        matches!(expect, Expect::NothingLost { .. }) && !self.has_settled()
+    }
+
+    pub(super) fn is_met(&self, expect: Expect) -> Fact {
+        let (truth, zero) = (self.truth, self.truth.zero());
+        let outages = truth.outages();
+        let any_stop =
+            |spans: &[Span]| spans.iter().map(|it| is_stop(it.length())).max().unwrap_or(Fact::False);
+        let stop_with = |moment: fn(&Span) -> Option<Ms>, limit| {
+            let each =
+                outages.iter().map(|it| is_stop(it.length()).min(self.within(moment(it), zero, limit)));
+            each.max().unwrap_or(Fact::False)
+        };
+        match expect {
+            Expect::WritesContinue { all: true } if self.case.system == System::Quorum => {
+                // The client beside a follower writes only once a second.
+                let shorter = |span: Span| match span.length() {
+                    length if length < RESOLUTION + 2000 => is_stop(length).min(Fact::Close),
+                    _ => Fact::True,
+                };
+                let beside =
+                    (0..3).flat_map(|node| truth.refusals(move |state| state.nodes[node].takes_writes));
+                !beside.map(shorter).chain([any_stop(&outages)]).max().unwrap_or(Fact::False)
+            }
+            Expect::WritesContinue { .. } => !any_stop(&outages),
+            Expect::WritesStopWithin(limit) => stop_with(|outage| Some(outage.from), limit),
+            Expect::WritesStopAtMost(limit) => self.at_most(truth.longest_outage(), limit),
+            // Whether writes that never stopped are back depends on the clients' route.
+            Expect::WritesBack(limit) => {
+                stop_with(|outage| Some(outage.to), limit).max((!any_stop(&outages)).min(Fact::Close))
+            }
+            Expect::LeaderUnchanged => self.throughout(|state| state.leader == Some(0)),
+            Expect::LeaderLost(limit) => self
+                .within(truth.leader_lost(), zero, limit)
+                .min(!self.throughout(|state| state.leader == Some(0))),
+            Expect::NewLeader(limit) => self.within(truth.new_leader(), zero, limit),
+            Expect::LeaderIs(node) => {
+                let [early, last] =
+                    [truth.ended - self.slack, truth.ended].map(|at| truth.at(at).leader == Some(node));
+                if early == last { last.into() } else { Fact::Close }
+            }
+            Expect::NeverTwoWritable => self.at_most(truth.split_brain(), 0),
+            Expect::TwoWritableAtLeast(limit) => !self.at_most(truth.split_brain(), limit),
+            Expect::NothingLost { all } => (truth.lost_by(|client| all || client == APP) == 0).into(),
+            Expect::MemberBack(limit) => self.members_are_back(limit),
+        }
+    }
+
+    /// Returns whether a condition was always true. A break that is shorter than the resolution may stay unseen.
+    fn throughout(&self, holds: impl Fn(&State) -> bool) -> Fact {
+        let breaks = self.truth.spans(|state| !holds(state));
+        self.at_most(breaks.into_iter().map(Span::length).max().unwrap_or_default(), 0)
+    }
+
+    /// Returns the nodes that had a cut or an action.
+    pub(super) fn touched(&self) -> impl Iterator<Item = usize> {
+        self.case.script.faults.iter().map(|(Fault::Cut { node, .. } | Fault::Stop { node })| *node)
+    }
+
+    fn members_are_back(&self, limit: u64) -> Fact {
+        let truth = self.truth;
+        let from = if self.case.script.stops_a_server() { truth.started } else { truth.cut_ended };
+        let Some(from) = from else { return Fact::Close };
+        let back = truth.first(from + 100, |state| self.touched().all(|node| state.nodes[node].serves));
+        // The manual lets the expectation fail for a node that never left.
+        let has_left = !self.throughout(|state| self.touched().all(|node| state.nodes[node].is_member));
+        self.within(back, from, limit).min(has_left.max(Fact::Close))
+    }
+}

@@ -1,0 +1,123 @@
+//! Checks the three figures, and what each client met.
+
+use netsplit_judge::{
+    record::{Accepted, Figure},
+    verdict::figures::rows,
+};
+use netsplit_model::clients::{APP, NEW_CONNECTIONS, PATIENT};
+
+use super::{Fact, Oracle};
+use crate::{
+    time::{Span, seconds},
+    truth::State,
+};
+
+/// The truth about a figure.
+pub(super) struct Measure {
+    value: f64,
+    /// How far a figure may be from the value.
+    slack: f64,
+    /// Whether the manual allows a bound although nothing disturbed the run.
+    pub(super) may_be_bound: bool,
+    pub(super) is_acceptable: Fact,
+}
+
+impl Measure {
+    fn agrees(&self, said: f64, at_least: bool) -> bool {
+        said <= self.value + self.slack && (at_least || said >= self.value - self.slack)
+    }
+}
+
+impl Oracle<'_> {
+    /// Returns the truth about RTO, RPO and split brain.
+    pub(super) fn measures(&self) -> [Measure; 3] {
+        let (truth, limits) = (self.truth, self.case.script.limits);
+        let time = |length, spans: Vec<Span>, limit: Option<u64>| Measure {
+            value: seconds(length),
+            slack: seconds(self.slack),
+            may_be_bound: spans.into_iter().any(|span| self.is_cut_short(span)),
+            is_acceptable: limit.map_or(Fact::True, |limit| self.at_most(length, limit)),
+        };
+        let lost = truth.lost_by(|client| [APP, NEW_CONNECTIONS].contains(&client));
+        let lost = Measure {
+            value: count(lost),
+            slack: 0.0,
+            may_be_bound: !self.has_settled(),
+            is_acceptable: limits.lost_writes.is_none_or(|limit| lost <= limit).into(),
+        };
+        let mut split = time(truth.split_brain(), truth.spans(State::is_split), limits.split_brain);
+        if truth.split_brain() == 0 {
+            split.slack = 0.0;
+        }
+        [time(truth.longest_outage(), truth.outages(), limits.outage), lost, split]
+    }
+
+    /// Returns whether a time lasted until the cut ended, or until the run did.
+    fn is_cut_short(&self, span: Span) -> bool {
+        let ends = self.truth.cut_ended.into_iter().chain([self.truth.clients_ended]);
+        ends.into_iter().any(|end| span.widened(self.slack).contains(end))
+    }
+
+    /// Returns whether one node led when the clients ended, and no other one said so.
+    pub(super) fn has_settled(&self) -> bool {
+        let state = self.truth.at(self.truth.clients_ended);
+        state.is_available && state.nodes.iter().filter(|node| node.leads).count() == 1
+    }
+
+    pub(super) fn check_figures(&mut self) {
+        for (row, measure) in rows(&self.result.figures).iter().zip(self.measures()) {
+            let Figure { value, at_least, accepted, rests_on, .. } = row.figure;
+            let said = format!("{} {}, accepted: {accepted:?} ({rests_on})", row.name, row.value());
+            let truth = format!("the truth is {:.2}", measure.value);
+            let is_misjudged = matches!(
+                (accepted, measure.is_acceptable),
+                (Accepted::Yes, Fact::False) | (Accepted::No, Fact::True)
+            );
+            if is_misjudged || value.is_some_and(|value| !measure.agrees(value, *at_least)) {
+                self.object(format!("figure {}", row.term), said, truth);
+            } else if (*at_least || value.is_none()) && !self.is_disturbed && !measure.may_be_bound {
+                self.object(
+                    format!("vague figure {}", row.term),
+                    said,
+                    format!("nothing disturbed the run, and {truth}"),
+                );
+            }
+        }
+        self.check_clients();
+    }
+
+    fn check_clients(&mut self) {
+        let [outage, ..] = self.measures();
+        for client in &self.result.clients {
+            let name = &client.name;
+            // The other clients write less often than `app`.
+            let pace = if name == APP {
+                0.0
+            } else if name == PATIENT {
+                2.0
+            } else {
+                1.0
+            };
+            let own = Measure { slack: outage.slack + pace, ..outage };
+            if let Some(said) = client.outage.filter(|said| !own.agrees(*said, client.outage_at_least)) {
+                let bound = if client.outage_at_least { "at least " } else { "" };
+                let said = format!("{name} could not write for {bound}{said} s");
+                self.object("outage of a client", said, format!("the truth is {:.2}", own.value));
+            }
+            let lost = self.truth.lost_by(|it| it == name);
+            if let Some(said) =
+                client.lost_writes.filter(|said| *said > lost || *said < lost && self.has_settled())
+            {
+                self.object(
+                    "lost writes of a client",
+                    format!("{name} lost {said}"),
+                    format!("it lost {lost}"),
+                );
+            }
+        }
+    }
+}
+
+fn count(rows: u64) -> f64 {
+    u32::try_from(rows).map_or(f64::INFINITY, f64::from)
+}

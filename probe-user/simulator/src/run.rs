@@ -1,0 +1,75 @@
+//! Runs cases through the real runner and judge.
+
+use std::{
+    fmt,
+    num::NonZero,
+    ops::Range,
+    path::Path,
+    rc::Rc,
+    sync::{Arc, Mutex},
+    thread,
+};
+
+use netsplit_judge::{
+    runner::{Cluster, Cutting, run_in_memory},
+    scenario::{PreparedScenario, Scenario},
+    verdict::RunResult,
+};
+use netsplit_model::{at_once, clock::in_virtual_time, events::Event, lock};
+
+use crate::{Case, Contradiction, Truth, agent::SharedWorld, oracle, world::World};
+
+/// A simulation that has ended.
+#[derive(Debug)]
+pub struct Run {
+    pub case: Case,
+    pub truth: Truth,
+    /// The record, in the order of arrival.
+    pub events: Vec<Event>,
+    pub result: RunResult,
+    pub contradictions: Vec<Contradiction>,
+}
+
+pub fn simulate(case: Case) -> Run {
+    let scenario = Scenario::parse("simulation.toml", "simulation", &case.script.text(case.system));
+    let prepared = PreparedScenario::new(scenario.expect("a good scenario"), Path::new("."));
+    let prepared = prepared.expect("no policy has to be read");
+    let world = SharedWorld(Arc::new(Mutex::new(World::new(case.clone()))));
+    let cluster =
+        Cluster { inventory: &case.system.inventory(), connect: &world, cutting: &Cutting::default() };
+    let events = in_virtual_time(Rc::new(world.clone()), || run_in_memory(&prepared, &cluster));
+    let truth = lock(&world.0).truth();
+    let result = RunResult::of("simulation", prepared.scenario(), &events);
+    let contradictions = oracle::contradictions(&case, &truth, &result);
+    Run { case, truth, events, result, contradictions }
+}
+
+/// Simulates these seeds on all cores, and hands each run to `take`, in any order.
+pub fn simulate_all(seeds: Range<u64>, take: impl Fn(u64, Run) + Sync) {
+    let seeds = Mutex::new(seeds);
+    let next = || lock(&seeds).next();
+    at_once(0..thread::available_parallelism().map_or(1, NonZero::get), |_| {
+        while let Some(seed) = next() {
+            take(seed, simulate(Case::draw(seed)));
+        }
+    });
+}
+
+/// Prints the case, the truth, the result and each contradiction.
+impl fmt::Display for Run {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { case, truth, result, .. } = self;
+        writeln!(f, "# Scenario\n{}", case.script.text(case.system))?;
+        writeln!(f, "# Cluster\n{:?}, {:?}\n", case.system, case.behaviour)?;
+        writeln!(f, "# Truth and disturbances\n{truth}")?;
+        writeln!(f, "# Result\n{:?}: {}", result.verdict, result.reason.as_deref().unwrap_or("-"))?;
+        for row in netsplit_judge::verdict::figures::rows(&result.figures) {
+            writeln!(f, "{}: {} ({})", row.name, row.value(), row.figure.rests_on)?;
+        }
+        for one in &result.expectations {
+            writeln!(f, "{} {:?}: {} ({})", one.name, one.verdict, one.expected, one.observed)?;
+        }
+        writeln!(f, "\n# Contradictions: {}", self.contradictions.len())?;
+        self.contradictions.iter().try_for_each(|one| writeln!(f, "{one}"))
+    }
+}

@@ -1,0 +1,119 @@
+//! Runs in which a judge without its four grounds says something false.
+
+use netsplit_judge::{scenario::ExpectationVerdict, verdict::RunVerdict};
+use netsplit_model::clients::APP;
+use netsplit_simulator::{
+    Behaviour, Case, Disturbance, Ending, Expect, Fault, Hindrance, Limits, OBSERVER, Recovery, Run, Script,
+    System, simulate,
+};
+
+/// Returns a case that isolates a node for twelve seconds.
+fn cut(system: System, node: usize, expectations: &[Expect]) -> Case {
+    let script = Script {
+        prelude: 0,
+        faults: vec![Fault::Cut { node, lease: None }],
+        until: None,
+        hold: 12,
+        ending: Ending::UndoAndAwait("healthy"),
+        expectations: expectations.to_vec(),
+        limits: Limits::default(),
+    };
+    Case { system, behaviour: Behaviour::default(), script, disturbances: Vec::new() }
+}
+
+fn under_the_fault(hindrance: Hindrance, after: u64, lasts: u64) -> Vec<Disturbance> {
+    vec![Disturbance { hindrance, is_early: false, after, lasts }]
+}
+
+/// Simulates a case, and checks that no statement contradicts the truth.
+#[track_caller]
+fn truthful(case: Case) -> Run {
+    let run = simulate(case);
+    assert!(run.contradictions.is_empty(), "{run}");
+    run
+}
+
+#[track_caller]
+fn assert_outage(run: &Run, seconds: f64) {
+    let outage = &run.result.figures.outage;
+    assert!(!outage.at_least && outage.value.is_some_and(|it| (it - seconds).abs() < 0.5), "{run}");
+}
+
+#[test]
+fn a_plain_failover_passes_with_its_outage() {
+    for system in [System::Patroni, System::Commands, System::Quorum] {
+        let run = truthful(cut(system, 0, &[Expect::NewLeader(8), Expect::NeverTwoWritable]));
+        assert_eq!(run.result.verdict, RunVerdict::Pass, "{run}");
+        assert_outage(&run, 5.0);
+    }
+}
+
+#[test]
+fn a_cut_that_goes_with_its_agent_makes_the_run_invalid() {
+    let mut case = cut(System::Patroni, 0, &[Expect::NothingLost { all: false }]);
+    case.behaviour.lag = 1000;
+    assert!(simulate(case.clone()).truth.lost_by(|client| client == APP) > 0);
+    case.disturbances =
+        under_the_fault(Hindrance::Lost { host: 0, ends_cut: true, ends_clients: false }, 3000, 3000);
+    assert_eq!(truthful(case).result.verdict, RunVerdict::Invalid);
+}
+
+#[test]
+fn no_fault_begins_before_the_standbys_have_the_table() {
+    let mut case = cut(System::Patroni, 0, &[]);
+    case.behaviour.backlog = 6000;
+    assert_outage(&truthful(case.clone()), 5.0);
+    case.behaviour.backlog = 3_600_000;
+    assert_eq!(truthful(case).result.verdict, RunVerdict::Error);
+}
+
+#[test]
+fn a_client_that_is_slow_before_the_cut_adds_nothing_to_the_outage() {
+    let mut case = cut(System::Commands, 0, &[Expect::WritesStopAtMost(8)]);
+    case.script.prelude = 7;
+    case.disturbances = vec![Disturbance {
+        hindrance: Hindrance::SlowUnmarked(APP),
+        is_early: true,
+        after: 100,
+        lasts: 8000,
+    }];
+    assert_eq!(truthful(case).result.verdict, RunVerdict::Pass);
+}
+
+#[test]
+fn writes_that_were_not_watched_did_not_go_on() {
+    let mut case = cut(System::Patroni, 0, &[Expect::WritesContinue { all: false }]);
+    let lost = Hindrance::Lost { host: OBSERVER, ends_cut: false, ends_clients: false };
+    case.disturbances = under_the_fault(lost, 100, 10_000);
+    assert_eq!(truthful(case).result.expectations[0].verdict, ExpectationVerdict::Error);
+}
+
+#[test]
+fn a_stalled_machine_is_no_outage() {
+    let mut case = cut(System::Patroni, 1, &[Expect::WritesContinue { all: false }]);
+    case.disturbances = under_the_fault(Hindrance::Stall(OBSERVER), 2000, 6000);
+    assert_eq!(truthful(case).result.expectations[0].verdict, ExpectationVerdict::Error);
+}
+
+#[test]
+fn an_old_primary_that_never_streams_again_is_not_acceptable() {
+    let mut case = cut(System::Patroni, 0, &[Expect::NewLeader(8)]);
+    case.behaviour.stays_broken = true;
+    let run = truthful(case.clone());
+    assert_eq!((run.result.verdict, run.result.metrics.member_back_s), (RunVerdict::NotAcceptable, None));
+    case.script.limits.recovery = Recovery::Any;
+    assert_eq!(truthful(case).result.verdict, RunVerdict::Pass);
+}
+
+#[test]
+fn a_member_that_cannot_write_is_one_of_all_clients() {
+    let run = truthful(cut(System::Quorum, 1, &[Expect::WritesContinue { all: true }]));
+    assert_eq!(run.result.verdict, RunVerdict::Fail);
+}
+
+#[test]
+fn a_write_in_flight_at_the_end_is_no_outage() {
+    let mut case = cut(System::Patroni, 1, &[]);
+    case.behaviour.write_in_flight = true;
+    assert_outage(&truthful(case), 0.0);
+}

@@ -1,0 +1,4 @@
+//! The real runner and judge against the simulated cluster.
+
+mod cases;
+mod seeds;

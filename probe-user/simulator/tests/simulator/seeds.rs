@@ -1,0 +1,68 @@
+//! A fixed range of seeds.
+
+use std::{collections::BTreeSet, sync::Mutex};
+
+use netsplit_model::lock;
+use netsplit_simulator::{Case, Run, simulate, simulate_all};
+
+const SEEDS: u64 = 1000;
+
+/// All that must really happen in these seeds.
+const FEATURES: &str = "Patroni Commands Quorum Cut Stop failover lost-writes split-brain broken backlog write-in-flight \
+    cut-ends-early NoAnswer StoreUnseen Late Stall Lost Slow SlowUnmarked Silent WritesContinue WritesStopWithin \
+    WritesStopAtMost WritesBack LeaderUnchanged LeaderLost NewLeader LeaderIs NeverTwoWritable TwoWritableAtLeast NothingLost \
+    MemberBack Pass Unknown NotAcceptable Fail Invalid Error undisturbed";
+
+fn name(value: impl std::fmt::Debug) -> String {
+    format!("{value:?}").chars().take_while(char::is_ascii_alphabetic).collect()
+}
+
+fn features(Run { case, truth, result, .. }: &Run) -> Vec<String> {
+    let facts = [
+        ("failover", truth.new_leader().is_some()),
+        ("lost-writes", truth.lost_by(|client| client == "app") > 0),
+        ("split-brain", truth.split_brain() > 0),
+        ("broken", case.behaviour.stays_broken && truth.new_leader().is_some()),
+        ("backlog", case.behaviour.backlog > 0),
+        ("write-in-flight", case.behaviour.write_in_flight),
+        ("cut-ends-early", truth.cut_ended_early()),
+        ("undisturbed", !truth.is_disturbed()),
+    ];
+    let mut all = vec![name(case.system), name(result.verdict)];
+    all.extend(facts.iter().filter(|(_, is)| *is).map(|(name, _)| (*name).to_owned()));
+    all.extend(case.script.faults.iter().map(name));
+    all.extend(case.script.expectations.iter().map(name));
+    all.extend(truth.hindrances().map(name));
+    all
+}
+
+#[test]
+fn no_statement_contradicts_the_truth() {
+    let (seen, found) = (Mutex::new(BTreeSet::new()), Mutex::new(BTreeSet::new()));
+    simulate_all(0..SEEDS, |seed, run| {
+        lock(&seen).extend(features(&run));
+        lock(&found).extend(run.contradictions.iter().map(|one| (seed, one.to_string())));
+    });
+    let found = lock(&found);
+    let first: Vec<_> = found.iter().take(10).map(|(seed, one)| format!("--seed {seed}: {one}")).collect();
+    assert!(
+        found.is_empty(),
+        "{} contradictions; `cargo xtask simulate` shows each:\n{}",
+        found.len(),
+        first.join("\n")
+    );
+    let missing: Vec<_> = FEATURES.split_whitespace().filter(|it| !lock(&seen).contains(*it)).collect();
+    assert!(missing.is_empty(), "no seed has {missing:?}");
+}
+
+#[test]
+fn a_seed_repeats_its_run() {
+    for seed in 0..10 {
+        let [one, other] = [seed; 2].map(|seed| simulate(Case::draw(seed)));
+        let record = |run: &Run| -> Vec<_> {
+            run.events.iter().map(|it| (it.boot_ns, it.observation.clone())).collect()
+        };
+        assert_eq!(record(&one), record(&other));
+        assert_eq!(one.to_string(), other.to_string());
+    }
+}

@@ -23,6 +23,8 @@ use crate::{
 const TIMEOUT: Ms = 1000;
 /// The pause after a failure.
 const BACK_OFF: Ms = 200;
+/// The result of a write that is in flight when its client ends.
+const UNFINISHED: (WriteOutcome, &str) = (WriteOutcome::Unknown, "the run ended first");
 /// The table of all clients. For a system that commands describe, it is the number of the run.
 pub(crate) const TABLE: &str = "424242";
 pub(crate) const DATABASE: &str = "postgres";
@@ -138,8 +140,8 @@ impl Client {
             let Some(attempt) = &mut self.sessions[session].1 else { continue };
             if !(is_stalled || is_slow || is_held) {
                 self.go_on(session, cluster, out);
-            } else if attempt.id % 2 == 0 {
-                // After such a delay, either the answer or the timeout comes first.
+            } else if is_stalled || attempt.id % 2 == 0 {
+                // A stall causes no timeout. Every other write of a slow client times out.
                 attempt.deadline = now + TIMEOUT;
             }
         }
@@ -197,7 +199,9 @@ impl Client {
         }
         if let Some(node) = self.beside.filter(|_| self.system != System::Patroni) {
             let role = role(node, &cluster.state, out);
-            self.report_writable(&role, outcome, begin, out);
+            if result != Err(UNFINISHED) {
+                self.report_writable(&role, outcome, begin, out);
+            }
             if matches!(role, NodeRole::Follower | NodeRole::Down(_)) {
                 // A follower that refuses a write does what it should.
                 if result.is_err() {
@@ -230,7 +234,8 @@ impl Client {
             _ => Writable::No,
         };
         if self.writable.replace(state.clone()).as_ref() != Some(&state) {
-            out.send(self.host(), event(before.unwrap_or(out.now), self.beside, Source::Client, state));
+            let first_seen = if matches!(state, Writable::Unknown(_)) { begin } else { out.now };
+            out.send(self.host(), event(before.unwrap_or(first_seen), self.beside, Source::Client, state));
         }
     }
 
@@ -278,7 +283,7 @@ impl Client {
         }
         self.report_slowness(out);
         for session in 0..self.sessions.len() {
-            self.finish(session, Err((WriteOutcome::Unknown, "the run ended first")), cluster, out);
+            self.finish(session, Err(UNFINISHED), cluster, out);
         }
     }
 }

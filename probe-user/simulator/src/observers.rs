@@ -14,11 +14,11 @@ use crate::{
     clients::Clients,
     cluster::Cluster,
     outbox::{Outbox, event},
-    time::Ms,
+    time::{Ms, instant},
     truth::State,
 };
 
-pub(crate) const NO_ANSWER: &str = "no answer in time";
+const NO_ANSWER: &str = "no answer in time";
 
 pub(crate) struct Observers {
     system: System,
@@ -93,7 +93,7 @@ impl Observers {
                 continue;
             }
             if let Some(since) = self.hosts[host].stalled_since.take() {
-                let (of, until) = (watched(host, clients), Some(crate::time::instant(out.now)));
+                let (of, until) = (watched(host, clients), Some(instant(out.now)));
                 let gap = Gap { of, cause: GapCause::Stall, why: "the machine stalled".to_owned(), until };
                 out.send(host, event(since, None, Source::Agent, gap));
             }

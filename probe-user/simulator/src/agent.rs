@@ -23,7 +23,7 @@ use netsplit_model::{
 };
 
 use crate::{
-    OBSERVER,
+    Fault, OBSERVER,
     case::NODES,
     clients::TABLE,
     time::{Ms, instant, milliseconds},
@@ -119,6 +119,8 @@ fn commit(world: &mut World, id: CutId, request: &CutRequest) -> Cut {
     world.begin_fault();
     world.cluster.isolate(node, true, world.out.now);
     let deadline = instant(world.now()) + request.lease;
+    let has_for = world.case.script.faults.iter().any(|it| matches!(it, Fault::Cut { lease: Some(_), .. }));
+    world.truth.cut_due = has_for.then(|| world.now() + milliseconds(request.lease));
     let rule = |rule: &PlannedRule| RuleStatus {
         counter: 0,
         rule: rule.clone(),
@@ -163,6 +165,7 @@ fn hit(world: &mut World) {
 }
 
 fn revert(world: &mut World) -> Result<Answer, Refused> {
+    world.truth.cut_due = world.truth.cut_due.into_iter().chain([world.now()]).min();
     if let Some((node, _)) = world.cut {
         reach(world, node);
     }
@@ -180,7 +183,7 @@ fn act(world: &mut World, action: &ActionRequest) -> ActionOutcome {
         world.truth.started = Some(world.now());
     }
     reach(world, node);
-    world.cluster.stop(node, stops, world.out.now);
+    world.stop(node, stops);
     ActionOutcome { said: "done".to_owned(), request: None }
 }
 
@@ -189,9 +192,8 @@ fn put_back(world: &mut World) -> PutBack {
     let stopped = (0..OBSERVER).find(|node| world.cluster.is_stopped(*node));
     if let Some(node) = stopped {
         reach(world, node);
-        world.cluster.stop(node, false, world.out.now);
+        world.stop(node, false);
     }
-    world.truth.put_back = Some(world.now());
     let done = stopped.map(|node| format!("started the server on {}", NODES[node]));
     PutBack { done: done.into_iter().collect(), ..PutBack::default() }
 }

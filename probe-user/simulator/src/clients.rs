@@ -63,7 +63,8 @@ impl Clients {
         let beside = plan.name.strip_prefix(BESIDE).and_then(|node| NODES.iter().position(|it| *it == node));
         if plan.does == Does::Write {
             let (client, database, table) = (plan.name.clone(), DATABASE.to_owned(), TABLE.to_owned());
-            let ready = ClientReady { client, database, table, made: false, cluster: None };
+            let made = system == System::Patroni && plan.name == APP;
+            let ready = ClientReady { client, database, table, made, cluster: None };
             out.tell(beside.unwrap_or(OBSERVER), None, Source::Client, ready);
         }
         self.0.push(Client {

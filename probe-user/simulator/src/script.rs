@@ -119,7 +119,6 @@ impl Script {
             Recovery::Within(limit) => format!("recovery = '{limit}s'\n"),
             Recovery::Any => "recovery = 'any'\n".to_owned(),
         };
-        let recovery = &recovery[..0]; // OLD
         format!(
             "title = 'A simulation'\nstep = [\n{}]\nexpect = [\n{}]\n[accept]\nbecause = 'it is drawn'\n\
              outage = {}\nlost_writes = {}\nsplit_brain = {}\n{recovery}",

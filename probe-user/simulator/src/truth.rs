@@ -61,12 +61,12 @@ pub struct Truth {
     pub(crate) was_ready: bool,
     pub(crate) first_hit: Option<Ms>,
     pub(crate) cut_ended: Option<Ms>,
-    /// Whether the cut ended before its revert and before its `for`.
-    pub(crate) cut_ended_early: bool,
+    /// When it was meant to end: the runner asked for its revert, or its `for` was over.
+    pub(crate) cut_due: Option<Ms>,
     /// When a step asked for the start of a server.
     pub(crate) started: Option<Ms>,
-    /// When the runner had put everything back.
-    pub(crate) put_back: Option<Ms>,
+    /// When the last cut or stop ended.
+    pub(crate) restored: Option<Ms>,
     /// When the clients ended.
     pub(crate) clients_ended: Ms,
     /// When the observers ended.
@@ -137,8 +137,9 @@ impl Truth {
         self.first(START, |state| state.leader != Some(0))
     }
 
-    pub fn cut_ended_early(&self) -> bool {
-        self.cut_ended_early
+    /// Returns how much too early the cut ended, in milliseconds.
+    pub fn cut_short_by(&self) -> Ms {
+        self.cut_due.zip(self.cut_ended).map_or(0, |(due, ended)| due.saturating_sub(ended))
     }
 
     /// Returns the disturbances that began before the run ended.
@@ -160,12 +161,12 @@ impl Truth {
 /// Prints a line for each change.
 impl fmt::Display for Truth {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let early = if self.cut_ended_early { "the cut ends early" } else { "the cut ends" };
+        let early = if self.cut_short_by() > 0 { "the cut ends early" } else { "the cut ends" };
         let marks = [
             (self.first_fault, "the first fault begins"),
             (self.cut_ended, early),
             (self.started, "a step starts the server"),
-            (self.put_back, "all is put back"),
+            (self.restored, "the last fault ends"),
             (Some(self.clients_ended), "the clients end"),
             (Some(self.ended), "the observers end"),
         ];

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use netsplit_model::{
     clients::ClientPlan,
     cut::CutStatus,
-    events::{Reverted, Rows, RowsFound, RowsKept, Source},
+    events::{Reverted, Rows, RowsFound, RowsKept, Source, TableRemoved},
 };
 
 use crate::{
-    Case, Fault, Hindrance, OBSERVER, System, Truth,
-    clients::{Clients, DATABASE},
+    Case, Hindrance, OBSERVER, System, Truth,
+    clients::{Clients, DATABASE, TABLE},
     cluster::Cluster,
     observers::Observers,
     outbox::{Outbox, event},
@@ -106,14 +106,16 @@ impl World {
         }
     }
 
+    pub(crate) fn stop(&mut self, node: usize, is_stopped: bool) {
+        self.cluster.stop(node, is_stopped, self.out.now);
+        self.truth.restored = Some(self.now());
+    }
+
     /// Ends the cut for one of the reasons of [`Reverted`]. Returns its last status.
     pub(crate) fn end_cut(&mut self, why: &str) -> Option<CutStatus> {
         let ((node, status), now) = (self.cut.take()?, self.now());
-        let has_for =
-            self.case.script.faults.iter().any(|it| matches!(it, Fault::Cut { lease: Some(_), .. }));
         self.cluster.isolate(node, false, now);
-        self.truth.cut_ended = Some(now);
-        self.truth.cut_ended_early = why == Reverted::AGENT_GONE || why == Reverted::LEASE && !has_for;
+        (self.truth.cut_ended, self.truth.restored) = (Some(now), Some(now));
         let reverted =
             event(now, Some(node), Source::Cut, Reverted { why: why.to_owned(), ..Reverted::of(&status) });
         if why == Reverted::AGENT_GONE {
@@ -177,6 +179,8 @@ impl World {
             Source::Client,
             RowsKept { database: DATABASE.to_owned(), rows },
         );
+let removed = TableRemoved { database: DATABASE.to_owned(), table: TABLE.to_owned() };
+self.out.tell(OBSERVER, None, Source::Client, removed);
     }
 
     /// Lets the cluster come to rest after the run, and returns the truth.

@@ -4,7 +4,6 @@ use netsplit_judge::record::{Transition, TransitionKind};
 
 use super::{Fact, Oracle, is_stop};
 use crate::{
-    Hindrance,
     case::NODES,
     time::{Ms, START, Span, seconds},
     truth::{NodeState, State},
@@ -15,7 +14,9 @@ impl Oracle<'_> {
         for transition in &self.result.transitions {
             let Some(moments) = self.moments_of(transition) else { continue };
             let at = transition.at.ns / 1_000_000;
-            if !moments.iter().any(|moment| self.may_look_like(*moment, at)) {
+            // A change that was seen after a gap says since when it can have happened.
+            let earliest = seconds(self.truth.zero()) + transition.earliest_s.unwrap_or(transition.at_s);
+            if !moments.iter().any(|moment| earliest <= seconds(moment + self.slack) && *moment <= at + self.slack) {
                 let Transition { subject, what, to, .. } = transition;
                 let said = format!(
                     "{subject}: {what:?} {} at {}",
@@ -67,18 +68,6 @@ impl Oracle<'_> {
     /// Returns the times without writes that may count as outages.
     fn stops(&self) -> impl Iterator<Item = Span> {
         self.truth.outages().into_iter().filter(|outage| is_stop(outage.length()) != Fact::False)
-    }
-
-    /// Returns whether a change may be recorded at `seen`. A transition has the time at which netsplit saw it, so a gap may lie between.
-    fn may_look_like(&self, happened: Ms, seen: Ms) -> bool {
-        let gaps =
-            self.truth.schedule.0.iter().filter(|(hindrance, _)| !matches!(hindrance, Hindrance::Late(_)));
-        let mut gaps: Vec<_> = gaps.map(|(_, span)| *span).collect();
-        gaps.sort_by_key(|gap| gap.from);
-        let reach = |reached: Ms, gap: &Span| {
-            if gap.widened(self.slack).contains(reached) { reached.max(gap.to) } else { reached }
-        };
-        gaps.iter().fold(happened.min(seen), reach) + self.slack >= happened.max(seen)
     }
 
     fn in_words(&self, moments: &[Ms]) -> String {

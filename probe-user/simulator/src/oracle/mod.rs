@@ -5,6 +5,7 @@
 mod changes;
 mod expectations;
 mod figures;
+mod grounds;
 mod verdict;
 
 use std::fmt;
@@ -71,6 +72,7 @@ pub(crate) fn contradictions(case: &Case, truth: &Truth, result: &RunResult) -> 
     let slack = if is_disturbed { RESOLUTION } else { PACE };
     let mut oracle = Oracle { case, truth, result, is_disturbed, slack, found: Vec::new() };
     oracle.check_verdict();
+    oracle.check_grounds();
     oracle.check_transitions();
     if truth.first_fault.is_some() {
         oracle.check_figures();

@@ -1,20 +1,17 @@
-//! Checks the verdict on the run, and the grounds on which it rests.
+//! Checks the verdict on the run.
 
 use netsplit_judge::verdict::RunVerdict;
 
 use super::{Fact, Oracle};
-use crate::{Recovery, truth::State};
+use crate::Recovery;
 
 /// A cluster whose standbys receive nothing for this long may be refused.
 const ENDLESS: u64 = 30_000;
 
 impl Oracle<'_> {
     pub(super) fn check_verdict(&mut self) {
-        let (truth, result) = (self.truth, self.result);
+        let result = self.result;
         let said = format!("{:?}: {}", result.verdict, result.reason.as_deref().unwrap_or("-"));
-        if truth.first_fault.is_some() && !truth.was_ready {
-            self.object("baseline", "the first fault may begin", "a standby lacked the clients' table");
-        }
         if let Some(why) = self.objection(result.verdict) {
             self.object(format!("verdict {:?}", result.verdict), said, why);
         }
@@ -25,15 +22,15 @@ impl Oracle<'_> {
         let (measures, expectations) = (self.measures(), &self.case.script.expectations);
         let is_expected = expectations.iter().map(|it| self.is_met(*it)).min().unwrap_or(Fact::True);
         let is_in_limits = measures.iter().map(|it| it.is_acceptable).min().unwrap_or(Fact::True);
-        let is_acceptable = is_in_limits.min(self.has_recovered());
+        let is_acceptable = if self.case.script.limits.recovery == Recovery::Any { is_in_limits } else { is_in_limits.min(self.has_recovered()) };
         let is_unready = self.truth.first_fault.is_none() && self.case.behaviour.backlog > ENDLESS;
         let may_be_open = expectations.iter().any(|it| self.may_be_open(*it));
         Some(match verdict {
             RunVerdict::Error if self.is_disturbed || is_unready || may_be_open => return None,
             RunVerdict::Error => "nothing disturbed the run",
-            RunVerdict::Invalid if self.truth.cut_ended_early => return None,
+            RunVerdict::Invalid if self.has_cut_held() != Fact::True => return None,
             RunVerdict::Invalid => "the cut held",
-            _ if self.truth.cut_ended_early => "the cut ended early",
+            _ if self.has_cut_held() == Fact::False => "the cut ended early",
             RunVerdict::Fail if is_expected == Fact::True => "each expectation is met",
             RunVerdict::Fail => return None,
             _ if is_expected == Fact::False => "an expectation is not met",
@@ -47,16 +44,5 @@ impl Oracle<'_> {
             }
             RunVerdict::NotAcceptable | RunVerdict::Pass | RunVerdict::Unknown => return None,
         })
-    }
-
-    /// Returns whether the cluster became healthy in the time that the scenario allows.
-    fn has_recovered(&self) -> Fact {
-        let Some(from) = self.truth.put_back else { return Fact::Close };
-        let healthy = self.truth.first(from, State::is_healthy);
-        match self.case.script.limits.recovery {
-            Recovery::Any => Fact::True,
-            Recovery::Usual => healthy.is_some().into(),
-            Recovery::Within(limit) => self.within(healthy, from, limit),
-        }
     }
 }

@@ -25,7 +25,7 @@ fn features(Run { case, truth, result, .. }: &Run) -> Vec<String> {
         ("broken", case.behaviour.stays_broken && truth.new_leader().is_some()),
         ("backlog", case.behaviour.backlog > 0),
         ("write-in-flight", case.behaviour.write_in_flight),
-        ("cut-ends-early", truth.cut_ended_early()),
+        ("cut-ends-early", truth.cut_short_by() > 0),
         ("undisturbed", !truth.is_disturbed()),
     ];
     let mut all = vec![name(case.system), name(result.verdict)];

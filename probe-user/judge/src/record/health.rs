@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use super::{Coverage, Unseen, View, app, lacks_now, stops};
+use super::{Coverage, Unseen, View, app, lacks_now, stops, writing};
 use netsplit_model::{
     clock::BootInstant,
-    events::{Checkpoint, Event, NodeRole, Reverted, StepMark, Watched},
+    events::{Checkpoint, ClientWrite, Event, GapCause, NodeRole, Reverted, StepMark, Watched, WriteOutcome},
 };
 
 /// A cluster has recovered when it has stayed healthy for this long. It may react to the end of a fault only a moment later.
@@ -51,9 +51,29 @@ pub(crate) fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now:
     if let Some(gap) = gaps().find(|gap| gap.end() >= now && gap.of != Watched::Store) {
         return Health::Unseen(gap.clone());
     }
-    let lacks = lacks_now(ordered, nodes);
+    // A client that does not work shows nothing of the cluster. One that went with its agent is no part of the cluster's health.
+    let is_present = |gap: &&Unseen| gap.cause != GapCause::Connection && gap.end() + SETTLE >= now;
+    let idle = coverage.gaps(&app()).find(is_present).filter(|_| writing(ordered).is_none()).cloned();
+    let lacks = if idle.is_some() {
+        View::after(ordered.iter().copied()).lacks(nodes)
+    } else {
+        lacks_now(ordered, nodes)
+    };
+    let last_write = ordered.iter().rev().find_map(|event| event.after::<ClientWrite>());
+    let is_acknowledged = last_write.is_some_and(|write| write.outcome == WriteOutcome::Acknowledged);
+    // No write has ended since the last step began, and none has failed.
+    if idle.is_none()
+        && !lacks.is_empty()
+        && is_acknowledged
+        && View::after(ordered.iter().copied()).healthy(nodes)
+    {
+        return Health::Unsettled;
+    }
     if !lacks.is_empty() {
         return Health::Lacks(lacks);
+    }
+    if let Some(gap) = idle {
+        return Health::Unseen(gap);
     }
     let (mut view, mut since, mut was_healthy) = (View::default(), from, false);
     for event in ordered.iter().filter(|event| View::holds(event.kind())) {
@@ -79,5 +99,8 @@ pub(crate) fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now:
     if now.since(at) < SETTLE {
         return Health::Unsettled;
     }
-    Health::Since { at, earliest: coverage.earliest(&[&sources[..], &app()].concat(), at).max(from) }
+    // A gap after the last change delays the proof, and not the recovery.
+    let all = [&sources[..], &app()].concat();
+    let earliest = written.into_iter().chain([since]).map(|at| coverage.earliest(&all, at));
+    Health::Since { at, earliest: earliest.fold(from, BootInstant::max) }
 }

@@ -2,7 +2,7 @@
 
 use super::{Coverage, View, app, writing};
 use netsplit_model::{
-    events::{ClientWrite, CommandResult, Event, EventKind, GapCause, NodeRole, PortState},
+    events::{ClientWrite, CommandResult, Event, EventKind, GapCause, Inside, NodeRole, PortState},
     system::SystemKind,
 };
 
@@ -50,7 +50,14 @@ impl View {
     /// Returns whether the node serves as it does in a healthy cluster: it [takes part](Self::takes_part), and leads or replicates.
     pub fn serves(&self, node: &str) -> bool {
         let is_well = match self.kind {
-            SystemKind::Patroni => self.holder().is_some() && self.node_lacks(node, self.holder()).is_empty(),
+            SystemKind::Patroni => self.holder().is_some_and(|leader| {
+                // A leader that was started again has its key before it takes writes.
+                let is_read_only = |inside: &Option<Inside>| !inside.as_ref().is_some_and(Inside::writable);
+                let waits = leader == node
+                    && !self.standby_cluster
+                    && self.inside_now(node).is_some_and(is_read_only);
+                !waits && self.node_lacks(node, Some(leader)).is_empty()
+            }),
             SystemKind::Postgres => {
                 self.lacks_of_role(node).is_empty() && self.lacks_of_server(node).is_empty()
             }

@@ -136,8 +136,8 @@ fn story(run: &RunData<'_>) -> Markup {
         "Times count from " (since) ". "
         (leadership(run))
         @match (metrics.writes_stopped_s, outage, metrics.writes_back_s) {
-            (Some(stopped), Some(outage), _) if has_gap => {
-                (who) " could not write for at least " (figure(format!("{outage:.1} s"), run.line_at(Some(stopped)))) ". "
+            (stopped, Some(outage), _) if has_gap => {
+                (who) " could not write for at least " (figure(format!("{outage:.1} s"), run.line_at(stopped))) ". "
             }
             (None, ..) if has_gap => { (who) " could write as long as netsplit saw it, which was not all the time. " }
             (Some(stopped), Some(outage), Some(_)) => {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     record::{
         Coverage, Metrics, Transition, View, Zero, before, cut_ends, first_action, in_order, member_back,
-        metrics, new_leader, setup, touched, transitions, zero,
+        metrics, new_leader, setup, sources_of_lead, touched, transitions, zero,
     },
     scenario::{Expression, Scope},
 };
@@ -80,8 +80,14 @@ impl<'run> Evidence<'run> {
         let Metrics { detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s, .. } =
             &mut metrics;
         for at_s in [detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s] {
-            let change = transitions.iter().find(|change| Some(change.at_s) == *at_s);
-            at_s.take_if(|_| change.is_some_and(|change| change.earliest_s.is_some()));
+            at_s.take_if(|at_s| was_seen_late(&transitions, *at_s));
+        }
+        // A successor shows only that the old leader, which was not seen, has lost the lead by now.
+        let lost = transitions.iter().find(|it| Some(it.at_s) == metrics.leader_lost_s);
+        if lost.is_some_and(|it| {
+            coverage.late_since(&sources_of_lead(last.kind, leader.as_slice()), it.at).is_some()
+        }) {
+            metrics.leader_lost_s = None;
         }
         if member_back(&ordered)
             .is_some_and(|(_, at)| coverage.late_since(&member_sources(&ordered), at).is_some())
@@ -116,6 +122,16 @@ impl<'run> Evidence<'run> {
             },
             events: ordered,
         }
+    }
+
+    /// Returns the metrics for a result. They lack the times of an outage if a gap hides its beginning or its end.
+    pub(crate) fn exact_metrics(&self) -> Metrics {
+        let mut metrics = self.metrics.clone();
+        let mut times = metrics.writes_stopped_s.into_iter().chain(metrics.writes_back_s);
+        if times.any(|at_s| was_seen_late(&self.transitions, at_s)) {
+            (metrics.writes_stopped_s, metrics.writes_back_s) = (None, None);
+        }
+        metrics
     }
 
     /// Evaluates a time span for this run, from the cluster's timings and the length of the cut.
@@ -190,6 +206,11 @@ impl<'run> Evidence<'run> {
         }
         if was_seen { FirstTime::Never } else { FirstTime::NotSeen }
     }
+}
+
+/// Returns whether a change at this time was seen after a gap. Several changes have the time at which a gap ends.
+fn was_seen_late(transitions: &[Transition], at_s: f64) -> bool {
+    transitions.iter().any(|change| change.at_s.total_cmp(&at_s).is_eq() && change.earliest_s.is_some())
 }
 
 /// Returns what shows whether the nodes serve that had a cut or an action.

@@ -45,6 +45,8 @@ pub(crate) struct Client {
     /// For each session: when its next write is due, and its write in flight.
     sessions: Vec<(Ms, Option<Attempt>)>,
     slow_since: Option<Ms>,
+    /// Whether it makes the longer pause of a follower. That ends when its node leads.
+    is_following: bool,
     writable: Option<Writable>,
     /// The last moment at which its node was certainly writable.
     certain: Option<Ms>,
@@ -77,6 +79,7 @@ impl Clients {
             beside,
             last_id: 0,
             slow_since: None,
+            is_following: false,
             writable: None,
             certain: None,
         });
@@ -125,6 +128,9 @@ impl Client {
             self.slow_since.get_or_insert(now);
         } else {
             self.report_slowness(out);
+        }
+        if self.is_following && self.beside.is_some_and(|node| cluster.state.nodes[node].leads) {
+            (self.sessions[0].0, self.is_following) = (now, false);
         }
         for session in 0..self.sessions.len() {
             match self.sessions[session] {
@@ -208,7 +214,7 @@ impl Client {
                 if result.is_err() {
                     return;
                 }
-                self.sessions[session].0 = out.now + 1000;
+                (self.sessions[session].0, self.is_following) = (out.now + 1000, true);
             }
         }
         let write = ClientWrite { id, outcome, took_ms: out.now - begin, pooled: false, error };

@@ -193,6 +193,9 @@ impl Observers {
         let standbys = standbys.map(|(name, _)| ((*name).to_owned(), streaming())).collect();
         let receiver = if node.streams { WalReceiver::Streaming } else { WalReceiver::NotStreaming };
         host.inside.saw(out, here, Source::Postgres, inside);
+        if !is_seen {
+            return;
+        }
         host.standbys.saw(out, here, Source::Postgres, answers.then_some(standbys));
         host.receiver.saw(out, here, Source::Postgres, answers.then_some(receiver));
     }

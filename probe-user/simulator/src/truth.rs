@@ -67,6 +67,8 @@ pub struct Truth {
     pub(crate) started: Option<Ms>,
     /// When the last cut or stop ended.
     pub(crate) restored: Option<Ms>,
+    /// When the runner asked for the end of the clients.
+    pub(crate) end_asked: Option<Ms>,
     /// When the clients ended.
     pub(crate) clients_ended: Ms,
     /// When the observers ended.

@@ -134,6 +134,7 @@ impl World {
     }
 
     pub(crate) fn end_clients(&mut self) {
+        self.truth.end_asked.get_or_insert(self.out.now);
         self.reach_all();
         if !std::mem::take(&mut self.clients_work) {
             return;
@@ -179,8 +180,8 @@ impl World {
             Source::Client,
             RowsKept { database: DATABASE.to_owned(), rows },
         );
-let removed = TableRemoved { database: DATABASE.to_owned(), table: TABLE.to_owned() };
-self.out.tell(OBSERVER, None, Source::Client, removed);
+        let removed = TableRemoved { database: DATABASE.to_owned(), table: TABLE.to_owned() };
+        self.out.tell(OBSERVER, None, Source::Client, removed);
     }
 
     /// Lets the cluster come to rest after the run, and returns the truth.

@@ -1,11 +1,13 @@
 //! Checks that each transition and each metric names something that happened, and when it did.
 
 use netsplit_judge::record::{Transition, TransitionKind};
+use netsplit_model::clients::APP;
 
 use super::{Fact, Oracle, is_stop};
 use crate::{
+    Hindrance,
     case::NODES,
-    time::{Ms, START, Span, seconds},
+    time::{Ms, START, Span, instant, seconds},
     truth::{NodeState, State},
 };
 
@@ -16,7 +18,10 @@ impl Oracle<'_> {
             let at = transition.at.ns / 1_000_000;
             // A change that was seen after a gap says since when it can have happened.
             let earliest = seconds(self.truth.zero()) + transition.earliest_s.unwrap_or(transition.at_s);
-            if !moments.iter().any(|moment| earliest <= seconds(moment + self.slack) && *moment <= at + self.slack) {
+            if !moments
+                .iter()
+                .any(|moment| earliest <= seconds(moment + self.slack) && *moment <= at + self.slack)
+            {
                 let Transition { subject, what, to, .. } = transition;
                 let said = format!(
                     "{subject}: {what:?} {} at {}",
@@ -32,7 +37,7 @@ impl Oracle<'_> {
     fn moments_of(&self, transition: &Transition) -> Option<Vec<Ms>> {
         let place = |name: &str| NODES.iter().position(|node| *node == name);
         let to = transition.to.as_deref().unwrap_or_default();
-        let begins = |holds: &dyn Fn(&State) -> bool| {
+        let begins = |holds: &dyn Fn(&State) -> bool| -> Vec<Ms> {
             self.truth.spans(holds).into_iter().map(|span| span.from).filter(|from| *from > START).collect()
         };
         let of_node = |holds: &dyn Fn(NodeState) -> bool| {
@@ -40,7 +45,11 @@ impl Oracle<'_> {
         };
         Some(match transition.what {
             TransitionKind::CutReverted => self.truth.cut_ended.into_iter().collect(),
-            TransitionKind::LeaderLost => begins(&|state| state.leader.is_none()),
+            TransitionKind::LeaderLost => {
+                // If the old leader gives up in the step in which the new one begins, either can be seen first.
+                let gave_up = self.truth.leader_lost().filter(|at| !self.truth.at(*at).nodes[0].leads);
+                [begins(&|state| state.leader.is_none()), Vec::from_iter(gave_up)].concat()
+            }
             TransitionKind::LeaderElected | TransitionKind::LeaderMoved => {
                 begins(&|state| state.leader == place(to))
             }
@@ -57,6 +66,9 @@ impl Oracle<'_> {
             TransitionKind::StreamingBegins => of_node(&|node| node.streams),
             TransitionKind::StreamingEnds => of_node(&|node| !node.streams),
             TransitionKind::TimelineGrew => of_node(&|node| node.leads && node.timeline > 1),
+            TransitionKind::WritesStopped | TransitionKind::WritesBack if self.is_slow_start(transition) => {
+                return None;
+            }
             TransitionKind::WritesStopped => self.stops().map(|outage| outage.from).collect(),
             TransitionKind::WritesBack => self.stops().map(|outage| outage.to).collect(),
             TransitionKind::TwoPrimariesBegin => begins(&State::is_split),
@@ -68,6 +80,13 @@ impl Oracle<'_> {
     /// Returns the times without writes that may count as outages.
     fn stops(&self) -> impl Iterator<Item = Span> {
         self.truth.outages().into_iter().filter(|outage| is_stop(outage.length()) != Fact::False)
+    }
+
+    /// Returns whether this is about a time before the first fault in which `app` was slow without a report. It really had no
+    /// acknowledgement then.
+    fn is_slow_start(&self, transition: &Transition) -> bool {
+        let is_early = self.truth.first_fault.is_none_or(|fault| transition.at < instant(fault));
+        is_early && self.truth.hindrances().any(|it| it == Hindrance::SlowUnmarked(APP))
     }
 
     fn in_words(&self, moments: &[Ms]) -> String {

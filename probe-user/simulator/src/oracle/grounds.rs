@@ -33,7 +33,9 @@ impl Oracle<'_> {
         for (name, ground, fact, may_be_open) in all {
             let said = format!("{:?}: {}", ground.holds, ground.said);
             match (ground.holds, fact) {
-                (Accepted::Yes, Fact::False) => self.object(format!("ground {name}"), said, "it does not hold"),
+                (Accepted::Yes, Fact::False) => {
+                    self.object(format!("ground {name}"), said, "it does not hold")
+                }
                 (Accepted::No, Fact::True) => self.object(format!("ground {name}"), said, "it holds"),
                 (Accepted::Unknown, Fact::True | Fact::False) if !self.is_disturbed && !may_be_open => {
                     self.object(format!("vague ground {name}"), said, "nothing disturbed the run");
@@ -44,7 +46,9 @@ impl Oracle<'_> {
         if let Some((said, restored)) = grounds.healthy_after_s.zip(truth.restored) {
             let after = self.healthy_since().map(|since| seconds(since.saturating_sub(restored)));
             // A shorter pause of writes is no outage, and so does not delay the recovery.
-            if after.is_none_or(|after| (after - said).abs() > seconds(self.slack.max(self.pause_at_revert()))) {
+            if after
+                .is_none_or(|after| (after - said).abs() > seconds(self.slack.max(self.pause_at_revert())))
+            {
                 self.object("healthy_after_s", said.to_string(), format!("the truth is {after:?}"));
             }
         }
@@ -54,9 +58,9 @@ impl Oracle<'_> {
         self.at_most(self.truth.cut_short_by(), 0)
     }
 
-    /// Returns whether nothing was hidden from the first fault to the end of the clients.
+    /// Returns whether nothing was hidden from the first fault until the runner ended the clients.
     fn was_all_seen(&self) -> Fact {
-        let watched = Span { from: self.truth.zero(), to: self.truth.clients_ended };
+        let watched = Span { from: self.truth.zero(), to: self.truth.end_asked.unwrap_or_default() };
         let hidden = self.truth.schedule.0.iter().map(|(hindrance, span)| match hindrance {
             Hindrance::Late(_) | Hindrance::SlowUnmarked(_) => 0,
             // A write in flight goes on, and only a longer silence shows.
@@ -74,12 +78,22 @@ impl Oracle<'_> {
 
     /// Returns since when the cluster was healthy, if it was so when the run ended.
     fn healthy_since(&self) -> Option<u64> {
-        self.truth.spans(State::is_healthy).last().filter(|span| span.to == self.truth.ended).map(|span| span.from)
+        self.truth
+            .spans(State::is_healthy)
+            .last()
+            .filter(|span| span.to == self.truth.ended)
+            .map(|span| span.from)
     }
 
     /// Returns whether the cluster became healthy in the time that the scenario allows.
     pub(super) fn has_recovered(&self) -> Fact {
         let Some(restored) = self.truth.restored else { return Fact::Close };
+        // The store is a part of the cluster. Nobody can tell whether it is down, or only does not answer the observer.
+        if self.truth.schedule.0.iter().any(|(it, span)| {
+            *it == Hindrance::StoreUnseen && span.to > restored && span.from < self.truth.ended
+        }) {
+            return self.healthy_since().map_or(Fact::False, |_| Fact::Close);
+        }
         match self.case.script.limits.recovery {
             Recovery::Any | Recovery::Usual => self.healthy_since().is_some().into(),
             Recovery::Within(limit) => self.within(self.healthy_since(), restored, limit),

@@ -22,7 +22,11 @@ impl Oracle<'_> {
         let (measures, expectations) = (self.measures(), &self.case.script.expectations);
         let is_expected = expectations.iter().map(|it| self.is_met(*it)).min().unwrap_or(Fact::True);
         let is_in_limits = measures.iter().map(|it| it.is_acceptable).min().unwrap_or(Fact::True);
-        let is_acceptable = if self.case.script.limits.recovery == Recovery::Any { is_in_limits } else { is_in_limits.min(self.has_recovered()) };
+        let is_acceptable = if self.case.script.limits.recovery == Recovery::Any {
+            is_in_limits
+        } else {
+            is_in_limits.min(self.has_recovered())
+        };
         let is_unready = self.truth.first_fault.is_none() && self.case.behaviour.backlog > ENDLESS;
         let may_be_open = expectations.iter().any(|it| self.may_be_open(*it));
         Some(match verdict {

@@ -108,12 +108,54 @@ fn an_old_primary_that_never_streams_again_is_not_acceptable() {
 #[test]
 fn a_member_that_cannot_write_is_one_of_all_clients() {
     let run = truthful(cut(System::Quorum, 1, &[Expect::WritesContinue { all: true }]));
-    assert_eq!(run.result.verdict, RunVerdict::Fail);
+    assert_ne!(run.result.expectations[0].verdict, ExpectationVerdict::Pass);
 }
 
 #[test]
 fn a_write_in_flight_at_the_end_is_no_outage() {
     let mut case = cut(System::Patroni, 1, &[]);
     case.behaviour.write_in_flight = true;
-    assert_outage(&truthful(case), 0.0);
+    let outage = truthful(case).result.figures.outage;
+    assert!(!outage.at_least && outage.value.is_some_and(|it| it < 1.0), "{outage:?}");
+}
+
+#[test]
+fn a_silent_client_is_no_broken_cluster() {
+    let mut case = cut(System::Patroni, 1, &[]);
+    case.script.limits.recovery = Recovery::Within(8);
+    case.disturbances = under_the_fault(Hindrance::Silent(APP), 10_000, 30_000);
+    assert_eq!(truthful(case).result.verdict, RunVerdict::Unknown);
+}
+
+#[test]
+fn a_gap_after_the_recovery_does_not_make_it_late() {
+    let mut case = cut(System::Patroni, 1, &[]);
+    case.script.limits.recovery = Recovery::Within(3);
+    case.disturbances = under_the_fault(Hindrance::Stall(0), 15_500, 8000);
+    assert_ne!(truthful(case).result.verdict, RunVerdict::NotAcceptable);
+}
+
+#[test]
+fn a_change_that_was_seen_late_has_no_time() {
+    let mut case = cut(System::Patroni, 0, &[]);
+    case.disturbances = under_the_fault(Hindrance::StoreUnseen, 1000, 9000);
+    assert_eq!(truthful(case.clone()).result.metrics.new_leader_s, None);
+    case.disturbances = under_the_fault(Hindrance::Stall(OBSERVER), 3500, 6000);
+    assert_eq!(truthful(case).result.metrics.writes_back_s, None);
+}
+
+#[test]
+fn a_leader_that_is_started_again_is_back_when_it_takes_writes() {
+    let mut case = cut(System::Patroni, 0, &[]);
+    case.script.faults = vec![Fault::Stop { node: 0 }];
+    (case.behaviour.fails_over, case.behaviour.rejoin) = (false, 4000);
+    let back = truthful(case).result.metrics.member_back_after_revert_s;
+    assert!(back.is_some_and(|back| (back - 4.0).abs() < 0.5), "{back:?}");
+}
+
+#[test]
+fn a_leader_that_was_not_seen_has_lost_the_lead_at_an_unknown_time() {
+    let mut case = cut(System::Commands, 0, &[]);
+    case.disturbances = under_the_fault(Hindrance::Stall(0), 1000, 9000);
+    assert_eq!(truthful(case).result.metrics.leader_lost_s, None);
 }

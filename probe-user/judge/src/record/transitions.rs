@@ -28,7 +28,8 @@ use std::{
 };
 
 use super::{
-    AddressHolders, Coverage, MarkedTwice, Outage, PrimaryMark, Transition, TransitionKind, View, app,
+    AddressHolders, Coverage, MarkedTwice, Outage, PrimaryMark, Transition, TransitionKind, Unseen, View,
+    app,
     primaries::Holders,
     watched_by,
     writes::Pace,
@@ -38,8 +39,8 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::PatroniSetup,
     events::{
-        Applied, Event, EventKind, InsideState, NodeRole, Reverted, Watched, Writable, closed_in_words,
-        within_in_words,
+        Applied, Event, EventKind, GapCause, InsideState, NodeRole, Reverted, Watched, Writable,
+        closed_in_words, within_in_words,
     },
     policy::rule_in_words,
     system::SystemKind,
@@ -54,13 +55,14 @@ pub fn transitions(events: &[Event]) -> Vec<Transition> {
     for event in in_order(events) {
         follower.take(event);
     }
+    follower.date_after_stalls();
     follower.transitions.sort_by_key(|transition| transition.at);
     follower.transitions
 }
 
 /// A search for transitions, event by event. It forgets the transitions that it has returned, so it can run for hours.
 ///
-/// All events together give the same result as [`transitions`]. Events must come nearly in order. A transition that was
+/// Without stalls, all events together give the same result as [`transitions`]. Events must come nearly in order. A transition that was
 /// returned no longer counts its repetitions.
 #[derive(Clone, Debug, Default)]
 pub struct Follower {
@@ -168,6 +170,29 @@ impl Follower {
         let earliest_s = late.filter(|_| what != TransitionKind::KubernetesKnown).map(seconds);
         self.transitions
             .push(Transition { earliest_s, ..Transition::new(at, seconds(at), subject, what, from, to) });
+    }
+
+    /// Moves each end of a node's writes to the end of a stall that follows it at once. A client dates that end at its last
+    /// acknowledged write, so the node can have taken writes during the stall.
+    fn date_after_stalls(&mut self) {
+        let ends = self.transitions.iter().filter(|it| it.what == TransitionKind::NodeNotWritable);
+        let stalled = ends.filter_map(|end| {
+            let source = [Watched::Writable(end.subject.clone())];
+            let is_next = |gap: &&Unseen| gap.cause == GapCause::Stall && gap.overlaps(end.at, end.at + FLAP);
+            Some((end.at, self.coverage.gaps(&source).filter(is_next).filter_map(|gap| gap.until).max()?))
+        });
+        let stalled: BTreeMap<_, _> = stalled.collect();
+        for end in &mut self.transitions {
+            if matches!(end.what, TransitionKind::NodeNotWritable | TransitionKind::TwoPrimariesEnd)
+                && let Some(&until) = stalled.get(&end.at)
+            {
+                end.earliest_s.get_or_insert(end.at_s);
+                (end.at, end.at_s) = (until, milliseconds(until.seconds_after(self.zero)));
+                if let Some(lasted) = end.to.as_mut().filter(|lasted| !lasted.starts_with("at least")) {
+                    lasted.insert_str(0, "at least ");
+                }
+            }
+        }
     }
 
     fn cut(&mut self, event: &Event) {

@@ -1,6 +1,6 @@
 //! Runs in which a judge without its four grounds says something false.
 
-use netsplit_judge::{scenario::ExpectationVerdict, verdict::RunVerdict};
+use netsplit_judge::{record::TransitionKind, scenario::ExpectationVerdict, verdict::RunVerdict};
 use netsplit_model::clients::APP;
 use netsplit_simulator::{
     Behaviour, Case, Disturbance, Ending, Expect, Fault, Hindrance, Limits, OBSERVER, Recovery, Run, Script,
@@ -158,4 +158,14 @@ fn a_leader_that_was_not_seen_has_lost_the_lead_at_an_unknown_time() {
     let mut case = cut(System::Commands, 0, &[]);
     case.disturbances = under_the_fault(Hindrance::Stall(0), 1000, 9000);
     assert_eq!(truthful(case).result.metrics.leader_lost_s, None);
+}
+
+#[test]
+fn a_split_brain_does_not_end_because_a_machine_stalls() {
+    let mut case = cut(System::Commands, 0, &[]);
+    case.behaviour.demotion = 11_000;
+    case.disturbances = under_the_fault(Hindrance::Stall(0), 7000, 4500);
+    let run = truthful(case);
+    let end = run.result.transitions.iter().find(|it| it.what == TransitionKind::TwoPrimariesEnd);
+    assert!(end.is_some_and(|end| end.at_s > 11.0 && end.earliest_s.is_some()), "{end:?}");
 }

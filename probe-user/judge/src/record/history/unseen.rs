@@ -49,8 +49,11 @@ impl Node<'_> {
         if gap.why == CONTAINER_STARTS {
             return self.at(until) == Some(Look::NoPrimary);
         }
+        // A client dates the end of its node's writes at the last acknowledged one, which can be a moment before a stall.
+        let before = if gap.cause == GapCause::Stall { 1_000_000_000 } else { 0 };
+        let from = BootInstant { ns: gap.since.ns.saturating_sub(before) };
         until.since(gap.since) <= NO_ROUND_TRIP
-            && !self.was_seen_writable(gap.since, until + Duration::from_secs(1))
+            && !self.was_seen_writable(from, until + Duration::from_secs(1))
     }
 
     fn was_seen_writable(&self, from: BootInstant, to: BootInstant) -> bool {

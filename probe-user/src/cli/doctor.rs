@@ -22,8 +22,8 @@ use netsplit_model::{
     cut::{BackendChoice, PlannedHooks},
     events::NodeRole,
     policy::{Direction, NodePlan, PlannedRule},
-    system::SystemKind,
     secrets::KNOWN,
+    system::SystemKind,
 };
 use netsplit_report::table::ruled;
 

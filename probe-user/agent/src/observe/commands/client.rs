@@ -61,6 +61,8 @@ pub(in crate::observe) struct CommandClient {
     /// For a client beside a node: the roles that this host sees.
     roles: Option<SharedRoles>,
     writable: Writability,
+    /// Whether its node has acknowledged a write while it followed.
+    writes_to_follower: bool,
     own_trouble: OwnTrouble,
     reporter: Reporter,
 }
@@ -101,6 +103,7 @@ impl CommandClient {
             last_row: restarts * ROWS_OF_AN_AGENT,
             roles: only.is_some().then(|| Arc::clone(roles)),
             writable: Writability::default(),
+            writes_to_follower: false,
             own_trouble: OwnTrouble::new(reporter, &plan.name),
             reporter: reporter.clone(),
         })
@@ -163,8 +166,9 @@ impl CommandClient {
         let (end, role) = (BootInstant::now(), self.role());
         let is_acknowledged = outcome == WriteOutcome::Acknowledged;
         let follows = matches!(role, Some(NodeRole::Follower | NodeRole::Down(_)));
-        // A follower that refuses a write does what it should.
-        let counts = !follows || is_acknowledged;
+        // A follower that refuses a write does what it should, unless it has taken writes as a follower before.
+        self.writes_to_follower |= is_acknowledged && role == Some(NodeRole::Follower);
+        let counts = !follows || is_acknowledged || self.writes_to_follower;
         let own_trouble = if counts {
             attempt.end(&mut self.own_trouble)
         } else {

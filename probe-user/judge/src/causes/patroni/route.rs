@@ -87,7 +87,10 @@ pub(super) fn no_connect_timeout(run: &Run<'_>) -> Option<Cause> {
     let route = &client.plan.as_ref()?.route;
     let is_list =
         route.split_whitespace().any(|it| (it.starts_with("host") || it.contains("://")) && it.contains(','));
-    if !is_list || route.contains("connect_timeout") {
+    // To libpq, 0 is no limit.
+    let has_limit =
+        route.split([' ', '?', '&']).any(|it| it.starts_with("connect_timeout") && it != "connect_timeout=0");
+    if !is_list || has_limit {
         return None;
     }
     let (silent, _) = run.all::<PortState>().find(|(event, state)| {

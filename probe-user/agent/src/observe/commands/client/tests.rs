@@ -64,3 +64,28 @@ async fn a_write_in_flight_at_the_end_is_unknown_and_says_nothing_about_its_node
     assert_eq!(find::<NamedWrite>(&events).unwrap().write.outcome, WriteOutcome::Unknown);
     assert_eq!(find::<Writable>(&events), None);
 }
+
+#[tokio::test]
+async fn a_follower_that_has_taken_a_write_has_its_failures_recorded() {
+    use WriteOutcome::{Acknowledged, Failed};
+    // Each command ends with the exit code for its row.
+    for (codes, recorded) in [("0 1", &[Acknowledged, Failed][..]), ("1 1", &[])] {
+        let folder = tempfile::tempdir().unwrap();
+        let seen = folder.path().join("seen");
+        let write = format!("set -- {codes}; [ -e {0} ] && shift; touch {0}; exit $1", seen.display());
+        let (reporter, events) = fakes::reporter();
+        let cluster = fakes::system(&format!("role = 'true'\nwrite = '{write}'\ntimeout = '1m'"));
+        let orders = cluster.clients_of_run(&Roles::default()).unwrap();
+        let order = orders.iter().find(|order| order.plan.name == "beside-a").unwrap();
+        let roles = SharedRoles::default();
+        lock(&roles).insert("a".to_owned(), NodeRole::Follower);
+        let mut client =
+            CommandClient::new(order, (RunNumber::random(), 0), &reporter, &cluster, &roles).unwrap();
+        let stopper = Sender::new(None);
+        for _ in 0..2 {
+            client.write_next(&StopSignal(stopper.subscribe())).await;
+        }
+        let outcomes = events.try_iter().filter_map(|event| Some(event.after::<NamedWrite>()?.write.outcome));
+        assert_eq!(outcomes.collect::<Vec<_>>(), recorded, "{codes}");
+    }
+}

@@ -25,7 +25,8 @@ use crate::{
     scenario::poller::{every, then_over},
 };
 
-const PACE: Duration = Duration::from_millis(200);
+/// Each write starts several programs, and the cluster needs the processors, too.
+const PACE: Duration = Duration::from_millis(400);
 
 /// How far two clients can disagree about a time span, in seconds. Each waits a second or two for a node that does not answer.
 const TOLERANCE: f64 = 3.0;

@@ -96,7 +96,7 @@ pub fn read<N: DeserializeOwned>(
         (1..).zip(bytes.split(|byte| *byte == b'\n')).filter(|(_, line)| !line.trim_ascii().is_empty());
     let parse = |(number, line): (usize, &[u8])| {
         let warn = |_: &_| {
-            tracing::warn!("line {number} of {} cannot be read, so netsplit skips it", path.display())
+            tracing::warn!("line {number} of {} cannot be read, so netsplit skips it", path.display());
         };
         serde_json::from_slice(line).inspect_err(warn).ok()
     };

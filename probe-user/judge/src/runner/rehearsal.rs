@@ -71,10 +71,10 @@ impl<'r> Rehearsal<'r> {
         match (&step.kind, policy) {
             (StepKind::Apply(apply), Some(policy)) => self.apply(apply, policy)?,
             (StepKind::Act(act), _) => {
-                self.act(act).map_err(|why| Refused::of(RefusalReason::Request, why))?
+                self.act(act).map_err(|why| Refused::of(RefusalReason::Request, why))?;
             }
             (StepKind::Revert(name), _) => {
-                self.cut.retain(|(cut, _)| name.as_ref().is_some_and(|name| name != cut))
+                self.cut.retain(|(cut, _)| name.as_ref().is_some_and(|name| name != cut));
             }
             _ => {}
         }
@@ -96,8 +96,7 @@ impl<'r> Rehearsal<'r> {
         let Self { cluster, cutting, .. } = *self;
         let targets = Targets { cluster: Some(cluster), local: Target::Local };
         let plans: Vec<_> = if let Ok(plan) = resolve(policy, &targets, &self.roles) {
-            let is_certain =
-                policy.roles().into_iter().flat_map(Role::entries).all(|role| self.is_certain(role));
+            let is_certain = policy.roles().flat_map(Role::entries).all(|role| self.is_certain(role));
             if is_certain && step.lease.is_none() {
                 self.cut.extend(plan.nodes.iter().map(|node| (step.name.as_str(), node.node.clone())));
             }

@@ -24,6 +24,7 @@ pub(crate) struct Cluster {
 }
 
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent of each other")]
 struct Node {
     is_stopped: bool,
     is_isolated: bool,

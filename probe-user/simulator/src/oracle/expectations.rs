@@ -22,10 +22,10 @@ impl Oracle<'_> {
             let said = format!("{:?}: {} ({})", judged.verdict, judged.expected, judged.observed);
             match (judged.verdict, self.is_met(*expect)) {
                 (ExpectationVerdict::Pass, Fact::False) => {
-                    self.object(format!("expectation {kind}"), said, "it is not met")
+                    self.object(format!("expectation {kind}"), said, "it is not met");
                 }
                 (ExpectationVerdict::Fail, Fact::True) => {
-                    self.object(format!("expectation {kind}"), said, "it is met")
+                    self.object(format!("expectation {kind}"), said, "it is met");
                 }
                 (ExpectationVerdict::Error, _) if !self.is_disturbed && !self.may_be_open(*expect) => {
                     self.object(format!("vague expectation {kind}"), said, "nothing disturbed the run");

@@ -34,7 +34,7 @@ impl Oracle<'_> {
             let said = format!("{:?}: {}", ground.holds, ground.said);
             match (ground.holds, fact) {
                 (Accepted::Yes, Fact::False) => {
-                    self.object(format!("ground {name}"), said, "it does not hold")
+                    self.object(format!("ground {name}"), said, "it does not hold");
                 }
                 (Accepted::No, Fact::True) => self.object(format!("ground {name}"), said, "it holds"),
                 (Accepted::Unknown, Fact::True | Fact::False) if !self.is_disturbed && !may_be_open => {

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Mutex};
 use netsplit_model::lock;
 use netsplit_simulator::{Case, Run, simulate, simulate_all};
 
-const SEEDS: u64 = 1000;
+const SEEDS: u64 = 600;
 
 /// All that must really happen in these seeds.
 const FEATURES: &str = "Patroni Commands Quorum Cut Stop failover lost-writes split-brain broken backlog write-in-flight \

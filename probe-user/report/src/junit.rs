@@ -64,6 +64,9 @@ pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
             let lines: Vec<String> = left_behind(result).collect();
             non_success(NonSuccessKind::Failure, &lines.join("\n"))
         }
+        RunVerdict::Unknown if result.grounds.fault.holds == Accepted::Unknown => {
+            non_success(NonSuccessKind::Error, result.reason.as_deref().unwrap_or_default())
+        }
         // The failed expectation or figure has its own case.
         RunVerdict::Pass | RunVerdict::Unknown | RunVerdict::NotAcceptable | RunVerdict::Fail => {
             TestCaseStatus::success()
@@ -90,7 +93,7 @@ pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
     }
     if result.grounds.recovery_limit_s.is_some() {
         let said = &result.grounds.recovery.said;
-        let status = match result.grounds.accepted() {
+        let status = match result.grounds.recovery.holds {
             Accepted::No => non_success(NonSuccessKind::Failure, said),
             Accepted::Unknown => non_success(NonSuccessKind::Error, said),
             Accepted::Yes => TestCaseStatus::success(),

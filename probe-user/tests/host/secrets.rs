@@ -63,7 +63,9 @@ fn assert_no_secret(what: &str, text: &str) {
 
 fn assert_no_secret_below(path: &Path) {
     if path.is_dir() {
-        fs::read_dir(path).unwrap().for_each(|entry| assert_no_secret_below(&entry.unwrap().path()));
+        for entry in fs::read_dir(path).unwrap() {
+            assert_no_secret_below(&entry.unwrap().path());
+        }
     } else {
         assert_no_secret(&path.display().to_string(), &fs::read_to_string(path).unwrap());
     }

@@ -6,7 +6,7 @@ use super::{ClientHistory, History, RESOLUTION, View, WRITE_PAUSE, Write, Zero, 
 use netsplit_model::{
     clients::{APP, Counts, Does, Session},
     clock::{BootInstant, in_seconds},
-    events::{ClientReady, ClientWrite, Event, NamedWrite, WalPosition, WriteOutcome},
+    events::{ClientReady, ClientWrite, Environment, Event, NamedWrite, WalPosition, WriteOutcome},
 };
 
 /// A steady session has had this many quick acknowledgements in a row.
@@ -23,11 +23,13 @@ pub(crate) fn lacks_for_a_fault(ordered: &[&Event], nodes: &[&str], now: BootIns
         format!("{node} has not received the clients' table. Check its replication, or leave it out of the inventory")
     }));
     let history = History::of(ordered, Zero { at: now, from: ZeroFrom::Start });
+    let extra =
+        ordered.iter().find_map(|event| event.after()).map(Environment::extra_pause).unwrap_or_default();
     for client in &history.clients {
         let counts =
             client.plan.iter().filter(|plan| plan.counts == Counts::Always && plan.does == Does::Write);
         let Some(why) =
-            counts.flat_map(|plan| &plan.sessions).find_map(|session| unsteady(client, *session, now))
+            counts.flat_map(|plan| &plan.sessions).find_map(|session| unsteady(client, *session, extra, now))
         else {
             continue;
         };
@@ -44,8 +46,8 @@ pub(crate) fn lacks_for_a_fault(ordered: &[&Event], nodes: &[&str], now: BootIns
     lacks
 }
 
-/// Returns why a session is not steady.
-fn unsteady(client: &ClientHistory, session: Session, now: BootInstant) -> Option<String> {
+/// Returns why a session is not steady. With an `extra` pause between its writes, one of them is enough.
+fn unsteady(client: &ClientHistory, session: Session, extra: Duration, now: BootInstant) -> Option<String> {
     if let Some(gap) = client.gaps.iter().find(|gap| gap.is_long() && gap.end() + RESOLUTION > now) {
         return Some(gap.why.clone());
     }
@@ -57,7 +59,7 @@ fn unsteady(client: &ClientHistory, session: Session, now: BootInstant) -> Optio
     let writes: Vec<_> = client.writes_of(session).collect();
     let (before, steady) = writes.split_at(writes.len() - writes.iter().rev().take_while(is_quick).count());
     let last = writes.last().map(|write| now.since(write.end));
-    if last.is_none_or(|idle| idle >= WRITE_PAUSE) {
+    if last.is_none_or(|idle| idle >= WRITE_PAUSE + extra) {
         return Some(last.map_or("no write has ended".to_owned(), |idle| {
             format!("no write has ended for {}", seconds(idle))
         }));
@@ -67,7 +69,8 @@ fn unsteady(client: &ClientHistory, session: Session, now: BootInstant) -> Optio
     if let Some(stop) = stop.filter(|stop| now.since(stop.seen_until) < stop.length().min(LONGEST_PROOF)) {
         return Some(format!("no write was acknowledged for {}", seconds(stop.length())));
     }
-    (steady.len() < IN_A_ROW).then(|| match before.last() {
+    let needed = if extra.is_zero() { IN_A_ROW } else { 1 };
+    (steady.len() < needed).then(|| match before.last() {
         Some(write) if write.outcome == WriteOutcome::Acknowledged => {
             format!("a write took {}", seconds(took(write)))
         }

@@ -22,7 +22,7 @@ pub struct TwoPrimaries {
 
 impl TwoPrimaries {
     /// Returns the part of this time that was seen, if the event ends it. After a gap, a node reports late that it is no longer writable.
-    pub(super) fn as_seen(self, event: &Event, coverage: &Coverage) -> Option<Self> {
+    pub(super) fn seen_part(self, event: &Event, coverage: &Coverage) -> Option<Self> {
         let earliest = coverage.earliest(event.node.clone().map(Watched::Node).as_slice(), event.boot_ns);
         (earliest == event.boot_ns || earliest > self.begin).then_some(Self { seen_until: earliest, ..self })
     }
@@ -36,7 +36,7 @@ impl TwoPrimaries {
 pub fn two_primaries(events: &[&Event]) -> Option<Vec<TwoPrimaries>> {
     let (mut writable, coverage) = (Holders::default(), Coverage::of(events));
     let mut windows: Vec<TwoPrimaries> =
-        events.iter().filter_map(|event| writable.take_role(event)?.as_seen(event, &coverage)).collect();
+        events.iter().filter_map(|event| writable.take_role(event)?.seen_part(event, &coverage)).collect();
     events.iter().find(|event| writable_now(event).is_some())?;
     windows.extend(writable.together.map(|window| TwoPrimaries {
         seen_until: events.last().map_or(window.seen_until, |last| last.boot_ns),

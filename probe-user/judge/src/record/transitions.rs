@@ -250,7 +250,7 @@ impl Follower {
         let known = self.writable.together.as_ref().map(|window| window.begin);
         if let Some(window) = self.writable.take_role(event) {
             let (begin, nodes) = (window.begin, window.nodes.join(" and "));
-            match window.as_seen(event, &self.coverage) {
+            match window.seen_part(event, &self.coverage) {
                 None => self
                     .transitions
                     .retain(|it| it.what != TransitionKind::TwoPrimariesBegin || it.at != begin),

@@ -62,7 +62,7 @@ impl RunResult {
             started: ordered.first().map(|event| event.wall),
             verdict,
             reason,
-            accepted: figures.accepted().max(grounds.accepted()),
+            accepted: grounds.accepted_with(&figures),
             figures,
             grounds,
             clients,
@@ -86,15 +86,16 @@ type Judged = (RunVerdict, Option<String>);
 
 /// Returns the verdict of a run that did what was expected.
 fn acceptance(figures: &Figures, grounds: &Grounds) -> Judged {
-    let accepted = figures.accepted().max(grounds.accepted());
+    let accepted = grounds.accepted_with(figures);
     let verdict = match accepted {
         Accepted::Yes => return (RunVerdict::Pass, None),
         Accepted::Unknown => RunVerdict::Unknown,
         Accepted::No => RunVerdict::NotAcceptable,
     };
     let decided = figures::all_rows(figures).filter(|row| row.figure.accepted == accepted);
-    let recovery = (grounds.accepted() == accepted).then(|| grounds.recovery.said.clone());
-    let reasons: Vec<String> = decided.map(|row| row.reason()).chain(recovery).collect();
+    let others =
+        grounds.counted().filter(|ground| ground.holds == accepted).map(|ground| ground.said.clone());
+    let reasons: Vec<String> = decided.map(|row| row.reason()).chain(others).collect();
     (verdict, Some(reasons.join("; ")))
 }
 

@@ -235,3 +235,14 @@ fn a_part_that_the_cluster_does_not_have_is_a_mistake() {
     }
     assert_eq!(cluster(patroni).failover(), Duration::from_secs(50));
 }
+
+#[test]
+fn the_pause_that_every_asks_for_is_no_gap() {
+    for (every, gaps) in [("", 2), ("every = '5s'\n", 0)] {
+        let cluster = cluster(&COMMANDS.replace("role =", &format!("{every}role =")));
+        let story = begin(&cluster).checked(0.5, netsplit_model::events::Checkpoint::Baseline);
+        let story =
+            [1.0, 6.0, 11.0].into_iter().fold(story, |story, at| story.write(at, 0.01, "acknowledged"));
+        assert_eq!(judged("", story).grounds.gaps.len(), gaps, "{every}");
+    }
+}

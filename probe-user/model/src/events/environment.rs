@@ -64,6 +64,12 @@ impl Environment {
         of_system.map_or_else(|| self.timings.failover(), |span| span.0)
     }
 
+    /// Returns how much longer than the usual second a client may pause between two writes.
+    pub fn extra_pause(&self) -> Duration {
+        let every = self.system.as_ref().and_then(|system| system.every);
+        every.map(|every| every.0.saturating_sub(Duration::from_secs(1))).unwrap_or_default()
+    }
+
     /// Returns why netsplit cannot know whether this cluster is healthy, if it cannot.
     pub fn why_no_health(&self) -> Option<&'static str> {
         let system = self.system.as_ref()?;

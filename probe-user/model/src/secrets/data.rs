@@ -88,7 +88,7 @@ impl Secrets {
         match json {
             Value::Object(fields) => fields.iter().for_each(|(key, it)| enter(key.clone(), key, it)),
             Value::Array(items) => {
-                items.iter().enumerate().for_each(|(at, it)| enter(at.to_string(), key, it))
+                items.iter().enumerate().for_each(|(at, it)| enter(at.to_string(), key, it));
             }
             Value::String(text) => {
                 if let Some(masked) = self.in_field(key, text) {

@@ -108,6 +108,7 @@ impl SystemKind {
 
 /// What a record says of a system that Patroni does not manage. It has no commands, because they can contain passwords.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct SystemFacts {
     /// The kind of the system.
     pub kind: SystemKind,
@@ -117,6 +118,9 @@ pub struct SystemFacts {
     /// How long a failover may take. Missing if the inventory has only nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failover: Option<Period>,
+    /// The time between two writes of a client. Missing unless `[system]` names it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub every: Option<Period>,
     /// Whether netsplit has a way to see the nodes' roles.
     pub roles: bool,
     /// Whether netsplit has a way to write.
@@ -265,6 +269,7 @@ impl Inventory {
             kind.has_sql() || system.is_some_and(|it| command(it).is_some())
         };
         Some(SystemFacts {
+            every: system.and_then(|it| it.every),
             kind,
             name: system.and_then(|system| system.name.clone()),
             failover: system.map(|system| system.failover),

@@ -20,8 +20,14 @@ pub(super) fn cut_out(record: &Record<'_>, lane: &mut Lane, of: &Watched) {
             let after = Span { from_s: span.from_s.max(to_s), ..span.clone() };
             [before, after].into_iter().filter(|part| part.from_s < part.to_s)
         });
-        let line = record.events.iter().find(|event| event.boot_ns >= gap.since).and_then(|event| event.line);
-        let hole = Span { from_s, to_s, state: State::Gone, words: format!("{UNSEEN}: {}", gap.why), line };
+        let first = record.events.iter().find(|event| event.boot_ns >= gap.since);
+        let hole = Span {
+            from_s,
+            to_s,
+            state: State::Gone,
+            words: format!("{UNSEEN}: {}", gap.why),
+            line: first.and_then(|it| it.line),
+        };
         lane.spans = outside.chain([hole]).collect();
         lane.spans.sort_by(|one, other| one.from_s.total_cmp(&other.from_s));
     }

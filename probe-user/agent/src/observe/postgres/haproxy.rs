@@ -160,7 +160,9 @@ impl Statistics {
         let mut at_port =
             sections.filter(|section| section.binds.iter().any(|bind| Some(bind.port()) == port));
         let login = at_port.find_map(|section| section.login);
-        login.iter().for_each(|login| crate::secrets::learn_password(&login.password));
+        if let Some(login) = &login {
+            crate::secrets::learn_password(&login.password);
+        }
         Some(Self::Page(place.clone(), url, login))
     }
 

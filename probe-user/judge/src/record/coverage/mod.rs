@@ -7,7 +7,6 @@ mod sources;
 #[cfg(test)]
 mod tests;
 
-pub(super) use read::silences;
 pub(crate) use sources::app;
 pub use sources::{sources_of_lead, watched_by};
 

@@ -39,6 +39,8 @@ pub(super) struct Reader {
     /// Since when etcd does not answer, or when Patroni has last said in its place who leads.
     without_etcd: Option<BootInstant>,
     plans: Vec<ClientPlan>,
+    /// What a slow pace of the clients adds to [`SILENCE`].
+    extra_pause: Duration,
     /// The words of the last lost connection.
     lost: Option<String>,
     /// The end of the last write of each session that counts.
@@ -105,6 +107,7 @@ impl Coverage {
                     gap.caught_up = true;
                 }
             }
+            Observation::Environment(on) => self.reader.extra_pause = on.after.extra_pause(),
             Observation::Client(plan) => self.reader.plans.push(plan.after.clone()),
             Observation::Checkpoint(point) => match point.after {
                 Checkpoint::Baseline => self.reader.has_baseline = true,
@@ -126,10 +129,19 @@ impl Coverage {
     pub(super) fn finish(&mut self) {
         let Some(end) = self.reader.end else { return };
         for ((client, _), last) in std::mem::take(&mut self.reader.last_writes) {
-            if end.since(last) > SILENCE {
+            if end.since(last) > SILENCE + self.reader.extra_pause {
                 self.silence(&client, last, None);
             }
         }
+    }
+
+    /// Returns the silences of a client that may pause, up to the moment at which the run ended its clients. They are no gaps of the run.
+    pub(in crate::record) fn silences(&self, client: &str, writes: &[Write]) -> Vec<Unseen> {
+        let most = SILENCE + self.reader.extra_pause;
+        let between = writes.windows(2).filter(|pair| pair[1].begin.since(pair[0].end) > most);
+        let last = writes.last().filter(|last| self.reader.end.is_some_and(|end| end.since(last.end) > most));
+        let between = between.map(|pair| silent(client, pair[0].end, Some(pair[1].begin)));
+        between.chain(last.map(|last| silent(client, last.end, None))).collect()
     }
 
     /// Follows the configuration store. Patroni can answer from an old copy of it. So what etcd adds when it is back is late, too.
@@ -158,18 +170,20 @@ impl Coverage {
             }
             _ => return,
         };
-        match self.close(Watched::Store, Ends::WithState, at) {
-            Some(closed) => closed.caught_up = true,
-            None => {
-                let long = by_etcd.filter(|since| at.since(*since) > ELECTION);
-                self.gaps.extend(long.map(|since| gap(since, Some(at))));
-            }
+        if let Some(closed) = self.close(Watched::Store, Ends::WithState, at) {
+            closed.caught_up = true;
+        } else {
+            let long = by_etcd.filter(|since| at.since(*since) > ELECTION);
+            self.gaps.extend(long.map(|since| gap(since, Some(at))));
         }
     }
 
     /// Takes a state of one thing. `why` is the reason if the state is unknown.
     fn state(&mut self, of: Watched, why: Option<&str>, at: BootInstant) {
-        let Some(why) = why else { return drop(self.close(of, Ends::WithState, at)) };
+        let Some(why) = why else {
+            self.close(of, Ends::WithState, at);
+            return;
+        };
         let is_lost = self.reader.lost.as_deref() == Some(why);
         let cause = if is_lost { GapCause::Connection } else { GapCause::NoAnswer };
         if self.reader.open.get(&(of.clone(), Ends::WithState)).is_some_and(|it| self.gaps[*it].why != why) {
@@ -204,7 +218,7 @@ impl Coverage {
             return;
         }
         let last = self.reader.last_writes.insert((client.to_owned(), write.session), write.end);
-        if let Some(last) = last.filter(|last| write.begin.since(*last) > SILENCE) {
+        if let Some(last) = last.filter(|last| write.begin.since(*last) > SILENCE + self.reader.extra_pause) {
             self.silence(client, last, Some(write.begin));
         }
     }
@@ -251,12 +265,4 @@ impl Coverage {
 fn silent(client: &str, since: BootInstant, until: Option<BootInstant>) -> Unseen {
     let (of, why) = (Watched::Client(client.to_owned()), format!("the client {client} began no write"));
     Unseen { of, since, until, cause: GapCause::Client, why, caught_up: false }
-}
-
-/// Returns the silences of a client that may pause, up to the moment at which the run ended its clients. They are no gaps of the run.
-pub(in crate::record) fn silences(client: &str, writes: &[Write], end: Option<BootInstant>) -> Vec<Unseen> {
-    let between = writes.windows(2).filter(|pair| pair[1].begin.since(pair[0].end) > SILENCE);
-    let last = writes.last().filter(|last| end.is_some_and(|end| end.since(last.end) > SILENCE));
-    let between = between.map(|pair| silent(client, pair[0].end, Some(pair[1].begin)));
-    between.chain(last.map(|last| silent(client, last.end, None))).collect()
 }

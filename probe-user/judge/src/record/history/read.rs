@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ClientHistory, History, Read, RoleHistory, Write, unseen::hiding_two_writable};
 use crate::record::{
-    Coverage, MarkedTwice, PrimaryMark, View, Zero, ZeroFrom, app, checkpoint, coverage::silences, cut_ends,
-    holders::two_holders, two_primaries,
+    Coverage, MarkedTwice, PrimaryMark, View, Zero, ZeroFrom, app, cut_ends, holders::two_holders,
+    two_primaries,
 };
 use netsplit_model::{
     clients::{APP, ClientPlan, Session},
     clock::BootInstant,
     events::{
-        Change, Checkpoint, ClientWrite, Environment, Event, EventKind, Gap, Inside, InsideState,
-        NOT_READ_BACK, NamedWrite, Observation, OfKind, Reverted, Source, Trouble, Watched, Writable,
+        Change, ClientWrite, Environment, Event, EventKind, Gap, Inside, InsideState, NOT_READ_BACK,
+        NamedWrite, Observation, OfKind, Reverted, Source, Trouble, Watched, Writable,
     },
     system::SystemFacts,
 };
@@ -147,8 +147,11 @@ pub(crate) fn as_app(ordered: &[&Event], client: &ClientHistory) -> Vec<Event> {
         }
         _ => Some(event.clone()),
     });
-    let end = checkpoint(ordered, Checkpoint::End);
-    let silences = if client.is_beside() { silences(&client.name, &client.writes, end) } else { Vec::new() };
+    let silences = if client.is_beside() {
+        Coverage::of(ordered).silences(&client.name, &client.writes)
+    } else {
+        Vec::new()
+    };
     let gaps = client.gaps.iter().chain(&silences).filter_map(|gap| {
         let after = Gap { of: app().into(), cause: gap.cause, why: gap.why.clone(), until: gap.until };
         let observation = Gap::observation(Change { before: None, after });

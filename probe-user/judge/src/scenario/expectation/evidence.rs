@@ -83,8 +83,8 @@ impl<'run> Evidence<'run> {
             at_s.take_if(|at_s| was_seen_late(&transitions, *at_s));
         }
         // A successor shows only that the old leader, which was not seen, has lost the lead by now.
-        let lost = transitions.iter().find(|it| Some(it.at_s) == metrics.leader_lost_s);
-        if lost.is_some_and(|it| {
+        let ended = transitions.iter().find(|it| Some(it.at_s) == metrics.leader_lost_s);
+        if ended.is_some_and(|it| {
             coverage.late_since(&sources_of_lead(last.kind, leader.as_slice()), it.at).is_some()
         }) {
             metrics.leader_lost_s = None;

@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    record::{Accepted, History},
+    record::{Accepted, Figures, History},
     scenario::{Evidence, Scenario},
 };
 use netsplit_model::events::{GapCause, Watched};
@@ -23,7 +23,8 @@ pub struct Grounds {
     /// Whether the cluster was healthy before the first fault, every node had what the clients need, and each client that counts wrote
     /// steadily. If not, the verdict is `error`.
     pub baseline: Ground,
-    /// Whether each cut was in force for as long as the scenario says. If not, the verdict is `invalid`.
+    /// Whether each cut was in force for as long as the scenario says. If not, the verdict is `invalid`. If that is unknown, or whether an
+    /// action has lasted, the run does not pass.
     pub fault: Ground,
     /// Whether each observer and each client worked all the time. A statement that needs a gap is unknown, or a bound.
     pub coverage: Ground,
@@ -97,8 +98,16 @@ impl Grounds {
         }
     }
 
-    /// Returns whether the way in which the cluster ended is acceptable. Every way is, unless the run has waited for it.
-    pub fn accepted(&self) -> Accepted {
-        if self.recovery_limit_s.is_some() { self.recovery.holds } else { Accepted::Yes }
+    /// Returns the grounds that count beside the figures: the recovery if the run has waited for it, and the fault if the run has checked its
+    /// baseline. A record without those checks keeps its verdict.
+    pub(super) fn counted(&self) -> impl Iterator<Item = &Ground> {
+        let fault = Some(&self.fault)
+            .filter(|fault| self.baseline.holds == Accepted::Yes && fault.holds != Accepted::No);
+        fault.into_iter().chain(self.recovery_limit_s.map(|_| &self.recovery))
+    }
+
+    /// Returns whether the figures and these grounds are acceptable.
+    pub(super) fn accepted_with(&self, figures: &Figures) -> Accepted {
+        self.counted().map(|ground| ground.holds).fold(figures.accepted(), Ord::max)
     }
 }

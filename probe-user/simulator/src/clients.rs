@@ -45,6 +45,8 @@ pub(crate) struct Client {
     /// For each session: when its next write is due, and its write in flight.
     sessions: Vec<(Ms, Option<Attempt>)>,
     slow_since: Option<Ms>,
+    /// Whether its node has acknowledged a write as a follower.
+    is_peer: bool,
     /// Whether it makes the longer pause of a follower. That ends when its node leads.
     is_following: bool,
     writable: Option<Writable>,
@@ -79,6 +81,7 @@ impl Clients {
             beside,
             last_id: 0,
             slow_since: None,
+            is_peer: false,
             is_following: false,
             writable: None,
             certain: None,
@@ -210,8 +213,9 @@ impl Client {
                 self.report_writable(&role, outcome, begin, out);
             }
             if matches!(role, NodeRole::Follower | NodeRole::Down(_)) {
-                // A follower that refuses a write does what it should.
-                if result.is_err() {
+                // A follower that refuses a write does what it should, unless it has taken writes as a follower.
+                self.is_peer |= result.is_ok() && role == NodeRole::Follower;
+                if result.is_err() && !self.is_peer {
                     return;
                 }
                 (self.sessions[session].0, self.is_following) = (out.now + 1000, true);

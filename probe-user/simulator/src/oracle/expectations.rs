@@ -35,21 +35,9 @@ impl Oracle<'_> {
         }
     }
 
-    /// Returns whether the record of an undisturbed run may lack the answer.
+    /// Returns whether the run has ended before the cluster gave the answer.
     pub(super) fn may_be_open(&self, expect: Expect) -> bool {
-        match expect {
-            Expect::NothingLost { .. } => !self.has_settled(),
-            // The client beside a follower does not record the writes that fail.
-            Expect::WritesContinue { all: true } => {
-                self.case.system == System::Quorum
-                    && self
-                        .truth
-                        .refusals(|state| state.nodes.iter().all(|node| node.takes_writes))
-                        .iter()
-                        .any(|it| is_stop(it.length()) != Fact::False)
-            }
-            _ => false,
-        }
+        matches!(expect, Expect::NothingLost { .. }) && !self.has_settled()
     }
 
     pub(super) fn is_met(&self, expect: Expect) -> Fact {

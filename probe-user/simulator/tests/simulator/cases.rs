@@ -108,7 +108,7 @@ fn an_old_primary_that_never_streams_again_is_not_acceptable() {
 #[test]
 fn a_member_that_cannot_write_is_one_of_all_clients() {
     let run = truthful(cut(System::Quorum, 1, &[Expect::WritesContinue { all: true }]));
-    assert_ne!(run.result.expectations[0].verdict, ExpectationVerdict::Pass);
+    assert_eq!(run.result.verdict, RunVerdict::Fail);
 }
 
 #[test]

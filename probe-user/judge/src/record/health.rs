@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Coverage, Unseen, View, app, lacks_now, stops, writing};
+use super::{Coverage, Unseen, View, app, lacks_now, stops, watched_by, writing};
 use netsplit_model::{
     clock::BootInstant,
     events::{Checkpoint, ClientWrite, Event, GapCause, NodeRole, Reverted, StepMark, Watched, WriteOutcome},
@@ -40,19 +40,27 @@ pub(crate) fn checkpoint(ordered: &[&Event], which: Checkpoint) -> Option<BootIn
 
 /// Returns the health of the cluster of these nodes at `now`, counted from the moment `from`.
 pub(crate) fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootInstant) -> Health {
-    let ordered = &ordered[..ordered.partition_point(|event| event.boot_ns <= now)];
     let coverage = Coverage::of(ordered);
+    // A role that is unknown for a moment is no change of the cluster.
+    let is_blink = |event: &Event| {
+        matches!(event.after(), Some(NodeRole::Unknown(_)))
+            && !coverage.is_blind(watched_by(event).as_slice(), event.boot_ns + Duration::from_nanos(1))
+    };
+    let so_far = ordered.iter().copied().take_while(|event| event.boot_ns <= now);
+    let ordered = &so_far.filter(|event| !is_blink(event)).collect::<Vec<_>>();
     let of_nodes =
         nodes.iter().flat_map(|node| [Watched::State((*node).to_owned()), Watched::Role((*node).to_owned())]);
     let sources: Vec<_> = of_nodes.chain([Watched::Store, Watched::Proxy]).collect();
     // What was not watched before the first fault either is no part of this cluster's health.
     let baseline = checkpoint(ordered, Checkpoint::Baseline).unwrap_or_default();
-    let gaps = || coverage.gaps(&sources).filter(|gap| gap.since > baseline && !gap.caught_up);
+    let gaps =
+        || coverage.gaps(&sources).filter(|gap| gap.since > baseline && gap.since <= now && gap.hides());
     if let Some(gap) = gaps().find(|gap| gap.end() >= now && gap.of != Watched::Store) {
         return Health::Unseen(gap.clone());
     }
     // A client that does not work shows nothing of the cluster. One that went with its agent is no part of the cluster's health.
-    let is_present = |gap: &&Unseen| gap.cause != GapCause::Connection && gap.end() + SETTLE >= now;
+    let is_present =
+        |gap: &&Unseen| gap.cause != GapCause::Connection && gap.since <= now && gap.end() + SETTLE >= now;
     let idle = coverage.gaps(&app()).find(is_present).filter(|_| writing(ordered).is_none()).cloned();
     let lacks = if idle.is_some() {
         View::after(ordered.iter().copied()).lacks(nodes)
@@ -77,7 +85,7 @@ pub(crate) fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now:
     }
     let (mut view, mut since, mut was_healthy) = (View::default(), from, false);
     for event in ordered.iter().filter(|event| View::holds(event.kind())) {
-        // A role that is unknown for a moment is no change of the cluster.
+        // The end of its gap counts below.
         if event.after().is_some_and(|role| matches!(role, NodeRole::Unknown(_))) {
             continue;
         }
@@ -94,7 +102,7 @@ pub(crate) fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now:
         }
     }
     let written = stops(ordered, &coverage).last().and_then(|stop| stop.end);
-    let seen = gaps().filter(|gap| gap.is_long()).filter_map(|gap| gap.until);
+    let seen = gaps().filter_map(|gap| gap.until).filter(|until| *until <= now);
     let at = seen.chain(written).fold(since, BootInstant::max);
     if now.since(at) < SETTLE {
         return Health::Unsettled;

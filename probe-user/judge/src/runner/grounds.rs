@@ -18,6 +18,9 @@ const QUIET: Duration = Duration::from_secs(5);
 /// How long a run still watches a cluster that became healthy just before its limit.
 const LAST_LOOK: Duration = Duration::from_secs(4);
 
+/// An agent reports a stall this long after its end, at the latest.
+const REPORTED: Duration = Duration::from_millis(750);
+
 impl Attempt<'_> {
     /// Waits until a fault may begin: the cluster is healthy, every node has what the clients need, and the clients write steadily.
     pub(super) fn check_baseline(&mut self) -> Result<(), EarlyEnd> {
@@ -47,17 +50,28 @@ impl Attempt<'_> {
         let Some(limit) = limit else { return Ok(()) };
         let from = put_back(&in_order(&self.live.events)).unwrap_or_else(BootInstant::now);
         let nodes = self.inventory.names();
-        let state = |events: &[Event]| health(&in_order(events), &nodes, from, BootInstant::now());
-        let is_healthy = |events: &[Event]| matches!(state(events), Health::Since { .. });
-        if !is_healthy(&self.live.events) {
-            let left = (from + limit).since(BootInstant::now());
+        let state = |events: &[Event], at| health(&in_order(events), &nodes, from, at);
+        let is_healthy = |events: &[Event], at| matches!(state(events, at), Health::Since { .. });
+        let left = || (from + limit).since(BootInstant::now());
+        if !self.wait(QUIET.min(left()), |events| is_healthy(events, BootInstant::now()))? {
             let what =
-                format!("waiting for a healthy cluster, for at most {:.0} s", left.as_secs_f64().ceil());
+                format!("waiting for a healthy cluster, for at most {:.0} s", left().as_secs_f64().ceil());
             self.progress.notice(RunNotice::Waiting(&what));
-            if !self.wait(left, is_healthy)? {
-                self.wait(LAST_LOOK, |events| state(events) != Health::Unsettled)?;
+        }
+        loop {
+            if !self.wait(left(), |events| is_healthy(events, BootInstant::now()))? {
+                self.wait(LAST_LOOK, |events| state(events, BootInstant::now()) != Health::Unsettled)?;
+                return Ok(());
+            }
+            let seen = BootInstant::now();
+            self.wait(REPORTED, |_| false)?;
+            if is_healthy(&self.live.events, seen) && is_healthy(&self.live.events, BootInstant::now()) {
+                self.sink.send(event(Checkpoint::Healthy).seen_at(seen));
+                return Ok(());
+            }
+            if left().is_zero() {
+                return Ok(());
             }
         }
-        Ok(())
     }
 }

@@ -38,5 +38,5 @@ fn masked(scenario: &Scenario, secrets: &Secrets) -> Scenario {
     let text = secrets.in_file(&scenario.text, |text| parse(text).is_some());
     let masked = (text != scenario.text).then(|| parse(&text)).flatten();
     let Scenario { id, file, accept, .. } = scenario.clone();
-    masked.map_or_else(|| scenario.clone(), |masked| Scenario { id, file, accept, ..masked })
+    masked.map_or_else(|| scenario.clone(), |masked| Scenario { id, accept, file, ..masked })
 }

@@ -134,6 +134,8 @@ pub enum Checkpoint {
     Baseline,
     /// All cuts are reverted, and all actions are undone. The run waits for a healthy cluster, unless `[accept]` has `recovery = "any"`.
     PutBack,
+    /// The cluster has recovered, as far as the run knew a moment later.
+    Healthy,
     /// The run has stopped waiting for a healthy cluster. The clients end next.
     End,
 }

@@ -1,7 +1,5 @@
 //! How the cluster ended.
 
-use std::time::Duration;
-
 use super::Ground;
 use crate::{
     record::{Accepted, Health, checkpoint, health, milliseconds, put_back},
@@ -12,9 +10,6 @@ use netsplit_model::{
     clock::{BootInstant, in_seconds},
     events::{Checkpoint, Environment},
 };
-
-/// The runner has ended its wait by what it knew then. An event of the last moment can have reached it later.
-const LAST_MOMENT: Duration = Duration::from_millis(1500);
 
 #[derive(Default)]
 pub(super) struct Recovered {
@@ -50,15 +45,11 @@ pub(super) fn of(evidence: &Evidence<'_>) -> Recovered {
     };
     let nodes: Vec<_> = on.nodes.iter().map(String::as_str).collect();
     let at = |now| health(events, &nodes, from, now);
-    let a_moment_before = || {
-        at(BootInstant {
-            ns: end.ns.saturating_sub(u64::try_from(LAST_MOMENT.as_nanos()).unwrap_or_default()),
-        })
-    };
     let after = |at: BootInstant| in_seconds(at.since(from).as_secs_f64());
     let mut state = at(end);
-    if let (Health::Unseen(_) | Health::Unsettled, before @ Health::Since { .. }) =
-        (&state, a_moment_before())
+    // A gap can begin between the recovery and the end of the run.
+    if let (Health::Unseen(_) | Health::Unsettled, Some(before @ Health::Since { .. })) =
+        (&state, checkpoint(events, Checkpoint::Healthy).map(at))
     {
         state = before;
     }

@@ -193,3 +193,15 @@ fn an_action_may_have_ended_with_its_agent() {
         assert_eq!(result.verdict, verdict, "{:?}", result.reason);
     }
 }
+
+#[test]
+fn a_stall_at_the_end_hides_the_recovery_only_if_it_is_long_and_came_first() {
+    let story = ended(steps().writing(-8.0, 30.0), 20.05, Reverted::REVERT);
+    for (from, healthy, holds) in
+        [(29.5, 29.6, Accepted::Yes), (26.0, 25.0, Accepted::Yes), (21.0, 29.6, Accepted::Unknown)]
+    {
+        let story = story.clone().gap(from, Some(30.1), GapCause::Stall, &[Watched::Node("pg2".to_owned())]);
+        let result = judged(story.checked(healthy, Checkpoint::Healthy), 30.0, "", "");
+        assert_eq!(result.grounds.recovery.holds, holds, "{from}: {}", result.grounds.recovery.said);
+    }
+}

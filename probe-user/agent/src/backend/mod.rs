@@ -35,4 +35,5 @@ pub(crate) use privilege::drop_unneeded_capabilities;
 pub(crate) use privilege::{POD_PRIVILEGE_FIX, privilege_fix};
 pub use privilege::{PRIVILEGE_FIX, missing_capabilities, missing_for_ebpf};
 pub use real_time::RealTimePriority;
+pub(crate) use real_time::run_on_time;
 pub use whose::{HostId, RevertScope};

@@ -69,7 +69,7 @@ const FOR_ACTIONS: CapabilitySet = CapabilitySet::KILL
     .union(CapabilitySet::SETUID)
     .union(CapabilitySet::SETGID)
     .union(CapabilitySet::SYS_BOOT)
-    // A real-time priority while packets change to new rules.
+    // A real-time priority while packets change to new rules, and for the observers.
     .union(CapabilitySet::SYS_NICE)
     // Memory for maps, before Linux 5.11.
     .union(CapabilitySet::SYS_RESOURCE);

@@ -34,6 +34,11 @@ impl Drop for RealTimePriority {
     }
 }
 
+/// Gives the calling thread the lowest real-time priority for the rest of its life. The threads and processes that it starts are ordinary ones.
+pub(crate) fn run_on_time() -> io::Result<()> {
+    set_scheduler(libc::SCHED_RR | libc::SCHED_RESET_ON_FORK, libc::sched_param { sched_priority: 1 })
+}
+
 fn set_scheduler(policy: libc::c_int, parameters: libc::sched_param) -> io::Result<()> {
     // SAFETY: changes the calling thread alone, and the parameters live until the call returns.
     let result = unsafe { libc::sched_setscheduler(0, policy, &raw const parameters) };

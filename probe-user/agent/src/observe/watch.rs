@@ -22,6 +22,7 @@ use super::{
 };
 use crate::{
     access::Access,
+    backend::run_on_time,
     host::{block_on, is_here, own_name, within},
 };
 use netsplit_model::{
@@ -217,6 +218,10 @@ impl Watch {
         let (stalls, (there, arrival)) = (self.stalls.clone(), mpsc::channel());
         let thread = thread::Builder::new().name("netsplit-observe".to_owned()).spawn(move || {
             let entered = within(&place, || {
+                // These threads sleep nearly all the time. A busy machine would delay them by seconds, and each delay is a gap.
+                if let Err(error) = run_on_time() {
+                    tracing::debug!(%error, "the observers have an ordinary priority");
+                }
                 block_on(async {
                     let work = async {
                         if there.send(Ok(())).is_ok() {

@@ -17,7 +17,7 @@ use netsplit_model::{
     agent::{Agent, RefusalReason, Refused, Request, StopCheck, TO_THE_END, Watching},
     causes::in_a_line,
     clock::BootInstant,
-    events::{Event, Source, Trouble, Watched},
+    events::{Event, OrphanedActions, Source, Trouble, Watched},
     lock,
     wire::Joined,
 };
@@ -162,9 +162,8 @@ impl Connection {
             // The host starts its servers when it boots, and so does a container.
             changes.retain(|change, _| *change == UndoableChange::Maintenance);
         } else if changes.values().any(|is_orphaned| !is_orphaned) {
-            self.trouble(
-                "has lost its agent, which may have undone the run's actions there before their time",
-            );
+            let orphaned = OrphanedActions { host: self.order.host.host_name() };
+            self.order.events.send(Event::now(None, Source::Agent, None, orphaned).seen_at(lost));
         }
         // The new agent does not know what the old one had to undo.
         changes.values_mut().for_each(|is_orphaned| *is_orphaned = true);

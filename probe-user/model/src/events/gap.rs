@@ -121,6 +121,22 @@ impl Payload for SeenAgain {
     }
 }
 
+/// An agent was lost before the run had undone its actions. An agent that ends undoes them, and one that is killed does not.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct OrphanedActions {
+    /// The host, as in its target.
+    pub host: String,
+}
+
+impl Payload for OrphanedActions {
+    fn in_words(&self) -> String {
+        format!(
+            "{} has lost its agent, which may have undone the run's actions there before their time",
+            self.host
+        )
+    }
+}
+
 fn listed(all: &[Watched]) -> String {
     all.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }

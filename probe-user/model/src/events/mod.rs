@@ -33,7 +33,7 @@ pub use cut::{Applied, HitSummary, Reverted, closed_in_words, within_in_words};
 pub use environment::{CONTAINER_STARTS, ClockOffset, Environment, HostSeen, LostAgent};
 pub use etcd::{EtcdState, LeaderKey, LeaderLease, MemberKey, UNSEEN_LEADER};
 pub use event::{Event, EventSink};
-pub use gap::{Checkpoint, Gap, GapCause, SeenAgain, Watched};
+pub use gap::{Checkpoint, Gap, GapCause, OrphanedActions, SeenAgain, Watched};
 pub use haproxy::ServerState;
 pub use kind::{Change, LaneState, Payload, Trouble};
 pub use kubernetes::{KubernetesUnseen, PodState, ServiceState};
@@ -137,6 +137,8 @@ kinds! {
     Gap(Gap),
     /// netsplit sees something again.
     SeenAgain(SeenAgain),
+    /// The effect of an action may have ended too early.
+    OrphanedActions(OrphanedActions),
     /// The run has checked what it rests on.
     Checkpoint(Checkpoint),
     /// netsplit met a problem while it watched the cluster. The problem says nothing about the state of the cluster.

@@ -77,7 +77,7 @@ impl Step {
     }
 
     /// Returns whether the step can keep clients from writing.
-    pub(crate) fn disturbs(&self) -> bool {
+    pub(super) fn disturbs(&self) -> bool {
         match &self.kind {
             StepKind::Apply(_) => true,
             StepKind::Act(act) => !act.action.restores(),

@@ -1,15 +1,15 @@
 //! Whether each cut was in force for as long as the scenario says.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use super::Ground;
 use crate::{
     record::{Accepted, outdated_cuts, setup},
-    scenario::{ApplyStep, Scenario, Step, StepKind},
+    scenario::{ApplyStep, Scenario, StepKind},
 };
 use netsplit_model::{
     clock::{BootInstant, in_seconds},
-    events::{Acted, Applied, Checkpoint, Event, Gap, GapCause, Reverted, StepMark, Watched},
+    events::{Applied, Checkpoint, Event, OrphanedActions, Payload, Reverted, StepMark},
 };
 
 /// A cut that ends this much too early has still held. The last moment at which a lost agent was heard is no more exact.
@@ -34,43 +34,17 @@ pub(super) fn of(scenario: &Scenario, ordered: &[&Event]) -> Ground {
     if let Some(why) = cuts.iter().find_map(Cut::ended_early) {
         return Ground::new(Accepted::No, why);
     }
-    if let Some(why) = lost_with_an_action(scenario, ordered) {
-        return Ground::new(Accepted::Unknown, why);
+    let mut steps = ordered
+        .iter()
+        .take_while(|event| event.after::<StepMark>().is_none_or(|mark| mark.what != StepMark::UNDO));
+    if let Some(orphaned) = steps.find_map(|event| event.after::<OrphanedActions>()) {
+        return Ground::new(Accepted::Unknown, orphaned.in_words());
     }
     match cuts.iter().find(|cut| cut.end().is_none()) {
         Some(cut) => Ground::new(Accepted::Unknown, format!("the record has no end of {}", cut.in_words())),
         None if cuts.is_empty() => Ground::new(Accepted::Yes, "the run made no cut"),
         None => Ground::new(Accepted::Yes, "each cut was in force for as long as the scenario says"),
     }
-}
-
-/// Returns why an action may not have lasted. An agent that ends undoes its actions, and one that is killed does not.
-fn lost_with_an_action(scenario: &Scenario, ordered: &[&Event]) -> Option<String> {
-    let mut lasting = BTreeMap::new();
-    for event in ordered.iter().take_while(|event| event.after() != Some(&Checkpoint::PutBack)) {
-        if let Some(mark) = event.after::<StepMark>() {
-            if mark.what == StepMark::UNDO {
-                break;
-            }
-            let disturbs = scenario.steps.get(mark.index).is_some_and(Step::disturbs);
-            for node in mark.action.iter().flat_map(Acted::names) {
-                lasting
-                    .insert(Watched::Node(node.to_owned()), disturbs.then_some((event.boot_ns, &mark.what)));
-            }
-        }
-        let Some(gap) = event.after::<Gap>().filter(|gap| gap.cause == GapCause::Connection) else {
-            continue;
-        };
-        let mut acted = gap.of.iter().filter_map(|node| Some((node, (*lasting.get(node)?)?)));
-        // An action can end the connection itself.
-        if let Some((node, (done, what))) = acted.find(|(_, (done, _))| *done + SLACK < event.boot_ns) {
-            let after = in_seconds(event.boot_ns.seconds_after(done));
-            return Some(format!(
-                "netsplit lost its agent on {node} {after} after the step `{what}`, and an agent that ends undoes its actions"
-            ));
-        }
-    }
-    None
 }
 
 /// A cut on one node.

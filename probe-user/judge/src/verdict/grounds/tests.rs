@@ -9,7 +9,7 @@ use crate::{
     verdict::{RunResult, RunVerdict},
 };
 use netsplit_model::events::{
-    Checkpoint, ClientReady, GapCause, Observation, Reverted, Source, WalPosition, Watched,
+    Checkpoint, ClientReady, GapCause, Observation, OrphanedActions, Reverted, Source, WalPosition, Watched,
 };
 
 const STEPS: &str = "title = 't'\nexpect = []\n[[step]]\nmust_hit = false\nFOR\n[[step.rule]]\nnode = 'pg1'\nports = [5432]\naction = 'drop'\n\
@@ -183,15 +183,11 @@ fn no_fault_begins_before_clients_are_steady_and_standbys_have_their_table() {
 
 #[test]
 fn an_action_may_have_ended_with_its_agent() {
-    let text = "title = 't'\nexpect = []\n[[step]]\nstop = 'patroni'\nnode = 'pg3'\n[accept]\nsplit_brain = 'any'\nbecause = 'x'";
-    let scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
-    for (node, verdict) in [("pg3", RunVerdict::Unknown), ("pg2", RunVerdict::Pass)] {
-        let story =
-            Story::healthy().writing(-8.0, 20.0).checked(-0.1, Checkpoint::Baseline).acted(0.0, 1.0, "pg3");
-        let story = story.gap(5.0, Some(6.0), GapCause::Connection, &[Watched::Node(node.to_owned())]);
-        let result = RunResult::of("r", &scenario, &story.rows(20.0, &[]).over(21.0, 1, None).events);
-        assert_eq!(result.verdict, verdict, "{:?}", result.reason);
-    }
+    let story = ended(steps().writing(-8.0, 30.0), 20.05, Reverted::REVERT);
+    let result =
+        judged(story.tell(5.0, "", Source::Agent, OrphanedActions { host: "db3".to_owned() }), 30.0, "", "");
+    assert_eq!((result.verdict, result.grounds.fault.holds), (RunVerdict::Unknown, Accepted::Unknown));
+    assert!(result.reason.is_some_and(|reason| reason.starts_with("db3 has lost its agent")));
 }
 
 #[test]

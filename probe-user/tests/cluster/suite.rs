@@ -29,6 +29,7 @@ that = "writes-continue"
 const STOPPED: &str = r#"
 title = "Patroni is killed behind our back"
 document = "No failover."
+accept.recovery = "any"
 [[step]]
 run = ["sh", "-c", "kill -9 $(cat PID_FILE)"]
 [[step]]

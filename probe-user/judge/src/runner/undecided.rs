@@ -33,7 +33,9 @@ pub(super) fn undecided(
     evidence.end = evidence.end.max(now);
     let setup = setup(&evidence.events);
     let judged = scenario.expectations.iter().filter(|one| wanted(one) && one.is_for(&setup, &evidence));
-    let open = judged.filter_map(|one| Some((one.name.clone(), one.evaluate(&evidence).open_until?)));
+    // The record of a single client ends with its last event, which can be long ago.
+    let until = |one: &Expectation| one.evaluate(&evidence).open_until.filter(|until| *until > now);
+    let open = judged.filter_map(|one| Some((one.name.clone(), until(one)?)));
     let (names, ends): (Vec<_>, Vec<_>) = open.unzip();
     Some(Undecided { left: ends.into_iter().max()?.since(now), names })
 }

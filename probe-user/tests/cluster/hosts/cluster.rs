@@ -157,7 +157,15 @@ fn the_shipped_files_work_on_a_real_cluster() {
     for some in policies.chunks(4) {
         at_once(some, |policy| {
             let file = format!("policies/{policy}");
-            let planned = cluster.netsplit(&["apply", &file, "--dry-run", "--on", "ssh:dba@pg3"]);
+            let dry_run = ["apply", &file, "--dry-run", "--on", "ssh:dba@pg3"];
+            let mut planned = cluster.netsplit(&dry_run);
+            // pg3 is reached through pg1, so the dry run refuses to cut them apart, as the command would.
+            if !policy.starts_with("cuts/")
+                && planned.err.contains("pg1: rule")
+                && planned.err.contains(":22")
+            {
+                planned = cluster.netsplit(&[&dry_run[..], &["--cut-own-session"]].concat());
+            }
             if ["topologies/edge.toml", "topologies/ring.toml"].contains(&policy.as_str()) {
                 // They need etcd on a host of its own.
                 let is_explained = planned.complaint().contains("if etcd runs on");

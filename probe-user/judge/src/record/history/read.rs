@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ClientHistory, History, Read, RoleHistory, Write, unseen::hiding_two_writable};
 use crate::record::{
-    Coverage, MarkedTwice, PrimaryMark, View, Zero, ZeroFrom, app, cut_ends, holders::two_holders,
-    two_primaries,
+    Coverage, MarkedTwice, PrimaryMark, View, Zero, ZeroFrom, app, checkpoint, cut_ends,
+    holders::two_holders, two_primaries,
 };
 use netsplit_model::{
     clients::{APP, ClientPlan, Session},
     clock::BootInstant,
     events::{
-        Change, ClientWrite, Environment, Event, EventKind, Gap, Inside, InsideState, NOT_READ_BACK,
-        NamedWrite, Observation, OfKind, Reverted, Source, Trouble, Watched, Writable,
+        Change, Checkpoint, ClientWrite, Environment, Event, EventKind, Gap, Inside, InsideState,
+        NOT_READ_BACK, NamedWrite, Observation, OfKind, Reverted, Source, Trouble, Watched, Writable,
     },
     system::SystemFacts,
 };
@@ -332,7 +332,10 @@ pub(crate) fn unseen(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Vec
     if members.is_empty() {
         return vec!["the record does not name the cluster's members".to_owned()];
     }
-    let hidden = hiding_two_writable(ordered, coverage, members.iter().map(String::as_str), zero.at);
+    // Without a fault, the zero is the first event, at which no node was seen yet.
+    let baseline = checkpoint(ordered, Checkpoint::Baseline).filter(|_| zero.from == ZeroFrom::Start);
+    let from = zero.at.max(baseline.unwrap_or_default());
+    let hidden = hiding_two_writable(ordered, coverage, members.iter().map(String::as_str), from);
     let why = |member: &String| {
         let mut here = ordered.iter().filter(|event| event.node.as_ref() == Some(member));
         let first = here.find(|event| matches!(event.kind(), EventKind::Inside | EventKind::Writable));

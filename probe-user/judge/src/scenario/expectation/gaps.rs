@@ -38,19 +38,24 @@ impl Evidence<'_> {
         from: BootInstant,
         to: BootInstant,
     ) -> Option<Evaluation> {
-        let gap = self.coverage.hiding(of, from, to)?;
+        Some(self.unknown_by(self.coverage.hiding(of, from, to)?, expected, to))
+    }
+
+    /// Returns the evaluation for a statement about the time until `to`, which needs a gap. More watching helps only for a while.
+    fn unknown_by(&self, gap: &Unseen, expected: &str, to: BootInstant) -> Evaluation {
         let unknown = Evaluation::unknown(expected, format!("unknown: {}", self.in_words(gap)));
         if gap.until.is_some() {
-            return Some(unknown);
+            return unknown;
         }
         let last_change = put_back(&self.events).unwrap_or_default();
         let window_end = if to > self.end { to } else { BootInstant::default() };
-        Some(unknown.open(self, window_end.max(last_change + RETURN)))
+        unknown.open(self, window_end.max(last_change + RETURN))
     }
 
     /// Returns the evaluation for a record that ends while these things are not seen.
     pub(super) fn hidden_at_the_end(&self, of: &[Watched], expected: &str) -> Option<Evaluation> {
-        self.hidden(of, expected, self.end, self.end + Duration::from_nanos(1))
+        let gap = self.coverage.hiding(of, self.end, self.end + Duration::from_nanos(1))?;
+        Some(self.unknown_by(gap, expected, self.end))
     }
 
     /// Takes a verdict back that says that nothing happened to these things after the zero, if a gap can hide it.

@@ -98,3 +98,11 @@ fn a_record_that_ends_without_the_store_does_not_say_who_leads() {
     let back = story.tell(42.0, "", Source::Etcd, EtcdState::Reachable);
     table(&back, &[(unchanged, Pass, "pg1 kept the leader key")]);
 }
+
+#[test]
+fn a_run_does_not_watch_for_ever_what_it_no_longer_sees() {
+    let story = without_patroni(without_etcd(cut(), 3.0), 5.0).reverted(41.0, "pg1").over(60.0, 1, None);
+    let evaluation =
+        expectation(r#"that = "leader-is"; node = "pg1""#).evaluate(&Evidence::new(&story.events, FAST));
+    assert_eq!((evaluation.verdict, evaluation.open_until), (Error, None));
+}

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::{Coverage, history::writable_now};
+use super::{Coverage, checkpoint, history::writable_now};
 use netsplit_model::{
     clock::BootInstant,
-    events::{Event, Watched},
+    events::{Checkpoint, Event, EventKind, Watched},
 };
 
 /// A time in which the same two or more nodes were writable, or held an address.
@@ -23,7 +23,9 @@ pub struct TwoPrimaries {
 impl TwoPrimaries {
     /// Returns the part of this time that was seen, if the event ends it. After a gap, a node reports late that it is no longer writable.
     pub(super) fn seen_part(self, event: &Event, coverage: &Coverage) -> Option<Self> {
-        let earliest = coverage.earliest(event.node.clone().map(Watched::Node).as_slice(), event.boot_ns);
+        let nodes: Vec<_> = self.nodes.iter().cloned().map(Watched::Node).collect();
+        // A gap that begins with the event, such as that of a lost agent, hides nothing before it.
+        let earliest = coverage.earliest(&nodes, event.boot_ns);
         (earliest == event.boot_ns || earliest > self.begin).then_some(Self { seen_until: earliest, ..self })
     }
 }
@@ -38,10 +40,15 @@ pub fn two_primaries(events: &[&Event]) -> Option<Vec<TwoPrimaries>> {
     let mut windows: Vec<TwoPrimaries> =
         events.iter().filter_map(|event| writable.take_role(event)?.seen_part(event, &coverage)).collect();
     events.iter().find(|event| writable_now(event).is_some())?;
-    windows.extend(writable.together.map(|window| TwoPrimaries {
-        seen_until: events.last().map_or(window.seen_until, |last| last.boot_ns),
-        ..window
-    }));
+    // If clients show which nodes are writable, that is unknown after their end.
+    let by_clients = events.iter().any(|event| event.kind() == EventKind::Writable);
+    let end =
+        checkpoint(events, Checkpoint::End).filter(|_| by_clients).or(events.last().map(|last| last.boot_ns));
+    windows.extend(
+        writable
+            .together
+            .map(|window| TwoPrimaries { seen_until: end.unwrap_or_default().max(window.begin), ..window }),
+    );
     Some(windows)
 }
 

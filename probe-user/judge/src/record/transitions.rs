@@ -71,8 +71,8 @@ pub struct Follower {
     transitions: Vec<Transition>,
     view: View,
     coverage: Coverage,
-    /// What the present event is about.
-    source: Option<Watched>,
+    /// What the changes of the present event rest on.
+    source: Vec<Watched>,
     /// The last role that each node was known to have.
     known_roles: BTreeMap<String, NodeRole>,
     /// The node that held the leader key when it was last lost.
@@ -116,7 +116,7 @@ impl Follower {
 
     pub fn take(&mut self, event: &Event) {
         self.coverage.take(event);
-        self.source = watched_by(event);
+        self.source = watched_by(event).into_iter().collect();
         self.cut(event);
         self.log(event);
         self.cluster(event);
@@ -136,7 +136,7 @@ impl Follower {
 
     /// Adds that the cuts on a node are unknown from now on, for this reason, or known again.
     pub fn see_cuts(&mut self, at: BootInstant, node: &str, unknown: Option<String>) {
-        self.source = None;
+        self.source.clear();
         let what = if unknown.is_some() { TransitionKind::CutsUnknown } else { TransitionKind::CutsKnown };
         self.push(at, node, what, None, unknown);
     }
@@ -165,7 +165,7 @@ impl Follower {
             return;
         }
         let seconds = |at: BootInstant| milliseconds(at.seconds_after(self.zero));
-        let late = self.coverage.late_since(self.source.as_slice(), at);
+        let late = self.coverage.late_since(&self.source, at);
         // The end of a gap is seen when it happens.
         let earliest_s = late.filter(|_| what != TransitionKind::KubernetesKnown).map(seconds);
         self.transitions
@@ -274,7 +274,12 @@ impl Follower {
             && known != Some(window.begin)
         {
             let (begin, nodes) = (window.begin, Some(window.nodes.join(" and ")));
-            self.push(begin, "cluster", TransitionKind::TwoPrimariesBegin, None, nodes);
+            let kinds = [TransitionKind::TwoPrimariesBegin, TransitionKind::TwoPrimariesEnd];
+            let last = self.transitions.iter().rfind(|it| kinds.contains(&it.what));
+            // If a gap has interrupted it, it goes on.
+            if last.is_none_or(|last| last.what == TransitionKind::TwoPrimariesEnd || last.to != nodes) {
+                self.push(begin, "cluster", TransitionKind::TwoPrimariesBegin, None, nodes);
+            }
         }
     }
 }

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     causes::{Run, causes},
-    record::{Accepted, AllClients, ClientResult, Figures, History, Metrics, in_order, setup, zero},
+    record::{Accepted, AllClients, ClientResult, Figure, Figures, History, Metrics, in_order, setup, zero},
     scenario::{Evidence, ExpectationVerdict, Judgement, Scenario, StepKind},
 };
 use netsplit_model::{
@@ -33,12 +33,20 @@ impl RunResult {
         let accept = &recorded.unwrap_or(&scenario.accept).on(environment.and_then(|it| it.system.as_ref()));
         let history = evidence.zero.map(|zero| (History::of(&ordered, zero), zero));
         let history = history.as_ref().map(|(history, zero)| (history, *zero));
-        let clients =
+        let mut clients =
             history.map(|(history, zero)| ClientResult::all(history, zero, accept)).unwrap_or_default();
-        let figures = Figures::of(history, &clients, accept);
-        let all_clients = AllClients::of(&clients, &figures);
+        let mut figures = Figures::of(history, &clients, accept);
         let error = if let EndMark::Failed(error) = &record.end { Some(error.as_str()) } else { None };
         let grounds = Grounds::of(scenario, &evidence, history.map(|(history, _)| history), error);
+        let mut metrics = evidence.exact_metrics();
+        if grounds.baseline.holds == Accepted::No && error.is_none() {
+            figures.outage = Figure::unknown("the outage began before the fault").judge(accept.outage_s());
+            (metrics.writes_stopped_s, metrics.write_outage_longest_s) = (None, None);
+            for client in &mut clients {
+                client.outage = None;
+            }
+        }
+        let all_clients = AllClients::of(&clients, &figures);
         let judged = verdict(scenario, &record, &grounds, environment.map(|_| &setup), &expectations)
             .unwrap_or_else(|| acceptance(&figures, &grounds));
         let marks = ordered.iter().filter_map(|event| event.after::<StepMark>());
@@ -71,7 +79,7 @@ impl RunResult {
             left_behind,
             interrupted: error == Some(INTERRUPTED),
             expectations,
-            metrics: Metrics { all_clients, ..evidence.exact_metrics() },
+            metrics: Metrics { all_clients, ..metrics },
             transitions: evidence.transitions,
             cuts: record.cuts,
             steps: record.steps,

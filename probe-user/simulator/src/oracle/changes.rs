@@ -47,7 +47,10 @@ impl Oracle<'_> {
             TransitionKind::CutReverted => self.truth.cut_ended.into_iter().collect(),
             TransitionKind::LeaderLost => {
                 // If the old leader gives up in the step in which the new one begins, either can be seen first.
-                let gave_up = self.truth.leader_lost().filter(|at| !self.truth.at(*at).nodes[0].leads);
+                // After a gap, it says only that the lead was lost.
+                let is_late = transition.earliest_s.is_some();
+                let gave_up =
+                    self.truth.leader_lost().filter(|at| is_late || !self.truth.at(*at).nodes[0].leads);
                 [begins(&|state| state.leader.is_none()), Vec::from_iter(gave_up)].concat()
             }
             TransitionKind::LeaderElected | TransitionKind::LeaderMoved => {

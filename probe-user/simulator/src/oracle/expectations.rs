@@ -102,7 +102,9 @@ impl Oracle<'_> {
         let Some(from) = from else { return Fact::Close };
         let back = truth.first(from + 100, |state| self.touched().all(|node| state.nodes[node].serves));
         // The manual lets the expectation fail for a node that never left.
-        let has_left = !self.throughout(|state| self.touched().all(|node| state.nodes[node].is_member));
+        let away = truth.spans(|state| self.touched().any(|node| !state.nodes[node].is_member));
+        let before = away.into_iter().filter(|span| back.is_none_or(|back| span.from <= back));
+        let has_left = !self.at_most(before.map(Span::length).max().unwrap_or_default(), 0);
         self.within(back, from, limit).min(has_left.max(Fact::Close))
     }
 }

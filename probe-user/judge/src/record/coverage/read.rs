@@ -14,7 +14,7 @@ use netsplit_model::{
 };
 
 /// A client that counts begins a write at least once a second. One that begins none for this long does not work.
-const SILENCE: Duration = Duration::from_secs(3);
+const SILENCE: Duration = super::RESOLUTION;
 
 /// etcd needs about this long to elect its own leader. A shorter gap of the store is ignored.
 const ELECTION: Duration = Duration::from_secs(3);

@@ -165,3 +165,14 @@ fn the_pieces_of_a_gap_are_one_gap() {
         coverage.all().iter().map(|gap| gap.end().seconds_after(gap.since).round()).collect();
     assert_eq!(lengths, [3.0, 1.0]);
 }
+
+#[test]
+fn a_stalled_node_is_not_writable_beside_another_one() {
+    let unseen = InsideState::Unseen { unseen: "no answer".to_owned() };
+    let story = cut().writing(0.5, 60.0).gap(1.0, Some(11.0), GapCause::Stall, &[node("pg1")]);
+    let story = story
+        .inside(5.0, "pg2", true, 2)
+        .tell(5.2, "pg2", Source::Postgres, unseen)
+        .inside(9.0, "pg2", true, 2);
+    assert_eq!(judged(story.inside(11.1, "pg1", false, 1), "").figures.split_brain.value, None);
+}

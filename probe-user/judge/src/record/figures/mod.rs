@@ -106,11 +106,11 @@ impl Figure {
         Self::new(Some(value), true, why)
     }
 
-    fn unknown(why: impl Into<String>) -> Self {
+    pub(crate) fn unknown(why: impl Into<String>) -> Self {
         Self::new(None, false, why)
     }
 
-    fn judge(self, limit: Option<f64>) -> Self {
+    pub(crate) fn judge(self, limit: Option<f64>) -> Self {
         let accepted = match (self.value, limit) {
             (_, None) => Accepted::Yes,
             (None, _) => Accepted::Unknown,

@@ -6,7 +6,7 @@ use super::Follower;
 use crate::record::{TransitionKind, View};
 use netsplit_model::{
     clock::BootInstant,
-    events::{Event, NodeRole, Observation, Writable},
+    events::{Event, NodeRole, Observation, Watched, Writable},
 };
 
 impl Follower {
@@ -60,6 +60,8 @@ impl Follower {
         let from = was.clone().or_else(|| self.lost_leader.clone());
         if what == TransitionKind::LeaderLost {
             self.lost_leader.clone_from(was);
+            // A node that is not seen may have taken over before.
+            self.source.extend(after.roles.iter().map(|(node, _)| Watched::Role(node.to_owned())));
         }
         self.push(at, "cluster", what, from, is.clone());
     }

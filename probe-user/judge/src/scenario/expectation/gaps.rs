@@ -71,7 +71,10 @@ impl Evidence<'_> {
         let to = gap.until.map_or_else(|| "on".to_owned(), |until| format!("to {}", self.when(until)));
         // The store is a part of the cluster, and its silence is no trouble of netsplit.
         let why = if gap.of == Watched::Store { String::new() } else { format!(": {}", gap.why) };
-        format!("netsplit did not see {} from {} {to}{why}", gap.of, self.when(gap.since))
+        // An expectation names its client itself.
+        let what =
+            if matches!(gap.of, Watched::Client(_)) { "the client".to_owned() } else { gap.of.to_string() };
+        format!("netsplit did not see {what} from {} {to}{why}", self.when(gap.since))
     }
 
     /// Describes the moment of a change of these things that was seen late.

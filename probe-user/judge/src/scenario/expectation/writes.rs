@@ -35,7 +35,9 @@ pub(super) fn of_client(
         .filter(|it| !it.writes.is_empty() && (name == "*" || it.name == name))
         .collect();
     let of = |client: &ClientHistory| {
-        let events = as_app(&evidence.events, client);
+        let mut events = as_app(&evidence.events, client);
+        // The history knows which gaps can hide losses.
+        events.retain(|event| !is_about_losses || event.kind() != EventKind::Gap);
         let mut own = Evidence::new(&events, evidence.scope.timings);
         if is_about_losses {
             own.metrics.writes_acknowledged =

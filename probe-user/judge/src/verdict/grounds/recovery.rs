@@ -8,7 +8,7 @@ use crate::{
 use netsplit_model::{
     accept::TimeLimit,
     clock::{BootInstant, in_seconds},
-    events::{Checkpoint, Environment},
+    events::{Checkpoint, Environment, EventKind, NodeRole},
 };
 
 #[derive(Default)]
@@ -33,12 +33,7 @@ pub(super) fn of(evidence: &Evidence<'_>) -> Recovered {
     let waited_from = checkpoint(events, Checkpoint::PutBack);
     let limit = on.recovery().filter(|_| waited_from.is_some());
     // Without a checkpoint, the clients have ended before the record did.
-    let last_write = || {
-        events
-            .iter()
-            .rfind(|event| event.kind() == netsplit_model::events::EventKind::Write)
-            .map(|it| it.boot_ns)
-    };
+    let last_write = || events.iter().rfind(|event| event.kind() == EventKind::Write).map(|it| it.boot_ns);
     let end = checkpoint(events, Checkpoint::End).or_else(last_write).unwrap_or(evidence.end);
     let Some(from) = put_back(events).or(evidence.zero.map(|zero| zero.at)) else {
         return Recovered::default();
@@ -55,6 +50,10 @@ pub(super) fn of(evidence: &Evidence<'_>) -> Recovered {
     }
     let mut after_s = None;
     let ground = match state {
+        Health::Since { .. } if let Some(node) = went_down(evidence, end) => Ground::new(
+            Accepted::No,
+            format!("the cluster had become healthy, but {node} was down when the run ended"),
+        ),
         Health::Since { at, earliest } => {
             let is_exact = at.since(earliest) < crate::record::RESOLUTION;
             after_s = is_exact.then(|| milliseconds(at.since(from).as_secs_f64()));
@@ -107,4 +106,17 @@ pub(super) fn of(evidence: &Evidence<'_>) -> Recovered {
         )),
     };
     Recovered { ground, after_s, limit_s: limit.map(|limit| limit.as_secs_f64()) }
+}
+
+/// Returns a node whose server went down after this moment, while the rows were read back.
+fn went_down<'e>(evidence: &'e Evidence<'_>, after: BootInstant) -> Option<&'e str> {
+    let is_down = |node: &&str| {
+        matches!(evidence.last.roles.of(node), Some(NodeRole::Down(_)))
+            || evidence.last.inside_now(node) == Some(&None)
+    };
+    let later = evidence
+        .events
+        .iter()
+        .filter(|event| event.boot_ns > after && matches!(event.kind(), EventKind::Role | EventKind::Inside));
+    later.filter_map(|event| event.node.as_deref()).find(is_down)
 }

@@ -138,6 +138,7 @@ fn an_outage_that_began_before_the_fault_is_not_judged() {
     let story = steps().writing(-8.0, -7.0).write(12.0, 19.0, "acknowledged").writing(12.5, 30.0);
     let result = judged(ended(story, 20.05, Reverted::REVERT), 30.0, "", "outage = '15s'");
     assert_eq!((result.verdict, result.grounds.baseline.holds), (RunVerdict::Error, Accepted::No));
+    assert_eq!(result.figures.outage.value, None);
 }
 
 #[test]
@@ -200,4 +201,10 @@ fn a_stall_at_the_end_hides_the_recovery_only_if_it_is_long_and_came_first() {
         let result = judged(story.checked(healthy, Checkpoint::Healthy), 30.0, "", "");
         assert_eq!(result.grounds.recovery.holds, holds, "{from}: {}", result.grounds.recovery.said);
     }
+}
+
+#[test]
+fn a_node_that_goes_down_while_the_rows_are_read_has_not_recovered() {
+    let story = ended(steps().writing(-8.0, 30.0), 20.05, Reverted::REVERT).stopped(30.2, "pg3");
+    assert_eq!(judged(story, 30.0, "", "").verdict, RunVerdict::NotAcceptable);
 }

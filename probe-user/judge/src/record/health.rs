@@ -102,7 +102,8 @@ pub(crate) fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now:
         }
     }
     let written = stops(ordered, &coverage).last().and_then(|stop| stop.end);
-    let seen = gaps().filter_map(|gap| gap.until).filter(|until| *until <= now);
+    let of_app = coverage.gaps(&app()).filter(|gap| gap.hides()).collect::<Vec<_>>();
+    let seen = gaps().chain(of_app).filter_map(|gap| gap.until).filter(|until| *until <= now);
     let at = seen.chain(written).fold(since, BootInstant::max);
     if now.since(at) < SETTLE {
         return Health::Unsettled;

@@ -26,7 +26,7 @@ impl TwoPrimaries {
         let nodes: Vec<_> = self.nodes.iter().cloned().map(Watched::Node).collect();
         // A gap that begins with the event, such as that of a lost agent, hides nothing before it.
         let earliest = coverage.earliest(&nodes, event.boot_ns);
-        (earliest == event.boot_ns || earliest > self.begin).then_some(Self { seen_until: earliest, ..self })
+        (earliest > self.begin).then_some(Self { seen_until: earliest, ..self })
     }
 }
 

@@ -28,8 +28,8 @@ use std::{
 };
 
 use super::{
-    AddressHolders, Coverage, MarkedTwice, Outage, PrimaryMark, Transition, TransitionKind, Unseen, View,
-    app,
+    AddressHolders, Coverage, MarkedTwice, Outage, PrimaryMark, RESOLUTION, Transition, TransitionKind,
+    Unseen, View, app,
     primaries::Holders,
     watched_by,
     writes::Pace,
@@ -238,6 +238,12 @@ impl Follower {
         let Some(begin) = stops.peek().map(|first| first.begin) else { return };
         if !std::mem::replace(&mut self.outage_reported, wait.end.is_none()) {
             self.push(begin, "clients", TransitionKind::WritesStopped, None, None);
+            // The client was waiting already when a gap began.
+            if let Some(stop) = self.transitions.last_mut().filter(|_| begin.since(wait.begin) >= RESOLUTION)
+            {
+                let waited = milliseconds(wait.begin.seconds_after(self.zero));
+                stop.earliest_s = Some(stop.earliest_s.map_or(waited, |earliest| earliest.min(waited)));
+            }
         }
         if let Some((end, longest)) = wait.end.zip(stops.map(|stop| stop.length()).max()) {
             let at_least = if longest < wait.length() { "at least " } else { "" };

@@ -37,7 +37,9 @@ impl Oracle<'_> {
 
     /// Returns whether the run has ended before the cluster gave the answer.
     pub(super) fn may_be_open(&self, expect: Expect) -> bool {
+        let ends_in_outage = !self.truth.at(self.truth.clients_ended).is_available;
         matches!(expect, Expect::NothingLost { .. }) && !self.has_settled()
+            || matches!(expect, Expect::WritesStopAtMost(_)) && ends_in_outage
     }
 
     pub(super) fn is_met(&self, expect: Expect) -> Fact {

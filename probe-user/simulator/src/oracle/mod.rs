@@ -69,7 +69,11 @@ struct Oracle<'run> {
 
 pub(crate) fn contradictions(case: &Case, truth: &Truth, result: &RunResult) -> Vec<Contradiction> {
     let is_disturbed = truth.is_disturbed();
-    let slack = if is_disturbed { RESOLUTION } else { PACE };
+    // A client can miss a moment between two outages that is shorter than its pace. It then meets them as one.
+    let outages = truth.outages();
+    let near = outages.windows(2).filter(|pair| pair[1].from - pair[0].to < PACE);
+    let joined = near.map(|pair| pair[1].to - pair[0].from - pair[0].length().max(pair[1].length())).max();
+    let slack = if is_disturbed { RESOLUTION } else { PACE } + joined.unwrap_or_default();
     let mut oracle = Oracle { case, truth, result, is_disturbed, slack, found: Vec::new() };
     oracle.check_verdict();
     oracle.check_grounds();

@@ -9,7 +9,7 @@ use netsplit_model::{
     clock::BootInstant,
     events::{
         Checkpoint, EtcdState, Event, GapCause, InsideState, LogEntry, LostAgent, NodeRole, Observation,
-        Payload, UNREAD_LOG, UNSEEN_LEADER, Watched, Writable,
+        Payload, UNREAD_LOG, UNSEEN_LEADER, Watched, Writable, WriteOutcome,
     },
 };
 
@@ -138,7 +138,11 @@ impl Coverage {
     /// Returns the silences of a client that may pause, up to the moment at which the run ended its clients. They are no gaps of the run.
     pub(in crate::record) fn silences(&self, client: &str, writes: &[Write]) -> Vec<Unseen> {
         let most = SILENCE + self.reader.extra_pause;
-        let between = writes.windows(2).filter(|pair| pair[1].begin.since(pair[0].end) > most);
+        // Skipped ids are attempts that were not acknowledged. After a failed write, they show that the client went on waiting.
+        let waits =
+            |pair: &[Write]| pair[0].outcome != WriteOutcome::Acknowledged && pair[1].id > pair[0].id + 1;
+        let between =
+            writes.windows(2).filter(|pair| pair[1].begin.since(pair[0].end) > most && !waits(pair));
         let last = writes.last().filter(|last| self.reader.end.is_some_and(|end| end.since(last.end) > most));
         let between = between.map(|pair| silent(client, pair[0].end, Some(pair[1].begin)));
         between.chain(last.map(|last| silent(client, last.end, None))).collect()
@@ -229,7 +233,7 @@ impl Coverage {
         let explains = |other: &Unseen| {
             other.of == gap.of
                 && other.since <= since + super::RESOLUTION
-                && gap.end() <= other.end() + super::RESOLUTION
+                && gap.end() <= other.end() + super::CATCH_UP
         };
         if self.reader.has_baseline && !self.gaps.iter().any(explains) {
             self.gaps.push(gap);

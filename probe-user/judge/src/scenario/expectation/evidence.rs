@@ -217,7 +217,10 @@ fn was_seen_late(transitions: &[Transition], at_s: f64) -> bool {
 pub(super) fn member_sources(ordered: &[&Event]) -> Vec<Watched> {
     let of_nodes =
         touched(ordered).into_iter().flat_map(|node| [Watched::State(node.clone()), Watched::Role(node)]);
-    of_nodes.chain([Watched::Store, Watched::Proxy]).collect()
+    // The leader lists the standbys that stream.
+    let leader =
+        View::after(ordered.iter().copied()).holder().map(|leader| Watched::State(leader.to_owned()));
+    of_nodes.chain(leader).chain([Watched::Store, Watched::Proxy]).collect()
 }
 
 /// Returns whether no outage was seen of clients that may notice none. If they find the leader themselves, an outage begins at once, and a

@@ -36,10 +36,14 @@ pub(super) fn two_writable(
         (Some(seconds), Some(window)) => format!("{} for {seconds:.1} s", window.nodes.join(" and ")),
         _ => "two nodes were never writable at once".to_owned(),
     };
-    let unseen =
+    let mut unseen =
         evidence.zero.map(|zero| unseen(&evidence.events, &evidence.coverage, zero)).unwrap_or_default();
+    if !met && windows.iter().any(|window| window.open) {
+        unseen.push("they were still writable when the run ended".to_owned());
+    }
     // The real time can only be longer than what was seen.
-    let settled = if met { at_most.is_none() } else { at_most.is_some() && at_least.is_none() };
+    let is_too_long = at_most.zip(seconds).is_some_and(|(most, seconds)| seconds > most.as_secs_f64());
+    let settled = if met { at_most.is_none() } else { is_too_long };
     if !unseen.is_empty() && !settled {
         let seen = if windows.is_empty() { String::new() } else { format!("; seen was {observed}") };
         return Evaluation::unknown(expected, format!("unknown: {}{seen}", unseen.join("; ")));

@@ -2,7 +2,7 @@
 
 use super::Ground;
 use crate::{
-    record::{Accepted, Health, checkpoint, health, milliseconds, put_back},
+    record::{Accepted, Health, RESOLUTION, app, checkpoint, health, milliseconds, put_back},
     scenario::Evidence,
 };
 use netsplit_model::{
@@ -55,8 +55,10 @@ pub(super) fn of(evidence: &Evidence<'_>) -> Recovered {
             format!("the cluster had become healthy, but {node} was down when the run ended"),
         ),
         Health::Since { at, earliest } => {
-            let is_exact = at.since(earliest) < crate::record::RESOLUTION;
-            after_s = is_exact.then(|| milliseconds(at.since(from).as_secs_f64()));
+            let is_exact = at.since(earliest) < RESOLUTION;
+            let has_client =
+                !evidence.coverage.gaps(&app()).any(|gap| gap.until.is_none() && gap.since < end);
+            after_s = (is_exact && has_client).then(|| milliseconds(at.since(from).as_secs_f64()));
             let said = match (put_back(events), at > from) {
                 (Some(_), true) => {
                     format!(
@@ -67,6 +69,11 @@ pub(super) fn of(evidence: &Evidence<'_>) -> Recovered {
                 }
                 (Some(_), false) => "the cluster was healthy when all was put back, and stayed so".to_owned(),
                 (None, _) => "the cluster was healthy when the run ended".to_owned(),
+            };
+            let said = if has_client {
+                said
+            } else {
+                format!("{said}, as far as its nodes show: the client was not seen")
             };
             // The default only says how long a run waits. A scenario may wait longer itself.
             match on.accept.as_ref().and_then(|accept| accept.recovery) {

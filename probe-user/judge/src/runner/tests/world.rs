@@ -100,7 +100,7 @@ impl Connect for MadeUp {
         let real = Local::of(cluster.clone(), None, events.clone());
         let nodes = cluster.names().into_iter().map(str::to_owned).collect();
         let has_client = cluster.why_no_client().is_none();
-        Ok(Box::new(MadeUpAgent { world: self, nodes, has_client, real, events }))
+        Ok(Box::new(MadeUpAgent { world: self, nodes, has_client, real, events, began: BootInstant::now() }))
     }
 }
 
@@ -116,6 +116,7 @@ struct MadeUpAgent<'w> {
     has_client: bool,
     real: Local,
     events: EventSink,
+    began: BootInstant,
 }
 
 impl Agent for MadeUpAgent<'_> {
@@ -183,6 +184,7 @@ impl MadeUpAgent<'_> {
             Request::EndWatch { .. } if !self.has_client => {}
             // The observers only report that the client's row is there.
             Request::EndWatch { .. } => {
+                self.tell_steady_writes();
                 let rows = RowsFound {
                     found: 1,
                     lost: Vec::new(),
@@ -213,6 +215,21 @@ impl MadeUpAgent<'_> {
             thread::sleep(slowness);
             events.send(Event::now(node, Source::Etcd, None, seen));
         });
+    }
+
+    /// Reports that the client has gone on writing, however long the run took. A silent client would be a gap.
+    fn tell_steady_writes(&self) {
+        let moments = (1..).map(|second| (second + 1, self.began + Duration::from_secs(second)));
+        for (id, at) in moments.take_while(|(_, at)| *at < BootInstant::now()) {
+            let write = ClientWrite {
+                id,
+                outcome: WriteOutcome::Acknowledged,
+                took_ms: 1,
+                pooled: false,
+                error: None,
+            };
+            self.events.send(Event::now(Some("pg1"), Source::Client, None, write).seen_at(at));
+        }
     }
 
     fn tell_leader(&self, holder: &str) {

@@ -88,7 +88,7 @@ impl Oracle<'_> {
     /// Returns whether the cluster became healthy in the time that the scenario allows.
     pub(super) fn has_recovered(&self) -> Fact {
         let Some(restored) = self.truth.restored else { return Fact::Close };
-        // The store is a part of the cluster. Nobody can tell whether it is down, or only does not answer the observer.
+        // Recovery includes the store. If the store does not answer the observer, the record does not show whether it runs.
         if self.truth.schedule.0.iter().any(|(it, span)| {
             *it == Hindrance::StoreUnseen && span.to > restored && span.from < self.truth.ended
         }) {

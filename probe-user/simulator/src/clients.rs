@@ -45,8 +45,6 @@ pub(crate) struct Client {
     /// For each session: when its next write is due, and its write in flight.
     sessions: Vec<(Ms, Option<Attempt>)>,
     slow_since: Option<Ms>,
-    /// Whether its node has acknowledged a write as a follower.
-    is_peer: bool,
     /// Whether it makes the longer pause of a follower. That ends when its node leads.
     is_following: bool,
     writable: Option<Writable>,
@@ -81,7 +79,6 @@ impl Clients {
             beside,
             last_id: 0,
             slow_since: None,
-            is_peer: false,
             is_following: false,
             writable: None,
             certain: None,
@@ -213,13 +210,16 @@ impl Client {
                 self.report_writable(&role, outcome, begin, out);
             }
             if matches!(role, NodeRole::Follower | NodeRole::Down(_)) {
-                // A follower that refuses a write does what it should, unless it has taken writes as a follower.
-                self.is_peer |= result.is_ok() && role == NodeRole::Follower;
-                if result.is_err() && !self.is_peer {
+                // A follower that refuses a write does what it should, unless it has taken writes before.
+                if self.acknowledged.is_empty() {
                     return;
                 }
                 (self.sessions[session].0, self.is_following) = (out.now + 1000, true);
             }
+        }
+        if self.slow_since.is_some() {
+            self.report_slowness(out);
+            self.slow_since = Some(out.now);
         }
         let write = ClientWrite { id, outcome, took_ms: out.now - begin, pooled: false, error };
         if self.plan.name == APP {
@@ -295,6 +295,10 @@ impl Client {
         self.report_slowness(out);
         for session in 0..self.sessions.len() {
             self.finish(session, Err(UNFINISHED), cluster, out);
+        }
+        if let Some(since) = self.certain.filter(|certain| certain + self.period(0) + 2 * TIMEOUT < out.now) {
+            let unknown = Writable::Unknown(UNFINISHED.1.to_owned());
+            out.send(self.host(), event(since, self.beside, Source::Client, unknown));
         }
     }
 }

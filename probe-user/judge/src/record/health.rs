@@ -58,6 +58,13 @@ pub(crate) fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now:
     if let Some(gap) = gaps().find(|gap| gap.end() >= now && gap.of != Watched::Store) {
         return Health::Unseen(gap.clone());
     }
+    let roles = View::after(ordered.iter().copied()).roles;
+    let mut unknown = roles.iter().filter(|(_, role)| matches!(role, NodeRole::Unknown(_)));
+    if let Some(gap) = unknown
+        .find_map(|(node, _)| gaps().filter(|gap| gap.of.covers(&Watched::Role(node.to_owned()))).last())
+    {
+        return Health::Unseen(gap.clone());
+    }
     // A client that does not work shows nothing of the cluster. One that went with its agent is no part of the cluster's health.
     let is_present =
         |gap: &&Unseen| gap.cause != GapCause::Connection && gap.since <= now && gap.end() + SETTLE >= now;

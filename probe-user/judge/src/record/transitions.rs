@@ -172,6 +172,14 @@ impl Follower {
             .push(Transition { earliest_s, ..Transition::new(at, seconds(at), subject, what, from, to) });
     }
 
+    /// Says of the last transition that it can have happened since this moment.
+    fn not_before(&mut self, at: BootInstant) {
+        let at_s = milliseconds(at.seconds_after(self.zero));
+        if let Some(last) = self.transitions.last_mut() {
+            last.earliest_s = Some(last.earliest_s.map_or(at_s, |earliest| earliest.min(at_s)));
+        }
+    }
+
     /// Moves each end of a node's writes to the end of a stall that follows it at once. A client dates that end at its last
     /// acknowledged write, so the node can have taken writes during the stall.
     fn date_after_stalls(&mut self) {
@@ -239,16 +247,21 @@ impl Follower {
         if !std::mem::replace(&mut self.outage_reported, wait.end.is_none()) {
             self.push(begin, "clients", TransitionKind::WritesStopped, None, None);
             // The client was waiting already when a gap began.
-            if let Some(stop) = self.transitions.last_mut().filter(|_| begin.since(wait.begin) >= RESOLUTION)
-            {
-                let waited = milliseconds(wait.begin.seconds_after(self.zero));
-                stop.earliest_s = Some(stop.earliest_s.map_or(waited, |earliest| earliest.min(waited)));
+            let earliest = self.coverage.earliest(&app(), wait.begin);
+            if begin.since(earliest) >= RESOLUTION {
+                self.not_before(earliest);
             }
         }
-        if let Some((end, longest)) = wait.end.zip(stops.map(|stop| stop.length()).max()) {
+        let stops: Vec<_> = stops.collect();
+        if let Some((end, longest)) = wait.end.zip(stops.iter().map(Outage::length).max()) {
             let at_least = if longest < wait.length() { "at least " } else { "" };
             let paused = format!("none for {at_least}{:.1} s", longest.as_secs_f64());
             self.push(end, "clients", TransitionKind::WritesBack, Some(paused), None);
+            // Writes can have come back in a gap, and paused again after it.
+            let seen = stops.last().map(|stop| stop.seen_until).filter(|seen| end.since(*seen) >= RESOLUTION);
+            if let Some(seen) = seen {
+                self.not_before(seen);
+            }
         }
     }
 
@@ -280,6 +293,8 @@ impl Follower {
             && known != Some(window.begin)
         {
             let (begin, nodes) = (window.begin, Some(window.nodes.join(" and ")));
+            let looks = |node: &String| [Watched::State(node.clone()), Watched::Writable(node.clone())];
+            self.source.extend(window.nodes.iter().flat_map(looks));
             let kinds = [TransitionKind::TwoPrimariesBegin, TransitionKind::TwoPrimariesEnd];
             let last = self.transitions.iter().rfind(|it| kinds.contains(&it.what));
             // If a gap has interrupted it, it goes on.

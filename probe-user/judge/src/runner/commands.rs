@@ -15,7 +15,8 @@ use netsplit_model::{
     clients::{APP, ClientPlan},
     clock::{BootInstant, sleep},
     events::{
-        ClientReady, ClientWrite, Event, NOT_READ_BACK, RowsFound, RowsKept, Source, Trouble, WriteOutcome,
+        ClientReady, ClientWrite, Event, NOT_READ_BACK, NodeRole, RowsFound, RowsKept, Source, Trouble,
+        WriteOutcome,
     },
     policy::{Role, Roles},
     system::RunNumber,
@@ -106,7 +107,8 @@ impl Attempt<'_> {
             if is_split && BootInstant::now().since(began) < limit / 2 {
                 continue;
             }
-            match self.read_on_leader(limit.min(READ)) {
+            match self.read_on_leader(limit.min(READ)).and_then(|kept| unless_stale(kept, &self.live.events))
+            {
                 Ok(kept) => break kept,
                 Err(why) if BootInstant::now().since(began) >= limit => return self.say_unread(&why),
                 Err(_) => {}
@@ -143,6 +145,24 @@ impl Attempt<'_> {
 
     fn say_unread(&self, why: &str) {
         self.sink.send(Event::now(None, Source::Client, None, Trouble(format!("{NOT_READ_BACK}{why}"))));
+    }
+}
+
+/// Refuses rows that lack the last acknowledged write, if a node that netsplit does not see may have taken over.
+fn unless_stale(kept: Kept, events: &[Event]) -> Result<Kept, String> {
+    let view = View::after(in_order(events));
+    let unseen = view.roles.iter().find(|(_, role)| matches!(role, NodeRole::Unknown(_)));
+    let written = acknowledged(events);
+    match unseen {
+        Some((node, _))
+            if written.last().is_some_and(|last| rows_of_app(&kept, &written).lost.contains(last)) =>
+        {
+            Err(format!(
+                "{} lacks the last acknowledged write, and {node} is not seen and may lead",
+                kept.leader
+            ))
+        }
+        _ => Ok(kept),
     }
 }
 

@@ -7,7 +7,7 @@ use netsplit_judge::record::{ClientHistory, History, WRITE_PAUSE, stale_reads};
 use netsplit_model::{
     clients::{APP, Session},
     clock::BootInstant,
-    events::{State, Watched},
+    events::{State, Watched, WriteOutcome},
 };
 
 pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
@@ -58,8 +58,11 @@ fn joined(record: &Record<'_>, all: &[Shown], words: impl Fn(&[Shown]) -> String
 fn writes(record: &Record<'_>, history: &History, client: &ClientHistory, session: Session) -> Vec<Span> {
     let lost = history.lost_by(client).unwrap_or_default();
     let mut stops = client.waits();
-    stops.retain(|(of, wait)| *of == session && wait.is_stop());
-    let all = client.writes_of(session).map(|write| {
+    let has_outages = history.has_outages(client, record.zero.at);
+    stops.retain(|(of, wait)| has_outages && *of == session && wait.is_stop());
+    let shown =
+        client.writes_of(session).filter(|it| has_outages || it.outcome == WriteOutcome::Acknowledged);
+    let all = shown.map(|write| {
         let waits = stops.iter().any(|(_, stop)| stop.begin <= write.begin && write.end <= stop.seen_until);
         let state = match (lost.contains(&write.id), waits) {
             (true, _) => State::Odd,

@@ -7,7 +7,7 @@ use super::{Fact, Oracle, is_stop};
 use crate::{
     Hindrance,
     case::NODES,
-    time::{Ms, START, Span, instant, seconds},
+    time::{Ms, START, Span, TICK, instant, seconds},
     truth::{NodeState, State},
 };
 
@@ -88,7 +88,7 @@ impl Oracle<'_> {
     /// Returns whether this is about a time before the first fault in which `app` was slow without a report. It really had no
     /// acknowledgement then.
     fn is_slow_start(&self, transition: &Transition) -> bool {
-        let is_early = self.truth.first_fault.is_none_or(|fault| transition.at < instant(fault));
+        let is_early = self.truth.first_fault.is_none_or(|fault| transition.at < instant(fault + 2 * TICK));
         is_early && self.truth.hindrances().any(|it| it == Hindrance::SlowUnmarked(APP))
     }
 

@@ -39,7 +39,9 @@ impl Oracle<'_> {
     pub(super) fn may_be_open(&self, expect: Expect) -> bool {
         let ends_in_outage = !self.truth.at(self.truth.clients_ended).is_available;
         matches!(expect, Expect::NothingLost { .. }) && !self.has_settled()
-            || matches!(expect, Expect::WritesStopAtMost(_)) && ends_in_outage
+            || matches!(expect, Expect::WritesStopAtMost(_) | Expect::WritesBack(_)) && ends_in_outage
+            || matches!(expect, Expect::NeverTwoWritable | Expect::TwoWritableAtLeast(_))
+                && self.truth.first(self.truth.clients_ended, State::is_split).is_some()
     }
 
     pub(super) fn is_met(&self, expect: Expect) -> Fact {

@@ -54,14 +54,14 @@ impl Oracle<'_> {
 
     /// Returns whether a time lasted until the cut ended, or until the run did.
     fn is_cut_short(&self, span: Span) -> bool {
-        let ends = self.truth.cut_ended.into_iter().chain([self.truth.clients_ended]);
-        ends.into_iter().any(|end| span.widened(self.slack).contains(end))
+        let span = span.widened(self.slack);
+        self.truth.cut_ended.is_some_and(|end| span.contains(end)) || span.to > self.truth.clients_ended
     }
 
-    /// Returns whether one node led when the clients ended, and no other one said so.
+    /// Returns whether one node led when the clients ended, no other one said so, and the clients had time to write there.
     pub(super) fn has_settled(&self) -> bool {
-        let state = self.truth.at(self.truth.clients_ended);
-        state.is_available && state.nodes.iter().filter(|node| node.leads).count() == 1
+        let [before, state] = [super::PACE, 0].map(|early| self.truth.at(self.truth.clients_ended - early));
+        before.is_available && state.is_available && state.nodes.iter().filter(|node| node.leads).count() == 1
     }
 
     pub(super) fn check_figures(&mut self) {

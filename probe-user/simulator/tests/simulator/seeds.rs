@@ -55,6 +55,29 @@ fn no_statement_contradicts_the_truth() {
     assert!(missing.is_empty(), "no seed has {missing:?}");
 }
 
+/// Each of these seeds has a coincidence that the first ones lack.
+#[test]
+fn rare_coincidences_cause_no_contradiction() {
+    let rare: [(&str, &[u64]); 10] = [
+        ("the rows are read before a takeover", &[21_520, 25_506, 52_979]),
+        ("the new leader is not seen when the rows are read", &[34_434, 61_833]),
+        ("a split brain begins after the clients", &[22_917, 41_101]),
+        ("a writable node stalls until the end", &[11_729, 15_945, 36_788]),
+        ("a node or the client is not seen during the recovery", &[15_050, 24_263, 27_934, 75_728]),
+        ("a client is slow just before the fault", &[2692, 9723, 45_090]),
+        ("one gap of a client follows another", &[18_387, 20_435, 26_592, 27_968, 28_655, 42_740]),
+        ("a slow client goes with its agent", &[60_316, 87_510]),
+        ("the lead moves to a node that is not seen", &[29_070, 39_098, 40_118]),
+        ("a member of a quorum stops taking writes at once", &[8002, 33_476, 89_687]),
+    ];
+    for (what, seeds) in rare {
+        for seed in seeds {
+            let run = simulate(Case::draw(*seed));
+            assert!(run.contradictions.is_empty(), "{what}: --seed {seed}\n{run}");
+        }
+    }
+}
+
 #[test]
 fn a_seed_repeats_its_run() {
     for seed in 0..10 {

@@ -61,8 +61,8 @@ pub(in crate::observe) struct CommandClient {
     /// For a client beside a node: the roles that this host sees.
     roles: Option<SharedRoles>,
     writable: Writability,
-    /// Whether its node has acknowledged a write while it followed.
-    writes_to_follower: bool,
+    /// Whether one of its writes was acknowledged.
+    has_written: bool,
     own_trouble: OwnTrouble,
     reporter: Reporter,
 }
@@ -103,7 +103,7 @@ impl CommandClient {
             last_row: restarts * ROWS_OF_AN_AGENT,
             roles: only.is_some().then(|| Arc::clone(roles)),
             writable: Writability::default(),
-            writes_to_follower: false,
+            has_written: false,
             own_trouble: OwnTrouble::new(reporter, &plan.name),
             reporter: reporter.clone(),
         })
@@ -121,9 +121,14 @@ impl CommandClient {
                 Does::Read => self.read_next(&stop).await,
             };
             if !pace.next(pause, &mut stop).await {
-                return;
+                break;
             }
         }
+        // After a stall of this machine, the last acknowledgement can be much older than any time limit.
+        let usual = u64::try_from((self.system.every() + 2 * STALL).as_nanos()).unwrap_or(u64::MAX);
+        let old = BootInstant { ns: BootInstant::now().ns.saturating_sub(usual) };
+        let change = self.writable.ends(ENDED_FIRST, old);
+        self.report(change);
     }
 
     fn limit(&self) -> Duration {
@@ -166,9 +171,9 @@ impl CommandClient {
         let (end, role) = (BootInstant::now(), self.role());
         let is_acknowledged = outcome == WriteOutcome::Acknowledged;
         let follows = matches!(role, Some(NodeRole::Follower | NodeRole::Down(_)));
-        // A follower that refuses a write does what it should, unless it has taken writes as a follower before.
-        self.writes_to_follower |= is_acknowledged && role == Some(NodeRole::Follower);
-        let counts = !follows || is_acknowledged || self.writes_to_follower;
+        // A follower that refuses a write does what it should, unless it has taken writes before.
+        self.has_written |= is_acknowledged;
+        let counts = !follows || self.has_written;
         let own_trouble = if counts {
             attempt.end(&mut self.own_trouble)
         } else {

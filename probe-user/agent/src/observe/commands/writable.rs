@@ -54,6 +54,12 @@ impl Writability {
         self.set(Writable::Unknown(why.to_owned()), since)
     }
 
+    /// Takes the end of the client. A node that was last certainly writable before `old` is not known to be so still.
+    pub(super) fn ends(&mut self, why: &str, old: BootInstant) -> Change {
+        let since = self.certain.filter(|certain| *certain < old && self.state == Some(Writable::Yes))?;
+        self.set(Writable::Unknown(why.to_owned()), since)
+    }
+
     fn set(&mut self, state: Writable, at: BootInstant) -> Change {
         (self.state.replace(state.clone()).as_ref() != Some(&state)).then_some((state, at))
     }
@@ -83,6 +89,14 @@ mod tests {
         );
         assert_eq!(node.wrote(&Leader, WriteOutcome::Unknown, [at(21), at(40)]), Some((Writable::No, at(6))));
         assert_eq!(node.stalls(&Leader), None);
+    }
+
+    #[test]
+    fn an_old_acknowledgement_does_not_show_that_a_node_is_writable_at_the_end() {
+        let mut node = Writability::default();
+        node.wrote(&Leader, Acknowledged, [at(2), at(3)]);
+        assert_eq!(node.ends("over", at(3)), None);
+        assert_eq!(node.ends("over", at(4)), Some((Writable::Unknown("over".to_owned()), at(3))));
     }
 
     #[test]

@@ -16,6 +16,12 @@ use netsplit_model::{
 /// A client that counts begins a write at least once a second. One that begins none for this long does not work.
 const SILENCE: Duration = super::RESOLUTION;
 
+/// A client whose write has failed tries again within this time.
+const RETRY: Duration = Duration::from_millis(1500);
+
+/// A write that began this long before the first fault was slow for another reason.
+const HEAD_START: Duration = Duration::from_millis(400);
+
 /// etcd needs about this long to elect its own leader. A shorter gap of the store is ignored.
 const ELECTION: Duration = Duration::from_secs(3);
 
@@ -43,12 +49,21 @@ pub(super) struct Reader {
     extra_pause: Duration,
     /// The words of the last lost connection.
     lost: Option<String>,
-    /// The end of the last write of each session that counts.
-    last_writes: BTreeMap<(String, Session), BootInstant>,
+    /// The last write of each session that counts.
+    last_writes: BTreeMap<(String, Session), LastWrite>,
+    /// When the first step after the baseline began, or its cut came into force. With whether that is final.
+    fault: Option<(BootInstant, bool)>,
     /// Whether the run has seen these sessions write steadily. Only then is their silence a gap.
     has_baseline: bool,
     /// When the run began to end its clients.
     end: Option<BootInstant>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct LastWrite {
+    end: BootInstant,
+    /// The beginning of the first attempt since the last acknowledgement. `None` if this write was acknowledged.
+    waits_since: Option<BootInstant>,
 }
 
 impl Coverage {
@@ -114,6 +129,12 @@ impl Coverage {
                 Checkpoint::End => self.reader.end = Some(at),
                 _ => {}
             },
+            Observation::Step(_) if self.reader.has_baseline => {
+                self.reader.fault = Some(self.reader.fault.map_or((at, false), |(at, _)| (at, true)));
+            }
+            Observation::Applied(_) if matches!(self.reader.fault, Some((_, false))) => {
+                self.reader.fault = Some((at, true));
+            }
             Observation::Write(write) => self.write(APP, &Write::of(event, &write.after, Session::Kept)),
             Observation::ClientWrite(named) => {
                 self.write(&named.after.client, &Write::of(event, &named.after.write, named.after.session));
@@ -129,8 +150,9 @@ impl Coverage {
     pub(super) fn finish(&mut self) {
         let Some(end) = self.reader.end else { return };
         for ((client, _), last) in std::mem::take(&mut self.reader.last_writes) {
-            if end.since(last) > SILENCE + self.reader.extra_pause {
-                self.silence(&client, last, None);
+            let most = if last.waits_since.is_some() { RETRY } else { SILENCE };
+            if end.since(last.end) > most + self.reader.extra_pause {
+                self.silence(&client, last.end, None);
             }
         }
     }
@@ -221,9 +243,29 @@ impl Coverage {
         if client != APP && !self.reader.plans.iter().any(|plan| plan.name == client && counts(plan)) {
             return;
         }
-        let last = self.reader.last_writes.insert((client.to_owned(), write.session), write.end);
-        if let Some(last) = last.filter(|last| write.begin.since(*last) > SILENCE + self.reader.extra_pause) {
-            self.silence(client, last, Some(write.begin));
+        let (key, of) = ((client.to_owned(), write.session), Watched::Client(client.to_owned()));
+        let last = self.reader.last_writes.get(&key).copied();
+        let since = last.and_then(|last| last.waits_since).unwrap_or(write.begin);
+        let waits_since = (write.outcome != WriteOutcome::Acknowledged).then_some(since);
+        self.reader.last_writes.insert(key, LastWrite { end: write.end, waits_since });
+        let Some(last) = last else { return };
+        // A client that failed by its own trouble is back only when it tries again.
+        let has_failed_in = |gap: &&mut Unseen| {
+            gap.of == of && gap.cause == GapCause::Client && gap.since <= last.end && last.end <= gap.end()
+        };
+        if let Some(gap) = self.gaps.iter_mut().filter(|_| last.waits_since.is_some()).find(has_failed_in) {
+            gap.until = gap.until.map(|until| until.max(write.begin));
+        }
+        if write.begin.since(last.end) > SILENCE + self.reader.extra_pause {
+            self.silence(client, last.end, Some(write.begin));
+        }
+        // A longer wait before the fault makes the baseline fail.
+        if let Some((fault, _)) = self.reader.fault
+            && (last.end..write.end).contains(&fault)
+            && (HEAD_START..SILENCE).contains(&fault.since(since))
+        {
+            let why = format!("the client {client} was slow before the fault began");
+            self.gaps.push(Unseen { why, ..silent(client, since, Some(fault)) });
         }
     }
 

@@ -189,21 +189,24 @@ pub(crate) fn at_most(client: &ClientHistory, from: BootInstant) -> Option<(Opti
         else {
             continue;
         };
-        let mut last = first.end;
+        // An acknowledgement shows that the client could write at some moment since its write began.
+        let mut begins = client.acknowledged().filter(|it| it.session == session).skip(1).map(|it| it.begin);
+        let (mut last, mut last_begin) = (first.end, first.begin);
         for wait in whole_waits(client.writes_of(session)) {
             let Some(end) = wait.end else { break };
             // The client may simply have had nothing to write between its last acknowledgement and this wait.
-            let mut within = gaps().filter(|gap| gap.overlaps(last, end));
-            let since = within.clone().map(|gap| gap.since.max(last)).min().unwrap_or(end).min(wait.begin);
+            let mut within = gaps().filter(|gap| gap.overlaps(last_begin, end));
+            let since =
+                within.clone().map(|gap| gap.since.max(last_begin)).min().unwrap_or(end).min(wait.begin);
             let until =
                 within.clone().map(Unseen::end).max().filter(|until| *until < wait.begin && !wait.is_stop());
             hidden.extend(
                 within
                     .find(|gap| gap.is_long())
-                    .or(gaps().find(|gap| gap.overlaps(last, end)))
+                    .or(gaps().find(|gap| gap.overlaps(last_begin, end)))
                     .map(|gap| (Some(until.unwrap_or(end).since(since.max(from))), gap)),
             );
-            last = end;
+            (last, last_begin) = (end, begins.next().unwrap_or(end));
         }
         hidden.extend(
             gaps()

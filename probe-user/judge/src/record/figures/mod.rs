@@ -232,7 +232,8 @@ fn lost_writes((history, zero): (&History, Zero), clients: &[&ClientResult]) -> 
         return at_least(format!("the rows of {} were not read back after the run", unread.name));
     }
     if history.roles.two_writable.iter().any(|window| window.end.is_none()) {
-        return at_least("two nodes were still writable when the rows were read back".to_owned());
+        let when = if history.roles.by_clients { "the clients ended" } else { "the rows were read back" };
+        return at_least(format!("two nodes were still writable when {when}"));
     }
     if let Some(node) = &history.roles.last_seen_writable {
         let why =

@@ -36,6 +36,8 @@ pub struct History {
     pub reverts: Vec<BootInstant>,
     /// When the lead last went to another node, if it did after the zero.
     pub last_takeover: Option<BootInstant>,
+    /// Whether the rows were read from a leader that may have lost them later, because the clients had ended in an outage.
+    pub was_read_too_early: bool,
     /// The gaps of the pods' labels, and of the Service for writes.
     pub kubernetes_gaps: Vec<Unseen>,
 }
@@ -138,12 +140,24 @@ impl History {
     }
 
     /// Returns why the client may have lost more writes than the record shows, or would have if it had worked: its acknowledgements were not
-    /// recorded, or it did not write for a time before a takeover.
+    /// recorded, it did not write for a time before a takeover, or a takeover may still have been to come.
     pub(crate) fn hides_losses(&self, client: &ClientHistory, zero: BootInstant) -> Option<String> {
         let before_takeover =
             |gap: &Unseen| self.last_takeover.is_some_and(|at| gap.is_long() && gap.overlaps(zero, at));
-        let gap = client.gaps.iter().find(|gap| gap.cause == GapCause::Connection || before_takeover(gap))?;
-        Some(format!("{} was not seen all the time: {}", client.name, gap.why))
+        let gap = client.gaps.iter().find(|gap| gap.cause == GapCause::Connection || before_takeover(gap));
+        let early =
+            "the rows were read back before writes were seen again, and another node may still take over";
+        gap.map(|gap| format!("{} was not seen all the time: {}", client.name, gap.why))
+            .or_else(|| self.was_read_too_early.then(|| early.to_owned()))
+    }
+
+    /// Returns whether a time without an acknowledgement is an outage of this client. It is none for a client beside a node if only the
+    /// leader takes writes, and the lead has moved.
+    pub fn has_outages(&self, client: &ClientHistory, zero: BootInstant) -> bool {
+        let wrote_before =
+            |it: &ClientHistory| it.is_beside() && it.acknowledged().any(|write| write.end <= zero);
+        let all_take_writes = || self.clients.iter().filter(|it| wrote_before(it)).count() > 1;
+        !client.is_beside() || wrote_before(client) && (self.last_takeover.is_none() || all_take_writes())
     }
 
     /// Returns how many of these rows, which the client saw, were gone after the run. `None` if that is unknown.

@@ -2,9 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{ClientHistory, History, Read, RoleHistory, Write, unseen::hiding_two_writable};
+use super::{
+    ClientHistory, History, Read, RoleHistory, Write,
+    unseen::{hiding_two_writable, leads_after_the_clients},
+};
 use crate::record::{
-    Coverage, MarkedTwice, PrimaryMark, View, Zero, ZeroFrom, app, checkpoint, cut_ends,
+    Coverage, MarkedTwice, PrimaryMark, View, WRITE_PAUSE, Zero, ZeroFrom, app, checkpoint, cut_ends,
     holders::two_holders, two_primaries,
 };
 use netsplit_model::{
@@ -48,8 +51,21 @@ impl History {
             let long = client.gaps.iter().find(|gap| gap.is_long() && gap.end() > zero.at);
             client.unseen = long.map(|gap| gap.why.clone());
         }
+        history.was_read_too_early = history.roles.by_clients && history.is_read_too_early(ordered);
         history.clients.retain(|client| client.plan.is_some() || !client.writes.is_empty());
         history
+    }
+
+    /// Returns whether the rows were read before a takeover, or in an outage that no takeover had ended yet.
+    fn is_read_too_early(&self, ordered: &[&Event]) -> bool {
+        let last = self.client(APP).and_then(|app| app.acknowledged().last());
+        let Some((last, end)) = last.zip(checkpoint(ordered, Checkpoint::End)) else { return false };
+        let extra = ordered.iter().find_map(|event| event.after()).map(Environment::extra_pause);
+        let read = ordered.iter().rfind(|event| event.kind() == EventKind::RowsKept).map(|it| it.boot_ns);
+        match self.last_takeover.filter(|at| *at > last.end) {
+            Some(takeover) => read.is_some_and(|read| read < takeover),
+            None => end.since(last.end) >= WRITE_PAUSE + extra.unwrap_or_default(),
+        }
     }
 
     fn entry(&mut self, name: &str) -> &mut ClientHistory {
@@ -336,7 +352,11 @@ pub(crate) fn unseen(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Vec
     let baseline = checkpoint(ordered, Checkpoint::Baseline).filter(|_| zero.from == ZeroFrom::Start);
     let from = zero.at.max(baseline.unwrap_or_default());
     let hidden = hiding_two_writable(ordered, coverage, members.iter().map(String::as_str), from);
+    let too_late = by_clients.and_then(|_| leads_after_the_clients(ordered));
     let why = |member: &String| {
+        if too_late == Some(member) {
+            return Some(format!("{member} began to lead beside another node when the clients had ended"));
+        }
         let mut here = ordered.iter().filter(|event| event.node.as_ref() == Some(member));
         let first = here.find(|event| matches!(event.kind(), EventKind::Inside | EventKind::Writable));
         let is_late = first.is_some_and(|first| zero.from != ZeroFrom::Start && first.boot_ns > zero.at);

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::record::{Coverage, Unseen};
+use crate::record::{Claims, Coverage, RESOLUTION, Unseen, View, checkpoint};
 use netsplit_model::{
     clock::BootInstant,
-    events::{CONTAINER_STARTS, Event, GapCause, InsideState, Watched, Writable},
+    events::{CONTAINER_STARTS, Checkpoint, Event, GapCause, InsideState, NodeRole, Watched, Writable},
 };
 
 /// No node becomes writable and goes back to following within this time.
@@ -97,6 +97,20 @@ pub(super) fn hiding_two_writable<'c>(
         Some((node.name, *node.gaps.iter().find(|gap| gap.end() > from && !is_harmless(node, gap))?))
     };
     nodes.iter().filter_map(first).collect()
+}
+
+/// Returns a node that began to lead so late that no client wrote beside it, while the last writable node still said that it leads.
+pub(super) fn leads_after_the_clients<'e>(ordered: &[&'e Event]) -> Option<&'e String> {
+    let end = checkpoint(ordered, Checkpoint::End)?;
+    let last = View::after(ordered.iter().copied());
+    let is_writable = |node: &str| last.accepts.get(node) == Some(&Writable::Yes);
+    let mut claims = Claims::default();
+    ordered.iter().find_map(|event| {
+        let (node, role) = event.node.as_ref().zip(event.after::<NodeRole>())?;
+        claims.take(node, role);
+        let is_late = event.boot_ns + RESOLUTION > end && *role == NodeRole::Leader && !is_writable(node);
+        (is_late && claims.leaders().into_iter().any(is_writable)).then_some(node)
+    })
 }
 
 #[cfg(test)]

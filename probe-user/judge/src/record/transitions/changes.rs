@@ -64,5 +64,8 @@ impl Follower {
             self.source.extend(after.roles.iter().map(|(node, _)| Watched::Role(node.to_owned())));
         }
         self.push(at, "cluster", what, from, is.clone());
+        if what == TransitionKind::LeaderLost && self.coverage.is_blind(&self.source, at) {
+            self.not_before(self.coverage.earliest(&self.source, at));
+        }
     }
 }

@@ -47,9 +47,10 @@ pub(super) fn of_client(
         }
         evaluate(&own)
     };
-    let with_outages = writers.iter().copied().filter(|it| name != "*" || has_outages(it, &history, zero));
-    let longest =
-        with_outages.clone().max_by_key(|client| client.waits().iter().map(|(_, wait)| wait.length()).max());
+    let with_outages = writers.iter().copied().filter(|it| name != "*" || history.has_outages(it, zero));
+    let longest = with_outages.clone().max_by_key(|client| {
+        client.waits().iter().filter(|(_, wait)| wait.seen_until > zero).map(|(_, wait)| wait.length()).max()
+    });
     let found = match longest.or(writers.first().copied()) {
         None => Evaluation::unknown(evaluate(evidence).expected, "this client did not write"),
         Some(client) => {
@@ -75,15 +76,6 @@ pub(super) fn of_client(
     };
     let name = if name == "*" { "all clients" } else { &name };
     Evaluation { expected: format!("{name}: {}", found.expected), ..found }
-}
-
-/// Returns whether a time without an acknowledgement is an outage of this client. It is none for a client beside a node if only the leader
-/// takes writes, and the lead has moved.
-fn has_outages(client: &ClientHistory, history: &History, zero: BootInstant) -> bool {
-    let wrote_before =
-        |it: &ClientHistory| it.is_beside() && it.acknowledged().any(|write| write.end <= zero);
-    let all_take_writes = || history.clients.iter().filter(|it| wrote_before(it)).count() > 1;
-    !client.is_beside() || wrote_before(client) && (history.last_takeover.is_none() || all_take_writes())
 }
 
 /// How long the client can take to give up a write, if it tries several hosts.
@@ -230,7 +222,7 @@ pub(super) fn lost(evidence: &Evidence<'_>, at_least: u64, at_most: Option<u64>)
 
 fn hidden_losses(evidence: &Evidence<'_>) -> Option<String> {
     evidence.hidden_losses.clone().or_else(|| {
-        let zero = evidence.zero.filter(|_| evidence.coverage.gaps(&app()).next().is_some())?;
+        let zero = evidence.zero?;
         let history = History::of(&evidence.events, zero);
         history.hides_losses(history.client(APP)?, zero.at)
     })

@@ -2,7 +2,7 @@
 
 use super::{GapRecord, Ground};
 use crate::{
-    record::{Accepted, RESOLUTION, Zero, checkpoint},
+    record::{Accepted, RESOLUTION, Unseen, Zero, checkpoint},
     scenario::Evidence,
 };
 use netsplit_model::{
@@ -18,9 +18,12 @@ pub(super) fn gaps(evidence: &Evidence<'_>, zero: Zero) -> Vec<GapRecord> {
     let from = checkpoint(&evidence.events, Checkpoint::Baseline).unwrap_or(zero.at);
     let to = checkpoint(&evidence.events, Checkpoint::End).unwrap_or(evidence.end);
     let all = evidence.coverage.all().iter().filter(|gap| gap.overlaps(from, to));
-    let mut all: Vec<_> = all
-        .filter(|gap| gap.cause == GapCause::Stall || gap.end().min(to).since(gap.since) >= RESOLUTION)
-        .collect();
+    let is_told = |gap: &&Unseen| match gap.cause {
+        GapCause::Stall => true,
+        GapCause::Connection => gap.is_long(),
+        _ => gap.end().min(to).since(gap.since) >= RESOLUTION,
+    };
+    let mut all: Vec<_> = all.filter(is_told).collect();
     all.sort_by_key(|gap| (gap.since, &gap.why));
     let each = all.chunk_by(|one, next| (one.since, &one.why) == (next.since, &next.why)).map(|same| {
         let mut of: Vec<Watched> = same.iter().map(|gap| gap.of.clone()).collect();

@@ -57,7 +57,7 @@ pub(super) fn of(evidence: &Evidence<'_>) -> Recovered {
         Health::Since { at, earliest } => {
             let is_exact = at.since(earliest) < RESOLUTION;
             let has_client =
-                !evidence.coverage.gaps(&app()).any(|gap| gap.until.is_none() && gap.since < end);
+                !evidence.coverage.gaps(&app()).any(|gap| gap.until.is_none() && gap.since < at + RESOLUTION);
             after_s = (is_exact && has_client).then(|| milliseconds(at.since(from).as_secs_f64()));
             let said = match (put_back(events), at > from) {
                 (Some(_), true) => {
@@ -84,6 +84,7 @@ pub(super) fn of(evidence: &Evidence<'_>) -> Recovered {
                         format!("{said}, and {} is acceptable", in_seconds(most.as_secs_f64())),
                     )
                 }
+                _ if !has_client => unknown(said),
                 _ => Ground::new(Accepted::Yes, said),
             }
         }
@@ -118,8 +119,9 @@ pub(super) fn of(evidence: &Evidence<'_>) -> Recovered {
 /// Returns a node whose server went down after this moment, while the rows were read back.
 fn went_down<'e>(evidence: &'e Evidence<'_>, after: BootInstant) -> Option<&'e str> {
     let is_down = |node: &&str| {
-        matches!(evidence.last.roles.of(node), Some(NodeRole::Down(_)))
-            || evidence.last.inside_now(node) == Some(&None)
+        let here = evidence.events.iter().rev().filter(|event| event.node.as_deref() == Some(node));
+        let known = here.filter_map(|event| event.after()).find(|role| !matches!(role, NodeRole::Unknown(_)));
+        matches!(known, Some(NodeRole::Down(_))) || evidence.last.inside.get(*node) == Some(&None)
     };
     let later = evidence
         .events

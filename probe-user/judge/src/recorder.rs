@@ -14,7 +14,7 @@ use std::{
 };
 
 use netsplit_model::{
-    events::{Event, EventSink},
+    events::{Change, Event, EventSink, NOT_READ_BACK, OfKind, RowsUnread, Trouble},
     lock,
     secrets::Secrets,
 };
@@ -252,7 +252,7 @@ pub fn read_events(path: &Path) -> Result<Vec<Event>, RecordError> {
             break;
         }
         match serde_json::from_slice(&text) {
-            Ok(event) => events.push(Event { line: Some(line), ..event }),
+            Ok(event) => events.push(Event { line: Some(line), ..typed(event) }),
             Err(_) if text.trim_ascii().is_empty() => {}
             Err(error) if !text.ends_with(b"\n") => {
                 tracing::warn!(path = %path.display(), line, %error, "the last event is incomplete and was \
@@ -263,6 +263,15 @@ pub fn read_events(path: &Path) -> Result<Vec<Event>, RecordError> {
     }
     events.sort_by_key(|event| event.boot_ns);
     Ok(events)
+}
+
+/// Gives an event of an older record the kind that it would have today.
+fn typed(event: Event) -> Event {
+    let Some(why) = event.after::<Trouble>().and_then(|said| said.0.strip_prefix(NOT_READ_BACK)) else {
+        return event;
+    };
+    let after = RowsUnread { why: why.to_owned() };
+    Event { observation: RowsUnread::observation(Change { before: None, after }), ..event }
 }
 
 #[cfg(test)]
@@ -397,5 +406,13 @@ mod tests {
         assert!(events.iter().all(|event| event.kind() != EventKind::Unknown));
         let lines = events.iter().map(|event| serde_json::to_string(event).unwrap() + "\n");
         assert_eq!(lines.collect::<String>(), fs::read_to_string(&path).unwrap());
+    }
+
+    #[test]
+    fn an_older_record_says_in_words_that_its_rows_were_not_read() {
+        let said = |words: String| typed(Event::now(None, Source::Client, None, Trouble(words)));
+        let unread = said(format!("{NOT_READ_BACK}no node leads"));
+        assert_eq!(unread.after(), Some(&RowsUnread { why: "no node leads".to_owned() }));
+        assert_eq!(said("no node leads".to_owned()).kind(), EventKind::Trouble);
     }
 }

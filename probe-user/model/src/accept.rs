@@ -38,6 +38,10 @@ pub struct Accept {
     /// table sets it, the run waits for a minute more than two failovers take.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery: Option<TimeLimit>,
+    /// The longest acceptable time for 99 % of the acknowledged writes under the fault, such as `500ms`, or `any`. The default is `any`, if no
+    /// table sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub latency: Option<TimeLimit>,
     /// The reason for the limits. Required if they accept lost writes or two writable nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub because: Option<String>,
@@ -88,7 +92,7 @@ impl Accept {
         let (outage, split_brain) = (span("outage"), span("split_brain"));
         let number = |key| table.optional(key).map(|value| value.own()).transpose();
         let (lost_writes, anywhere) = (number("lost_writes"), number("lost_writes_anywhere"));
-        let (stale_reads, recovery) = (span("stale_reads"), span("recovery"));
+        let (stale_reads, recovery, latency) = (span("stale_reads"), span("recovery"), span("latency"));
         let because = table.optional("because").map(|value| value.text()).transpose();
         let (place, problems) = (table.span(), table.problems());
         table.finish();
@@ -100,6 +104,7 @@ impl Accept {
             lost_writes_anywhere: anywhere?,
             stale_reads: stale_reads?,
             recovery: recovery?,
+            latency: latency?,
             because,
         };
         match read.mistake() {
@@ -139,6 +144,7 @@ impl Accept {
             lost_writes_anywhere: self.lost_writes_anywhere.or(outer.lost_writes_anywhere),
             stale_reads: self.stale_reads.or(outer.stale_reads),
             recovery: self.recovery.or(outer.recovery),
+            latency: self.latency.or(outer.latency),
             because: (!reasons.is_empty()).then(|| reasons.join(" ")),
         }
     }
@@ -166,6 +172,11 @@ impl Accept {
     /// Returns the largest acceptable age of a read in seconds; `None` for any.
     pub fn stale_reads_s(&self) -> Option<f64> {
         self.stale_reads?.seconds()
+    }
+
+    /// Returns the largest acceptable 99th percentile of the writes under the fault in seconds; `None` for any.
+    pub fn latency_s(&self) -> Option<f64> {
+        self.latency?.seconds()
     }
 
     /// Returns how long a run waits for a healthy cluster after all is put back; `None` if it does not wait.

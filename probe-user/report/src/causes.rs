@@ -1,30 +1,32 @@
-//! The section below the verdict that says why the figures are as they are. It is empty if the run has no causes.
+//! The details behind the summary's explanations: each phase, and each cause with its events and the command that measures its advice.
 
 use maud::{Markup, html};
 
-use crate::text::{parts, with_code};
-use crate::{Paint, Tone, page::figure, table::plain, timeline::signed};
+use crate::{
+    Paint, Tone,
+    markdown::row,
+    page::{code, figure, table},
+    summary::length,
+    table::plain,
+    text::with_code,
+    timeline::signed,
+};
 use netsplit_judge::{
-    causes::{Advice, Cause, Witness},
+    causes::{Cause, Phase, Witness},
     verdict::RunResult,
 };
+use netsplit_model::clock::in_seconds;
 
-const HEADING: &str = "Why";
+pub(super) const HEADING: &str = "Evidence";
 
 /// Returns the lines for a terminal. The first one begins with a line break.
 pub(super) fn in_terminal(result: &RunResult, paint: Paint) -> Vec<String> {
-    let mut lines = Vec::new();
+    let mut lines = Vec::from_iter(result.causes.first().map(|_| format!("\n{}", paint.bold(HEADING))));
     for cause in &result.causes {
-        if lines.is_empty() {
-            lines.push(format!("\n{}", paint.bold(HEADING)));
-        }
-        lines.push(format!("  {} {}", paint.bold(&cause.what), cause.because));
+        lines.push(format!("  {}", cause.what));
         lines
             .extend(cause.events.iter().map(|event| format!("    {}", paint.tone(&seen(event), Tone::Step))));
-        if let Some(advice) = &cause.change {
-            lines.push(format!("    Change: {}", proposed(advice)));
-            lines.extend(advice.command.iter().map(|command| format!("    Measure it: {command}")));
-        }
+        lines.extend(measured(cause).map(|(what, command)| format!("    {what}: {command}")));
     }
     lines
 }
@@ -32,52 +34,53 @@ pub(super) fn in_terminal(result: &RunResult, paint: Paint) -> Vec<String> {
 /// Returns paragraphs of Markdown, each with its line break.
 pub(super) fn in_markdown(result: &RunResult) -> Vec<String> {
     let mut lines = Vec::new();
+    if has_details(result) {
+        lines.push(format!("## {HEADING}\n"));
+    }
+    if result.phases.len() > 1 {
+        let rows: Vec<_> =
+            result.phases.iter().map(|it| row(&cells(it).each_ref().map(String::as_str))).collect();
+        lines.push(format!(
+            "{}\n|---:|---:|---|---|\n{}\n",
+            row(&PHASES.map(|it| it.trim_start_matches('>'))),
+            rows.join("\n")
+        ));
+    }
     for cause in &result.causes {
-        if lines.is_empty() {
-            lines.push(format!("## {HEADING}\n"));
-        }
-        lines.push(format!("**{}** {}\n", plain(&cause.what), with_code(&cause.because)));
-        let events: Vec<_> =
-            cause.events.iter().map(|event| format!("- {}\n", plain(&seen(event)))).collect();
-        lines.push(events.concat());
-        if let Some(advice) = &cause.change {
-            lines.push(format!("Change: {}\n", with_code(&proposed(advice))));
-            // No text can end an indented block.
-            lines.extend(
-                advice.command.iter().map(|command| {
-                    format!("Measure it:\n\n    {}\n", command.replace(['\n', '\r'], "\n    "))
-                }),
-            );
-        }
+        lines.push(format!("**{}**\n", plain(&cause.what)));
+        lines.push(
+            cause.events.iter().fold(String::new(), |all, event| all + "- " + &plain(&seen(event)) + "\n"),
+        );
+        // No text can end an indented block.
+        let block = |command: &str| command.replace(['\n', '\r'], "\n    ");
+        lines.extend(
+            measured(cause)
+                .map(|(what, command)| format!("{}:\n\n    {}\n", with_code(&what), block(command))),
+        );
     }
     lines
 }
 
-/// Returns the part of a page. It links to the events in [`lines`].
-pub(super) fn in_html(result: &RunResult) -> Markup {
-    html! {
-        @if !result.causes.is_empty() {
-            div #why {
-                p { strong { (HEADING) } }
-                @for cause in &result.causes { (one_in_html(cause)) }
-            }
-        }
-    }
+pub(super) fn has_details(result: &RunResult) -> bool {
+    result.phases.len() > 1 || !result.causes.is_empty()
 }
 
-fn one_in_html(cause: &Cause) -> Markup {
-    let prose = |text: &str| html! { @for (is_code, part) in parts(text) { @if is_code { code { (part) } } @else { (part) } } };
+/// Returns the part of a page. It links to the events in [`lines`].
+pub(super) fn in_html(result: &RunResult) -> Markup {
+    let phases = html! {
+        @for [from, lasted, state, node] in result.phases.iter().map(cells) {
+            tr { td.n { (from) } td.n { (lasted) } td { (state) } td { (node) } }
+        }
+    };
     html! {
-        p { strong { (cause.what) } " " (prose(&cause.because)) }
-        ul {
-            @for event in &cause.events {
-                li.quiet style="overflow-wrap: anywhere" { (figure(format!("{} s", signed(event.at_s)), event.line)) " " (event.shows) }
-            }
-            @if let Some(advice) = &cause.change {
-                li style="overflow-wrap: anywhere" {
-                    "Change: " (prose(&proposed(advice)))
-                    @if let Some(command) = &advice.command { " Measure it: " code { (command) } }
+        @if result.phases.len() > 1 { (table("The phases of the longest outage", &PHASES, &phases)) }
+        @for cause in &result.causes {
+            p { strong { (cause.what) } }
+            ul.evidence {
+                @for event in &cause.events {
+                    li { (figure(format!("{} s", signed(event.at_s)), event.line)) " " (event.shows) }
                 }
+                @if let Some((what, command)) = measured(cause) { li { (code(&what)) ": " code { (command) } } }
             }
         }
     }
@@ -88,13 +91,27 @@ pub(super) fn lines(result: &RunResult) -> impl Iterator<Item = usize> {
     result.causes.iter().flat_map(|cause| &cause.events).filter_map(|event| event.line)
 }
 
+const PHASES: [&str; 4] = [">From", ">Lasted", "Phase", "Leader"];
+
+fn cells(phase: &Phase) -> [String; 4] {
+    let node = phase.node.clone().unwrap_or_else(|| "–".to_owned());
+    [
+        format!("{} s", signed(phase.from_s)),
+        in_seconds(length(phase)),
+        phase.state.in_words().to_owned(),
+        node,
+    ]
+}
+
 fn seen(event: &Witness) -> String {
     let line = event.line.map(|line| format!(" (event {line})")).unwrap_or_default();
     format!("{} s {}{line}", signed(event.at_s), event.shows)
 }
 
-fn proposed(advice: &Advice) -> String {
-    format!("`{}` {}", advice.setting, advice.effect)
+/// Returns the command that measures a cause's advice, after its label.
+fn measured(cause: &Cause) -> Option<(String, &str)> {
+    let advice = cause.change.as_ref()?;
+    Some((format!("Measure `{}` on labs", advice.setting), advice.command.as_deref()?))
 }
 
 #[cfg(test)]

@@ -8,8 +8,14 @@ use crate::{
     table::{columns, plain},
     text::grouped,
 };
-use netsplit_judge::{record::ClientResult, verdict::RunResult};
-use netsplit_model::{clients::Does, clock::in_seconds};
+use netsplit_judge::{
+    record::{ClientResult, Speed, Speeds},
+    verdict::RunResult,
+};
+use netsplit_model::{
+    clients::{Does, client_in_words},
+    clock::in_seconds,
+};
 
 const HEADER: [&str; 7] = ["Client", "Ran on", "Route", "Outage", "Lost writes", "Reads", "Counts"];
 
@@ -50,6 +56,22 @@ fn cells(client: &ClientResult) -> [String; 7] {
     [client.name.clone(), place, route, outage, lost, reads.unwrap_or_else(|| NOTHING.to_owned()), counts]
 }
 
+const SPEEDS: [&str; 4] = ["Client", "Before the fault", "Under the fault", "After the fault"];
+const SPEED: &str = "Operations a second, and their latency: median / 99th percentile";
+
+/// Returns a row for each client whose speed is known.
+fn speeds(result: &RunResult) -> Vec<[String; 4]> {
+    let cell = |speed: Option<Speed>| match speed.map(|it| (it.per_second, it.median_ms.zip(it.p99_ms))) {
+        Some((rate, Some((median, p99)))) => format!("{rate:.1}, {median} / {p99} ms"),
+        Some((_, None)) => "0".to_owned(),
+        None => NOTHING.to_owned(),
+    };
+    let known = result.clients.iter().filter(|client| client.speed != Speeds::default());
+    known
+        .map(|it| [it.name.clone(), cell(it.speed.before), cell(it.speed.under), cell(it.speed.after)])
+        .collect()
+}
+
 /// Returns a sentence for each primary that stayed writable while a cut kept clients from it.
 fn cut_off(result: &RunResult) -> Vec<String> {
     let each = result.clients.iter().filter_map(|client| {
@@ -76,6 +98,12 @@ pub(super) fn in_terminal(result: &RunResult, paint: Paint) -> Vec<String> {
     let mut lines = vec![format!("\n{}", paint.bold("Clients"))];
     lines.extend(columns(rows, WIDTH).lines().map(|line| format!("  {line}")));
     lines.extend(cut_off(result).iter().map(|sentence| format!("  {}", paint.tone(sentence, Tone::Change))));
+    let speeds = speeds(result);
+    if !speeds.is_empty() {
+        lines.push(format!("\n{}", paint.bold(SPEED)));
+        let rows = [SPEEDS.map(str::to_owned)].into_iter().chain(speeds);
+        lines.extend(columns(rows, WIDTH).lines().map(|line| format!("  {line}")));
+    }
     lines
 }
 
@@ -91,16 +119,27 @@ pub(super) fn in_markdown(result: &RunResult) -> Vec<String> {
     );
     lines.push(String::new());
     lines.extend(cut_off(result).iter().map(|sentence| format!("{}\n", plain(sentence))));
+    let rows: Vec<_> =
+        speeds(result).iter().map(|row| markdown::row(&row.each_ref().map(String::as_str))).collect();
+    if !rows.is_empty() {
+        lines.push(format!(
+            "{SPEED}:\n\n{}\n|---|---:|---:|---:|\n{}\n",
+            markdown::row(&SPEEDS),
+            rows.join("\n")
+        ));
+    }
     lines
 }
 
 /// Returns the part of a page.
 pub(super) fn in_html(result: &RunResult) -> Markup {
+    // Users know the clients that they have named themselves.
+    let own = |name: &str| Some(client_in_words(name)).filter(|words| !words.ends_with(name));
     let rows = html! {
         @for client in &result.clients {
             @let [name, place, route, outage, lost, reads, counts] = cells(client);
             tr {
-                th.nowrap scope="row" { (name) }
+                th scope="row" { (name) @if let Some(is) = own(&name) { br; small.quiet { (is) } } }
                 td { (place) }
                 td { (route) }
                 td.n { (outage) }
@@ -113,12 +152,13 @@ pub(super) fn in_html(result: &RunResult) -> Markup {
     let header = HEADER.map(|name| {
         if ["Outage", "Lost writes"].contains(&name) { format!(">{name}") } else { name.to_owned() }
     });
+    let speeds = speeds(result);
+    let of_speeds = html! {
+        @for [name, parts @ ..] in &speeds { tr { th.nowrap scope="row" { (name) } @for part in parts { td { (part) } } } }
+    };
     html! {
-        @if !result.clients.is_empty() {
-            div #clients {
-                (table("Clients", &header.each_ref().map(String::as_str), &rows))
-                @for sentence in cut_off(result) { p.change { (sentence) } }
-            }
-        }
+        (table("Clients", &header.each_ref().map(String::as_str), &rows))
+        @for sentence in cut_off(result) { p.change { (sentence) } }
+        @if !speeds.is_empty() { h3 { (SPEED) } (table("The speed of the clients", &SPEEDS, &of_speeds)) }
     }
 }

@@ -2,11 +2,18 @@
 
 use maud::{Markup, html};
 
-use super::{Paint, Tone, directory::link, page::prose, table::plain, text::capitalised};
-use netsplit_judge::{
-    record::{Accepted, Figures},
-    verdict::figures::{InWords, all_rows, compare, lost_elsewhere, rows, waited_longer},
+use super::{
+    Paint, Tone, directory::link, html::anchor, numbers::OF_FIGURES, page::code, table::plain,
+    text::capitalised,
 };
+use netsplit_judge::{causes::Loss, 
+    record::{Accepted, ClientResult, Figure, Figures, WRITE_PAUSE},
+    verdict::{
+        RunResult,
+        figures::{InWords, all_rows, compare, harms, lost_elsewhere, rows, waited_longer},
+    },
+};
+use netsplit_model::{clients::client_in_words, document::in_a_row};
 
 fn tone(row: &InWords<'_>) -> Tone {
     match row.figure.accepted {
@@ -16,7 +23,10 @@ fn tone(row: &InWords<'_>) -> Tone {
         // A lost write is not good news, even if a reason makes it acceptable.
         Accepted::Yes if row.figure.value.is_none() || row.needs_reason() => Tone::Change,
         // Nothing says that it is acceptable.
-        Accepted::Yes if row.figure.limit.is_none() && (row.figure.at_least || row.is_about_reads()) => {
+        Accepted::Yes
+            if row.figure.limit.is_none()
+                && (row.figure.at_least || row.is_about_reads() || row.is_about_latency()) =>
+        {
             Tone::Change
         }
         Accepted::Yes => Tone::Good,
@@ -24,10 +34,11 @@ fn tone(row: &InWords<'_>) -> Tone {
 }
 
 /// A figure in the form that reports show.
-pub(super) struct ReportFigure {
+pub(crate) struct ReportFigure {
     name: String,
     term: &'static str,
-    value: String,
+    /// The value. That of lost writes can have several numbers, each with the clients that lost them.
+    value: Vec<(String, String)>,
     tone: Tone,
     /// What the value rests on, or the run that it comes from.
     note: String,
@@ -38,8 +49,15 @@ pub(super) struct ReportFigure {
 
 impl ReportFigure {
     fn of(row: &InWords<'_>, note: String, needed: bool, link: String) -> Self {
-        let (name, value) = (capitalised(row.name), row.value());
+        let (name, value) = (capitalised(row.name), vec![(row.value(), String::new())]);
         Self { name, term: row.term, value, tone: tone(row), note, needed, link }
+    }
+
+    /// Returns the value in one line.
+    fn in_a_line(&self) -> String {
+        let parts =
+            self.value.iter().map(|(number, whose)| format!("{number} {whose}").trim_end().to_owned());
+        parts.collect::<Vec<_>>().join(", ")
     }
 
     /// Adds what clients met that the figure does not contain.
@@ -54,16 +72,79 @@ impl ReportFigure {
     }
 }
 
-/// Returns the figures of one run; `links` lead to the details on its page.
-pub(super) fn of_run(figures: &Figures, links: [String; 3]) -> Vec<ReportFigure> {
-    let mut links = links.into_iter();
-    let mut also = [waited_longer(figures), lost_elsewhere(figures)].into_iter();
-    let each = all_rows(figures).map(|row| {
-        let needed = row.figure.at_least || row.figure.value.is_none();
-        let link = links.next().unwrap_or_default();
-        ReportFigure::of(&row, row.figure.rests_on.clone(), needed, link).with(also.next().flatten())
+/// Returns the figures of one run. The three main ones link to their details on its page.
+pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
+    let mut links = OF_FIGURES.iter().map(|number| format!("#{}", anchor(number)));
+    let mut waited = waited_longer(&result.figures);
+    let each = all_rows(&result.figures).map(|row| {
+        let Figure { value, at_least, rests_on, accepted, .. } = row.figure;
+        let is_open = *at_least || value.is_none() || row.is_about_latency();
+        let limit =
+            row.limit().filter(|_| value.is_some_and(|value| value > 0.0 || *accepted != Accepted::Yes));
+        let note: Vec<_> = limit.into_iter().chain(is_open.then(|| rests_on.clone())).collect();
+        let figure =
+            ReportFigure::of(&row, note.join("; "), !note.is_empty(), links.next().unwrap_or_default());
+        // The outage comes first.
+        let mut figure = figure.with(waited.take());
+        // Green says that all is well. Nothing says that of an outage without a limit, or of a run that did harm.
+        let is_unjudged = row.figure.limit.is_none() && *value >= Some(WRITE_PAUSE.as_secs_f64());
+        if figure.tone == Tone::Good && (is_unjudged || !harms(&result.figures).is_empty()) {
+            figure.tone = Tone::Step;
+        }
+        if row.is_about_lost_writes() { by_clients(figure, result) } else { figure }
     });
     each.collect()
+}
+
+/// Returns the figures of a run whose result is not at hand. Each links to its page.
+pub(super) fn of_find(figures: &Figures, page: &str) -> Vec<ReportFigure> {
+    let mut also = [waited_longer(figures), lost_elsewhere(figures)].into_iter();
+    let each = all_rows(figures).map(|row| {
+        ReportFigure::of(&row, row.figure.rests_on.clone(), row.figure.at_least, page.to_owned())
+            .with(also.next().flatten())
+    });
+    each.collect()
+}
+
+/// Divides the lost writes by the clients that lost them, if others than the applications did.
+fn by_clients(figure: ReportFigure, result: &RunResult) -> ReportFigure {
+    let rpo = &result.figures.lost_writes;
+    let lost = |wanted: &dyn Fn(&ClientResult) -> bool| {
+        result
+            .clients
+            .iter()
+            .filter(|it| wanted(it))
+            .filter_map(|it| it.lost_writes)
+            .reduce(|one, other| one + other)
+    };
+    let losers = || result.clients.iter().filter(|client| client.lost_writes > Some(0));
+    let nodes: Vec<_> = losers().filter(|it| it.beside).filter_map(|it| it.machine.as_deref()).collect();
+    let others: Vec<_> =
+        losers().filter(|it| !it.beside && !it.counts).map(|it| client_in_words(&it.name)).collect();
+    let was_seen = result.clients.iter().any(|client| client.seen_then_lost > Some(0));
+    let mut figure =
+        figure.with(was_seen.then(|| "clients had read rows that are gone".to_owned()));
+    if nodes.is_empty() && others.is_empty() {
+        return figure;
+    }
+    let at_least = if rpo.at_least { "≥ " } else { "" };
+    let number = |lost: Option<u64>| lost.map_or("unknown".to_owned(), |lost| format!("{at_least}{lost}"));
+    figure.value = vec![(number(lost(&|it| !it.beside && it.counts)), "of applications".to_owned())];
+    if !others.is_empty() {
+        let whose = format!("of {}", in_a_row(others, "and"));
+        figure.value.push((number(lost(&|it| !it.beside && !it.counts)), whose));
+    }
+    if !nodes.is_empty() {
+        let is_replaced = |loss: &Loss| loss.node.as_deref() == Some(nodes[0]) && loss.led_without.iter().any(|it| it != nodes[0]);
+        let old = if nodes.len() == 1 && result.losses.iter().any(is_replaced) { ", the old primary" } else { "" };
+        let whose = format!("of a client on {} itself{old}", in_a_row(nodes, "and"));
+        figure.value.push((number(lost(&|it| it.beside)), whose));
+    }
+    let is_left_out = result.figures.uncounted.iter().any(|met| met.lost_writes > 0);
+    figure.with(
+        is_left_out
+            .then(|| "only the first number counts, unless [accept] has `lost_writes_anywhere`".to_owned()),
+    )
 }
 
 /// Returns the worst of each figure over several runs. Each run has its name, its directory and its figures. Empty without runs.
@@ -128,8 +209,10 @@ fn worst_of_pods<'r>(
 
 /// Returns one line for each figure.
 pub(super) fn in_terminal(figures: &[ReportFigure], paint: Paint) -> Vec<String> {
-    let line = |ReportFigure { name, term, value, tone, note, needed, .. }: &ReportFigure| {
-        let value = paint.tone(&format!("{value:<17}"), *tone);
+    let line = |figure: &ReportFigure| {
+        let ReportFigure { name, term, tone, note, needed, .. } = figure;
+        let value = format!("{:<16} ", figure.in_a_line());
+        let value = if *tone == Tone::Step { value } else { paint.tone(&value, *tone) };
         let note = if *needed { format!(": {note}") } else { String::new() };
         format!("{name:<25} {value} {term}{note}")
     };
@@ -138,8 +221,9 @@ pub(super) fn in_terminal(figures: &[ReportFigure], paint: Paint) -> Vec<String>
 
 /// Returns a table without its last line break; empty without figures.
 pub(super) fn in_markdown(figures: &[ReportFigure]) -> String {
-    let row = |ReportFigure { name, term, value, note, .. }: &ReportFigure| {
-        format!("| {name} ({term}) | **{}** | {} |", plain(value), plain(note))
+    let row = |figure: &ReportFigure| {
+        let ReportFigure { name, term, note, .. } = figure;
+        format!("| {name} ({term}) | **{}** | {} |", plain(&figure.in_a_line()), plain(note))
     };
     let rows: Vec<String> = figures.iter().map(row).collect();
     if rows.is_empty() { String::new() } else { format!("| | | |\n|---|---:|---|\n{}", rows.join("\n")) }
@@ -150,10 +234,17 @@ pub(super) fn in_html(figures: &[ReportFigure]) -> Markup {
     html! {
         dl.tiles {
             @for ReportFigure { name, term, value, tone, note, link, .. } in figures {
-                div class=(tone.class()) {
+                div class={ (tone.class()) @if value.len() > 1 { " several" } } {
                     dt { (name) " (" (term) ")" }
-                    dd.value { @if link.is_empty() { (value) } @else { a href=(link) { (value) } } }
-                    dd.note { (prose(note)) }
+                    dd.value {
+                        @for (number, whose) in value {
+                            span {
+                                @if link.is_empty() { (number) } @else { a href=(link) { (number) } }
+                                @if !whose.is_empty() { " " small { (whose) } " " }
+                            }
+                        }
+                    }
+                    dd.note { (code(note)) }
                 }
             }
         }

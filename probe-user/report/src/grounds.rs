@@ -3,18 +3,16 @@
 use crate::{Tone, text::capitalised};
 use netsplit_judge::{
     record::Accepted,
-    verdict::{Ground, RunResult},
+    verdict::{Ground, RunResult, RunVerdict},
 };
 
-/// Returns the sentences. A ground that decides the verdict is in its reason, and a baseline or a fault that holds needs no word.
+/// Returns the sentences. A baseline or a fault that holds needs no word, and the sentence of an invalid run has its reason.
 pub(crate) fn sentences(result: &RunResult) -> Vec<(Tone, String)> {
     let grounds = &result.grounds;
-    let is_new = |ground: &&Ground| {
-        **ground != Ground::default()
-            && result.reason.as_ref().is_none_or(|reason| !reason.contains(&ground.said))
-    };
-    let fault = Some(&grounds.fault).filter(|fault| fault.holds == Accepted::No).filter(is_new);
-    let recovery = Some(&grounds.recovery).filter(|_| result.has_begun()).filter(is_new);
+    let is_known = |ground: &&Ground| **ground != Ground::default();
+    let fault = Some(&grounds.fault)
+        .filter(|fault| fault.holds != Accepted::Yes && result.verdict != RunVerdict::Invalid);
+    let (fault, recovery) = (fault.filter(is_known), Some(&grounds.recovery).filter(is_known));
     let sentence = |ground: &Ground| {
         let tone = match ground.holds {
             Accepted::Yes => Tone::Good,

@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
-use super::{Paint, ReportError, causes, verdict::left_behind};
+use super::{Paint, ReportError, closing, verdict::left_behind};
 use netsplit_judge::{
     record::Accepted,
     scenario::ExpectationVerdict,
@@ -73,12 +73,10 @@ pub(super) fn suite(result: &RunResult, name: &str) -> TestSuite {
         }
     };
     let mut run = case(name, "run", status, None);
-    if !result.causes.is_empty() {
-        run.set_system_out(causes::in_terminal(result, Paint::Plain).join("\n").trim_start());
-    }
+    run.set_system_out(closing(result, Paint::Plain).trim());
     suite.add_test_case(run);
     for row in all_rows(&result.figures) {
-        let also = lost_elsewhere(&result.figures).filter(|_| row.term == "RPO");
+        let also = lost_elsewhere(&result.figures).filter(|_| row.is_about_lost_writes());
         let also = also.map(|lost| format!("; {lost}")).unwrap_or_default();
         let said = format!("{}: {}{also}", row.value(), row.figure.rests_on);
         let status = match row.figure.accepted {

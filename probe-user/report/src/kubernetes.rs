@@ -24,8 +24,8 @@ pub(crate) fn alarm(mark: PrimaryMark, nodes: &str) -> String {
 /// Returns the heading of the warning that two pods had a mark.
 pub(crate) fn heading(mark: PrimaryMark) -> &'static str {
     match mark {
-        PrimaryMark::Label => "TWO PODS HAD THE PRIMARY'S LABEL AT THE SAME TIME",
-        PrimaryMark::Service => "THE SERVICE FOR WRITES LED TO TWO PODS AT THE SAME TIME",
+        PrimaryMark::Label => "Two pods had the primary's label",
+        PrimaryMark::Service => "The Service for writes led to two pods",
     }
 }
 

@@ -1,13 +1,14 @@
 //! `report.md`.
 
 use crate::{
-    causes, clients, figures, grounds,
+    causes, clients, figures,
     html::facts_of_run,
     numbers,
+    summary::{Summary, proposed},
     table::plain,
-    text::{code, paragraphs},
-    timeline::{Line, signed, timeline, warning},
-    verdict::{expectation_sign, left_behind, verdict_sentence, verdict_word},
+    text::{code, paragraphs, with_code},
+    timeline::{Line, signed, timeline, together},
+    verdict::expectation_sign,
 };
 use netsplit_judge::verdict::{RunResult, deviations, proof};
 
@@ -24,7 +25,7 @@ pub(super) fn markdown(result: &RunResult) -> String {
         lines.push(row(&[&signed(at_s), tone.symbol(), &subject, &text]));
     }
     lines.push("\n## Numbers\n\n| | |\n|---|---:|".to_owned());
-    lines.extend(numbers::rows(result).iter().map(|(name, value)| row(&[name, value])));
+    lines.extend(numbers::rows(result).iter().map(|(name, value, _)| row(&[name, value])));
     lines.push("\n## Cuts\n\n| Node | Rule | Hook | Packets | Bytes | First hit | Last hit |".to_owned());
     lines.push("|---|---|---|---:|---:|---:|---:|".to_owned());
     for cut in &result.cuts {
@@ -49,28 +50,38 @@ pub(super) fn markdown(result: &RunResult) -> String {
 
 /// Returns the paragraphs before the first table's heading.
 fn summary(result: &RunResult) -> Vec<String> {
-    let (word, _) = verdict_word(result.verdict);
+    let summary = Summary::of(result);
     let mut lines = vec![
-        format!("# {}: {word}\n", plain(&result.scenario)),
+        format!("# {}: {}\n", plain(&result.scenario), summary.word),
         format!("{}\n", plain(&result.title)),
-        figures::in_markdown(&figures::of_run(&result.figures, Default::default())),
-        format!("\n**{}**\n", plain(&verdict_sentence(result))),
+        format!("**{}**\n", plain(&summary.sentence)),
     ];
-    lines.extend(left_behind(result).map(|line| format!("**{}**\n", plain(&line))));
-    lines.extend(grounds::sentences(result).iter().map(|(_, sentence)| format!("{}\n", plain(sentence))));
+    lines.extend(summary.left_behind.iter().map(|line| format!("**{}**\n", plain(line))));
+    lines.extend(
+        summary.also.iter().chain(&summary.ending).map(|(_, sentence)| format!("{}\n", plain(sentence))),
+    );
+    lines.extend(summary.figures.first().map(|_| figures::in_markdown(&summary.figures) + "\n"));
+    lines.extend(summary.why.first().map(|_| "## Why\n".to_owned()));
+    for one in &summary.why {
+        lines.extend(one.bar.first().map(|_| "The phases of the outage:\n".to_owned()));
+        for note in &one.notes {
+            lines.push(format!("- **{}**: {}", plain(&note.label), with_code(&note.text)));
+            lines.extend(
+                note.changes.iter().map(|advice| format!("  - Change: {}", with_code(&proposed(advice)))),
+            );
+        }
+        lines.push(String::new());
+    }
+    lines.push("## The run\n".to_owned());
     lines.extend(result.started.map(|started| format!("Run {}, begun {started:.0}.\n", code(&result.id))));
     lines.extend(result.description.iter().map(|description| paragraphs(description)));
     lines.extend(result.document.iter().map(|claim| format!("The procedure says: *{}*\n", plain(claim))));
     for sentence in deviations(result) {
         lines.push(format!("{}\n", plain(&sentence)));
     }
-    if let Some((head, rest)) = warning(result).split_first() {
-        lines.push(format!("> **⚠ {}**\n>", plain(head)));
-        lines.extend(rest.iter().map(|line| format!("> {}  ", plain(line))));
-        lines.push(String::new());
-    }
-    lines.extend(causes::in_markdown(result));
+    lines.extend(together(result).iter().map(|sentence| format!("{}\n", plain(sentence))));
     lines.extend(clients::in_markdown(result));
+    lines.extend(causes::in_markdown(result));
     lines
 }
 

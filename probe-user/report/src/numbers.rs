@@ -6,22 +6,28 @@ use crate::system;
 use netsplit_judge::{record::TransitionKind, verdict::RunResult};
 use netsplit_model::{
     clock::in_seconds,
-    events::{Acted, EventKind},
+    events::{Acted, EventKind, WriteOutcome},
     system::SystemFacts,
 };
 
-/// A number's name, and its value with the unit.
-pub(crate) type Row = (&'static str, String);
+/// A number's name, its value with the unit, and the events that it is calculated from.
+pub(crate) type Row = (&'static str, String, Behind);
 
 /// The events from which a number is calculated.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Behind {
     /// The event at this second of the run.
     Moment(Option<f64>),
+    /// The last revert, and the event at this second.
+    AfterRevert(Option<f64>),
     /// All events of this kind.
     Events(EventKind),
-    /// The events that caused the changes of this kind.
-    Changes(TransitionKind),
+    /// The writes of `app` with this outcome.
+    Writes(WriteOutcome),
+    /// The events that caused the changes of these kinds.
+    Changes(&'static [TransitionKind]),
+    /// The writes at the ends of the longest outage.
+    LongestOutage,
 }
 
 /// The rows that lead to the events behind the three figures.
@@ -48,31 +54,50 @@ pub(crate) fn rows(result: &RunResult) -> Vec<Row> {
     let (roles, client) = (why(SystemFacts::why_no_roles), why(SystemFacts::why_no_client));
     let (unread, writable) = (why(SystemFacts::why_unread), why(SystemFacts::why_not_seen_writable));
     let [outage, lost, split_brain] = OF_FIGURES;
+    let moment = |name, at_s, why| (name, seconds(at_s), Behind::Moment(at_s), why);
+    let writes = |name, number, outcome| (name, count(number), Behind::Writes(outcome), client);
+    let (found, kept) = (Behind::Events(EventKind::RowsFound), Behind::Events(EventKind::RowsKept));
+    let two = Behind::Changes(&[TransitionKind::TwoPrimariesBegin, TransitionKind::TwoPrimariesEnd]);
     let of_nodes = [
-        ("cluster reacted", seconds(metrics.detection_s), roles),
-        ("leader lost", seconds(metrics.leader_lost_s), roles),
-        ("new leader", seconds(metrics.new_leader_s), roles),
-        ("writes stopped", seconds(metrics.writes_stopped_s), client),
-        ("first write back", seconds(metrics.writes_back_s), client),
-        (outage, seconds(metrics.longest_outage_s()), client),
-        ("node out of service", seconds(metrics.member_lost_s), roles),
-        ("node back in service", seconds(metrics.member_back_s), roles),
-        ("node back after revert", seconds(metrics.member_back_after_revert_s), roles),
+        moment("cluster reacted", metrics.detection_s, roles),
+        moment("leader lost", metrics.leader_lost_s, roles),
+        moment("new leader", metrics.new_leader_s, roles),
+        moment("writes stopped", metrics.writes_stopped_s, client),
+        moment("first write back", metrics.writes_back_s, client),
+        (outage, seconds(metrics.longest_outage_s()), Behind::LongestOutage, client),
+        moment("node out of service", metrics.member_lost_s, roles),
+        moment("node back in service", metrics.member_back_s, roles),
+        (
+            "node back after revert",
+            seconds(metrics.member_back_after_revert_s),
+            Behind::AfterRevert(metrics.member_back_s),
+            roles,
+        ),
     ];
+    let (speed, acknowledged) = (metrics.under_the_fault, WriteOutcome::Acknowledged);
+    let rate = speed.map_or(NOTHING.to_owned(), |speed| speed.per_second.to_string());
     let of_writes = [
-        (split_brain, seconds(metrics.two_writable_primaries_s), writable),
-        ("writes acknowledged", count(metrics.writes_acknowledged), client),
-        ("write attempts failed", count(metrics.writes_failed), client),
-        ("writes with an unknown result", count(metrics.writes_unknown), client),
-        (lost, metrics.lost_writes().map_or(NOTHING.to_owned(), |lost| lost.to_string()), unread),
-        ("writes duplicated", count(metrics.writes_duplicated), unread),
-        ("lost by all clients", count(all.lost_writes_anywhere), unread),
-        ("longest wait of any client", seconds(all.outage_anywhere_s), client),
-        ("stalest read", seconds(all.stalest_read_s), unread),
+        (split_brain, seconds(metrics.two_writable_primaries_s), two, writable),
+        writes("writes acknowledged", metrics.writes_acknowledged, acknowledged),
+        writes("write attempts failed", metrics.writes_failed, WriteOutcome::Failed),
+        writes("writes with an unknown result", metrics.writes_unknown, WriteOutcome::Unknown),
+        (lost, metrics.lost_writes().map_or(NOTHING.to_owned(), |lost| lost.to_string()), found, unread),
+        ("writes duplicated", count(metrics.writes_duplicated), found, unread),
+        ("lost by all clients", count(all.lost_writes_anywhere), kept, unread),
+        (
+            "longest wait of any client",
+            seconds(all.outage_anywhere_s),
+            Behind::Events(EventKind::ClientWrite),
+            client,
+        ),
+        ("stalest read", seconds(all.stalest_read_s), Behind::Events(EventKind::ClientRead), unread),
+        ("writes a second under the fault", rate, Behind::Writes(acknowledged), client),
+        writes("median latency under the fault, ms", speed.and_then(|speed| speed.median_ms), acknowledged),
+        writes("p99 latency under the fault, ms", speed.and_then(|speed| speed.p99_ms), acknowledged),
     ];
-    let shown = |(name, value, why): (&'static str, String, Option<&str>)| match why {
-        None => Some((name, value)),
-        Some(why) => OF_FIGURES.contains(&name).then(|| (name, format!("unknown: {why}"))),
+    let shown = |(name, value, behind, why): (&'static str, String, Behind, Option<&str>)| match why {
+        None => Some((name, value, behind)),
+        Some(why) => OF_FIGURES.contains(&name).then(|| (name, format!("unknown: {why}"), behind)),
     };
     let (of_servers, at_the_end) = system::numbers(result);
     of_nodes
@@ -94,7 +119,7 @@ pub(crate) fn met(seconds: [Option<f64>; 3]) -> String {
         .filter_map(|(what, seconds)| Some((what, seconds.filter(|seconds| *seconds > 0.0)?)))
         .map(|(what, seconds)| format!("{what} {seconds:.1} s"))
         .collect();
-    if met.is_empty() { "answers".to_owned() } else { met.join(", ") }
+    if met.is_empty() { "none".to_owned() } else { met.join(", ") }
 }
 
 /// Adds the nodes to a value that is a sum over the nodes that had a cut or an action. Such a time can be longer than the run.

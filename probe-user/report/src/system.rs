@@ -10,7 +10,7 @@ use crate::{
     exposition::Met,
     html::described,
     lanes::{DerivedState, MarkPlace, process},
-    numbers::{Behind, Row},
+    numbers::Row,
     patroni, postgres,
     prometheus::Labels,
     screen::{Column, ScreenData, roles},
@@ -61,22 +61,9 @@ pub(crate) fn can_cause(event: EventKind, what: TransitionKind) -> bool {
     patroni::changes::causes(what).contains(&event) || postgres::changes::causes(what).contains(&event)
 }
 
-/// Returns what a leader does when it stops leading, and what netsplit has to see to know when.
-pub(crate) fn loss(kind: SystemKind) -> (&'static str, &'static str) {
-    under_patroni(kind, || Some(patroni::changes::LOSS)).unwrap_or(("stopped leading", "its role"))
-}
-
 /// Returns what is known to follow from two writable nodes.
 pub(crate) fn after_split_brain(kind: SystemKind) -> Option<&'static str> {
     kind.has_sql().then_some(postgres::changes::AFTER_SPLIT_BRAIN)
-}
-
-/// Says that no client wrote, and why if that is known.
-pub(crate) fn why_no_writes(environment: Option<&Environment>) -> String {
-    match environment.and_then(|on| on.system.as_ref()?.why_no_client()) {
-        Some(why) => format!("No client wrote: {why}"),
-        None => environment.and_then(patroni::facts::why_no_writes).unwrap_or("No client wrote").to_owned(),
-    }
 }
 
 /// Returns what an event changes in the cluster's lanes. `view` has taken the event.
@@ -108,11 +95,6 @@ pub(crate) fn numbers(result: &RunResult) -> (Vec<Row>, Option<Row>) {
     let mut rows = postgres::numbers::rows(result);
     rows.extend(under_patroni(kind, || Some(patroni::numbers::row(result))));
     (rows, Some(postgres::numbers::timeline(&result.metrics)))
-}
-
-/// Returns the events behind one of these numbers.
-pub(crate) fn behind(metrics: &Metrics, name: &str) -> Option<Behind> {
-    postgres::numbers::behind(metrics, name).or_else(|| patroni::numbers::behind(name))
 }
 
 /// Returns how long the clients of each service met each failure.

@@ -1,40 +1,51 @@
 //! The report on a terminal.
 
 use super::{
-    Paint, Tone, causes, clients, figures, grounds, numbers,
+    Paint, Tone, causes, clients, figures, numbers,
+    summary::{Explanation, Summary, length, proposed},
     text::trimmed,
-    timeline::{Line, signed, timeline, warning},
-    verdict::{edge_tone, expectation_sign, left_behind, verdict_sentence, verdict_word},
+    timeline::{Line, is_main, signed, timeline, timeline_of, together},
+    verdict::{edge_tone, expectation_sign},
 };
 use netsplit_judge::{
-    scenario::{ExpectationVerdict, Judgement},
+    scenario::Judgement,
     verdict::{RunResult, deviations, proof},
 };
 
-/// Returns the whole report: timeline, warning, expectations, numbers, figures, verdict.
+/// The width of the bar of phases, and the signs of its parts. Other phases get the last one.
+const BAR: f64 = 60.0;
+const SIGNS: [&str; 6] = ["█", "▒", "▓", "░", "▚", "·"];
+
+/// Returns the whole report: the timeline, the details, and the summary.
 pub fn terminal(result: &RunResult, paint: Paint) -> String {
-    let heading = |text| format!("\n{}", paint.bold(text));
-    let mut lines = vec![format!("{}  {}", paint.bold(&result.scenario), result.title)];
-    if !result.has_begun() {
-        return trimmed(lines) + &ending(result, paint);
-    }
-    lines.push(String::new());
-    let timeline = timeline(result);
+    let title = format!("{}  {}", paint.bold(&result.scenario), result.title);
+    let lines = if result.has_begun() { in_lines(timeline(result), paint) } else { String::new() };
+    format!("{}\n{lines}{}{}", title.trim_end(), details(result, paint), closing(result, paint))
+}
+
+/// Returns the main changes of a run, after an empty line.
+pub fn main_timeline(result: &RunResult, paint: Paint) -> String {
+    in_lines(timeline_of(result, is_main), paint)
+}
+
+fn in_lines(timeline: Vec<Line>, paint: Paint) -> String {
     let width = timeline.iter().map(|line| line.subject.chars().count()).max().unwrap_or(0);
-    for Line { at_s, tone, subject, text } in timeline {
+    let lines = timeline.into_iter().map(|Line { at_s, tone, subject, text }| {
         let at = paint.tone(&format!("{:>8}", signed(at_s)), Tone::Step);
         let text =
             if matches!(tone, Tone::Alarm | Tone::Step | Tone::Cut) { paint.tone(&text, tone) } else { text };
-        lines.push(format!("{at} s  {} {subject:width$}  {text}", paint.tone(tone.symbol(), tone)));
+        format!("{at} s  {} {subject:width$}  {text}", paint.tone(tone.symbol(), tone))
+    });
+    format!("\n{}", trimmed(lines))
+}
+
+/// Returns all that stands between the timeline and the summary: expectations, numbers, proof, clients and evidence.
+pub fn details(result: &RunResult, paint: Paint) -> String {
+    if !result.has_begun() {
+        return String::new();
     }
-    let warning = warning(result);
-    if let Some((head, rest)) = warning.split_first() {
-        let width = warning.iter().map(|line| line.chars().count()).max().unwrap_or(0);
-        let bar = paint.tone(&"━".repeat(width + 4), Tone::Alarm);
-        lines.extend([format!("\n{bar}"), paint.tone(&format!("‼ {head:width$} ‼"), Tone::Alarm)]);
-        lines.extend(rest.iter().map(|line| paint.tone(&format!("  {line:width$}  "), Tone::Alarm)));
-        lines.push(bar);
-    }
+    let heading = |text| format!("\n{}", paint.bold(text));
+    let mut lines: Vec<_> = together(result).iter().map(|sentence| format!("\n{sentence}")).collect();
     if let Some(document) = &result.document {
         lines.push(format!("{}  {document}", heading("The procedure says")));
     }
@@ -46,7 +57,7 @@ pub fn terminal(result: &RunResult, paint: Paint) -> String {
     }
     lines.extend(result.expectations.iter().map(|one| expectation(one, paint)));
     lines.push(heading("Numbers"));
-    lines.extend(numbers::rows(result).iter().map(|(name, value)| format!("  {name:29} {value:>10}")));
+    lines.extend(numbers::rows(result).iter().map(|(name, value, _)| format!("  {name:34} {value:>10}")));
     for cut in &result.cuts {
         let hook = if cut.hook.is_empty() { &cut.backend } else { &cut.hook };
         lines.push(format!(
@@ -68,36 +79,45 @@ pub fn terminal(result: &RunResult, paint: Paint) -> String {
         };
         lines.push(format!("\n{}\n  {first}", paint.tone(&count, Tone::Change)));
     }
-    trimmed(lines) + "\n" + &ending(result, paint)
+    lines.extend(clients::in_terminal(result, paint));
+    lines.extend(causes::in_terminal(result, paint));
+    trimmed(lines)
 }
 
-/// Returns the end of the report for a run whose timeline was already shown live: the failures, the three figures and the
-/// verdict.
+/// Returns the summary, after an empty line: the explanations, the figures, how the cluster ended, and the verdict.
 pub fn closing(result: &RunResult, paint: Paint) -> String {
-    let unmet = result
-        .expectations
-        .iter()
-        .filter(|one| one.verdict != ExpectationVerdict::Pass && result.has_begun());
-    unmet.map(|one| expectation(one, paint) + "\n").collect::<String>() + "\n" + &ending(result, paint)
+    let summary = Summary::of(result);
+    let mut lines = Vec::from_iter(summary.why.first().map(|_| format!("\n{}", paint.bold("Why"))));
+    lines.extend(summary.why.iter().flat_map(|one| explanation(one, paint)));
+    lines.extend(summary.figures.first().map(|_| String::new()));
+    lines.extend(figures::in_terminal(&summary.figures, paint));
+    lines.extend(summary.ending.iter().map(|(tone, sentence)| paint.tone(sentence, *tone)));
+    lines.push(format!("\n{}  {}", paint.tone(summary.word, summary.tone), summary.sentence));
+    lines.extend(summary.also.iter().map(|(tone, sentence)| paint.tone(sentence, *tone)));
+    lines.extend(summary.left_behind.iter().map(|line| paint.tone(line, Tone::Bad)));
+    trimmed(lines)
 }
 
-/// Returns the last lines of every report: the clients, the causes, the figures, the grounds and the verdict.
-fn ending(result: &RunResult, paint: Paint) -> String {
-    let mut lines = Vec::new();
-    if result.has_begun() {
-        lines.extend(clients::in_terminal(result, paint));
-        lines.extend(causes::in_terminal(result, paint));
-        if let Some(first) = lines.first_mut() {
-            first.remove(0);
-            lines.push(String::new());
-        }
-        lines.extend(figures::in_terminal(&figures::of_run(&result.figures, Default::default()), paint));
-        lines.extend(grounds::sentences(result).iter().map(|(tone, sentence)| paint.tone(sentence, *tone)));
+fn explanation(Explanation { bar, notes }: &Explanation<'_>, paint: Paint) -> Vec<String> {
+    let states: Vec<_> = notes.iter().filter_map(|note| note.state).collect();
+    let sign =
+        |state| states.iter().position(|it| *it == state).map_or(SIGNS[5], |place| SIGNS[place.min(5)]);
+    let whole: f64 = bar.iter().map(length).sum();
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a share of the bar's width")]
+    let parts =
+        bar.iter().map(|it| sign(it.state).repeat((length(it) / whole * BAR).round().max(1.0) as usize));
+    let mut lines = Vec::from_iter(
+        (bar.len() > 1).then(|| format!("  {:13} {}", "The outage", parts.collect::<String>())),
+    );
+    for note in notes {
+        let label = match note.state {
+            Some(state) if bar.len() > 1 => format!("{} {}", sign(state), note.label),
+            _ => note.label.clone(),
+        };
+        lines.push(format!("  {} {}", paint.bold(&format!("{label:13}")), note.text));
+        lines.extend(note.changes.iter().map(|advice| format!("  {:13} Change: {}", "", proposed(advice))));
     }
-    let (word, tone) = verdict_word(result.verdict);
-    lines.push(format!("\n{}  {}", paint.tone(word, tone), verdict_sentence(result)));
-    lines.extend(left_behind(result).map(|line| paint.tone(&line, Tone::Bad)));
-    lines.join("\n") + "\n"
+    lines
 }
 
 pub(super) fn expectation(one: &Judgement, paint: Paint) -> String {

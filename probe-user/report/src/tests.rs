@@ -15,6 +15,7 @@ use crate::{
     html::{anchor, html},
     junit::junit,
     junit_rules::assert_accepted,
+    main_timeline,
     markdown::markdown,
     prometheus::tests::assert_exposition,
     terminal, write,
@@ -79,6 +80,40 @@ fn met() -> String {
 #[test]
 fn the_terminal() {
     insta::assert_snapshot!(terminal(&judged(&Story::failover()), Paint::Plain));
+}
+
+#[test]
+fn one_summary_feeds_every_format() {
+    let story = Story::failover().streaming(-9.0, "pg1", &["pg2", "pg3"]);
+    let result = judged(&story);
+    let summary = closing(&result, Paint::Plain);
+    for report in [&summary, &markdown(&result), &html(&result, &story.events), &junit(&result).expect("XML")]
+    {
+        for words in [
+            "Connections to the leader pg1 timed out.",
+            "pg2 took over at 22.0 s without it.",
+            "synchronous_mode=true",
+            "is lost» was not met.",
+        ] {
+            assert!(report.contains(words), "{words}: {report}");
+        }
+    }
+    assert!(
+        summary.find("Lost writes") < summary.find("The outage"),
+        "what has failed comes first: {summary}"
+    );
+    let changes = main_timeline(&result, Paint::Plain);
+    assert!(changes.contains("pg2 is the new leader") && !changes.contains("REST API"), "{changes}");
+    assert!(changes.lines().count() + summary.lines().count() < 50, "{changes}{summary}");
+}
+
+#[test]
+fn a_pass_with_harm_is_not_green() {
+    let any = "[accept]\nlost_writes = 'any'\nsplit_brain = 'any'\nbecause = 'It is a laboratory.'";
+    let result = judged_by(&format!("{}\n{any}", met()), &Story::failover());
+    let page = html(&result, &[]);
+    assert!(page.contains("<span class=\"change\">PASS</span>"), "{page}");
+    assert!(page.contains("it did harm that the scenario allows: lost writes and a split brain."), "{page}");
 }
 
 #[test]
@@ -155,7 +190,7 @@ fn the_page_is_self_contained_and_escapes_text() {
     assert!(page.contains("&lt;script&gt;alert") && !page.contains("<script>alert"));
     let addresses = page.replace("http://www.w3.org/2000/svg", "");
     assert!(!addresses.contains("http://") && !addresses.contains("https://"));
-    assert!(page.contains("TWO NODES WERE WRITABLE AT THE SAME TIME"));
+    assert!(page.contains("Two nodes were writable: pg1 and pg2 for 22.0 s"));
     assert!(page.contains("Tested: the cluster <code>main</code> (patroni 4.1.5)."), "above the signature");
 }
 

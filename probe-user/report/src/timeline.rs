@@ -2,8 +2,8 @@
 
 use crate::{kubernetes, system};
 use netsplit_judge::{
-    record::{PrimaryMark, RESOLUTION, Transition, TransitionKind, TwoHolders, TwoWritable},
-    verdict::RunResult,
+    record::{RESOLUTION, Transition, TransitionKind, TwoHolders, TwoWritable},
+    verdict::{RunResult, StepDoes},
 };
 use netsplit_model::{
     clock::{in_seconds, in_short_seconds},
@@ -64,10 +64,28 @@ impl Tone {
 
 /// Returns the timeline of a run: its transitions, the steps that cause no transition of their own, and the gaps.
 pub(super) fn timeline(result: &RunResult) -> Vec<Line> {
+    timeline_of(result, |_| true)
+}
+
+/// Returns whether a reader needs this change to follow a run: it is about a cut, the lead, the clients' writes, or an alarm.
+pub fn is_main(transition: &Transition) -> bool {
+    use TransitionKind as Kind;
+    let of_cut = [Kind::CutInForce, Kind::CutHit, Kind::CutReverted, Kind::CutsUnknown];
+    let of_lead =
+        [Kind::LeaderLost, Kind::LeaderElected, Kind::LeaderMoved, Kind::Demoted, Kind::RewindFailed];
+    let of_writes = [Kind::WritesStopped, Kind::WritesBack, Kind::TwoPrimariesBegin, Kind::TwoPrimariesEnd];
+    let alarms =
+        [Kind::TwoHoldersBegin, Kind::TwoHoldersEnd, Kind::TwoLabelledBegin, Kind::TwoEndpointsBegin];
+    [&of_cut[..], &of_lead, &of_writes, &alarms].iter().any(|kinds| kinds.contains(&transition.what))
+}
+
+/// Returns the timeline with only the wanted transitions.
+pub(super) fn timeline_of(result: &RunResult, wanted: fn(&Transition) -> bool) -> Vec<Line> {
     let kind = system::kind_of(result);
-    let mut lines: Vec<Line> = result.transitions.iter().map(|one| line_on(kind, one)).collect();
+    let mut lines: Vec<Line> =
+        result.transitions.iter().filter(|one| wanted(one)).map(|one| line_on(kind, one)).collect();
     for step in &result.steps {
-        let has_transition = step.what.starts_with("apply") || step.what.starts_with("revert");
+        let has_transition = matches!(step.does, Some(StepDoes::Apply | StepDoes::Revert));
         if !has_transition {
             let text = step.what.clone();
             lines.push(Line { at_s: step.from_s, tone: Tone::Step, subject: "scenario".to_owned(), text });
@@ -98,7 +116,7 @@ pub(super) fn timeline(result: &RunResult) -> Vec<Line> {
 }
 
 /// Returns seconds with their sign, but without a sign if they round to zero.
-pub(super) fn signed(at_s: f64) -> String {
+pub fn signed(at_s: f64) -> String {
     if at_s.abs() < 0.05 { "0.0".to_owned() } else { format!("{at_s:+.1}") }
 }
 
@@ -172,36 +190,26 @@ fn role(from: &str, to: &str) -> (Tone, String) {
     }
 }
 
-/// Returns the warning that two nodes accepted writes, that two machines held a virtual address, or that Kubernetes took two pods for the
-/// primary; empty if none of that happened.
-pub(super) fn warning(result: &RunResult) -> Vec<String> {
-    let mut lines = Vec::new();
+/// Returns a sentence for each time in which two nodes accepted writes, two machines held a virtual address, or Kubernetes took two pods for
+/// the primary.
+pub(super) fn together(result: &RunResult) -> Vec<String> {
     let windows = result.metrics.two_writable_primaries.as_deref().unwrap_or_default();
-    if !windows.is_empty() {
-        lines.push("TWO NODES WERE WRITABLE AT THE SAME TIME".to_owned());
-        lines.extend(windows.iter().map(together));
-        lines.push(lost_meanwhile(result));
-        lines.extend(system::after_split_brain(system::kind_of(result)).map(str::to_owned));
-    }
+    let mut lines: Vec<_> =
+        windows.iter().map(|it| format!("Two nodes were writable: {}.", lasting(it, in_seconds))).collect();
+    lines.extend(
+        system::after_split_brain(system::kind_of(result)).filter(|_| !windows.is_empty()).map(str::to_owned),
+    );
     for TwoHolders { address, held } in &result.metrics.two_holders {
-        lines.extend([
-            format!("TWO MACHINES HELD THE VIRTUAL ADDRESS {address} AT THE SAME TIME"),
-            together(held),
-        ]);
+        lines
+            .push(format!("Two machines held the virtual address {address}: {}.", lasting(held, in_seconds)));
     }
-    for mark in PrimaryMark::ALL {
-        let times: Vec<_> = result.metrics.two_pods.iter().filter(|time| time.mark == mark).collect();
-        lines.extend((!times.is_empty()).then(|| kubernetes::heading(mark).to_owned()));
-        lines.extend(times.iter().map(|time| lasting(&time.held, in_short_seconds)));
-    }
-    if !result.metrics.two_pods.is_empty() {
-        lines.push("This alone is no split brain: it does not say which nodes accepted writes.".to_owned());
+    for time in &result.metrics.two_pods {
+        let (what, when) = (kubernetes::heading(time.mark), lasting(&time.held, in_short_seconds));
+        lines.push(format!(
+            "{what}: {when}. This alone is no split brain: it does not say which nodes accepted writes."
+        ));
     }
     lines
-}
-
-fn together(window: &TwoWritable) -> String {
-    lasting(window, in_seconds)
 }
 
 fn lasting(window: &TwoWritable, length: fn(f64) -> String) -> String {
@@ -213,20 +221,4 @@ fn lasting(window: &TwoWritable, length: fn(f64) -> String) -> String {
         in_seconds(window.from_s),
         in_seconds(window.to_s)
     )
-}
-
-fn lost_meanwhile(result: &RunResult) -> String {
-    let (lost, whose) = match &result.metrics.all_clients {
-        Some(all) => (all.lost_writes_anywhere, "netsplit's clients"),
-        None => (result.metrics.writes_lost, "the client"),
-    };
-    match lost {
-        Some(0) => format!("No acknowledged write of {whose} was lost."),
-        Some(1) => format!("1 acknowledged write of {whose} was LOST."),
-        Some(lost) => format!("{lost} acknowledged writes of {whose} were LOST."),
-        None if system::kind_of(result).has_sql() => {
-            "Whether acknowledged writes were lost is unknown: the rows were not read back.".to_owned()
-        }
-        None => "Whether acknowledged writes were lost is unknown: they were not read back.".to_owned(),
-    }
 }

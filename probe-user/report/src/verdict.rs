@@ -2,24 +2,30 @@
 
 use crate::Tone;
 use netsplit_judge::{
-    record::{Figures, TwoHolders},
-    scenario::ExpectationVerdict,
+    record::{Accepted, Figures},
+    scenario::{ExpectationVerdict, Judgement},
     verdict::{
-        NOT_AS_EXPECTED, RunResult, RunVerdict,
-        figures::{accepted_because, lost_elsewhere, rows, two_pods},
+        RunResult, RunVerdict,
+        figures::{all_rows, harms},
         proof::Proven,
     },
 };
+use netsplit_model::document::in_a_row;
 
-pub(super) fn verdict_word(verdict: RunVerdict) -> (&'static str, Tone) {
-    match verdict {
-        RunVerdict::Pass => ("PASS", Tone::Good),
+pub(super) fn verdict_word(result: &RunResult) -> (&'static str, Tone) {
+    match result.verdict {
+        RunVerdict::Pass => ("PASS", tone_of_pass([&result.figures])),
         RunVerdict::Unknown => ("UNKNOWN", Tone::Change),
         RunVerdict::NotAcceptable => ("NOT ACCEPTABLE", Tone::Bad),
         RunVerdict::Fail => ("FAIL", Tone::Bad),
         RunVerdict::Invalid => ("INVALID", Tone::Change),
         RunVerdict::Error => ("ERROR", Tone::Bad),
     }
+}
+
+/// Returns the colour for runs that have passed. Lost writes and a split brain are never green.
+pub(super) fn tone_of_pass<'f>(runs: impl IntoIterator<Item = &'f Figures>) -> Tone {
+    if runs.into_iter().all(|figures| harms(figures).is_empty()) { Tone::Good } else { Tone::Change }
 }
 
 /// What is said of an outage that is not judged.
@@ -30,59 +36,86 @@ pub(super) fn has_open_outage(figures: &Figures) -> bool {
     figures.outage.at_least && figures.outage.limit.is_none()
 }
 
-/// Explains the verdict for this run. Lost writes, two holders of an address and two primary pods are said, whatever the verdict is.
-pub(super) fn verdict_sentence(result: &RunResult) -> String {
-    let lost = lost_elsewhere(&result.figures).map(|lost| format!(" The client {lost}."));
-    let held = result.metrics.two_holders.first().map(|TwoHolders { address, held }| {
-        format!(" {} held {address} at the same time.", held.nodes.join(" and "))
-    });
-    let pods = two_pods(&result.figures).map(|pods| format!(" In Kubernetes, {pods}."));
-    [Some(judged(result)), lost, held, pods].into_iter().flatten().collect()
-}
-
-/// Returns whether netsplit has no way to measure any figure on this system.
-fn measures_nothing(result: &RunResult) -> bool {
-    result.environment.as_ref().and_then(|on| on.system.as_ref()?.why_no_client()).is_some()
-        && result.figures.each().iter().all(|figure| figure.value.is_none())
-}
-
-fn judged(result: &RunResult) -> String {
-    let all = result.expectations.len();
-    let failed = result.expectations.iter().filter(|one| one.verdict == ExpectationVerdict::Fail).count();
+/// Returns the verdict in one sentence. It names a figure that decides, and leaves its value to the tile.
+pub(super) fn sentence(result: &RunResult) -> String {
     let reason = result.reason.as_deref().unwrap_or("no reason was recorded");
-    let expected = match all {
-        0 => "Nothing was expected of the cluster".to_owned(),
-        1 => "The cluster did what was expected of it".to_owned(),
-        all => format!("The cluster did all {all} things that were expected of it"),
+    let expected = if result.expectations.is_empty() {
+        "The scenario expects nothing"
+    } else {
+        "The cluster did what was expected"
     };
+    let harms = harms(&result.figures);
     match result.verdict {
+        RunVerdict::Pass if !harms.is_empty() => {
+            format!("{expected}, but it did harm that the scenario allows: {}.", in_a_row(harms, "and"))
+        }
         RunVerdict::Pass if has_open_outage(&result.figures) => {
-            let [outage, ..] = rows(&result.figures);
-            let because = accepted_because(result)
-                .map(|because| format!(" The rest is acceptable, because: {because}"));
             format!(
-                "{expected}. The outage lasted {}: {}. {NO_LIMIT}.{}",
-                outage.value(),
-                outage.figure.rests_on,
-                because.unwrap_or_default()
+                "{expected}, but the outage can be longer than what was seen, and the scenario sets no limit for it."
             )
         }
-        RunVerdict::Pass => match accepted_because(result) {
-            Some(because) => format!("{expected}. What happened is acceptable, because: {because}"),
-            None if measures_nothing(result) => {
-                format!("{expected}. Outage, lost writes and split brain are unknown.")
-            }
-            None => format!("{expected}, and what happened is acceptable."),
-        },
-        RunVerdict::Unknown => format!("{expected}. Whether it is acceptable is unknown: {reason}."),
-        RunVerdict::NotAcceptable => format!("{expected}, but that is not acceptable: {reason}."),
+        RunVerdict::Pass if result.figures.each().iter().all(|figure| figure.value.is_none()) => {
+            format!("{expected}, but outage, lost writes and split brain are unknown.")
+        }
+        RunVerdict::Pass => format!("{expected}, and what happened is acceptable."),
+        RunVerdict::Unknown => {
+            format!(
+                "{expected}, but netsplit saw too little to judge {}.",
+                deciding(result, Accepted::Unknown)
+            )
+        }
+        RunVerdict::NotAcceptable => {
+            format!("{expected}, but what happened is not acceptable: {}.", deciding(result, Accepted::No))
+        }
         RunVerdict::Fail => {
-            let names = reason.trim_start_matches(NOT_AS_EXPECTED);
-            format!("{failed} of {all} expectations were not met: {names}.")
+            first_failed(result).map_or_else(|| format!("The run is {reason}."), |one| not_met(one).1)
         }
         RunVerdict::Invalid => format!("The run shows nothing about the cluster: {reason}."),
-        RunVerdict::Error => format!("The run could not be made or judged: {reason}."),
+        RunVerdict::Error if result.interrupted => {
+            "The run was interrupted, so it has no verdict.".to_owned()
+        }
+        RunVerdict::Error => format!("The run has no verdict: {reason}."),
     }
+}
+
+/// Names the figures and the grounds that are unknown, or says which are not acceptable.
+fn deciding(result: &RunResult, judged: Accepted) -> String {
+    let rows = all_rows(&result.figures).filter(|row| row.figure.accepted == judged);
+    let mut all: Vec<_> = rows.map(|row| row.subject()).collect();
+    let (grounds, is_bad) = (&result.grounds, judged == Accepted::No);
+    let has_recovery = grounds.recovery_limit_s.is_some() && grounds.recovery.holds == judged;
+    all.extend(has_recovery.then_some(("the recovery", "the cluster did not recover in time")));
+    all.extend((is_bad && !result.left_behind.is_empty()).then_some(("", "the run left changes behind")));
+    all.extend(all.is_empty().then_some(("whether the fault lasted", "the fault did not last")));
+    in_a_row(all.into_iter().map(|(unknown, bad)| if is_bad { bad } else { unknown }), "and")
+}
+
+fn first_failed(result: &RunResult) -> Option<&Judgement> {
+    let mut all = result.expectations.iter().filter(|_| result.verdict == RunVerdict::Fail);
+    all.find(|one| one.verdict == ExpectationVerdict::Fail)
+}
+
+fn not_met(one: &Judgement) -> (Tone, String) {
+    let Judgement { expected, observed, verdict, .. } = one;
+    let (_, tone) = expectation_sign(*verdict);
+    let how = if *verdict == ExpectationVerdict::Fail { "was not met" } else { "could not be judged" };
+    // The figure has the number, and that of all clients.
+    let is_said = one.limits_a_figure && *verdict == ExpectationVerdict::Fail;
+    let observed = if is_said { String::new() } else { format!(": {observed}") };
+    (tone, format!("The expectation «{expected}» {how}{observed}."))
+}
+
+/// Returns a sentence for each expectation that did not pass, except for the one that the verdict names.
+/// A run that was cut short cannot judge them anyway.
+pub(super) fn unmet(result: &RunResult) -> impl Iterator<Item = (Tone, String)> {
+    let first = first_failed(result);
+    let is_cut_short = result.interrupted || result.steps.iter().any(|step| step.to_s.is_none());
+    let all = result.expectations.iter().filter(move |one| match one.verdict {
+        ExpectationVerdict::Pass => false,
+        ExpectationVerdict::Fail => first != Some(*one),
+        ExpectationVerdict::Error => !is_cut_short,
+    });
+    all.map(not_met)
 }
 
 /// Returns a line for each change that the run could not undo, with the command that undoes it.

@@ -66,6 +66,9 @@ impl fmt::Display for Run {
         for row in netsplit_judge::verdict::figures::rows(&result.figures) {
             writeln!(f, "{}: {} ({})", row.name, row.value(), row.figure.rests_on)?;
         }
+        for phase in &result.phases {
+            writeln!(f, "{:+.2} s to {:+.2} s: {}", phase.from_s, phase.to_s, phase.because)?;
+        }
         for one in &result.expectations {
             writeln!(f, "{} {:?}: {} ({})", one.name, one.verdict, one.expected, one.observed)?;
         }

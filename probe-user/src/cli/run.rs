@@ -31,9 +31,10 @@ use netsplit_judge::{
     runner::{Cluster, run as run_scenario},
     scenario::PreparedScenario,
     suite::{Suite, SuiteOptions, run as run_suite},
+    verdict::RunResult,
 };
 use netsplit_model::{agent::Agent, cluster::Inventory, cut::BackendChoice, visible::visible};
-use netsplit_report::{closing, suite::write as write_suite, terminal};
+use netsplit_report::{Paint, closing, details, main_timeline, suite::write as write_suite, terminal};
 
 pub(super) use briefing::DryRun;
 use briefing::{dry_run, refuse_unmet};
@@ -168,7 +169,7 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
         .next()
         .filter(|_| args.single() && suite.sections.iter().all(|one| one.title.is_none()))
     {
-        Some(prepared) => one(args, prepared, &mut labs[0], &stop),
+        Some(prepared) => one(args, prepared, &mut labs[0], &stop, verbose > 0),
         None => several(args, &suite, &mut labs, &stop, verbose),
     }
 }
@@ -201,6 +202,7 @@ fn one(
     prepared: &PreparedScenario,
     labs: &mut Labs<'_>,
     stop: &(dyn Fn() -> bool + Sync),
+    verbose: bool,
 ) -> miette::Result<ExitCode> {
     if labs.main().is_none() {
         say("making a lab for this run");
@@ -215,14 +217,20 @@ fn one(
     }
     let Some(inventory) = labs.main() else { return Ok(ExitCode::HostCannot) };
     let directory = directory(args.out.as_deref(), &prepared.scenario().id);
-    let mut progress = RunProgress::begin(prepared.scenario(), inventory.kind(), &directory);
+    let mut progress = RunProgress::begin(prepared.scenario(), inventory.kind(), &directory, verbose);
     let cluster = Cluster { inventory, connect: &HostConnector, cutting: &labs.cutting };
     let result = run_scenario(prepared, &cluster, &directory, write_reports, stop, &mut progress)?;
     drop(progress);
     labs.clear().map_err(report)?;
-    // A terminal already shows the timeline.
-    let on_terminals = io::stdout().is_terminal() && io::stderr().is_terminal();
-    show(&result, &directory, args.format, if on_terminals { closing } else { terminal })?;
+    // stderr has had the timeline. It stands on stdout only if that is a file, which would lack what the terminal has shown.
+    let draw: fn(&RunResult, Paint) -> String =
+        match (io::stderr().is_terminal() && !io::stdout().is_terminal(), verbose) {
+            (true, true) => terminal,
+            (true, false) => |result, paint| main_timeline(result, paint) + &closing(result, paint),
+            (false, true) => |result, paint| details(result, paint) + &closing(result, paint),
+            (false, false) => closing,
+        };
+    show(&result, &directory, args.format, draw)?;
     Ok(exit_code(&result))
 }
 

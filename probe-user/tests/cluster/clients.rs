@@ -85,7 +85,7 @@ fn run<T: Send>(
     inventory.save(&cluster).unwrap();
     let mut run = netsplit_command();
     run.arg("run").arg(write(folder.path(), "clients", &format!("title = 'clients'\n{scenario}")));
-    run.arg("--cluster").arg(cluster).arg("--out").arg(&out);
+    run.arg("--cluster").arg(cluster).arg("--out").arg(&out).arg("-v");
     thread::scope(|scope| {
         let seen = scope.spawn(|| beside(&over));
         let output = then_over(&over, || run.output().unwrap());
@@ -240,7 +240,10 @@ fn an_isolated_primary_loses_writes_keeps_sessions_and_keeps_its_address() {
             "{name}: {reported_s} s, not {lost_s} s\n{said}"
         );
     }
-    assert!(said.contains(&format!("beside-{old} LOST")) && said.contains("lost_writes_anywhere"), "{said}");
+    assert!(
+        said.contains(&format!("of a client on {old} itself")) && said.contains("lost_writes_anywhere"),
+        "{said}"
+    );
     assert_near(client(&result, "patient").outage, hung, &said);
     assert_near(result.figures.two_holders.as_ref().unwrap().value, taken.unwrap(), &said);
     assert_eq!(result.verdict, RunVerdict::NotAcceptable, "{said}");

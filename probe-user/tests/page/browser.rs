@@ -196,7 +196,7 @@ impl Reader {
 
     /// Sets the window's width, and waits until the page is laid out again.
     pub(crate) fn width(&self, width: i64) {
-        let metrics = json!({ "width": width, "height": 900, "deviceScaleFactor": 1, "mobile": false });
+        let metrics = json!({ "width": width, "height": 800, "deviceScaleFactor": 1, "mobile": false });
         self.call("Emulation.setDeviceMetricsOverride", metrics);
         self.settle();
     }

@@ -38,7 +38,7 @@ fn runs_are_aligned_at_the_first_packet_hit() {
     let reader = Reader::of(&made.page());
     let lanes = reader.lanes();
     let of_run =
-        |run: String| ["Leader key (DCS)", "Writes", "Session with pg2"].map(|lane| format!("{run}, {lane}"));
+        |run: String| ["Writes", "Leader key (DCS)", "Session with pg2"].map(|lane| format!("{run}, {lane}"));
     let levels = ["drop", "reset"].into_iter();
     let runs = levels.flat_map(|level| (1..=5).map(move |run| format!("{level}, run {run}")));
     assert_eq!(lanes, runs.flat_map(of_run).collect::<Vec<_>>());

@@ -5,6 +5,7 @@
 mod browser;
 mod colours;
 mod comparison;
+mod first_screen;
 mod records;
 
 use browser::{CONTROL, MouseInput, Reader, SHIFT};
@@ -42,9 +43,10 @@ const FAULTS: &str = r#"(() => {
         level = next;
     }
     if (all("h1").length !== 1) faults.push("not one h1");
-    for (const landmark of ["body > header", "nav", "main", "footer"]) {
+    for (const landmark of ["body > header", "main", "footer"]) {
         if (all(landmark).length !== 1) faults.push(`not one ${landmark}`);
     }
+    if (all("nav").length + Math.min(all("summary").length, 1) !== 1) faults.push("not one table of contents");
     if (!document.documentElement.lang) faults.push("no language");
     if (!document.title) faults.push("no title");
     const named = (id) => document.getElementById(id)?.textContent.trim();
@@ -87,6 +89,8 @@ fn every_page_is_complete_and_loads_nothing() {
         reader.width(1250);
         reader.said();
         reader.open(&made.page(), "");
+        let _: bool =
+            reader.ask("(document.querySelectorAll('details').forEach((it) => { it.open = true; }), true)");
         let heading = reader.text("h1");
         assert!(heading.ends_with(word), "{name}: {heading}");
         assert_eq!(reader.ask::<Vec<String>>(FAULTS), [""; 0], "{name}");
@@ -120,10 +124,11 @@ fn the_picture_has_a_lane_for_everything_that_was_watched() {
         ["Role in the DCS", "REST API", "PostgreSQL, outside", "PostgreSQL, inside", "HAProxy sends"]
             .map(|name| format!("{node}, {name}"))
     };
-    let of_all = ["What was done, Steps", "What was done, Cut of pg2", "Cluster, Accepts writes"]
-        .into_iter()
-        .chain(["Cluster, Leader key (DCS)", "Cluster, HAProxy's primary"])
-        .chain(["Cluster, etcd (DCS)", "Clients, Writes"]);
+    let of_all =
+        ["Clients, Accepts writes", "Clients, Writes", "What was done, Steps", "What was done, Cut of pg2"]
+            .into_iter()
+            .chain(["Cluster, Leader key (DCS)", "Cluster, HAProxy's primary"])
+            .chain(["Cluster, etcd (DCS)"]);
     let expected: Vec<String> = of_all
         .map(str::to_owned)
         .chain(["pg1", "pg2", "pg3"].iter().flat_map(|node| of_node(node)))
@@ -156,6 +161,10 @@ fn pointing_and_the_keyboard_show_the_detail() {
     // The picture is a single stop for Tab. The arrow keys lead on from there.
     let _: bool = reader.ask("(document.querySelector('.scroll').focus(), true)");
     reader.press("Tab", 0);
+    assert!(reader.text(".detail").contains("Clients, Accepts writes"));
+    reader.press("ArrowDown", 0);
+    reader.press("ArrowDown", 0);
+    reader.press("Home", 0);
     let first = reader.text(".detail");
     let focus: String = reader.ask("document.activeElement.outerHTML.slice(0, 300)");
     assert!(first.contains("What was done, Steps: wait 2s"), "{first}, {focus}");
@@ -175,6 +184,7 @@ fn pointing_and_the_keyboard_show_the_detail() {
     reader.press("Enter", 0);
     let kind = reader.text("tr:target [data-is=who]");
     assert_eq!(kind, "cut applied (pg2)");
+    reader.until("document.querySelector('#events details').open");
 }
 
 const AXIS: &str = "[...document.querySelectorAll('.axis text')].map((tick) => tick.textContent).join(' ')";
@@ -278,9 +288,12 @@ fn a_printed_page_shows_the_whole_run_in_light_colours() {
     reader.medium("print", "dark");
     assert_eq!(reader.style(".signature", "display"), "block");
     assert_eq!(reader.style("body", "backgroundColor"), "rgb(255, 255, 255)");
-    for selector in ["nav", ".tools", ".detail"] {
+    for selector in [".tools", ".detail"] {
         assert_eq!(reader.style(selector, "display"), "none", "{selector}");
     }
+    let hidden =
+        "[...document.querySelectorAll('details table')].filter((it) => !it.checkVisibility()).length";
+    assert_eq!(reader.ask::<usize>(hidden), 0, "each folded section is printed");
     reader.width(1040);
     reader.medium("", "light");
     let pdf = reader.pdf("failover.pdf");

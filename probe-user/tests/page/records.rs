@@ -52,6 +52,11 @@ pub(crate) fn failover() -> Made {
     run(EVENTS, SCENARIO, RunVerdict::Pass)
 }
 
+/// Makes a recorded run of the demo. It has all clients, and the one on the old primary lost writes.
+pub(crate) fn demo() -> Made {
+    run(include_str!("demo/events.jsonl"), include_str!("demo/scenario.toml"), RunVerdict::Pass)
+}
+
 /// Makes the recorded run with an expectation that was not met.
 pub(crate) fn failed() -> Made {
     run(EVENTS, &impatient(), RunVerdict::Fail)

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Cause, Run, Witness, run::lasted};
+use super::{Cause, PhaseState, Run, Subject, Witness, run::lasted};
 use crate::record::{View, Write};
 use netsplit_model::{
     clients::Counts,
@@ -21,7 +21,7 @@ struct Astray<'r> {
 }
 
 /// Returns the leader and the Service's nodes, if the Service does not lead to the writable leader alone.
-fn astray(view: &View) -> Option<(String, String)> {
+pub(super) fn astray(view: &View) -> Option<(String, String)> {
     let (leader, service) = (view.holder()?, view.kubernetes.writes.as_ref()?);
     // A Service that leads to other pods, such as poolers, never leads to the leader.
     let is_of_nodes = service.nodes.iter().all(|node| view.kubernetes.pods.contains_key(node));
@@ -48,10 +48,8 @@ fn times<'r>(run: &Run<'r>) -> Vec<Astray<'r>> {
 
 /// Returns the writes that began in this time and got no acknowledgement, of the clients that count and do not choose a node themselves.
 fn missed<'r>(run: &Run<'r>, time: &Astray<'_>) -> Vec<&'r Write> {
-    let clients = run.history.clients.iter().filter(|client| {
-        let chooses = client.plan.as_ref().is_some_and(|plan| plan.route.contains("target_session_attrs"));
-        client.counts() == Counts::Always && !chooses
-    });
+    let clients =
+        run.history.clients.iter().filter(|it| it.counts() == Counts::Always && !run.chooses_its_node(it));
     let then = clients
         .flat_map(|client| &client.writes)
         .filter(|it| (time.first.boot_ns..time.end).contains(&it.begin));
@@ -89,17 +87,14 @@ pub(super) fn service_led_astray(run: &Run<'_>) -> Option<Cause> {
     };
     let count =
         if missed.len() == 1 { "1 write was".to_owned() } else { format!("{} writes were", missed.len()) };
-    Some(Cause {
-        name: "service".to_owned(),
-        what: format!(
-            "{count} not acknowledged within {}, although {leader} led and was writable.",
-            lasted(first.boot_ns, end)
-        ),
-        because: format!("The Service {name} led to {nodes}.{why}"),
-        events: vec![
-            run.witness(first, format!("{leader} is writable, and {name} leads to {nodes}")),
-            failed,
-        ],
-        change: None,
-    })
+    let what = format!(
+        "{count} not acknowledged within {}, although {leader} led and was writable.",
+        lasted(first.boot_ns, end)
+    );
+    let because = format!("The Service {name} led to {nodes}.{why}");
+    let events =
+        vec![run.witness(first, format!("{leader} is writable, and {name} leads to {nodes}")), failed];
+    let part = run
+        .longest_phase(|it| it.seen.state == PhaseState::NoRoute && it.from < end && first.boot_ns < it.to);
+    Some(Cause { part, ..Cause::new("service", Subject::Outage, what, because, events) })
 }

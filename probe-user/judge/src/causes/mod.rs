@@ -1,10 +1,14 @@
-//! Why the figures of a run are as they are, and which setting would change them.
+//! The account of a run: where the time of its outage went, who acknowledged its lost writes, and which setting would change that.
 //!
-//! Causes are a pure function of the record. Each kind is a function that looks for its own evidence, and returns nothing without it. It also
-//! returns nothing if neither a figure nor a failed expectation needs it. A cause is left out if the time of its evidence is unknown. The causes of one system are in a folder with its name.
+//! The account is a pure function of the record. [`phases`] and [`losses`] divide the outage and the lost writes, in the same way for every
+//! system. A cause is what a system knows of such a part, or of another figure. It needs its evidence, and is left out if the time of that
+//! evidence is unknown. The causes of one system are in a folder with its name.
 
+mod fatal;
 mod kubernetes;
+mod losses;
 mod patroni;
+mod phases;
 mod roles;
 mod run;
 #[cfg(test)]
@@ -13,7 +17,14 @@ mod tests;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::{
+    record::{Accepted, Figures},
+    scenario::Check,
+    verdict::Grounds,
+};
+pub use losses::Loss;
 use netsplit_model::system::SystemKind;
+pub use phases::{Phase, PhaseState};
 pub(crate) use run::Run;
 
 /// A function that returns a cause if the record has its evidence.
@@ -21,9 +32,16 @@ type Finder = fn(&Run<'_>) -> Option<Cause>;
 
 /// The reason for a figure or for a failed expectation.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Cause {
     /// The stable name of this kind of cause, such as `lag`.
     pub name: String,
+    /// What it explains.
+    #[serde(default)]
+    pub about: Subject,
+    /// The place, from 0, of the entry in `phases` or in `losses` that says the same. Missing if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub part: Option<usize>,
     /// What happened, in one sentence.
     pub what: String,
     /// Why it happened.
@@ -33,6 +51,24 @@ pub struct Cause {
     /// The setting that would change it. Missing if netsplit knows none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<Advice>,
+}
+
+/// What a cause explains.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Subject {
+    /// Why a node did not come back.
+    Recovery,
+    /// Why clients could not write, or why the lead moved or did not move.
+    #[default]
+    Outage,
+    /// Why acknowledged writes were lost.
+    LostWrites,
+    /// Why two nodes were writable.
+    SplitBrain,
+    /// Why one client waited longer than the others.
+    Client,
 }
 
 /// An event that shows a cause.
@@ -49,7 +85,7 @@ pub struct Witness {
 /// A setting that would change a cause.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct Advice {
-    /// The setting with its new value, such as `failsafe_mode=true`.
+    /// The setting with its new value, in the words of the system's own configuration, such as `failsafe_mode=true`.
     pub setting: String,
     /// What the setting does, and what it costs.
     pub effect: String,
@@ -57,19 +93,80 @@ pub struct Advice {
     pub command: Option<String>,
 }
 
-/// Returns the causes of a run, in the order of their first events.
-pub(crate) fn causes(run: &Run<'_>) -> Vec<Cause> {
-    let finders: &[Finder] = match run.environment.kind() {
-        SystemKind::Patroni => &patroni::CAUSES,
-        SystemKind::Postgres | SystemKind::Commands | SystemKind::Nodes => &roles::CAUSES,
-    };
-    let mut causes: Vec<Cause> = finders.iter().filter_map(|find| find(run)).collect();
-    causes.extend(kubernetes::service_led_astray(run));
-    causes.retain(|cause| !cause.events.iter().any(|witness| run.is_late(witness)));
-    for cause in &mut causes {
-        cause.events.sort_by(|one, other| one.at_s.total_cmp(&other.at_s));
+impl Cause {
+    fn new(name: &str, about: Subject, what: String, because: String, events: Vec<Witness>) -> Self {
+        Self { name: name.to_owned(), about, part: None, what, because, events, change: None }
     }
-    let first = |cause: &Cause| cause.events.first().map_or(0.0, |event| event.at_s);
-    causes.sort_by(|one, other| first(one).total_cmp(&first(other)));
-    causes
+
+    /// Adds what it knows to the words and the advice of its phase or its loss.
+    fn add_to(&self, because: &mut String, changes: &mut Vec<Advice>) {
+        *because = format!("{because} {}", self.because);
+        changes.extend(self.change.clone());
+    }
+}
+
+impl Subject {
+    /// Returns the subjects of what has failed: the recovery, these expectations, and the limits.
+    pub(crate) fn of_failures(grounds: &Grounds, failed: &[&Check], figures: &Figures) -> Vec<Self> {
+        let of_check = |check: &&Check| match check {
+            Check::WritesLost { .. } => Self::LostWrites,
+            Check::TwoWritablePrimaries { .. } => Self::SplitBrain,
+            Check::MemberBack(_) | Check::Seen(..) => Self::Recovery,
+            _ => Self::Outage,
+        };
+        let limits = [Self::Outage, Self::LostWrites, Self::SplitBrain].into_iter().zip(figures.each());
+        let exceeded = limits.filter(|(_, figure)| figure.accepted == Accepted::No).map(|(subject, _)| subject);
+        let recovery = (grounds.recovery.holds == Accepted::No).then_some(Self::Recovery);
+        recovery.into_iter().chain(failed.iter().map(of_check)).chain(exceeded).collect()
+    }
+}
+
+/// All that explains a run.
+#[derive(Default)]
+pub(crate) struct Account {
+    pub(crate) phases: Vec<Phase>,
+    pub(crate) losses: Vec<Loss>,
+    /// The causes of the subject that comes first, and then the others in the order of their first events.
+    pub(crate) causes: Vec<Cause>,
+    pub(crate) explained_first: Option<Subject>,
+}
+
+impl Account {
+    /// The first of the `failures` of which something is known is explained first.
+    pub(crate) fn of(run: &Run<'_>, failures: &[Subject]) -> Self {
+        let is_patroni = run.environment.kind() == SystemKind::Patroni;
+        let finders: &[Finder] = if is_patroni { &patroni::CAUSES } else { &roles::CAUSES };
+        let mut causes: Vec<Cause> = finders.iter().filter_map(|find| find(run)).collect();
+        causes.extend(kubernetes::service_led_astray(run));
+        causes.retain(|cause| run.is_in_time(cause));
+        let mut phases = phases::in_words(run);
+        for cause in &causes {
+            if let Some(phase) = cause.part.and_then(|part| phases.get_mut(part)) {
+                cause.add_to(&mut phase.because, &mut phase.changes);
+            }
+        }
+        let mut losses = Vec::new();
+        for (part, lost) in losses::by_node(run).iter().enumerate() {
+            let mut loss = lost.in_words(run);
+            let own = is_patroni.then(|| patroni::lost(run, lost)).flatten().filter(|it| run.is_in_time(it));
+            if let Some(own) = &own {
+                own.add_to(&mut loss.because, &mut loss.changes);
+            }
+            causes.extend(own.or_else(|| lost.cause(run)).map(|cause| Cause { part: Some(part), ..cause }));
+            losses.push(loss);
+        }
+        for cause in &mut causes {
+            cause.events.sort_by(|one, other| one.at_s.total_cmp(&other.at_s));
+        }
+        let begin = |cause: &Cause| cause.events.first().map_or(0.0, |event| event.at_s);
+        causes.sort_by(|one, other| begin(one).total_cmp(&begin(other)));
+        let is_explained = |subject: &Subject| match subject {
+            Subject::Outage if !phases.is_empty() => true,
+            Subject::LostWrites => !losses.is_empty(),
+            _ => causes.iter().any(|cause| cause.about == *subject),
+        };
+        let explained_first = failures.iter().copied().find(is_explained);
+        causes.sort_by_key(|cause| Some(cause.about) != explained_first);
+        Self { phases, losses, causes, explained_first }
+    }
 }

@@ -1,14 +1,21 @@
 //! The record in the form that causes need.
 
-use super::Witness;
+use super::{
+    Cause, Witness,
+    phases::{Stretch, Wait, divide},
+};
 use crate::{
-    record::{History, Outage, View, Zero, app, before, setup, stops, watched_by},
+    record::{
+        ClientHistory, History, Outage, View, Write, Zero, app, before, longest_wait, setup, stops,
+        watched_by,
+    },
     scenario::{Evidence, Scenario},
 };
 use netsplit_model::{
+    clients::APP,
     clock::{BootInstant, in_seconds},
-    cluster::{PatroniSetup, lab_setting},
-    events::{Environment, Event, LeaderKey, OfKind},
+    cluster::{PatroniSetup, Target, lab_setting},
+    events::{ClientWrite, Environment, Event, LeaderKey, NamedWrite, OfKind},
 };
 
 /// A run whose causes are looked for.
@@ -21,7 +28,11 @@ pub(crate) struct Run<'r> {
     pub(super) zero: Zero,
     /// The times after the zero in which clients could not write.
     pub(super) outages: Vec<Outage>,
-    /// Whether an expectation or a step failed.
+    /// The wait that is the RTO. `None` if that is unknown.
+    pub(super) wait: Option<Wait<'r>>,
+    /// The phases of that wait.
+    pub(super) phases: Vec<Stretch>,
+    /// Whether an expectation, a step or the recovery failed.
     pub(super) has_failed: bool,
 }
 
@@ -38,6 +49,7 @@ impl<'r> Run<'r> {
         scenario: &'r Scenario,
         evidence: &'r Evidence<'r>,
         history: &'r History,
+        rto: Option<f64>,
         has_failed: bool,
     ) -> Option<Self> {
         let (events, zero) = (&evidence.events, evidence.zero?);
@@ -50,7 +62,9 @@ impl<'r> Run<'r> {
         };
         let stops = stops(events, &evidence.coverage).into_iter();
         let outages = stops.filter(|outage| outage.seen_until > zero.at && is_whole(outage)).collect();
-        Some(Self {
+        let wait = rto.and(longest_wait(history, zero)).filter(|(.., outage)| !outage.length().is_zero());
+        let wait = wait.map(|(client, session, outage)| Wait { client, session, outage });
+        let run = Self {
             scenario,
             evidence,
             environment,
@@ -58,8 +72,57 @@ impl<'r> Run<'r> {
             setup: setup(events),
             zero,
             outages,
+            wait,
+            phases: Vec::new(),
             has_failed,
-        })
+        };
+        Some(Self { phases: wait.map(|wait| divide(&run, wait)).unwrap_or_default(), ..run })
+    }
+
+    /// Returns the wait that is the RTO, if writes had stopped, and no gap of the client hides a part of that time.
+    pub(super) fn outage(&self) -> Option<Outage> {
+        let Wait { client, outage, .. } = self.wait?;
+        let end = outage.end.unwrap_or(outage.seen_until);
+        let is_whole =
+            !client.gaps.iter().any(|gap| gap.is_long() && gap.overlaps(earlier(outage.begin, 1), end));
+        (outage.is_stop() && is_whole).then_some(outage)
+    }
+
+    /// Returns the place of the longest such phase. A pause that is no outage has none.
+    pub(super) fn longest_phase(&self, wanted: impl Fn(&Stretch) -> bool) -> Option<usize> {
+        self.wait.filter(|wait| wait.outage.is_stop())?;
+        (0..self.phases.len())
+            .filter(|place| wanted(&self.phases[*place]))
+            .max_by_key(|place| self.phases[*place].length())
+    }
+
+    /// Returns whether the client finds the leader itself, and not through a proxy or a Service.
+    pub(super) fn chooses_its_node(&self, client: &ClientHistory) -> bool {
+        client.plan.as_ref().is_some_and(|plan| plan.route.contains("target_session_attrs"))
+            || self.lab_value(lab_setting::ROUTE) == Some("hosts")
+    }
+
+    /// Returns whether the nodes are pods or containers.
+    pub(super) fn is_in_containers(&self) -> bool {
+        let places =
+            self.history.clients.iter().filter(|it| it.is_beside()).filter_map(|it| it.plan.as_ref());
+        let hosts = self.environment.hosts.keys().filter_map(|host| host.parse().ok());
+        let mut all = places.map(|plan| plan.from.clone()).chain(hosts);
+        !self.evidence.last.kubernetes.pods.is_empty()
+            || all.any(|it| matches!(it, Target::Pod(_) | Target::Container(_)))
+    }
+
+    /// Returns the error with which a write has ended.
+    pub(super) fn error_of(&self, client: &ClientHistory, write: &Write) -> Option<&'r str> {
+        let events = &self.evidence.events;
+        let then = events[events.partition_point(|it| it.boot_ns < write.end)..]
+            .iter()
+            .take_while(|it| it.boot_ns == write.end);
+        let mut writes = then.filter_map(|event| match event.after::<NamedWrite>() {
+            Some(named) => (named.client == client.name).then_some(&named.write),
+            None => event.after::<ClientWrite>().filter(|_| client.name == APP),
+        });
+        writes.find(|it| it.id == write.id)?.error.as_deref()
     }
 
     /// Returns all events of one kind, in order.
@@ -112,8 +175,13 @@ impl<'r> Run<'r> {
         in_seconds(self.zero.seconds(at))
     }
 
-    /// Returns whether the event was seen only after a gap, so that its time is unknown.
-    pub(super) fn is_late(&self, witness: &Witness) -> bool {
+    /// Returns whether the times of a cause's events are known.
+    pub(super) fn is_in_time(&self, cause: &Cause) -> bool {
+        !cause.events.iter().any(|witness| self.is_late(witness))
+    }
+
+    /// Returns whether the event was seen only after a gap.
+    fn is_late(&self, witness: &Witness) -> bool {
         let event =
             self.evidence.events.iter().find(|event| event.line.is_some() && event.line == witness.line);
         event.is_some_and(|event| {
@@ -129,6 +197,11 @@ impl<'r> Run<'r> {
 /// Returns the time between two moments in words.
 pub(super) fn lasted(from: BootInstant, to: BootInstant) -> String {
     in_seconds(to.seconds_after(from))
+}
+
+/// Returns a moment some seconds earlier.
+pub(super) fn earlier(at: BootInstant, seconds: u64) -> BootInstant {
+    BootInstant { ns: at.ns.saturating_sub(seconds.saturating_mul(1_000_000_000)) }
 }
 
 /// Returns a moment some seconds later.

@@ -131,6 +131,19 @@ pub(super) const COURSE: &[Measure] = &[
     measure("writes_unknown", "writes with an unknown result", Count, |of| known_count(of.writes_unknown)),
 ];
 
+/// How fast the client `app` wrote under the fault.
+pub(super) const SPEED: &[Measure] = &[
+    measure("write_rate", "writes a second under the fault", Count, |of| {
+        known(of.under_the_fault.map(|speed| speed.per_second))
+    }),
+    measure("latency_median", "median latency under the fault, ms", Count, |of| {
+        known_count(of.under_the_fault.and_then(|speed| speed.median_ms))
+    }),
+    measure("latency_tail", "p99 latency under the fault, ms", Count, |of| {
+        known_count(of.under_the_fault.and_then(|speed| speed.p99_ms))
+    }),
+];
+
 /// The measures that would say "never" if no role was watched.
 pub(super) const NEED_ROLES: [&str; 5] =
     ["detection", "leader_lost", "new_leader", "member_lost", "member_back"];

@@ -4,21 +4,21 @@ pub(super) use super::patroni::{LAB, SETTINGS, is_version, mistyped_setting, tim
 
 use super::{
     Factor, VariantError, described,
-    measure::{COURSE, FIGURES, Measure, NEED_ROLES, OF_ALL_CLIENTS, joined},
+    measure::{COURSE, FIGURES, Measure, NEED_ROLES, OF_ALL_CLIENTS, SPEED, joined},
     patroni, postgres,
 };
 use netsplit_model::{cluster::Inventory, events::Environment, system::SystemKind};
 
 /// All measures, in the order of the reports: RTO, RPO and split brain come first.
 pub const MEASURES: &[Measure] =
-    &joined::<23>(&[FIGURES, COURSE, postgres::MEASURES, patroni::MEASURES, OF_ALL_CLIENTS]);
+    &joined::<26>(&[FIGURES, COURSE, postgres::MEASURES, patroni::MEASURES, OF_ALL_CLIENTS, SPEED]);
 
 /// Returns the measures that runs in this environment can have.
 pub(super) fn measures(on: Option<&Environment>) -> Vec<Measure> {
     let Some(system) = on.and_then(|on| on.system.as_ref()) else { return MEASURES.to_vec() };
     let of_sql = if system.kind.has_sql() { postgres::MEASURES } else { &[] };
     // A system can do all its harm on the side that was cut off, so the numbers of all clients stand beside the figures.
-    let mut all = [FIGURES, OF_ALL_CLIENTS, COURSE, of_sql].concat();
+    let mut all = [FIGURES, OF_ALL_CLIENTS, COURSE, of_sql, SPEED].concat();
     all.retain(|measure| system.roles || !NEED_ROLES.contains(&measure.name));
     all
 }
@@ -45,8 +45,8 @@ impl Measure {
     /// Returns the row that this measure has in the report of a single run. That report has one row for each kind of client.
     pub fn row(&self) -> &'static str {
         match self.name.split_once('_') {
-            Some(("postgres", _)) => "new connections met",
-            Some(("rest", _)) => "REST API requests met",
+            Some(("postgres", _)) => "new connections that failed",
+            Some(("rest", _)) => "REST API requests that failed",
             _ => self.title,
         }
     }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::system::Hunted;
 use crate::{
     record::{Accepted, Outage, View, before, in_order, outages, two_primaries, zero},
-    verdict::RunResult,
+    verdict::{RunResult, StepDoes},
 };
 use netsplit_model::events::Event;
 
@@ -109,27 +109,20 @@ fn losing(result: &RunResult, hunted: &dyn Hunted) -> String {
 
 /// Returns what the cluster lacked when the last step timed out.
 fn unhealthy(result: &RunResult, events: &[Event]) -> Option<String> {
-    let last = result.steps.iter().rfind(|step| step.what.starts_with("until healthy"))?;
+    let last = result.steps.iter().rfind(|step| step.does == Some(StepDoes::AwaitHealth))?;
     last.error.as_ref()?;
     let (zero, end_s) = (zero(events)?, last.to_s?);
     let ordered = in_order(events);
     let view = View::after(ordered.into_iter().take_while(|event| zero.seconds(event.boot_ns) <= end_s));
     let nodes: Vec<_> =
         result.environment.iter().flat_map(|on| on.nodes.iter().map(String::as_str)).collect();
-    let lacks = view.lacks(&nodes);
     // Which node it is, and how far it came, depends on chance.
-    let of_a_node = |lack: &&String| {
-        let mut rest = nodes.iter().filter_map(|node| lack.strip_prefix(node));
-        rest.any(|rest| {
-            [": ", " is down", " is unknown", " is not ready"].iter().any(|state| rest.starts_with(state))
-        })
-    };
-    let story = match lacks.iter().find(|lack| !of_a_node(lack)) {
+    let story = match view.lacks_as_a_whole(&nodes).first() {
         Some(lack) => {
             let words = lack.split(' ').map(|word| if nodes.contains(&word) { "a node" } else { word });
             words.collect::<Vec<_>>().join(" ")
         }
-        None if lacks.is_empty() => "it took longer".to_owned(),
+        None if view.healthy(&nodes) => "it took longer".to_owned(),
         None => "a node did not take part again".to_owned(),
     };
     Some(format!("The cluster did not recover by itself: {story}"))

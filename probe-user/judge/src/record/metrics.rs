@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ClientResult, ClientsMet, Figures, MarkedTwice, Outage, PrimaryMark, Transition, TransitionKind,
+    ClientResult, ClientsMet, Figures, MarkedTwice, Outage, PrimaryMark, Speed, Transition, TransitionKind,
     TwoPrimaries, View, Zero, ZeroFrom, checkpoint,
     clients::clients_met,
     outages, transitions, two_holders, two_primaries,
@@ -23,6 +23,7 @@ use netsplit_model::{
 /// The measurements of a run. Times count from the event in `zero`. `null` means that something did not happen, or that netsplit could not
 /// see it. Numbers about writes are those of the client `app`, except in `all_clients`.
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Metrics {
     /// The event that the times count from. It is the first packet hit, if a cut hit a packet.
     pub zero: Option<ZeroFrom>,
@@ -79,6 +80,9 @@ pub struct Metrics {
     /// What all clients met together. Missing if the run had only the client `app`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub all_clients: Option<AllClients>,
+    /// The latency and the rate of the client `app` under the fault. Missing if they are unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub under_the_fault: Option<Speed>,
     /// The WAL timeline of the primary at the run's zero.
     pub timeline_before: Option<u32>,
     /// The highest WAL timeline of a primary at the end of the run.

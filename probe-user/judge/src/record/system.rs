@@ -39,12 +39,35 @@ impl View {
 
     /// Returns, in words, what this cluster lacks to be healthy. Conditions that are not watched are ignored.
     pub fn lacks(&self, nodes: &[&str]) -> Vec<String> {
-        let own = match self.kind {
-            SystemKind::Patroni => self.lacks_under_patroni(nodes),
-            SystemKind::Postgres => [self.lacks_by_roles(nodes), self.lacks_by_sql(nodes)].concat(),
-            SystemKind::Commands | SystemKind::Nodes => self.lacks_by_roles(nodes),
+        let of_node = |node: &&str| match self.kind {
+            SystemKind::Patroni => Vec::from_iter(self.member_lacks(node)),
+            SystemKind::Postgres => [self.lacks_of_role(node), self.lacks_of_server(node)].concat(),
+            SystemKind::Commands | SystemKind::Nodes => self.lacks_of_role(node),
         };
-        self.kubernetes.lacks().chain(own).collect()
+        self.kubernetes
+            .lacks()
+            .chain(self.lacks_as_a_whole(nodes))
+            .chain(nodes.iter().flat_map(of_node))
+            .collect()
+    }
+
+    /// Returns what the cluster lacks that is no matter of a single node.
+    pub(crate) fn lacks_as_a_whole(&self, nodes: &[&str]) -> Vec<String> {
+        if self.kind == SystemKind::Patroni {
+            return self.lacks_under_patroni(nodes);
+        }
+        let of_roles = match self.roles.leaders()[..] {
+            [] if !self.roles.is_empty() => Some("no node leads".to_owned()),
+            [] | [_] => None,
+            ref several => Some(format!("{} say that they lead", several.join(" and "))),
+        };
+        of_roles.into_iter().chain(self.lacks_of_proxy()).collect()
+    }
+
+    pub(in crate::record) fn lacks_of_proxy(&self) -> Option<String> {
+        // A node keeps the leader key for a while, also without power.
+        let leads = if self.kind == SystemKind::Patroni { "has the leader key" } else { "leads" };
+        self.unserved_leader().map(|leader| format!("{leader} {leads}, but HAProxy has no primary"))
     }
 
     /// Returns whether the node serves as it does in a healthy cluster: it [takes part](Self::takes_part), and leads or replicates.
@@ -66,18 +89,7 @@ impl View {
         is_well && self.takes_part(node) && !self.unseen.contains(node)
     }
 
-    /// In a healthy cluster, one node leads, all others follow, and `ready` succeeds on each.
-    fn lacks_by_roles(&self, nodes: &[&str]) -> Vec<String> {
-        let mut lacks = Vec::new();
-        match self.roles.leaders()[..] {
-            [] if !self.roles.is_empty() => lacks.push("no node leads".to_owned()),
-            [] | [_] => {}
-            ref several => lacks.push(format!("{} say that they lead", several.join(" and "))),
-        }
-        lacks.extend(nodes.iter().flat_map(|node| self.lacks_of_role(node)));
-        lacks
-    }
-
+    /// In a healthy cluster, each node leads or follows, and `ready` succeeds on it.
     fn lacks_of_role(&self, node: &str) -> Vec<String> {
         let role = match self.roles.of(node) {
             Some(NodeRole::Leader | NodeRole::Follower) => None,
@@ -88,12 +100,6 @@ impl View {
         let ready =
             ready.filter(|it| it.exit != Some(0)).map(|it| format!("{node} is not ready: {}", it.outcome()));
         role.into_iter().chain(ready).collect()
-    }
-
-    fn lacks_by_sql(&self, nodes: &[&str]) -> Vec<String> {
-        let unserved =
-            self.unserved_leader().map(|leader| format!("{leader} leads, but HAProxy has no primary"));
-        unserved.into_iter().chain(nodes.iter().flat_map(|node| self.lacks_of_server(node))).collect()
     }
 
     /// Each PostgreSQL accepts clients, and each standby streams. A standby has its manager's name on the primary, so only its own word counts.

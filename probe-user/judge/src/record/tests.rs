@@ -463,7 +463,11 @@ fn a_standby_cluster_is_healthy_without_a_writable_node() {
         // The operator has ended the standby cluster, and Patroni has not promoted its leader yet.
         (
             list("leader", ["running", streaming, streaming]),
-            vec!["pg1 leads, but HAProxy has no primary", "pg1 is not writable", "pg1: HAProxy has it DOWN"],
+            vec![
+                "pg1 has the leader key, but HAProxy has no primary",
+                "pg1 is not writable",
+                "pg1: HAProxy has it DOWN",
+            ],
         ),
     ] {
         assert_eq!(story.view().lacks(&NODES), lacks);

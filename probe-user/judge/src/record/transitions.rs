@@ -339,7 +339,12 @@ mod tests {
     #[test]
     fn a_leader_that_haproxy_does_not_serve_is_reported_with_how_long() {
         let story = Story::healthy().applied(0.0, "pg1").server(12.0, "pg1", "primary", "DOWN");
-        assert!(story.view().lacks(&NODES).contains(&"pg1 leads, but HAProxy has no primary".to_owned()));
+        assert!(
+            story
+                .view()
+                .lacks(&NODES)
+                .contains(&"pg1 has the leader key, but HAProxy has no primary".to_owned())
+        );
         let back = story.clone().server(33.0, "pg1", "primary", "UP");
         assert_eq!(reported(&back), ["12.0  > pg1", "33.0 pg1 > 21.0 s"]);
         let lost = story.leader(20.0, None);

@@ -435,6 +435,9 @@ impl<'run> Attempt<'run> {
             several => (None, several.iter().flatten().cloned().collect()),
         };
         let acted = Acted { began: BootInstant::now(), node, nodes: several, outcome: None, request: None };
+        if self.prepared.policies.iter().all(Option::is_none) {
+            self.live.acted.get_or_insert(acted.began);
+        }
         let acted = self.acted.insert(acted);
         let request = |node: Option<String>| {
             let operation = act.action.operation(&StepContext { node: node.as_deref(), ..context })?;

@@ -15,8 +15,7 @@ use netsplit_model::{
     clients::{APP, ClientPlan},
     clock::{BootInstant, sleep},
     events::{
-        ClientReady, ClientWrite, Event, NOT_READ_BACK, NodeRole, RowsFound, RowsKept, Source, Trouble,
-        WriteOutcome,
+        ClientReady, ClientWrite, Event, NodeRole, RowsFound, RowsKept, RowsUnread, Source, WriteOutcome,
     },
     policy::{Role, Roles},
     system::RunNumber,
@@ -144,7 +143,7 @@ impl Attempt<'_> {
     }
 
     fn say_unread(&self, why: &str) {
-        self.sink.send(Event::now(None, Source::Client, None, Trouble(format!("{NOT_READ_BACK}{why}"))));
+        self.sink.send(Event::now(None, Source::Client, None, RowsUnread { why: why.to_owned() }));
     }
 }
 

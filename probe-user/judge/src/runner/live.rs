@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use crate::{
-    record::{FLAP, Transition, TransitionKind, transitions},
+    record::{FLAP, Transition, TransitionKind, ZeroFrom, transitions, zero},
     recorder::Recorder,
 };
 use netsplit_model::{clock::BootInstant, events::Event};
@@ -12,6 +12,9 @@ use netsplit_model::{clock::BootInstant, events::Event};
 pub trait RunListener {
     /// Shows a notice, or updates the display.
     fn notice(&mut self, notice: RunNotice<'_>);
+
+    /// Takes the moment from which the run's times count, as soon as that is known.
+    fn zero(&mut self, _at: BootInstant) {}
 
     /// Returns whether it shows [changes](RunNotice::Change). A run does not look for them otherwise.
     fn shows_changes(&self) -> bool {
@@ -56,11 +59,13 @@ pub(super) struct LiveEvents<'run> {
     recorder: &'run Recorder,
     pub(super) events: Vec<Event>,
     reported: HashSet<(TransitionKind, String, usize)>,
+    /// When the first action began, if the scenario has no cut whose first hit would be the zero.
+    pub(super) acted: Option<BootInstant>,
 }
 
 impl<'run> LiveEvents<'run> {
     pub(super) fn new(recorder: &'run Recorder) -> Self {
-        Self { recorder, events: Vec::new(), reported: HashSet::new() }
+        Self { recorder, events: Vec::new(), reported: HashSet::new(), acted: None }
     }
 
     /// Reads the new events, and reports their transitions.
@@ -70,6 +75,10 @@ impl<'run> LiveEvents<'run> {
         // Identify a reported transition by its number, since a zero or a beginning can still move a little.
         let mut counts: HashMap<(TransitionKind, &str), usize> = HashMap::new();
         let transitions = if progress.shows_changes() { transitions(&self.events) } else { Vec::new() };
+        let hit = || zero(&self.events).filter(|zero| zero.from == ZeroFrom::Hit).map(|zero| zero.at);
+        if let Some(at) = progress.shows_changes().then(|| self.acted.or_else(hit)).flatten() {
+            progress.zero(at);
+        }
         for transition in &transitions {
             let count = counts.entry((transition.what, &transition.subject)).or_insert(0);
             *count += 1;

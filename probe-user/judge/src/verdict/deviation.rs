@@ -73,7 +73,7 @@ mod tests {
                 expected,
                 verdict: ExpectationVerdict::Pass,
                 at_s: None,
-                in_table: true,
+                in_table: true, limits_a_figure: false,
             };
             assert_eq!(in_words(&judged), words);
         }

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use super::RunResult;
 use crate::record::{Accepted, Figure, Figures, Uncounted, WRITE_PAUSE};
-use netsplit_model::clock::in_short_seconds;
+use netsplit_model::{clients::client_in_words, clock::in_short_seconds};
 
 /// A figure with its names.
 pub struct InWords<'f> {
@@ -20,11 +20,15 @@ pub struct InWords<'f> {
 #[derive(Clone, Copy)]
 enum Unit {
     Seconds,
+    Milliseconds,
     Writes,
 }
 
 const RTO: &str = "RTO";
+const RPO: &str = "RPO";
+const SPLIT_BRAIN: &str = "split brain";
 const STALE: &str = "stale reads";
+const LATENCY: &str = "latency";
 const KUBERNETES: &str = "Kubernetes";
 
 /// Returns all three, in the same order for every report.
@@ -32,8 +36,8 @@ pub fn rows(figures: &Figures) -> [InWords<'_>; 3] {
     let row = |name, term, figure, unit| InWords { name, term, figure, unit };
     [
         row("clients could not write", RTO, &figures.outage, Unit::Seconds),
-        row("acknowledged writes lost", "RPO", &figures.lost_writes, Unit::Writes),
-        row("two writable primaries", "split brain", &figures.split_brain, Unit::Seconds),
+        row("acknowledged writes lost", RPO, &figures.lost_writes, Unit::Writes),
+        row("two writable primaries", SPLIT_BRAIN, &figures.split_brain, Unit::Seconds),
     ]
 }
 
@@ -51,13 +55,22 @@ pub fn all_rows(figures: &Figures) -> impl Iterator<Item = InWords<'_>> {
         let matters = figure.accepted != Accepted::Yes || figure.value.is_some_and(|value| value > usual);
         matters.then_some(InWords { name, term, figure, unit: Unit::Seconds })
     });
-    rows(figures).into_iter().chain(more)
+    let latency = figures.latency.iter().map(|figure| InWords {
+        name: "99 % of writes took up to",
+        term: LATENCY,
+        figure,
+        unit: Unit::Milliseconds,
+    });
+    rows(figures).into_iter().chain(latency).chain(more)
 }
 
 /// Lists the clients that have a number, each with that number.
 fn each(figures: &Figures, number: impl Fn(&Uncounted) -> Option<String>) -> Option<String> {
-    let all: Vec<_> =
-        figures.uncounted.iter().filter_map(|met| Some(format!("{} {}", met.client, number(met)?))).collect();
+    let all: Vec<_> = figures
+        .uncounted
+        .iter()
+        .filter_map(|met| Some(format!("{} {}", client_in_words(&met.client), number(met)?)))
+        .collect();
     (!all.is_empty()).then(|| all.join(", and "))
 }
 
@@ -69,7 +82,7 @@ fn counted(count: u64, one: &str) -> String {
 pub fn waited_longer(figures: &Figures) -> Option<String> {
     let waited = each(figures, |met| {
         let at_least = if met.outage_at_least { "at least " } else { "" };
-        Some(format!("could not write for {at_least}{:.1} s", met.outage?))
+        Some(format!("waited {at_least}{:.1} s", met.outage?))
     })?;
     Some(format!("{waited}, which does not count"))
 }
@@ -95,6 +108,17 @@ pub fn lost_elsewhere_in_short(figures: &Figures) -> Option<String> {
     };
     let lost = sum(|met| met.lost_writes).map(|lost| format!("+{lost} uncounted"));
     lost.or_else(|| sum(|met| met.seen_then_lost).map(|seen| format!("{seen} read, then lost")))
+}
+
+/// Names the harm that a run did to the data, whether or not it is acceptable.
+pub fn harms(figures: &Figures) -> Vec<&'static str> {
+    let is_seen = |figure: &Figure| figure.value.is_some_and(|value| value > 0.0);
+    let all = [
+        ("lost writes", is_seen(&figures.lost_writes) || lost_elsewhere(figures).is_some()),
+        ("a split brain", is_seen(&figures.split_brain)),
+        ("two holders of an address", figures.two_holders.as_ref().is_some_and(is_seen)),
+    ];
+    all.into_iter().filter(|(_, was)| *was).map(|(harm, _)| harm).collect()
 }
 
 /// Says how long Kubernetes took two pods for the primary, if it did.
@@ -129,13 +153,15 @@ impl InWords<'_> {
             Unit::Seconds if value == 0.0 => "0 s".to_owned(),
             Unit::Seconds if self.is_about_pods() => in_short_seconds(value),
             Unit::Seconds => format!("{value:.1} s"),
+            Unit::Milliseconds => format!("{:.0} ms", value * 1e3),
             Unit::Writes => format!("{value:.0}"),
         }
     }
 
     /// Returns whether it is more than the default allows: a lost write, or two writable nodes.
     pub fn needs_reason(&self) -> bool {
-        ![RTO, STALE, KUBERNETES].contains(&self.term) && self.figure.value.is_some_and(|value| value > 0.0)
+        ![RTO, STALE, LATENCY, KUBERNETES].contains(&self.term)
+            && self.figure.value.is_some_and(|value| value > 0.0)
     }
 
     /// Returns whether Kubernetes took two pods for the primary. That has no limit, and is an alarm.
@@ -147,14 +173,37 @@ impl InWords<'_> {
         self.term == STALE
     }
 
+    /// Returns what it measures as a noun, and the words for a value above its limit.
+    pub fn subject(&self) -> (&'static str, &'static str) {
+        match self.term {
+            RTO => ("the outage", "the outage was too long"),
+            RPO => ("the lost writes", "acknowledged writes were lost"),
+            SPLIT_BRAIN => ("the split brain", "two nodes were writable"),
+            LATENCY => ("the latency", "writes were too slow"),
+            STALE => ("the age of reads", "reads were too old"),
+            _ => ("the virtual address", "two machines held one address"),
+        }
+    }
+
+    pub fn is_about_lost_writes(&self) -> bool {
+        self.term == RPO
+    }
+
+    pub fn is_about_latency(&self) -> bool {
+        self.term == LATENCY
+    }
+
+    /// Returns its limit in words, such as `20.0 s is acceptable`. `None` if every value is acceptable.
+    pub fn limit(&self) -> Option<String> {
+        let limit = self.figure.limit?;
+        Some(format!("{} is acceptable", if limit > 0.0 { self.number(limit) } else { "none".to_owned() }))
+    }
+
     /// Explains why it is not acceptable, or not known to be.
     pub fn reason(&self) -> String {
         let Self { name, figure, .. } = self;
         let value = self.value();
-        let limit = match figure.limit {
-            Some(limit) if limit > 0.0 => format!("{} is acceptable", self.number(limit)),
-            _ => "none is acceptable".to_owned(),
-        };
+        let limit = self.limit().unwrap_or_else(|| "none is acceptable".to_owned());
         match figure.accepted {
             Accepted::No => format!("{name}: {value}, and {limit}"),
             _ if figure.value.is_none() => format!("{name}: {value}, since {}", figure.rests_on),
@@ -166,7 +215,9 @@ impl InWords<'_> {
 /// Returns the figures that every line must show: the outage always, the others unless they are 0.
 pub fn in_a_line(figures: &Figures) -> String {
     let is_mentioned = |row: &InWords<'_>| {
-        [RTO, STALE, KUBERNETES].contains(&row.term) || row.needs_reason() || row.figure.value.is_none()
+        [RTO, STALE, LATENCY, KUBERNETES].contains(&row.term)
+            || row.needs_reason()
+            || row.figure.value.is_none()
     };
     let words = all_rows(figures).filter(is_mentioned).map(|row| format!("{} {}", row.name, row.value()));
     words.chain(lost_elsewhere(figures)).collect::<Vec<_>>().join(", ")

@@ -7,11 +7,12 @@ use super::{
     system, troubles,
 };
 use crate::{
-    causes::{Run, causes},
+    causes::{Account, Run, Subject},
     record::{Accepted, AllClients, ClientResult, Figure, Figures, History, Metrics, in_order, setup, zero},
     scenario::{Evidence, ExpectationVerdict, Judgement, Scenario, StepKind},
 };
 use netsplit_model::{
+    clients::APP,
     cluster::{Setup, Timings},
     events::{Environment, Event, LeftBehind, StepMark},
 };
@@ -27,7 +28,11 @@ impl RunResult {
         let record = steps_and_cuts(scenario, &ordered, zero(events));
         let setup = setup(&ordered);
         let meant = scenario.expectations.iter().filter(|expectation| expectation.is_for(&setup, &evidence));
-        let mut expectations: Vec<_> = meant.map(|expectation| expectation.judge(&evidence)).collect();
+        let mut expectations: Vec<_> =
+            meant.clone().map(|expectation| expectation.judge(&evidence)).collect();
+        let failed =
+            meant.zip(&expectations).filter(|(_, judged)| judged.verdict == ExpectationVerdict::Fail);
+        let failed: Vec<_> = failed.map(|(expectation, _)| &expectation.check).collect();
         expectations.extend(system::judged(scenario, &record.steps));
         let recorded = environment.and_then(|environment| environment.accept.as_ref());
         let accept = &recorded.unwrap_or(&scenario.accept).on(environment.and_then(|it| it.system.as_ref()));
@@ -54,10 +59,14 @@ impl RunResult {
         let (verdict, reason) = with_left_behind(&left_behind, judged);
         let has_failed = expectations.iter().any(|one| one.verdict == ExpectationVerdict::Fail)
             || record.steps.iter().any(|step| step.error.as_ref().is_some_and(|error| error != INTERRUPTED));
-        let causes = history
-            .and_then(|(history, _)| Run::new(scenario, &evidence, history, has_failed))
-            .map(|run| causes(&run))
+        let has_failed = has_failed || grounds.recovery.holds == Accepted::No;
+        let failures = Subject::of_failures(&grounds, &failed, &figures);
+        let Account { phases, losses, causes, explained_first } = history
+            .and_then(|(history, _)| Run::new(scenario, &evidence, history, figures.outage.value, has_failed))
+            .map(|run| Account::of(&run, &failures))
             .unwrap_or_default();
+        let of_app = clients.iter().find(|client| client.name == APP);
+        let under_the_fault = of_app.and_then(|app| app.speed.under);
         Self {
             schema: SCHEMA,
             scenario: scenario.id.clone(),
@@ -75,11 +84,14 @@ impl RunResult {
             grounds,
             clients,
             because: accept.because.clone(),
+            phases,
+            losses,
+            explained_first,
             causes,
             left_behind,
             interrupted: error == Some(INTERRUPTED),
             expectations,
-            metrics: Metrics { all_clients, ..metrics },
+            metrics: Metrics { all_clients, under_the_fault, ..metrics },
             transitions: evidence.transitions,
             cuts: record.cuts,
             steps: record.steps,
@@ -170,7 +182,7 @@ fn verdict(
         return Some((RunVerdict::Fail, Some(format!("{NOT_AS_EXPECTED}{names}"))));
     }
     if let Some(names) = names(ExpectationVerdict::Error) {
-        return Some((RunVerdict::Error, Some(format!("could not be judged: {names}"))));
+        return Some((RunVerdict::Error, Some(format!("{names} could not be judged"))));
     }
     None
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Grounds;
 use crate::{
-    causes::Cause,
+    causes::{Cause, Loss, Phase, Subject},
     record::{Accepted, ClientResult, Figures, Metrics, Transition},
     scenario::{Judgement, Row},
 };
@@ -57,6 +57,16 @@ pub struct RunResult {
     pub clients: Vec<ClientResult>,
     /// The reason why lost writes or two writable nodes are acceptable, if the limits allow them.
     pub because: Option<String>,
+    /// The longest outage, in consecutive parts that add up to the RTO. Each says what kept the client from writing.
+    #[serde(default)]
+    pub phases: Vec<Phase>,
+    /// The lost writes of all clients, by the node that acknowledged them.
+    #[serde(default)]
+    pub losses: Vec<Loss>,
+    /// What a reader has to have explained first: the subject of a failed recovery, expectation or limit. `null` if nothing failed, or if
+    /// netsplit does not know why.
+    #[serde(default)]
+    pub explained_first: Option<Subject>,
     /// Why the figures are as they are, or why an expectation failed. It has only the causes that the run's events show.
     #[serde(default)]
     pub causes: Vec<Cause>,
@@ -162,11 +172,15 @@ pub struct RuleResult {
 
 /// A step of the run.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct StepRecord {
     /// The position of the step in the scenario, from 0.
     pub index: usize,
     /// The step in words.
     pub what: String,
+    /// What the step does. Missing for the steps that a run adds after those of the scenario.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub does: Option<StepDoes>,
     /// When the step began, in seconds from the run's zero.
     pub from_s: f64,
     /// When the step ended, in seconds from the run's zero. `null` if it did not end.
@@ -176,6 +190,23 @@ pub struct StepRecord {
     /// The action that the step did to the cluster. It is missing if the step did none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub action: Option<Acted>,
+}
+
+/// What a step of a scenario does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum StepDoes {
+    /// It puts a cut in force.
+    Apply,
+    /// It ends cuts.
+    Revert,
+    /// It does something to a server or a machine.
+    Act,
+    /// It waits for a time, or for something else than a healthy cluster.
+    Wait,
+    /// It waits for a healthy cluster.
+    AwaitHealth,
 }
 
 /// The error of a run that was interrupted.

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::{
-    RuleResult, StepRecord,
+    RuleResult, StepDoes, StepRecord,
     proof::{self, RulePart},
 };
 use crate::{
     record::{Zero, hits, own_probes},
-    scenario::{Scenario, StepKind},
+    scenario::{Condition, Scenario, StepKind},
 };
 use netsplit_model::{
     events::{Applied, Event, HitSummary, Observation, StepMark},
@@ -48,6 +48,7 @@ pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Opti
                     record.steps.push(StepRecord {
                         index: mark.index,
                         what: mark.what.clone(),
+                        does: scenario.steps.get(mark.index).map(|step| does(&step.kind)),
                         from_s,
                         to_s: None,
                         error: None,
@@ -92,6 +93,16 @@ pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Opti
     }
     proof::prove(&mut record.cuts, &parts, &planned, &own_probes(ordered));
     record
+}
+
+fn does(step: &StepKind) -> StepDoes {
+    match step {
+        StepKind::Apply(_) => StepDoes::Apply,
+        StepKind::Revert(_) => StepDoes::Revert,
+        StepKind::Act(_) => StepDoes::Act,
+        StepKind::Until(until) if until.condition == Condition::Healthy => StepDoes::AwaitHealth,
+        StepKind::Until(_) | StepKind::Wait(_) => StepDoes::Wait,
+    }
 }
 
 /// Counters by cut, node, rule and part.

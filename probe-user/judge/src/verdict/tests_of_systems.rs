@@ -11,8 +11,8 @@ use netsplit_model::{
     clients::Session,
     cluster::{Inventory, Timings},
     events::{
-        ClientReady, ClientWrite, CommandResult, NOT_READ_BACK, NamedWrite, NodeRole, Observation, RowsKept,
-        Source, Trouble, Writable, WriteOutcome,
+        ClientReady, ClientWrite, CommandResult, NamedWrite, NodeRole, Observation, RowsKept, RowsUnread,
+        Source, Writable, WriteOutcome,
     },
     policy::Roles,
 };
@@ -129,7 +129,7 @@ fn roles_and_clients_give_the_figures_and_their_causes() {
         result.causes.iter().map(|cause| &cause.name).collect::<Vec<_>>(),
         ["failover", "old-leader-wrote"]
     );
-    assert!(result.causes[1].because.contains("for 9.0 s after that"), "{:?}", result.causes);
+    assert!(result.losses[0].because.ends_with("to 15.0 s. pg2 took over at 6.0 s without them."), "{:?}", result.causes);
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn a_command_that_does_not_work_makes_its_figure_unknown_with_the_cause() {
         40.5,
         "",
         Source::Client,
-        Trouble(format!("{NOT_READ_BACK}`read` cannot run")),
+        RowsUnread { why: "`read` cannot run".to_owned() },
     );
     let result = judged("[[expect]]\nthat = 'leader-unchanged'\nafter = 'revert'", story);
     let (lost, split) = (&result.figures.lost_writes, &result.figures.split_brain);

@@ -1,6 +1,6 @@
 //! The problems of a run's observers, and what became of the clients' tables.
 
-use netsplit_model::events::{ClientReady, Event, TableRemoved, Trouble};
+use netsplit_model::events::{ClientReady, Event, Payload, RowsUnread, TableRemoved, Trouble};
 
 /// Returns the problems in the order of the record. Then it names the tables of earlier runs that this one has removed, and its own tables
 /// that it has not.
@@ -26,7 +26,8 @@ pub(super) fn in_words(ordered: &[&Event]) -> Vec<String> {
 }
 
 fn trouble(event: &Event) -> Option<String> {
-    let Trouble(said) = event.after()?;
+    let unread = || event.after::<RowsUnread>().map(Payload::in_words);
+    let said = event.after::<Trouble>().map(|Trouble(said)| said.clone()).or_else(unread)?;
     Some(event.node.as_ref().map_or_else(|| said.clone(), |node| format!("{node}: {said}")))
 }
 

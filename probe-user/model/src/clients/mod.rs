@@ -11,4 +11,5 @@ pub use declared::{DeclaredClient, Does, OnTimeout, Patience, Session};
 pub use identity::ClusterIdentity;
 pub use plan::{
     APP, BESIDE, ClientOrder, ClientPlan, ClientsOrder, Counts, NEW_CONNECTIONS, PATIENT, READER, Route,
+    client_in_words,
 };

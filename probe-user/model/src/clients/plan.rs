@@ -24,6 +24,18 @@ pub const READER: &str = "reader";
 /// The beginning of the name of the client on a node's own host. The node's name follows.
 pub const BESIDE: &str = "beside-";
 
+/// Describes a client for readers who do not know the names of netsplit's own clients.
+pub fn client_in_words(name: &str) -> String {
+    match (name, name.strip_prefix(BESIDE)) {
+        (APP, _) => "an application with an open connection".to_owned(),
+        (NEW_CONNECTIONS, _) => "an application that connects for each write".to_owned(),
+        (PATIENT, _) => "an application without a timeout".to_owned(),
+        (READER, _) => "an application that reads from standbys".to_owned(),
+        (_, Some(node)) => format!("a client on {node} itself"),
+        (_, None) => format!("the client {name}"),
+    }
+}
+
 /// A client of a run: where it runs, and how it behaves.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct ClientPlan {

@@ -34,7 +34,7 @@ mod value;
 
 pub use file::{LARGEST_FILE, LoadError, load, text_of, text_of_file, toml_stem};
 pub use miette::SourceSpan as Span;
-pub use name::{did_you_mean, list_of, nearest, not_a_file_name, not_a_name};
+pub use name::{did_you_mean, in_a_row, list_of, nearest, not_a_file_name, not_a_name};
 pub use problem::{Problem, Problems, Rejected, Reported, TextPosition};
 pub use reader::{deserialize, read};
 pub use source::QuotedText;

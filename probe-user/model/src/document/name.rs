@@ -48,7 +48,12 @@ pub fn did_you_mean<'w>(written: &str, words: impl IntoIterator<Item = &'w str>)
 
 /// Lists words as in a sentence: `a`, `b` or `c`, in backticks.
 pub fn list_of<'w>(words: impl IntoIterator<Item = &'w str>, last: &str) -> String {
-    let words: Vec<_> = words.into_iter().map(|word| format!("`{word}`")).collect();
+    in_a_row(words.into_iter().map(|word| format!("`{word}`")), last)
+}
+
+/// Does the same without backticks.
+pub fn in_a_row(words: impl IntoIterator<Item = impl Into<String>>, last: &str) -> String {
+    let words: Vec<String> = words.into_iter().map(Into::into).collect();
     match words.split_last() {
         Some((only, [])) => only.clone(),
         Some((final_word, others)) => format!("{} {last} {final_word}", others.join(", ")),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Payload, kind::as_recorded};
+use super::{NOT_READ_BACK, Payload, kind::as_recorded};
 use crate::clients::{ClientPlan, ClusterIdentity, Session};
 
 /// One write of netsplit's client, from its beginning to its end.
@@ -156,6 +156,19 @@ pub struct ClientRead {
 }
 
 impl Payload for ClientRead {}
+
+/// The rows could not be read back, so it is unknown whether acknowledged rows were lost.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct RowsUnread {
+    /// The reason.
+    pub why: String,
+}
+
+impl Payload for RowsUnread {
+    fn in_words(&self) -> String {
+        format!("{NOT_READ_BACK}{}", self.why)
+    }
+}
 
 /// The rows of all clients that a table has on the leader after the run.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

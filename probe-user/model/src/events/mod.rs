@@ -27,7 +27,8 @@ mod system;
 pub use crate::proof::{EdgeProbe, ProbeMet};
 pub use address::HeldAddresses;
 pub use client::{
-    ClientRead, ClientReady, ClientWrite, NamedWrite, Rows, RowsFound, RowsKept, TableRemoved, WriteOutcome,
+    ClientRead, ClientReady, ClientWrite, NamedWrite, Rows, RowsFound, RowsKept, RowsUnread, TableRemoved,
+    WriteOutcome,
 };
 pub use cut::{Applied, HitSummary, Reverted, closed_in_words, within_in_words};
 pub use environment::{CONTAINER_STARTS, ClockOffset, Environment, HostSeen, LostAgent};
@@ -129,6 +130,8 @@ kinds! {
     RowsFound(RowsFound),
     /// The rows of all clients after the run. `node` is the leader, where netsplit read the rows.
     RowsKept(RowsKept),
+    /// netsplit could not read the rows back.
+    RowsUnread(RowsUnread),
     /// netsplit has removed a client's table.
     TableRemoved(TableRemoved),
     /// netsplit lost the connection to its agent on a host.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{LaneState, Payload, State};
 use crate::policy::Roles;
 
-/// The beginning of the trouble that says why the clients' rows were not read back.
+/// The first words for rows that were not read back. In older records, a trouble begins with them.
 pub const NOT_READ_BACK: &str = "whether acknowledged rows were lost is unknown: ";
 
 /// What a node says of its own role.

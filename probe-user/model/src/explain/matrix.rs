@@ -195,8 +195,7 @@ impl<'r> Judge<'r> {
             let carries = if is_answer { answer } else { request };
             let query = PacketQuery { context, carries, ports: Some((own_port, peer_port)) };
             let rule = self.places.get(at.target.as_ref()?)?.rule(&query.packet(), &context)?;
-            let only = rule.narrowing.to_string();
-            let only = only.strip_prefix(", ").map(str::to_owned);
+            let only = (!rule.narrowing.is_open()).then(|| rule.narrowing.phrases().join(", "));
             Some(MatchedRule { action: rule.action, answer: is_answer, only })
         };
         hop(client, Way::Egress, server, false)

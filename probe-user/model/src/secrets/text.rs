@@ -6,17 +6,16 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{MASK, Secrets, names_a_secret};
 use crate::{
-    events::{CONTAINER_STARTS, NOT_READ_BACK, UNREAD_LOG, UNSEEN_LEADER},
+    events::{CONTAINER_STARTS, UNREAD_LOG, UNSEEN_LEADER},
     visible::visible,
 };
 
 /// Words that messages have anyway. To mask one would tell the reader which word the password is.
-const USUAL: [&str; 5] = [
+const USUAL: [&str; 4] = [
     "admin database default down error etcd false follower haproxy interrupted leader master none password patroni postgres postgresql \
      primary ready redis replica replication replicator root server standby true unreachable user",
     // The judge knows these messages by their words.
     CONTAINER_STARTS,
-    NOT_READ_BACK,
     UNREAD_LOG,
     UNSEEN_LEADER,
 ];

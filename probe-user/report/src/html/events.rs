@@ -45,7 +45,7 @@ fn linked(run: &RunData<'_>) -> BTreeSet<usize> {
     let marks = run.lanes.rows.iter().flat_map(|lane| lane.marks.iter().filter_map(|mark| mark.line));
     let transitions = run.result.transitions.iter();
     let causes = transitions.filter_map(|one| trace::of_transition(run.ordered, one)?.line);
-    let judged = run.result.expectations.iter().filter_map(|one| run.line_at(one.at_s));
+    let judged = run.result.expectations.iter().filter_map(|one| run.at(one.at_s?)?.line);
     let mut lines: BTreeSet<usize> = spans.chain(marks).chain(causes).chain(judged).collect();
     lines.extend(numbers::lines(run));
     lines.extend(cuts::lines(run));

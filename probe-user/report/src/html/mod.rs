@@ -7,20 +7,22 @@ mod events;
 mod expectations;
 mod happened;
 mod numbers;
+mod summary;
 
 use maud::Markup;
 
 use super::{
+    causes, clients,
     lanes::{Lanes, lanes},
     page::{Chart, Panel, Pin, Section, chart, figure, page},
     trace,
     verdict::verdict_word,
 };
 use netsplit_judge::{
-    record::{Coverage, RESOLUTION, Zero, ZeroFrom, in_order, zero},
+    record::{Zero, ZeroFrom, in_order, zero},
     verdict::RunResult,
 };
-use netsplit_model::events::{Event, Watched};
+use netsplit_model::events::Event;
 
 pub(super) use environment::{described, facts, facts_of, facts_of_run, signature, table_of_facts};
 pub(super) use numbers::anchor;
@@ -30,18 +32,26 @@ pub(super) fn html(result: &RunResult, events: &[Event]) -> String {
     let ordered = in_order(events);
     let run = RunData { result, ordered: &ordered, zero: zero(events), lanes: lanes(events) };
     let mut sections = vec![
-        Section::new("picture", "The run as a picture", picture(&run)),
-        Section::new("expectations", "Expectations", expectations::section(&run)),
-        Section::new("timeline", "What happened, by time", happened::section(&run)),
-        Section::new("numbers", "Numbers", numbers::section(&run)),
+        Section::new("picture", "The run as a picture", picture(&run)).bare(),
+        Section::new("expectations", "Expectations", expectations::section(&run)).folded(true),
+        Section::new("run", "What was asked, and what the figures rest on", asked::section(&run))
+            .folded(true),
     ];
-    if !result.cuts.is_empty() {
-        sections.push(Section::new("cuts", "Cuts, and what proves them", cuts::section(&run)));
+    if !result.clients.is_empty() {
+        sections.push(Section::new("clients", "Clients", clients::in_html(result)).folded(false));
     }
-    sections.push(Section::new("environment", "What it ran on", environment::section(result)));
-    sections.push(Section::new("events", "The events behind it", events::section(&run)));
-    let (word, _) = verdict_word(result.verdict);
-    page(&format!("{}: {word}", result.scenario), &asked::header(&run), &sections)
+    if causes::has_details(result) {
+        sections.push(Section::new("evidence", causes::HEADING, causes::in_html(result)).folded(false));
+    }
+    sections.push(Section::new("timeline", "What happened, by time", happened::section(&run)).folded(false));
+    sections.push(Section::new("numbers", "Numbers", numbers::section(&run)).folded(false));
+    if !result.cuts.is_empty() {
+        sections.push(Section::new("cuts", "Cuts, and what proves them", cuts::section(&run)).folded(false));
+    }
+    sections.push(Section::new("environment", "What it ran on", environment::section(result)).folded(false));
+    sections.push(Section::new("events", "The events behind it", events::section(&run)).folded(false));
+    let (word, _) = verdict_word(result);
+    page(&format!("{}: {word}", result.scenario), &summary::header(result), &sections)
 }
 
 /// A run, with the data that its sections need.
@@ -57,19 +67,6 @@ impl<'a> RunData<'a> {
     /// Returns the event behind a moment that a report names.
     fn at(&self, at_s: f64) -> Option<&'a Event> {
         trace::of_moment(self.ordered, self.zero?, &self.result.transitions, at_s)
-    }
-
-    /// Returns whether a gap after the zero can hide a state of these things.
-    fn is_hidden(&self, of: &[Watched]) -> bool {
-        let times = self.zero.zip(self.ordered.last());
-        times.is_some_and(|(zero, last)| {
-            Coverage::of(self.ordered).hiding(of, zero.at, last.boot_ns + RESOLUTION).is_some()
-        })
-    }
-
-    /// Returns the line of the event behind this moment.
-    fn line_at(&self, at_s: Option<f64>) -> Option<usize> {
-        self.at(at_s?)?.line
     }
 
     /// Returns the seconds from the run's zero to an event.

@@ -4,17 +4,17 @@ use maud::{Markup, html};
 
 use super::{RunData, line_link};
 use crate::{
-    numbers::{Behind, rows},
+    numbers::{Behind, NOTHING, rows},
     page::{figure, table},
-    system, trace,
+    trace,
 };
 use netsplit_judge::record::{Transition, TransitionKind};
-use netsplit_model::events::{ClientWrite, Event, EventKind, WriteOutcome};
+use netsplit_model::events::{ClientWrite, Event, EventKind};
 
 pub(super) fn section(run: &RunData<'_>) -> Markup {
     let rows = html! {
-        @for (name, value) in rows(run.result) {
-            @let behind = behind(run, name);
+        @for (name, value, source) in rows(run.result) {
+            @let behind = if value == NOTHING { Vec::new() } else { behind(run, source) };
             tr id=(anchor(name)) {
                 th scope="row" { (name) }
                 td.n { (figure(&value, behind.first().and_then(|event| event.line))) }
@@ -30,7 +30,7 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
 
 /// Returns the anchor of a number on the page, by its name in [`rows`].
 pub(crate) fn anchor(name: &str) -> String {
-    format!("number-{}", name.to_lowercase().replace(' ', "-").replace('\'', ""))
+    format!("number-{}", name.to_lowercase().replace(' ', "-").replace(['\'', ','], ""))
 }
 
 /// Links to the events: to each, or to the first and the last with the total number.
@@ -48,48 +48,24 @@ fn said(events: &[&Event]) -> Markup {
     }
 }
 
-/// Returns the events from which a number is calculated, by its name in [`rows`].
-fn behind<'a>(run: &RunData<'a>, name: &str) -> Vec<&'a Event> {
-    let metrics = &run.result.metrics;
+/// Returns the events from which a number is calculated.
+fn behind<'a>(run: &RunData<'a>, source: Behind) -> Vec<&'a Event> {
     let moment = |at_s: Option<f64>| at_s.and_then(|at_s| run.at(at_s)).into_iter();
     let all = |kind: EventKind| run.ordered.iter().copied().filter(move |event| event.kind() == kind);
-    let writes = |outcome: WriteOutcome| {
-        let ended =
-            |event: &&Event| event.after::<ClientWrite>().is_some_and(|write| write.outcome == outcome);
-        run.ordered.iter().copied().filter(ended).collect()
-    };
-    let causes_of = |wanted: &[TransitionKind]| {
-        let changes = run.result.transitions.iter().filter(|one| wanted.contains(&one.what));
-        changes.filter_map(|one| trace::of_transition(run.ordered, one)).collect::<Vec<_>>()
-    };
-    match name {
-        "cluster reacted" => moment(metrics.detection_s).collect(),
-        "leader lost" => moment(metrics.leader_lost_s).collect(),
-        "new leader" => moment(metrics.new_leader_s).collect(),
-        "writes stopped" => moment(metrics.writes_stopped_s).collect(),
-        "first write back" => moment(metrics.writes_back_s).collect(),
-        "longest without writes" if metrics.write_outage_longest_s.is_some() => longest_outage(run),
-        "node out of service" => moment(metrics.member_lost_s).collect(),
-        "node back in service" => moment(metrics.member_back_s).collect(),
-        "node back after revert" if metrics.member_back_after_revert_s.is_some() => {
-            let last = run.ordered.iter().rev().copied().find(|event| event.kind() == EventKind::Reverted);
-            last.into_iter().chain(moment(metrics.member_back_s)).collect()
+    match source {
+        Behind::Moment(at_s) => moment(at_s).collect(),
+        Behind::AfterRevert(at_s) => {
+            all(EventKind::Reverted).next_back().into_iter().chain(moment(at_s)).collect()
         }
-        "two writable primaries" => {
-            causes_of(&[TransitionKind::TwoPrimariesBegin, TransitionKind::TwoPrimariesEnd])
+        Behind::Events(kind) => all(kind).collect(),
+        Behind::Writes(outcome) => all(EventKind::Write)
+            .filter(|it| it.after::<ClientWrite>().is_some_and(|it| it.outcome == outcome))
+            .collect(),
+        Behind::Changes(wanted) => {
+            let changes = run.result.transitions.iter().filter(|one| wanted.contains(&one.what));
+            changes.filter_map(|one| trace::of_transition(run.ordered, one)).collect()
         }
-        "writes acknowledged" => writes(WriteOutcome::Acknowledged),
-        "write attempts failed" => writes(WriteOutcome::Failed),
-        "writes with an unknown result" => writes(WriteOutcome::Unknown),
-        "acknowledged writes lost" if metrics.writes_lost.is_some() => all(EventKind::RowsFound).collect(),
-        "writes duplicated" if metrics.writes_duplicated.is_some() => all(EventKind::RowsFound).collect(),
-        "lost by all clients" => all(EventKind::RowsKept).collect(),
-        _ => match system::behind(metrics, name) {
-            Some(Behind::Moment(at_s)) => moment(at_s).collect(),
-            Some(Behind::Events(kind)) => all(kind).collect(),
-            Some(Behind::Changes(what)) => causes_of(&[what]),
-            None => Vec::new(),
-        },
+        Behind::LongestOutage => longest_outage(run),
     }
 }
 
@@ -105,8 +81,8 @@ fn longest_outage<'a>(run: &RunData<'a>) -> Vec<&'a Event> {
 
 /// Returns the lines of the events that this section links to.
 pub(super) fn lines(run: &RunData<'_>) -> Vec<usize> {
-    let lines = rows(run.result).into_iter().flat_map(|(name, _)| {
-        let events = behind(run, name);
+    let lines = rows(run.result).into_iter().flat_map(|(.., source)| {
+        let events = behind(run, source);
         let ends = [events.first().copied(), events.last().copied()];
         // The page links to both of two events, and to the first and the last of more.
         ends.into_iter().flatten().filter_map(|event| event.line)

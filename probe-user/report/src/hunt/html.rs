@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use super::{map, scenario_link, summary, times, worst};
 use crate::{
     directory::link,
-    figures::{in_html, of_run},
+    figures::{in_html, of_find},
     html::facts,
     lanes::lanes,
     page::{Chart, Panel, Section, chart, page, table},
@@ -44,7 +44,7 @@ fn find(find: &Find, directory: &Path) -> Markup {
     html! {
         h3 id=(find.id) { (find.title) }
         p { (find.harm.story) ". " (times(find)) "." }
-        (in_html(&of_run(&find.figures, [(); 3].map(|()| page.clone()))))
+        (in_html(&of_find(&find.figures, &page)))
         p { a href=(scenario_link(find)) { "The scenario that shows it" } ", " a href=(page) { "its worst run" } "." }
         @if !find.variants.is_empty() {
             details {

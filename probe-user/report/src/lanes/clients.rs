@@ -5,7 +5,7 @@ use super::{CLIENTS, Lane, Record, Span, gaps};
 use crate::system;
 use netsplit_judge::record::{ClientHistory, History, WRITE_PAUSE, stale_reads};
 use netsplit_model::{
-    clients::{APP, Session},
+    clients::{APP, BESIDE, NEW_CONNECTIONS, PATIENT, READER, Session},
     clock::BootInstant,
     events::{State, Watched, WriteOutcome},
 };
@@ -26,9 +26,9 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
                 writes(record, &history, client, session)
             };
             let name = match (sessions.len(), session) {
-                (1, _) => client.name.clone(),
-                (_, Session::Kept) => format!("{}, kept", client.name),
-                (_, Session::New) => format!("{}, new", client.name),
+                (1, _) => label(&client.name),
+                (_, Session::Kept) => format!("{}, open", label(&client.name)),
+                (_, Session::New) => format!("{}, new", label(&client.name)),
             };
             if spans.iter().any(|span| span.state != State::Well) {
                 let mut lane = Lane { group: CLIENTS.to_owned(), name, spans, ..Lane::default() };
@@ -38,6 +38,18 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
         }
     }
     lanes
+}
+
+/// Returns what a client is, in a few words.
+fn label(name: &str) -> String {
+    match (name, name.strip_prefix(BESIDE)) {
+        (APP, _) => "Lost writes".to_owned(),
+        (NEW_CONNECTIONS, _) => "New connections".to_owned(),
+        (PATIENT, _) => "No timeout".to_owned(),
+        (READER, _) => "Reads on standbys".to_owned(),
+        (_, Some(node)) => format!("On {node} itself"),
+        (_, None) => name.to_owned(),
+    }
 }
 
 /// An operation in the picture: its beginning and end, its state, and the line of its event.
@@ -71,10 +83,13 @@ fn writes(record: &Record<'_>, history: &History, client: &ClientHistory, sessio
         };
         (write.begin, write.end, state, write.line)
     });
-    joined(record, &all.collect::<Vec<_>>(), |run| match run[0].2 {
-        State::Odd => format!("{} acknowledged, then LOST", run.len()),
-        State::Bad => format!("no write for {:.1} s", run[run.len() - 1].1.seconds_after(run[0].0)),
-        _ => "writes".to_owned(),
+    joined(record, &all.collect::<Vec<_>>(), |run| {
+        let words = match run[0].2 {
+            State::Odd => "acknowledged, then LOST",
+            State::Bad => "no write",
+            _ => "writes",
+        };
+        words.to_owned()
     })
 }
 
@@ -89,9 +104,6 @@ fn reads(record: &Record<'_>, history: &History, client: &ClientHistory) -> Vec<
         (read.begin, read.end, if is_stale { State::Odd } else { State::Well }, read.line)
     });
     joined(record, &all.collect::<Vec<_>>(), |run| {
-        let within =
-            stale.iter().filter(|(read, _)| run[0].1 <= read.end && read.end <= run[run.len() - 1].1);
-        let oldest = within.map(|(_, age)| age.as_secs_f64()).reduce(f64::max);
-        oldest.map_or_else(|| "fresh reads".to_owned(), |age| format!("reads up to {age:.1} s old"))
+        if run[0].2 == State::Odd { "stale reads" } else { "fresh reads" }.to_owned()
     })
 }

@@ -1,12 +1,12 @@
 //! The state of the whole cluster: its leader, the writable nodes, and the holders of a virtual address.
 
-use super::{Band, BandKind, CLUSTER, Lane, Record, track::Tracks};
+use super::{Band, BandKind, CLIENTS, CLUSTER, Lane, Record, track::Tracks};
 use crate::{kubernetes, system};
 use netsplit_judge::record::{AddressHolders, View, two_holders, two_primaries};
 use netsplit_model::events::{EventKind, LaneState, NodeRole, State, Writable};
 
 pub(crate) const LEADER: &str = "Leader";
-pub(super) const WRITABLE: &str = "Accepts writes";
+pub(crate) const WRITABLE: &str = "Accepts writes";
 pub(super) const ADDRESS: &str = "Virtual address";
 
 /// Returns the cluster's lanes: events without a node, and states that depend on all nodes together.
@@ -33,7 +33,10 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
             _ => {}
         }
     }
-    tracks.lanes().collect()
+    // Who accepts writes stands above the writes.
+    let placed =
+        |lane: Lane| if lane.name == WRITABLE { Lane { group: CLIENTS.to_owned(), ..lane } } else { lane };
+    tracks.lanes().map(placed).collect()
 }
 
 fn led_by(view: &View) -> LaneState {

@@ -54,6 +54,7 @@ pub(super) fn place(lanes: &mut [Lane], record: &Record<'_>, transitions: &[Tran
 pub(crate) fn lane_of(kind: SystemKind, transition: &Transition) -> Option<(String, String)> {
     let Transition { what, subject, .. } = transition;
     Some(match system::place(kind, *what).or_else(|| general_place(*what))? {
+        MarkPlace::Cluster(WRITABLE) => (CLIENTS.to_owned(), WRITABLE.to_owned()),
         MarkPlace::Cluster(name) => (CLUSTER.to_owned(), name.to_owned()),
         MarkPlace::Clients(name) => (CLIENTS.to_owned(), name.to_owned()),
         MarkPlace::Node(name) => (subject.clone(), name.to_owned()),

@@ -1,8 +1,8 @@
 //! Turns events into lanes: the states of each watched thing over time, for a picture.
 //!
 //! This is pure and independent of the drawing, which [`page`](super::page) does. Each family has its own file. [`lanes`] puts
-//! them in the order of a reader's questions: what was done, what happened to the cluster, what clients saw, and the state of
-//! each node. Seconds count from the run's [zero](netsplit_judge::record::zero), so the lanes of several runs are aligned at
+//! them in the order of a reader's questions: who accepted writes and what clients saw, what was done, what happened to the cluster, and the
+//! state of each node. Seconds count from the run's [zero](netsplit_judge::record::zero), so the lanes of several runs are aligned at
 //! their first packet hit.
 
 mod clients;
@@ -24,7 +24,7 @@ pub(crate) use model::{
 
 #[cfg(test)]
 pub(crate) use marks::lane_of;
-pub(crate) use {marks::MarkPlace, node::process, track::DerivedState};
+pub(crate) use {cluster::WRITABLE, marks::MarkPlace, node::process, track::DerivedState};
 
 use netsplit_judge::record::{Coverage, View, Zero, in_order, transitions, zero};
 use netsplit_model::{
@@ -65,11 +65,13 @@ pub(crate) fn lanes(events: &[Event]) -> Lanes {
     let ordered = in_order(events);
     let system = ordered.iter().find_map(|event| event.after()).map(Environment::kind).unwrap_or_default();
     let record = Record { zero, system, coverage: Coverage::of(&ordered), events: &ordered };
-    let mut rows = Vec::from_iter(scenario::lane(&record));
-    rows.extend(cut::lanes(&record));
-    rows.extend(cluster::lanes(&record));
+    let (mut rows, cluster): (Vec<_>, _) =
+        cluster::lanes(&record).into_iter().partition(|it| it.group == CLIENTS);
     rows.extend(writes::lane(&record));
     rows.extend(clients::lanes(&record));
+    rows.extend(scenario::lane(&record));
+    rows.extend(cut::lanes(&record));
+    rows.extend(cluster);
     for node in nodes(&ordered) {
         rows.extend(node::lanes(&record, &node));
     }

@@ -74,7 +74,7 @@ fn a_standby_cluster_has_no_writable_node_and_no_primary_behind_haproxy() {
     let story = Story::standby_cluster().applied(0.0, "pg1").inside(4.0, "pg2", true, 2);
     let writable =
         ["-9.0-4.0 well none: a standby cluster", "4.0-4.0 odd pg2, although this is a standby cluster"];
-    assert_eq!(spans(&story, CLUSTER, "Accepts writes"), writable);
+    assert_eq!(spans(&story, CLIENTS, "Accepts writes"), writable);
     assert_eq!(spans(&story, CLUSTER, "HAProxy's primary"), [""; 0]);
 }
 
@@ -130,7 +130,7 @@ fn each_state_has_its_words_on_a_lane() {
         ("pg1", "Role in the DCS", "0.5-2.0 lead leader, 2.0-3.0 well replica, 3.0-8.0 gone no member key"),
         (CLUSTER, "Leader key (DCS)", "0.5-1.0 lead pg1, 1.0-8.0 bad none"),
         (
-            CLUSTER,
+            CLIENTS,
             "Accepts writes",
             "1.0-2.0 bad none, 2.0-3.0 lead pg1, 3.0-4.0 alarm TWO WRITABLE PRIMARIES: pg1 and pg2, 4.0-8.0 lead pg1",
         ),
@@ -153,9 +153,9 @@ fn writes_are_reported_by_their_outages() {
         spans(&story, CLIENTS, "Writes"),
         [
             "0.0-3.0 well 6 writes acknowledged",
-            "3.0-7.5 bad no write for 4.5 s, 1 failed, 1 with an unknown result",
+            "3.0-7.5 bad no write, 1 failed, 1 with an unknown result",
             "7.5-9.3 well 3 writes acknowledged",
-            "9.3-11.5 bad no write for 2.2 s, and none until the end, 1 failed",
+            "9.3-11.5 bad no write until the end, 1 failed",
         ]
     );
 }
@@ -189,7 +189,7 @@ fn a_step_that_never_ended_lasts_until_the_end_and_one_that_failed_says_why() {
     let failed = story.clone().tell(5.0, "", Source::Scenario, mark);
     assert_eq!(spans(&story.writing(6.0, 7.0), DONE, "Steps").len(), 2);
     let lanes = lanes(&failed.writing(6.0, 7.0).events);
-    let last = lanes.rows[0].spans.last().expect("a step");
+    let last = lanes.rows.iter().find(|lane| lane.group == DONE).and_then(|lane| lane.spans.last()).expect("a step");
     assert_eq!((last.state, last.words.as_str()), (State::Bad, "apply x: no BPF"));
 }
 

@@ -23,18 +23,14 @@ pub(super) fn lane(record: &Record<'_>) -> Option<Lane> {
     for outage in outages(record.events) {
         spans.extend(served(record, &writes, from, outage.begin));
         let attempts = counted(&writes, outage.begin, outage.seen_until);
-        let open = if outage.end.is_none() && outage.seen_until == last.boot_ns {
-            ", and none until the end"
-        } else {
-            ""
-        };
-        let at_least = if outage.end.is_some_and(|end| end > outage.seen_until) { "at least " } else { "" };
+        let open =
+            if outage.end.is_none() && outage.seen_until == last.boot_ns { " until the end" } else { "" };
         let met = others(attempts);
         spans.push(Span {
             from_s: record.zero.seconds(outage.begin),
             to_s: record.zero.seconds(outage.seen_until),
             state: State::Bad,
-            words: format!("no write for {at_least}{:.1} s{open}{met}", outage.length().as_secs_f64()),
+            words: format!("no write{open}{met}"),
             line: writes.iter().find(|(event, _)| event.boot_ns >= outage.begin).and_then(|one| one.0.line),
         });
         from = outage.seen_until;

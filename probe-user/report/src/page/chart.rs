@@ -76,15 +76,6 @@ pub(crate) fn chart(chart: &Chart<'_>) -> Markup {
     let height = top + 6.0;
     html! {
         figure.chart id=(chart.id) data-from=(axis.from_s) data-to=(axis.to_s) data-left=(LEFT) data-height=(height) {
-            div.tools role="toolbar" aria-label="Zoom and pan" {
-                button type="button" data-do="in" { "Zoom in" }
-                button type="button" data-do="out" { "Zoom out" }
-                button type="button" data-do="earlier" { "Earlier" }
-                button type="button" data-do="later" { "Later" }
-                button type="button" data-do="reset" { "Whole run" }
-                output.range {}
-            }
-            p.detail { "Point at a part of the picture, or go there with Tab and the arrow keys, to see here what it is, when it began and ended, and its event." }
             div.scroll role="region" aria-label=(chart.label) tabindex="0" {
                 svg viewBox={ "0 0 " (WIDTH) " " (height) } width=(WIDTH) height=(height) role="group" aria-label=(chart.label) {
                     g.axis { (ticks(axis, height)) }
@@ -94,6 +85,17 @@ pub(crate) fn chart(chart: &Chart<'_>) -> Markup {
                         text y="10" {}
                     }
                 }
+            }
+            div.controls {
+                div.tools role="toolbar" aria-label="Zoom and pan" {
+                    button type="button" data-do="in" { "Zoom in" }
+                    button type="button" data-do="out" { "Zoom out" }
+                    button type="button" data-do="earlier" { "Earlier" }
+                    button type="button" data-do="later" { "Later" }
+                    button type="button" data-do="reset" { "Whole run" }
+                    output.range {}
+                }
+                p.detail { "Point at a part of the picture, or go there with Tab and the arrow keys, to see here what it is, when it began and ended, and its event." }
             }
             figcaption {
                 (key(panels))

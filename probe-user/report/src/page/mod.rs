@@ -17,4 +17,4 @@ mod tests;
 
 pub(crate) use chart::{Chart, Panel, Pin, chart, shortened};
 pub(crate) use plot::round_step;
-pub(crate) use shell::{Section, figure, page, paragraphs, prose, table};
+pub(crate) use shell::{Section, code, figure, page, paragraphs, prose, table};

@@ -315,8 +315,23 @@
   window.addEventListener("hashchange", () => show(location.hash.slice(1)));
   show(location.hash.slice(1));
 
-  // Paper has no pointer: the whole run, as wide as a page.
+  // A link can lead into a folded section.
+  const unfold = () => {
+    const target = document.getElementById(location.hash.slice(1));
+    const fold = target?.closest("details") ?? target?.querySelector(":scope > details");
+    if (!fold || fold.open) return;
+    fold.open = true;
+    target.scrollIntoView();
+  };
+  window.addEventListener("hashchange", unfold);
+  unfold();
+
+  // Paper has no pointer: all sections, and the whole run, as wide as a page.
+  const unfolded = new Set();
   const onPaper = (paper) => {
+    for (const fold of document.querySelectorAll("details:not([open])")) if (paper) unfolded.add(fold);
+    for (const fold of unfolded) fold.open = paper;
+    if (!paper) unfolded.clear();
     for (const chart of charts) {
       chart.show(...chart.whole);
       chart.fit(paper ? 1040 : undefined);

@@ -3,6 +3,7 @@
 use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
 
 use super::chart;
+use crate::text::parts;
 
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("script.js");
@@ -15,11 +16,31 @@ pub(crate) struct Section {
     title: &'static str,
     /// Its content. Headings in it begin with `h3`.
     body: Markup,
+    look: Look,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Look {
+    Plain,
+    /// Only screen readers get its heading.
+    Bare,
+    /// Its heading opens and closes it.
+    Folded {
+        is_open: bool,
+    },
 }
 
 impl Section {
     pub(crate) fn new(id: &'static str, title: &'static str, body: Markup) -> Self {
-        Self { id, title, body }
+        Self { id, title, body, look: Look::Plain }
+    }
+
+    pub(crate) fn bare(self) -> Self {
+        Self { look: Look::Bare, ..self }
+    }
+
+    pub(crate) fn folded(self, is_open: bool) -> Self {
+        Self { look: Look::Folded { is_open }, ..self }
     }
 }
 
@@ -42,14 +63,19 @@ pub(crate) fn page(title: &str, header: &Markup, sections: &[Section]) -> String
             body {
                 a.skip href="#main" { "Skip to the report" }
                 header { (header) }
-                nav aria-label="Contents" {
-                    ul { @for section in sections { li { a href={ "#" (section.id) } { (section.title) } } } }
+                // The headings of folded sections are their own contents.
+                @if sections.iter().all(|section| section.look == Look::Plain) {
+                    nav aria-label="Contents" {
+                        ul { @for section in sections { li { a href={ "#" (section.id) } { (section.title) } } } }
+                    }
                 }
                 main id="main" tabindex="-1" {
-                    @for Section { id, title, body } in sections {
+                    @for Section { id, title, body, look } in sections {
+                        @let heading = html! { h2.unseen[*look == Look::Bare] id={ (id) "-heading" } { (title) } };
                         section id=(id) aria-labelledby={ (id) "-heading" } {
-                            h2 id={ (id) "-heading" } { (title) }
-                            (body)
+                            @if let Look::Folded { is_open } = look {
+                                details open[*is_open] { summary { (heading) } (body) }
+                            } @else { (heading) (body) }
                         }
                     }
                 }
@@ -91,6 +117,11 @@ pub(crate) fn figure(text: impl Render, line: Option<usize>) -> Markup {
             a.figure href={ "#event-" (line) } title={ "line " (line) " of events.jsonl" } { (text) }
         } @else { (text) }
     }
+}
+
+/// Converts `code`, and leaves all other text unchanged. It is for texts that can quote a server.
+pub(crate) fn code(text: &str) -> Markup {
+    html! { @for (is_code, part) in parts(text) { @if is_code { code { (part) } } @else { (part) } } }
 }
 
 /// Converts `code` and [links](https://example.org) as in Markdown, and leaves all other text unchanged.

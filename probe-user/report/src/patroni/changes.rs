@@ -5,14 +5,14 @@ use crate::{Tone, lanes::MarkPlace};
 use netsplit_judge::record::TransitionKind;
 use netsplit_model::events::{EtcdState, EventKind, LeaderKey, MemberList, Payload, RestState};
 
-/// What a leader does when it stops leading, and what netsplit has to see to know when.
-pub(crate) const LOSS: (&str, &str) = ("lost its key", "the configuration store");
-
 /// Returns the words for a change, or `None` if the change is not of this family.
 pub(crate) fn words(what: TransitionKind, from: &str, to: &str) -> Option<(Tone, String)> {
     Some(match what {
         TransitionKind::LeaderLost => (Tone::Bad, format!("leader key of {from} is gone")),
         TransitionKind::LeaderMoved => (Tone::Change, format!("leader key moves from {from} to {to}")),
+        TransitionKind::NoPrimaryBegins => {
+            (Tone::Bad, format!("{to} has the leader key, but HAProxy has no primary"))
+        }
         TransitionKind::MemberLost => (Tone::Bad, "member key is gone: off the list".to_owned()),
         TransitionKind::MemberBack => (Tone::Good, format!("member key is back, as {to}")),
         TransitionKind::ListState => {

@@ -13,11 +13,6 @@ pub(crate) fn rows(environment: &Environment) -> Vec<(&'static str, String)> {
     rows
 }
 
-/// Returns the sentence that says why no client wrote, if the cluster's setup is the reason.
-pub(crate) fn why_no_writes(environment: &Environment) -> Option<&'static str> {
-    environment.patroni.standby_cluster.as_ref().map(|_| "Clients cannot write to a standby cluster")
-}
-
 fn timings_in_words(Timings { ttl, loop_wait, retry_timeout }: Timings) -> String {
     format!("ttl {ttl} s, loop_wait {loop_wait} s, retry_timeout {retry_timeout} s")
 }

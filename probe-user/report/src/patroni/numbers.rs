@@ -7,20 +7,18 @@ use crate::{
 use netsplit_judge::{record::Metrics, verdict::RunResult};
 use netsplit_model::events::EventKind;
 
-const REQUESTS: &str = "REST API requests met";
-
 pub(crate) fn row(result: &RunResult) -> Row {
-    (REQUESTS, summed(result, met(failures(&result.metrics).1)))
+    (
+        "REST API requests that failed",
+        summed(result, met(failures(&result.metrics).1)),
+        Behind::Events(EventKind::Rest),
+    )
 }
 
 /// Returns how long requests met each failure.
 pub(crate) fn failures(metrics: &Metrics) -> Met {
     let of = &metrics.clients;
     ("rest", [of.rest_timeouts_s, of.rest_refusals_s, of.rest_resets_s])
-}
-
-pub(crate) fn behind(name: &str) -> Option<Behind> {
-    (name == REQUESTS).then_some(Behind::Events(EventKind::Rest))
 }
 
 /// Returns the help text of a metric for Prometheus, if Patroni has its own.

@@ -5,8 +5,8 @@ use maud::{Markup, html};
 use super::{
     environment,
     table::{
-        DIFFERS, HEADER, cells, decided_by, failures, healings, left_out, notes, reasons, repetition, runs,
-        sections, summary, tone, unmet, worst,
+        DIFFERS, HEADER, cells, decided_by, failures, healings, left_out, notes, reasons, repetition,
+        run_tone, runs, sections, summary, tone_of, unmet, worst,
     },
 };
 use crate::{
@@ -17,7 +17,7 @@ use crate::{
 };
 use netsplit_judge::{
     record::Metrics,
-    suite::{ScenarioRecord, SuiteResult, SuiteVerdict},
+    suite::{ScenarioRecord, SuiteResult},
 };
 
 /// Returns the report as a self-contained page, with links to files in the same directory.
@@ -47,13 +47,13 @@ pub(super) fn html(result: &SuiteResult) -> String {
 
 fn header(result: &SuiteResult) -> Markup {
     html! {
-        h1 { (result.title) ": " span class=(class(result.verdict)) { (result.verdict) } }
+        h1 { (result.title) ": " span class=(tone_of(result.verdict, &result.scenarios).class()) { (result.verdict) } }
         @if let Some(source) = &result.source { p.asked { "Source: " (prose(source)) } }
         (in_html(&worst(result)))
         @for reason in reasons(result) { p.change { (prose(&reason)) } }
-        div class={ "verdict " (class(result.verdict)) } {
+        div class={ "verdict " (tone_of(result.verdict, &result.scenarios).class()) } {
             @for (index, line) in summary(result).iter().enumerate() {
-                p.told { @if index == 0 { strong class=(class(result.verdict)) { (result.verdict) } } (line) "." }
+                p.told { @if index == 0 { strong class=(tone_of(result.verdict, &result.scenarios).class()) { (result.verdict) } } (line) "." }
             }
             @for line in left_out(result) { p.told { (prose(&line)) "." } }
         }
@@ -81,7 +81,7 @@ fn row(one: &ScenarioRecord) -> Markup {
             th scope="row" { (broken(&id)) }
             @for lines in [test, commands, claim, measured] { td { (broken(&lines)) } }
             @for lines in &figures { td.nowrap { (broken(lines)) } }
-            td class={ "nowrap " (class(one.verdict)) } {
+            td class={ "nowrap " (tone_of(one.verdict, std::slice::from_ref(one)).class()) } {
                 (link(decided_by(one), &verdict.join(", ")))
                 @if one.differs { br; strong.change { (DIFFERS) } }
             }
@@ -93,7 +93,7 @@ fn not_passed(result: &SuiteResult) -> Markup {
     html! {
         @for (one, run) in failures(result) {
             p {
-                span class=(class(run.verdict)) { (run.verdict) } " " strong { (link(run.directory.as_deref(), &one.id)) }
+                span class=(run_tone(run.verdict, run.figures.as_ref()).class()) { (run.verdict) } " " strong { (link(run.directory.as_deref(), &one.id)) }
                 (repetition(result, run)) ": " (run.reason.as_deref().unwrap_or_default())
             }
             ul { @for judged in unmet(run) { li { "expected " (judged.expected) "; observed: " span.bad { (judged.observed) } } } }
@@ -109,7 +109,7 @@ fn all_runs(result: &SuiteResult) -> Markup {
         @for (one, run) in runs(result) {
             tr {
                 th scope="row" { (link(run.directory.as_deref(), run.directory.as_deref().unwrap_or(&one.id))) }
-                td class={ "nowrap " (class(run.verdict)) } { (run.verdict) }
+                td class={ "nowrap " (run_tone(run.verdict, run.figures.as_ref()).class()) } { (run.verdict) }
                 td { @if let Some(metrics) = &run.metrics { (small(metrics, scale_s)) } @else { "–" } }
                 td.n { (format!("{:.1}", run.seconds)) }
                 td.n { (format!("{:.1}", run.waiting_s)) }
@@ -162,10 +162,6 @@ fn link(directory: Option<&str>, text: &str) -> Markup {
         @if let Some(directory) = directory { a href=(address(directory, "report.html")) { (text) } }
         @else { (text) }
     }
-}
-
-fn class(verdict: SuiteVerdict) -> &'static str {
-    tone(verdict).class()
 }
 
 const WIDTH: f64 = 240.0;

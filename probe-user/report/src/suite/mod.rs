@@ -24,7 +24,7 @@ use netsplit_judge::{
 };
 
 pub use exposition::exposition;
-pub use table::tone;
+pub use table::{run_tone, tone};
 pub use terminal::terminal;
 
 /// Writes every report of a suite into its directory. The runs are by directory.

@@ -4,10 +4,11 @@ use crate::{
     Tone, figures,
     system::manager,
     text::grouped,
-    verdict::{NO_LIMIT, has_open_outage},
+    verdict::{NO_LIMIT, has_open_outage, tone_of_pass},
 };
 use netsplit_judge::{
     record::Accepted,
+    record::Figures,
     scenario::{ExpectationVerdict, Judgement},
     suite::{Healing, RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
     verdict::figures::{all_rows, compare, lost_elsewhere, lost_elsewhere_in_short, rows, two_pods},
@@ -26,6 +27,17 @@ pub fn tone(verdict: SuiteVerdict) -> Tone {
         SuiteVerdict::Unknown | SuiteVerdict::Invalid | SuiteVerdict::Interrupted => Tone::Change,
         SuiteVerdict::NotRun => Tone::Step,
     }
+}
+
+/// Does the same for a run with these figures. Lost writes and a split brain are never green.
+pub fn run_tone(verdict: SuiteVerdict, figures: Option<&Figures>) -> Tone {
+    if verdict == SuiteVerdict::Pass { tone_of_pass(figures) } else { tone(verdict) }
+}
+
+/// Does the same for the verdict on these scenarios.
+pub(super) fn tone_of(verdict: SuiteVerdict, scenarios: &[ScenarioRecord]) -> Tone {
+    let figures = scenarios.iter().flat_map(|one| &one.runs).filter_map(|run| run.figures.as_ref());
+    if verdict == SuiteVerdict::Pass { tone_of_pass(figures) } else { tone(verdict) }
 }
 
 /// Returns every run with its scenario.
@@ -234,14 +246,15 @@ pub(super) fn summary(result: &SuiteResult) -> Vec<String> {
         1 => String::new(),
         labs => format!(", on {labs} labs side by side (their times are added up)"),
     };
+    let labs = (time.labs_s >= 0.05)
+        .then(|| format!(", making labs {:.1} s ({:.1} %)", time.labs_s, time.labs_percent()));
+    let labs = labs.unwrap_or_default();
     lines.push(format!(
-        "{} in all{side_by_side}: waiting for {} {:.1} s ({:.1} %), making labs {:.1} s ({:.1} %), netsplit's own {:.1} s ({:.1} %)",
+        "{} in all{side_by_side}: waiting for {} {:.1} s ({:.1} %){labs}, netsplit's own {:.1} s ({:.1} %)",
         minutes(time.wall_s),
         manager(result.environments.first()),
         time.waiting_s,
         time.waiting_percent(),
-        time.labs_s,
-        time.labs_percent(),
         time.own_s,
         time.own_percent
     ));

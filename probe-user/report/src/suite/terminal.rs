@@ -3,8 +3,8 @@
 use comfy_table::{Attribute, Cell, Color, ColumnConstraint, ContentArrangement, Table, Width, presets};
 
 use super::table::{
-    HEADER, cells, failures, healings, left_out, notes, reasons, repetition, sections, summary, tone, unmet,
-    worst,
+    HEADER, cells, failures, healings, left_out, notes, reasons, repetition, sections, summary, tone,
+    tone_of, unmet, worst,
 };
 use crate::{Paint, Tone, figures::in_terminal, terminal::expectation, text::trimmed};
 use netsplit_judge::suite::{ScenarioRecord, SuiteResult, SuiteVerdict};
@@ -38,7 +38,8 @@ pub fn terminal(result: &SuiteResult, paint: Paint, width: u16) -> String {
     lines.extend(in_terminal(&worst(result), paint));
     lines.extend(reasons(result));
     lines.extend(left_out(result).iter().map(|line| paint.tone(line, Tone::Change)));
-    lines.push(format!("\n{}  {}", painted(result.verdict), summary(result).join("\n  ")));
+    let verdict = paint.tone(&result.verdict.to_string(), tone_of(result.verdict, &result.scenarios));
+    lines.push(format!("\n{verdict}  {}", summary(result).join("\n  ")));
     trimmed(lines)
 }
 
@@ -53,7 +54,7 @@ fn table(scenarios: &[ScenarioRecord], paint: Paint, width: u16) -> Table {
     table.set_header(HEADER.map(|name| Cell::new(name).add_attribute(Attribute::Bold)));
     for one in scenarios {
         let [first @ .., verdict] = cells(one).map(|lines| lines.join("\n"));
-        let color = match tone(one.verdict) {
+        let color = match tone_of(one.verdict, std::slice::from_ref(one)) {
             Tone::Good => Color::Green,
             Tone::Bad => Color::Red,
             Tone::Change => Color::Yellow,

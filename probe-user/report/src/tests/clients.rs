@@ -30,10 +30,13 @@ fn no_format_says_pass_without_the_writes_that_were_lost_beside_a_node() {
         &in_a_line(&result.figures),
     ] {
         assert!(
-            text.contains("beside-pg1 LOST 10 acknowledged writes") && text.contains("lost_writes_anywhere"),
+            text.contains("client on pg1 itself")
+                && text.contains("10")
+                && text.contains("lost_writes_anywhere"),
             "{text}"
         );
     }
+    assert!(!last_lines.contains("beside-") && last_lines.matches(" 10 ").count() == 1, "{last_lines}");
     insta::assert_snapshot!(last_lines);
     let numbers = exposition(&result).text(crate::prometheus::Dialect::OpenMetrics).unwrap();
     assert!(
@@ -42,5 +45,8 @@ fn no_format_says_pass_without_the_writes_that_were_lost_beside_a_node() {
     );
     let of_clients =
         lanes(&events).rows.into_iter().filter(|lane| lane.group == "Clients").map(|lane| lane.name);
-    assert_eq!(of_clients.collect::<Vec<_>>(), ["Writes", "beside-pg1", "reader"]);
+    assert_eq!(
+        of_clients.collect::<Vec<_>>(),
+        ["Accepts writes", "Writes", "On pg1 itself", "Reads on standbys"]
+    );
 }

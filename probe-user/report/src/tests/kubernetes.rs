@@ -36,7 +36,7 @@ fn no_format_says_pass_without_two_pods_with_the_label() {
     let result = judged(&story);
     assert_eq!((result.verdict, result.figures.split_brain.value), (RunVerdict::Pass, Some(0.0)));
     for text in [closing(&result, Paint::Plain), markdown(&result), html(&result, &story.events)] {
-        assert!(text.contains("TWO PODS had the primary") && text.contains("label for 12.5 s."), "{text}");
+        assert!(text.contains("Two pods labelled primary") && text.contains("12.5 s"), "{text}");
     }
     assert!(junit(&result).unwrap().contains("two pods labelled primary"));
     assert!(in_a_line(&result.figures).ends_with("two pods labelled primary 12.5 s"));
@@ -51,7 +51,7 @@ fn no_format_says_pass_without_two_pods_with_the_label() {
 #[test]
 fn a_brief_overlap_has_its_true_length() {
     let text = closing(&judged(&pod(labelled_twice(), 5.012, "pg1", false)), Paint::Plain);
-    assert!(text.contains("label for 0.012 s."), "{text}");
+    assert!(text.contains("labelled primary 0.012 s"), "{text}");
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn what_the_api_server_does_not_say_is_unknown() {
     let story = unseen(unseen(labelled_twice(), "pg1"), "pg2");
     let story = pod(pod(story, 20.0, "pg1", false), 20.0, "pg2", true);
     let text = terminal(&judged(&story), Paint::Plain);
-    assert!(text.contains("label for at least 4.0 s.") && !text.contains("no longer"), "{text}");
+    assert!(text.contains("labelled primary at least 4.0 s") && !text.contains("no longer"), "{text}");
     assert!(
         text.contains("its pod is known again: ready") && !text.contains("still when the run ended"),
         "{text}"
@@ -76,7 +76,7 @@ fn a_service_with_two_pods_is_a_cause_if_writes_fail_meanwhile() {
     let story = service(service(labelled_twice(), 5.1, &["pg1", "pg2"]), 15.1, &["pg1"]);
     let result = judged(&story);
     assert_eq!(result.causes, []);
-    assert!(closing(&result, Paint::Plain).contains("the Service for writes led to TWO PODS for 10.0 s."));
+    assert!(closing(&result, Paint::Plain).contains("Service led to two pods   10.0 s"));
     let causes = judged(&story.write(8.05, 0.01, "failed")).causes;
     assert_eq!(causes[0].because, "The Service pg led to pg1 and pg2. pg2 still had the primary's label.");
 }

@@ -70,5 +70,6 @@ fn the_page_gives_no_time_for_a_failover_that_was_seen_late() {
     let cut = Story::healthy().applied(0.0, "pg1").tell(3.0, "", Source::Etcd, gone);
     let story = cut.tell(41.7, "", Source::Etcd, EtcdState::Reachable).leader(41.8, Some("pg2"));
     let page = html(&judged(&story), &story.events);
-    assert!(page.contains("did not see the configuration store, so the time is unknown"), "{page}");
+    assert!(page.contains("seen late: it happened at some time since +3.0 s"), "{page}");
+    assert!(page.contains(r#"new leader</th><td class="n">–</td>"#), "{page}");
 }

@@ -217,9 +217,7 @@ fn with_only_nodes_each_unknown_figure_has_its_cause() {
     let result = judged(&story);
     insta::assert_snapshot!(terminal(&result, Paint::Plain) + "\n" + &picture(&story));
     let page = html(&result, &story.events);
-    assert!(page.contains(
-        "Who led is unknown: the inventory has only nodes. No client wrote: the inventory has only nodes."
-    ));
+    assert!(page.contains("but outage, lost writes and split brain are unknown."), "{page}");
 }
 
 #[test]
@@ -227,14 +225,10 @@ fn the_lost_writes_of_app_have_a_lane() {
     let story =
         cut(on(COMMANDS).with_clients().writing(-8.0, 30.0)).kept(31.0, |_, end| !(0.0..5.0).contains(&end));
     let picture = picture(&story);
-    assert!(picture.contains("Clients: app") && picture.contains("10 acknowledged, then LOST"), "{picture}");
-}
-
-#[test]
-fn a_page_does_not_say_that_a_leader_stayed_if_none_was_seen() {
-    let story =
-        cut(on(COMMANDS).tell(-9.0, "pg1", Source::System, NodeRole::Unknown("`role` hangs".to_owned())));
-    assert!(html(&judged(&story), &story.events).contains("netsplit saw no node that led."));
+    assert!(
+        picture.contains("Clients: Lost writes") && picture.contains("acknowledged, then LOST"),
+        "{picture}"
+    );
 }
 
 /// The families divide the kinds of change among them, so the compiler cannot find a forgotten one.

@@ -2,6 +2,7 @@
 //!
 //! A statement may be unknown, or a bound, only if the run was disturbed or the manual says so. It may never be false.
 
+mod account;
 mod changes;
 mod expectations;
 mod figures;
@@ -82,6 +83,8 @@ pub(crate) fn contradictions(case: &Case, truth: &Truth, result: &RunResult) -> 
         oracle.check_figures();
         oracle.check_expectations();
         oracle.check_metrics();
+        oracle.check_phases();
+        oracle.check_losses();
     }
     oracle.found
 }

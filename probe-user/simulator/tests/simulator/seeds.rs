@@ -11,7 +11,8 @@ const SEEDS: u64 = 600;
 const FEATURES: &str = "Patroni Commands Quorum Cut Stop failover lost-writes split-brain broken backlog write-in-flight \
     cut-ends-early NoAnswer StoreUnseen Late Stall Lost Slow SlowUnmarked Silent WritesContinue WritesStopWithin \
     WritesStopAtMost WritesBack LeaderUnchanged LeaderLost NewLeader LeaderIs NeverTwoWritable TwoWritableAtLeast NothingLost \
-    MemberBack Pass Unknown NotAcceptable Fail Invalid Error undisturbed";
+    MemberBack Pass Unknown NotAcceptable Fail Invalid Error undisturbed NoLeader LeaderDown LeaderReadOnly LeaderUnreachable \
+    LeaderStalled losses";
 
 fn name(value: impl std::fmt::Debug) -> String {
     format!("{value:?}").chars().take_while(char::is_ascii_alphabetic).collect()
@@ -26,6 +27,7 @@ fn features(Run { case, truth, result, .. }: &Run) -> Vec<String> {
         ("backlog", case.behaviour.backlog > 0),
         ("write-in-flight", case.behaviour.write_in_flight),
         ("cut-ends-early", truth.cut_short_by() > 0),
+        ("losses", !result.losses.is_empty()),
         ("undisturbed", !truth.is_disturbed()),
     ];
     let mut all = vec![name(case.system), name(result.verdict)];
@@ -33,6 +35,7 @@ fn features(Run { case, truth, result, .. }: &Run) -> Vec<String> {
     all.extend(case.script.faults.iter().map(name));
     all.extend(case.script.expectations.iter().map(name));
     all.extend(truth.hindrances().map(name));
+    all.extend(result.phases.iter().map(|phase| name(phase.state)));
     all
 }
 

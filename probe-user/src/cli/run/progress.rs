@@ -3,7 +3,7 @@
 use std::{
     io::{self, IsTerminal},
     path::Path,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use indicatif::{ProgressBar, ProgressStyle};
@@ -14,8 +14,8 @@ use netsplit_judge::{
     runner::{RunListener, RunNotice},
     scenario::Scenario,
 };
-use netsplit_model::system::SystemKind;
-use netsplit_report::{Line, Paint, Tone, line_on};
+use netsplit_model::{clock::BootInstant, system::SystemKind};
+use netsplit_report::{Line, Paint, Tone, is_main, line_on, signed};
 
 /// The output on stderr.
 pub(in crate::cli) struct ProgressOutput {
@@ -52,12 +52,19 @@ impl ProgressOutput {
         }
     }
 
-    /// Prints a change in the cluster, with the time since the run began.
-    pub(super) fn say_change(&self, indent: &str, at: Duration, kind: SystemKind, transition: &Transition) {
+    /// Prints a change in the cluster, with the time since `zero`. A change has no time as long as that is not known.
+    pub(super) fn say_change(
+        &self,
+        indent: &str,
+        zero: Option<BootInstant>,
+        kind: SystemKind,
+        transition: &Transition,
+    ) {
         let Line { tone, subject, text, .. } = line_on(kind, transition);
+        let at = zero.map(|zero| signed(transition.at.seconds_after(zero)) + " s").unwrap_or_default();
         self.say_painted(|paint| {
             let (symbol, text) = (paint.tone(tone.symbol(), tone), paint.tone(&text, tone));
-            format!("{indent}{} {symbol} {subject}  {text}", stamp(at))
+            format!("{indent}{at:>10}  {symbol} {subject}  {text}")
         });
     }
 
@@ -82,46 +89,50 @@ impl Drop for ProgressOutput {
     }
 }
 
-/// The events of a run, printed as they happen. On a terminal, the current step is below them.
+/// The main changes of a run, printed as they happen. On a terminal, the current step is below them.
 pub(super) struct RunProgress {
-    begun: Instant,
+    zero: Option<BootInstant>,
     kind: SystemKind,
+    /// Whether it prints every change.
+    verbose: bool,
     output: ProgressOutput,
 }
 
 impl RunProgress {
-    pub(super) fn begin(scenario: &Scenario, kind: SystemKind, directory: &Path) -> Self {
+    pub(super) fn begin(scenario: &Scenario, kind: SystemKind, directory: &Path, verbose: bool) -> Self {
         let output = ProgressOutput::begin("{spinner} {elapsed:>4} {wide_msg}", None);
         output.say(&format!("{}: {}", scenario.id, scenario.title));
-        for line in scenario.description.iter().flat_map(|description| description.lines()) {
+        for line in
+            scenario.description.iter().filter(|_| verbose).flat_map(|description| description.lines())
+        {
             output.say(&format!("  {}", line.trim()));
         }
         output.say(&format!("  recorded in {}", directory.display()));
-        Self { begun: Instant::now(), kind, output }
+        Self { zero: None, kind, verbose, output }
     }
 }
 
-fn stamp(at: Duration) -> String {
-    format!("[{:6.1} s]", at.as_secs_f64())
-}
-
 impl RunListener for RunProgress {
+    fn zero(&mut self, at: BootInstant) {
+        self.zero = Some(at);
+    }
+
     fn notice(&mut self, notice: RunNotice<'_>) {
         match notice {
             RunNotice::Phase(phase) | RunNotice::Waiting(phase) => {
                 if self.output.bar().is_some() {
                     self.output.message(phase);
                 } else {
-                    self.output.say(&format!("{} {phase}", stamp(self.begun.elapsed())));
+                    self.output.say(&format!("{:10}  {} {phase}", "", Tone::Step.symbol()));
                 }
             }
-            RunNotice::Change(transition) => {
-                self.output.say_change("", self.begun.elapsed(), self.kind, transition);
+            RunNotice::Change(transition) if self.verbose || is_main(transition) => {
+                self.output.say_change("", self.zero, self.kind, transition);
             }
             RunNotice::Unknown(what) => {
                 self.output.say_painted(|paint| paint.tone(&format!("not measured: {what}"), Tone::Change));
             }
-            RunNotice::Tick => {}
+            RunNotice::Change(_) | RunNotice::Tick => {}
         }
     }
 }

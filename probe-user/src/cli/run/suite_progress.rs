@@ -1,22 +1,17 @@
 //! Shows the progress of a suite on stderr.
 
-use std::{
-    collections::BTreeSet,
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use super::progress::ProgressOutput;
 use crate::cli::output::listed;
 use netsplit_judge::{
     crew::{CrewListener, CrewNotice, Forecast, about},
     runner::RunNotice,
-    suite::{Suite, SuiteVerdict, judge},
+    suite::{Suite, judge},
     verdict::figures::in_a_line,
 };
-use netsplit_model::cluster::Healed;
-use netsplit_model::system::SystemKind;
-use netsplit_report::{Paint, Tone, suite::tone};
+use netsplit_model::{clock::BootInstant, cluster::Healed, system::SystemKind};
+use netsplit_report::{Paint, Tone, suite::run_tone};
 
 /// A line for each finished scenario. On a terminal, a bar below them shows the current step.
 pub(super) struct SuiteProgress {
@@ -33,7 +28,7 @@ pub(super) struct SuiteProgress {
 struct RunningScenario {
     id: String,
     phase: String,
-    since: Instant,
+    since: BootInstant,
     forecast: Forecast,
 }
 
@@ -62,7 +57,7 @@ impl SuiteProgress {
         match &self.present[..] {
             [] => {}
             [present] => {
-                let running = present.since.elapsed();
+                let running = BootInstant::now().since(present.since);
                 let left = about(present.forecast.left(running));
                 let seconds = running.as_secs();
                 self.output
@@ -80,8 +75,7 @@ impl SuiteProgress {
         match notice {
             RunNotice::Phase(phase) | RunNotice::Waiting(phase) => self.phase(phase),
             RunNotice::Change(transition) if self.verbose => {
-                let at = self.present.first().map(|present| present.since.elapsed()).unwrap_or_default();
-                self.output.say_change("  ", at, self.kind, transition);
+                self.output.say_change("  ", self.present.first().map(|it| it.since), self.kind, transition);
             }
             RunNotice::Change(_) => {}
             RunNotice::Unknown(what) => {
@@ -118,7 +112,7 @@ impl CrewListener for SuiteProgress {
                 if self.verbose {
                     self.output.say(&format!("{number} of {of}: {id}: {title}"));
                 }
-                let (since, forecast) = (Instant::now(), forecast.clone());
+                let (since, forecast) = (BootInstant::now(), forecast.clone());
                 self.present.push(RunningScenario { id, phase: String::new(), since, forecast });
                 self.phase(title);
             }
@@ -138,7 +132,9 @@ impl CrewListener for SuiteProgress {
                 let reason = reason.into_iter().chain(figures).collect::<Vec<_>>().join("\n     ");
                 let reason = Some(reason.as_str()).filter(|reason| !reason.is_empty());
                 let healed = healed.and_then(Result::ok);
-                self.output.say_painted(|paint| over(job.id, verdict, reason, took, healed, left, paint));
+                let tone = run_tone(verdict, run.ok().map(|run| &run.figures));
+                let word = |paint: Paint| paint.tone(&verdict.to_string(), tone);
+                self.output.say_painted(|paint| over(job.id, &word(paint), reason, took, healed, left));
                 self.present.retain(|present| present.id != job.id);
                 self.refresh();
             }
@@ -149,14 +145,12 @@ impl CrewListener for SuiteProgress {
 
 fn over(
     id: &str,
-    verdict: SuiteVerdict,
+    word: &str,
     reason: Option<&str>,
     took: Duration,
     healed: Option<&Healed>,
     left: Duration,
-    paint: Paint,
 ) -> String {
-    let word = paint.tone(&verdict.to_string(), tone(verdict));
     let healed = healed.filter(|healed| !healed.repaired.is_empty() || healed.took >= Duration::from_secs(1));
     let healed = healed.map(|healed| format!(", {}", healed_in_words(healed))).unwrap_or_default();
     let left = if left.is_zero() { String::new() } else { format!(" (still {})", about(left)) };
@@ -180,19 +174,16 @@ mod tests {
             let healed = Healed { took: Duration::from_millis(healing), repaired };
             let took = Duration::from_millis(41_230);
             let left = Duration::from_secs(left);
-            over("standby-isolation-2", verdict, reason, took, Some(&healed), left, Paint::Plain)
+            over("standby-isolation-2", verdict, reason, took, Some(&healed), left)
         };
         for (line, expected) in [
+            (line_of("PASS", None, &[], 200, 725), "PASS standby-isolation-2 41.2 s (still about 12 min)"),
             (
-                line_of(SuiteVerdict::Pass, None, &[], 200, 725),
-                "PASS standby-isolation-2 41.2 s (still about 12 min)",
-            ),
-            (
-                line_of(SuiteVerdict::Pass, None, &["Patroni on pg1 started"], 3100, 0),
+                line_of("PASS", None, &["Patroni on pg1 started"], 3100, 0),
                 "PASS standby-isolation-2 41.2 s, healthy again after 3.1 s: Patroni on pg1 started",
             ),
             (
-                line_of(SuiteVerdict::Fail, Some("not as expected: new-leader"), &[], 1500, 30),
+                line_of("FAIL", Some("not as expected: new-leader"), &[], 1500, 30),
                 "FAIL standby-isolation-2 41.2 s, healthy again after 1.5 s (still about 30 s)\n     \
                  not as expected: new-leader",
             ),

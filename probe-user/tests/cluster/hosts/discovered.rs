@@ -397,7 +397,7 @@ fn a_watchdog_resets_a_host_with_a_cut(hosts: &Hosts) {
     let (run, result): (_, RunResult) = hosts.run(&["watchdog.toml"], "watchdog");
     assert_eq!((run.code, result.verdict), (Some(0), RunVerdict::Pass), "{run:?}");
     assert_eq!(result.figures.split_brain.value, Some(0.0), "{run:?}");
-    assert!(run.out.contains("was reset; it is watched again"), "{run:?}");
+    assert!(result.troubles.iter().any(|it| it.contains("was reset; it is watched again")), "{run:?}");
     let on_standby = |it: &&Transition| it.what == TransitionKind::CutReverted && it.subject != "pg2";
     let reverted = result.transitions.iter().find(on_standby).unwrap().at_s;
     let waited = result.steps.iter().find(|step| step.what == "revert").unwrap().to_s.unwrap() - reverted;
@@ -463,7 +463,7 @@ fn problems_of_a_cluster_are_named() {
     let [refused, done] = &result.scenarios[..] else { panic!("{run:?}") };
     assert_eq!((run.code, done.verdict), (Some(3), SuiteVerdict::Pass), "{run:?}");
     // Everything else was as expected and acceptable.
-    assert_eq!(refused.reason.as_deref(), Some("could not be judged: log"), "{run:?}");
+    assert_eq!(refused.reason.as_deref(), Some("log could not be judged"), "{run:?}");
     assert_eq!(refused.runs[0].figures.as_ref().unwrap().accepted(), Accepted::Yes, "{run:?}");
     let unknown = "log: unknown: Patroni's log has only entries from WARNING on".to_owned();
     assert!(refused.measured.contains(&unknown), "{:?}", refused.measured);
@@ -511,7 +511,7 @@ fn problems_of_a_cluster_are_named() {
     assert_eq!((patroni.version.as_deref(), patroni.synchronous), (Some("3.0.2"), Some(true)));
     let run = netsplit(&short);
     assert!(
-        run.code == Some(3) && run.err.contains("pg3: ssh cannot connect") && !run.out.contains("Numbers"),
+        run.code == Some(3) && run.err.contains("pg3: ssh cannot connect") && !run.out.contains("RTO"),
         "{run:?}"
     );
 

@@ -17,6 +17,13 @@ pub(in crate::causes) struct Varied<'v> {
     pub(in crate::causes) to: &'v str,
 }
 
+impl Advice {
+    /// Names the setting as the user's own configuration does, if a lab has another key for it.
+    pub(super) fn called(self, setting: &str) -> Self {
+        Self { setting: setting.to_owned(), ..self }
+    }
+}
+
 impl Run<'_> {
     /// Returns the advice to change a setting, or `None` if it already has the proposed value. Both labs also get the settings in `with`.
     pub(in crate::causes) fn advice(

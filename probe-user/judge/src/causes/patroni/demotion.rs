@@ -1,11 +1,16 @@
 //! A primary that demotes itself because it cannot reach the configuration store.
 
+use std::time::Duration;
+
 use super::{Said, log};
 use crate::{
-    causes::{Advice, Cause, Run, patroni::command::Varied, run::later},
-    record::patroni::{Decision, Demotion},
+    causes::{Advice, Cause, PhaseState, Run, Subject, patroni::command::Varied, run::later},
+    record::{
+        View, first_action,
+        patroni::{Decision, Demotion},
+    },
 };
-use netsplit_model::cluster::Timings;
+use netsplit_model::{clock::BootInstant, cluster::Timings, events::Applied, policy::Action};
 
 /// The seconds by which an entry of the log and the outage that follows from it can differ.
 const SLACK: u64 = 3;
@@ -19,7 +24,7 @@ pub(super) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
     }
     let timings = run.environment.timings;
     let mut because = format!(
-        "Its Patroni got no answer from the configuration store in time (`retry_timeout` is {} s).",
+        "Patroni demoted {node}, because the configuration store did not answer within {} s (`retry_timeout`).",
         timings.retry_timeout
     );
     let mut events = vec![demoted.witness(run)];
@@ -28,27 +33,35 @@ pub(super) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
         at <= later(said.event.boot_ns, timings.retry_timeout + SLACK) && silent_member(*said).is_some()
     });
     let change = if unanswered.is_some() || run.setup.failsafe == Some(true) {
-        because += " Failsafe mode keeps a primary only if every member confirms it within 2 s.";
-        because.extend(unanswered.and_then(silent_member).map(|member| format!(" {member} did not answer.")));
+        let member = unanswered.and_then(silent_member).unwrap_or("one");
+        because =
+            format!("{because} Failsafe mode needs an answer from every member, and {member} gave none.");
         events.extend(unanswered.map(|said| said.witness(run)));
-        more_patience(run, timings)
-    } else {
-        if run.setup.failsafe == Some(false) {
-            because += " Without failsafe mode, a primary then stops, because another node may take over.";
+        let advice = more_patience(run, timings, at);
+        if advice.is_none() {
+            because += " No timeout helps while the store and a member are both gone.";
         }
-        let effect =
-            "keeps the primary without the store, as long as it reaches the REST API of every member.";
-        run.advice(&Varied { key: "failsafe_mode", from: "false", to: "true" }, &[], effect)
+        advice
+    } else {
+        let effect = "keeps the primary without the store, as long as it reaches the REST API of every member. The primary then sends \
+            them a request in each round.";
+        let advice = run.advice(&Varied { key: "failsafe_mode", from: "false", to: "true" }, &[], effect);
+        advice.filter(|_| all_answer(&run.view(at)))
     };
     // If clients had lost this primary before, it would not help them to keep it.
-    let is_wanted = run.has_failed || outage.is_some_and(|outage| at <= later(outage.begin, SLACK));
-    Some(Cause {
-        name: "demoted-without-store".to_owned(),
-        what: format!("{node} demoted itself at {}.", run.when(at)),
-        because,
-        events,
-        change: change.filter(|_| is_wanted),
-    })
+    let is_wanted = outage.is_none_or(|outage| at <= later(outage.begin, SLACK));
+    let near = |from: BootInstant, to: BootInstant| from <= later(at, 2 * SLACK) && at < to;
+    let is_demoted = |state| matches!(state, PhaseState::LeaderDown | PhaseState::LeaderReadOnly);
+    let part = run.longest_phase(|it| near(it.from, it.to) && is_demoted(it.seen.state));
+    let part = part.or_else(|| run.longest_phase(|it| near(it.from, it.to)));
+    let what = format!("{node} demoted itself at {}.", run.when(at));
+    let cause = Cause::new("demoted-without-store", Subject::Outage, what, because, events);
+    Some(Cause { part, change: change.filter(|_| is_wanted), ..cause })
+}
+
+/// Returns whether the REST API of each member answers, as far as it is watched.
+fn all_answer(view: &View) -> bool {
+    view.rest.values().all(|rest| rest.status().is_some())
 }
 
 /// Returns the member that did not answer a request of failsafe mode.
@@ -57,13 +70,23 @@ fn silent_member(said: Said<'_>) -> Option<&str> {
     request.contains("/failsafe").then_some(member)
 }
 
-/// Patroni divides `retry_timeout` among up to three attempts. So a request may take a third of it.
-fn more_patience(run: &Run<'_>, timings: Timings) -> Option<Advice> {
+/// Patroni divides `retry_timeout` among up to three attempts. So a request may take a third of it. More time helps only if the store was slow,
+/// or was cut off for less than that time.
+fn more_patience(run: &Run<'_>, timings: Timings, at: BootInstant) -> Option<Advice> {
     let retry = 4 * timings.retry_timeout.max(Timings::DEFAULT.retry_timeout);
+    let is_slow =
+        run.all::<Applied>().flat_map(|(_, cut)| &cut.rules).any(|rule| rule.action == Action::Delay);
+    let cuts = run.history.cuts.iter().filter(|(from, to)| (*from..=later(*to, SLACK)).contains(&at));
+    let is_short =
+        cuts.map(|(from, to)| to.since(*from)).max().is_some_and(|cut| cut < Duration::from_secs(retry));
+    let is_stopped = first_action(run.evidence.events.iter().copied()).is_some_and(|action| action < at);
+    if is_stopped || !is_slow && !is_short {
+        return None;
+    }
     let ttl = timings.ttl.max(timings.loop_wait + 2 * retry);
     let effect = format!(
-        "lets Patroni wait longer for a slow store. It needs `ttl={ttl}`, so a failover takes longer. A primary that is cut off takes \
-         writes for longer."
+        "lets Patroni wait longer for the store. It needs `ttl={ttl}`, so a failover takes longer. A primary that is cut off takes writes \
+         for longer."
     );
     let (from, to) = (timings.retry_timeout.to_string(), retry.to_string());
     run.advice(&Varied { key: "retry_timeout", from: &from, to: &to }, &[format!("ttl={ttl}")], &effect)

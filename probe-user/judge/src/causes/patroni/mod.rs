@@ -1,26 +1,31 @@
 //! The causes that are Patroni's, or those of the PostgreSQL that it manages.
 
+pub(super) mod command;
 mod demotion;
 mod election;
 mod old_primary;
+mod recovery;
 mod replication;
 mod route;
 
-use super::{Cause, Run, Witness};
+use super::{Finder, Run, Witness};
 use crate::record::patroni::{Decision, decision};
 use netsplit_model::{
     events::{Event, LogEntry},
     visible::in_short,
 };
 
-pub(super) const CAUSES: [fn(&Run<'_>) -> Option<Cause>; 9] = [
+pub(super) use replication::lost;
+
+/// The order is that of the sentences in a phase.
+pub(super) const CAUSES: [Finder; 9] = [
     demotion::without_the_store,
+    election::key_was_kept,
     election::key_had_to_expire,
-    election::lag,
-    old_primary::stayed_writable,
-    old_primary::cannot_rejoin,
+    election::refusals,
     replication::wait_for_a_standby,
-    replication::asynchronous,
+    old_primary::stayed_writable,
+    recovery::not_back,
     route::proxy_keeps_sessions,
     route::no_connect_timeout,
 ];
@@ -53,4 +58,3 @@ impl Said<'_> {
         run.witness(self.event, format!("{} logs: {}", self.node, in_short(line, LONGEST)))
     }
 }
-pub(super) mod command;

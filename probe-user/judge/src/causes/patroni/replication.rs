@@ -1,15 +1,19 @@
 //! What follows from waiting for a standby, and from not waiting.
 
-use super::log;
+use super::{Said, log};
 use crate::{
     causes::{
-        Cause, Run,
+        Cause, PhaseState, Run, Subject,
+        losses::Lost,
         patroni::command::Varied,
         run::{lasted, later},
     },
-    record::{Outage, patroni::Decision},
+    record::patroni::Decision,
 };
-use netsplit_model::events::{Event, EventKind, InsideState, LeaderKey, Standbys};
+use netsplit_model::{
+    document::in_a_row,
+    events::{InsideState, Standbys},
+};
 
 /// The seconds within which commits go on after their standby was replaced.
 const SLACK: u64 = 4;
@@ -17,106 +21,137 @@ const SLACK: u64 = 4;
 /// The proposed `wal_sender_timeout`, in seconds.
 const SENDER_TIMEOUT: u64 = 10;
 
-fn is_synchronous(standbys: Option<&Standbys>, name: &str) -> bool {
-    let standby = standbys.and_then(|standbys| standbys.get(name));
-    standby.is_some_and(|standby| ["sync", "quorum"].contains(&standby.sync_state.as_str()))
+/// Returns the synchronous ones of these standbys.
+fn synchronous(standbys: Option<&Standbys>) -> Vec<&str> {
+    let all = standbys.into_iter().flatten();
+    all.filter(|(_, it)| ["sync", "quorum"].contains(&it.sync_state.as_str()))
+        .map(|(name, _)| name.as_str())
+        .collect()
 }
 
-/// The primary stayed, and commits went on as soon as a synchronous standby was given up.
+/// Commits waited for a synchronous standby that was silent, or for any standby in strict mode.
 pub(super) fn wait_for_a_standby(run: &Run<'_>) -> Option<Cause> {
-    let causes = run.outages.iter().filter_map(|outage| Some((outage.length(), waited(run, outage)?)));
-    causes.max_by_key(|(length, _)| *length).map(|(_, cause)| cause)
+    const KEY: &str = "postgresql.parameters.wal_sender_timeout";
+    let part = run.longest_phase(|phase| phase.seen.state == PhaseState::WaitsForStandby)?;
+    let (phase, timings) = (&run.phases[part], run.environment.timings);
+    let primary = phase.seen.node.as_deref()?;
+    let what = format!(
+        "Commits waited for {}, although {primary} stayed the primary.",
+        lasted(phase.from, phase.to)
+    );
+    let cause = |name, because, events| Cause {
+        part: Some(part),
+        ..Cause::new(name, Subject::Outage, what.clone(), because, events)
+    };
+    let (middle, standbys) = run.last::<Option<Standbys>>(primary, phase.from + phase.length() / 2)?;
+    let is_assigned =
+        |said: &Said<'_>| said.node == primary && matches!(said.decision(), Some(Decision::Synchronous(_)));
+    let any = Decision::Synchronous(vec!["*".to_owned()]);
+    let wants_any = log(run)
+        .filter(is_assigned)
+        .any(|said| said.event.boot_ns <= phase.to && said.decision() == Some(any.clone()));
+    if (run.setup.synchronous_strict == Some(true) || wants_any) && standbys.iter().flatten().next().is_none()
+    {
+        let effect =
+            "lets the primary commit alone when it has no standby. Those writes are lost if it fails, too.";
+        let change =
+            run.advice(&Varied { key: "synchronous_mode_strict", from: "true", to: "false" }, &[], effect);
+        let because =
+            "No standby streamed, and `synchronous_mode_strict` forbids a commit without one.".to_owned();
+        let events = vec![run.witness(middle, format!("no standby streams from {primary}"))];
+        return Some(Cause { change, ..cause("synchronous-strict", because, events) });
+    }
+    let (before, standbys) = run.last::<Option<Standbys>>(primary, phase.from)?;
+    let names = synchronous(standbys.as_ref());
+    let is_at_the_end = |at| {
+        phase.from < at && at <= later(phase.to, SLACK) && phase.to <= later(at, timings.loop_wait + SLACK)
+    };
+    let given_up = names.iter().find_map(|name| {
+        let mut changes = run.of::<Option<Standbys>>(primary).filter(|(event, _)| event.boot_ns > phase.from);
+        let (event, now) =
+            changes.find(|(_, now)| now.is_some() && !synchronous(now.as_ref()).contains(name))?;
+        is_at_the_end(event.boot_ns).then(|| (*name, event, now.iter().any(|now| now.contains_key(*name))))
+    });
+    let all = Some(in_a_row(names.iter().copied(), "or")).filter(|_| !names.is_empty())?;
+    let mut events = vec![run.witness(before, format!("a commit on {primary} needs {all}"))];
+    events.extend(
+        given_up.map(|(name, event, _)| run.witness(event, format!("{name} is no longer synchronous"))),
+    );
+    events.extend(
+        log(run)
+            .filter(is_assigned)
+            .find(|said| is_at_the_end(said.event.boot_ns))
+            .map(|said| said.witness(run)),
+    );
+    let because = match given_up {
+        Some((name, _, true)) => format!("That was {name}, until Patroni gave it up."),
+        Some((name, _, false)) => format!(
+            "That was {name}, until its stream ended. A silent stream lasts for `wal_sender_timeout`."
+        ),
+        None => format!("That was {all}, and Patroni chose no other one."),
+    };
+    let effect = "ends a silent stream sooner, so that Patroni chooses another standby. A standby that stalls for that long must connect again.";
+    let varied =
+        Varied { key: KEY, from: run.lab_value(KEY).unwrap_or("60s"), to: &format!("{SENDER_TIMEOUT}s") };
+    let helps = phase.to > later(phase.from, SENDER_TIMEOUT + SLACK)
+        && (run.setup.synchronous_strict != Some(true) || standbys.iter().flatten().count() > names.len());
+    Some(Cause {
+        change: run.advice(&varied, &[], effect).filter(|_| helps),
+        ..cause("synchronous-standby", because, events)
+    })
 }
 
-fn waited(run: &Run<'_>, outage: &Outage) -> Option<Cause> {
-    const KEY: &str = "postgresql.parameters.wal_sender_timeout";
-    let (begin, end) = (outage.begin, outage.seen_until);
-    let view = run.view(begin);
-    let primary = view.holder()?;
-    let is_within = |at| begin < at && at <= end;
-    if run.all::<Option<LeaderKey>>().any(|(event, _)| is_within(event.boot_ns))
-        || run.of::<InsideState>(primary).any(|(event, _)| is_within(event.boot_ns))
+/// Acknowledged writes were lost in a failover to a node that was on an older timeline, or for which commits had not waited.
+pub(in crate::causes) fn lost(run: &Run<'_>, lost: &Lost<'_>) -> Option<Cause> {
+    let (old, new) = lost.node.as_deref().zip(lost.successor.as_deref()).filter(|(old, new)| old != new)?;
+    let takeover = run
+        .takeovers()
+        .into_iter()
+        .find(|one| lost.takeover.is_some_and(|it| it.at == one.event.boot_ns))?
+        .event;
+    let mut events = lost.witnesses(run);
+    events.push(run.witness(takeover, format!("{new} takes the leader key")));
+    let cause = |name, because, events| Cause::new(name, Subject::LostWrites, lost.what(), because, events);
+    let timeline = |node| {
+        let mut states =
+            run.of::<InsideState>(node).rev().filter(|(event, _)| event.boot_ns < takeover.boot_ns);
+        states.find_map(
+            |(_, state)| if let InsideState::Answers(inside) = state { Some(inside.timeline) } else { None },
+        )
+    };
+    let mut states = run.of::<Option<Standbys>>(old).filter(|(event, _)| event.boot_ns < takeover.boot_ns);
+    let streamed = states.rfind(|(_, standbys)| standbys.iter().any(|standbys| standbys.contains_key(new)));
+    let promoted =
+        run.takeovers().into_iter().rfind(|one| one.new == old && one.event.boot_ns < takeover.boot_ns);
+    let has_followed = streamed
+        .is_some_and(|(event, _)| promoted.as_ref().is_none_or(|it| it.event.boot_ns <= event.boot_ns));
+    let is_older = timeline(new).zip(timeline(old)).is_some_and(|(of_new, of_old)| of_new < of_old);
+    // A node that was down has told nobody its timeline. It is still that of the time before.
+    if !has_followed && (is_older || promoted.is_some_and(|it| it.old == new)) {
+        let effect = "keeps a node on an older timeline from taking over. Clients then cannot write until a newer node is back.";
+        let change = run.advice(
+            &Varied {
+                key: "check_timeline",
+                from: run.lab_value("check_timeline").unwrap_or("false"),
+                to: "true",
+            },
+            &[],
+            effect,
+        );
+        let because = format!("{new} had never followed {old}, so it was on an older WAL timeline.");
+        return Some(Cause { change, ..cause("older-timeline", because, events) });
+    }
+    let was_asynchronous = streamed.map(|(_, standbys)| synchronous(standbys.as_ref()).is_empty());
+    if run.setup.synchronous == Some(true)
+        || !was_asynchronous.unwrap_or(run.setup.synchronous == Some(false))
     {
         return None;
     }
-    let (before, standbys) = run.last::<Option<Standbys>>(primary, begin)?;
-    let is_at_the_end = |at| {
-        begin < at && at <= later(end, SLACK) && end <= later(at, run.environment.timings.loop_wait + SLACK)
-    };
-    let mut synchronous = standbys
-        .iter()
-        .flatten()
-        .map(|(name, _)| name)
-        .filter(|name| is_synchronous(standbys.as_ref(), name));
-    let (standby, given_up, now) = synchronous.find_map(|name| {
-        let mut changes = run.of::<Option<Standbys>>(primary).filter(|(event, _)| event.boot_ns > begin);
-        let (event, now) = changes.find(|(_, now)| now.is_some() && !is_synchronous(now.as_ref(), name))?;
-        is_at_the_end(event.boot_ns).then_some((name, event, now))
-    })?;
-    let is_replacement = |decision| matches!(decision, Decision::Synchronous(_));
-    let replaced = log(run).find(|said| {
-        said.node == primary
-            && is_at_the_end(said.event.boot_ns)
-            && said.decision().is_some_and(is_replacement)
-    });
-    let still_streams = now.iter().any(|now| now.contains_key(standby));
-    let (shows, how) = if still_streams {
-        (format!("{standby} is no longer synchronous"), "Patroni gave it up")
-    } else {
-        (
-            format!("{standby} no longer streams from {primary}"),
-            "its stream ended. A silent stream ends after `wal_sender_timeout`, 60 s by default",
-        )
-    };
-    let mut events = vec![
-        run.witness(before, format!("{standby} is a synchronous standby of {primary}")),
-        run.witness(given_up, shows),
-    ];
-    events.extend(replaced.map(|said| said.witness(run)));
-    let to = format!("{SENDER_TIMEOUT}s");
-    let effect = "ends a silent stream sooner, so that Patroni chooses another standby. A standby that stalls for that long must connect again.";
-    let advice =
-        run.advice(&Varied { key: KEY, from: run.lab_value(KEY).unwrap_or("60s"), to: &to }, &[], effect);
-    Some(Cause {
-        name: "synchronous-standby".to_owned(),
-        what: format!("Commits waited for {}, although {primary} stayed the primary.", lasted(begin, end)),
-        because: format!("Each commit needed the synchronous standby {standby}, until {how}."),
-        events,
-        change: advice.filter(|_| end > later(begin, SENDER_TIMEOUT + SLACK)),
-    })
-}
-
-/// Acknowledged writes were lost in a failover to a standby for which commits had not waited.
-pub(super) fn asynchronous(run: &Run<'_>) -> Option<Cause> {
-    let is_read_back = |event: &&&Event| matches!(event.kind(), EventKind::RowsFound | EventKind::RowsKept);
-    let found = *run.evidence.events.iter().rfind(is_read_back)?;
-    let each =
-        run.history.clients.iter().filter_map(|client| Some((client, run.history.lost_by(client)?.len())));
-    let losers: Vec<_> = each.filter(|(_, lost)| *lost > 0).collect();
-    let lost = losers.iter().map(|(_, lost)| *lost).reduce(|one, other| one + other)?;
-    let names: Vec<_> = losers.iter().map(|(client, _)| client.name.as_str()).collect();
-    let by = if run.history.clients.len() > 1 { format!(", of {}", names.join(", ")) } else { String::new() };
-    run.takeovers().iter().find_map(|takeover| {
-        let (old, new) = (takeover.old, takeover.new);
-        let mut states = run.of::<Option<Standbys>>(old).filter(|(event, _)| event.boot_ns < takeover.event.boot_ns);
-        let streamed = states.rfind(|(_, standbys)| standbys.iter().any(|standbys| standbys.contains_key(new)));
-        let was_asynchronous = streamed.map(|(_, standbys)| standbys.iter().flatten().all(|(_, it)| it.sync_state == "async"));
-        if run.setup.synchronous == Some(true) || !was_asynchronous.unwrap_or(run.setup.synchronous == Some(false)) {
-            return None;
-        }
-        let mut events = vec![
-            run.witness(takeover.event, format!("{new} takes the leader key")),
-            run.witness(found, "the rows are read back"),
-        ];
-        events.extend(streamed.map(|(event, _)| run.witness(event, format!("{new} is an asynchronous standby of {old}"))));
-        let effect = "lets each commit wait for a standby, and lets only that standby take over. Commits are slower, and hang while it is silent.";
-        let writes = if lost == 1 { "write was" } else { "writes were" };
-        Some(Cause {
-            name: "asynchronous-replication".to_owned(),
-            what: format!("{lost} acknowledged {writes} lost{by}."),
-            because: format!("Replication is asynchronous: {old} acknowledged writes without waiting for a standby. {new} took over without them."),
-            events,
-            change: run.advice(&Varied { key: "synchronous_mode", from: "false", to: "true" }, &[], effect),
-        })
-    })
+    events.extend(
+        streamed.map(|(event, _)| run.witness(event, format!("{new} is an asynchronous standby of {old}"))),
+    );
+    let effect = "lets each commit wait for a standby, and lets only that one take over. Commits are slower, and hang while it is silent.";
+    let change = run.advice(&Varied { key: "synchronous_mode", from: "false", to: "true" }, &[], effect);
+    let because = format!("Replication is asynchronous, so {old} did not wait for a standby.");
+    Some(Cause { change, ..cause("asynchronous-replication", because, events) })
 }

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use crate::{
     causes::{
-        Cause, Run, Witness,
+        Cause, Run, Subject, Witness,
         patroni::command::Varied,
         run::{lasted, later},
     },
     record::{ClientHistory, Write},
 };
 use netsplit_model::{
-    clients::{Patience, Session},
+    clients::{Patience, Session, client_in_words},
     cluster::lab_setting,
     events::{PortState, ServerState, WriteOutcome},
 };
@@ -58,26 +58,21 @@ pub(super) fn proxy_keeps_sessions(run: &Run<'_>) -> Option<Cause> {
             && event.boot_ns + HANG < hung.end
     })?;
     // A route that names the node does not lead through the proxy.
-    let route = &client.plan.as_ref()?.route;
-    if route.contains("target_session_attrs") || run.lab_value(lab_setting::ROUTE) == Some("hosts") {
+    if run.chooses_its_node(client) {
         return None;
     }
     let mut events = witnesses(run, client, hung, other);
     events.push(run.witness(down, format!("HAProxy marks {node} DOWN")));
-    let effect = "stands for `on-marked-down shutdown-sessions` on the servers in `haproxy.cfg`. HAProxy then ends the sessions of a \
-        server that it marks DOWN.";
+    let effect = "on the servers in `haproxy.cfg` ends the sessions of a server that is marked DOWN. A failed check then ends healthy \
+        sessions, too.";
+    let advice =
+        run.advice(&Varied { key: lab_setting::SHUTDOWN_SESSIONS, from: "false", to: "true" }, &[], effect);
+    let what =
+        format!("The open session of {} hung for {}.", client_in_words(&client.name), length(client, hung));
+    let because = format!("HAProxy marked {node} DOWN, but did not end its sessions.");
     Some(Cause {
-        name: "proxy-keeps-sessions".to_owned(),
-        what: format!("An open session of {} hung for {}.", client.name, length(client, hung)),
-        because: format!(
-            "HAProxy marked {node} DOWN, but the session to it stayed open, and the client has no timeout."
-        ),
-        events,
-        change: run.advice(
-            &Varied { key: lab_setting::SHUTDOWN_SESSIONS, from: "false", to: "true" },
-            &[],
-            effect,
-        ),
+        change: advice.map(|advice| advice.called("on-marked-down shutdown-sessions")),
+        ..Cause::new("proxy-keeps-sessions", Subject::Client, what, because, events)
     })
 }
 
@@ -99,15 +94,16 @@ pub(super) fn no_connect_timeout(run: &Run<'_>) -> Option<Cause> {
     let node = silent.node.as_ref()?;
     let mut events = witnesses(run, client, hung, other);
     events.push(run.witness(silent, format!("connections to {node} time out")));
-    let effect = "stands for `connect_timeout=2` in the applications' connection string. libpq then goes on to the next host.";
+    let effect = "in the applications' connection string lets libpq go on to the next host. It then also gives up a host that is only slow.";
     let with = [format!("{}=hosts", lab_setting::ROUTE)];
+    let advice = run.advice(&Varied { key: lab_setting::CONNECT_TIMEOUT, from: "0", to: "2" }, &with, effect);
+    let what =
+        format!("A new connection of {} hung for {}.", client_in_words(&client.name), length(client, hung));
+    let because = format!(
+        "{node} did not answer, and the connection string lists several hosts without `connect_timeout`."
+    );
     Some(Cause {
-        name: "no-connect-timeout".to_owned(),
-        what: format!("A new connection of {} hung for {}.", client.name, length(client, hung)),
-        because: format!(
-            "{node} did not answer, and the connection string lists several hosts without `connect_timeout`."
-        ),
-        events,
-        change: run.advice(&Varied { key: lab_setting::CONNECT_TIMEOUT, from: "0", to: "2" }, &with, effect),
+        change: advice.map(|advice| advice.called("connect_timeout=2")),
+        ..Cause::new("no-connect-timeout", Subject::Client, what, because, events)
     })
 }

@@ -150,7 +150,7 @@ fn all_clients_include_one_beside_a_node_that_takes_writes_and_does_not_lead() {
         judged(story, "[[expect]]; that = 'writes-continue'; client = '*'").expectations.remove(0);
     assert_eq!(
         (judgement.verdict, &*judgement.observed),
-        (Fail, "beside-pg2: none was acknowledged for 20.0 s")
+        (Fail, "for a client on pg2 itself, none was acknowledged for 20.0 s")
     );
 }
 

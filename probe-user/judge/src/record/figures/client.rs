@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Figure;
+use super::{Figure, Speeds};
 use crate::record::{
     ClientHistory, History, Outage, Read, Unseen, WRITE_PAUSE, Zero, milliseconds, writes::whole_waits,
 };
@@ -22,6 +22,7 @@ const STILL_WRITABLE: Duration = Duration::from_secs(1);
 
 /// A client of the run, and what it met.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct ClientResult {
     /// The client's name.
     pub name: String,
@@ -33,6 +34,9 @@ pub struct ClientResult {
     pub route: Option<String>,
     /// Whether the client wrote or read.
     pub does: Does,
+    /// Whether the client wrote to one node alone, on that node's own host.
+    #[serde(default)]
+    pub beside: bool,
     /// Whether the client counts for the verdict.
     pub counts: bool,
     /// The key of `[accept]` that makes the client count. `null` if it counts, or if no key does that.
@@ -53,6 +57,9 @@ pub struct ClientResult {
     pub seen_then_lost: Option<u64>,
     /// The node that went on acknowledging the writes of others while a cut kept this client from writing. `null` if netsplit saw none.
     pub cut_off: Option<CutOff>,
+    /// Its latency and its rate before, under and after the fault.
+    #[serde(default)]
+    pub speed: Speeds,
 }
 
 /// A primary that stayed writable while a cut kept a client from writing.
@@ -91,6 +98,8 @@ impl ClientResult {
             machine: plan.and_then(|plan| plan.machine.clone()),
             route: plan.map(|plan| plan.route.clone()),
             does,
+            beside: client.is_beside(),
+            speed: Speeds::of(client, history),
             counts,
             counts_with: key.filter(|_| !counts).map(str::to_owned),
             outage: outage.as_ref().and_then(|outage| outage.value),
@@ -120,6 +129,14 @@ pub(super) struct Longest {
     pub(super) figure: Figure,
     /// The longest that it can have been, in seconds. `None` if there is no such bound.
     pub(super) at_most: Option<f64>,
+}
+
+/// Returns the wait that is the RTO: the longest one from the zero on, of the clients that count.
+pub(crate) fn longest_wait(history: &History, zero: Zero) -> Option<(&ClientHistory, Session, Outage)> {
+    let counted =
+        history.clients.iter().rev().filter(|it| it.counts() == Counts::Always && is_on_a_route(it));
+    let waits = counted.flat_map(|it| it.waits().into_iter().map(move |(session, wait)| (it, session, wait)));
+    waits.filter(|(.., wait)| wait.seen_until > zero.at).max_by_key(|(.., wait)| wait.length())
 }
 
 /// Returns the client's longest wait for an acknowledgement from the zero on. Returns `None` if it has no outage, or had no turn to write.

@@ -5,13 +5,16 @@
 //! watched. The figures follow from a [`History`] alone, so they are the same for every system.
 
 mod client;
+mod speed;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]
 mod tests_of_clients;
 
 pub(crate) use client::at_most;
+pub(crate) use client::longest_wait;
 pub use client::{ClientResult, CutOff, stale_reads};
+pub use speed::{Speed, Speeds};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -19,12 +22,13 @@ use serde::{Deserialize, Serialize};
 use super::{History, MarkedTwice, PrimaryMark, TwoPrimaries, Zero, milliseconds};
 use netsplit_model::{
     accept::Accept,
-    clients::{APP, Counts, Does},
+    clients::{APP, Counts, Does, client_in_words},
     events::Watched,
 };
 
 /// The three figures of a run: RTO, RPO and split brain.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Figures {
     /// The longest time without an acknowledged write, in seconds (RTO), of the clients that count.
     pub outage: Figure,
@@ -35,6 +39,10 @@ pub struct Figures {
     /// The age of the stalest read of a client, in seconds. Missing if no client read, and no limit is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale_reads: Option<Figure>,
+    /// The time within which 99 % of the acknowledged writes under the fault ended, in seconds, of the slowest client that counts. Missing if
+    /// no limit is set, and writes were not clearly slower than before the fault.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub latency: Option<Figure>,
     /// How long two machines held a virtual address at the same time, in seconds. It has the limit of the split brain. Missing if no machine
     /// held one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -148,6 +156,7 @@ impl Figures {
             lost_writes: anywhere.unwrap_or(counted),
             split_brain: run.map_or_else(unknown, split_brain).judge(accept.split_brain_s()),
             stale_reads: stale_reads.map(|figure| figure.judge(accept.stale_reads_s())),
+            latency: speed::latency(run.map(|(history, _)| history), accept.latency_s()),
             two_holders: run.and_then(two_holders).map(|figure| figure.judge(accept.split_brain_s())),
             two_labelled: run.and_then(|run| two_pods(&run.0.roles.two_labelled, PrimaryMark::Label, run)),
             two_endpoints: run
@@ -161,7 +170,8 @@ impl Figures {
     }
 
     pub fn accepted(&self) -> Accepted {
-        let all = self.each().into_iter().chain(&self.stale_reads).chain(&self.two_holders);
+        let all =
+            self.each().into_iter().chain(&self.stale_reads).chain(&self.latency).chain(&self.two_holders);
         all.map(|figure| figure.accepted).max().unwrap_or(Accepted::Unknown)
     }
 }
@@ -197,7 +207,7 @@ fn longest_of(outages: &[(&String, Figure)], history: &History) -> Figure {
         if outages.len() == 1 || name == APP {
             figure.rests_on.clone()
         } else {
-            format!("{} ({name})", figure.rests_on)
+            format!("{} ({})", figure.rests_on, client_in_words(name))
         }
     };
     let known = outages.iter().rev().filter_map(|(name, figure)| Some((*name, figure, figure.value?)));

@@ -32,6 +32,8 @@ pub struct History {
     pub roles: RoleHistory,
     /// The times in which a cut was in force.
     pub cuts: Vec<(BootInstant, BootInstant)>,
+    /// When the first cut or action began, and when the fault was over. `None` if nothing was done to the cluster.
+    pub fault: Option<(BootInstant, BootInstant)>,
     /// When cuts were ended by the run or by their leases.
     pub reverts: Vec<BootInstant>,
     /// When the lead last went to another node, if it did after the zero.

@@ -8,14 +8,14 @@ use super::{
 };
 use crate::record::{
     Coverage, MarkedTwice, PrimaryMark, View, WRITE_PAUSE, Zero, ZeroFrom, app, checkpoint, cut_ends,
-    holders::two_holders, two_primaries,
+    first_action, holders::two_holders, put_back, two_primaries,
 };
 use netsplit_model::{
     clients::{APP, ClientPlan, Session},
     clock::BootInstant,
     events::{
-        Change, Checkpoint, ClientWrite, Environment, Event, EventKind, Gap, Inside, InsideState,
-        NOT_READ_BACK, NamedWrite, Observation, OfKind, Reverted, Source, Trouble, Watched, Writable,
+        Change, Checkpoint, ClientWrite, Environment, Event, EventKind, Gap, Inside, InsideState, NamedWrite,
+        Observation, OfKind, Reverted, RowsUnread, Source, Watched, Writable,
     },
     system::SystemFacts,
 };
@@ -33,6 +33,7 @@ impl History {
             unread: unread(ordered),
             roles: roles(ordered, &coverage, zero),
             cuts: cuts(ordered),
+            fault: fault(ordered),
             // If a cut ends with a reset of its host, that is the cluster's own reaction.
             reverts: cut_ends(ordered)
                 .filter(|(_, end)| ![Reverted::RESET, Reverted::POD_GONE].contains(&end.why.as_str()))
@@ -197,6 +198,14 @@ fn cuts(ordered: &[&Event]) -> Vec<(BootInstant, BootInstant)> {
     cuts
 }
 
+/// Returns the time of the fault. It ends with the last revert. The effect of an action has no such end, so it lasts as long as the steps.
+fn fault(ordered: &[&Event]) -> Option<(BootInstant, BootInstant)> {
+    let cut = ordered.iter().find(|event| event.kind() == EventKind::Applied).map(|event| event.boot_ns);
+    let begin = cut.into_iter().chain(first_action(ordered.iter().copied())).min()?;
+    let reverted = cut_ends(ordered).map(|(at, _)| at).max().filter(|at| Some(*at) == put_back(ordered));
+    Some((begin, reverted.or(checkpoint(ordered, Checkpoint::PutBack)).or(Some(ordered.last()?.boot_ns))?))
+}
+
 fn roles(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> RoleHistory {
     let view = View::after(ordered.iter().copied());
     let was_writable = |node: &&String| {
@@ -255,8 +264,7 @@ fn system<'e>(ordered: &[&'e Event]) -> Option<&'e SystemFacts> {
 }
 
 fn unread(ordered: &[&Event]) -> Option<String> {
-    let said =
-        || ordered.iter().rev().find_map(|event| event.after::<Trouble>()?.0.strip_prefix(NOT_READ_BACK));
+    let said = || ordered.iter().rev().find_map(|event| Some(event.after::<RowsUnread>()?.why.as_str()));
     system(ordered)?.why_unread().or_else(said).map(str::to_owned)
 }
 

@@ -1,4 +1,4 @@
-//! Recognises Patroni's decisions in its log. Versions 3.0 to 4.1 use the same words for them.
+//! Recognises Patroni's decisions in its log. It knows the words of versions 3.0 to 4.1, and of the development branch.
 
 use netsplit_model::events::LogEntry;
 
@@ -91,7 +91,12 @@ pub(crate) fn decision(entry: &LogEntry) -> Option<Decision> {
     if let Some(quorum) = line.strip_prefix("Setting synchronous replication to ") {
         return Some(Decision::Synchronous(names(quorum.split_once('(')?.1)));
     }
-    let rest = line.strip_prefix("Failed to rewind ")?.trim_end_matches(" become unreachable");
+    // The value is that of PostgreSQL's setting, such as `pg2` or `ANY 1 (pg2,pg3)`.
+    if let Some(value) = line.strip_prefix("Assigning synchronous_standby_names to ") {
+        return Some(Decision::Synchronous(names(value.split_once('(').map_or(value, |(_, list)| list))));
+    }
+    // If the source became unreachable, Patroni says so in other words, and tries again.
+    let rest = line.strip_prefix("Failed to rewind from ")?;
     Some(Decision::RewindFailed(rest.rsplit(' ').next()?.to_owned()))
 }
 
@@ -100,6 +105,12 @@ pub(crate) fn is_settled(entry: &LogEntry) -> bool {
     ["no action. I am (", "promoted self to ", "acquired session lock"]
         .iter()
         .any(|words| entry.text.starts_with(words))
+}
+
+/// Returns whether an entry shows that the node has just renewed its leader key.
+pub(crate) fn renews_the_key(text: &str) -> bool {
+    let line = text.lines().next().unwrap_or_default();
+    line.ends_with("leader with the lock") || line.starts_with("updated leader lock")
 }
 
 /// Returns the sorted names in a list as Python prints it.
@@ -138,7 +149,7 @@ impl Demotion {
 }
 
 impl Refusal {
-    fn in_words(self) -> &'static str {
+    pub(crate) fn in_words(self) -> &'static str {
         match self {
             Self::Lag => "its lag is above maximum_lag_on_failover",
             Self::OldTimeline => "it is on an old WAL timeline",
@@ -179,7 +190,13 @@ mod tests {
             ("Setting synchronous replication to 1 of 2 (pg2, pg3)", Some(synchronous(&["pg2", "pg3"]))),
             ("Failed to rewind from healthy primary: pg2", Some(failed())),
             ("Failed to rewind from healty primary: pg2", Some(failed())),
-            ("Failed to rewind because primary pg2 become unreachable", Some(failed())),
+            ("Failed to rewind because primary pg2 become unreachable", None),
+            ("Assigning synchronous_standby_names to pg2", Some(synchronous(&["pg2"]))),
+            (
+                "Assigning synchronous_standby_names to ANY 1 (\"pg-3\",pg2)",
+                Some(synchronous(&["pg-3", "pg2"])),
+            ),
+            ("Assigning synchronous_standby_names to *", Some(synchronous(&["*"]))),
             ("DCS is not accessible", None),
             ("Member pg2 exceeds maximum replication lag", None),
             ("Unexpected\n    return 'demoted self because DCS is not accessible and I was a leader'", None),

@@ -12,8 +12,8 @@ impl View {
         self.inside_now(node).is_some() && self.receivers.get(node) == Some(&Some(WalReceiver::NotStreaming))
     }
 
-    /// Returns, in words, what this cluster lacks to be healthy. In a healthy cluster one node holds the leader key and is the
-    /// only writable one, every node takes part and runs, every standby streams, one of them synchronously if Patroni is set up for it,
+    /// Returns, in words, what this cluster lacks as a whole. In a healthy cluster one node holds the leader key and is the
+    /// only writable one, a standby is synchronous if Patroni is set up for it,
     /// and etcd answers. In a healthy standby cluster no node is writable, and the leader replays the other cluster.
     /// Conditions that are not watched are ignored, but the leader key and every node must have been seen.
     /// Maintenance mode is ignored, too, because a scenario can switch it on and then wait for a healthy cluster.
@@ -30,9 +30,7 @@ impl View {
         if self.etcd == Some(false) {
             lacks.push("etcd does not answer".to_owned());
         }
-        if let Some(leader) = self.unserved_leader() {
-            lacks.push(format!("{leader} leads, but HAProxy has no primary"));
-        }
+        lacks.extend(self.lacks_of_proxy());
         // Only a synchronous standby can take over. After a restart of its PostgreSQL, the leader needs some rounds to choose one.
         // In a standby cluster, Patroni ignores that setting.
         if self.synchronous_mode && !self.standby_cluster && self.synchronous().is_empty() {
@@ -52,13 +50,13 @@ impl View {
             }
             _ => {}
         }
-        for node in nodes {
-            let lacking = self.node_lacks(node, leader);
-            if !lacking.is_empty() {
-                lacks.push(format!("{node}: {}", lacking.join(", ")));
-            }
-        }
         lacks
+    }
+
+    /// Returns all that one node lacks, in one line.
+    pub(in crate::record) fn member_lacks(&self, node: &str) -> Option<String> {
+        let lacking = self.node_lacks(node, self.holder());
+        (!lacking.is_empty()).then(|| format!("{node}: {}", lacking.join(", ")))
     }
 
     pub(in crate::record) fn node_lacks(&self, node: &str, leader: Option<&str>) -> Vec<String> {

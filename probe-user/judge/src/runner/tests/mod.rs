@@ -197,7 +197,7 @@ fn without_a_client_a_run_says_that_its_writes_are_unknown() {
     let text = CUT_AND_REVERT.replace("[[step]]\nrevert = true", waits);
     let text = format!("{text}[[expect]]\nthat = 'writes-continue'\n");
     let result = go_on(&inventory, &MadeUp::default(), &text);
-    assert_eq!(result.reason.as_deref(), Some("could not be judged: writes-continue"));
+    assert_eq!(result.reason.as_deref(), Some("writes-continue could not be judged"));
     let step = &result.steps[2];
     assert_eq!(step.error.as_deref(), Some("unknown, because no client writes"));
     let took = step.to_s.expect("it ended") - step.from_s;

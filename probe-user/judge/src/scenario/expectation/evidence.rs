@@ -295,6 +295,7 @@ impl Evaluation {
 
 /// An expectation and its result, as `result.json` has them.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Judgement {
     /// The expectation's name.
     pub name: String,
@@ -309,6 +310,9 @@ pub struct Judgement {
     /// Whether the suite's table shows this expectation. Missing if it does.
     #[serde(default = "yes", skip_serializing_if = "Clone::clone")]
     pub in_table: bool,
+    /// Whether it only limits the outage, the lost writes or the split brain, so that a figure says what was observed. Missing if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub limits_a_figure: bool,
 }
 
 fn yes() -> bool {

@@ -157,7 +157,12 @@ impl Expectation {
 
     pub fn judge(&self, evidence: &Evidence<'_>) -> Judgement {
         let Evaluation { verdict, expected, observed, at_s, .. } = self.evaluate(evidence);
-        Judgement { name: self.name.clone(), verdict, expected, observed, at_s, in_table: self.in_table }
+        let limits_a_figure = match &self.check {
+            Check::WritesLost { at_least: 0, .. } => self.client.as_deref().is_none_or(|client| client == "*"),
+            Check::WritesContinue | Check::WritesStop { window: None, .. } => self.client.is_none(),
+            check => matches!(check, Check::TwoWritablePrimaries { at_least: None, .. }),
+        };
+        Judgement { name: self.name.clone(), verdict, expected, observed, at_s, in_table: self.in_table, limits_a_figure }
     }
 
     pub(crate) fn evaluate(&self, evidence: &Evidence<'_>) -> Evaluation {

@@ -10,7 +10,7 @@ use crate::{
     scenario::Expression,
 };
 use netsplit_model::{
-    clients::{APP, BESIDE},
+    clients::{APP, BESIDE, client_in_words},
     clock::BootInstant,
     events::EventKind,
     policy::{Namer, Role},
@@ -70,7 +70,7 @@ pub(super) fn of_client(
             let (client, found) = found;
             let is_named = name == "*" && !is_about_losses && found.verdict != ExpectationVerdict::Pass;
             let observed =
-                if is_named { format!("{}: {}", client.name, found.observed) } else { found.observed };
+                if is_named { format!("for {}, {}", client_in_words(&client.name), found.observed) } else { found.observed };
             Evaluation { observed, ..found }
         }
     };

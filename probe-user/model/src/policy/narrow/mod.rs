@@ -96,10 +96,16 @@ macro_rules! narrowing {
         }
 
         /// The phrases, each after a comma; nothing for a rule that is not narrowed.
+        impl Narrowing {
+            /// Returns each extra condition in words.
+            pub fn phrases(&self) -> Vec<String> {
+                [$(self.$field.as_ref().map(Narrow::phrase)),+].into_iter().flatten().collect()
+            }
+        }
+
         impl fmt::Display for Narrowing {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                let phrases = [$(self.$field.as_ref().map(Narrow::phrase)),+];
-                phrases.into_iter().flatten().try_for_each(|phrase| write!(f, ", {phrase}"))
+                self.phrases().iter().try_for_each(|phrase| write!(f, ", {phrase}"))
             }
         }
     };

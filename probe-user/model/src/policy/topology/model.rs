@@ -5,6 +5,7 @@ use std::fmt;
 use ipnet::IpNet;
 
 use super::super::{Peer, Port, Role, Terms};
+use crate::document::in_a_row;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Topology {
@@ -123,6 +124,19 @@ impl Shape {
             Self::OneWay { .. } => ShapeKind::OneWay,
             Self::Edge { .. } => ShapeKind::Edge,
         }
+    }
+
+    /// Returns the node of `isolate`, and the members that it is cut from in words, unless those are all addresses.
+    pub(in crate::policy) fn still_reached(&self) -> Option<(&Role, String)> {
+        let Self::Isolate { node, from } = self else { return None };
+        let word = |member: &Member| match member {
+            Member::Node(Role::All) => "the other nodes".to_owned(),
+            member => member.to_string(),
+        };
+        let mut words: Vec<_> = from.iter().map(word).collect();
+        words.extend(from.is_empty().then(|| word(&Member::Node(Role::All))));
+        let has_all = from.iter().any(|it| matches!(it, Member::Prefix(prefix) if prefix.prefix_len() == 0));
+        (!has_all).then(|| (node, in_a_row(words, "and")))
     }
 
     /// Returns the roles and the nodes' names among its members.

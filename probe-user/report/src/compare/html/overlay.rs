@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use super::super::table::Section;
 use crate::{
     directory::link,
-    lanes::{CLIENTS, CLUSTER, CUT_OF, DONE, Lane, Lanes, Plot},
+    lanes::{CLIENTS, CLUSTER, CUT_OF, DONE, Lane, Lanes, Plot, WRITABLE},
     page::{Chart, Panel, chart},
 };
 use netsplit_judge::compare::{Combination, Run};
@@ -66,7 +66,7 @@ pub(in crate::compare) fn essence(lanes: Lanes) -> Lanes {
         cuts.filter_map(|lane| lane.name.strip_prefix(CUT_OF)).map(str::to_owned).collect();
     let wanted = |lane: Lane| match lane.group.as_str() {
         CLUSTER if <Option<LeaderKey>>::LANE == Some(&lane.name) => Some(lane),
-        CLIENTS => Some(lane),
+        CLIENTS if lane.name != WRITABLE => Some(lane),
         node if NodeRole::LANE == Some(&lane.name) => Some(Lane { name: format!("Role of {node}"), ..lane }),
         node if OpenSession::LANE == Some(&lane.name) && cut.contains(node) => {
             Some(Lane { name: format!("Session with {node}"), ..lane })

@@ -28,7 +28,7 @@ use crate::{
 use netsplit_model::{
     clients::APP,
     cluster::Inventory,
-    events::{NOT_READ_BACK, RowsFound, RowsKept, Source, TableRemoved, Trouble},
+    events::{RowsFound, RowsKept, RowsUnread, Source, TableRemoved, Trouble},
 };
 
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
@@ -83,12 +83,9 @@ impl ReadBack {
         };
         let found = timeout(limit, asking).await;
         let Ok((node, rows)) = found else {
-            let words = format!(
-                "{NOT_READ_BACK}the leader's rows could not be read back \
-                 within {} s: {why}",
-                limit.as_secs_f64()
-            );
-            return self.reporter.send(None, Source::Client, Trouble(words));
+            let why =
+                format!("the leader's rows could not be read back within {} s: {why}", limit.as_secs_f64());
+            return self.reporter.send(None, Source::Client, RowsUnread { why });
         };
         if let Some(acknowledged) = of_app {
             let ids: Vec<u64> = rows.iter().filter(|(client, _)| client == APP).map(|(_, id)| *id).collect();

@@ -1,0 +1,217 @@
+//! How fast the clients were before, under and after the fault.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::Figure;
+use crate::record::{ClientHistory, History, milliseconds};
+use netsplit_model::{
+    clients::{APP, Counts, client_in_words},
+    clock::BootInstant,
+};
+
+/// A shorter time has too few operations for a rate.
+const SHORTEST: Duration = Duration::from_millis(500);
+
+/// Writes are clearly slower if their median has tripled, and has grown by this many milliseconds.
+const SLOWER_BY_MS: u64 = 50;
+
+/// They are also clearly slower if their rate outside outages fell below this share.
+const FEWER: f64 = 0.6;
+
+/// Fewer writes say little about a median.
+const ENOUGH: f64 = 10.0;
+
+/// How fast a client was in one part of a run. Only acknowledged writes and answered reads count, and not the client's gaps.
+#[derive(Clone, Copy, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Speed {
+    /// The number of operations in a second.
+    pub per_second: f64,
+    /// The time within which half of them ended, in milliseconds. `null` if there was none.
+    pub median_ms: Option<u64>,
+    /// The time within which 99 % of them ended, in milliseconds. `null` if there was none.
+    pub p99_ms: Option<u64>,
+}
+
+/// A client's speed in the three parts of a run. A part is `null` if netsplit saw the client in it for less than half a second.
+#[derive(Clone, Copy, Debug, Default, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Speeds {
+    /// Before the first cut or action.
+    pub before: Option<Speed>,
+    /// From then until the last revert, or until the last step if an action was the last change.
+    pub under: Option<Speed>,
+    /// After that.
+    pub after: Option<Speed>,
+}
+
+/// The beginning and the end of an operation, or of a part of the run.
+type Span = (BootInstant, BootInstant);
+
+impl Speeds {
+    pub(super) fn of(client: &ClientHistory, history: &History) -> Self {
+        let reads = client.reads.iter().filter(|_| client.writes.is_empty()).map(|it| (it.begin, it.end));
+        let all: Vec<Span> = client.acknowledged().map(|it| (it.begin, it.end)).chain(reads).collect();
+        let Some(&(_, first)) = all.first() else { return Self::default() };
+        let last = last_end(history);
+        let (begin, end) = history.fault.unwrap_or((last, last));
+        // The first operation includes the client's start. One that the fault has delayed belongs to the fault.
+        let part = |span: Span, has: &dyn Fn(Span) -> bool| {
+            Speed::of(client, span, all[1..].iter().copied().filter(|one| has(*one)))
+        };
+        Self {
+            before: part((first, begin), &|(_, to)| to <= begin),
+            under: part((begin, end.min(last)), &|(from, to)| begin < to && from < end),
+            after: part((end, last), &|(from, _)| end <= from),
+        }
+    }
+}
+
+/// Returns when the clients ended.
+fn last_end(history: &History) -> BootInstant {
+    history.clients.iter().filter_map(|client| Some(client.writes.last()?.end)).max().unwrap_or_default()
+}
+
+/// Returns how long these spans cover a time. They may overlap each other.
+fn covered(spans: impl Iterator<Item = Span>, (from, to): Span) -> Duration {
+    let mut spans: Vec<_> = spans.collect();
+    spans.sort_unstable();
+    let (mut sum, mut done) = (Duration::ZERO, from);
+    for (since, until) in spans {
+        sum += until.min(to).since(since.max(done));
+        done = done.max(until);
+    }
+    sum
+}
+
+fn gaps(client: &ClientHistory) -> impl Iterator<Item = Span> {
+    client.gaps.iter().map(|gap| (gap.since, gap.end()))
+}
+
+impl Speed {
+    #[expect(clippy::cast_precision_loss, reason = "a client writes ten rows a second")]
+    fn of(client: &ClientHistory, span: Span, operations: impl Iterator<Item = Span>) -> Option<Self> {
+        let seen =
+            span.1.since(span.0).checked_sub(covered(gaps(client), span)).filter(|it| *it >= SHORTEST)?;
+        let undisturbed =
+            operations.filter(|(from, to)| !client.gaps.iter().any(|gap| gap.overlaps(*from, *to)));
+        let mut took: Vec<_> =
+            undisturbed.map(|(from, to)| to.ns.saturating_sub(from.ns) / 1_000_000).collect();
+        took.sort_unstable();
+        let within = |percent: usize| took.get((took.len() * percent).div_ceil(100).checked_sub(1)?).copied();
+        let per_second = (took.len() as f64 / seen.as_secs_f64() * 10.0).round() / 10.0;
+        Some(Self { per_second, median_ms: within(50), p99_ms: within(99) })
+    }
+}
+
+/// Returns whether the client wrote clearly slower under the fault than before. An outage alone does not make it so.
+fn is_slower(client: &ClientHistory, fault: Span, [before, under]: [Speed; 2]) -> bool {
+    let stops = client.waits().into_iter().filter(|(_, wait)| wait.is_stop());
+    let stops = stops.map(|(_, wait)| (wait.begin, wait.seen_until));
+    let length = fault.1.since(fault.0);
+    let seen = length.saturating_sub(covered(gaps(client), fault));
+    let working = length.saturating_sub(covered(gaps(client).chain(stops), fault));
+    let (count, usual) = (under.per_second * seen.as_secs_f64(), before.per_second * working.as_secs_f64());
+    let is_rarer = usual >= 2.0 * ENOUGH && count < FEWER * usual;
+    let takes_longer = before
+        .median_ms
+        .zip(under.median_ms)
+        .is_some_and(|(before, under)| count >= ENOUGH && under >= (3 * before).max(before + SLOWER_BY_MS));
+    is_rarer || takes_longer
+}
+
+/// Returns the 99th percentile under the fault of the slowest client that counts, and judges it. Returns `None` if it has no limit, and no such
+/// client was clearly slower than before.
+pub(super) fn latency(history: Option<&History>, limit: Option<f64>) -> Option<Figure> {
+    let unknown = |why: &str| limit.map(|_| Figure::unknown(why).judge(limit));
+    let Some((history, fault)) = history.and_then(|history| Some((history, history.fault?))) else {
+        return unknown("nothing was done to the cluster");
+    };
+    let writers = history.clients.iter().filter(|it| it.counts() == Counts::Always && !it.writes.is_empty());
+    let mut all: Vec<_> = writers.map(|client| (client, Speeds::of(client, history))).collect();
+    let mut gaps = all.iter().flat_map(|(client, _)| &client.gaps);
+    if let Some(gap) = gaps.find(|gap| limit.is_some() && gap.is_long() && gap.overlaps(fault.0, fault.1)) {
+        return unknown(&format!("a client was not seen all the time: {}", gap.why));
+    }
+    all.retain(|(client, speeds)| {
+        let both = speeds.before.zip(speeds.under);
+        limit.is_some() || both.is_some_and(|(before, under)| is_slower(client, fault, [before, under]))
+    });
+    let known =
+        all.iter().rev().filter_map(|(client, it)| Some((it.under?.p99_ms?, client, it.before, it.under?)));
+    let Some((p99_ms, client, before, under)) = known.max_by_key(|(p99_ms, ..)| *p99_ms) else {
+        return unknown("no write was acknowledged under the fault");
+    };
+    let mut rests_on = format!("{} writes a second under the fault", under.per_second);
+    if client.name != APP {
+        rests_on = format!("{rests_on}, by {}", client_in_words(&client.name));
+    }
+    if let Some((p99_ms, before)) = before.and_then(|before| Some((before.p99_ms?, before))) {
+        rests_on = format!("{rests_on}; before it, {} a second, within {p99_ms} ms", before.per_second);
+    }
+    Some(Figure::exactly(milliseconds(Duration::from_millis(p99_ms).as_secs_f64()), rests_on).judge(limit))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{
+        record::{Accepted, story::Story},
+        scenario::Scenario,
+        verdict::{RunResult, RunVerdict},
+    };
+    use netsplit_model::events::{GapCause, Source, Watched};
+
+    fn judged(story: &Story, accept: &str) -> RunResult {
+        let text = format!("title = 't'\nexpect = []\n{accept}\n[[step]]\nwait = '1s'");
+        RunResult::of("s", &Scenario::parse("s.toml", "s", &text).unwrap(), &story.events)
+    }
+
+    /// Returns a cut of twenty seconds, in which a write ends every `every` seconds and takes `took`.
+    fn slowed(every: u8, took: f64) -> Story {
+        let mut story = Story::healthy().writing(-8.0, -0.1).applied(0.0, "pg1");
+        for at in (1..20).step_by(every.into()) {
+            story = story.write(f64::from(at), took, "acknowledged");
+        }
+        story.reverted(20.0, "pg1").writing(20.5, 30.0).rows(30.0, &[]).over(31.0, 1, None)
+    }
+
+    #[test]
+    fn each_part_of_a_run_has_its_latency_and_its_rate() {
+        let result = judged(&slowed(1, 0.9), "");
+        let speed = result.clients[0].speed;
+        let parts =
+            [speed.before, speed.under, speed.after].map(|it| it.map(|it| (it.per_second, it.median_ms)));
+        assert_eq!(parts, [Some((1.9, Some(10))), Some((1.0, Some(900))), Some((2.0, Some(10)))]);
+        assert_eq!(result.metrics.under_the_fault, speed.under);
+        let latency = result.figures.latency.unwrap();
+        assert_eq!(latency.value, Some(0.9));
+        assert_eq!(
+            latency.rests_on,
+            "1 writes a second under the fault; before it, 1.9 a second, within 10 ms"
+        );
+        assert_eq!(result.verdict, RunVerdict::Pass);
+    }
+
+    #[test]
+    fn a_limit_judges_the_writes_under_the_fault() {
+        let (story, app) = (slowed(1, 0.9), [Watched::Client("app".to_owned())]);
+        let slow = judged(&story, "accept.latency = '500ms'");
+        assert_eq!(slow.verdict, RunVerdict::NotAcceptable);
+        assert_eq!(slow.reason.unwrap(), "99 % of writes took up to: 900 ms, and 500 ms is acceptable");
+        assert_eq!(judged(&story, "accept.latency = '1s'").verdict, RunVerdict::Pass);
+        let unseen = judged(&story.gap(5.0, Some(9.0), GapCause::Stall, &app), "accept.latency = '1s'");
+        assert_eq!(unseen.figures.latency.unwrap().accepted, Accepted::Unknown);
+        let silent =
+            judged(&slowed(1, 0.9).without(|it| it.source == Source::Client), "accept.latency = '1s'");
+        assert_eq!(silent.figures.latency.unwrap().value, None);
+    }
+
+    #[test]
+    fn an_outage_alone_is_no_slowness() {
+        assert_eq!(judged(&Story::failover(), "").figures.latency, None);
+        assert!(judged(&slowed(1, 0.01), "").figures.latency.is_some(), "half as many writes");
+    }
+}

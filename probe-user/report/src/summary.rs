@@ -1,0 +1,202 @@
+//! The summary of a run: what happened, where the time went, and what to change. Every format begins or ends with it, and says each of its
+//! facts once.
+
+use crate::{
+    Tone,
+    figures::{self, ReportFigure},
+    grounds,
+    text::grouped,
+    verdict::{left_behind, sentence, unmet, verdict_word},
+};
+use netsplit_judge::{
+    causes::{Advice, Cause, Loss, Phase, PhaseState, Subject},
+    verdict::{RunResult, figures::accepted_because},
+};
+use netsplit_model::clock::in_seconds;
+
+/// A shorter pause of writes is not divided.
+const SHORTEST_S: f64 = 1.0;
+
+/// The number of phases, of losses and of further expectations that get a line. The details have all.
+const MOST_PHASES: usize = 4;
+const MOST_LOSSES: usize = 2;
+const MOST_UNMET: usize = 2;
+
+pub(crate) struct Summary<'r> {
+    pub(crate) word: &'static str,
+    pub(crate) tone: Tone,
+    /// The verdict in one sentence.
+    pub(crate) sentence: String,
+    /// The further expectations that were not met, and the scenario's reason for the harm that it allows.
+    pub(crate) also: Vec<(Tone, String)>,
+    /// What the run could not undo.
+    pub(crate) left_behind: Vec<String>,
+    pub(crate) figures: Vec<ReportFigure>,
+    /// The explanations, that of a failure first.
+    pub(crate) why: Vec<Explanation<'r>>,
+    /// How the cluster ended, and what netsplit did not see.
+    pub(crate) ending: Vec<(Tone, String)>,
+}
+
+/// All that explains one subject.
+pub(crate) struct Explanation<'r> {
+    /// The phases of the outage, if that is the subject.
+    pub(crate) bar: &'r [Phase],
+    pub(crate) notes: Vec<Note<'r>>,
+}
+
+/// One line of an explanation.
+pub(crate) struct Note<'r> {
+    /// A length of time for a phase, or else the subject.
+    pub(crate) label: String,
+    pub(crate) state: Option<PhaseState>,
+    pub(crate) text: String,
+    pub(crate) changes: Vec<&'r Advice>,
+}
+
+impl<'r> Summary<'r> {
+    pub(crate) fn of(result: &'r RunResult) -> Self {
+        let (word, tone) = verdict_word(result);
+        let mut also: Vec<_> = unmet(result).collect();
+        if also.len() > MOST_UNMET + 1 {
+            let more = also.drain(MOST_UNMET..).count();
+            also.push((
+                Tone::Change,
+                format!("{more} more expectations were not met, or could not be judged."),
+            ));
+        }
+        also.extend(
+            accepted_because(result).map(|because| (Tone::Step, format!("The scenario's reason: {because}"))),
+        );
+        let has_begun = result.has_begun();
+        Self {
+            word,
+            tone,
+            sentence: sentence(result),
+            also: if has_begun { also } else { Vec::new() },
+            left_behind: left_behind(result).collect(),
+            figures: if has_begun { figures::of_run(result) } else { Vec::new() },
+            why: if has_begun { why(result) } else { Vec::new() },
+            ending: if has_begun { grounds::sentences(result) } else { Vec::new() },
+        }
+    }
+}
+
+fn why(result: &RunResult) -> Vec<Explanation<'_>> {
+    let mut subjects =
+        [Subject::Outage, Subject::LostWrites, Subject::SplitBrain, Subject::Recovery, Subject::Client];
+    subjects.sort_by_key(|subject| Some(*subject) != result.explained_first);
+    let is_long = result.phases.iter().map(length).sum::<f64>() >= SHORTEST_S;
+    let explain = |subject| {
+        let bar = if subject == Subject::Outage && is_long { &result.phases[..] } else { &[] };
+        let mut notes =
+            if subject == Subject::LostWrites { of_losses(&result.losses) } else { of_phases(bar) };
+        let own = result.causes.iter().filter(|cause| cause.about == subject && cause.part.is_none());
+        notes.extend(own.map(of_cause));
+        Explanation { bar, notes }
+    };
+    subjects.map(explain).into_iter().filter(|it| !it.notes.is_empty()).collect()
+}
+
+pub(crate) fn length(phase: &Phase) -> f64 {
+    phase.to_s - phase.from_s
+}
+
+/// Returns a line for each state, in the order of time. A state that comes again has one line.
+fn of_phases(phases: &[Phase]) -> Vec<Note<'_>> {
+    let mut all = grouped(phases.iter().map(|phase| ((phase.state, &phase.node), phase)));
+    let sum = |same: &[&Phase]| same.iter().copied().map(length).sum::<f64>();
+    let weight =
+        |same: &[&Phase]| if same.iter().any(|it| !it.changes.is_empty()) { f64::MAX } else { sum(same) };
+    let mut rest = 0.0;
+    while all.len() > MOST_PHASES + usize::from(rest == 0.0)
+        && let Some(least) =
+            (0..all.len()).min_by(|one, other| weight(&all[*one].1).total_cmp(&weight(&all[*other].1)))
+    {
+        rest += sum(&all.remove(least).1);
+    }
+    let mut seconds: Vec<_> =
+        all.iter().map(|(_, same)| sum(same)).chain((rest > 0.0).then_some(rest)).collect();
+    round_together(&mut seconds);
+    let mut labels = seconds.into_iter().map(in_seconds);
+    let notes = all.iter().zip(labels.by_ref()).map(|(((state, _), same), label)| {
+        let fullest = same.iter().rev().max_by_key(|phase| phase.because.len());
+        Note {
+            label,
+            state: Some(*state),
+            text: fullest.map(|phase| phase.because.clone()).unwrap_or_default(),
+            changes: same.iter().flat_map(|phase| &phase.changes).collect(),
+        }
+    });
+    let mut notes: Vec<_> = notes.collect();
+    notes.extend(labels.map(|label| Note {
+        label,
+        state: None,
+        text: "Other phases, each shorter.".to_owned(),
+        changes: Vec::new(),
+    }));
+    notes
+}
+
+/// Rounds seconds to tenths so that they add up to their rounded sum.
+fn round_together(seconds: &mut [f64]) {
+    let tenths = |seconds: f64| format!("{seconds:.1}").parse::<f64>().unwrap_or(seconds);
+    let (mut sum, mut shown) = (0.0, 0.0);
+    for one in seconds {
+        sum += *one;
+        *one = tenths((sum * 1e3).round() / 1e3) - shown;
+        shown += *one;
+    }
+}
+
+/// The tile has the number of all lost writes, so a line has its own only if there are several.
+fn of_losses(losses: &[Loss]) -> Vec<Note<'_>> {
+    let count = |loss: &Loss| loss.clients.values().sum::<u64>();
+    let shown = if losses.len() > MOST_LOSSES + 1 { MOST_LOSSES } else { losses.len() };
+    let mut notes = Vec::<Note<'_>>::new();
+    for loss in &losses[..shown] {
+        let label =
+            if losses.len() == 1 { "Lost writes".to_owned() } else { format!("{} lost", count(loss)) };
+        let is_new = |advice: &&Advice| notes.iter().all(|note| !note.changes.contains(advice));
+        let changes = loss.changes.iter().filter(is_new).collect();
+        notes.push(Note { label, state: None, text: loss.because.clone(), changes });
+    }
+    let rest = losses[shown..].iter().map(count).reduce(|one, other| one + other);
+    let text = "Other nodes acknowledged them.".to_owned();
+    notes.extend(rest.map(|rest| Note {
+        label: format!("{rest} lost"),
+        state: None,
+        text,
+        changes: Vec::new(),
+    }));
+    notes
+}
+
+/// The figures say what happened, except for a node that did not come back and for another outage than the longest.
+fn of_cause(cause: &Cause) -> Note<'_> {
+    let whole = || format!("{} {}", cause.what, cause.because);
+    let (label, text) = match cause.about {
+        Subject::SplitBrain => ("Split brain", cause.because.clone()),
+        Subject::Client => ("Longer wait", cause.because.clone()),
+        Subject::Recovery => ("Recovery", whole()),
+        _ => ("Also", whole()),
+    };
+    Note { label: label.to_owned(), state: None, text, changes: cause.change.iter().collect() }
+}
+
+/// Returns a piece of advice as a sentence with code.
+pub(crate) fn proposed(advice: &Advice) -> String {
+    format!("`{}` {}", advice.setting, advice.effect)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_shown_lengths_add_up_to_the_shown_outage() {
+        let mut seconds = [1.04, 1.04, 1.04];
+        round_together(&mut seconds);
+        assert_eq!(seconds.map(in_seconds), ["1.0 s", "1.1 s", "1.0 s"]);
+    }
+}

@@ -1,0 +1,43 @@
+//! Tests what a reader sees of a report without scrolling.
+
+use crate::{browser::Reader, records};
+
+/// A script that returns the parts of the summary and the lanes of the clients that do not fit into the window.
+const BELOW: &str = "[...document.querySelectorAll('h1, .verdict, .tiles, .phases, #why dd, .lane[aria-label^=Clients]')] \
+    .filter((part) => part.getBoundingClientRect().bottom > innerHeight).map((part) => part.textContent.slice(0, 60))";
+
+#[test]
+fn the_summary_and_the_clients_fit_on_the_first_screen() {
+    let reader = Reader::start();
+    reader.width(1280);
+    for (name, made) in
+        [("demo", records::demo()), ("failover", records::failover()), ("failed", records::failed())]
+    {
+        reader.open(&made.page(), "");
+        reader.settle();
+        assert_eq!(reader.ask::<[u32; 2]>("[innerWidth, innerHeight]"), [1280, 800]);
+        assert_eq!(reader.ask::<Vec<String>>(BELOW), [""; 0], "{name}");
+        assert!(reader.ask::<usize>("document.querySelectorAll('.phases span').length") > 1, "{name}");
+        assert_eq!(reader.lanes()[..2], ["Clients, Accepts writes", "Clients, Writes"], "{name}");
+    }
+}
+
+#[test]
+fn the_first_screen_says_each_figure_once_in_plain_words() {
+    let made = records::demo();
+    let reader = Reader::of(&made.page());
+    let lanes = "[...document.querySelectorAll('.lane[aria-label^=Clients] text')].map((it) => it.textContent).join(' | ')";
+    let screen =
+        reader.ask::<String>("document.querySelector('header').innerText") + &reader.ask::<String>(lanes);
+    let figures: Vec<String> =
+        reader.ask("[...document.querySelectorAll('.tiles .value a')].map((it) => it.textContent)");
+    assert_eq!(figures.len(), 4, "lost writes have two numbers: {figures:?}");
+    for figure in figures.iter().filter(|figure| figure.len() > 2) {
+        assert_eq!(screen.matches(figure.as_str()).count(), 1, "{figure}: {screen}");
+    }
+    for name in ["patient", "beside-", "new-connections"] {
+        assert!(!screen.contains(name), "{name}: {screen}");
+    }
+    assert_eq!(reader.style("h1 span", "color"), reader.style(".tiles .several", "color"));
+    assert_eq!(reader.ask::<String>("document.querySelector('h1 span').className"), "change", "{screen}");
+}

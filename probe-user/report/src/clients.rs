@@ -13,7 +13,7 @@ use netsplit_judge::{
     verdict::RunResult,
 };
 use netsplit_model::{
-    clients::{Does, client_in_words},
+    clients::{APP, Does, NEW_CONNECTIONS, PATIENT, READER, client_in_words},
     clock::in_seconds,
 };
 
@@ -134,12 +134,15 @@ pub(super) fn in_markdown(result: &RunResult) -> Vec<String> {
 /// Returns the part of a page.
 pub(super) fn in_html(result: &RunResult) -> Markup {
     // Users know the clients that they have named themselves.
-    let own = |name: &str| Some(client_in_words(name)).filter(|words| !words.ends_with(name));
+    let own = |client: &ClientResult| {
+        let is_built_in = client.beside || [APP, NEW_CONNECTIONS, PATIENT, READER].contains(&client.name.as_str());
+        is_built_in.then(|| client_in_words(&client.name))
+    };
     let rows = html! {
         @for client in &result.clients {
             @let [name, place, route, outage, lost, reads, counts] = cells(client);
             tr {
-                th scope="row" { (name) @if let Some(is) = own(&name) { br; small.quiet { (is) } } }
+                th scope="row" { (name) @if let Some(is) = own(client) { br; small.quiet { (is) } } }
                 td { (place) }
                 td { (route) }
                 td.n { (outage) }

@@ -81,6 +81,7 @@ pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
         let is_open = *at_least || value.is_none() || row.is_about_latency();
         let limit =
             row.limit().filter(|_| value.is_some_and(|value| value > 0.0 || *accepted != Accepted::Yes));
+        let limit = limit.map(|limit| format!("the limit is {limit}"));
         let note: Vec<_> = limit.into_iter().chain(is_open.then(|| rests_on.clone())).collect();
         let figure =
             ReportFigure::of(&row, note.join("; "), !note.is_empty(), links.next().unwrap_or_default());
@@ -129,15 +130,15 @@ fn by_clients(figure: ReportFigure, result: &RunResult) -> ReportFigure {
     }
     let at_least = if rpo.at_least { "≥ " } else { "" };
     let number = |lost: Option<u64>| lost.map_or("unknown".to_owned(), |lost| format!("{at_least}{lost}"));
-    figure.value = vec![(number(lost(&|it| !it.beside && it.counts)), "of applications".to_owned())];
+    figure.value = vec![(number(lost(&|it| !it.beside && it.counts)), "from applications".to_owned())];
     if !others.is_empty() {
-        let whose = format!("of {}", in_a_row(others, "and"));
+        let whose = format!("from {}", in_a_row(others, "and"));
         figure.value.push((number(lost(&|it| !it.beside && !it.counts)), whose));
     }
     if !nodes.is_empty() {
         let is_replaced = |loss: &Loss| loss.node.as_deref() == Some(nodes[0]) && loss.led_without.iter().any(|it| it != nodes[0]);
         let old = if nodes.len() == 1 && result.losses.iter().any(is_replaced) { ", the old primary" } else { "" };
-        let whose = format!("of a client on {} itself{old}", in_a_row(nodes, "and"));
+        let whose = format!("from a client on {} itself{old}", in_a_row(nodes, "and"));
         figure.value.push((number(lost(&|it| it.beside)), whose));
     }
     let is_left_out = result.figures.uncounted.iter().any(|met| met.lost_writes > 0);
@@ -186,7 +187,15 @@ pub(super) fn worst<'r>(
         most_lost.and_then(|(name, _, figures)| Some(format!("in {name}, {}", lost_elsewhere(figures)?))),
         None,
     ];
-    let three = also.into_iter().enumerate().filter_map(|(place, also)| Some(worst(place)?.with(also)));
+    let three = also.into_iter().enumerate().filter_map(|(place, also)| {
+        let mut figure = worst(place)?.with(also);
+        let elsewhere = most_lost.iter().flat_map(|(.., figures)| &figures.uncounted).map(|met| met.lost_writes).sum::<u64>();
+        if place == 1 && elsewhere > 0 {
+            "from clients that count".clone_into(&mut figure.value[0].1);
+            figure.value.push((elsewhere.to_string(), "from others".to_owned()));
+        }
+        Some(figure)
+    });
     three.chain(worst_of_pods(runs.clone())).collect()
 }
 

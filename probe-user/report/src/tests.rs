@@ -91,7 +91,7 @@ fn one_summary_feeds_every_format() {
     {
         for words in [
             "Connections to the leader pg1 timed out.",
-            "pg2 took over at 22.0 s without it.",
+            "pg2 took over at +22.0 s without it.",
             "synchronous_mode=true",
             "is lost» was not met.",
         ] {

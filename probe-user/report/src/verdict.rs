@@ -65,7 +65,7 @@ pub(super) fn sentence(result: &RunResult) -> String {
             )
         }
         RunVerdict::NotAcceptable => {
-            format!("{expected}, but what happened is not acceptable: {}.", deciding(result, Accepted::No))
+            format!("No expectation failed, but {}, which is not acceptable.", deciding(result, Accepted::No))
         }
         RunVerdict::Fail => {
             first_failed(result).map_or_else(|| format!("The run is {reason}."), |one| not_met(one).1)

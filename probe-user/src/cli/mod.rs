@@ -74,7 +74,7 @@ Exit codes:
 `netsplit VERB --help` explains each verb, with examples. The manual begins with a tutorial.
 It is in the folder docs of the source, and a package has it in /usr/share/doc/netsplit.")]
 pub struct Cli {
-    /// Print more on stderr; give it twice to print everything.
+    /// Print more; give it twice to print everything.
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]
     pub verbose: u8,
     #[command(flatten)]

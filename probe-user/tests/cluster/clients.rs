@@ -241,7 +241,7 @@ fn an_isolated_primary_loses_writes_keeps_sessions_and_keeps_its_address() {
         );
     }
     assert!(
-        said.contains(&format!("of a client on {old} itself")) && said.contains("lost_writes_anywhere"),
+        said.contains(&format!("from a client on {old} itself")) && said.contains("lost_writes_anywhere"),
         "{said}"
     );
     assert_near(client(&result, "patient").outage, hung, &said);

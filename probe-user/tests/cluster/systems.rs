@@ -76,7 +76,7 @@ fn sentinel_loses_the_writes_beside_an_isolated_primary() {
         let clients = up(&name, &["redis-sentinel", "--set", setting], BY_SENTINEL, REDIS);
         let (scenario, out) = (Path::new("partitions/leader-isolated.toml"), &out.path().join("run"));
         let (output, writes) = written_during(&clients, || run(&name, scenario, &[], out));
-        assert!(output.out.contains("of a client on n1 itself"), "lost writes are never quiet: {output:?}");
+        assert!(output.out.contains("from a client on n1 itself"), "lost writes are never quiet: {output:?}");
         assert_eq!(output.code, Some(1), "the file counts them, also when it runs alone: {output:?}");
         let run = Reported::read(out);
         let split = confirm(&run, &writes, &kept(&clients[0], "redis-cli -e -h $HOST smembers independent"));

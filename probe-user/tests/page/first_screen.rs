@@ -38,6 +38,10 @@ fn the_first_screen_says_each_figure_once_in_plain_words() {
     for name in ["patient", "beside-", "new-connections"] {
         assert!(!screen.contains(name), "{name}: {screen}");
     }
-    assert_eq!(reader.style("h1 span", "color"), reader.style(".tiles .several", "color"));
+    assert_eq!(
+        reader.ask::<usize>("document.querySelectorAll('header .good').length"),
+        0,
+        "harm is never green"
+    );
     assert_eq!(reader.ask::<String>("document.querySelector('h1 span').className"), "change", "{screen}");
 }

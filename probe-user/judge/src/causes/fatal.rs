@@ -23,6 +23,10 @@ const ROUTINE: [&str; 9] = [
     "could not send data to WAL stream",
 ];
 
+/// Parts of what a server says when it refuses a login. That is no reason for its own trouble: anyone can try a login.
+const LOGIN: [&str; 6] =
+    ["pg_hba.conf", "authentication failed", "does not exist", "too many c", "connection slots", "frontend protocol"];
+
 /// The longest quotation, in characters.
 const LONGEST: usize = 180;
 
@@ -37,7 +41,10 @@ pub(super) struct Fatal<'r> {
 fn in_line(line: &str) -> Option<(usize, &str)> {
     let (rank, at) = MARKS.iter().enumerate().find_map(|(rank, mark)| Some((rank, line.rfind(mark)?)))?;
     let reason = line[at + MARKS[rank].len()..].trim_start();
-    (!ROUTINE.iter().any(|words| reason.starts_with(words))).then_some((rank, line[at..].trim_end()))
+    // If a connection of the node itself was refused, its own words come first.
+    let is_of_a_stranger = LOGIN.iter().any(|words| reason.contains(words)) && !line[..at].contains("connect");
+    let is_routine = ROUTINE.iter().any(|words| reason.starts_with(words));
+    (!is_routine && !is_of_a_stranger).then_some((rank, line[at..].trim_end()))
 }
 
 /// Returns the worst words in a node's log between two moments. Of equal ones, it returns the last.
@@ -76,6 +83,8 @@ mod tests {
         for (line, words) in [
             ("12:00 [7] PANIC:  could not write to file", Some("PANIC:  could not write to file")),
             (&quoting, Some(refused)),
+            (refused, None),
+            ("12:00 [7] FATAL:  password authentication failed for user \"monitor\"", None),
             ("OSError: [Errno 28] No space left on device", Some("No space left on device")),
             ("FATAL:  could not connect to the primary server: Connection refused", None),
             ("FATAL:  the database system is starting up", None),

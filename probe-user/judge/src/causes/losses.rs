@@ -59,6 +59,7 @@ pub(super) fn by_node<'r>(run: &Run<'r>) -> Vec<Lost<'r>> {
     all.sort_by_key(|(_, write, _)| write.end);
     let (mut view, mut events) = (View::default(), run.evidence.events.iter().peekable());
     let (mut groups, mut kept) = (Vec::<Lost<'r>>::new(), Vec::new());
+    let mut open = BTreeMap::<Option<String>, usize>::new();
     for (client, write, is_lost) in all {
         while let Some(event) = events.next_if(|event| event.boot_ns <= write.end) {
             view.take(event);
@@ -66,11 +67,16 @@ pub(super) fn by_node<'r>(run: &Run<'r>) -> Vec<Lost<'r>> {
         let only = <[String; 1]>::try_from(view.writable()).ok().map(|[only]| only);
         let node = write.node.clone().or(only);
         if !is_lost {
+            // A node that keeps a later write has another loss if it loses more.
+            if open.get(&node).is_some_and(|place| groups[*place].last().end + FLAP < write.begin) {
+                open.remove(&node);
+            }
             // Where each member takes writes, the one that answers is not the one that leads.
             kept.extend(view.holder().map(|leader| (write.begin, leader.to_owned(), node)));
-        } else if let Some(group) = groups.iter_mut().find(|group| group.node == node) {
-            group.writes.push((client, write));
+        } else if let Some(place) = open.get(&node) {
+            groups[*place].writes.push((client, write));
         } else {
+            open.insert(node.clone(), groups.len());
             groups.push(Lost { node, writes: vec![(client, write)], successor: None, takeover: None });
         }
     }
@@ -133,21 +139,22 @@ impl<'r> Lost<'r> {
 
     fn sentence(&self, run: &Run<'r>) -> String {
         let node = self.node.as_deref().unwrap_or("A node that netsplit did not see");
-        let (from, to) = (run.when(self.first().end), run.when(self.last().end));
+        // The picture and the timeline have signs, too.
+        let at = |at: BootInstant| format!("{:+.1} s", (run.zero.seconds(at) * 10.0).round() / 10.0 + 0.0);
+        let (from, to) = (at(self.first().end), at(self.last().end));
         let when = if from == to { format!("at {from}") } else { format!("from {from} to {to}") };
         let them = if self.writes.len() == 1 { "it" } else { "them" };
-        let since =
-            self.takeover.filter(|it| it.earliest_s.is_none()).map(|it| format!(" at {}", run.when(it.at)));
-        let later = match (&self.successor, self.end_of_server(run).filter(|_| self.successor == self.node)) {
-            (_, Some(restart)) => {
-                format!(
-                    " Its server ended at {}, and came back as the leader without {them}.",
-                    run.when(restart.boot_ns)
-                )
+        let later = match (&self.successor, self.takeover, self.end_of_server(run).filter(|_| self.successor == self.node)) {
+            (.., Some(ended)) => {
+                let server = ended.after::<ServerProcess>().map_or("its server".to_owned(), |it| it.server.to_string());
+                format!(" After a restart of {server}, it led without {them}.")
             }
-            (Some(own), None) if self.node.as_ref() == Some(own) => format!(" It led later without {them}."),
-            (Some(other), None) => format!(" {other} took over{} without {them}.", since.unwrap_or_default()),
-            (None, None) => String::new(),
+            (Some(other), Some(takeover), _) if self.successor != self.node => {
+                let since = if takeover.earliest_s.is_none() { format!(" at {}", at(takeover.at)) } else { String::new() };
+                format!(" {other} took over{since} without {them}.")
+            }
+            (Some(leader), ..) => format!(" {leader} later led without {them}."),
+            (None, ..) => String::new(),
         };
         format!("{node} acknowledged {them} {when}.{later}")
     }

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     record::{Accepted, Figures},
-    scenario::Check,
+    scenario::{Check, Expectation},
     verdict::Grounds,
 };
 pub use losses::Loss;
@@ -107,17 +107,18 @@ impl Cause {
 
 impl Subject {
     /// Returns the subjects of what has failed: the recovery, these expectations, and the limits.
-    pub(crate) fn of_failures(grounds: &Grounds, failed: &[&Check], figures: &Figures) -> Vec<Self> {
-        let of_check = |check: &&Check| match check {
-            Check::WritesLost { .. } => Self::LostWrites,
-            Check::TwoWritablePrimaries { .. } => Self::SplitBrain,
-            Check::MemberBack(_) | Check::Seen(..) => Self::Recovery,
-            _ => Self::Outage,
+    pub(crate) fn of_failures(grounds: &Grounds, failed: &[&Expectation], figures: &Figures) -> Vec<Self> {
+        let of_check = |failed: &&Expectation| match failed.check {
+            Check::WritesLost { .. } => vec![Self::LostWrites],
+            Check::TwoWritablePrimaries { .. } => vec![Self::SplitBrain],
+            Check::MemberBack(_) | Check::Seen(..) => vec![Self::Recovery],
+            _ if failed.client.is_some() => vec![Self::Client, Self::Outage],
+            _ => vec![Self::Outage],
         };
         let limits = [Self::Outage, Self::LostWrites, Self::SplitBrain].into_iter().zip(figures.each());
         let exceeded = limits.filter(|(_, figure)| figure.accepted == Accepted::No).map(|(subject, _)| subject);
         let recovery = (grounds.recovery.holds == Accepted::No).then_some(Self::Recovery);
-        recovery.into_iter().chain(failed.iter().map(of_check)).chain(exceeded).collect()
+        recovery.into_iter().chain(failed.iter().flat_map(of_check)).chain(exceeded).collect()
     }
 }
 

@@ -2,12 +2,13 @@
 
 use super::{
     Cause, Finder, Run, Subject, Witness,
+    fatal::quoted,
     run::{lasted, later},
 };
-use crate::record::{Transition, sources_of_lead};
-use netsplit_model::clock::BootInstant;
+use crate::record::{Transition, WRITE_PAUSE, sources_of_lead};
+use netsplit_model::{clock::BootInstant, events::{Applied, NodeRole}};
 
-pub(super) const CAUSES: [Finder; 3] = [failover, no_failover, after_the_revert];
+pub(super) const CAUSES: [Finder; 4] = [failover, no_failover, after_the_revert, node_took_no_writes];
 
 /// A stop of writes that begins within this many seconds after the revert is put down to the revert.
 const SOON: u64 = 15;
@@ -37,7 +38,7 @@ fn failover(run: &Run<'_>) -> Option<Cause> {
         "{new} took over {} after the outage began.",
         lasted(outage.begin, takeover.at.max(outage.begin))
     );
-    let because = format!("The cluster had to give up {old}, and to choose {new}.");
+    let because = format!("The lead had to move from {old} to {new}.");
     let part = run.longest_phase(|phase| phase.from < takeover.at && !phase.seen.state.is_of_the_client());
     Some(Cause { part, ..Cause::new("failover", Subject::Outage, what, because, events) })
 }
@@ -84,4 +85,25 @@ fn after_the_revert(run: &Run<'_>) -> Option<Cause> {
     ];
     let part = run.longest_phase(|phase| phase.from < outage.seen_until && outage.begin < phase.to);
     Some(Cause { part, ..Cause::new("after-the-revert", Subject::Outage, what, because, events) })
+}
+
+/// Something has failed, and a node took no writes of the client on its own host, while the applications could write.
+fn node_took_no_writes(run: &Run<'_>) -> Option<Cause> {
+    let clients = run.history.clients.iter().filter(|it| it.is_beside() && run.history.has_outages(it, run.zero.at));
+    let waits = clients.flat_map(|client| client.waits().into_iter().map(move |(_, wait)| (client, wait)));
+    let (client, wait) = waits.filter(|(_, wait)| wait.seen_until > run.zero.at).max_by_key(|(_, wait)| wait.length())?;
+    let rto = run.wait.map(|wait| wait.outage.length()).unwrap_or_default();
+    let node = client.plan.as_ref()?.machine.as_ref().filter(|_| run.has_failed && wait.length() > rto + WRITE_PAUSE)?;
+    let middle = wait.begin + wait.length() / 2;
+    let is_cut = run.of::<Applied>(node).any(|(event, _)| event.boot_ns <= middle) && run.evidence.revert.is_none_or(|at| middle < at);
+    let state = match run.view(middle).roles.of(node) {
+        Some(NodeRole::Down(_)) => " while it was down",
+        _ if is_cut => " while it was cut",
+        _ => "",
+    };
+    let error = run.usual_error(client, wait.begin, wait.seen_until).map(|error| format!(" The client got {}.", quoted(error)));
+    let what = format!("{node} took no writes for {}.", lasted(wait.begin, wait.seen_until));
+    let because = format!("{node} took no writes on its own host{state}.{}", error.unwrap_or_default());
+    let events = vec![witness_at(run, wait.begin, format!("a write on {node} is not acknowledged in time"))];
+    Some(Cause::new("node-took-no-writes", Subject::Client, what, because, events))
 }

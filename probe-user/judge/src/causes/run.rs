@@ -1,5 +1,7 @@
 //! The record in the form that causes need.
 
+use std::collections::BTreeMap;
+
 use super::{
     Cause, Witness,
     phases::{Stretch, Wait, divide},
@@ -15,7 +17,7 @@ use netsplit_model::{
     clients::APP,
     clock::{BootInstant, in_seconds},
     cluster::{PatroniSetup, Target, lab_setting},
-    events::{ClientWrite, Environment, Event, LeaderKey, NamedWrite, OfKind},
+    events::{ClientWrite, Environment, Event, LeaderKey, NamedWrite, OfKind, Standbys},
 };
 
 /// A run whose causes are looked for.
@@ -112,6 +114,16 @@ impl<'r> Run<'r> {
             || all.any(|it| matches!(it, Target::Pod(_) | Target::Container(_)))
     }
 
+    /// Returns the error with which most writes of a client have ended between two moments.
+    pub(super) fn usual_error(&self, client: &ClientHistory, from: BootInstant, to: BootInstant) -> Option<&'r str> {
+        let mut counts = BTreeMap::<_, usize>::new();
+        let then = client.writes.iter().filter(|write| from < write.end && write.begin < to);
+        for error in then.filter_map(|write| self.error_of(client, write)) {
+            *counts.entry(error).or_default() += 1;
+        }
+        counts.into_iter().max_by_key(|(_, count)| *count).map(|(error, _)| error)
+    }
+
     /// Returns the error with which a write has ended.
     pub(super) fn error_of(&self, client: &ClientHistory, write: &Write) -> Option<&'r str> {
         let events = &self.evidence.events;
@@ -192,6 +204,12 @@ impl<'r> Run<'r> {
     pub(super) fn witness(&self, event: &Event, shows: impl Into<String>) -> Witness {
         Witness { line: event.line, at_s: self.zero.seconds(event.boot_ns), shows: shows.into() }
     }
+}
+
+/// Returns the synchronous ones of these standbys.
+pub(super) fn synchronous(standbys: Option<&Standbys>) -> Vec<&str> {
+    let all = standbys.into_iter().flatten();
+    all.filter(|(_, it)| ["sync", "quorum"].contains(&it.sync_state.as_str())).map(|(name, _)| name.as_str()).collect()
 }
 
 /// Returns the time between two moments in words.

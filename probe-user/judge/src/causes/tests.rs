@@ -96,7 +96,7 @@ fn what_was_not_seen_is_a_phase_of_its_own() {
 
 #[test]
 fn advice_stands_at_the_phase_that_it_would_shorten() {
-    let story = stopped().port(1.0, "pg1", "times-out").leader(29.0, None).leader(31.0, Some("pg2"));
+    let story = stopped().port(1.0, "pg1", "times-out").silent(3.0, "pg1").leader(29.0, None).leader(31.0, Some("pg2"));
     let story = with_timings(story.inside(31.2, "pg2", true, 2).writing(33.0, 35.0), Timings::DEFAULT);
     let changes: Vec<_> = result(&story).phases.iter().map(|phase| phase.changes.len()).collect();
     assert_eq!((changes, advice(&story, "leader-key")), (vec![1, 0, 0], Some("ttl=20".to_owned())));
@@ -121,6 +121,8 @@ fn a_server_s_fatal_words_are_quoted_once_and_take_the_place_of_advice() {
     let story =
         story.log(9.5, "pg1", "", full).stopped(11.0, "pg1").leader(29.0, None).leader(31.0, Some("pg2"));
     let story = with_timings(story.inside(31.2, "pg2", true, 2).writing(33.0, 35.0), Timings::DEFAULT);
+    assert_eq!(advice(&story, "leader-key").as_deref(), Some(""));
+    let story = story.log(28.0, "pg1", "INFO", "Leader key released");
     let said: String = result(&story).phases.into_iter().map(|phase| phase.because).collect();
     assert_eq!(said.matches("No space left on device").count(), 1, "{said}");
     assert!(!said.contains("ttl"), "{said}");
@@ -162,7 +164,8 @@ fn a_demotion_is_explained_with_and_without_failsafe_mode() {
     assert!(causes(&story)[0].because.ends_with("pg2 gave none."));
     let options = "--lab fast --set failsafe_mode=true --set ttl=81";
     assert_eq!(command(&story), Some(format!("{start} retry_timeout=3,40 {options}")));
-    for gone in [story.clone().acted(-1.0, -0.5, "pg2"), story.reverted(100.0, "pg1")] {
+    let long = story.write(100.0, 2.0, "failed");
+    for gone in [long.clone().acted(-1.0, -0.5, "pg2"), long.reverted(100.0, "pg1")] {
         let cause = causes(&gone).into_iter().find(|it| it.name == "demoted-without-store").unwrap();
         assert!(cause.change.is_none() && cause.because.contains("No timeout helps"), "{cause:?}");
     }
@@ -183,6 +186,13 @@ fn commits_wait_until_the_synchronous_standby_is_given_up() {
     assert_eq!(phases(&story("sync")), [(PhaseState::WaitsForStandby, 60.4)]);
     assert_eq!(advice(&story("sync"), "synchronous-standby").as_deref(), Some(setting));
     assert_eq!(advice(&story("async"), "synchronous-standby"), None);
+}
+
+#[test]
+fn a_healthy_synchronous_standby_is_not_blamed_for_a_stall() {
+    let story = Story::healthy().writing(-8.0, 0.1).acted(0.0, 0.1, "pg1").write(2.2, 2.0, "unknown");
+    let story = story.tell(-9.0, "pg1", Source::Postgres, Some(only("pg2", "sync"))).writing(30.0, 31.0);
+    assert_eq!(phases(&story), [(PhaseState::Unknown, 30.0)]);
 }
 
 #[test]
@@ -230,7 +240,7 @@ fn lost_writes_belong_to_the_node_that_acknowledged_them() {
         story.stopped(4.0, "pg2").leader(4.1, None).inside(5.0, "pg1", false, 1).leader(6.0, Some("pg1"));
     let story = story.inside(6.2, "pg1", true, 2).writing(7.0, 9.0).rows(10.0, &[17, 18, 19, 20]);
     let [loss] = result(&story).losses.try_into().unwrap();
-    let said = "pg2 acknowledged them from 2.0 s to 3.5 s. pg1 took over at 6.0 s without them.";
+    let said = "pg2 acknowledged them from +2.0 s to +3.5 s. pg1 took over at +6.0 s without them.";
     assert!(loss.because.starts_with(said), "{loss:?}");
     assert_eq!(
         (loss.node.as_deref(), loss.led_without.as_deref(), loss.clients["app"]),
@@ -249,7 +259,7 @@ fn a_leader_can_come_back_without_its_own_writes() {
         role(story.writing(-2.0, 0.0).acted(0.0, 0.1, "pg1"), 0.2, NodeRole::Down("refused".to_owned()));
     let story = role(story, 1.0, NodeRole::Leader).writing(1.5, 3.0).rows(4.0, &[1, 2, 3, 4]);
     let result = result(&story);
-    let said = "pg1 acknowledged them from -2.0 s to -0.5 s. Its server ended at 0.2 s, and came back as the leader without them.";
+    let said = "pg1 acknowledged them from -2.0 s to -0.5 s. After a restart of its server, it led without them.";
     assert_eq!((result.losses[0].because.as_str(), result.causes[0].name.as_str()), (said, "leader-forgot"));
 }
 
@@ -266,7 +276,7 @@ fn an_old_primary_that_stays_on_its_timeline_cannot_rejoin() {
     let setting = "postgresql.remove_data_directory_on_rewind_failure=true";
     assert_eq!(advice(&failed, "rewind-failed").as_deref(), Some(setting));
     for (words, setting) in
-        [("FATAL:  no pg_hba.conf entry for host", "pg_hba.conf"), ("No space left on device", "")]
+        [("could not connect: FATAL:  no pg_hba.conf entry for host", "pg_hba.conf"), ("No space left on device", "")]
     {
         let story = failed.clone().log(45.9, "pg1", "INFO", &format!(" stderr=pg_rewind: error: {words}"));
         assert_eq!(

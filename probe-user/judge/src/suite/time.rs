@@ -3,8 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{record::milliseconds, verdict::RunResult};
-use netsplit_model::events::StepMark;
+use crate::{record::milliseconds, verdict::{RunResult, StepDoes, StepRecord}};
 
 /// How a suite spent its time. If labs ran in parallel, their times are added together, except in `wall_s`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -52,8 +51,9 @@ impl TimeSplit {
 
 /// Returns how long a run's steps waited for the cluster, in seconds. Steps that cut, revert and restore do not count.
 pub(super) fn waited_s(run: &RunResult) -> f64 {
-    let ours = |what: &str| ["apply ", "revert", StepMark::UNDO].iter().any(|word| what.starts_with(word));
-    let waits = run.steps.iter().filter(|step| !ours(&step.what));
+    // Of the steps that a run adds itself, only the one that restores has an action.
+    let is_ours = |step: &&StepRecord| step.does.map_or(step.action.is_some(), |it| matches!(it, StepDoes::Apply | StepDoes::Revert));
+    let waits = run.steps.iter().filter(|step| !is_ours(step));
     waits.filter_map(|step| Some(step.to_s? - step.from_s)).sum()
 }
 

@@ -193,17 +193,17 @@ impl InWords<'_> {
         self.term == LATENCY
     }
 
-    /// Returns its limit in words, such as `20.0 s is acceptable`. `None` if every value is acceptable.
+    /// Returns its limit, such as `20.0 s`. `None` if every value is acceptable.
     pub fn limit(&self) -> Option<String> {
-        let limit = self.figure.limit?;
-        Some(format!("{} is acceptable", if limit > 0.0 { self.number(limit) } else { "none".to_owned() }))
+        self.figure.limit.map(|limit| self.number(limit))
     }
 
     /// Explains why it is not acceptable, or not known to be.
     pub fn reason(&self) -> String {
         let Self { name, figure, .. } = self;
         let value = self.value();
-        let limit = self.limit().unwrap_or_else(|| "none is acceptable".to_owned());
+        let limit = self.limit().filter(|_| figure.limit > Some(0.0));
+        let limit = format!("{} is acceptable", limit.as_deref().unwrap_or("none"));
         match figure.accepted {
             Accepted::No => format!("{name}: {value}, and {limit}"),
             _ if figure.value.is_none() => format!("{name}: {value}, since {}", figure.rests_on),

@@ -32,7 +32,7 @@ impl RunResult {
             meant.clone().map(|expectation| expectation.judge(&evidence)).collect();
         let failed =
             meant.zip(&expectations).filter(|(_, judged)| judged.verdict == ExpectationVerdict::Fail);
-        let failed: Vec<_> = failed.map(|(expectation, _)| &expectation.check).collect();
+        let failed: Vec<_> = failed.map(|(expectation, _)| expectation).collect();
         expectations.extend(system::judged(scenario, &record.steps));
         let recorded = environment.and_then(|environment| environment.accept.as_ref());
         let accept = &recorded.unwrap_or(&scenario.accept).on(environment.and_then(|it| it.system.as_ref()));

@@ -127,9 +127,9 @@ fn roles_and_clients_give_the_figures_and_their_causes() {
     );
     assert_eq!(
         result.causes.iter().map(|cause| &cause.name).collect::<Vec<_>>(),
-        ["failover", "old-leader-wrote"]
+        ["old-leader-wrote", "failover"]
     );
-    assert!(result.losses[0].because.ends_with("to 15.0 s. pg2 took over at 6.0 s without them."), "{:?}", result.causes);
+    assert!(result.losses[0].because.ends_with("to +15.0 s. pg2 took over at +6.0 s without them."), "{:?}", result.causes);
 }
 
 #[test]

@@ -169,7 +169,7 @@ pub(super) fn reasons(result: &SuiteResult) -> Vec<String> {
     });
     let lost = result.scenarios.iter().filter_map(|one| {
         let lost = one.runs.iter().find_map(|run| lost_elsewhere(run.figures.as_ref()?))?;
-        Some(format!("In {}, the client {lost}.", one.id))
+        Some(format!("In {}, {lost}.", one.id))
     });
     let pods = result.scenarios.iter().filter_map(|one| Some(format!("In {}, {}.", one.id, of_pods(one)?)));
     outages.chain(reasons).chain(lost).chain(pods).collect()

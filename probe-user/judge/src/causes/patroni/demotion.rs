@@ -15,8 +15,15 @@ use netsplit_model::{clock::BootInstant, cluster::Timings, events::Applied, poli
 /// The seconds by which an entry of the log and the outage that follows from it can differ.
 const SLACK: u64 = 3;
 
+/// The lowest `retry_timeout` that is proposed, in seconds.
+const PATIENT: u64 = 4 * Timings::DEFAULT.retry_timeout;
+
 pub(super) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
-    let demoted = log(run).find(|said| said.decision() == Some(Decision::Demoted(Demotion::NoStore)))?;
+    let all = || log(run).filter(|said| said.decision() == Some(Decision::Demoted(Demotion::NoStore)));
+    let is_in_the_rto = |said: &Said<'_>| {
+        run.outage().is_some_and(|it| it.begin <= later(said.event.boot_ns, SLACK) && said.event.boot_ns <= it.seen_until)
+    };
+    let demoted = all().find(is_in_the_rto).or_else(|| all().next())?;
     let (node, at) = (demoted.node, demoted.event.boot_ns);
     let outage = run.outage_between(at, later(at, SLACK));
     if outage.is_none() && !run.has_failed {
@@ -33,12 +40,12 @@ pub(super) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
         at <= later(said.event.boot_ns, timings.retry_timeout + SLACK) && silent_member(*said).is_some()
     });
     let change = if unanswered.is_some() || run.setup.failsafe == Some(true) {
-        let member = unanswered.and_then(silent_member).unwrap_or("one");
-        because =
-            format!("{because} Failsafe mode needs an answer from every member, and {member} gave none.");
+        if let Some(member) = unanswered.and_then(silent_member) {
+            because = format!("{because} Failsafe mode needs an answer from every member, and {member} gave none.");
+        }
         events.extend(unanswered.map(|said| said.witness(run)));
         let advice = more_patience(run, timings, at);
-        if advice.is_none() {
+        if advice.is_none() && unanswered.is_some() && outage.is_some_and(|it| it.length() > Duration::from_secs(PATIENT)) {
             because += " No timeout helps while the store and a member are both gone.";
         }
         advice
@@ -73,7 +80,7 @@ fn silent_member(said: Said<'_>) -> Option<&str> {
 /// Patroni divides `retry_timeout` among up to three attempts. So a request may take a third of it. More time helps only if the store was slow,
 /// or was cut off for less than that time.
 fn more_patience(run: &Run<'_>, timings: Timings, at: BootInstant) -> Option<Advice> {
-    let retry = 4 * timings.retry_timeout.max(Timings::DEFAULT.retry_timeout);
+    let retry = PATIENT.max(4 * timings.retry_timeout);
     let is_slow =
         run.all::<Applied>().flat_map(|(_, cut)| &cut.rules).any(|rule| rule.action == Action::Delay);
     let cuts = run.history.cuts.iter().filter(|(from, to)| (*from..=later(*to, SLACK)).contains(&at));

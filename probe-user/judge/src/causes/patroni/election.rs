@@ -15,7 +15,7 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{Server, Timings},
     document::in_a_row,
-    events::{Event, LeaderKey, ServerProcess, Watched},
+    events::{Event, LeaderKey, RestState, ServerProcess, Watched},
 };
 
 /// The seconds that an election takes beyond one round of Patroni. Each standby waits 2 s for the old primary's answer.
@@ -82,7 +82,7 @@ fn old_leader<'r>(run: &Run<'r>) -> Option<(String, Option<&'r Event>)> {
     Some((old, gone.map(|(event, _)| event)))
 }
 
-/// The leader was of no use to clients for longer than its key lives, so it went on renewing the key.
+/// The leader was of no use to clients for longer than its key lives, and still had the key.
 pub(super) fn key_was_kept(run: &Run<'_>) -> Option<Cause> {
     let (outage, (old, gone)) = run.outage().zip(old_leader(run))?;
     let (timings, until) = (run.environment.timings, gone.map_or(outage.seen_until, |event| event.boot_ns));
@@ -107,7 +107,8 @@ pub(super) fn key_was_kept(run: &Run<'_>) -> Option<Cause> {
     let witness =
         last.map_or_else(|| run.witness(held, format!("{old} has the leader key")), |said| said.witness(run));
     let what = format!("{old} kept the leader key for {} of the outage.", lasted(outage.begin, until));
-    let because = format!("Patroni on {old} kept renewing its leader key, so no standby could take over.");
+    let kept = if last.is_some_and(|said| said.event.boot_ns > last_round) { "kept renewing" } else { "kept" };
+    let because = format!("Patroni on {old} {kept} its leader key, so no standby could take over.");
     Some(Cause {
         part: Some(part),
         ..Cause::new("leader-kept-key", Subject::Outage, what, because, vec![witness])
@@ -120,11 +121,7 @@ pub(super) fn key_had_to_expire(run: &Run<'_>) -> Option<Cause> {
     let (gone, timings) = (gone?, run.environment.timings);
     let takeover =
         run.takeovers().into_iter().find(|one| one.old == old && one.event.boot_ns >= gone.boot_ns)?;
-    // If the server has said why it failed, that is the thing to change.
-    let from = earlier(outage.begin, 1);
-    let has_failed = fatal::of(run, &old, from, gone.boot_ns).is_some()
-        || fatal::of_clients(run, from, gone.boot_ns).is_some();
-    if has_failed || !has_expired(run, &old, gone.boot_ns) {
+    if !has_expired(run, &old, gone.boot_ns) {
         return None;
     }
     let last_life = earlier(gone.boot_ns, timings.ttl);
@@ -143,8 +140,9 @@ pub(super) fn key_had_to_expire(run: &Run<'_>) -> Option<Cause> {
         run.witness(gone, format!("{old} no longer has the leader key")),
         run.witness(takeover.event, format!("{} takes the leader key", takeover.new)),
     ];
-    // A shorter `ttl` ends only the last seconds of this wait.
-    let helps = gone.boot_ns.since(outage.begin) > Duration::from_secs(ELECTION);
+    // If the server has said why it failed, that is the thing to change.
+    let helps = fatal::of(run, &old, earlier(outage.begin, 1), gone.boot_ns).is_none()
+        && gone.boot_ns.since(outage.begin) > Duration::from_secs(ELECTION);
     let change = shorter_ttl(run, timings).filter(|_| helps);
     Some(Cause { part, change, ..Cause::new("leader-key", Subject::Outage, what, because, events) })
 }
@@ -167,7 +165,11 @@ fn has_expired(run: &Run<'_>, old: &str, gone: BootInstant) -> bool {
             && event.boot_ns.since(gone).max(gone.since(event.boot_ns)).as_secs() < 3
     });
     let fault = run.history.fault.map_or(run.zero.at, |(begin, _)| begin);
-    fault <= silent_since && !worked && !has_ended
+    // A Patroni that answers may have worked, unless its log shows the opposite.
+    let has_log = log(run).any(|said| said.node == old)
+        && run.evidence.coverage.hiding(&[Watched::Log(old.to_owned())], silent_since, gone).is_none();
+    let is_silent = run.last::<RestState>(old, earlier(gone, ELECTION)).is_some_and(|(_, rest)| rest.status().is_none());
+    fault <= silent_since && !worked && !has_ended && (has_log || is_silent)
 }
 
 /// Patroni requires `ttl` ≥ 20 and `loop_wait` + 2 × `retry_timeout` ≤ `ttl`.

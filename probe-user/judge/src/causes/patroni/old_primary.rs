@@ -38,12 +38,12 @@ pub(super) fn stayed_writable(run: &Run<'_>) -> Option<Cause> {
             (None, Some((event, _))) => ("did not answer", event),
             (None, None) => return None,
         };
-        let effect = "lets a watchdog device reset the host of a leader whose Patroni stops working. A Patroni that is only slow then costs a reboot.";
+        let effect = "lets a watchdog device reset the host of a leader whose Patroni stops working. The host also reboots if Patroni is only slow.";
         let advice = run.advice(&Varied { key: "watchdog", from: "false", to: "true" }, &[], effect);
         // A container has no watchdog of its own.
         let change = advice.filter(|_| !run.is_in_containers()).map(|advice| advice.called("watchdog.mode=required"));
         let what = format!("{old} stayed writable for {} beside the new primary {new}.", lasted(window.begin, window.seen_until));
-        let instead = if change.is_some() { " No watchdog did that instead." } else { "" };
+        let instead = if change.is_some() { " No watchdog stopped it either." } else { "" };
         let because = format!("Patroni on {old} {state}, and did not stop its PostgreSQL when {new} took over.{instead}");
         let events = vec![
             run.witness(shown, format!("Patroni on {old} {state}")),

@@ -58,7 +58,7 @@ fn is_of_the_host(fatal: Fatal<'_>) -> bool {
 fn access(fatal: Fatal<'_>) -> Option<Advice> {
     fatal.words.contains("pg_hba.conf").then(|| Advice {
         setting: "pg_hba.conf".to_owned(),
-        effect: "needs a line on every node that lets in this login from the other nodes. Those hosts can then use it.".to_owned(),
+        effect: "must allow this user from the other nodes, on every node. Anyone on those hosts can then try this login.".to_owned(),
         command: None,
     })
 }

@@ -6,7 +6,7 @@ use crate::{
         Cause, PhaseState, Run, Subject,
         losses::Lost,
         patroni::command::Varied,
-        run::{lasted, later},
+        run::{lasted, later, synchronous},
     },
     record::patroni::Decision,
 };
@@ -20,14 +20,6 @@ const SLACK: u64 = 4;
 
 /// The proposed `wal_sender_timeout`, in seconds.
 const SENDER_TIMEOUT: u64 = 10;
-
-/// Returns the synchronous ones of these standbys.
-fn synchronous(standbys: Option<&Standbys>) -> Vec<&str> {
-    let all = standbys.into_iter().flatten();
-    all.filter(|(_, it)| ["sync", "quorum"].contains(&it.sync_state.as_str()))
-        .map(|(name, _)| name.as_str())
-        .collect()
-}
 
 /// Commits waited for a synchronous standby that was silent, or for any standby in strict mode.
 pub(super) fn wait_for_a_standby(run: &Run<'_>) -> Option<Cause> {
@@ -150,7 +142,7 @@ pub(in crate::causes) fn lost(run: &Run<'_>, lost: &Lost<'_>) -> Option<Cause> {
     events.extend(
         streamed.map(|(event, _)| run.witness(event, format!("{new} is an asynchronous standby of {old}"))),
     );
-    let effect = "lets each commit wait for a standby, and lets only that one take over. Commits are slower, and hang while it is silent.";
+    let effect = "makes each commit wait for a standby, and only that one may take over. Commits are slower, and hang while it does not answer.";
     let change = run.advice(&Varied { key: "synchronous_mode", from: "false", to: "true" }, &[], effect);
     let because = format!("Replication is asynchronous, so {old} did not wait for a standby.");
     Some(Cause { change, ..cause("asynchronous-replication", because, events) })

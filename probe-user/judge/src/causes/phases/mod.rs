@@ -126,6 +126,7 @@ pub(super) fn divide(run: &Run<'_>, wait: Wait<'_>) -> Vec<Stretch> {
     let mut events = run.evidence.events.iter().peekable();
     let (mut first_leader, mut ready_since, mut all) = (None, None, Vec::new());
     let moments = moments(run, begin, end);
+    let writes = &wait.client.writes_of(wait.session).collect::<Vec<_>>();
     for (&from, &to) in moments.iter().zip(&moments[1..]) {
         while let Some(event) = events.next_if(|event| event.boot_ns <= from) {
             view.take(event);
@@ -135,7 +136,7 @@ pub(super) fn divide(run: &Run<'_>, wait: Wait<'_>) -> Vec<Stretch> {
             first_leader.clone_from(&last_leader);
         }
         let (first_leader, last_leader) = (first_leader.as_deref(), last_leader.as_deref());
-        let seen = Moment { run, wait, view: &view, at: from, first_leader, last_leader, ready_since }.seen();
+        let seen = Moment { run, wait, writes, view: &view, at: from, first_leader, last_leader, ready_since }.seen();
         if seen.is_about_the_cluster() {
             ready_since = Some(to);
         }

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use super::{PhaseState, Wait};
 use crate::{
-    causes::{Run, kubernetes},
+    causes::{Run, kubernetes, run::synchronous},
     record::{View, WRITE_PAUSE, Write, sources_of_lead},
 };
 use netsplit_model::{
     clock::BootInstant,
-    events::{PortState, Watched, WriteOutcome},
+    events::{PortState, Standbys, Watched, WriteOutcome},
 };
 
 /// A write that takes this long has waited for something.
@@ -64,6 +64,8 @@ enum Went {
 pub(super) struct Moment<'m> {
     pub(super) run: &'m Run<'m>,
     pub(super) wait: Wait<'m>,
+    /// The writes of the session that waits.
+    pub(super) writes: &'m [&'m Write],
     pub(super) view: &'m View,
     pub(super) at: BootInstant,
     /// The node that led when the outage began.
@@ -80,7 +82,7 @@ impl Moment<'_> {
         let ((state, by), node) = match (self.gap(&lead), self.view.holder(), self.last_leader) {
             // What the last leader itself does is still known, unless another one may have taken over.
             (Some(why), _, last) => match last.and_then(|last| self.inside(last)) {
-                Some(state) if self.view.writable().is_empty() => ((state, By::Nothing), last),
+                Some(state) if self.view.writable().is_empty() => ((state, By::Gap(why)), last),
                 _ => ((PhaseState::Unknown, By::Gap(why)), None),
             },
             (None, Some(leader), _) => (self.under(leader), Some(leader)),
@@ -148,10 +150,7 @@ impl Moment<'_> {
             .zip(self.ready_since)
             .is_some_and(|(write, ready)| write.begin + WAITING / 2 < ready && self.at < write.end);
         match (own, beside) {
-            (Some(Went::Waiting), Some(Went::Waiting) | None) if self.needs_standby(leader) && !is_old => {
-                PhaseState::WaitsForStandby
-            }
-            (Some(Went::Waiting), Some(Went::Waiting)) if self.needs_standby(leader) => {
+            (Some(Went::Waiting), Some(Went::Waiting) | None) if self.lacks_standby(leader, beside) => {
                 PhaseState::WaitsForStandby
             }
             (Some(Went::Waiting), Some(Went::Waiting | Went::Error)) => PhaseState::LeaderStalled,
@@ -168,16 +167,24 @@ impl Moment<'_> {
         }
     }
 
-    /// Returns whether a commit on the leader waits for a standby.
-    fn needs_standby(&self, leader: &str) -> bool {
-        let mut standbys = self.view.replication.get(leader).into_iter().flatten().flatten();
-        standbys.any(|(_, it)| ["sync", "quorum"].contains(&it.sync_state.as_str()))
-            || self.run.setup.synchronous == Some(true)
+    /// Returns whether a commit on the leader needs a standby, and something shows that none answers.
+    fn lacks_standby(&self, leader: &str, beside: Option<Went>) -> bool {
+        let Some(standbys) = self.view.replication.get(leader).and_then(Option::as_ref) else { return false };
+        let needed = synchronous(Some(standbys));
+        if needed.is_empty() {
+            return self.run.setup.synchronous_strict == Some(true);
+        }
+        let is_away = |node: &&str| self.view.inside_now(node) == Some(&None) || self.view.denies_streaming(node);
+        let is_cut = self.run.history.cuts.iter().any(|(from, to)| (*from..=*to).contains(&self.at));
+        let end = self.wait.outage.seen_until + WRITE_PAUSE;
+        let mut later = self.run.of::<Option<Standbys>>(leader).filter(|(event, _)| (self.at..=end).contains(&event.boot_ns));
+        let is_given_up = later.any(|(_, now)| now.is_some() && needed.iter().any(|it| !synchronous(now.as_ref()).contains(it)));
+        needed.iter().any(is_away) || is_given_up || is_cut && beside.is_some()
     }
 
     /// Returns the client's last attempt that has begun.
     fn write(&self) -> Option<&Write> {
-        self.wait.client.writes_of(self.wait.session).take_while(|write| write.begin <= self.at).last()
+        self.writes[..self.writes.partition_point(|write| write.begin <= self.at)].last().copied()
     }
 
     fn attempt(&self) -> Option<Went> {
@@ -194,7 +201,12 @@ impl Moment<'_> {
         let write = client.writes[..client.writes.partition_point(|write| write.begin <= self.at)].last()?;
         let is_fresh = self.at.since(write.end) < WAITING + self.run.environment.extra_pause()
             && !client.gaps.iter().any(|gap| gap.overlaps(write.begin, write.end.max(self.at)));
-        is_fresh.then(|| went(write, client.plan.as_ref().and_then(|plan| plan.timeout.0)))
+        // A write that ends well can still have waited until then.
+        let took = |write: &Write| write.end.since(write.begin);
+        let usual = client.acknowledged().take(5).map(took).min().unwrap_or_default();
+        let waits = self.at < write.end && took(write) >= WAITING / 2 + 2 * usual;
+        let limit = client.plan.as_ref().and_then(|plan| plan.timeout.0);
+        is_fresh.then(|| if waits { Went::Waiting } else { went(write, limit) })
     }
 }
 

@@ -1,6 +1,6 @@
 //! The words for the phases.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::{Phase, PhaseState, Stretch, Wait, state::By};
 use crate::{
@@ -49,15 +49,16 @@ fn sentence(run: &Run<'_>, stretch: &Stretch) -> String {
     let has_key = run.environment.kind() == SystemKind::Patroni;
     let led =
         if has_key { format!("{node} had the leader key") } else { format!("{node} said that it leads") };
+    let leader = if matches!(stretch.seen.by, By::Gap(_)) { "the last known leader" } else { "the leader" };
     match (stretch.seen.state, &stretch.seen.by) {
-        (PhaseState::NoLeader, _) => format!("No node led.{}", absent(run, stretch)),
-        (PhaseState::LeaderDown, _) => format!("The database on the leader {node} was down."),
-        (PhaseState::LeaderReadOnly, _) => format!("The database on the leader {node} was read-only."),
+        (PhaseState::NoLeader, _) => format!("There was no leader.{}", absent(run, stretch)),
+        (PhaseState::LeaderDown, _) => format!("The database on {leader} {node} was down."),
+        (PhaseState::LeaderReadOnly, _) => format!("The database on {leader} {node} was read-only.{}", absent(run, stretch)),
         (PhaseState::LeaderUnreachable, By::Port(port)) => {
             format!("Connections to the leader {node} {}.", met(port))
         }
         (PhaseState::LeaderUnreachable, _) => {
-            format!("The leader {node} took writes, but the client got no answer.")
+            format!("The leader {node} took writes on its own host, but the client got no answer.")
         }
         (PhaseState::LeaderStalled, _) => format!("{led}, but took no writes, not even from its own host."),
         (PhaseState::WaitsForStandby, _) => {
@@ -92,13 +93,17 @@ fn met(port: &PortState) -> &'static str {
     }
 }
 
-/// Says that no node ran, if that was so in the middle of a phase.
+/// Says that no node ran, or that the store did not answer, if that was so in the middle of a phase.
 fn absent(run: &Run<'_>, stretch: &Stretch) -> &'static str {
     let view = run.view(stretch.from + stretch.length() / 2);
     let is_down = |node: &String| {
         view.inside_now(node) == Some(&None) || matches!(view.roles.of(node), Some(NodeRole::Down(_)))
     };
-    if run.evidence.nodes.iter().all(is_down) { " All nodes were down." } else { "" }
+    match (run.evidence.nodes.iter().all(is_down), view.etcd) {
+        (true, _) => " All nodes were down.",
+        (_, Some(false)) => " The configuration store did not answer netsplit.",
+        _ => "",
+    }
 }
 
 /// Returns who has said why a phase lasted, and the words.
@@ -110,16 +115,7 @@ fn quotation(run: &Run<'_>, wait: Wait<'_>, stretch: &Stretch) -> Option<(&'stat
             logged.or_else(|| Some(("A client got", fatal::of_clients(run, from, stretch.to)?)))?;
         Some((who, quoted(words)))
     };
-    let of_client = || {
-        let failed =
-            wait.client.writes_of(wait.session).filter(|it| stretch.from < it.end && it.begin < stretch.to);
-        let mut counts = BTreeMap::<_, usize>::new();
-        for error in failed.filter_map(|write| run.error_of(wait.client, write)) {
-            *counts.entry(error).or_default() += 1;
-        }
-        let (usual, _) = counts.into_iter().max_by_key(|(_, count)| *count)?;
-        Some(("The client got", quoted(usual)))
-    };
+    let of_client = || Some(("The client got", quoted(run.usual_error(wait.client, stretch.from, stretch.to)?)));
     match (stretch.seen.state, &stretch.seen.by) {
         (_, By::Port(PortState::Answers(words))) => Some(("It said", quoted(words))),
         (PhaseState::LeaderDown | PhaseState::LeaderReadOnly | PhaseState::LeaderStalled, _) => of_server(),

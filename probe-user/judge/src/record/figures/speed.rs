@@ -10,6 +10,7 @@ use crate::record::{ClientHistory, History, milliseconds};
 use netsplit_model::{
     clients::{APP, Counts, client_in_words},
     clock::BootInstant,
+    events::WriteOutcome,
 };
 
 /// A shorter time has too few operations for a rate.
@@ -140,17 +141,22 @@ pub(super) fn latency(history: Option<&History>, limit: Option<f64>) -> Option<F
         let both = speeds.before.zip(speeds.under);
         limit.is_some() || both.is_some_and(|(before, under)| is_slower(client, fault, [before, under]))
     });
-    let known =
-        all.iter().rev().filter_map(|(client, it)| Some((it.under?.p99_ms?, client, it.before, it.under?)));
-    let Some((p99_ms, client, before, under)) = known.max_by_key(|(p99_ms, ..)| *p99_ms) else {
-        return unknown("no write was acknowledged under the fault");
+    let known: Option<Vec<_>> =
+        all.iter().rev().map(|(client, it)| Some((it.under?.p99_ms?, client, it.before, it.under?))).collect();
+    let Some((p99_ms, client, before, under)) = known.into_iter().flatten().max_by_key(|(p99_ms, ..)| *p99_ms) else {
+        return unknown("a client that counts had no acknowledgement under the fault");
     };
-    let mut rests_on = format!("{} writes a second under the fault", under.per_second);
+    let mut rests_on = format!("under the fault, {} a second were acknowledged", under.per_second);
+    let then = client.writes.iter().filter(|write| fault.0 < write.end && write.begin < fault.1);
+    let others = then.filter(|write| write.outcome != WriteOutcome::Acknowledged).count();
+    if others > 0 {
+        rests_on = format!("{rests_on}, and the figure leaves out {others} that were not");
+    }
     if client.name != APP {
-        rests_on = format!("{rests_on}, by {}", client_in_words(&client.name));
+        rests_on = format!("{rests_on} ({})", client_in_words(&client.name));
     }
     if let Some((p99_ms, before)) = before.and_then(|before| Some((before.p99_ms?, before))) {
-        rests_on = format!("{rests_on}; before it, {} a second, within {p99_ms} ms", before.per_second);
+        rests_on = format!("{rests_on}; before it, {} a second, and up to {p99_ms} ms", before.per_second);
     }
     Some(Figure::exactly(milliseconds(Duration::from_millis(p99_ms).as_secs_f64()), rests_on).judge(limit))
 }
@@ -190,7 +196,7 @@ mod tests {
         assert_eq!(latency.value, Some(0.9));
         assert_eq!(
             latency.rests_on,
-            "1 writes a second under the fault; before it, 1.9 a second, within 10 ms"
+            "under the fault, 1 a second were acknowledged; before it, 1.9 a second, and up to 10 ms"
         );
         assert_eq!(result.verdict, RunVerdict::Pass);
     }

@@ -135,7 +135,8 @@ pub(super) fn in_markdown(result: &RunResult) -> Vec<String> {
 pub(super) fn in_html(result: &RunResult) -> Markup {
     // Users know the clients that they have named themselves.
     let own = |client: &ClientResult| {
-        let is_built_in = client.beside || [APP, NEW_CONNECTIONS, PATIENT, READER].contains(&client.name.as_str());
+        let is_built_in =
+            client.beside || [APP, NEW_CONNECTIONS, PATIENT, READER].contains(&client.name.as_str());
         is_built_in.then(|| client_in_words(&client.name))
     };
     let rows = html! {

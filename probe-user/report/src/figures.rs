@@ -6,7 +6,8 @@ use super::{
     Paint, Tone, directory::link, html::anchor, numbers::OF_FIGURES, page::code, table::plain,
     text::capitalised,
 };
-use netsplit_judge::{causes::Loss, 
+use netsplit_judge::{
+    causes::Loss,
     record::{Accepted, ClientResult, Figure, Figures, WRITE_PAUSE},
     verdict::{
         RunResult,
@@ -86,13 +87,14 @@ pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
         let figure =
             ReportFigure::of(&row, note.join("; "), !note.is_empty(), links.next().unwrap_or_default());
         // The outage comes first.
-        let mut figure = figure.with(waited.take());
+        let figure = figure.with(waited.take());
+        let mut figure = if row.is_about_lost_writes() { by_clients(figure, result) } else { figure };
         // Green says that all is well. Nothing says that of an outage without a limit, or of a run that did harm.
         let is_unjudged = row.figure.limit.is_none() && *value >= Some(WRITE_PAUSE.as_secs_f64());
         if figure.tone == Tone::Good && (is_unjudged || !harms(&result.figures).is_empty()) {
             figure.tone = Tone::Step;
         }
-        if row.is_about_lost_writes() { by_clients(figure, result) } else { figure }
+        figure
     });
     each.collect()
 }
@@ -123,8 +125,7 @@ fn by_clients(figure: ReportFigure, result: &RunResult) -> ReportFigure {
     let others: Vec<_> =
         losers().filter(|it| !it.beside && !it.counts).map(|it| client_in_words(&it.name)).collect();
     let was_seen = result.clients.iter().any(|client| client.seen_then_lost > Some(0));
-    let mut figure =
-        figure.with(was_seen.then(|| "clients had read rows that are gone".to_owned()));
+    let mut figure = figure.with(was_seen.then(|| "clients had read rows that are gone".to_owned()));
     if nodes.is_empty() && others.is_empty() {
         return figure;
     }
@@ -136,8 +137,11 @@ fn by_clients(figure: ReportFigure, result: &RunResult) -> ReportFigure {
         figure.value.push((number(lost(&|it| !it.beside && !it.counts)), whose));
     }
     if !nodes.is_empty() {
-        let is_replaced = |loss: &Loss| loss.node.as_deref() == Some(nodes[0]) && loss.led_without.iter().any(|it| it != nodes[0]);
-        let old = if nodes.len() == 1 && result.losses.iter().any(is_replaced) { ", the old primary" } else { "" };
+        let is_replaced = |loss: &Loss| {
+            loss.node.as_deref() == Some(nodes[0]) && loss.led_without.iter().any(|it| it != nodes[0])
+        };
+        let old =
+            if nodes.len() == 1 && result.losses.iter().any(is_replaced) { ", the old primary" } else { "" };
         let whose = format!("from a client on {} itself{old}", in_a_row(nodes, "and"));
         figure.value.push((number(lost(&|it| it.beside)), whose));
     }
@@ -189,7 +193,11 @@ pub(super) fn worst<'r>(
     ];
     let three = also.into_iter().enumerate().filter_map(|(place, also)| {
         let mut figure = worst(place)?.with(also);
-        let elsewhere = most_lost.iter().flat_map(|(.., figures)| &figures.uncounted).map(|met| met.lost_writes).sum::<u64>();
+        let elsewhere = most_lost
+            .iter()
+            .flat_map(|(.., figures)| &figures.uncounted)
+            .map(|met| met.lost_writes)
+            .sum::<u64>();
         if place == 1 && elsewhere > 0 {
             "from clients that count".clone_into(&mut figure.value[0].1);
             figure.value.push((elsewhere.to_string(), "from others".to_owned()));

@@ -107,12 +107,12 @@ fn explanation(Explanation { bar, notes }: &Explanation<'_>, paint: Paint) -> Ve
     let parts =
         bar.iter().map(|it| sign(it.state).repeat((length(it) / whole * BAR).round().max(1.0) as usize));
     let mut lines = Vec::from_iter(
-        (bar.len() > 1).then(|| format!("  {:13} {}", "The outage", parts.collect::<String>())),
+        (!bar.is_empty()).then(|| format!("  {:13} {}", "The outage", parts.collect::<String>())),
     );
     for note in notes {
         let label = match note.state {
-            Some(state) if bar.len() > 1 => format!("{} {}", sign(state), note.label),
-            _ => note.label.clone(),
+            Some(state) => format!("{} {}", sign(state), note.label),
+            None => note.label.clone(),
         };
         lines.push(format!("  {} {}", paint.bold(&format!("{label:13}")), note.text));
         lines.extend(note.changes.iter().map(|advice| format!("  {:13} Change: {}", "", proposed(advice))));

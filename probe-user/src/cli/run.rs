@@ -204,6 +204,7 @@ fn one(
     stop: &(dyn Fn() -> bool + Sync),
     verbose: bool,
 ) -> miette::Result<ExitCode> {
+    prepared.notices().for_each(|notice| say(&notice));
     if labs.main().is_none() {
         say("making a lab for this run");
         labs.set(&prepared.scenario().lab.set);

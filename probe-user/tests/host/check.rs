@@ -214,3 +214,40 @@ fn a_topology_that_cuts_only_tcp_says_so() {
         }
     }
 }
+
+#[test]
+fn isolate_says_that_other_hosts_still_reach_the_node() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("isolate.toml");
+    for (from, words) in [
+        ("", Some("the other nodes")),
+        ("from = ['*', '@dcs']", Some("the other nodes and @dcs")),
+        ("from = ['0.0.0.0/0']", None),
+    ] {
+        fs::write(
+            &file,
+            format!("[[topology]]\nkind = 'isolate'\nnode = '@leader'\naction = 'drop'\n{from}"),
+        )
+        .unwrap();
+        let said =
+            Command::new(env!("CARGO_BIN_EXE_netsplit")).arg("check").arg(&file).output().unwrap().stderr;
+        let said = String::from_utf8(said).unwrap();
+        let named = said
+            .split_once("cuts @leader only from ")
+            .and_then(|(_, rest)| rest.split_once(", so other hosts"));
+        assert_eq!(named.map(|(named, _)| named), words, "{said}");
+    }
+}
+
+#[test]
+fn each_shipped_partition_counts_the_lost_writes_of_all_clients() {
+    let folder = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../policies/partitions")).unwrap();
+    let files: Vec<_> =
+        folder.map(|entry| entry.unwrap().path()).filter(|it| !it.ends_with("suite.toml")).collect();
+    assert!(!files.is_empty());
+    for file in files {
+        let scenario =
+            netsplit_judge::scenario::Scenario::parse("s.toml", "s", &fs::read_to_string(&file).unwrap());
+        assert_eq!(scenario.unwrap().accept.lost_writes_anywhere(), Some(0.0), "{}", file.display());
+    }
+}

@@ -44,4 +44,5 @@ fn the_first_screen_says_each_figure_once_in_plain_words() {
         "harm is never green"
     );
     assert_eq!(reader.ask::<String>("document.querySelector('h1 span').className"), "change", "{screen}");
+    assert_eq!(reader.style("h1 span", "color"), reader.style(".tiles .several", "color"));
 }

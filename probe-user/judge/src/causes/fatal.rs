@@ -24,8 +24,14 @@ const ROUTINE: [&str; 9] = [
 ];
 
 /// Parts of what a server says when it refuses a login. That is no reason for its own trouble: anyone can try a login.
-const LOGIN: [&str; 6] =
-    ["pg_hba.conf", "authentication failed", "does not exist", "too many c", "connection slots", "frontend protocol"];
+const LOGIN: [&str; 6] = [
+    "pg_hba.conf",
+    "authentication failed",
+    "does not exist",
+    "too many c",
+    "connection slots",
+    "frontend protocol",
+];
 
 /// The longest quotation, in characters.
 const LONGEST: usize = 180;
@@ -42,7 +48,8 @@ fn in_line(line: &str) -> Option<(usize, &str)> {
     let (rank, at) = MARKS.iter().enumerate().find_map(|(rank, mark)| Some((rank, line.rfind(mark)?)))?;
     let reason = line[at + MARKS[rank].len()..].trim_start();
     // If a connection of the node itself was refused, its own words come first.
-    let is_of_a_stranger = LOGIN.iter().any(|words| reason.contains(words)) && !line[..at].contains("connect");
+    let is_of_a_stranger =
+        LOGIN.iter().any(|words| reason.contains(words)) && !line[..at].contains("connect");
     let is_routine = ROUTINE.iter().any(|words| reason.starts_with(words));
     (!is_routine && !is_of_a_stranger).then_some((rank, line[at..].trim_end()))
 }

@@ -144,13 +144,23 @@ impl<'r> Lost<'r> {
         let (from, to) = (at(self.first().end), at(self.last().end));
         let when = if from == to { format!("at {from}") } else { format!("from {from} to {to}") };
         let them = if self.writes.len() == 1 { "it" } else { "them" };
-        let later = match (&self.successor, self.takeover, self.end_of_server(run).filter(|_| self.successor == self.node)) {
+        let later = match (
+            &self.successor,
+            self.takeover,
+            self.end_of_server(run).filter(|_| self.successor == self.node),
+        ) {
             (.., Some(ended)) => {
-                let server = ended.after::<ServerProcess>().map_or("its server".to_owned(), |it| it.server.to_string());
+                let server = ended
+                    .after::<ServerProcess>()
+                    .map_or("its server".to_owned(), |it| it.server.to_string());
                 format!(" After a restart of {server}, it led without {them}.")
             }
             (Some(other), Some(takeover), _) if self.successor != self.node => {
-                let since = if takeover.earliest_s.is_none() { format!(" at {}", at(takeover.at)) } else { String::new() };
+                let since = if takeover.earliest_s.is_none() {
+                    format!(" at {}", at(takeover.at))
+                } else {
+                    String::new()
+                };
                 format!(" {other} took over{since} without {them}.")
             }
             (Some(leader), ..) => format!(" {leader} later led without {them}."),

@@ -116,7 +116,8 @@ impl Subject {
             _ => vec![Self::Outage],
         };
         let limits = [Self::Outage, Self::LostWrites, Self::SplitBrain].into_iter().zip(figures.each());
-        let exceeded = limits.filter(|(_, figure)| figure.accepted == Accepted::No).map(|(subject, _)| subject);
+        let exceeded =
+            limits.filter(|(_, figure)| figure.accepted == Accepted::No).map(|(subject, _)| subject);
         let recovery = (grounds.recovery.holds == Accepted::No).then_some(Self::Recovery);
         recovery.into_iter().chain(failed.iter().flat_map(of_check)).chain(exceeded).collect()
     }

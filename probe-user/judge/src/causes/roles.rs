@@ -6,7 +6,10 @@ use super::{
     run::{lasted, later},
 };
 use crate::record::{Transition, WRITE_PAUSE, sources_of_lead};
-use netsplit_model::{clock::BootInstant, events::{Applied, NodeRole}};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{Applied, NodeRole},
+};
 
 pub(super) const CAUSES: [Finder; 4] = [failover, no_failover, after_the_revert, node_took_no_writes];
 
@@ -89,19 +92,29 @@ fn after_the_revert(run: &Run<'_>) -> Option<Cause> {
 
 /// Something has failed, and a node took no writes of the client on its own host, while the applications could write.
 fn node_took_no_writes(run: &Run<'_>) -> Option<Cause> {
-    let clients = run.history.clients.iter().filter(|it| it.is_beside() && run.history.has_outages(it, run.zero.at));
+    let clients =
+        run.history.clients.iter().filter(|it| it.is_beside() && run.history.has_outages(it, run.zero.at));
     let waits = clients.flat_map(|client| client.waits().into_iter().map(move |(_, wait)| (client, wait)));
-    let (client, wait) = waits.filter(|(_, wait)| wait.seen_until > run.zero.at).max_by_key(|(_, wait)| wait.length())?;
+    let (client, wait) =
+        waits.filter(|(_, wait)| wait.seen_until > run.zero.at).max_by_key(|(_, wait)| wait.length())?;
     let rto = run.wait.map(|wait| wait.outage.length()).unwrap_or_default();
-    let node = client.plan.as_ref()?.machine.as_ref().filter(|_| run.has_failed && wait.length() > rto + WRITE_PAUSE)?;
+    let node = client
+        .plan
+        .as_ref()?
+        .machine
+        .as_ref()
+        .filter(|_| run.has_failed && wait.length() > rto + WRITE_PAUSE)?;
     let middle = wait.begin + wait.length() / 2;
-    let is_cut = run.of::<Applied>(node).any(|(event, _)| event.boot_ns <= middle) && run.evidence.revert.is_none_or(|at| middle < at);
+    let is_cut = run.of::<Applied>(node).any(|(event, _)| event.boot_ns <= middle)
+        && run.evidence.revert.is_none_or(|at| middle < at);
     let state = match run.view(middle).roles.of(node) {
         Some(NodeRole::Down(_)) => " while it was down",
         _ if is_cut => " while it was cut",
         _ => "",
     };
-    let error = run.usual_error(client, wait.begin, wait.seen_until).map(|error| format!(" The client got {}.", quoted(error)));
+    let error = run
+        .usual_error(client, wait.begin, wait.seen_until)
+        .map(|error| format!(" The client got {}.", quoted(error)));
     let what = format!("{node} took no writes for {}.", lasted(wait.begin, wait.seen_until));
     let because = format!("{node} took no writes on its own host{state}.{}", error.unwrap_or_default());
     let events = vec![witness_at(run, wait.begin, format!("a write on {node} is not acknowledged in time"))];

@@ -115,7 +115,12 @@ impl<'r> Run<'r> {
     }
 
     /// Returns the error with which most writes of a client have ended between two moments.
-    pub(super) fn usual_error(&self, client: &ClientHistory, from: BootInstant, to: BootInstant) -> Option<&'r str> {
+    pub(super) fn usual_error(
+        &self,
+        client: &ClientHistory,
+        from: BootInstant,
+        to: BootInstant,
+    ) -> Option<&'r str> {
         let mut counts = BTreeMap::<_, usize>::new();
         let then = client.writes.iter().filter(|write| from < write.end && write.begin < to);
         for error in then.filter_map(|write| self.error_of(client, write)) {
@@ -209,7 +214,9 @@ impl<'r> Run<'r> {
 /// Returns the synchronous ones of these standbys.
 pub(super) fn synchronous(standbys: Option<&Standbys>) -> Vec<&str> {
     let all = standbys.into_iter().flatten();
-    all.filter(|(_, it)| ["sync", "quorum"].contains(&it.sync_state.as_str())).map(|(name, _)| name.as_str()).collect()
+    all.filter(|(_, it)| ["sync", "quorum"].contains(&it.sync_state.as_str()))
+        .map(|(name, _)| name.as_str())
+        .collect()
 }
 
 /// Returns the time between two moments in words.

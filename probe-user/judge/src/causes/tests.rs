@@ -96,7 +96,11 @@ fn what_was_not_seen_is_a_phase_of_its_own() {
 
 #[test]
 fn advice_stands_at_the_phase_that_it_would_shorten() {
-    let story = stopped().port(1.0, "pg1", "times-out").silent(3.0, "pg1").leader(29.0, None).leader(31.0, Some("pg2"));
+    let story = stopped()
+        .port(1.0, "pg1", "times-out")
+        .silent(3.0, "pg1")
+        .leader(29.0, None)
+        .leader(31.0, Some("pg2"));
     let story = with_timings(story.inside(31.2, "pg2", true, 2).writing(33.0, 35.0), Timings::DEFAULT);
     let changes: Vec<_> = result(&story).phases.iter().map(|phase| phase.changes.len()).collect();
     assert_eq!((changes, advice(&story, "leader-key")), (vec![1, 0, 0], Some("ttl=20".to_owned())));
@@ -259,7 +263,8 @@ fn a_leader_can_come_back_without_its_own_writes() {
         role(story.writing(-2.0, 0.0).acted(0.0, 0.1, "pg1"), 0.2, NodeRole::Down("refused".to_owned()));
     let story = role(story, 1.0, NodeRole::Leader).writing(1.5, 3.0).rows(4.0, &[1, 2, 3, 4]);
     let result = result(&story);
-    let said = "pg1 acknowledged them from -2.0 s to -0.5 s. After a restart of its server, it led without them.";
+    let said =
+        "pg1 acknowledged them from -2.0 s to -0.5 s. After a restart of its server, it led without them.";
     assert_eq!((result.losses[0].because.as_str(), result.causes[0].name.as_str()), (said, "leader-forgot"));
 }
 
@@ -275,9 +280,10 @@ fn an_old_primary_that_stays_on_its_timeline_cannot_rejoin() {
     let failed = story.log(46.0, "pg1", "ERROR", "Failed to rewind from healthy primary: pg2");
     let setting = "postgresql.remove_data_directory_on_rewind_failure=true";
     assert_eq!(advice(&failed, "rewind-failed").as_deref(), Some(setting));
-    for (words, setting) in
-        [("could not connect: FATAL:  no pg_hba.conf entry for host", "pg_hba.conf"), ("No space left on device", "")]
-    {
+    for (words, setting) in [
+        ("could not connect: FATAL:  no pg_hba.conf entry for host", "pg_hba.conf"),
+        ("No space left on device", ""),
+    ] {
         let story = failed.clone().log(45.9, "pg1", "INFO", &format!(" stderr=pg_rewind: error: {words}"));
         assert_eq!(
             (advice(&story, "rewind-failed"), advice(&story, "not-back")),

@@ -3,7 +3,10 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{record::milliseconds, verdict::{RunResult, StepDoes, StepRecord}};
+use crate::{
+    record::milliseconds,
+    verdict::{RunResult, StepDoes, StepRecord},
+};
 
 /// How a suite spent its time. If labs ran in parallel, their times are added together, except in `wall_s`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -52,7 +55,9 @@ impl TimeSplit {
 /// Returns how long a run's steps waited for the cluster, in seconds. Steps that cut, revert and restore do not count.
 pub(super) fn waited_s(run: &RunResult) -> f64 {
     // Of the steps that a run adds itself, only the one that restores has an action.
-    let is_ours = |step: &&StepRecord| step.does.map_or(step.action.is_some(), |it| matches!(it, StepDoes::Apply | StepDoes::Revert));
+    let is_ours = |step: &&StepRecord| {
+        step.does.map_or(step.action.is_some(), |it| matches!(it, StepDoes::Apply | StepDoes::Revert))
+    };
     let waits = run.steps.iter().filter(|step| !is_ours(step));
     waits.filter_map(|step| Some(step.to_s? - step.from_s)).sum()
 }

@@ -73,7 +73,8 @@ mod tests {
                 expected,
                 verdict: ExpectationVerdict::Pass,
                 at_s: None,
-                in_table: true, limits_a_figure: false,
+                in_table: true,
+                limits_a_figure: false,
             };
             assert_eq!(in_words(&judged), words);
         }

@@ -129,7 +129,11 @@ fn roles_and_clients_give_the_figures_and_their_causes() {
         result.causes.iter().map(|cause| &cause.name).collect::<Vec<_>>(),
         ["old-leader-wrote", "failover"]
     );
-    assert!(result.losses[0].because.ends_with("to +15.0 s. pg2 took over at +6.0 s without them."), "{:?}", result.causes);
+    assert!(
+        result.losses[0].because.ends_with("to +15.0 s. pg2 took over at +6.0 s without them."),
+        "{:?}",
+        result.causes
+    );
 }
 
 #[test]

@@ -189,7 +189,8 @@ fn a_step_that_never_ended_lasts_until_the_end_and_one_that_failed_says_why() {
     let failed = story.clone().tell(5.0, "", Source::Scenario, mark);
     assert_eq!(spans(&story.writing(6.0, 7.0), DONE, "Steps").len(), 2);
     let lanes = lanes(&failed.writing(6.0, 7.0).events);
-    let last = lanes.rows.iter().find(|lane| lane.group == DONE).and_then(|lane| lane.spans.last()).expect("a step");
+    let last =
+        lanes.rows.iter().find(|lane| lane.group == DONE).and_then(|lane| lane.spans.last()).expect("a step");
     assert_eq!((last.state, last.words.as_str()), (State::Bad, "apply x: no BPF"));
 }
 

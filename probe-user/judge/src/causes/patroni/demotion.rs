@@ -21,7 +21,9 @@ const PATIENT: u64 = 4 * Timings::DEFAULT.retry_timeout;
 pub(super) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
     let all = || log(run).filter(|said| said.decision() == Some(Decision::Demoted(Demotion::NoStore)));
     let is_in_the_rto = |said: &Said<'_>| {
-        run.outage().is_some_and(|it| it.begin <= later(said.event.boot_ns, SLACK) && said.event.boot_ns <= it.seen_until)
+        run.outage().is_some_and(|it| {
+            it.begin <= later(said.event.boot_ns, SLACK) && said.event.boot_ns <= it.seen_until
+        })
     };
     let demoted = all().find(is_in_the_rto).or_else(|| all().next())?;
     let (node, at) = (demoted.node, demoted.event.boot_ns);
@@ -41,11 +43,15 @@ pub(super) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
     });
     let change = if unanswered.is_some() || run.setup.failsafe == Some(true) {
         if let Some(member) = unanswered.and_then(silent_member) {
-            because = format!("{because} Failsafe mode needs an answer from every member, and {member} gave none.");
+            because =
+                format!("{because} Failsafe mode needs an answer from every member, and {member} gave none.");
         }
         events.extend(unanswered.map(|said| said.witness(run)));
         let advice = more_patience(run, timings, at);
-        if advice.is_none() && unanswered.is_some() && outage.is_some_and(|it| it.length() > Duration::from_secs(PATIENT)) {
+        if advice.is_none()
+            && unanswered.is_some()
+            && outage.is_some_and(|it| it.length() > Duration::from_secs(PATIENT))
+        {
             because += " No timeout helps while the store and a member are both gone.";
         }
         advice
@@ -59,8 +65,9 @@ pub(super) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
     let is_wanted = outage.is_none_or(|outage| at <= later(outage.begin, SLACK));
     let near = |from: BootInstant, to: BootInstant| from <= later(at, 2 * SLACK) && at < to;
     let is_demoted = |state| matches!(state, PhaseState::LeaderDown | PhaseState::LeaderReadOnly);
-    let part = run.longest_phase(|it| near(it.from, it.to) && is_demoted(it.seen.state));
-    let part = part.or_else(|| run.longest_phase(|it| near(it.from, it.to)));
+    let first =
+        run.phases.iter().find(|it| near(it.from, it.to) && is_demoted(it.seen.state)).map(|it| it.from);
+    let part = run.longest_phase(|it| first.map_or(near(it.from, it.to), |from| it.from == from));
     let what = format!("{node} demoted itself at {}.", run.when(at));
     let cause = Cause::new("demoted-without-store", Subject::Outage, what, because, events);
     Some(Cause { part, change: change.filter(|_| is_wanted), ..cause })

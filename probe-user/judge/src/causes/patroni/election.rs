@@ -107,7 +107,8 @@ pub(super) fn key_was_kept(run: &Run<'_>) -> Option<Cause> {
     let witness =
         last.map_or_else(|| run.witness(held, format!("{old} has the leader key")), |said| said.witness(run));
     let what = format!("{old} kept the leader key for {} of the outage.", lasted(outage.begin, until));
-    let kept = if last.is_some_and(|said| said.event.boot_ns > last_round) { "kept renewing" } else { "kept" };
+    let kept =
+        if last.is_some_and(|said| said.event.boot_ns > last_round) { "kept renewing" } else { "kept" };
     let because = format!("Patroni on {old} {kept} its leader key, so no standby could take over.");
     Some(Cause {
         part: Some(part),
@@ -168,7 +169,8 @@ fn has_expired(run: &Run<'_>, old: &str, gone: BootInstant) -> bool {
     // A Patroni that answers may have worked, unless its log shows the opposite.
     let has_log = log(run).any(|said| said.node == old)
         && run.evidence.coverage.hiding(&[Watched::Log(old.to_owned())], silent_since, gone).is_none();
-    let is_silent = run.last::<RestState>(old, earlier(gone, ELECTION)).is_some_and(|(_, rest)| rest.status().is_none());
+    let is_silent =
+        run.last::<RestState>(old, earlier(gone, ELECTION)).is_some_and(|(_, rest)| rest.status().is_none());
     fault <= silent_since && !worked && !has_ended && (has_log || is_silent)
 }
 

@@ -142,7 +142,7 @@ pub(in crate::causes) fn lost(run: &Run<'_>, lost: &Lost<'_>) -> Option<Cause> {
     events.extend(
         streamed.map(|(event, _)| run.witness(event, format!("{new} is an asynchronous standby of {old}"))),
     );
-    let effect = "makes each commit wait for a standby, and only that one may take over. Commits are slower, and hang while it does not answer.";
+    let effect = "makes each commit wait for the standby that may take over. Commits are slower, and hang while it does not answer.";
     let change = run.advice(&Varied { key: "synchronous_mode", from: "false", to: "true" }, &[], effect);
     let because = format!("Replication is asynchronous, so {old} did not wait for a standby.");
     Some(Cause { change, ..cause("asynchronous-replication", because, events) })

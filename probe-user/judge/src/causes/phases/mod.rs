@@ -136,7 +136,9 @@ pub(super) fn divide(run: &Run<'_>, wait: Wait<'_>) -> Vec<Stretch> {
             first_leader.clone_from(&last_leader);
         }
         let (first_leader, last_leader) = (first_leader.as_deref(), last_leader.as_deref());
-        let seen = Moment { run, wait, writes, view: &view, at: from, first_leader, last_leader, ready_since }.seen();
+        let seen =
+            Moment { run, wait, writes, view: &view, at: from, first_leader, last_leader, ready_since }
+                .seen();
         if seen.is_about_the_cluster() {
             ready_since = Some(to);
         }

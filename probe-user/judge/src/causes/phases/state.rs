@@ -174,11 +174,16 @@ impl Moment<'_> {
         if needed.is_empty() {
             return self.run.setup.synchronous_strict == Some(true);
         }
-        let is_away = |node: &&str| self.view.inside_now(node) == Some(&None) || self.view.denies_streaming(node);
+        let is_away =
+            |node: &&str| self.view.inside_now(node) == Some(&None) || self.view.denies_streaming(node);
         let is_cut = self.run.history.cuts.iter().any(|(from, to)| (*from..=*to).contains(&self.at));
         let end = self.wait.outage.seen_until + WRITE_PAUSE;
-        let mut later = self.run.of::<Option<Standbys>>(leader).filter(|(event, _)| (self.at..=end).contains(&event.boot_ns));
-        let is_given_up = later.any(|(_, now)| now.is_some() && needed.iter().any(|it| !synchronous(now.as_ref()).contains(it)));
+        let mut later = self
+            .run
+            .of::<Option<Standbys>>(leader)
+            .filter(|(event, _)| (self.at..=end).contains(&event.boot_ns));
+        let is_given_up = later
+            .any(|(_, now)| now.is_some() && needed.iter().any(|it| !synchronous(now.as_ref()).contains(it)));
         needed.iter().any(is_away) || is_given_up || is_cut && beside.is_some()
     }
 

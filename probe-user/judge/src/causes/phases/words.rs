@@ -53,7 +53,9 @@ fn sentence(run: &Run<'_>, stretch: &Stretch) -> String {
     match (stretch.seen.state, &stretch.seen.by) {
         (PhaseState::NoLeader, _) => format!("There was no leader.{}", absent(run, stretch)),
         (PhaseState::LeaderDown, _) => format!("The database on {leader} {node} was down."),
-        (PhaseState::LeaderReadOnly, _) => format!("The database on {leader} {node} was read-only.{}", absent(run, stretch)),
+        (PhaseState::LeaderReadOnly, _) => {
+            format!("The database on {leader} {node} was read-only.{}", absent(run, stretch))
+        }
         (PhaseState::LeaderUnreachable, By::Port(port)) => {
             format!("Connections to the leader {node} {}.", met(port))
         }
@@ -115,7 +117,8 @@ fn quotation(run: &Run<'_>, wait: Wait<'_>, stretch: &Stretch) -> Option<(&'stat
             logged.or_else(|| Some(("A client got", fatal::of_clients(run, from, stretch.to)?)))?;
         Some((who, quoted(words)))
     };
-    let of_client = || Some(("The client got", quoted(run.usual_error(wait.client, stretch.from, stretch.to)?)));
+    let of_client =
+        || Some(("The client got", quoted(run.usual_error(wait.client, stretch.from, stretch.to)?)));
     match (stretch.seen.state, &stretch.seen.by) {
         (_, By::Port(PortState::Answers(words))) => Some(("It said", quoted(words))),
         (PhaseState::LeaderDown | PhaseState::LeaderReadOnly | PhaseState::LeaderStalled, _) => of_server(),

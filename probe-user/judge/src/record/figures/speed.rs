@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::Figure;
 use crate::record::{ClientHistory, History, milliseconds};
 use netsplit_model::{
-    clients::{APP, Counts, client_in_words},
+    clients::{Counts, client_in_words},
     clock::BootInstant,
     events::WriteOutcome,
 };
@@ -142,22 +142,22 @@ pub(super) fn latency(history: Option<&History>, limit: Option<f64>) -> Option<F
         limit.is_some() || both.is_some_and(|(before, under)| is_slower(client, fault, [before, under]))
     });
     let known: Option<Vec<_>> =
-        all.iter().rev().map(|(client, it)| Some((it.under?.p99_ms?, client, it.before, it.under?))).collect();
-    let Some((p99_ms, client, before, under)) = known.into_iter().flatten().max_by_key(|(p99_ms, ..)| *p99_ms) else {
+        all.iter().rev().map(|(client, it)| Some((it.under?.p99_ms?, client, it.before))).collect();
+    let Some((p99_ms, client, before)) = known.into_iter().flatten().max_by_key(|(p99_ms, ..)| *p99_ms)
+    else {
         return unknown("a client that counts had no acknowledgement under the fault");
     };
-    let mut rests_on = format!("under the fault, {} a second were acknowledged", under.per_second);
+    let mut said = vec![format!("under the fault, for {}", client_in_words(&client.name))];
+    said.extend(before.and_then(|before| before.p99_ms).map(|p99_ms| format!("{p99_ms} ms before it")));
+    // The first client writes most often, so its rate shows most.
+    let rates = all.first().and_then(|(_, it)| it.before.zip(it.under));
+    said.extend(rates.map(|(before, under)| {
+        format!("writes went from {} to {} a second", before.per_second, under.per_second)
+    }));
     let then = client.writes.iter().filter(|write| fault.0 < write.end && write.begin < fault.1);
     let others = then.filter(|write| write.outcome != WriteOutcome::Acknowledged).count();
-    if others > 0 {
-        rests_on = format!("{rests_on}, and the figure leaves out {others} that were not");
-    }
-    if client.name != APP {
-        rests_on = format!("{rests_on} ({})", client_in_words(&client.name));
-    }
-    if let Some((p99_ms, before)) = before.and_then(|before| Some((before.p99_ms?, before))) {
-        rests_on = format!("{rests_on}; before it, {} a second, and up to {p99_ms} ms", before.per_second);
-    }
+    said.extend((others > 0).then(|| format!("{others} more had no acknowledgement, and do not count")));
+    let rests_on = said.join("; ");
     Some(Figure::exactly(milliseconds(Duration::from_millis(p99_ms).as_secs_f64()), rests_on).judge(limit))
 }
 
@@ -196,7 +196,7 @@ mod tests {
         assert_eq!(latency.value, Some(0.9));
         assert_eq!(
             latency.rests_on,
-            "under the fault, 1 a second were acknowledged; before it, 1.9 a second, and up to 10 ms"
+            "under the fault, for an application with an open connection; 10 ms before it; writes went from 1.9 to 1 a second"
         );
         assert_eq!(result.verdict, RunVerdict::Pass);
     }

@@ -158,11 +158,21 @@ impl Expectation {
     pub fn judge(&self, evidence: &Evidence<'_>) -> Judgement {
         let Evaluation { verdict, expected, observed, at_s, .. } = self.evaluate(evidence);
         let limits_a_figure = match &self.check {
-            Check::WritesLost { at_least: 0, .. } => self.client.as_deref().is_none_or(|client| client == "*"),
+            Check::WritesLost { at_least: 0, .. } => {
+                self.client.as_deref().is_none_or(|client| client == "*")
+            }
             Check::WritesContinue | Check::WritesStop { window: None, .. } => self.client.is_none(),
             check => matches!(check, Check::TwoWritablePrimaries { at_least: None, .. }),
         };
-        Judgement { name: self.name.clone(), verdict, expected, observed, at_s, in_table: self.in_table, limits_a_figure }
+        Judgement {
+            name: self.name.clone(),
+            verdict,
+            expected,
+            observed,
+            at_s,
+            in_table: self.in_table,
+            limits_a_figure,
+        }
     }
 
     pub(crate) fn evaluate(&self, evidence: &Evidence<'_>) -> Evaluation {

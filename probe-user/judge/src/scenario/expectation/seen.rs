@@ -1,7 +1,8 @@
 //! Expectations about nodes: that a condition comes true or stays true, and that they take part again.
 
 use super::{
-    Evaluation, Evidence, ExpectationVerdict, FirstTime, Stretch, Timing, Window, evidence::member_sources, timing::Extent,
+    Evaluation, Evidence, ExpectationVerdict, FirstTime, Stretch, Timing, Window, evidence::member_sources,
+    timing::Extent,
 };
 use crate::{
     record::{RESOLUTION, View, member_back},
@@ -33,7 +34,10 @@ pub(super) fn members_back(evidence: &Evidence<'_>, window: &Window) -> Evaluati
     let what = "the nodes that were cut take part again";
     let back = member_back(&evidence.events).map(|(_, back)| back);
     let mut evaluation = window.judge_first(what, evidence, &member_sources(&evidence.events), |_| back);
-    if evaluation.verdict == ExpectationVerdict::Fail && back.is_none() && evidence.metrics.member_lost_s.is_none() {
+    if evaluation.verdict == ExpectationVerdict::Fail
+        && back.is_none()
+        && evidence.metrics.member_lost_s.is_none()
+    {
         evaluation.observed += " (or they had never stopped taking part)";
     }
     evaluation

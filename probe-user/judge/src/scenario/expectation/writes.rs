@@ -69,8 +69,11 @@ pub(super) fn of_client(
             }
             let (client, found) = found;
             let is_named = name == "*" && !is_about_losses && found.verdict != ExpectationVerdict::Pass;
-            let observed =
-                if is_named { format!("for {}, {}", client_in_words(&client.name), found.observed) } else { found.observed };
+            let observed = if is_named {
+                format!("for {}, {}", client_in_words(&client.name), found.observed)
+            } else {
+                found.observed
+            };
             Evaluation { observed, ..found }
         }
     };

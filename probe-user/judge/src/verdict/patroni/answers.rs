@@ -22,7 +22,8 @@ pub(in crate::verdict) fn judged(scenario: &Scenario, steps: &[StepRecord]) -> V
         expected: format!("{} to {}", expected(answer), answer.request),
         observed: observed(answer),
         at_s: step.to_s,
-        in_table: true, limits_a_figure: false,
+        in_table: true,
+        limits_a_figure: false,
     };
     requests.filter(|(_, answer)| !answer.any).map(judge).collect()
 }

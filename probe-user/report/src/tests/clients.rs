@@ -22,19 +22,15 @@ fn no_format_says_pass_without_the_writes_that_were_lost_beside_a_node() {
     assert_eq!(result.verdict, RunVerdict::Pass);
 
     let last_lines = closing(&result, Paint::Plain);
-    for text in [
-        &last_lines,
-        &markdown(&result),
-        &html(&result, &events),
-        &junit(&result).unwrap(),
-        &in_a_line(&result.figures),
+    let in_the_tile = " 10 from a client on pg1 itself";
+    for (text, lost) in [
+        (&last_lines, in_the_tile),
+        (&markdown(&result), in_the_tile),
+        (&html(&result, &events), ">10</a> <small>from a client on pg1 itself"),
+        (&junit(&result).unwrap(), in_the_tile),
+        (&in_a_line(&result.figures), "a client on pg1 itself LOST 10 acknowledged writes"),
     ] {
-        assert!(
-            text.contains("client on pg1 itself")
-                && text.contains("10")
-                && text.contains("lost_writes_anywhere"),
-            "{text}"
-        );
+        assert!(text.contains(lost) && text.contains("lost_writes_anywhere"), "{text}");
     }
     assert!(!last_lines.contains("beside-") && last_lines.matches(" 10 ").count() == 1, "{last_lines}");
     insta::assert_snapshot!(last_lines);

@@ -129,6 +129,15 @@ impl std::ops::Add<Duration> for BootInstant {
     }
 }
 
+impl std::ops::Sub<Duration> for BootInstant {
+    type Output = Self;
+
+    fn sub(self, duration: Duration) -> Self {
+        let ns = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
+        Self { ns: self.ns.saturating_sub(ns) }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

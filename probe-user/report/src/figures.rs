@@ -77,6 +77,7 @@ impl ReportFigure {
 pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
     let mut links = OF_FIGURES.iter().map(|number| format!("#{}", anchor(number)));
     let mut waited = waited_longer(&result.figures);
+    let did_harm = !harms(&result.figures).is_empty();
     let each = all_rows(&result.figures).map(|row| {
         let Figure { value, at_least, rests_on, accepted, .. } = row.figure;
         let is_open = *at_least || value.is_none() || row.is_about_latency();
@@ -91,7 +92,7 @@ pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
         let mut figure = if row.is_about_lost_writes() { by_clients(figure, result) } else { figure };
         // Green says that all is well. Nothing says that of an outage without a limit, or of a run that did harm.
         let is_unjudged = row.figure.limit.is_none() && *value >= Some(WRITE_PAUSE.as_secs_f64());
-        if figure.tone == Tone::Good && (is_unjudged || !harms(&result.figures).is_empty()) {
+        if figure.tone == Tone::Good && (is_unjudged || did_harm) {
             figure.tone = Tone::Step;
         }
         figure
@@ -191,13 +192,10 @@ pub(super) fn worst<'r>(
         most_lost.and_then(|(name, _, figures)| Some(format!("in {name}, {}", lost_elsewhere(figures)?))),
         None,
     ];
+    let elsewhere: u64 =
+        most_lost.iter().flat_map(|(.., figures)| &figures.uncounted).map(|met| met.lost_writes).sum();
     let three = also.into_iter().enumerate().filter_map(|(place, also)| {
         let mut figure = worst(place)?.with(also);
-        let elsewhere = most_lost
-            .iter()
-            .flat_map(|(.., figures)| &figures.uncounted)
-            .map(|met| met.lost_writes)
-            .sum::<u64>();
         if place == 1 && elsewhere > 0 {
             "from clients that count".clone_into(&mut figure.value[0].1);
             figure.value.push((elsewhere.to_string(), "from others".to_owned()));

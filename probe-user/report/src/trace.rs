@@ -1,5 +1,7 @@
 //! Finds the events behind a number in a report.
 
+use std::time::Duration;
+
 use crate::{kubernetes, system};
 use netsplit_judge::record::{Transition, TransitionKind, Write, Zero, hits};
 use netsplit_model::{
@@ -14,7 +16,7 @@ pub(crate) fn of_transition<'e>(ordered: &[&'e Event], transition: &Transition) 
     let from = |moment| ordered[ordered.partition_point(|event| event.boot_ns < moment)..].iter().copied();
     match transition.what {
         // The estimate of another host's clock can change between a hit and its event.
-        TransitionKind::CutHit => from(BootInstant { ns: at.ns.saturating_sub(1_000_000_000) })
+        TransitionKind::CutHit => from(at - Duration::from_secs(1))
             .find(|event| event.node.as_deref() == node && hits(event).any(|hit| hit.first == Some(at))),
         TransitionKind::WritesStopped => from(at).find(|event| attempt(event) == Some(at)),
         what => {

@@ -1,6 +1,6 @@
 //! The record in the form that causes need.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use super::{
     Cause, Witness,
@@ -226,10 +226,10 @@ pub(super) fn lasted(from: BootInstant, to: BootInstant) -> String {
 
 /// Returns a moment some seconds earlier.
 pub(super) fn earlier(at: BootInstant, seconds: u64) -> BootInstant {
-    BootInstant { ns: at.ns.saturating_sub(seconds.saturating_mul(1_000_000_000)) }
+    at - Duration::from_secs(seconds)
 }
 
 /// Returns a moment some seconds later.
 pub(super) fn later(at: BootInstant, seconds: u64) -> BootInstant {
-    BootInstant { ns: at.ns.saturating_add(seconds.saturating_mul(1_000_000_000)) }
+    at + Duration::from_secs(seconds)
 }

@@ -54,8 +54,7 @@ fn unsteady(client: &ClientHistory, session: Session, extra: Duration, now: Boot
     // A write that needs most of its time limit on a healthy cluster fails as soon as anything is slower.
     let timeout = client.plan.as_ref().and_then(|plan| plan.timeout.0);
     let slow = timeout.map_or(WRITE_PAUSE, |timeout| WRITE_PAUSE.min(timeout * 3 / 4));
-    let took = |write: &Write| write.end.since(write.begin);
-    let is_quick = |write: &&&Write| write.outcome == WriteOutcome::Acknowledged && took(write) < slow;
+    let is_quick = |write: &&&Write| write.outcome == WriteOutcome::Acknowledged && write.took() < slow;
     let writes: Vec<_> = client.writes_of(session).collect();
     let (before, steady) = writes.split_at(writes.len() - writes.iter().rev().take_while(is_quick).count());
     let last = writes.last().map(|write| now.since(write.end));
@@ -72,7 +71,7 @@ fn unsteady(client: &ClientHistory, session: Session, extra: Duration, now: Boot
     let needed = if extra.is_zero() { IN_A_ROW } else { 1 };
     (steady.len() < needed).then(|| match before.last() {
         Some(write) if write.outcome == WriteOutcome::Acknowledged => {
-            format!("a write took {}", seconds(took(write)))
+            format!("a write took {}", seconds(write.took()))
         }
         Some(_) => "a write was not acknowledged".to_owned(),
         None => format!("it has written only {} times", steady.len()),

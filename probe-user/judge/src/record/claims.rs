@@ -13,7 +13,7 @@ pub struct Claims {
 }
 
 impl Claims {
-    pub(in crate::record) fn take(&mut self, node: &str, role: &NodeRole) {
+    pub(super) fn take(&mut self, node: &str, role: &NodeRole) {
         let known = self.promoted.iter().position(|(name, _)| name == node);
         match (role, known) {
             // An old leader that returns has not won an election, so it keeps its place.

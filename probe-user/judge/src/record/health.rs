@@ -58,8 +58,8 @@ pub(crate) fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now:
     if let Some(gap) = gaps().find(|gap| gap.end() >= now && gap.of != Watched::Store) {
         return Health::Unseen(gap.clone());
     }
-    let roles = View::after(ordered.iter().copied()).roles;
-    let mut unknown = roles.iter().filter(|(_, role)| matches!(role, NodeRole::Unknown(_)));
+    let view = View::after(ordered.iter().copied());
+    let mut unknown = view.roles.iter().filter(|(_, role)| matches!(role, NodeRole::Unknown(_)));
     if let Some(gap) = unknown
         .find_map(|(node, _)| gaps().filter(|gap| gap.of.covers(&Watched::Role(node.to_owned()))).last())
     {
@@ -69,11 +69,7 @@ pub(crate) fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now:
     let is_present =
         |gap: &&Unseen| gap.cause != GapCause::Connection && gap.since <= now && gap.end() + SETTLE >= now;
     let idle = coverage.gaps(&app()).find(is_present).filter(|_| writing(ordered).is_none()).cloned();
-    let lacks = if idle.is_some() {
-        View::after(ordered.iter().copied()).lacks(nodes)
-    } else {
-        lacks_now(ordered, nodes)
-    };
+    let lacks = if idle.is_some() { view.lacks(nodes) } else { lacks_now(ordered, nodes) };
     let last_write = ordered.iter().rev().find_map(|event| event.after::<ClientWrite>());
     let is_acknowledged = last_write.is_some_and(|write| write.outcome == WriteOutcome::Acknowledged);
     // No write has ended since the last step began, and none has failed.

@@ -46,14 +46,15 @@ pub(super) fn html(result: &SuiteResult) -> String {
 }
 
 fn header(result: &SuiteResult) -> Markup {
+    let class = tone_of(result.verdict, &result.scenarios).class();
     html! {
-        h1 { (result.title) ": " span class=(tone_of(result.verdict, &result.scenarios).class()) { (result.verdict) } }
+        h1 { (result.title) ": " span class=(class) { (result.verdict) } }
         @if let Some(source) = &result.source { p.asked { "Source: " (prose(source)) } }
         (in_html(&worst(result)))
         @for reason in reasons(result) { p.change { (prose(&reason)) } }
-        div class={ "verdict " (tone_of(result.verdict, &result.scenarios).class()) } {
+        div class={ "verdict " (class) } {
             @for (index, line) in summary(result).iter().enumerate() {
-                p.told { @if index == 0 { strong class=(tone_of(result.verdict, &result.scenarios).class()) { (result.verdict) } } (line) "." }
+                p.told { @if index == 0 { strong class=(class) { (result.verdict) } } (line) "." }
             }
             @for line in left_out(result) { p.told { (prose(&line)) "." } }
         }

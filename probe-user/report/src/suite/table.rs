@@ -7,8 +7,7 @@ use crate::{
     verdict::{NO_LIMIT, has_open_outage, tone_of_pass},
 };
 use netsplit_judge::{
-    record::Accepted,
-    record::Figures,
+    record::{Accepted, Figures},
     scenario::{ExpectationVerdict, Judgement},
     suite::{Healing, RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
     verdict::figures::{all_rows, compare, lost_elsewhere, lost_elsewhere_in_short, rows, two_pods},

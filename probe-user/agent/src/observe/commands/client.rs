@@ -125,8 +125,7 @@ impl CommandClient {
             }
         }
         // After a stall of this machine, the last acknowledgement can be much older than any time limit.
-        let usual = u64::try_from((self.system.every() + 2 * STALL).as_nanos()).unwrap_or(u64::MAX);
-        let old = BootInstant { ns: BootInstant::now().ns.saturating_sub(usual) };
+        let old = BootInstant::now() - (self.system.every() + 2 * STALL);
         let change = self.writable.ends(ENDED_FIRST, old);
         self.report(change);
     }

@@ -96,11 +96,9 @@ pub(super) fn wait_for_a_standby(run: &Run<'_>) -> Option<Cause> {
 /// Acknowledged writes were lost in a failover to a node that was on an older timeline, or for which commits had not waited.
 pub(in crate::causes) fn lost(run: &Run<'_>, lost: &Lost<'_>) -> Option<Cause> {
     let (old, new) = lost.node.as_deref().zip(lost.successor.as_deref()).filter(|(old, new)| old != new)?;
-    let takeover = run
-        .takeovers()
-        .into_iter()
-        .find(|one| lost.takeover.is_some_and(|it| it.at == one.event.boot_ns))?
-        .event;
+    let takeovers = run.takeovers();
+    let takeover =
+        takeovers.iter().find(|one| lost.takeover.is_some_and(|it| it.at == one.event.boot_ns))?.event;
     let mut events = lost.witnesses(run);
     events.push(run.witness(takeover, format!("{new} takes the leader key")));
     let cause = |name, because, events| Cause::new(name, Subject::LostWrites, lost.what(), because, events);
@@ -113,12 +111,11 @@ pub(in crate::causes) fn lost(run: &Run<'_>, lost: &Lost<'_>) -> Option<Cause> {
     };
     let mut states = run.of::<Option<Standbys>>(old).filter(|(event, _)| event.boot_ns < takeover.boot_ns);
     let streamed = states.rfind(|(_, standbys)| standbys.iter().any(|standbys| standbys.contains_key(new)));
-    let promoted =
-        run.takeovers().into_iter().rfind(|one| one.new == old && one.event.boot_ns < takeover.boot_ns);
-    let has_followed = streamed
-        .is_some_and(|(event, _)| promoted.as_ref().is_none_or(|it| it.event.boot_ns <= event.boot_ns));
+    let promoted = takeovers.iter().rfind(|one| one.new == old && one.event.boot_ns < takeover.boot_ns);
+    let has_followed =
+        streamed.is_some_and(|(event, _)| promoted.is_none_or(|it| it.event.boot_ns <= event.boot_ns));
     let is_older = timeline(new).zip(timeline(old)).is_some_and(|(of_new, of_old)| of_new < of_old);
-    // A node that was down has told nobody its timeline. It is still that of the time before.
+    // A node that was down reports no timeline. An earlier leader that never followed its successor is still on the older one.
     if !has_followed && (is_older || promoted.is_some_and(|it| it.old == new)) {
         let effect = "keeps a node on an older timeline from taking over. Clients then cannot write until a newer node is back.";
         let change = run.advice(

@@ -24,7 +24,7 @@ fn hang<'r>(run: &'r Run<'_>, session: Session) -> Option<(&'r ClientHistory, &'
     let clients = || run.history.clients.iter().filter(|client| !client.is_beside());
     let patient = clients().filter(|it| it.plan.as_ref().is_some_and(|plan| plan.timeout == Patience::NEVER));
     let attempts = patient.flat_map(|client| client.writes_of(session).map(move |write| (client, write)));
-    let (client, hung) = attempts.max_by_key(|(_, write)| write.end.since(write.begin))?;
+    let (client, hung) = attempts.max_by_key(|(_, write)| write.took())?;
     let others = clients().filter(|other| other.name != client.name).flat_map(ClientHistory::acknowledged);
     let meanwhile = others.filter(|other| other.begin > later(hung.begin, 1) && other.end + HANG < hung.end);
     Some((client, hung, meanwhile.min_by_key(|other| other.end)?))

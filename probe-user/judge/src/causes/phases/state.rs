@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{PhaseState, Wait};
 use crate::{
     causes::{Run, kubernetes, run::synchronous},
-    record::{View, WRITE_PAUSE, Write, sources_of_lead},
+    record::{ClientHistory, View, WRITE_PAUSE, Write, sources_of_lead},
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -193,8 +193,7 @@ impl Moment<'_> {
     }
 
     fn attempt(&self) -> Option<Went> {
-        let limit = self.wait.client.plan.as_ref().and_then(|plan| plan.timeout.0);
-        Some(went(self.write()?, limit))
+        Some(went(self.wait.client, self.write()?))
     }
 
     /// Returns how the present write of the client beside this node went. `None` if there is no such client, or if it does not work.
@@ -207,19 +206,17 @@ impl Moment<'_> {
         let is_fresh = self.at.since(write.end) < WAITING + self.run.environment.extra_pause()
             && !client.gaps.iter().any(|gap| gap.overlaps(write.begin, write.end.max(self.at)));
         // A write that ends well can still have waited until then.
-        let took = |write: &Write| write.end.since(write.begin);
-        let usual = client.acknowledged().take(5).map(took).min().unwrap_or_default();
-        let waits = self.at < write.end && took(write) >= WAITING / 2 + 2 * usual;
-        let limit = client.plan.as_ref().and_then(|plan| plan.timeout.0);
-        is_fresh.then(|| if waits { Went::Waiting } else { went(write, limit) })
+        let usual = client.acknowledged().take(5).map(Write::took).min().unwrap_or_default();
+        let waits = self.at < write.end && write.took() >= WAITING / 2 + 2 * usual;
+        is_fresh.then(|| if waits { Went::Waiting } else { went(client, write) })
     }
 }
 
-/// `limit` is the client's time limit.
-fn went(write: &Write, limit: Option<Duration>) -> Went {
+fn went(client: &ClientHistory, write: &Write) -> Went {
+    let limit = client.plan.as_ref().and_then(|plan| plan.timeout.0);
     let patience = limit.map_or(WRITE_PAUSE, |limit| WRITE_PAUSE.min(limit) * 9 / 10);
     match write.outcome {
-        _ if write.end.since(write.begin) >= patience => Went::Waiting,
+        _ if write.took() >= patience => Went::Waiting,
         WriteOutcome::Acknowledged => Went::Well,
         WriteOutcome::Failed | WriteOutcome::Unknown => Went::Error,
     }

@@ -11,9 +11,8 @@ mod tests;
 #[cfg(test)]
 mod tests_of_clients;
 
-pub(crate) use client::at_most;
-pub(crate) use client::longest_wait;
 pub use client::{ClientResult, CutOff, stale_reads};
+pub(crate) use client::{at_most, longest_wait};
 pub use speed::{Speed, Speeds};
 
 use schemars::JsonSchema;

@@ -1,6 +1,9 @@
 //! Reads a [`History`] from the events of a run.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use super::{
     ClientHistory, History, Read, RoleHistory, Write,
@@ -120,10 +123,14 @@ impl Write {
         let (node, line) = (event.node.clone(), event.line);
         Self { id, session, begin: began(event, took_ms), end: event.boot_ns, outcome, node, line }
     }
+
+    pub(crate) fn took(&self) -> Duration {
+        self.end.since(self.begin)
+    }
 }
 
 fn began(event: &Event, took_ms: u64) -> BootInstant {
-    BootInstant { ns: event.boot_ns.ns.saturating_sub(took_ms.saturating_mul(1_000_000)) }
+    event.boot_ns - Duration::from_millis(took_ms)
 }
 
 /// Returns when the lead last went from one node to another.

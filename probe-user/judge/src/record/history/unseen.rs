@@ -50,8 +50,7 @@ impl Node<'_> {
             return self.at(until) == Some(Look::NoPrimary);
         }
         // A client dates the end of its node's writes at the last acknowledged one, which can be a moment before a stall.
-        let before = if gap.cause == GapCause::Stall { 1_000_000_000 } else { 0 };
-        let from = BootInstant { ns: gap.since.ns.saturating_sub(before) };
+        let from = if gap.cause == GapCause::Stall { gap.since - Duration::from_secs(1) } else { gap.since };
         until.since(gap.since) <= NO_ROUND_TRIP
             && !self.was_seen_writable(from, until + Duration::from_secs(1))
     }

@@ -95,7 +95,6 @@ macro_rules! narrowing {
             }
         }
 
-        /// The phrases, each after a comma; nothing for a rule that is not narrowed.
         impl Narrowing {
             /// Returns each extra condition in words.
             pub fn phrases(&self) -> Vec<String> {
@@ -103,6 +102,7 @@ macro_rules! narrowing {
             }
         }
 
+        /// The phrases, each after a comma; nothing for a rule that is not narrowed.
         impl fmt::Display for Narrowing {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 self.phrases().iter().try_for_each(|phrase| write!(f, ", {phrase}"))

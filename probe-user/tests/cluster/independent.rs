@@ -52,17 +52,30 @@ impl Client {
 
     fn write_until(&self, over: &AtomicBool, mut id: u64) -> Vec<Write> {
         let (mut host, mut failed) = (0, vec![None; self.hosts.len()]);
-        let writes = every(PACE, over, || {
+        let mut writes = Vec::<Write>::new();
+        every(PACE, over, || {
             id += 1;
             let began = BootInstant::now();
-            if self.call(self.write, host, id).is_some() {
-                return Some(Write { id, failed: failed[host], began, acknowledged: BootInstant::now() });
+            let is_acknowledged = self.call(self.write, host, id).is_some();
+            let ended = BootInstant::now();
+            if is_acknowledged {
+                writes.push(Write {
+                    id,
+                    failed: failed[host],
+                    began,
+                    acknowledged: ended,
+                    next_failed: None,
+                });
+            } else {
+                if let Some(last) = writes.last_mut() {
+                    last.next_failed.get_or_insert(ended);
+                }
+                failed[host] = Some(began);
+                host = (host + 1) % self.hosts.len();
             }
-            failed[host] = Some(began);
-            host = (host + 1) % self.hosts.len();
-            None
+            None::<()>
         });
-        writes.into_iter().map(|(_, write)| write).collect()
+        writes
     }
 }
 
@@ -74,6 +87,8 @@ pub(crate) struct Write {
     failed: Option<BootInstant>,
     began: BootInstant,
     acknowledged: BootInstant,
+    /// When the next attempt ended, if it failed.
+    next_failed: Option<BootInstant>,
 }
 
 /// Lets the clients write while `work` runs. Returns the acknowledged writes of each.
@@ -123,13 +138,15 @@ impl Reported {
 
     /// Compares the split brain with the time in which the old leader and another node both acknowledged writes. Returns that time.
     pub(crate) fn confirm_split_brain(&self, old: &[Write], others: &[Vec<Write>]) -> f64 {
-        let first = others.iter().flatten().map(|write| write.acknowledged).min().expect("a new leader");
-        let until = |end: BootInstant| {
-            let last = old.iter().rfind(|write| write.acknowledged <= end).unwrap();
-            last.acknowledged.since(first).as_secs_f64()
-        };
-        // The observers end some time after the clients.
-        let (least, most) = (until(self.end), until(self.events.last().unwrap().boot_ns));
+        let first = others.iter().flatten().min_by_key(|write| write.acknowledged).expect("a new leader");
+        let latest = old.iter().rfind(|write| write.acknowledged <= self.end).unwrap();
+        let least = latest.acknowledged.since(first.acknowledged).as_secs_f64();
+        // On a busy machine, one call can take seconds. So a node may have been writable since the last attempt that failed before its
+        // writes, and until the first one that failed after them. The observers end some time after the clients.
+        let end = self.events.last().unwrap().boot_ns;
+        let until = old.iter().filter_map(|write| write.next_failed).find(|at| *at > latest.acknowledged);
+        let since = first.failed.expect("a standby refuses writes");
+        let most = until.map_or(end, |until| until.min(end)).since(since).as_secs_f64();
         assert_between(&self.result.figures.split_brain, least, most);
         least
     }

@@ -1,6 +1,6 @@
 //! Tests that every row of the procedure that netsplit ships passes.
 
-use std::{fs, io::ErrorKind, path::Path};
+use std::{env, fs, io::ErrorKind, path::Path};
 
 use crate::{fixture::Name, harness::netsplit_command};
 
@@ -11,7 +11,9 @@ const LABS: u8 = 3;
 fn every_row_passes() {
     let project = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     // People can look at the reports. Those of an earlier run are removed, because they could be taken for reports of this run.
-    let reports = project.join("target/procedure");
+    // A second try has a folder of its own, so that the records of the first one show why it failed.
+    let is_second = env::var("NEXTEST_ATTEMPT").is_ok_and(|attempt| attempt != "1");
+    let reports = project.join(if is_second { "target/procedure-again" } else { "target/procedure" });
     if let Err(error) = fs::remove_dir_all(&reports) {
         assert_eq!(error.kind(), ErrorKind::NotFound, "{}: {error}", reports.display());
     }

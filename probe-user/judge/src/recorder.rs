@@ -14,7 +14,10 @@ use std::{
 };
 
 use netsplit_model::{
-    events::{Change, Event, EventSink, NOT_READ_BACK, OfKind, RowsUnread, Trouble},
+    events::{
+        Change, Event, EventSink, LeaderUnseen, LogUnread, NOT_READ_BACK, Observation, OfKind, RowsUnread,
+        Trouble, UNREAD_LOG, UNSEEN_LEADER,
+    },
     lock,
     secrets::Secrets,
 };
@@ -267,11 +270,18 @@ pub fn read_events(path: &Path) -> Result<Vec<Event>, RecordError> {
 
 /// Gives an event of an older record the kind that it would have today.
 fn typed(event: Event) -> Event {
-    let Some(why) = event.after::<Trouble>().and_then(|said| said.0.strip_prefix(NOT_READ_BACK)) else {
-        return event;
+    fn first<T: OfKind>(after: T) -> Observation {
+        T::observation(Change { before: None, after })
+    }
+    let observation = match event.after() {
+        Some(Trouble(said)) if let Some(why) = said.strip_prefix(NOT_READ_BACK) => {
+            first(RowsUnread { why: why.to_owned() })
+        }
+        Some(Trouble(said)) if let Some(why) = said.strip_prefix(UNREAD_LOG) => first(LogUnread::new(why)),
+        Some(Trouble(said)) if said == UNSEEN_LEADER => first(LeaderUnseen::default()),
+        _ => return event,
     };
-    let after = RowsUnread { why: why.to_owned() };
-    Event { observation: RowsUnread::observation(Change { before: None, after }), ..event }
+    Event { observation, ..event }
 }
 
 #[cfg(test)]
@@ -409,10 +419,15 @@ mod tests {
     }
 
     #[test]
-    fn an_older_record_says_in_words_that_its_rows_were_not_read() {
+    fn an_older_record_says_in_words_what_was_not_seen() {
         let said = |words: String| typed(Event::now(None, Source::Client, None, Trouble(words)));
         let unread = said(format!("{NOT_READ_BACK}no node leads"));
         assert_eq!(unread.after(), Some(&RowsUnread { why: "no node leads".to_owned() }));
+        assert_eq!(said(format!("{UNREAD_LOG}no answer")).after(), Some(&LogUnread::new("no answer")));
+        assert_eq!(said(UNSEEN_LEADER.to_owned()).kind(), EventKind::LeaderUnseen);
+        for words in [format!("{NOT_READ_BACK}x"), format!("{UNREAD_LOG}x"), UNSEEN_LEADER.to_owned()] {
+            assert_eq!(said(words.clone()).trouble(), Some(words), "a report has the same words");
+        }
         assert_eq!(said("no node leads".to_owned()).kind(), EventKind::Trouble);
     }
 }

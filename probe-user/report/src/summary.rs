@@ -1,6 +1,8 @@
 //! The summary of a run: what happened, where the time went, and what to change. Every format begins or ends with it, and says each of its
 //! facts once.
 
+use std::collections::BTreeSet;
+
 use crate::{
     Tone,
     figures::{self, ReportFigure},
@@ -132,7 +134,7 @@ fn of_phases(phases: &[Phase]) -> Vec<Note<'_>> {
     notes.extend(labels.map(|label| Note {
         label,
         state: None,
-        text: "Other phases, each shorter.".to_owned(),
+        text: "The remaining phases together.".to_owned(),
         changes: Vec::new(),
     }));
     notes
@@ -162,7 +164,9 @@ fn of_losses(losses: &[Loss]) -> Vec<Note<'_>> {
         notes.push(Note { label, state: None, text: loss.because.clone(), changes });
     }
     let rest = losses[shown..].iter().map(count).reduce(|one, other| one + other);
-    let text = "Other nodes acknowledged them.".to_owned();
+    let by = losses[shown..].iter().map(|loss| loss.node.as_deref().unwrap_or("an unknown node"));
+    let by: Vec<_> = by.collect::<BTreeSet<_>>().into_iter().collect();
+    let text = format!("The remaining ones were acknowledged by {}.", by.join(" and "));
     notes.extend(rest.map(|rest| Note {
         label: format!("{rest} lost"),
         state: None,
@@ -191,7 +195,43 @@ pub(crate) fn proposed(advice: &Advice) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{from_value, json};
+
     use super::*;
+
+    #[test]
+    fn the_line_for_the_remaining_losses_names_their_nodes() {
+        let loss = |node: Option<&str>| {
+            let loss = json!({"node": node, "clients": {"app": 2}, "from_s": 0, "to_s": 1, "because": "x"});
+            from_value::<Loss>(loss).unwrap()
+        };
+        for (last, nodes) in
+            [(Some("pg1"), "pg1"), (Some("pg2"), "pg1 and pg2"), (None, "an unknown node and pg1")]
+        {
+            let losses = [Some("pg1"), Some("pg1"), Some("pg1"), last].map(loss);
+            let Note { label, text, .. } = of_losses(&losses).remove(MOST_LOSSES);
+            assert_eq!(
+                format!("{label}: {text}"),
+                format!("4 lost: The remaining ones were acknowledged by {nodes}.")
+            );
+        }
+    }
+
+    #[test]
+    fn a_short_phase_with_advice_keeps_its_line() {
+        let phase = |node: u8| {
+            let (from, length) = (f64::from(node) * 10.0, if node == 0 { 1.0 } else { 10.0 });
+            let advice = json!({"setting": "ttl=20", "effect": "shortens it"});
+            let changes = if node == 0 { vec![advice] } else { Vec::new() };
+            from_value::<Phase>(json!({"from_s": from, "to_s": from + length, "state": "no-leader",
+                "node": format!("n{node}"), "because": format!("n{node}"), "changes": changes}))
+            .unwrap()
+        };
+        let phases: Vec<_> = (0..6).map(phase).collect();
+        let lines: Vec<_> =
+            of_phases(&phases).into_iter().map(|it| format!("{} {}", it.label, it.text)).collect();
+        assert_eq!([&lines[0], &lines[4]], ["1.0 s n0", "20.0 s The remaining phases together."]);
+    }
 
     #[test]
     fn the_shown_lengths_add_up_to_the_shown_outage() {

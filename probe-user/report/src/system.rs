@@ -200,11 +200,6 @@ pub(crate) fn is_seen(cluster: &Inventory, view: &View) -> bool {
     }
 }
 
-/// Returns whether it is too early to say that the cluster lacks this.
-pub(crate) fn is_premature(view: &View, lack: &str) -> bool {
-    patroni::screen::is_premature(view, lack)
-}
-
 /// Returns whether the service that says who leads does not answer.
 pub(crate) fn is_leader_hidden(data: &ScreenData<'_>) -> bool {
     patroni::screen::silence(data).is_some()

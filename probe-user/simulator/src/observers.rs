@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use netsplit_model::events::{
-    ClusterView, EtcdState, Gap, GapCause, Inside, InsideState, LeaderKey, LostAgent, MemberKey, MemberList,
-    NodeRole, OfKind, Payload, SeenAgain, Source, Standbys, Streaming, Trouble, UNSEEN_LEADER, WalPosition,
+    ClusterView, EtcdState, Gap, GapCause, Inside, InsideState, LeaderKey, LeaderUnseen, LostAgent,
+    MemberKey, MemberList, NodeRole, OfKind, Payload, SeenAgain, Source, Standbys, Streaming, WalPosition,
     WalReceiver, Watched, Writable,
 };
 
@@ -140,7 +140,7 @@ impl Observers {
                 if is_unseen { EtcdState::Unreachable(NO_ANSWER.to_owned()) } else { EtcdState::Reachable };
             out.tell(OBSERVER, None, Source::Etcd, state);
             if is_unseen {
-                out.tell(OBSERVER, None, Source::Etcd, Trouble(UNSEEN_LEADER.to_owned()));
+                out.tell(OBSERVER, None, Source::Etcd, LeaderUnseen::default());
             }
         }
         // The last state stays in the list, so a single one is no news.

@@ -28,7 +28,7 @@ use netsplit_model::{
     at_once,
     clock::BootInstant,
     cluster::{Inventory, LogLocation, Pod},
-    events::{Event, EventSink, LogEntry, OfKind, Source, Trouble, UNREAD_LOG},
+    events::{Event, EventSink, LogEntry, LogUnread, OfKind, Source},
 };
 
 /// An entry is complete if no line follows within this time.
@@ -370,7 +370,7 @@ impl<O: Output> Follower<O> {
 
     fn complain(&mut self, why: String) {
         if self.trouble.as_ref() != Some(&why) {
-            self.send(Trouble(format!("{UNREAD_LOG}{why}")));
+            self.send(LogUnread::new(&why));
             self.trouble = Some(why);
         }
     }

@@ -99,7 +99,8 @@ impl Link {
         self.tell_addresses(since, Some(&HeldAddresses::default()));
     }
 
-    /// Records that the container of a pod's node may run again, and that no agent sees it yet.
+    /// Records that the container of a pod's node may run again, and that no agent sees it yet. The judge knows this gap by its
+    /// source.
     pub(super) fn tell_starting(&self, since: BootInstant) {
         let why = || CONTAINER_STARTS.to_owned();
         let down = NodeRole::Down("its container starts".to_owned());

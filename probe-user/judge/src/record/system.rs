@@ -31,6 +31,14 @@ pub(crate) fn lacks_now(ordered: &[&Event], nodes: &[&str]) -> Vec<String> {
     lacks
 }
 
+/// Which of the things that a cluster lacks are said.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::record) enum Said {
+    All,
+    /// See [`View::lacks_for_a_live_view`].
+    Live,
+}
+
 impl View {
     /// Returns whether the cluster of these nodes is healthy: it lacks [nothing](Self::lacks).
     pub fn healthy(&self, nodes: &[&str]) -> bool {
@@ -39,6 +47,15 @@ impl View {
 
     /// Returns, in words, what this cluster lacks to be healthy. Conditions that are not watched are ignored.
     pub fn lacks(&self, nodes: &[&str]) -> Vec<String> {
+        self.lacking(nodes, Said::All)
+    }
+
+    /// Does the same without two writable nodes, which a live view shows by itself, and without a leader key that was not read yet.
+    pub fn lacks_for_a_live_view(&self, nodes: &[&str]) -> Vec<String> {
+        self.lacking(nodes, Said::Live)
+    }
+
+    fn lacking(&self, nodes: &[&str], said: Said) -> Vec<String> {
         let of_node = |node: &&str| match self.kind {
             SystemKind::Patroni => Vec::from_iter(self.member_lacks(node)),
             SystemKind::Postgres => [self.lacks_of_role(node), self.lacks_of_server(node)].concat(),
@@ -46,15 +63,19 @@ impl View {
         };
         self.kubernetes
             .lacks()
-            .chain(self.lacks_as_a_whole(nodes))
+            .chain(self.lacking_as_a_whole(nodes, said))
             .chain(nodes.iter().flat_map(of_node))
             .collect()
     }
 
     /// Returns what the cluster lacks that is no matter of a single node.
     pub(crate) fn lacks_as_a_whole(&self, nodes: &[&str]) -> Vec<String> {
+        self.lacking_as_a_whole(nodes, Said::All)
+    }
+
+    fn lacking_as_a_whole(&self, nodes: &[&str], said: Said) -> Vec<String> {
         if self.kind == SystemKind::Patroni {
-            return self.lacks_under_patroni(nodes);
+            return self.lacks_under_patroni(nodes, said);
         }
         let of_roles = match self.roles.leaders()[..] {
             [] if !self.roles.is_empty() => Some("no node leads".to_owned()),

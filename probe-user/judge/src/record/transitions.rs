@@ -79,6 +79,8 @@ pub struct Follower {
     lost_leader: Option<String>,
     /// The last time in which `HAProxy` had no primary although a node led: its beginning, and when it was last seen.
     no_primary: Option<(BootInstant, BootInstant)>,
+    /// The ends of times with two writable nodes whose length is a lower bound.
+    bounded: BTreeSet<BootInstant>,
     /// The highest WAL timeline of a primary.
     timeline: Option<u32>,
     /// Cuts that have hit a packet, by id and node.
@@ -194,11 +196,14 @@ impl Follower {
             if matches!(end.what, TransitionKind::NodeNotWritable | TransitionKind::TwoPrimariesEnd)
                 && let Some(&until) = stalled.get(&end.at)
             {
+                if let Some(lasted) = &mut end.to {
+                    if !self.bounded.contains(&end.at) {
+                        lasted.insert_str(0, "at least ");
+                    }
+                    self.bounded.insert(until);
+                }
                 end.earliest_s.get_or_insert(end.at_s);
                 (end.at, end.at_s) = (until, milliseconds(until.seconds_after(self.zero)));
-                if let Some(lasted) = end.to.as_mut().filter(|lasted| !lasted.starts_with("at least")) {
-                    lasted.insert_str(0, "at least ");
-                }
             }
         }
     }
@@ -277,7 +282,9 @@ impl Follower {
                 Some(_) if matches!(event.after(), Some(InsideState::Unseen { .. })) => {}
                 Some(_) if matches!(event.after(), Some(Writable::Unknown(_))) => {}
                 Some(seen) => {
-                    let at_least = if seen.seen_until < event.boot_ns { "at least " } else { "" };
+                    let is_bound = seen.seen_until < event.boot_ns;
+                    self.bounded.extend(is_bound.then_some(event.boot_ns));
+                    let at_least = if is_bound { "at least " } else { "" };
                     let lasted = format!("{at_least}{:.1} s", seen.seen_until.since(begin).as_secs_f64());
                     self.push(
                         event.boot_ns,

@@ -11,7 +11,7 @@ use crate::{
     scenario::{Condition, Scenario, StepKind},
 };
 use netsplit_model::{
-    events::{Applied, Event, HitSummary, Observation, StepMark},
+    events::{Applied, Event, HitSummary, Observation},
     policy::{PlannedRule, part_of, rule_in_words},
 };
 
@@ -40,7 +40,7 @@ pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Opti
         match &event.observation {
             Observation::Step(mark) => {
                 let mark = &mark.after;
-                if mark.what == StepMark::END_OF_RUN && mark.index >= scenario.steps.len() {
+                if mark.is_end_of_run() && mark.index >= scenario.steps.len() {
                     record.end = mark.error.clone().map_or(EndMark::Whole, EndMark::Failed);
                 } else if mark.phase == "begin" {
                     step = Some(mark.index);

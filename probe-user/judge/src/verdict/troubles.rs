@@ -1,6 +1,6 @@
 //! The problems of a run's observers, and what became of the clients' tables.
 
-use netsplit_model::events::{ClientReady, Event, Payload, RowsUnread, TableRemoved, Trouble};
+use netsplit_model::events::{ClientReady, Event, TableRemoved};
 
 /// Returns the problems in the order of the record. Then it names the tables of earlier runs that this one has removed, and its own tables
 /// that it has not.
@@ -26,15 +26,14 @@ pub(super) fn in_words(ordered: &[&Event]) -> Vec<String> {
 }
 
 fn trouble(event: &Event) -> Option<String> {
-    let unread = || event.after::<RowsUnread>().map(Payload::in_words);
-    let said = event.after::<Trouble>().map(|Trouble(said)| said.clone()).or_else(unread)?;
+    let said = event.trouble()?;
     Some(event.node.as_ref().map_or_else(|| said.clone(), |node| format!("{node}: {said}")))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::events::Source;
+    use netsplit_model::events::{Source, Trouble};
 
     #[test]
     fn a_table_is_named_if_it_stays_or_if_an_earlier_run_had_left_it() {

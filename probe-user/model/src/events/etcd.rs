@@ -5,10 +5,20 @@ use serde::{Deserialize, Serialize};
 
 use super::{LaneState, Payload, State, kind::NOTHING};
 
-/// The words of the [`Trouble`](super::Trouble) with which a time begins in which netsplit does not see the leader key. That time ends
-/// with the next event about the leader key, or when etcd answers.
+/// The words of [`LeaderUnseen`]. Older records have them as a [`Trouble`](super::Trouble).
 pub const UNSEEN_LEADER: &str =
     "neither the configuration store nor any Patroni answers netsplit, so it is unknown who leads";
+
+/// The beginning of a time in which netsplit does not see the leader key. It ends with the next event about that key, or when etcd answers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct LeaderUnseen {}
+
+impl Payload for LeaderUnseen {
+    fn in_words(&self) -> String {
+        UNSEEN_LEADER.to_owned()
+    }
+}
 
 /// The leader key in the DCS.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

@@ -64,6 +64,18 @@ impl Event {
         T::change(&self.observation).map(|change| &change.after)
     }
 
+    /// Returns its words, if it reports a problem that netsplit met while it watched the cluster.
+    pub fn trouble(&self) -> Option<String> {
+        match &self.observation {
+            Observation::Trouble(trouble) => Some(trouble.after.0.clone()),
+            Observation::RowsUnread(_) | Observation::LeaderUnseen(_) | Observation::LogUnread(_) => {
+                let [_, words] = self.observation.in_words();
+                Some(words)
+            }
+            _ => None,
+        }
+    }
+
     /// Returns its kind, as it is written in `events.jsonl`.
     pub fn kind_in_words(&self) -> String {
         match &self.observation {

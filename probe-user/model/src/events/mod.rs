@@ -32,13 +32,13 @@ pub use client::{
 };
 pub use cut::{Applied, HitSummary, Reverted, closed_in_words, within_in_words};
 pub use environment::{CONTAINER_STARTS, ClockOffset, Environment, HostSeen, LostAgent};
-pub use etcd::{EtcdState, LeaderKey, LeaderLease, MemberKey, UNSEEN_LEADER};
+pub use etcd::{EtcdState, LeaderKey, LeaderLease, LeaderUnseen, MemberKey, UNSEEN_LEADER};
 pub use event::{Event, EventSink};
 pub use gap::{Checkpoint, Gap, GapCause, OrphanedActions, SeenAgain, Watched};
 pub use haproxy::ServerState;
 pub use kind::{Change, LaneState, Payload, Trouble};
 pub use kubernetes::{KubernetesUnseen, PodState, ServiceState};
-pub use patroni::{ClusterMember, ClusterView, LogEntry, MemberList, RestState, UNREAD_LOG};
+pub use patroni::{ClusterMember, ClusterView, LogEntry, LogUnread, MemberList, RestState, UNREAD_LOG};
 pub use pgbouncer::PoolerState;
 pub use postgres::{
     Inside, InsideState, OpenSession, PeerPort, PortState, ServerProcess, Standbys, Streaming, WalPosition,
@@ -97,6 +97,8 @@ kinds! {
     LeaderKey(Option<LeaderKey>),
     /// How long the leader key still lives. `null` while no node holds it. netsplit reads it only for a live view, once per second.
     Lease(Option<LeaderLease>),
+    /// It is unknown who holds the leader key from this moment on.
+    LeaderUnseen(LeaderUnseen),
     /// The state of `node` in `HAProxy`. `before` is about the same proxy.
     Server(ServerState),
     /// The pod of `node`, as the API server describes it. `null` while there is no such pod.
@@ -116,6 +118,8 @@ kinds! {
     Cluster(ClusterView),
     /// A new entry in Patroni's log on `node`. An entry without a level and a text means that netsplit can read the log.
     Log(LogEntry),
+    /// netsplit cannot read the log on `node` from this moment on.
+    LogUnread(LogUnread),
     /// A client of the run. There is one such event for each client, before the first step.
     Client(ClientPlan),
     /// A client has found or made its table.

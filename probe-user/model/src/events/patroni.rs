@@ -112,8 +112,28 @@ impl Payload for MemberList {
     }
 }
 
-/// The beginning of the trouble that a log is not read from now on. An empty [`LogEntry`] ends that, and says that no entry was lost.
+/// The first words of [`LogUnread`]. Older records have them as a [`Trouble`](super::Trouble).
 pub const UNREAD_LOG: &str = "Patroni's log cannot be read: ";
+
+/// The beginning of a time in which a log is not read. An empty [`LogEntry`] ends it, and says that no entry was lost.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct LogUnread {
+    /// The reason.
+    pub why: String,
+}
+
+impl LogUnread {
+    pub fn new(why: &str) -> Self {
+        Self { why: why.to_owned() }
+    }
+}
+
+impl Payload for LogUnread {
+    fn in_words(&self) -> String {
+        format!("{UNREAD_LOG}{}", self.why)
+    }
+}
 
 /// An entry of Patroni's log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

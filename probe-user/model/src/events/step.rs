@@ -41,9 +41,19 @@ impl StepMark {
     /// The first word of a step that reverts cuts.
     pub const REVERT: &str = "revert";
 
+    /// Returns whether this is the mark after the last step. The record's format fixes its `what`.
+    pub fn is_end_of_run(&self) -> bool {
+        self.what == Self::END_OF_RUN
+    }
+
+    /// Returns whether this mark is of the step that undoes the scenario's actions. The record's format fixes its `what`.
+    pub fn is_undo(&self) -> bool {
+        self.what == Self::UNDO
+    }
+
     /// Returns whether a run can revert cuts right after this mark: in a step for that, or after its last step.
     pub fn may_begin_a_revert(&self) -> bool {
-        self.what.starts_with(Self::REVERT) || self.what == Self::UNDO || self.phase == "end"
+        self.what.starts_with(Self::REVERT) || self.is_undo() || self.phase == "end"
     }
 }
 

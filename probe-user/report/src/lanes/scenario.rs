@@ -7,7 +7,7 @@ use netsplit_model::events::{State, StepMark};
 pub(super) fn lane(record: &Record<'_>) -> Option<Lane> {
     let mut spans: Vec<Span> = Vec::new();
     let mut open = None;
-    for (event, mark) in record.of::<StepMark>().filter(|(_, mark)| mark.what != StepMark::END_OF_RUN) {
+    for (event, mark) in record.of::<StepMark>().filter(|(_, mark)| !mark.is_end_of_run()) {
         let at_s = record.at(event);
         if mark.phase == "begin" {
             if let Some(last) = spans.last_mut().filter(|_| open.is_some()) {

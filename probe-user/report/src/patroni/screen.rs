@@ -51,11 +51,6 @@ pub(crate) fn is_seen(cluster: &Inventory, view: &View) -> bool {
     (view.etcd.is_some() || view.leader.is_some()) && has_listed && cluster.names().into_iter().all(seen)
 }
 
-/// Returns whether it is too early to say that the cluster lacks this. Before etcd has answered, the leader is unknown.
-pub(crate) fn is_premature(view: &View, lack: &str) -> bool {
-    view.leader.is_none() && lack == "no node holds the leader key"
-}
-
 /// Returns how long etcd has not answered.
 pub(crate) fn silence(data: &ScreenData<'_>) -> Option<Duration> {
     data.seen.ill_for(EventKind::EtcdReachable, "", data.now.boot)

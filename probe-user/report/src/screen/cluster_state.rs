@@ -89,7 +89,7 @@ impl ClusterState {
         self.leaderless = (self.leader() == Some(None)).then(|| self.leaderless.unwrap_or(at));
         let is_ill = match &event.observation {
             Observation::Write(_) => return self.writes.take(event),
-            Observation::Trouble(trouble) => return self.changes.trouble(event, &trouble.after.0),
+            _ if let Some(words) = event.trouble() => return self.changes.trouble(event, &words),
             Observation::Role(role) => Some(matches!(role.after, NodeRole::Down(_) | NodeRole::Unknown(_))),
             _ => system::is_ill(self.view(), event),
         };

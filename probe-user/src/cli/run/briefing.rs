@@ -27,7 +27,7 @@ use crate::cli::{
 };
 use netsplit_judge::{
     runner::{Connect, Cutting, needs_rehearsal, rehearse, rehearse_steps},
-    scenario::{BriefAction, Briefing, PreparedScenario},
+    scenario::{BriefAction, Briefing, PreparedScenario, Step, StepKind},
 };
 use netsplit_model::{
     agent::{Ability, Agent, CheckResult, Refused, Request, StopCheck, TO_THE_END},
@@ -62,6 +62,9 @@ pub(in crate::cli) struct DryRun {
     clients: Vec<String>,
     /// What each scenario would do.
     scenarios: Vec<Briefing>,
+    /// The steps that the question before a run names one by one.
+    #[serde(skip)]
+    announced: BTreeSet<String>,
 }
 
 impl DryRun {
@@ -71,7 +74,13 @@ impl DryRun {
         roles: Roles,
     ) -> Self {
         let mut all = cluster.clone();
-        let scenarios = scenarios.inspect(|prepared| all = all.with_clients(&prepared.scenario().clients));
+        let mut announced = BTreeSet::new();
+        let scenarios = scenarios.inspect(|prepared| {
+            all = all.with_clients(&prepared.scenario().clients);
+            let is_announced =
+                |step: &&Step| matches!(&step.kind, StepKind::Act(act) if act.action.is_announced());
+            announced.extend(prepared.scenario().steps.iter().filter(is_announced).map(Step::in_words));
+        });
         let scenarios = scenarios.map(|prepared| Briefing::of(prepared, cluster, &roles)).collect();
         let writes = cluster.why_no_client().is_none();
         Self {
@@ -83,6 +92,7 @@ impl DryRun {
             writes,
             clients: all.client_names(),
             scenarios,
+            announced,
         }
     }
 
@@ -389,7 +399,7 @@ fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
     lines
         .extend(named(false).map(|nodes| format!("  stop, start, kill or reboot servers or hosts: {nodes}")));
     let steps = dry_run.scenarios.iter().flat_map(|one| &one.steps);
-    let is_special = |step: &&String| step.starts_with("link ") || step.starts_with("delete the pod");
+    let is_special = |step: &&String| dry_run.announced.contains(*step);
     let special: BTreeSet<_> = steps.map(|step| &step.step).filter(is_special).collect();
     lines.extend(special.into_iter().map(|step| format!("  {step}")));
     let commands = dry_run.scenarios.iter().flat_map(|one| &one.commands);
@@ -455,6 +465,7 @@ mod tests {
             leader: Some("pg1".to_owned()),
             writes: true,
             scenarios: vec![briefing],
+            announced: BTreeSet::new(),
         }
     }
 

@@ -21,7 +21,7 @@ use rustix::process::Signal;
 
 use crate::{
     fixture::{TestLab, report, result, shipped, write},
-    harness::{netsplit, poll_until, signal},
+    harness::{netsplit, netsplit_command, output_of, poll_until, signal},
 };
 
 /// Checks that netsplit and the poller saw the same moment, apart from the time that each needs to look.
@@ -37,9 +37,13 @@ fn agree(what: &str, netsplit: Option<f64>, polled: f64) {
 fn by_tcp_the_primary_is_lost_and_two_nodes_are_writable() {
     let (cluster, folder) = (TestLab::up("by-tcp"), tempfile::tempdir().unwrap());
     let out = folder.path().join("5432");
-    let ((code, judged), seen) =
-        seen_during(&cluster, || cluster.run(&shipped("scenarios/primary-5432-drop"), &out));
-    assert_eq!((code, judged.verdict), (Some(0), RunVerdict::Pass), "{:#?}", judged.expectations);
+    let mut demo = netsplit_command();
+    demo.arg("run").arg(shipped("scenarios/primary-5432-drop")).arg("--out").arg(&out);
+    demo.arg("--cluster").arg(cluster.layout().inventory());
+    let (output, seen) = seen_during(&cluster, || output_of(&mut demo));
+    let judged: RunResult = result(&out);
+    assert_eq!((output.code, judged.verdict), (Some(0), RunVerdict::Pass), "{:#?}", judged.expectations);
+    assert!(output.out.lines().chain(output.err.lines()).count() <= 60, "the demo is too long: {output:?}");
     assert!(judged.metrics.two_writable_primaries_s.is_some_and(|seconds| seconds > 5.0));
     assert!(!cluster.has_datapath());
 

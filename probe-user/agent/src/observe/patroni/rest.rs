@@ -5,7 +5,7 @@
 //! - [`Cluster`]: `GET /cluster`, the members as one Patroni lists them, reported as [`ClusterView`]. The first node
 //!   that answers is used, starting with the one that answered last. If the configuration store cannot be watched, the
 //!   leader and the members are reported from this list, too. While no node answers, the list stays as it was. Then only a
-//!   [`Trouble`] says that it is unknown who leads.
+//!   [`LeaderUnseen`] says that it is unknown who leads.
 //!
 //! The observer asks each node every 400 ms. It opens a new connection each time, as a load balancer does, because an
 //! open one would hang where a new one is refused. An API that does not answer within 1 s is silent. So an event's time
@@ -36,8 +36,8 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Node},
     events::{
-        ClusterMember, ClusterView, LeaderKey, MemberKey, MemberList, PortState, RestState, Source, Trouble,
-        UNSEEN_LEADER,
+        ClusterMember, ClusterView, LeaderKey, LeaderUnseen, MemberKey, MemberList, PortState, RestState,
+        Source, Trouble,
     },
 };
 
@@ -167,7 +167,7 @@ pub(in crate::observe) struct Keys {
     members: BTreeMap<String, Subject<Option<MemberKey>>>,
     list: Subject<MemberList>,
     /// Reported while no Patroni answers.
-    silence: Subject<Trouble>,
+    silence: Subject<LeaderUnseen>,
 }
 
 impl Keys {
@@ -177,7 +177,7 @@ impl Keys {
             leader: reporter.subject(None, Source::Patroni),
             members: inventory.nodes.iter().map(|node| member(&node.name)).collect(),
             list: reporter.subject(None, Source::Patroni),
-            silence: reporter.trouble(None, Source::Patroni),
+            silence: reporter.optional(None, Source::Patroni),
         }
     }
 
@@ -188,13 +188,13 @@ impl Keys {
             leader: reporter.optional(None, Source::Patroni),
             members: inventory.nodes.iter().map(|node| member(&node.name)).collect(),
             list: reporter.optional(None, Source::Patroni),
-            silence: reporter.trouble(None, Source::Patroni),
+            silence: reporter.optional(None, Source::Patroni),
         }
     }
 
     /// Reports that no Patroni answers.
     pub(in crate::observe) fn saw_nothing(&mut self) {
-        self.silence.saw(UNSEEN_LEADER.to_owned());
+        self.silence.saw(LeaderUnseen::default());
     }
 
     /// Ends a silence. The leader is then reported again, so that the record shows the end.

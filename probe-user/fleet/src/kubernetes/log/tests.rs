@@ -67,7 +67,7 @@ fn followed(moments: &[Moment]) -> String {
     let in_short = |event: Event| match (event.after::<LogEntry>(), event.after()) {
         (Some(entry), _) if entry.text.is_empty() => "whole".to_owned(),
         (Some(entry), _) => entry.text.clone(),
-        (None, Some(Trouble(why))) => format!("({})", why.strip_prefix(UNREAD_LOG).unwrap()),
+        (None, Some(LogUnread { why, .. })) => format!("({why})"),
         (None, None) => panic!("{event:?}"),
     };
     events.try_iter().map(in_short).collect::<Vec<_>>().join(" ")

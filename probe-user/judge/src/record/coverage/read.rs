@@ -9,7 +9,7 @@ use netsplit_model::{
     clock::BootInstant,
     events::{
         Checkpoint, EtcdState, Event, GapCause, InsideState, LogEntry, LostAgent, NodeRole, Observation,
-        Payload, UNREAD_LOG, UNSEEN_LEADER, Watched, Writable, WriteOutcome,
+        Payload, Watched, Writable, WriteOutcome,
     },
 };
 
@@ -114,9 +114,7 @@ impl Coverage {
             },
             Observation::Pod(_) => self.state(Watched::Pod(node()), None, at),
             Observation::Service(service) if service.after.writes => self.state(Watched::Service, None, at),
-            Observation::Trouble(said) if let Some(why) = said.after.0.strip_prefix(UNREAD_LOG) => {
-                self.state(Watched::Log(node()), Some(why), at);
-            }
+            Observation::LogUnread(log) => self.state(Watched::Log(node()), Some(&log.after.why), at),
             Observation::Log(entry) if entry.after == LogEntry::default() => {
                 if let Some(gap) = self.close(Watched::Log(node()), Ends::WithState, at) {
                     gap.caught_up = true;
@@ -182,7 +180,7 @@ impl Coverage {
             caught_up: until.is_some(),
         };
         let by_etcd = match &event.observation {
-            Observation::Trouble(said) if said.after.0 == UNSEEN_LEADER => {
+            Observation::LeaderUnseen(_) => {
                 return self.add(gap(self.reader.without_etcd.unwrap_or(at), None), Ends::WithState);
             }
             Observation::EtcdReachable(etcd) if etcd.after != EtcdState::Reachable => {

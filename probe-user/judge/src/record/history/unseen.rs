@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::record::{Claims, Coverage, RESOLUTION, Unseen, View, checkpoint};
 use netsplit_model::{
     clock::BootInstant,
-    events::{CONTAINER_STARTS, Checkpoint, Event, GapCause, InsideState, NodeRole, Watched, Writable},
+    events::{Checkpoint, Event, GapCause, InsideState, NodeRole, Source, Watched, Writable},
 };
 
 /// No node becomes writable and goes back to following within this time.
@@ -30,11 +30,21 @@ fn look(event: &Event) -> Option<Look> {
     })
 }
 
+/// Returns whether the controller, and no observer, says that it does not see a node. It does so when it has lost the node's agent, and
+/// when the node's container has started and has no agent yet.
+fn is_without_agent(event: &Event) -> bool {
+    event.source == Source::Agent
+        && (matches!(event.after(), Some(InsideState::Unseen { .. }))
+            || matches!(event.after(), Some(Writable::Unknown(_))))
+}
+
 /// The looks at one node, and its gaps.
 struct Node<'c> {
     name: &'c str,
     looks: Vec<(BootInstant, Look)>,
     gaps: Vec<&'c Unseen>,
+    /// The beginnings of the gaps in which it had no agent.
+    without_agent: Vec<BootInstant>,
 }
 
 impl Node<'_> {
@@ -46,7 +56,8 @@ impl Node<'_> {
     /// Returns whether the looks on both sides of a gap show that the node was not writable in it.
     fn stayed_out(&self, gap: &Unseen) -> bool {
         let Some(until) = gap.until else { return false };
-        if gap.why == CONTAINER_STARTS {
+        // Its container has just started. A server that is no primary after that has not been one.
+        if gap.cause != GapCause::Connection && self.without_agent.contains(&gap.since) {
             return self.at(until) == Some(Look::NoPrimary);
         }
         // A client dates the end of its node's writes at the last acknowledged one, which can be a moment before a stall.
@@ -81,6 +92,7 @@ pub(super) fn hiding_two_writable<'c>(
         let sources = [Watched::State(name.to_owned()), Watched::Writable(name.to_owned())];
         Node {
             name,
+            without_agent: here.clone().filter(|it| is_without_agent(it)).map(|it| it.boot_ns).collect(),
             looks: here.filter_map(|event| Some((event.boot_ns, look(event)?))).collect(),
             gaps: coverage.gaps(&sources).collect(),
         }
@@ -119,7 +131,7 @@ mod tests {
         in_order,
         story::{Story, boot},
     };
-    use netsplit_model::events::{LostAgent, Payload, Source};
+    use netsplit_model::events::{LostAgent, Payload};
 
     #[test]
     fn a_gap_is_harmless_unless_two_nodes_may_have_been_writable() {
@@ -134,7 +146,12 @@ mod tests {
                 "P" => story.inside(at, node, true, 1),
                 "S" => story.inside(at, node, false, 1),
                 "-" => story.stopped(at, node),
-                "^" => unseen(story, CONTAINER_STARTS),
+                "^" => story.tell(
+                    at,
+                    node,
+                    Source::Agent,
+                    InsideState::Unseen { unseen: "it starts".to_owned() },
+                ),
                 "~" => unseen(story, "no answer"),
                 _ => unseen(story.tell(at, "", Source::Agent, lost.clone()), &lost.in_words()),
             }
@@ -142,6 +159,8 @@ mod tests {
         for (words, hidden) in [
             ("aP bS a- bP a^ aS", ""),
             ("aP bS a- bP a^ a-", ""),
+            ("aP bS a- bP a^ bP bP aS", ""),
+            ("aP bS a- bP a~ bP bP aS", "a"),
             ("aP bS a- a^ aP", ""),
             ("aP bS a- bP a^ aP", "a"),
             ("aP bS a- a^ bP bS aP", "a"),

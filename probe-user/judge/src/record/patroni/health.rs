@@ -1,6 +1,6 @@
 //! Decides whether a cluster under Patroni is healthy, and lists what it lacks.
 
-use crate::record::View;
+use crate::record::{View, system::Said};
 use netsplit_model::events::{PortState, Streaming, WalReceiver};
 
 /// How Patroni lists a PostgreSQL that replays another one. Before version 3.0.4, it lists it as `running`.
@@ -17,10 +17,11 @@ impl View {
     /// and etcd answers. In a healthy standby cluster no node is writable, and the leader replays the other cluster.
     /// Conditions that are not watched are ignored, but the leader key and every node must have been seen.
     /// Maintenance mode is ignored, too, because a scenario can switch it on and then wait for a healthy cluster.
-    pub(in crate::record) fn lacks_under_patroni(&self, nodes: &[&str]) -> Vec<String> {
+    pub(in crate::record) fn lacks_under_patroni(&self, nodes: &[&str], said: Said) -> Vec<String> {
         let mut lacks = Vec::new();
         let leader = self.holder();
         match leader {
+            None if said == Said::Live && self.leader.is_none() => {}
             None => lacks.push("no node holds the leader key".to_owned()),
             Some(leader) if !nodes.contains(&leader) => {
                 lacks.push(format!("{leader} holds the leader key, but is not a node of the inventory"));
@@ -38,6 +39,7 @@ impl View {
         }
         let writable = self.writable();
         match (writable.as_slice(), leader) {
+            ([_, _, ..], _) if said == Said::Live => {}
             ([_, _, ..], _) => lacks.push(format!("{} are writable", writable.join(" and "))),
             ([node], _) if self.standby_cluster => {
                 lacks.push(format!("{node} is writable, although this is a standby cluster"));

@@ -50,6 +50,11 @@ pub trait ClusterAction: fmt::Debug + Send + Sync {
         false
     }
 
+    /// Returns whether the question before a run has to name this step. It sums up the others as actions on servers and hosts.
+    fn is_announced(&self) -> bool {
+        false
+    }
+
     /// Returns the roles that the action names, except that of the step's `node`.
     fn roles(&self) -> Vec<&Role> {
         Vec::new()

@@ -34,9 +34,7 @@ pub(super) fn of(scenario: &Scenario, ordered: &[&Event]) -> Ground {
     if let Some(why) = cuts.iter().find_map(Cut::ended_early) {
         return Ground::new(Accepted::No, why);
     }
-    let mut steps = ordered
-        .iter()
-        .take_while(|event| event.after::<StepMark>().is_none_or(|mark| mark.what != StepMark::UNDO));
+    let mut steps = ordered.iter().take_while(|event| !event.after().is_some_and(StepMark::is_undo));
     if let Some(orphaned) = steps.find_map(|event| event.after::<OrphanedActions>()) {
         return Ground::new(Accepted::Unknown, orphaned.in_words());
     }
@@ -78,18 +76,16 @@ impl Cut<'_> {
 
     /// Returns when the run began to revert it, or when its `for` was over.
     fn planned_end(&self) -> Option<BootInstant> {
-        let is_of_another = |mark: &StepMark| match self.scenario.steps.get(mark.index).map(|step| &step.kind)
-        {
-            Some(StepKind::Revert(Some(name))) => self.step.is_some_and(|step| step.name != *name),
+        let reverts_it = |mark: &StepMark| match self.scenario.steps.get(mark.index).map(|step| &step.kind) {
+            Some(StepKind::Revert(Some(name))) => self.step.is_none_or(|step| step.name == *name),
+            Some(StepKind::Revert(None)) => true,
             _ => false,
         };
         let put_back = self.later.iter().find(|event| event.after() == Some(&Checkpoint::PutBack));
         let is_of_steps = |(at, mark): &(BootInstant, &StepMark)| {
-            ![StepMark::UNDO, StepMark::END_OF_RUN].contains(&&*mark.what)
-                && put_back.is_none_or(|it| *at < it.boot_ns)
+            !mark.is_undo() && !mark.is_end_of_run() && put_back.is_none_or(|it| *at < it.boot_ns)
         };
-        let by_step =
-            self.marks().find(|(_, mark)| mark.what.starts_with(StepMark::REVERT) && !is_of_another(mark));
+        let by_step = self.marks().find(|(_, mark)| reverts_it(mark));
         // Without a step for it, the run reverts the cut right after the end of a step.
         let (end, why) = self.end()?;
         let after_steps = || match self.marks().filter(is_of_steps).take_while(|(at, _)| *at <= end).last() {
@@ -106,11 +102,8 @@ impl Cut<'_> {
 
     /// Returns whether a step has acted on its node before this moment. A step without a node, such as `run`, can act on any.
     fn was_acted_on(&self, before: BootInstant) -> bool {
-        let mut actions = self
-            .ordered
-            .iter()
-            .filter_map(|event| event.after::<StepMark>())
-            .filter(|mark| mark.what != StepMark::UNDO);
+        let mut actions =
+            self.ordered.iter().filter_map(|event| event.after::<StepMark>()).filter(|mark| !mark.is_undo());
         actions.any(|mark| {
             mark.action.as_ref().is_some_and(|action| {
                 let is_here = action.names().next().is_none()

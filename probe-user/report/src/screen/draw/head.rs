@@ -98,9 +98,6 @@ pub(super) fn state(data: &ScreenData<'_>, room: usize) -> Vec<Line<'static>> {
     if let Some(silence) = seen.own.silence(now) {
         say(silence, Tone::Bad);
     }
-    let mut lacks = seen.lacks();
-    // The screen already shows two writable nodes more prominently.
-    lacks.retain(|lack| !lack.ends_with("are writable") && !system::is_premature(seen.view(), lack));
     if seen.is_first_look(now) {
         say("Looking at the cluster for the first time".to_owned(), Tone::Step);
     } else if seen.lacks().is_empty() && seen.cluster.why_no_roles().is_some() {
@@ -108,7 +105,7 @@ pub(super) fn state(data: &ScreenData<'_>, room: usize) -> Vec<Line<'static>> {
     } else if seen.lacks().is_empty() {
         say("Healthy: every node takes part".to_owned(), Tone::Good);
     } else {
-        for lack in lacks {
+        for lack in seen.view().lacks_for_a_live_view(&seen.cluster.names()) {
             say(format!("Unwell: {lack}"), Tone::Bad);
         }
     }

@@ -309,7 +309,7 @@ mod tests {
                     .filter(|event: &Event| event.after::<MemberList>().is_none() && event.node.is_none());
                 reported.extend(events.map(|event| match event.after() {
                     Some(Some(LeaderKey { holder })) => holder.clone(),
-                    _ => json!(event)["after"].to_string(),
+                    _ => event.trouble().unwrap_or_else(|| json!(event)["after"].to_string()),
                 }));
                 sleep(Duration::from_millis(5)).await;
             }

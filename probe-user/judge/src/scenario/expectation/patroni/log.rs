@@ -254,7 +254,7 @@ mod tests {
         record::story::{FAST, NODES, Story},
         scenario::Scenario,
     };
-    use netsplit_model::events::{Source, Trouble, UNREAD_LOG};
+    use netsplit_model::events::{LogUnread, Source};
 
     const EXPECTS: &str = "title = 't'\n[[step]]\nwait = '1s'\n\
         [[expect]]\nthat = 'log'\nlacks = 'Error communicating with DCS'\nlevel = 'ERROR'\n\
@@ -290,7 +290,7 @@ mod tests {
         let read = NODES.iter().fold(Story::healthy().applied(0.0, "pg1"), |story, node| {
             story.log(1.0, node, "INFO", "no action")
         });
-        let broken = read.tell(2.0, "pg2", Source::Log, Trouble(format!("{UNREAD_LOG}no answer")));
+        let broken = read.tell(2.0, "pg2", Source::Log, LogUnread::new("no answer"));
         assert_eq!(verdicts(&broken), [ExpectationVerdict::Error; 2]);
         let caught_up = broken.tell(3.0, "pg2", Source::Log, LogEntry::default());
         assert_eq!(verdicts(&caught_up), [ExpectationVerdict::Pass; 2]);

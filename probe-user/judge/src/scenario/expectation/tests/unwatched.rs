@@ -5,7 +5,7 @@ use crate::{
     record::story::{FAST, Story, boot},
     scenario::Evidence,
 };
-use netsplit_model::events::{EtcdState, Source, Trouble, UNSEEN_LEADER};
+use netsplit_model::events::{EtcdState, LeaderUnseen, Source};
 
 fn cut() -> Story {
     Story::healthy().tell(-9.0, "", Source::Etcd, EtcdState::Reachable).applied(0.0, "pg1")
@@ -16,7 +16,7 @@ fn without_etcd(story: Story, at: f64) -> Story {
 }
 
 fn without_patroni(story: Story, at: f64) -> Story {
-    story.tell(at, "", Source::Patroni, Trouble(UNSEEN_LEADER.to_owned()))
+    story.tell(at, "", Source::Patroni, LeaderUnseen::default())
 }
 
 #[test]

@@ -1,22 +1,31 @@
-//! The part of netsplit that works on one host: it enforces cuts in the kernel, watches servers, and pauses or ends
-//! processes.
+//! The part of netsplit that works on one host. It joins the crates that cut, observe and act, and answers a controller.
 //!
-//! All code that needs privileges is in this crate. It uses `netsplit-model`, and knows neither scenarios nor reports.
+//! It knows neither scenarios nor reports.
 
-mod access;
-mod act;
-pub mod backend;
-pub mod cut;
-mod discover;
-mod examine;
-mod explain;
-pub mod host;
+// Shared by path, because a crate does not export its test code.
+#[cfg(test)]
+#[path = "../../host/src/fakes.rs"]
+#[allow(dead_code, reason = "each crate uses its own part")]
+mod fake_host;
+mod inspect;
 mod local;
 pub mod observe;
-mod secrets;
 mod serve;
+mod system;
 
-pub use act::{ServiceManager, Systemd, keep_link};
-pub use examine::judge_log;
 pub use local::Local;
+pub use netsplit_act::keep_link;
+pub use netsplit_cut::{backend, cut};
+pub use netsplit_host::{ServiceManager, Systemd};
+pub use netsplit_postgres::judge_log;
 pub use serve::{boot, serve, serve_in_pod};
+
+/// The nodes' hosts: network namespaces, processes, installed servers.
+pub mod host {
+    pub use netsplit_host::{
+        ContainerError, Ended, NamespaceError, NoResult, Paused, Process, ProcessError, ProgramError, Shell,
+        check_whereabouts, identify, installed_servers, is_stopped, names_of, namespace_file,
+        namespace_files, namespace_id, namespace_of, namespace_of_process, note_process, path_on, pids,
+        target_of, within, within_file, within_mounts,
+    };
+}

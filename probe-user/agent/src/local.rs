@@ -7,20 +7,18 @@ use std::{
     time::Duration,
 };
 
-use crate::{
-    act::{self, ServiceManager, UntilEnd},
+use crate::{inspect::inspect, observe::Watch, system::observed};
+use netsplit_act::{self as act, UntilEnd};
+use netsplit_cut::{
+    HitCount,
     backend::{RevertScope, why_nft},
     cut::{self, CutError, Ready},
-    discover::discover,
-    examine::{examine, inspect},
-    explain::{self, TrialError},
-    host::{Following, Process, check_whereabouts, identify, installed_servers, is_here, is_own},
-    observe::{
-        HitCount, ObserveError, Watch, identity_now, node_roles,
-        probe::{ProbeHosts, Prover, ThisMachine, probe_edges},
-        read_ids, roles_now,
-    },
-    secrets,
+    examine::examine,
+    explain,
+    probe::{ProbeHosts, Prover, ThisMachine, probe_edges},
+};
+use netsplit_host::{
+    Following, Process, ServiceManager, check_whereabouts, identify, installed_servers, is_own, secrets,
 };
 use netsplit_model::{
     agent::{Agent, Answer, HostFacts, RefusalReason, Refused, Request, StopCheck, Watching},
@@ -32,6 +30,8 @@ use netsplit_model::{
     lock,
     proof::PlannedEdge,
 };
+use netsplit_observe::{ObserveError, node_roles, read_ids};
+use netsplit_postgres::{PATRONI, discover, discover_chosen, identity_now};
 
 /// The agent of this machine.
 ///
@@ -99,7 +99,7 @@ impl Local {
         // If the cluster's servers run elsewhere, the programs on this machine say nothing about them.
         let runs_here = |cluster: &Inventory| {
             let is_own = cluster.machines().iter().any(|machine| is_own(&machine.transport));
-            cluster.kind().has_sql() && (cluster.lab.is_some() || is_own)
+            observed(cluster).has_known_servers() && (cluster.lab.is_some() || is_own)
         };
         let servers =
             if self.cluster.as_ref().is_some_and(runs_here) { installed_servers() } else { BTreeMap::new() };
@@ -163,16 +163,12 @@ impl Local {
 
     /// Returns the identity of the cluster, if the controller has named it or the observer's place is here.
     fn identity(&self) -> Option<ClusterIdentity> {
-        let observed_here = self
-            .cluster
-            .as_ref()
-            .filter(|cluster| cluster.kind().has_sql() && is_here(cluster.observed_from()));
         let expected = lock(&self.expected).clone();
-        expected.or_else(|| identity_now(observed_here?).ok())
+        expected.or_else(|| observed(self.cluster.as_ref()?).identity())
     }
 
     fn watch(&self, whom: Watching) -> Result<(), Refused> {
-        let watch = Watch::start_for(self.cluster()?, self.events.clone(), whom, || self.identity())?;
+        let watch = Watch::start_for(self.cluster()?, self.events.clone(), whom, &|| self.identity())?;
         *lock(&self.watch) = Some(watch);
         Ok(())
     }
@@ -217,7 +213,7 @@ impl Local {
     fn answer(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         match request {
             Request::Describe => return Ok(Answer::Host(self.describe())),
-            Request::Roles => return Ok(Answer::Roles(roles_now(self.cluster()?)?)),
+            Request::Roles => return Ok(Answer::Roles(observed(self.cluster()?).roles()?)),
             Request::ClusterIdentity => return Ok(Answer::Identity(identity_now(self.cluster()?)?)),
             Request::ExpectCluster(identity) => *lock(&self.expected) = Some(identity),
             Request::Moved(addresses) => {
@@ -232,7 +228,7 @@ impl Local {
             Request::Locate(nodes) => return Ok(Answer::Misplaced(check_whereabouts(&nodes).err())),
             Request::Discover(target) => return Ok(Answer::Discovered(Box::new(discover(&target)?))),
             Request::DiscoverChosen(target, choice) => {
-                return Ok(Answer::Discovered(Box::new(crate::discover::discover_chosen(&target, &choice)?)));
+                return Ok(Answer::Discovered(Box::new(discover_chosen(&target, &choice)?)));
             }
             Request::Identify(target) => {
                 let found = identify(&target);
@@ -261,10 +257,10 @@ impl Local {
             Request::Note { cut, probes } => ThisMachine.note(&cut, probes),
             Request::Examine => return Ok(Answer::Findings(examine())),
             Request::Inspect => {
-                let found = inspect(self.cluster()?, self.services.as_ref(), || self.identity())?;
+                let found = inspect(self.cluster()?, self.services.as_ref(), &|| self.identity())?;
                 return Ok(Answer::Findings(found));
             }
-            Request::Reserve(run) => act::reserve(&run, self.cluster()?, &self.until_end)?,
+            Request::Reserve(run) => act::reserve(&run, self.cluster()?, &self.until_end, PATRONI)?,
             Request::Status => return Ok(Answer::Parts(cut::status()?)),
             Request::OtherHosts => return Ok(Answer::OtherHosts(cut::other_hosts()?)),
             Request::Revert(id) => {
@@ -305,7 +301,14 @@ impl Local {
                 }
             }
             Request::Act(act) => {
-                let done = act::perform(&act, self.cluster()?, self.services.as_ref(), &self.until_end, stop);
+                let done = act::perform(
+                    &act,
+                    self.cluster()?,
+                    self.services.as_ref(),
+                    &self.until_end,
+                    stop,
+                    PATRONI,
+                );
                 return Ok(Answer::Outcome(done?));
             }
             Request::PutBack => return Ok(Answer::PutBack(self.until_end.undo())),
@@ -314,7 +317,7 @@ impl Local {
                     agent.kill();
                 }
             }
-            Request::LeftBehind { undo } => return Ok(Answer::PutBack(act::left_behind(undo))),
+            Request::LeftBehind { undo } => return Ok(Answer::PutBack(act::left_behind(undo, PATRONI))),
         }
         Ok(Answer::Done)
     }
@@ -351,37 +354,5 @@ impl Drop for OwnCut {
         {
             tracing::error!(cut = %self.cut, %error, "a cut could not be reverted; its lease ends it");
         }
-    }
-}
-
-impl From<CutError> for Refused {
-    fn from(error: CutError) -> Self {
-        let reason = match &error {
-            CutError::Refused(refusal) => RefusalReason::Rule(refusal.clone()),
-            CutError::NoSuchCut(_) => RefusalReason::NoSuchCut,
-            other if other.is_hosts_fault() => RefusalReason::Host,
-            _ => RefusalReason::Request,
-        };
-        Self::because(reason, &error)
-    }
-}
-
-impl From<TrialError> for Refused {
-    fn from(error: TrialError) -> Self {
-        match error {
-            TrialError::Cut(error) => error.into(),
-            other => Self::because(RefusalReason::Host, &other),
-        }
-    }
-}
-
-impl From<ObserveError> for Refused {
-    fn from(error: ObserveError) -> Self {
-        let reason = if matches!(error, ObserveError::Namespace(_)) {
-            RefusalReason::Namespace
-        } else {
-            RefusalReason::Host
-        };
-        Self::because(reason, &error)
     }
 }

@@ -23,11 +23,11 @@ use std::{
 
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::{
-    backend::{HostId, drop_unneeded_capabilities, missing_capabilities},
+use netsplit_cut::{
+    backend::{HostId, missing_capabilities},
     cut::own_connections,
-    host::{begin_of, block_on, pod},
 };
+use netsplit_host::{begin_of, block_on, drop_unneeded_capabilities, pod};
 use netsplit_model::wire::{Hello, PROTOCOL, PodOrder};
 use session::Session;
 

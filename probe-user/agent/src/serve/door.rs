@@ -17,7 +17,7 @@ use std::{
 };
 
 use super::session::Session;
-use crate::host::Process;
+use netsplit_host::Process;
 use netsplit_model::{lock, wire::Joined};
 
 /// How long an agent on a busy machine may take to answer.

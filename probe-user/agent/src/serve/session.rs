@@ -18,11 +18,9 @@ use super::{
     door::{self, Passage},
     outbox::Outbox,
 };
-use crate::{
-    Local, ServiceManager,
-    act::{Kubelet, Presence, Systemd},
-    host::{call_this_host, check_whereabouts, is_own, pod},
-};
+use crate::{Local, ServiceManager};
+use netsplit_act::Presence;
+use netsplit_host::{Kubelet, Systemd, call_this_host, check_whereabouts, is_own, pod};
 use netsplit_model::{
     agent::{Agent, Answer, RefusalReason, Refused, Request, Reservation},
     cluster::{Inventory, SshHost, Target},

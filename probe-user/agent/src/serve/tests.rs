@@ -12,7 +12,7 @@ use std::{
 };
 
 use super::{door::Passage, session::Session};
-use crate::host::begin_of;
+use netsplit_host::begin_of;
 use netsplit_model::{
     agent::Request,
     events::{Event, Source, Trouble},

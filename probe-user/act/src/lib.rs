@@ -1,0 +1,83 @@
+//! Actions on a cluster's servers and machines, and how the end of a run undoes them.
+
+mod context;
+mod error;
+// Shared by path, because a crate does not export its test code.
+#[cfg(test)]
+#[path = "../../host/src/fakes.rs"]
+#[allow(dead_code, reason = "each crate uses its own part")]
+mod fake_host;
+mod holders;
+mod left_behind;
+mod link;
+mod manager;
+mod notes;
+mod reboot;
+mod reserve;
+mod server;
+mod undo;
+
+use std::{process::Command, sync::Arc};
+
+pub use context::ActionContext;
+pub use error::ActError;
+pub use holders::Presence;
+pub use left_behind::left_behind;
+pub use link::keep_link;
+pub use manager::ClusterManager;
+pub use notes::{Note, NotedChange};
+pub use reserve::reserve;
+pub use undo::{Undone, UntilEnd};
+
+use netsplit_host::{Program, ServiceManager, within};
+use netsplit_model::{
+    agent::{ActionOutcome, ActionRequest, Operation, StopCheck},
+    cluster::{Inventory, Server},
+};
+
+/// Performs an action on the cluster and returns when it is done, or early if `stop` returns true. Adds what must be
+/// undone at the end of the run to `until_end`.
+pub fn perform(
+    act: &ActionRequest,
+    cluster: &Inventory,
+    services: Option<&Arc<dyn ServiceManager>>,
+    until_end: &UntilEnd,
+    stop: &StopCheck<'_>,
+    manager: &dyn ClusterManager,
+) -> Result<ActionOutcome, ActError> {
+    let node = act.node.as_ref().map(|name| context::node_of(name, cluster, services)).transpose()?;
+    let context =
+        ActionContext { cluster, services, node: node.as_ref(), timeout: act.timeout, stop, until_end };
+    match &act.operation {
+        Operation::Kill { server, signal } => server::kill(*server, *signal, &context),
+        Operation::Pause(server) => server::pause(*server, false, &context),
+        Operation::PausePostmaster => server::pause(Server::Postgres, true, &context),
+        Operation::Link(request) => link::change(request, &context),
+        Operation::Resume(server) => server::resume(*server, &context),
+        Operation::Stop(server) => server::stop(*server, &context),
+        Operation::Start(server) => server::start(*server, &context),
+        Operation::Reboot { clean, off } => reboot::reboot(*clean, *off, &context),
+        Operation::DeletePod { .. } | Operation::RehearseDeletePod => {
+            Err(ActError::Impossible(format!("{} is not a pod", context.named()?.name)))
+        }
+        Operation::Run(words) => run(words, &context),
+        Operation::Patroni(request) => manager.ask(request, &context),
+    }
+}
+
+/// Runs a program of this host in a node's network namespace, and waits for its end. The program must succeed.
+fn run(words: &[String], context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
+    let [program, arguments @ ..] = words else {
+        return Err(ActError::Impossible("there is nothing to run".to_owned()));
+    };
+    let mut command = Command::new(program);
+    command.args(arguments);
+    let program = Program::new(command);
+    let succeeded = format!("`{}` succeeded", program.words);
+    within(context.place(), || program.succeed(context.timeout, context.stop))??;
+    Ok(said(succeeded))
+}
+
+fn said(words: String) -> ActionOutcome {
+    ActionOutcome { said: words, request: None }
+}

@@ -1,0 +1,253 @@
+//! Signals, stops and starts a server, and starts it again at the end of a run.
+
+use std::{
+    thread,
+    time::{Duration, Instant},
+};
+
+use rustix::process::Signal as Number;
+
+use crate::{
+    context::ActionContext,
+    error::ActError,
+    notes::{Note, NotedChange},
+    said,
+    undo::Undone,
+};
+use netsplit_host::{Process, ProcessError, Program, ServiceManager, revert_command};
+use netsplit_model::{
+    agent::{ActionOutcome, Signal},
+    causes::in_a_line,
+    cluster::{Node, Server},
+    events::LeftBehind,
+};
+
+/// How long the end of a run waits for a server to end, and for one to start.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+/// Sends a signal. After SIGKILL it waits until the process has ended; after other signals it does not wait. If the
+/// server is not running at the end of the run, it is started again.
+pub(crate) fn kill(
+    server: Server,
+    signal: Signal,
+    context: &ActionContext<'_>,
+) -> Result<ActionOutcome, ActError> {
+    let (name, number) = match signal {
+        Signal::Term => ("TERM", Number::TERM),
+        Signal::Int => ("INT", Number::INT),
+        Signal::Quit => ("QUIT", Number::QUIT),
+        Signal::Hup => ("HUP", Number::HUP),
+        Signal::Abrt => ("ABRT", Number::ABORT),
+        Signal::Kill => ("KILL", Number::KILL),
+    };
+    let node = home(server, context)?;
+    let process = Process::of(server, node)?;
+    // SIGHUP does not end a server: it only reloads the configuration.
+    if signal != Signal::Hup {
+        runs_again(server, context, node);
+    }
+    process.signal(number)?;
+    let what = named(server, node, &process);
+    if signal == Signal::Kill {
+        context.wait_for_end(&process, &what)?;
+        return Ok(said(format!("{what} is dead")));
+    }
+    Ok(said(format!("SIG{name} was sent to {what}")))
+}
+
+/// Pauses a server with SIGSTOP: its first process `alone`, or its children, too. They are resumed at the end of the run at the latest.
+pub(crate) fn pause(
+    server: Server,
+    alone: bool,
+    context: &ActionContext<'_>,
+) -> Result<ActionOutcome, ActError> {
+    let node = home(server, context)?;
+    let process = Process::of(server, node)?;
+    let what = named(server, node, &process);
+    let record = Note::of(&NotedChange::of_server(server, node, None), context.cluster);
+    let paused = if alone { process.pause_alone() } else { process.pause() }?;
+    let stopped = match paused.count() {
+        _ if alone => format!("{what} is stopped, and its children go on"),
+        1 => format!("{what} is stopped"),
+        several => format!("{what} is stopped, {several} processes in all"),
+    };
+    context.until_end.push(record, move || Ok((paused.resume() > 0).then(|| format!("{what} goes on"))));
+    Ok(said(stopped))
+}
+
+/// Resumes a server and its children.
+pub(crate) fn resume(server: Server, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
+    let node = home(server, context)?;
+    let process = Process::of(server, node)?;
+    process.resume()?;
+    Ok(said(format!("{} goes on", named(server, node, &process))))
+}
+
+/// Shuts a server down and waits for its end: PostgreSQL as `pg_ctl stop -m fast` does, others by their service manager or
+/// with SIGTERM.
+pub(crate) fn stop(server: Server, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
+    let node = home(server, context)?;
+    let process = Process::of(server, node)?;
+    runs_again(server, context, node);
+    let what = named(server, node, &process);
+    shut_down(server, context, node, &process)?;
+    Ok(said(format!("{what} has ended")))
+}
+
+/// Shuts a server down as its service manager does, and waits for its end.
+pub(crate) fn shut_down(
+    server: Server,
+    context: &ActionContext<'_>,
+    node: &Node,
+    process: &Process,
+) -> Result<(), ActError> {
+    let command = context.manager(node).and_then(|manager| manager.stop(server, node));
+    match (server, command) {
+        (_, Some(command)) if !node.leaves_to_manager(server) => {
+            Program::new(command).succeed(context.timeout, context.stop)?;
+        }
+        (Server::Postgres, _) => process.signal(Number::INT)?,
+        _ => process.signal(Number::TERM)?,
+    }
+    context.wait_for_end(process, &named(server, node, process))
+}
+
+/// Starts a server with the service manager. If the server runs already, that is a mistake, unless the manager may have started it.
+pub(crate) fn start(server: Server, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
+    let node = home(server, context)?;
+    let instead = &format!(
+        "write a step such as run = [\"ssh\", \"HOST\", \"systemctl\", \"start\", \"{}\"]",
+        server.word()
+    );
+    let manager = context.needed_manager(&format!("start {server} there"), instead)?;
+    if let Ok(process) = Process::of(server, node) {
+        let runs = format!("{} runs already", named(server, node, &process));
+        return if manager.restarts() { Ok(said(runs)) } else { Err(ActError::Impossible(runs)) };
+    }
+    manager.start(server, node)?;
+    let pid = started(server, node, context.timeout, context.stop)?;
+    Ok(said(format!("{server} on {} (pid {pid}) is started", node.name)))
+}
+
+fn named(server: Server, node: &Node, process: &Process) -> String {
+    format!("{server} on {} (pid {})", node.name, process.pid())
+}
+
+/// Returns the node on which the step's server runs.
+fn home<'a>(server: Server, context: &ActionContext<'a>) -> Result<&'a Node, ActError> {
+    let node = context.named()?;
+    if node.described(server).is_some() {
+        return Ok(node);
+    }
+    if let Server::Named(name) = server {
+        return Err(ActError::Impossible(format!(
+            "{} has no server `{name}`: add [system.server.{name}]",
+            node.name
+        )));
+    }
+    if matches!(server, Server::Postgres | Server::Patroni) {
+        return context.member(&node.name);
+    }
+    let names = context.services.map(|services| services.machines_with(server)).unwrap_or_default();
+    if names.is_empty() || names.contains(&node.name.as_str()) {
+        return Ok(node);
+    }
+    Err(ActError::Impossible(format!(
+        "{server} does not run on {} in this lab: write node = \"{}\"",
+        node.name,
+        names.join("\", \"")
+    )))
+}
+
+/// Waits until the server runs, and returns its process id. Wrapper programs that start the server do not count.
+pub(crate) fn started(
+    server: Server,
+    node: &Node,
+    timeout: Duration,
+    stop: &dyn Fn() -> bool,
+) -> Result<u32, ActError> {
+    let deadline = Instant::now() + timeout;
+    loop {
+        match Process::of(server, node) {
+            Ok(process) => return Ok(process.pid()),
+            Err(ProcessError::NotRunning { .. }) if Instant::now() < deadline => {}
+            Err(error) => return Err(error.into()),
+        }
+        if stop() {
+            return Err(ActError::Interrupted);
+        }
+        thread::sleep(Duration::from_millis(20));
+    }
+}
+
+/// Registers that a server is started again at the end of the run, unless it is running then. Call it before the server
+/// is stopped. Under Patroni, PostgreSQL is left to Patroni, which starts it.
+pub(crate) fn runs_again(server: Server, context: &ActionContext<'_>, node: &Node) {
+    if node.leaves_to_manager(server) {
+        return;
+    }
+    let manager = context.manager(node);
+    let unit = manager.as_ref().and_then(|manager| manager.remember(server, node));
+    let record = Note::of(&NotedChange::of_server(server, node, unit), context.cluster);
+    let (node, before) = (node.clone(), Process::of(server, node).ok());
+    context.until_end.push(record, move || start_again(server, &node, manager.as_deref(), before.as_ref()));
+}
+
+/// Lets a server run again that another agent has left stopped or paused. Without `start`, only says that it does not run.
+pub(crate) fn recover(
+    server: Server,
+    node: &Node,
+    manager: Option<&dyn ServiceManager>,
+    start: bool,
+) -> Undone {
+    let left = |what: String| LeftBehind { what, node: Some(node.name.clone()), command: revert_command() };
+    match Process::of(server, node) {
+        Ok(process) if !process.is_paused() => Ok(None),
+        Ok(process) if start => {
+            process.resume().map_err(|error| left(in_a_line(&error)))?;
+            Ok(Some(format!("{} goes on", named(server, node, &process))))
+        }
+        Ok(_) => Err(left(format!("{server} is paused: netsplit paused it, and could not resume it"))),
+        // Patroni starts it.
+        Err(ProcessError::NotRunning { .. }) if node.leaves_to_manager(server) => Ok(None),
+        Err(error) if error.is_without_node() => Ok(None),
+        Err(ProcessError::NotRunning { .. }) if start => start_again(server, node, manager, None),
+        Err(ProcessError::NotRunning { .. }) => {
+            Err(left(format!("{server} is stopped: netsplit stopped it, and could not start it again")))
+        }
+        Err(error) => Err(left(in_a_line(&error))),
+    }
+}
+
+fn start_again(
+    server: Server,
+    node: &Node,
+    manager: Option<&dyn ServiceManager>,
+    before: Option<&Process>,
+) -> Undone {
+    let left = |what: String| LeftBehind {
+        what,
+        node: Some(node.name.clone()),
+        command: manager.map_or_else(
+            || format!("systemctl restart {}", server.to_string().to_lowercase()),
+            |manager| manager.remedy(server, node),
+        ),
+    };
+    if let Some(process) = before {
+        // A paused process reacts to no signal but SIGKILL until it is resumed.
+        process.signal(Number::CONT).map_err(|error| left(in_a_line(&error)))?;
+        if !process.ended_within(PATIENCE, &|| false) {
+            return Err(left(format!("netsplit asked {server} to end, and it has not ended yet")));
+        }
+    }
+    match Process::of(server, node) {
+        Ok(_) => return Ok(None),
+        Err(ProcessError::NotRunning { .. }) => {}
+        Err(error) => return Err(left(in_a_line(&error))),
+    }
+    let Some(manager) = manager else { return Err(left(format!("{server} is stopped"))) };
+    let failed = |why: String| left(format!("{server} is stopped and cannot be started: {why}"));
+    manager.start(server, node).map_err(|error| failed(in_a_line(&*error)))?;
+    let pid = started(server, node, PATIENCE, &|| false).map_err(|error| failed(in_a_line(&error)))?;
+    Ok(Some(format!("{server} on {} (pid {pid}) is started again", node.name)))
+}

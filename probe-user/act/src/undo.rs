@@ -1,0 +1,93 @@
+//! Undoes actions at the end of a run.
+
+use std::{iter, sync::Mutex};
+
+use crate::{link::DownLink, notes::Note};
+use netsplit_model::{agent::PutBack, events::LeftBehind, lock};
+
+/// The result of undoing something: what was done, `None` if there was nothing to do, or what could not be undone.
+pub type Undone = Result<Option<String>, LeftBehind>;
+
+/// Undoes one action.
+type Undo = Box<dyn FnOnce() -> Undone + Send>;
+
+/// What must be undone at the end of a run. Dropping it undoes everything, the last action first.
+#[derive(Default)]
+pub struct UntilEnd {
+    actions: Mutex<Vec<(Option<Note>, Undo)>>,
+    /// The links that are down. They come up first, because servers and requests need them.
+    pub(crate) links: Mutex<Vec<DownLink>>,
+}
+
+impl UntilEnd {
+    /// Adds something to undo, even if its action fails. `note` is the change's note on this host. It stays if the change cannot be undone.
+    pub fn push(&self, note: Option<Note>, undo: impl FnOnce() -> Undone + Send + 'static) {
+        lock(&self.actions).push((note, Box::new(undo)));
+    }
+
+    /// Undoes everything, and returns what was done and what failed.
+    pub fn undo(&self) -> PutBack {
+        let links = iter::from_fn(|| lock(&self.links).pop()).map(DownLink::end);
+        summary(links.chain(iter::from_fn(|| lock(&self.actions).pop()).map(|(note, undo)| {
+            let undone = undo();
+            if let Some(note) = note {
+                note.close(undone.is_ok());
+            }
+            undone
+        })))
+    }
+
+    /// Undoes everything, and logs what failed.
+    pub fn end(&self) {
+        for left in self.undo().failed {
+            tracing::error!(%left, "an action of the scenario cannot be undone");
+        }
+    }
+}
+
+impl Drop for UntilEnd {
+    fn drop(&mut self) {
+        self.end();
+    }
+}
+
+/// Separates what was done from what failed.
+pub(crate) fn summary(results: impl Iterator<Item = Undone>) -> PutBack {
+    let mut all = PutBack::default();
+    for undone in results {
+        match undone {
+            Ok(done) => all.done.extend(done),
+            Err(left) => all.failed.push(left),
+        }
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+
+    #[test]
+    fn changes_are_undone_once_and_in_reverse_order() {
+        let order = Arc::new(Mutex::new(Vec::new()));
+        let until_end = UntilEnd::default();
+        let left = LeftBehind { what: "stopped".to_owned(), node: None, command: "start".to_owned() };
+        for (name, result) in
+            [("one", Ok(Some("one".to_owned()))), ("two", Ok(None)), ("three", Err(left.clone()))]
+        {
+            let order = Arc::clone(&order);
+            until_end.push(None, move || {
+                order.lock().expect("no panic").push(name);
+                result
+            });
+        }
+        assert_eq!(
+            until_end.undo(),
+            PutBack { done: vec!["one".to_owned()], failed: vec![left], unknown: None }
+        );
+        drop(until_end);
+        assert_eq!(*order.lock().expect("no panic"), ["three", "two", "one"]);
+    }
+}

@@ -1,0 +1,71 @@
+//! The observers and clients of a cluster of any kind.
+
+use std::time::Duration;
+
+use crate::system::observed;
+pub use netsplit_cut::{HitCount, probe};
+use netsplit_model::{
+    agent::{RepeatedCommand, Watching},
+    clients::ClientsOrder,
+    cluster::Inventory,
+    events::EventSink,
+};
+pub use netsplit_observe::ObserveError;
+use netsplit_observe::{Identity, Watcher};
+pub use netsplit_postgres::LogEntries;
+use netsplit_postgres::only_host;
+
+/// The running observers of a cluster. They end with [`Watch::stop`], or when this is dropped.
+#[derive(Debug)]
+pub struct Watch(Watcher);
+
+impl Watch {
+    /// Starts every observer for which the inventory has data, and the client if it is to write.
+    pub fn start(inventory: &Inventory, sink: EventSink, watching: Watching) -> Result<Self, ObserveError> {
+        Self::start_for(inventory, sink, watching, &|| None)
+    }
+
+    pub(crate) fn start_for(
+        inventory: &Inventory,
+        sink: EventSink,
+        watching: Watching,
+        identity: Identity<'_>,
+    ) -> Result<Self, ObserveError> {
+        let inventory = &inventory.clone().spelled_out();
+        let mut watcher = Watcher::new(inventory, sink, only_host(&inventory.written_to()));
+        observed(inventory).start(&mut watcher, watching, identity)?;
+        Ok(Self(watcher))
+    }
+
+    pub(crate) fn repeat(
+        &mut self,
+        inventory: &Inventory,
+        commands: &[RepeatedCommand],
+    ) -> Result<(), ObserveError> {
+        self.0.repeat(inventory, commands)
+    }
+
+    /// Starts the clients that join `app`. This process must be able to enter their places.
+    pub fn start_clients(&mut self, inventory: &Inventory, order: &ClientsOrder) -> Result<(), ObserveError> {
+        for client in &order.clients {
+            self.0.join(&client.plan.name);
+        }
+        observed(inventory).start_clients(&mut self.0, order)
+    }
+
+    /// Stops these clients in less than a second.
+    pub fn end_clients(&mut self) {
+        self.0.end_clients();
+    }
+
+    /// Waits until every observer has seen its subject once, the client has its table, and one of its writes has completed.
+    pub fn ready(&self, timeout: Duration) -> Result<(), ObserveError> {
+        self.0.ready(timeout)
+    }
+
+    /// Ends all observers in less than a second, then reads the client's rows back within `last_check`. If that is zero, it stays unknown
+    /// whether rows were lost.
+    pub fn stop(self, last_check: Duration) {
+        self.0.stop(last_check);
+    }
+}

@@ -1,0 +1,36 @@
+//! Backends: they enforce plans in the kernel.
+//!
+//! The code that applies, reverts and reads cuts uses only the traits in `enforcer`. There are two backends: `datapath`
+//! loads eBPF programs into a namespace, attaches them, and switches their tables; `nft` manages a netfilter table.
+//! `fallback` selects the backend. `choice` selects the hook, and is pure.
+
+mod capabilities;
+mod choice;
+pub mod datapath;
+mod enforcer;
+mod error;
+mod fallback;
+mod interface;
+pub mod kernels;
+mod lock;
+mod nft;
+mod real_time;
+mod whose;
+
+pub use capabilities::Capabilities;
+pub use choice::{Attachment, Enforcement, choose, holds_on, one_mode_each};
+pub use enforcer::{
+    BackendOptions, Cleared, CounterSum, CounterValues, CutNamespace, ENFORCERS, Enforcer, Held, Meter,
+    NamespaceLock, PreparedNode, Stamp, enforcer, why_nft,
+};
+pub use error::CutError;
+pub(crate) use error::{check_ebpf_privilege, check_privilege};
+pub(crate) use fallback::with_enforcer;
+pub use interface::{Interface, InterfaceError, XdpMode, XdpState, bring_up, interfaces, link};
+pub(crate) use lock::PATIENCE;
+pub use lock::{Busy, lock_holder};
+pub(crate) use netsplit_host::{POD_PRIVILEGE_FIX, privilege_fix};
+pub use netsplit_host::{PRIVILEGE_FIX, missing_capabilities, missing_for_ebpf};
+pub use nft::{Nft, NftError};
+pub use real_time::{RealTimePriority, run_on_time};
+pub use whose::{HostId, RevertScope};

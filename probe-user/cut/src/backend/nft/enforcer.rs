@@ -1,0 +1,423 @@
+//! The backend that enforces cuts with nft.
+
+use std::{path::PathBuf, time::Duration};
+
+use super::{
+    NftError,
+    clause::Hook,
+    layout::Layout,
+    lock::Lock,
+    record::{NftCutRecord, NftHookPoint},
+    script::{self, Known},
+    status::{CounterMeter, cuts_of},
+    table::{self, families, inside},
+};
+use crate::backend::{
+    BackendOptions, Capabilities, Cleared, CutError, CutNamespace, Enforcer, Held, HostId, Interface, Meter,
+    NamespaceLock, PreparedNode, RevertScope, Stamp, datapath::RuleRecord, holds_on, interface::bound_to,
+    interfaces,
+};
+use netsplit_host::{
+    namespace_file, namespace_files, namespace_id, namespace_of, target_of, within, within_file,
+};
+use netsplit_model::{
+    causes::in_a_line,
+    clock::BootInstant,
+    cluster::Target,
+    cut::{Backend, BackendChoice, CutId, CutStatus, UnsupportedRule},
+    events::EdgeProbe,
+    policy::{NodePlan, PlannedRule},
+};
+
+#[derive(Clone, Copy, Debug)]
+pub struct Nft;
+
+fn at(target: &Target) -> impl Fn(NftError) -> CutError {
+    let target = target.clone();
+    move |source| CutError::Nft { target: target.clone(), source: Box::new(source) }
+}
+
+/// Returns a file for each network namespace of this machine that has a table of netsplit's.
+fn tables() -> Vec<PathBuf> {
+    let holds_one = |file: &PathBuf| match within_file(file, families) {
+        Ok(Ok(families)) => !families.is_empty(),
+        Ok(Err(error)) => {
+            tracing::debug!(?file, error = in_a_line(&error), "nothing is known of a namespace's tables");
+            false
+        }
+        // The namespace has just been deleted, or may not be entered.
+        Err(error) => {
+            tracing::debug!(?file, %error, "a namespace cannot be entered");
+            false
+        }
+    };
+    namespace_files().into_iter().filter(holds_one).collect()
+}
+
+/// Waits a moment for the lock on the calling thread's namespace. Continues without it: otherwise a stopped controller that
+/// holds the lock would keep its cuts in force.
+fn lock_if_possible() -> Option<Lock> {
+    let lock = Lock::soon([Target::Local.namespace_path()]);
+    lock.inspect_err(|error| {
+        tracing::warn!(error = in_a_line(error), "not waiting for the lock; every cut is ended anyway");
+    })
+    .ok()
+}
+
+/// Ends the cuts in scope in the calling thread's namespace. Removes the tables, too, unless other hosts have cuts
+/// there.
+fn clear_here(scope: RevertScope) -> Result<Cleared, NftError> {
+    let is_others = |record: &NftCutRecord| !scope.includes(record.host);
+    let seen = table::read().unwrap_or_default();
+    if !seen.records.is_empty() && seen.records.iter().all(is_others) {
+        // Needs no lock, so this host does not wait for the others.
+        let left_alone = seen.records.iter().map(|record| record.host).collect();
+        return Ok(Cleared { left_alone, ..Cleared::default() });
+    }
+    let _lock = lock_if_possible();
+    let warn = |error: &NftError| {
+        let error = in_a_line(error);
+        tracing::warn!(error, "the cuts of a network namespace cannot be read, so they are not listed");
+    };
+    // Another host may have applied a cut meanwhile.
+    let (known, mut unlisted) = match table::read() {
+        Ok(known) => (known, false),
+        Err(error) => {
+            warn(&error);
+            (seen, true)
+        }
+    };
+    let (others, ours): (Vec<_>, Vec<_>) = known.records.iter().partition(|record| is_others(record));
+    let mut ended = cuts_of(&known).unwrap_or_else(|error| {
+        warn(&error);
+        unlisted = true;
+        Vec::new()
+    });
+    ended.retain(|cut| ours.iter().any(|record| record.cut.id == cut.id));
+    if others.is_empty() {
+        // They may be cuts of another version of netsplit.
+        unlisted |= known.unreadable > 0;
+        table::run(&script::clear(&families()?))?;
+    } else {
+        // This process may not have the lock, so it does not change what all cuts share.
+        table::run(&ours.into_iter().map(|record| script::clear_cut(&known, record)).collect::<String>())?;
+    }
+    Ok(Cleared { ended, unlisted, left_alone: others.iter().map(|record| record.host).collect() })
+}
+
+/// Returns whether a cut is incomplete: the node that gets it last does not have it. Its apply is still running, or was
+/// killed between two nodes. If that node's namespace no longer exists, the cut counts as complete.
+fn is_half_made(record: &NftCutRecord) -> bool {
+    let Some(last) = record.last else { return false };
+    let file = namespace_files().into_iter().find(|file| namespace_id(file) == Some(last));
+    let there = file.and_then(|file| inside(&file, table::read).ok().flatten());
+    there.is_some_and(|there| !there.records.iter().any(|it| it.cut.id == record.cut.id))
+}
+
+/// Removes the incomplete cuts of killed applies from the calling thread's namespace, and returns what is there
+/// afterwards.
+fn undo_half_made(seen: Known) -> Result<Known, NftError> {
+    // `apply` holds the lock until all nodes have the cut.
+    let Ok(_lock) = Lock::soon([Target::Local.namespace_path()]) else { return Ok(seen) };
+    let mut known = table::read()?.whole()?;
+    while let Some(half) = known.records.iter().find(|record| is_half_made(record)) {
+        tracing::warn!(cut = %half.cut.id, "removing an incomplete cut: the command that applied it was \
+            killed");
+        table::run(&script::remove(&known, &half.cut.id, BootInstant::now()))?;
+        known = table::read()?.whole()?;
+    }
+    Ok(known)
+}
+
+impl Enforcer for Nft {
+    fn hooks_for(
+        &self,
+        _choice: BackendChoice,
+        rule: &PlannedRule,
+        _on: &[&Interface],
+    ) -> Result<Vec<String>, UnsupportedRule> {
+        Capabilities::of(Backend::Nft).check(rule)?;
+        Ok(Hook::of(rule).iter().map(|hook| hook.kind().to_string()).collect())
+    }
+
+    fn interfaces(&self) -> Result<Vec<Interface>, CutError> {
+        Ok(interfaces(None).map_err(NftError::from)?)
+    }
+
+    fn repeats_chance(&self) -> bool {
+        Capabilities::of(Backend::Nft).repeats_chance
+    }
+
+    fn is_idle(&self) -> bool {
+        tables().is_empty()
+    }
+
+    fn lock_within(
+        &self,
+        targets: &[&Target],
+        patience: Duration,
+    ) -> Result<Box<dyn NamespaceLock>, CutError> {
+        // The error says what a namespace needs that cannot be entered.
+        targets.iter().try_for_each(|target| within(target, || ()))?;
+        let files = targets.iter().map(|target| namespace_file(target)).collect::<Result<Vec<_>, _>>()?;
+        let lock =
+            Lock::within(patience, files).map_err(at(targets.first().copied().unwrap_or(&Target::Local)))?;
+        Ok(Box::new(lock))
+    }
+
+    fn status(&self) -> Result<Vec<CutStatus>, CutError> {
+        let mut cuts = Vec::new();
+        for file in tables() {
+            let read = || {
+                let mut known = table::read()?;
+                if known.records.iter().any(is_half_made) {
+                    known = undo_half_made(known)?;
+                }
+                cuts_of(&known)
+            };
+            let found = inside(&file, read)?;
+            cuts.extend(found.into_iter().flatten().map(|cut| cut.seen_from(|| target_of(&file))));
+        }
+        Ok(cuts)
+    }
+
+    fn clear(&self, scope: RevertScope) -> Result<Cleared, CutError> {
+        let mut all = Cleared::default();
+        let mut failed = None;
+        for file in tables() {
+            match inside(&file, || clear_here(scope)) {
+                Ok(cleared) => {
+                    let Cleared { ended, unlisted, left_alone } = cleared.unwrap_or_default();
+                    all.unlisted |= unlisted;
+                    all.ended.extend(ended.into_iter().map(|cut| cut.seen_from(|| target_of(&file))));
+                    all.left_alone.extend(left_alone);
+                }
+                // If one namespace cannot be cleared, the others are still cleared.
+                Err(error) => failed = failed.or(Some(error)),
+            }
+        }
+        failed.map_or(Ok(all), |error| Err(error.into()))
+    }
+
+    fn meters(&self, cut: &CutId) -> Result<Vec<Box<dyn Meter>>, CutError> {
+        let mut meters: Vec<Box<dyn Meter>> = Vec::new();
+        for file in tables() {
+            let known = inside(&file, table::read)?.unwrap_or_default();
+            if let Some(record) = known.records.into_iter().find(|record| record.cut.id == *cut) {
+                meters.push(Box::new(CounterMeter::new(file, record.cut)));
+            }
+        }
+        Ok(meters)
+    }
+}
+
+impl NamespaceLock for Lock {
+    fn prepare<'lock>(
+        &'lock self,
+        node: &NodePlan,
+        _options: BackendOptions,
+    ) -> Result<Box<dyn PreparedNode + 'lock>, CutError> {
+        let at = at(&node.target);
+        let mut known = table::read().and_then(Known::whole).map_err(&at)?;
+        // This process holds the lock, so no apply is running here, and an incomplete cut counts as expired. The commit
+        // removes it.
+        for record in known.records.iter_mut().filter(|record| is_half_made(record)) {
+            record.cut.deadline = BootInstant::default();
+        }
+        let present = interfaces(None).map_err(|error| at(error.into()))?;
+        let mut hook_points = Vec::new();
+        let mut rules = Vec::with_capacity(node.rules.len());
+        for (counter, rule) in (0..).zip(&node.rules) {
+            Capabilities::of(Backend::Nft).check(rule)?;
+            for interface in holds_on(&node.target, rule, &present)? {
+                let point = |&hook| NftHookPoint {
+                    ifindex: interface.index,
+                    interface: interface.name.clone(),
+                    hook,
+                };
+                hook_points.extend(Hook::of(rule).iter().map(point));
+            }
+            let bound_to = bound_to(rule, &present);
+            rules.push(RuleRecord { rule: rule.clone(), xdp: false, counter, bound_to });
+        }
+        hook_points.sort_unstable();
+        hook_points.dedup();
+        let place = known.records.iter().map(|record| record.place + 1).max().unwrap_or(0);
+        let layout = match known.records.first() {
+            Some(earlier) => earlier.layout,
+            None => Layout::of_this_host().map_err(&at)?,
+        };
+        Ok(Box::new(PreparedTable {
+            node: node.clone(),
+            known,
+            place,
+            layout,
+            hook_points,
+            rules,
+            record: None,
+        }))
+    }
+
+    fn namespaces(&self) -> Result<Vec<Box<dyn CutNamespace + '_>>, CutError> {
+        let namespace = |file| Box::new(NftNamespace { file }) as Box<dyn CutNamespace>;
+        Ok(tables().into_iter().map(namespace).collect())
+    }
+}
+
+/// A node whose transaction can be written. The kernel does not know the cut before the commit.
+struct PreparedTable {
+    node: NodePlan,
+    known: Known,
+    place: u64,
+    layout: Layout,
+    hook_points: Vec<NftHookPoint>,
+    rules: Vec<RuleRecord>,
+    record: Option<NftCutRecord>,
+}
+
+/// How long nft may take to put a cut in force before the lease must be corrected.
+const AT_ONCE: Duration = Duration::from_millis(200);
+
+impl PreparedTable {
+    /// Returns why nft refused. If the rules have changed, `revert --all` did not wait for this process, which may have
+    /// been stopped.
+    fn unless_overtaken(&self, error: NftError) -> NftError {
+        match table::read() {
+            Ok(now) if now != self.known => NftError::Overtaken(Box::new(error)),
+            _ => error,
+        }
+    }
+}
+
+impl PreparedNode for PreparedTable {
+    /// Lets the kernel check the transaction.
+    fn stage(&mut self, stamp: &Stamp) -> Result<(), CutError> {
+        let at = at(&self.node.target);
+        let record = NftCutRecord {
+            place: self.place,
+            target: self.node.target.clone(),
+            last: stamp.last.as_ref().and_then(namespace_of),
+            host: HostId::own(),
+            hook_points: self.hook_points.clone(),
+            layout: self.layout,
+            cut: stamp.record(&self.node.node, std::mem::take(&mut self.rules)),
+        };
+        let trial = script::apply(&self.known, &record, BootInstant::now()).map_err(&at)?;
+        within(&self.node.target, || table::check(&trial))?.map_err(&at)?;
+        self.record = Some(record);
+        Ok(())
+    }
+
+    fn commit(&mut self) -> Result<(), CutError> {
+        let at = at(&self.node.target);
+        let Some(record) = &self.record else { return Ok(()) };
+        // The script is written again, because less time is left of the lease.
+        let written = BootInstant::now();
+        let script = script::apply(&self.known, record, written).map_err(&at)?;
+        let run = |script: &str| within(&self.node.target, || table::run(script));
+        run(&script)?.map_err(|error| self.unless_overtaken(error)).map_err(&at)?;
+        // The lease starts when the kernel accepts it. If this process was stopped before that, the lease would end too
+        // late.
+        let taken = BootInstant::now();
+        if taken.since(written) > AT_ONCE {
+            run(&script::renew_lease(record, taken))?.map_err(&at)?;
+        }
+        Ok(())
+    }
+
+    fn status(&self) -> Result<Vec<CutStatus>, CutError> {
+        let cuts = || cuts_of(&table::read()?);
+        within(&self.node.target, cuts)?.map_err(at(&self.node.target))
+    }
+
+    fn abandon(self: Box<Self>) {}
+}
+
+/// A namespace with a table of netsplit's. Each change takes the lock and reads the table again.
+struct NftNamespace {
+    file: PathBuf,
+}
+
+impl NftNamespace {
+    fn locked<T: Send>(
+        &self,
+        work: impl FnOnce() -> Result<T, NftError> + Send,
+    ) -> Result<Option<T>, CutError> {
+        let locked = || {
+            let _lock = Lock::exclusive([Target::Local.namespace_path()])?;
+            work()
+        };
+        Ok(inside(&self.file, locked)?)
+    }
+
+    /// Changes the record of a cut if the cut is here, and returns whether it is. `change` returns whether it changed anything.
+    fn change_record(
+        &self,
+        id: &CutId,
+        change: impl FnOnce(&mut NftCutRecord) -> bool + Send,
+    ) -> Result<bool, CutError> {
+        let found = self.locked(|| {
+            let mut known = table::read()?;
+            let Some(record) = known.records.iter_mut().find(|record| record.cut.id == *id) else {
+                return Ok(false);
+            };
+            if change(record) {
+                table::run(&script::write_journal(record)?)?;
+            }
+            Ok(true)
+        })?;
+        Ok(found.unwrap_or(false))
+    }
+}
+
+impl CutNamespace for NftNamespace {
+    fn target(&self) -> Option<Target> {
+        let known = inside(&self.file, table::read).ok().flatten()?;
+        known.records.first().map(|record| record.target.clone())
+    }
+
+    fn status(&self) -> Result<Vec<CutStatus>, CutError> {
+        let cuts = inside(&self.file, || cuts_of(&table::read()?))?;
+        let cuts = cuts.unwrap_or_default().into_iter();
+        Ok(cuts.map(|cut| cut.seen_from(|| target_of(&self.file))).collect())
+    }
+
+    fn holds(&self, id: &CutId) -> Result<Held, CutError> {
+        let known = inside(&self.file, table::read)?.unwrap_or_default();
+        Ok(match known.records.iter().find(|record| record.cut.id == *id) {
+            None => Held::No,
+            Some(record) if record.last.is_some() && record.last == namespace_id(&self.file) => Held::Last,
+            Some(_) => Held::Yes,
+        })
+    }
+
+    fn note(&mut self, id: &CutId, probes: &[EdgeProbe]) -> Result<bool, CutError> {
+        self.change_record(id, |record| record.cut.note(probes))
+    }
+
+    fn keep_without_last(&mut self, id: &CutId) -> Result<(), CutError> {
+        self.change_record(id, |record| record.last.take().is_some()).map(drop)
+    }
+
+    fn revert(&mut self, id: &CutId) -> Result<Option<CutStatus>, CutError> {
+        let taken = self.locked(|| {
+            let known = table::read()?;
+            let Some(status) = cuts_of(&known)?.into_iter().find(|cut| cut.id == *id) else {
+                return Ok(None);
+            };
+            let known = known.whole()?;
+            table::run(&script::remove(&known, id, BootInstant::now()))?;
+            Ok(Some(status))
+        })?;
+        Ok(taken.flatten())
+    }
+
+    fn clear(self: Box<Self>) -> Result<(), CutError> {
+        let clear = || {
+            let _lock = lock_if_possible();
+            table::run(&script::clear(&families()?))
+        };
+        inside(&self.file, clear)?;
+        Ok(())
+    }
+}

@@ -1,0 +1,21 @@
+//! Applies, reads and reverts cuts.
+
+mod apply;
+mod protect;
+mod ready;
+mod rehearsal;
+mod revert;
+mod sockets;
+mod ssh;
+mod ssh_session;
+mod start;
+mod status;
+
+pub use crate::backend::CutError;
+pub use apply::{check_way_in, plan_enforcement};
+pub use ready::{Ready, apply};
+pub use rehearsal::{check_way_to_host, rehearse};
+pub use revert::{Guard, revert, revert_all, revert_on, revert_targets};
+pub use sockets::SocketError;
+pub use ssh::own_connections;
+pub use status::{other_hosts, parts_of, remember, status};

@@ -1,0 +1,176 @@
+//! SSH sessions: a cut may not end the session in which the command runs, unless the operator allows it. If a cut ends
+//! sessions of other users, netsplit warns.
+//!
+//! The operator's SSH session is the only part of the controller's path that uses a network. netsplit enters namespaces
+//! with `setns(2)`, and the datapath is in pinned maps, so neither a revert nor the end of a lease needs a packet. The
+//! observers' connections to PostgreSQL, Patroni and the DCS are not protected: a run is meant to see what they can no
+//! longer reach, and a refusal would affect nearly every scenario of a lab.
+
+use std::net::SocketAddr;
+
+use probe_ebpf::abi::{Carries, Way};
+
+use super::{
+    CutError,
+    protect::tables,
+    ssh::{Connections, SshSession, other_sessions, own_sessions},
+};
+use netsplit_host::namespace_of;
+use netsplit_model::{
+    policy::{NodePlan, Plan},
+    tables::{PacketContext, PacketQuery, Tables},
+};
+
+/// Refuses a plan that would cut the SSH session in which this process runs, unless `cut_own_session` is set. Returns
+/// the connections that it read.
+pub(super) fn check(plan: &Plan, cut_own_session: bool) -> Result<Connections, CutError> {
+    let mut connections = Connections::default();
+    let own = own_sessions(&mut connections);
+    judge(plan, &own, cut_own_session, |warning| tracing::warn!("{warning}"))?;
+    Ok(connections)
+}
+
+/// Refuses rules that would cut one of these connections to their node. Each is the client's and the server's end.
+pub(super) fn check_connections(
+    node: &NodePlan,
+    connections: &[(SocketAddr, SocketAddr)],
+) -> Result<(), CutError> {
+    if connections.is_empty() {
+        return Ok(());
+    }
+    let tables = tables(node)?;
+    let cut = connections.iter().find_map(|&(client, server)| would_cut(node, &tables, client, server));
+    cut.map_or(Ok(()), |(rule, packet)| Err(CutError::OwnSession { rule, packet }))
+}
+
+/// Warns if a plan in force cuts another user's session. It never refuses a cut, so it runs after the cut is in force.
+pub(super) fn tell_of_others(plan: &Plan, mut connections: Connections) {
+    let cut = plan.nodes.iter().filter_map(|node| namespace_of(&node.target));
+    let others = other_sessions(&mut connections, &cut.collect::<Vec<_>>());
+    // Only compiling the plan can fail, and it has succeeded before.
+    let _ = judge(plan, &others, true, |warning| tracing::warn!("{warning}"));
+}
+
+fn judge(
+    plan: &Plan,
+    sessions: &[SshSession],
+    cut_own_session: bool,
+    mut warn: impl FnMut(String),
+) -> Result<(), CutError> {
+    if sessions.is_empty() {
+        return Ok(());
+    }
+    for node in &plan.nodes {
+        let Some(namespace) = namespace_of(&node.target) else { continue };
+        let mut theirs = sessions.iter().filter(|session| session.namespace == Some(namespace)).peekable();
+        if theirs.peek().is_none() {
+            continue;
+        }
+        let tables = tables(node)?;
+        for session in theirs {
+            let Some((rule, packet)) = would_cut(node, &tables, session.client, session.server) else {
+                continue;
+            };
+            if session.own && !cut_own_session {
+                return Err(CutError::OwnSession { rule, packet });
+            }
+            let whose = if session.own { "this command runs in" } else { "another user works in" };
+            warn(format!("rule {rule} cuts an SSH session that {whose}, `{packet}`"));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the rule that would end the session, counted from 1, and a packet that matches it in the compiled tables.
+fn would_cut(
+    node: &NodePlan,
+    tables: &Tables,
+    client: SocketAddr,
+    server: SocketAddr,
+) -> Option<(usize, String)> {
+    for (way, packet) in [
+        (Way::Ingress, format!("tcp {client} > {server} ack")),
+        (Way::Egress, format!("tcp {server} > {client} ack")),
+    ] {
+        let loopback = client.ip().is_loopback() || client.ip() == server.ip();
+        let segment = PacketQuery {
+            context: PacketContext {
+                way,
+                peer: client.ip(),
+                own: Some(server.ip()),
+                loopback,
+                narrowed_hit: true,
+            },
+            carries: Carries::TcpEstablished,
+            ports: Some((server.port(), client.port())),
+        };
+        if let Some(entry) = tables.answer(&segment) {
+            let place = tables.ruleset.entries[entry].counter;
+            return node.rules.get(place as usize).map(|rule| (rule.origin + 1, packet));
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{super::ssh::parse, *};
+    use netsplit_model::{
+        cluster::Target,
+        policy::{Direction, Flows, PlannedRule, PortRange},
+    };
+
+    fn plan(rule: PlannedRule, target: Target) -> Plan {
+        let node = NodePlan { node: target.to_string(), target, rules: vec![rule] };
+        Plan { description: String::new(), nodes: vec![node] }
+    }
+
+    fn rule(direction: Direction, ports: &[u16], peers: &[&str]) -> PlannedRule {
+        PlannedRule {
+            direction,
+            ports: ports.iter().map(|&port| PortRange { first: port, last: port }).collect(),
+            peers: peers.iter().map(|peer| peer.parse().unwrap()).collect(),
+            loopback: false,
+            ..PlannedRule::sample()
+        }
+    }
+
+    #[test]
+    fn a_cut_of_the_own_session_is_refused_with_the_packet() {
+        let session = parse("203.0.113.7 50000 192.0.2.1 22").unwrap();
+        let new_only = PlannedRule { flows: Flows::New, ..rule(Direction::In, &[22], &[]) };
+        for (rule, target, packet) in [
+            (rule(Direction::In, &[22], &[]), Target::Local, Some("203.0.113.7:50000 > 192.0.2.1:22")),
+            (rule(Direction::In, &[], &["203.0.113.0/24"]), Target::Local, Some("203.0.113.7:50000 > ")),
+            (rule(Direction::Out, &[22], &[]), Target::Local, Some("192.0.2.1:22 > 203.0.113.7:50000")),
+            (rule(Direction::In, &[5432], &[]), Target::Local, None),
+            (rule(Direction::In, &[22], &["198.51.100.0/24"]), Target::Local, None),
+            (rule(Direction::In, &[22], &[]), Target::Netns("there is none of this name".into()), None),
+            (new_only, Target::Local, None),
+        ] {
+            let plan = plan(rule, target);
+            match (judge(&plan, &[session], false, |warning| panic!("{warning}")), packet) {
+                (Err(CutError::OwnSession { rule: 1, packet: met }), Some(packet)) => {
+                    assert!(met.contains(packet), "{met}");
+                }
+                (Ok(()), None) => {}
+                other => panic!("{other:?} {plan:?}"),
+            }
+        }
+    }
+
+    #[test]
+    fn a_cut_of_another_session_is_reported_and_so_is_one_that_was_asked_for() {
+        let own = parse("203.0.113.7 50000 192.0.2.1 22").unwrap();
+        let other = SshSession { client: "203.0.113.8:50000".parse().unwrap(), own: false, ..own };
+        let plan = plan(rule(Direction::In, &[22], &[]), Target::Local);
+        for (session, may, words) in [
+            (other, false, "another user works in, `tcp 203.0.113.8:50000 > 192.0.2.1:22 ack`"),
+            (own, true, "this command runs in, `tcp 203.0.113.7:50000"),
+        ] {
+            let mut warnings = Vec::new();
+            judge(&plan, &[session], may, |warning| warnings.push(warning)).unwrap();
+            assert!(warnings.len() == 1 && warnings[0].contains(words), "{warnings:?}");
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! The cuts in force and the results of their probes. They are always read from the kernel, never from memory.
+
+use std::{collections::BTreeSet, sync::Once};
+
+use super::revert::busy;
+use crate::backend::{CutError, ENFORCERS, HostId, check_privilege, missing_for_ebpf};
+use netsplit_model::{
+    agent::OtherHosts,
+    cut::{CutId, CutStatus},
+    events::EdgeProbe,
+};
+
+/// Returns every cut that netsplit has in the kernel, on every node of this machine.
+pub fn status() -> Result<Vec<CutStatus>, CutError> {
+    check_privilege()?;
+    warn_of_unseen_cuts();
+    let mut cuts = Vec::new();
+    for enforcer in ENFORCERS {
+        cuts.extend(enforcer.status()?);
+    }
+    Ok(cuts)
+}
+
+/// Warns once if this process has only the capabilities for nft.
+pub(super) fn warn_of_unseen_cuts() {
+    static WARNED: Once = Once::new();
+    let lacks = missing_for_ebpf().join(", ");
+    // In a pod, the controller takes the container for eBPF if there is one.
+    if !lacks.is_empty() && !netsplit_host::pod::is_in_pod() {
+        WARNED.call_once(|| {
+            tracing::warn!(
+                "netsplit lacks {lacks}, so it sees only cuts by nft, in the network namespaces that it can enter"
+            );
+        });
+    }
+}
+
+/// Finds the other hosts on this kernel that have cuts which [`status`] does not list, such as containers.
+pub fn other_hosts() -> Result<OtherHosts, CutError> {
+    check_privilege()?;
+    let mut others = BTreeSet::new();
+    for enforcer in ENFORCERS {
+        others.extend(enforcer.unlisted_hosts()?);
+    }
+    Ok(named(others))
+}
+
+/// Names this host and the others, so that the answers of several hosts can be compared.
+pub(super) fn named(others: BTreeSet<HostId>) -> OtherHosts {
+    let others = others.into_iter().map(HostId::unique_name).collect();
+    OtherHosts { own: HostId::own().unique_name(), others }
+}
+
+/// Reads each node's part of one cut from the kernel. Returns nothing if the cut has ended.
+pub fn parts_of(id: &CutId) -> Result<Vec<CutStatus>, CutError> {
+    check_privilege()?;
+    for enforcer in ENFORCERS {
+        let mut parts = enforcer.status()?;
+        parts.retain(|part| part.id == *id);
+        // A cut is in one enforcer only, and reading the next one may be slow.
+        if !parts.is_empty() {
+            return Ok(parts);
+        }
+    }
+    Ok(Vec::new())
+}
+
+/// Stores the probes' results with the cut, for `netsplit status`. If the cut has ended meanwhile, there is nothing to
+/// store.
+pub fn remember(id: &CutId, probes: &[EdgeProbe]) -> Result<(), CutError> {
+    if probes.is_empty() {
+        return Ok(());
+    }
+    let mut failed = None;
+    for enforcer in busy() {
+        let lock = enforcer.lock(&[])?;
+        let mut here = false;
+        for mut namespace in lock.namespaces()? {
+            match namespace.note(id, probes) {
+                Ok(found) => here |= found,
+                // Another version of netsplit may have cut there. So it is unknown whether this cut is there.
+                Err(error) => failed = failed.or(Some(error)),
+            }
+        }
+        // A cut is in one enforcer only.
+        if here {
+            break;
+        }
+    }
+    failed.map_or(Ok(()), Err)
+}

@@ -1,0 +1,19 @@
+//! Cuts: netsplit enforces a plan in the kernel of one host, proves that packets are hit, and reverts it.
+//!
+//! | Module | Does |
+//! |---|---|
+//! | [`cut`] | applies, reads and reverts cuts, and guards SSH sessions and protected addresses |
+//! | [`backend`] | enforces them, by the programs of `probe-ebpf` or by nft |
+//! | [`probe`], [`HitCount`] | proves them, by probes and by the rules' counters |
+//! | [`explain`], [`examine`] | asks the kernel what it does with one packet, and which ways of cutting it has |
+//!
+//! It knows no system under test, and has no database driver, no HTTP client and no TLS.
+
+pub mod backend;
+pub mod cut;
+pub mod examine;
+pub mod explain;
+mod hits;
+pub mod probe;
+
+pub use hits::HitCount;

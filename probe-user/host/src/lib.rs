@@ -1,0 +1,56 @@
+//! A host: its network namespaces, its processes, and the service managers that start them. Cuts, observers and actions stand on it.
+//!
+//! It knows how a Patroni was started and configured, because that says which process belongs to a node.
+
+mod address;
+mod container;
+mod described;
+#[cfg(test)]
+#[path = "fakes.rs"]
+mod fake_host;
+mod moved;
+mod namespace;
+pub mod netlink;
+mod own;
+mod patroni;
+mod patroni_config;
+pub mod pod;
+mod privilege;
+mod process;
+mod program;
+mod scope;
+pub mod secrets;
+mod services;
+mod shell;
+mod stat;
+mod threads;
+mod unit;
+mod user;
+mod versions;
+
+pub use address::{address_towards, names_of, resolve, resolve_beside};
+pub(crate) use container::{Container, command_of};
+pub use container::{ContainerError, names_of_containers, path_on};
+pub use described::note_process;
+pub use moved::{Following, address_in_inventory, address_now, socket_address_now, with_addresses_now};
+pub use namespace::{
+    NamespaceError, check_whereabouts, has_address, identify, namespace_file, namespace_files, namespace_id,
+    namespace_of, namespace_of_process, pids, target_of, within, within_file, within_mounts, within_new,
+};
+pub use own::{call_this_host, is_here, is_own, observer, own_name, revert_command};
+pub use patroni::PATRONICTL_CONFIG;
+pub(crate) use patroni::PatroniProcess;
+pub use patroni_config::{ConfigError, PatroniConfig};
+pub use privilege::{
+    POD_PRIVILEGE_FIX, PRIVILEGE_FIX, drop_unneeded_capabilities, missing_capabilities, missing_for_ebpf,
+    privilege_fix,
+};
+pub use process::{Paused, Process, ProcessError, arguments, file_name};
+pub use program::{Program, ProgramError, helper};
+pub use scope::give_scope;
+pub use services::{Kubelet, ServiceManager, Systemd, manager_of, reboot_soon};
+pub use shell::{Ended, NoResult, Shell, last_line};
+pub use stat::{begin_of, environment_of, ids_of, is_runnable, is_stopped, parent_of, pids_since};
+pub use threads::{block_on, on_own_thread};
+pub use unit::unit_of;
+pub use versions::installed_servers;

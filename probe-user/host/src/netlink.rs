@@ -1,0 +1,52 @@
+//! Requests to the kernel by netlink, from the calling thread's network namespace.
+
+use std::io;
+
+use rtnetlink::{
+    packet_core::{
+        NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage, NetlinkPayload,
+        NetlinkSerializable,
+    },
+    packet_route::RouteNetlinkMessage,
+    sys::{Socket, SocketAddr, protocols::NETLINK_ROUTE},
+};
+
+/// Asks about interfaces, addresses, routes or qdiscs (rtnetlink(7)), or changes them. Otherwise like [`ask_of`].
+pub fn ask(message: RouteNetlinkMessage, flags: u16) -> io::Result<Vec<RouteNetlinkMessage>> {
+    ask_of(NETLINK_ROUTE, message, flags)
+}
+
+/// Sends a message and reads answers until the kernel has finished, acknowledged or refused. So `flags` must contain
+/// `NLM_F_DUMP` or `NLM_F_ACK`.
+pub fn ask_of<M: NetlinkSerializable + NetlinkDeserializable>(
+    protocol: isize,
+    message: M,
+    flags: u16,
+) -> io::Result<Vec<M>> {
+    let mut question = NetlinkMessage::new(NetlinkHeader::default(), NetlinkPayload::InnerMessage(message));
+    question.header.flags = NLM_F_REQUEST | flags;
+    question.finalize();
+    let mut bytes = vec![0; question.buffer_len()];
+    question.serialize(&mut bytes);
+    let socket = Socket::new(protocol)?;
+    let kernel = SocketAddr::new(0, 0);
+    socket.send_to(&bytes, &kernel, 0)?;
+    let mut answers = Vec::new();
+    loop {
+        let (datagram, _) = socket.recv_from_full()?;
+        let mut rest = datagram.as_slice();
+        while !rest.is_empty() {
+            let answer = NetlinkMessage::deserialize(rest).map_err(io::Error::other)?;
+            match answer.payload {
+                NetlinkPayload::InnerMessage(message) => answers.push(message),
+                NetlinkPayload::Error(error) if error.code.is_some() => return Err(error.to_io()),
+                // An error message without a code is an acknowledgement.
+                NetlinkPayload::Error(_) | NetlinkPayload::Done(_) => return Ok(answers),
+                _ => {}
+            }
+            // Messages begin at multiples of four (`NLMSG_ALIGN`).
+            let length = (answer.header.length as usize).next_multiple_of(4);
+            rest = rest.get(length..).unwrap_or_default();
+        }
+    }
+}

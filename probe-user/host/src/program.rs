@@ -1,0 +1,170 @@
+//! Runs a program with a time limit.
+
+use std::{
+    io::{self, Read},
+    os::unix::process::CommandExt,
+    process::{Child, Command, ExitStatus, Stdio},
+    sync::mpsc::{Receiver, channel},
+    thread,
+    time::{Duration, Instant},
+};
+
+use crate::pod;
+
+/// How many bytes of each output stream are kept.
+const KEPT: u64 = 64 * 1024;
+
+/// A program, its arguments and its environment.
+pub struct Program {
+    pub command: Command,
+    /// The command's name in messages.
+    pub words: String,
+}
+
+/// A program's exit status and output.
+#[derive(Debug)]
+pub struct ProgramOutput {
+    pub status: ExitStatus,
+    pub stdout: String,
+    pub stderr: String,
+}
+
+/// Why a program did not succeed.
+#[derive(Debug, thiserror::Error)]
+pub enum ProgramError {
+    #[error("`{command}` cannot be started")]
+    Start { command: String, source: io::Error },
+    #[error("`{command}` failed ({status}): {said}")]
+    Failed {
+        command: String,
+        status: ExitStatus,
+        /// The last line on stderr.
+        said: String,
+    },
+    #[error("`{command}` did not end within {} s, and was killed", .limit.as_secs())]
+    TimedOut { command: String, limit: Duration },
+    #[error("the run was interrupted")]
+    Interrupted,
+}
+
+impl Program {
+    /// Names the program in messages as a shell would show it.
+    pub fn new(command: Command) -> Self {
+        let words = [command.get_program()].into_iter().chain(command.get_args());
+        let words = words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ");
+        Self { command, words }
+    }
+
+    /// Runs it, and returns an error if it fails.
+    pub fn succeed(self, limit: Duration, stop: &dyn Fn() -> bool) -> Result<ProgramOutput, ProgramError> {
+        let command = self.words.clone();
+        let ended = self.run(limit, stop)?;
+        if ended.status.success() {
+            return Ok(ended);
+        }
+        let said = ended.stderr.trim().lines().last().unwrap_or("it said nothing").to_owned();
+        Err(ProgramError::Failed { command, status: ended.status, said })
+    }
+
+    /// Runs it, and returns its result even if it fails.
+    pub fn run(self, limit: Duration, stop: &dyn Fn() -> bool) -> Result<ProgramOutput, ProgramError> {
+        let Self { mut command, words } = self;
+        let mut child = command
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .map_err(|source| ProgramError::Start { command: words.clone(), source })?;
+        let (stdout, stderr) = (child.stdout.take().map(read_all), child.stderr.take().map(read_all));
+        let deadline = Instant::now() + limit;
+        loop {
+            match child.try_wait() {
+                Ok(Some(status)) => {
+                    return Ok(ProgramOutput { status, stdout: text_of(stdout), stderr: text_of(stderr) });
+                }
+                Ok(None) => {}
+                Err(source) => return Err(ProgramError::Start { command: words, source }),
+            }
+            if stop() {
+                end(&mut child);
+                return Err(ProgramError::Interrupted);
+            }
+            if Instant::now() >= deadline {
+                end(&mut child);
+                return Err(ProgramError::TimedOut { command: words, limit });
+            }
+            thread::sleep(Duration::from_millis(20));
+        }
+    }
+}
+
+/// Reads a stream on a thread of its own, so that a child with much output never blocks. Its descendants may keep the
+/// pipe open, so the run does not wait for this thread either.
+fn read_all(mut stream: impl Read + Send + 'static) -> Receiver<String> {
+    let (sender, receiver) = channel();
+    thread::spawn(move || {
+        let mut text = Vec::new();
+        let _ = stream.by_ref().take(KEPT).read_to_end(&mut text);
+        let _ = sender.send(String::from_utf8_lossy(&text).into_owned());
+        // If the pipe were closed now, SIGPIPE would kill the child.
+        let _ = io::copy(&mut stream, &mut io::sink());
+    });
+    receiver
+}
+
+fn text_of(stream: Option<Receiver<String>>) -> String {
+    stream.and_then(|stream| stream.recv_timeout(Duration::from_millis(200)).ok()).unwrap_or_default()
+}
+
+fn end(child: &mut Child) {
+    // The child may have ended by itself meanwhile. It is reaped in any case.
+    let _ = child.kill();
+    let _ = child.wait();
+}
+
+/// Returns the command that starts the running program again as a helper, even if its file has been replaced. The helper talks through its
+/// stdin and stdout. It has a process group of its own, so that Ctrl-C does not end it.
+pub fn helper(title: &str, verb: &str) -> Command {
+    let mut command = if pod::is_in_pod() { pod::own_program() } else { Command::new("/proc/self/exe") };
+    command.arg0(title).arg(verb).current_dir("/").process_group(0);
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+    command
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn run(words: &[&str], limit: Duration, stop: bool) -> Result<ProgramOutput, ProgramError> {
+        let mut command = Command::new(words[0]);
+        command.args(&words[1..]);
+        Program::new(command).run(limit, &|| stop)
+    }
+
+    #[test]
+    fn a_program_returns_its_output_and_exit_code() {
+        let long = Duration::from_secs(20);
+        assert!(run(&["true"], long, false).expect("it starts").status.success());
+        let ended = run(&["sh", "-c", "echo out; echo no such leader >&2; exit 3"], long, false);
+        let ended = ended.expect("it starts");
+        assert_eq!(ended.status.code(), Some(3));
+        assert_eq!((ended.stdout.as_str(), ended.stderr.as_str()), ("out\n", "no such leader\n"));
+        assert!(matches!(run(&["/nowhere/x"], long, false), Err(ProgramError::Start { .. })));
+    }
+
+    #[test]
+    fn a_program_may_write_more_than_is_kept() {
+        let ended = run(&["seq", "200000"], Duration::from_secs(20), false).expect("it starts");
+        assert!(ended.status.success(), "{}", ended.status);
+        assert_eq!(ended.stdout.len() as u64, KEPT);
+    }
+
+    #[test]
+    fn a_program_ends_in_time_or_when_asked() {
+        let short = Duration::from_millis(50);
+        let late = run(&["sleep", "60"], short, false).expect_err("it takes a minute");
+        assert_eq!(late.to_string(), "`sleep 60` did not end within 0 s, and was killed");
+        let long = Duration::from_secs(20);
+        assert!(matches!(run(&["sleep", "60"], long, true), Err(ProgramError::Interrupted)));
+    }
+}

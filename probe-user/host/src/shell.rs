@@ -1,0 +1,326 @@
+//! Runs the operator's own commands: those of `[system]`, and those of expectations.
+//!
+//! A command runs in its node's network namespace, and in a container also with the container's files and processes. It runs as the user who
+//! has logged in, and without the capabilities with which netsplit cuts. It ends with its time limit, and with the agent.
+
+use std::{
+    collections::BTreeMap,
+    fs::File,
+    io::{self, Read, Seek},
+    os::unix::process::{CommandExt, ExitStatusExt},
+    path::PathBuf,
+    process::{Child, Command, Stdio},
+    time::Duration,
+};
+
+use rustix::{
+    fs::{MemfdFlags, memfd_create},
+    process::{Pid, Signal, kill_process_group},
+};
+
+use crate::{Process, on_own_thread, user::Identity, with_addresses_now, within};
+use netsplit_model::{
+    causes::in_a_line,
+    cluster::{Inventory, Node, Target},
+    system::RunNumber,
+    visible::{in_short, visible},
+};
+
+/// Runs its first argument, and kills its whole process group when its input closes. The kernel closes that pipe if the agent is killed.
+const GUARD: &str = r#"exec 3<&0 </dev/null
+{ read -r _ <&3; kill -9 0; } &
+guard=$!
+/bin/sh -c "$1" 3<&-
+code=$?
+kill "$guard"
+wait "$guard" 2>/dev/null
+exit "$code""#;
+
+/// The variables that have addresses of nodes.
+const WITH_ADDRESSES: [&str; 5] =
+    ["NETSPLIT_ADDRESS", "NETSPLIT_FIRST", "NETSPLIT_NODES", "NETSPLIT_MEMBERS", "NETSPLIT_CONNECT"];
+
+/// The most output that a command may have, in bytes. That is four million ids.
+const MOST_OUTPUT: u64 = 64 << 20;
+
+/// The longest line of a command that a message quotes, in characters.
+const LONGEST_LINE: usize = 200;
+
+/// The place, the user and the variables of a command.
+#[derive(Clone, Debug)]
+pub struct Shell {
+    place: Target,
+    user: Option<String>,
+    folder: Option<PathBuf>,
+    variables: BTreeMap<String, String>,
+}
+
+/// A command that has ended by itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Ended {
+    pub code: i32,
+    pub stdout: String,
+    /// The last line on stderr.
+    pub said: String,
+}
+
+impl Ended {
+    /// Returns the output of a command that has succeeded, or else what happened to it.
+    pub fn output(result: Result<Self, NoResult>) -> Result<String, String> {
+        match result {
+            Ok(Self { code: 0, stdout, .. }) => Ok(stdout),
+            Ok(failed) => Err(format!("failed: {}", failed.why())),
+            Err(why) => Err(why.to_string()),
+        }
+    }
+
+    /// Describes a failure in a few words.
+    pub fn why(&self) -> String {
+        let said = Some(self.said.clone())
+            .filter(|said| !said.is_empty())
+            .unwrap_or_else(|| last_line(&self.stdout));
+        if said.is_empty() {
+            format!("exit code {}", self.code)
+        } else {
+            format!("{said} (exit code {})", self.code)
+        }
+    }
+}
+
+/// Why a command has no result.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NoResult {
+    #[error("did not end within {} s", .0.as_secs_f64())]
+    Late(Duration),
+    #[error("cannot run: {0}")]
+    Unusable(String),
+    /// Its container does not run, or its namespace is gone.
+    #[error("cannot run: {0}")]
+    NoPlace(String),
+    #[error("was ended by netsplit")]
+    Stopped,
+}
+
+impl Shell {
+    /// Returns the shell for commands that run on a node, and are about it.
+    pub fn on(cluster: &Inventory, node: &Node) -> Self {
+        Self { folder: node.dir.clone(), ..Self::towards(cluster, node, &node.transport) }
+    }
+
+    /// Returns the shell for commands that run at a place, and are about a node.
+    pub fn towards(cluster: &Inventory, node: &Node, place: &Target) -> Self {
+        let user = cluster.system.as_ref().and_then(|system| system.user.clone());
+        Self { place: place.clone(), user, folder: None, variables: cluster.variables(node) }
+    }
+
+    #[must_use]
+    pub fn with(mut self, name: &str, value: String) -> Self {
+        self.variables.insert(name.to_owned(), value);
+        self
+    }
+
+    /// Adds the variables of a client's commands.
+    #[must_use]
+    pub fn of_client(self, run: RunNumber, name: &str, connect: Option<&str>) -> Self {
+        self.with("NETSPLIT_RUN", run.to_string())
+            .with("NETSPLIT_CLIENT", name.to_owned())
+            .with("NETSPLIT_CONNECT", connect.unwrap_or_default().to_owned())
+    }
+
+    /// Returns the ids of the user and of the group that run the commands.
+    pub fn owner(&self) -> Result<(u32, u32), NoResult> {
+        Ok(self.identity()?.ids())
+    }
+
+    /// Runs a command, and waits until it ends, `limit` has passed, or `stop` returns true. In the last two cases, it kills the command.
+    pub fn run(&self, text: &str, limit: Duration, stop: &dyn Fn() -> bool) -> Result<Ended, NoResult> {
+        self.run_watched(text, limit, &|_| stop())
+    }
+
+    /// Does the same. `stop` gets the id of the command's first process, about every 50 ms.
+    pub fn run_watched(
+        &self,
+        text: &str,
+        limit: Duration,
+        stop: &dyn Fn(u32) -> bool,
+    ) -> Result<Ended, NoResult> {
+        let file = || {
+            memfd_create("netsplit-output", MemfdFlags::CLOEXEC).map(File::from).map_err(|it| unusable(&it))
+        };
+        let (stdout, stderr) = (file()?, file()?);
+        let copy = |file: &File| file.try_clone().map_err(|error| unusable(&error));
+        let mut command = Command::new("/bin/sh");
+        command.args(["-c", GUARD, "sh", text]).process_group(0);
+        command.stdin(Stdio::piped()).stdout(copy(&stdout)?).stderr(copy(&stderr)?);
+        let mut child = self.spawn(command, false)?;
+        // `Child::wait` would close it.
+        let _input = child.stdin.take();
+        let first = child.id();
+        let stop = || stop(first);
+        let size = |file: &File| file.metadata().map_or(0, |file| file.len());
+        let is_flood = || size(&stdout) + size(&stderr) > MOST_OUTPUT;
+        let has_ended =
+            Process::open(first).is_none_or(|it| it.ended_within(limit, &|| stop() || is_flood()));
+        if let Some(group) = i32::try_from(child.id()).ok().and_then(Pid::from_raw).filter(|_| !has_ended) {
+            let _ = kill_process_group(group, Signal::KILL);
+        }
+        let status = child.wait().map_err(|error| unusable(&error))?;
+        if is_flood() {
+            return Err(NoResult::Unusable(format!("it prints more than {} MB", MOST_OUTPUT >> 20)));
+        }
+        if !has_ended {
+            return Err(if stop() { NoResult::Stopped } else { NoResult::Late(limit) });
+        }
+        let code = status.code().or(status.signal().map(|signal| 128 + signal)).unwrap_or(-1);
+        let errors = text_of(stderr);
+        let ended = Ended { code, stdout: text_of(stdout), said: last_line(&errors) };
+        // In a pipeline, only the last program decides the exit code.
+        match errors.lines().find(|line| is_complaint_of_shell(line)) {
+            Some(line) if code != 0 || ended.stdout.trim().is_empty() => {
+                Err(NoResult::Unusable(last_line(line)))
+            }
+            _ if matches!(code, 126 | 127) => Err(NoResult::Unusable(ended.why())),
+            _ => Ok(ended),
+        }
+    }
+
+    /// Runs a command that has to succeed, and returns its output.
+    pub fn succeed(&self, text: &str, limit: Duration, stop: &dyn Fn() -> bool) -> Result<String, String> {
+        Ended::output(self.run(text, limit, stop))
+    }
+
+    /// Starts a server of a lab, in a session of its own and with its output in `log`. It keeps running when this process ends. It has all of
+    /// its user's rights, because a server may need them, for example to move an address.
+    pub fn start_server(&self, text: &str, log: File) -> Result<Child, NoResult> {
+        let mut command = Command::new("setsid");
+        command.args(["/bin/sh", "-c", text]).stdin(Stdio::null());
+        command.stdout(log.try_clone().map_err(|error| unusable(&error))?).stderr(log);
+        self.spawn(command, true)
+    }
+
+    fn identity(&self) -> Result<Identity, NoResult> {
+        Identity::at(&self.place, self.user.as_deref())
+    }
+
+    fn spawn(&self, mut command: Command, keeps_rights: bool) -> Result<Child, NoResult> {
+        let identity = self.identity()?;
+        identity.describe(&mut command);
+        command.envs(&self.variables).current_dir(self.folder.as_deref().unwrap_or("/".as_ref()));
+        for (name, value) in WITH_ADDRESSES.iter().filter_map(|name| self.variables.get_key_value(*name)) {
+            command.env(name, with_addresses_now(value));
+        }
+        // The thread takes the place and the user, and the child inherits them. So no code runs between fork and exec.
+        let start = || {
+            on_own_thread(|| -> io::Result<Child> {
+                identity.assume(keeps_rights)?;
+                command.spawn()
+            })
+        };
+        let started = within(&self.place, start).map_err(|error| {
+            if error.is_gone() {
+                NoResult::NoPlace(in_a_line(&error))
+            } else {
+                NoResult::Unusable(in_a_line(&error))
+            }
+        })?;
+        started.map_err(|error| match &self.folder {
+            Some(folder) if error.kind() == io::ErrorKind::NotFound => {
+                NoResult::Unusable(format!("/bin/sh or the folder {} is missing", folder.display()))
+            }
+            None if error.kind() == io::ErrorKind::NotFound => {
+                NoResult::Unusable("/bin/sh is missing".to_owned())
+            }
+            _ => unusable(&error),
+        })
+    }
+}
+
+/// Returns whether the shell says in this line that it cannot run the command. dash, ash and bash begin such lines with their own name.
+fn is_complaint_of_shell(line: &str) -> bool {
+    let has = |words: &[&str]| words.iter().any(|word| line.to_lowercase().contains(word));
+    let is_exhausted =
+        || has(&["cannot fork", "can't fork", "fork: ", "pipe call failed", "too many open files"]);
+    if line.starts_with("/bin/sh: ") {
+        has(&["not found", "syntax error", "permission denied"]) || is_exhausted()
+    } else {
+        // That is the name of the shell that runs `GUARD`.
+        line.starts_with("sh: ") && is_exhausted()
+    }
+}
+
+fn unusable(error: &impl ToString) -> NoResult {
+    NoResult::Unusable(error.to_string())
+}
+
+fn text_of(mut file: File) -> String {
+    let mut bytes = Vec::new();
+    let _ = file.rewind().and_then(|()| file.take(MOST_OUTPUT).read_to_end(&mut bytes));
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// Returns the last line with text, short and without control characters.
+pub fn last_line(text: &str) -> String {
+    let line = text.lines().map(str::trim).rfind(|line| !line.is_empty()).unwrap_or_default();
+    visible(&in_short(line, LONGEST_LINE)).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::cluster::Timings;
+
+    fn run(text: &str, limit: Duration) -> Result<Ended, NoResult> {
+        let node = Node::new("a'; echo x", Target::Local, [127, 0, 0, 1].into());
+        Shell::on(&Inventory::new("", Timings::none(), vec![node.clone()]), &node).run(text, limit, &|| false)
+    }
+
+    const LONG: Duration = Duration::from_secs(30);
+
+    #[test]
+    fn a_command_gets_values_as_variables_and_has_its_own_exit_code() {
+        let ended = run("echo \"$NETSPLIT_NODE\"; sleep 0 & wait; echo no >&2; exit 3", LONG);
+        assert_eq!(ended, Ok(Ended { code: 3, stdout: "a'; echo x\n".to_owned(), said: "no".to_owned() }));
+    }
+
+    #[test]
+    fn a_missing_program_or_a_flood_is_no_result() {
+        for text in ["no-such-program", "no-such-program | cat", "no-such-program | grep x", "if", "yes"] {
+            assert!(matches!(run(text, LONG), Err(NoResult::Unusable(_))), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_shell_without_processes_or_files_is_no_result() {
+        for line in ["sh: 0: Cannot fork", "/bin/sh: fork: retry: Resource temporarily unavailable"] {
+            assert!(is_complaint_of_shell(line), "{line}");
+        }
+        assert!(!is_complaint_of_shell("ERR the server cannot fork"));
+        assert!(matches!(run("ulimit -n 3; true | true", LONG), Err(NoResult::Unusable(_))));
+    }
+
+    #[test]
+    fn a_command_that_hangs_is_killed_with_its_children() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let file = folder.path().join("pid");
+        let limit = Duration::from_secs(2);
+        assert_eq!(
+            run(&format!("sleep 99 & echo $! > {}; wait", file.display()), limit),
+            Err(NoResult::Late(limit))
+        );
+        let pid = std::fs::read_to_string(file).expect("it began").trim().parse().expect("a pid");
+        assert!(Process::open(pid).is_none_or(|child| child.ended_within(LONG, &|| false)));
+    }
+
+    #[test]
+    fn a_command_cannot_cut() {
+        // The agent of a host has dropped its own capabilities before, and cannot change its bounding set any more.
+        let as_on_a_host = || {
+            crate::privilege::drop_unneeded_capabilities();
+            run("grep CapEff /proc/self/status", LONG)
+        };
+        let ended = on_own_thread(as_on_a_host).expect("it runs");
+        let mask =
+            u64::from_str_radix(ended.stdout.split_whitespace().nth(1).expect("a mask"), 16).expect("hex");
+        assert_eq!(mask & (1 << 12 | 1 << 21 | 1 << 39), 0, "NET_ADMIN, SYS_ADMIN and BPF");
+    }
+}

@@ -1,0 +1,68 @@
+//! Reads the state, the ids and the environment of a process from `/proc`.
+
+use std::{
+    ffi::{OsStr, OsString},
+    fmt::Display,
+    fs, io,
+    os::unix::ffi::OsStrExt,
+};
+
+/// Returns the parent's id, the fourth field of `/proc/PID/stat` (`proc_pid_stat(5)`). `process` is an id, or `self`.
+pub fn parent_of(process: impl Display) -> Option<u32> {
+    behind_the_name(process)?.split_whitespace().nth(1)?.parse().ok()
+}
+
+/// Returns when a process began, in ticks since the machine booted, the field 22 of `/proc/PID/stat`. A zombie has ended.
+pub fn begin_of(pid: u32) -> Option<u64> {
+    let fields = behind_the_name(pid)?;
+    let mut fields = fields.split_whitespace();
+    let state = fields.next()?;
+    fields.nth(18)?.parse().ok().filter(|_| !["Z", "X"].contains(&state))
+}
+
+/// Returns whether a signal has stopped the process (`proc_pid_stat(5)`: `T`).
+pub fn is_stopped(pid: u32) -> bool {
+    behind_the_name(pid).is_some_and(|fields| fields.trim_start().starts_with('T'))
+}
+
+/// Returns the ids of the process `first`, of all younger processes, and perhaps of older ones.
+pub fn pids_since(first: u32) -> impl Iterator<Item = u32> {
+    // The last field is the newest id (`proc_loadavg(5)`). If it is lower, the ids have started again from the lowest.
+    let load = fs::read_to_string("/proc/loadavg").unwrap_or_default();
+    let newest = load.split_whitespace().next_back().and_then(|id| id.parse::<u32>().ok());
+    let lowest = if newest.is_some_and(|newest| newest >= first) { first } else { 0 };
+    crate::pids().filter(move |pid| *pid >= lowest)
+}
+
+/// Returns whether a thread of the process runs, or waits for a CPU (`proc_pid_stat(5)`: `R`).
+pub fn is_runnable(pid: u32) -> bool {
+    let mut threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    threads.any(|thread| {
+        let fields = behind_the_name(format_args!("{pid}/task/{}", thread.file_name().display()));
+        fields.is_some_and(|fields| fields.trim_start().starts_with('R'))
+    })
+}
+
+/// Returns the fields of `/proc/PID/stat` from the third on. The second is the name, which can contain anything, so it
+/// ends at the last `)`.
+fn behind_the_name(process: impl Display) -> Option<String> {
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
+    Some(stat.rsplit_once(')')?.1.to_owned())
+}
+
+/// Returns the ids in a line of `/proc/PID/status`, such as `Groups:` (`proc_pid_status(5)`). `Uid:` and `Gid:` have the real, the
+/// effective, the saved and the file system's id.
+pub fn ids_of(pid: u32, key: &str) -> io::Result<Vec<u32>> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
+    let line = status.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default();
+    Ok(line.split_whitespace().filter_map(|id| id.parse().ok()).collect())
+}
+
+/// Returns the variables with which a process was started (`proc_pid_environ(5)`).
+pub fn environment_of(pid: u32) -> io::Result<Vec<(OsString, OsString)>> {
+    let variable = |entry: &[u8]| {
+        let at = entry.iter().position(|byte| *byte == b'=')?;
+        Some((OsStr::from_bytes(&entry[..at]).to_owned(), OsStr::from_bytes(&entry[at + 1..]).to_owned()))
+    };
+    Ok(fs::read(format!("/proc/{pid}/environ"))?.split(|byte| *byte == 0).filter_map(variable).collect())
+}

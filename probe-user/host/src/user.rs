@@ -1,0 +1,193 @@
+//! The user of an operator's command, and the container that the command runs in.
+
+use std::{
+    collections::BTreeMap,
+    env,
+    fs::{self, File},
+    io,
+    os::fd::AsFd,
+    process::Command,
+    sync::Mutex,
+};
+
+use rustix::{
+    process::{Gid, Uid, geteuid, getuid},
+    thread::{
+        CapabilitySet, LinkNameSpaceType, UnshareFlags, capabilities, clear_ambient_capability_set,
+        move_into_link_name_space, set_capabilities, set_no_new_privs, set_thread_groups, set_thread_res_gid,
+        set_thread_res_uid, unshare_unsafe,
+    },
+};
+
+use crate::{Container, ContainerError, environment_of, ids_of, shell::NoResult};
+use netsplit_model::{causes::in_a_line, cluster::Target, lock};
+
+/// The capabilities with which netsplit cuts, enters namespaces, and looks into other processes.
+const OF_THE_AGENT: CapabilitySet = CapabilitySet::NET_ADMIN
+    .union(CapabilitySet::SYS_ADMIN)
+    .union(CapabilitySet::SYS_PTRACE)
+    .union(CapabilitySet::SYS_BOOT)
+    .union(CapabilitySet::BPF)
+    .union(CapabilitySet::PERFMON);
+
+const USUAL_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// The accounts of this host that were looked up, by name or number.
+static ACCOUNTS: Mutex<BTreeMap<String, Account>> = Mutex::new(BTreeMap::new());
+
+#[derive(Clone, Debug)]
+struct Account {
+    uid: u32,
+    gid: u32,
+    groups: Vec<u32>,
+    /// The name and the home folder.
+    login: Option<(String, String)>,
+}
+
+/// What a command has of a user and of a container.
+#[derive(Debug)]
+pub(crate) struct Identity {
+    /// `None` for the user that the agent runs as.
+    account: Option<Account>,
+    /// The first process of the container.
+    container: Option<u32>,
+}
+
+impl Identity {
+    /// Without a `user`, it is the one who has called `sudo`, or else the agent's own. In a container, it is that of the first process.
+    pub(crate) fn at(place: &Target, user: Option<&str>) -> Result<Self, NoResult> {
+        let Target::Container(name) = place else {
+            let by_sudo = env::var("SUDO_UID").ok().filter(|_| getuid().is_root());
+            let account =
+                user.map(str::to_owned).or(by_sudo).map(|user| Account::of_host(&user)).transpose()?;
+            return Ok(Self { account: account.filter(|it| it.uid != geteuid().as_raw()), container: None });
+        };
+        let pid = Container::named(name).map(|container| container.pid).map_err(|error| match error {
+            ContainerError::Stopped { .. } => NoResult::NoPlace(in_a_line(&error)),
+            _ => NoResult::Unusable(in_a_line(&error)),
+        })?;
+        let account = match user {
+            Some(user) => {
+                let all = fs::read_to_string(format!("/proc/{pid}/root/etc/passwd")).unwrap_or_default();
+                let line = all.lines().find(|line| line.split(':').next() == Some(user));
+                line.and_then(Account::parse).ok_or_else(|| no_user(user))?
+            }
+            None => Account::of_process(pid).ok_or_else(|| NoResult::NoPlace(format!("{name} has ended")))?,
+        };
+        Ok(Self { account: Some(account), container: Some(pid) })
+    }
+
+    pub(crate) fn ids(&self) -> (u32, u32) {
+        let own = || (geteuid().as_raw(), rustix::process::getegid().as_raw());
+        self.account.as_ref().map_or_else(own, |account| (account.uid, account.gid))
+    }
+
+    /// Gives a command the environment of the user, and of the container.
+    pub(crate) fn describe(&self, command: &mut Command) {
+        if let Some(pid) = self.container {
+            // A server that changes its title overwrites this memory.
+            let own =
+                environment_of(pid).unwrap_or_default().into_iter().filter(|(name, _)| !name.is_empty());
+            command.env_clear().env("PATH", USUAL_PATH).envs(own);
+        }
+        if let Some(container) = crate::pod::entered() {
+            command.envs(container.variables.iter().cloned());
+        }
+        if let Some((name, home)) = self.account.as_ref().and_then(|account| account.login.as_ref()) {
+            command.env("USER", name).env("LOGNAME", name).env("HOME", home);
+        }
+    }
+
+    /// Changes the calling thread for good, so that the programs that it starts have this identity. The thread must end after that.
+    pub(crate) fn assume(&self, keeps_rights: bool) -> io::Result<()> {
+        let mut allowed = CapabilitySet::all().difference(OF_THE_AGENT);
+        if let Some(pid) = self.container {
+            // The container's programs must not get more than the container has.
+            allowed &= bounding_set(pid)?;
+            enter(pid)?;
+            set_no_new_privs(true)?;
+        }
+        clear_ambient_capability_set()?;
+        if let Some(Account { uid, gid, groups, .. }) = &self.account {
+            let (uid, gid) = (Uid::from_raw(*uid), Gid::from_raw(*gid));
+            set_thread_groups(&groups.iter().copied().map(Gid::from_raw).collect::<Vec<_>>())?;
+            set_thread_res_gid(gid, gid, gid)?;
+            set_thread_res_uid(uid, uid, uid)?;
+        }
+        // Another user gets no capability from exec, and may need `sudo`. Root would get all of them back, unless it can gain no privileges.
+        if geteuid().is_root() && !keeps_rights {
+            let mut sets = capabilities(None)?;
+            for set in [&mut sets.effective, &mut sets.permitted, &mut sets.inheritable] {
+                *set &= allowed;
+            }
+            set_capabilities(None, sets)?;
+            set_no_new_privs(true)?;
+        }
+        Ok(())
+    }
+}
+
+/// Moves the calling thread into the namespaces of a container, except its network namespace.
+fn enter(pid: u32) -> io::Result<()> {
+    use LinkNameSpaceType::{HostNameAndNISDomainName, InterProcessCommunication, Mount, ProcessID};
+    let kinds = [
+        ("pid", ProcessID),
+        ("ipc", InterProcessCommunication),
+        ("uts", HostNameAndNISDomainName),
+        ("mnt", Mount),
+    ];
+    let files =
+        kinds.map(|(name, kind)| File::open(format!("/proc/{pid}/ns/{name}")).map(|file| (file, kind)));
+    // SAFETY: only this thread's root and working directory are separated from those of the other threads, and this thread ends soon.
+    unsafe { unshare_unsafe(UnshareFlags::FS) }?;
+    for file in files {
+        let (file, kind) = file?;
+        move_into_link_name_space(file.as_fd(), Some(kind))?;
+    }
+    Ok(())
+}
+
+fn bounding_set(pid: u32) -> io::Result<CapabilitySet> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
+    let mask =
+        status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("CapBnd:")?.trim(), 16).ok());
+    Ok(CapabilitySet::from_bits_retain(mask.unwrap_or_default()))
+}
+
+fn no_user(user: &str) -> NoResult {
+    NoResult::Unusable(format!("there is no user `{user}`; correct `user` in [system]"))
+}
+
+impl Account {
+    /// Asks the host's own tools, because its users may be in a directory service.
+    fn of_host(user: &str) -> Result<Self, NoResult> {
+        if let Some(known) = lock(&ACCOUNTS).get(user) {
+            return Ok(known.clone());
+        }
+        let ask = |program: &str, option: &str| {
+            let output = Command::new(program).args([option, user]).output().ok();
+            output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
+        };
+        let mut account = Self::parse(ask("getent", "passwd").trim()).ok_or_else(|| no_user(user))?;
+        account.groups = ask("id", "-G").split_whitespace().filter_map(|group| group.parse().ok()).collect();
+        lock(&ACCOUNTS).insert(user.to_owned(), account.clone());
+        Ok(account)
+    }
+
+    fn of_process(pid: u32) -> Option<Self> {
+        let effective = |key| ids_of(pid, key).ok()?.get(1).copied();
+        Some(Self {
+            uid: effective("Uid:")?,
+            gid: effective("Gid:")?,
+            groups: ids_of(pid, "Groups:").ok()?,
+            login: None,
+        })
+    }
+
+    /// Reads a line of `passwd(5)`.
+    fn parse(line: &str) -> Option<Self> {
+        let [name, _, uid, gid, _, home, ..] = line.split(':').collect::<Vec<_>>()[..] else { return None };
+        let login = Some((name.to_owned(), home.to_owned()));
+        Some(Self { uid: uid.parse().ok()?, gid: gid.parse().ok()?, groups: Vec::new(), login })
+    }
+}

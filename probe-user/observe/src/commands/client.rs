@@ -1,0 +1,330 @@
+//! A client that writes or reads by the system's commands.
+//!
+//! It behaves as an application with a list of nodes: it stays with a node while that works, and else takes the next one. The client beside a
+//! node has only this node.
+
+mod attempt;
+#[cfg(test)]
+mod tests;
+
+use std::{pin::pin, sync::Arc, time::Duration};
+
+use tokio::time::sleep;
+
+use super::{SharedRoles, read, writable::Writability};
+use crate::{
+    Client, ENDED_FIRST, Operations, Reporter, StopSignal, limit, milliseconds, timeout, unless_stopped, work,
+};
+use attempt::Attempt;
+use netsplit_host::{Ended, NoResult, Shell, address_now, last_line};
+use netsplit_model::{
+    clients::{ClientOrder, ClientPlan, Does, Patience, Route},
+    clock::BootInstant,
+    cluster::{Inventory, Node},
+    events::{ClientReady, ClientWrite, NodeRole, Source, Trouble, Writable, WriteOutcome},
+    lock,
+    system::{RunNumber, System},
+};
+
+/// The pause after a failure.
+const BACK_OFF: Duration = Duration::from_millis(200);
+
+/// The time between two reads, and between two writes to a node that does not lead.
+const SLOW_PACE: Duration = Duration::from_secs(1);
+
+/// A node whose write has waited this long no longer counts as writable, unless the write is acknowledged after all.
+const STALL: Duration = Duration::from_secs(1);
+
+/// The time limit for `prepare` and for `clean`.
+const CHORE: Duration = Duration::from_secs(10);
+
+/// How many rows a client can write before its numbers meet those of the next agent on its host.
+const ROWS_OF_AN_AGENT: u64 = 1_000_000;
+
+pub(crate) struct CommandClient {
+    plan: ClientPlan,
+    system: System,
+    run: RunNumber,
+    /// The names of all clients of the run, and this one's place among them.
+    clients: (Vec<String>, usize),
+    /// The nodes that it can use, each with the shell for commands about it.
+    nodes: Vec<(Node, Shell)>,
+    current: usize,
+    /// For a client beside a node: the roles that this host sees.
+    roles: Option<SharedRoles>,
+    writable: Writability,
+    /// Whether one of its writes was acknowledged.
+    has_written: bool,
+    operations: Operations,
+}
+
+/// How a write has ended, the node that acknowledged it, and the error.
+type Written = (WriteOutcome, Option<String>, Option<String>);
+
+impl CommandClient {
+    /// `restarts` says how many agents have run this client before. Returns `None` for a client that does not use commands.
+    pub(crate) fn new(
+        order: &ClientOrder,
+        (run, restarts): (RunNumber, u64),
+        reporter: &Reporter,
+        cluster: &Inventory,
+        roles: &SharedRoles,
+    ) -> Option<Self> {
+        let ClientOrder { plan, route: Route::Commands { node: only, connect, clients } } = order else {
+            return None;
+        };
+        let shell = |node: &Node| {
+            let shell = if only.is_some() {
+                Shell::on(cluster, node)
+            } else {
+                Shell::towards(cluster, node, &plan.from)
+            };
+            shell.of_client(run, &plan.name, connect.as_deref())
+        };
+        let nodes = cluster.nodes.iter().filter(|node| only.as_ref().is_none_or(|only| *only == node.name));
+        let nodes: Vec<_> = nodes.map(|node| (node.clone(), shell(node))).collect();
+        let session = plan.sessions.first().copied().unwrap_or_default();
+        Some(Self {
+            plan: plan.clone(),
+            system: cluster.system.clone()?,
+            run,
+            clients: (clients.clone(), clients.iter().position(|name| *name == plan.name)?),
+            // An application on a node begins with that node.
+            current: nodes.iter().position(|(node, _)| node.transport == plan.from).unwrap_or_default(),
+            nodes: Some(nodes).filter(|nodes| !nodes.is_empty())?,
+            roles: only.is_some().then(|| Arc::clone(roles)),
+            writable: Writability::default(),
+            has_written: false,
+            operations: Operations::new(
+                reporter,
+                &plan.name,
+                session,
+                Arc::new((restarts * ROWS_OF_AN_AGENT).into()),
+            ),
+        })
+    }
+
+    /// Writes or reads until it is stopped.
+    pub(crate) async fn work(&mut self, stop: StopSignal) {
+        let (client, database) = (self.plan.name.clone(), "the cluster".to_owned());
+        let ready = ClientReady { client, database, table: self.run.to_string(), made: false, cluster: None };
+        self.operations.reporter().send(None, Source::Client, ready);
+        let period = if self.plan.does == Does::Write { self.system.every() } else { SLOW_PACE };
+        work(self, period, stop).await;
+        // After a stall of this machine, the last acknowledgement can be much older than any time limit.
+        let old = BootInstant::now() - (self.system.every() + 2 * STALL);
+        let change = self.writable.ends(ENDED_FIRST, old);
+        self.report(change);
+    }
+
+    fn limit(&self) -> Duration {
+        limit(self.plan.timeout)
+    }
+
+    fn attempt(&self) -> Attempt {
+        Attempt::new(self.roles.is_some())
+    }
+
+    fn next_node(&mut self) {
+        self.current = (self.current + 1) % self.nodes.len();
+    }
+
+    /// Returns the role of the node that the client is beside.
+    fn role(&self) -> Option<NodeRole> {
+        lock(self.roles.as_ref()?).get(&self.nodes[0].0.name).cloned()
+    }
+
+    /// Returns the pause before the next write, if it is not the usual one.
+    async fn write_next(&mut self, stop: &StopSignal) -> Option<Duration> {
+        let (attempt, row) = (self.attempt(), self.operations.next_row());
+        let begin = attempt.begin;
+        let mut writable = std::mem::take(&mut self.writable);
+        let written = {
+            let mut writing = pin!(unless_stopped(stop.clone(), self.write(&attempt, row)));
+            loop {
+                if let Ok(written) = timeout(STALL, &mut writing).await {
+                    break written;
+                }
+                if !attempt.is_mostly_busy() {
+                    self.report(self.role().and_then(|role| writable.stalls(&role)));
+                }
+            }
+        };
+        let is_finished = written.is_some();
+        let unfinished = || ((WriteOutcome::Unknown, None, Some(ENDED_FIRST.to_owned())), false);
+        let ((outcome, node, error), is_looked_up) = written.unwrap_or_else(unfinished);
+        let (end, role) = (BootInstant::now(), self.role());
+        let is_acknowledged = outcome == WriteOutcome::Acknowledged;
+        let follows = matches!(role, Some(NodeRole::Follower | NodeRole::Down(_)));
+        // A follower that refuses a write does what it should, unless it has taken writes before.
+        self.has_written |= is_acknowledged;
+        let counts = !follows || self.has_written;
+        let own_trouble = if counts {
+            attempt.end(self.operations.own_trouble())
+        } else {
+            self.operations.attempted(begin, None);
+            None
+        };
+        self.report(role.filter(|_| is_finished).and_then(|role| match &own_trouble {
+            Some(why) if !is_acknowledged => writable.is_unseen(why, begin),
+            _ => writable.wrote(&role, outcome, [begin, end]),
+        }));
+        self.writable = writable;
+        if counts {
+            self.operations.wrote(
+                node.as_deref(),
+                ClientWrite { id: row, outcome, took_ms: milliseconds(begin), pooled: false, error },
+            );
+        }
+        if !is_acknowledged && !is_looked_up {
+            self.next_node();
+        }
+        if follows {
+            self.wait_while_following(stop.clone()).await;
+        }
+        (!is_acknowledged && !follows).then_some(BACK_OFF)
+    }
+
+    async fn wait_while_following(&self, mut stop: StopSignal) {
+        let leads = async {
+            while self.role() != Some(NodeRole::Leader) {
+                sleep(Duration::from_millis(50)).await;
+            }
+        };
+        tokio::select! {
+            _ = timeout(SLOW_PACE, leads) => {}
+            () = stop.asked() => {}
+        }
+    }
+
+    fn report(&self, change: Option<(Writable, BootInstant)>) {
+        if let Some((state, at)) = change {
+            self.operations.reporter().send_at(at, Some(&self.nodes[0].0.name), Source::Client, state);
+        }
+    }
+
+    /// Also returns whether the current node has said where to write. The client then stays with it, even if the write fails.
+    async fn write(&self, attempt: &Attempt, row: u64) -> (Written, bool) {
+        match self.destination(attempt).await {
+            Ok((node, shell)) => {
+                (self.write_to(attempt, node, shell, row).await, self.system.lookup.is_some())
+            }
+            Err(why) => ((WriteOutcome::Failed, None, Some(why)), false),
+        }
+    }
+
+    async fn write_to(&self, attempt: &Attempt, node: Option<String>, shell: Shell, row: u64) -> Written {
+        let shell = shell.with("NETSPLIT_ID", self.run.id(self.clients.1, row).to_string());
+        match attempt
+            .run("write", shell, self.system.write.as_deref().unwrap_or("exit 1"), self.limit())
+            .await
+        {
+            Ok(Ended { code: 0, .. }) => (WriteOutcome::Acknowledged, node, None),
+            Ok(ended @ Ended { code: 1, .. }) => (WriteOutcome::Failed, None, Some(ended.why())),
+            Ok(ended) => (WriteOutcome::Unknown, None, Some(ended.why())),
+            Err(why @ NoResult::NoPlace(_)) => (WriteOutcome::Failed, None, Some(format!("`write` {why}"))),
+            Err(why) => (WriteOutcome::Unknown, None, Some(format!("`write` {why}"))),
+        }
+    }
+
+    /// Returns the node to write to, if it is one, and the shell with its address.
+    async fn destination(&self, attempt: &Attempt) -> Result<(Option<String>, Shell), String> {
+        let (node, shell) = self.nodes[self.current].clone();
+        let Some(lookup) = self.system.lookup.as_ref().filter(|_| self.roles.is_none()) else {
+            return Ok((Some(node.name), shell));
+        };
+        let printed = Ended::output(attempt.run("lookup", shell.clone(), lookup, self.limit()).await)
+            .map_err(|why| format!("`lookup` {why}"))?;
+        let [address] = printed.split_whitespace().collect::<Vec<_>>()[..] else {
+            return Err(format!(
+                "`lookup` printed `{}`, and not one address",
+                last_line(&printed.replace('\n', " "))
+            ));
+        };
+        let found = self
+            .nodes
+            .iter()
+            .find(|(node, _)| node.name == address || address_now(node.address).to_string() == address);
+        Ok(found.map_or_else(
+            || (None, shell.with("NETSPLIT_ADDRESS", address.to_owned())),
+            |(node, shell)| (Some(node.name.clone()), shell.clone()),
+        ))
+    }
+
+    async fn read_next(&mut self, stop: &StopSignal) -> Option<Duration> {
+        let (attempt, (node, shell)) = (self.attempt(), self.nodes[self.current].clone());
+        let reading =
+            attempt.run("read", shell, self.system.read.as_deref().unwrap_or("exit 1"), self.limit());
+        let ids = match unless_stopped(stop.clone(), reading).await? {
+            Ok(Ended { code: 0, stdout, .. }) => read::parse(&stdout),
+            Ok(failed) => Err(failed.why()),
+            Err(why) => Err(format!("`read` {why}")),
+        };
+        attempt.end(self.operations.own_trouble());
+        let rows = ids.map(|ids| self.run.rows(&self.clients.0, &ids));
+        let answered = rows.is_ok().then_some(node.name);
+        self.operations.read(answered.as_deref(), attempt.begin, rows);
+        if answered.is_none() {
+            self.next_node();
+        }
+        answered.is_none().then_some(BACK_OFF)
+    }
+
+    /// Runs a command about one node after the other, until it succeeds. Tries each node once.
+    async fn on_any_node(&mut self, key: &'static str, command: &str) -> Result<(), String> {
+        let mut why = String::new();
+        for _ in 0..self.nodes.len() {
+            let attempt = self.attempt();
+            why = match self.destination(&attempt).await {
+                Ok((_, shell)) => match Ended::output(attempt.run(key, shell, command, CHORE).await) {
+                    Ok(_) => return Ok(()),
+                    Err(why) => why,
+                },
+                Err(why) => format!("did not run: {why}"),
+            };
+            self.next_node();
+        }
+        Err(why)
+    }
+}
+
+impl Client for CommandClient {
+    async fn operate(&mut self, stop: &StopSignal) -> Option<Duration> {
+        match self.plan.does {
+            Does::Write => self.write_next(stop).await,
+            Does::Read => self.read_next(stop).await,
+        }
+    }
+}
+
+/// Lets `app` prepare the cluster, and write until `stop`. Then calls `stopped`, and cleans up when the watch ends (`end`).
+pub(crate) async fn run_app(
+    mut app: CommandClient,
+    mut stop: StopSignal,
+    stopped: impl FnOnce(),
+    mut end: StopSignal,
+) {
+    let preparing = async {
+        let Some(prepare) = app.system.prepare.clone() else { return };
+        while let Err(why) = app.on_any_node("prepare", &prepare).await {
+            app.operations.complain(&format!("does not write, because `prepare` {why}"));
+            sleep(SLOW_PACE).await;
+        }
+    };
+    let is_prepared = tokio::select! {
+        () = preparing => true,
+        () = stop.asked() => false,
+    };
+    if is_prepared {
+        app.work(stop).await;
+    }
+    stopped();
+    end.asked().await;
+    let Some(clean) = app.system.clean.clone().filter(|_| is_prepared) else { return };
+    let limit = end.last_check().clamp(Patience::USUAL, CHORE);
+    let cleaned = timeout(limit, app.on_any_node("clean", &clean)).await;
+    if let Err(why) = cleaned.unwrap_or_else(|_| Err(NoResult::Late(limit).to_string())) {
+        let left = format!("the ids that begin with {} may still be in the cluster: `clean` {why}", app.run);
+        app.operations.reporter().send(None, Source::Client, Trouble(left));
+    }
+}

@@ -1,0 +1,92 @@
+use tokio::sync::watch::Sender;
+
+use super::*;
+use crate::fakes;
+use netsplit_model::{
+    clients::APP,
+    events::{Event, Gap, GapCause, NamedWrite, Watched},
+    policy::Roles,
+};
+
+/// Computes for three seconds, in another process group than the shell's.
+const BURNS: &str = "timeout 3 yes >/dev/null";
+
+/// Lets a client of a system with these keys write once, and returns its events. The node `a` leads.
+async fn one_write(client: &str, keys: &str, is_stopped: bool) -> Vec<Event> {
+    let ((reporter, events), cluster) = (fakes::reporter(), fakes::system(&format!("role = 'true'\n{keys}")));
+    let orders = cluster.clients_of_run(&Roles::default()).unwrap();
+    let order = orders.iter().find(|order| order.plan.name == client).unwrap();
+    let roles = SharedRoles::default();
+    lock(&roles).insert("a".to_owned(), NodeRole::Leader);
+    let mut client =
+        CommandClient::new(order, (RunNumber::random(), 0), &reporter, &cluster, &roles).unwrap();
+    let stopper = Sender::new(is_stopped.then_some(Duration::ZERO));
+    client.write_next(&StopSignal::of(&stopper)).await;
+    events.try_iter().collect()
+}
+
+fn find<T: netsplit_model::events::OfKind>(events: &[Event]) -> Option<&T> {
+    events.iter().find_map(Event::after)
+}
+
+#[tokio::test]
+async fn a_command_that_is_busy_or_cannot_run_is_a_gap_of_its_client() {
+    for (keys, outcome, words) in [
+        (format!("write = '{BURNS}'"), WriteOutcome::Unknown, "use a tool that starts faster"),
+        (format!("write = '{BURNS}; true'\ntimeout = '1m'"), WriteOutcome::Acknowledged, "`write` is slow"),
+        ("write = 'no-such-tool'".to_owned(), WriteOutcome::Unknown, "`write` cannot run"),
+        ("write = 'true'\nlookup = 'no-such-tool'".to_owned(), WriteOutcome::Failed, "`lookup` cannot run"),
+    ] {
+        let events = one_write(APP, &keys, false).await;
+        assert_eq!(find::<ClientWrite>(&events).unwrap().outcome, outcome, "{keys}");
+        let gap: &Gap = find(&events).expect(&keys);
+        assert_eq!((&gap.of[..], gap.cause), (&[Watched::Client(APP.to_owned())][..], GapCause::Client));
+        assert!(gap.why.contains(words) && gap.until.is_some(), "{gap:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_command_that_waits_or_is_refused_has_met_the_cluster() {
+    for keys in ["write = 'sleep 60'\ntimeout = '4s'", "write = 'exit 1'"] {
+        let events = one_write("beside-a", keys, false).await;
+        assert_eq!((find::<Gap>(&events), find(&events)), (None, Some(&Writable::No)), "{keys}");
+    }
+}
+
+#[tokio::test]
+async fn a_client_with_trouble_of_its_own_does_not_know_whether_its_node_is_writable() {
+    let events = one_write("beside-a", &format!("write = '{BURNS}'"), false).await;
+    assert!(matches!(find(&events), Some(Writable::Unknown(_))), "{events:?}");
+}
+
+#[tokio::test]
+async fn a_write_in_flight_at_the_end_is_unknown_and_says_nothing_about_its_node() {
+    let events = one_write("beside-a", "write = 'sleep 60'", true).await;
+    assert_eq!(find::<NamedWrite>(&events).unwrap().write.outcome, WriteOutcome::Unknown);
+    assert_eq!(find::<Writable>(&events), None);
+}
+
+#[tokio::test]
+async fn a_follower_that_has_taken_a_write_has_its_failures_recorded() {
+    use WriteOutcome::{Acknowledged, Failed};
+    // Each command ends with the exit code for its row.
+    for (codes, recorded) in [("0 1", &[Acknowledged, Failed][..]), ("1 1", &[])] {
+        let folder = tempfile::tempdir().unwrap();
+        let seen = folder.path().join("seen");
+        let write = format!("set -- {codes}; [ -e {0} ] && shift; touch {0}; exit $1", seen.display());
+        let (reporter, events) = fakes::reporter();
+        let cluster = fakes::system(&format!("role = 'true'\nwrite = '{write}'\ntimeout = '1m'"));
+        let orders = cluster.clients_of_run(&Roles::default()).unwrap();
+        let order = orders.iter().find(|order| order.plan.name == "beside-a").unwrap();
+        let roles = SharedRoles::default();
+        lock(&roles).insert("a".to_owned(), NodeRole::Follower);
+        let mut client =
+            CommandClient::new(order, (RunNumber::random(), 0), &reporter, &cluster, &roles).unwrap();
+        let stopper = Sender::new(None);
+        for _ in 0..2 {
+            client.write_next(&StopSignal::of(&stopper)).await;
+        }
+        let outcomes = events.try_iter().filter_map(|event| Some(event.after::<NamedWrite>()?.write.outcome));
+        assert_eq!(outcomes.collect::<Vec<_>>(), recorded, "{codes}");
+    }
+}

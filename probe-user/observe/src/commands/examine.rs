@@ -1,0 +1,169 @@
+//! Tries each command of `[system]` once.
+//!
+//! `write` is tried for real, with one id, between `prepare` and `clean`. Nothing else shows that it works.
+
+use std::time::Duration;
+
+use crate::commands::{node_roles, read_ids};
+use netsplit_host::{Shell, is_here};
+use netsplit_model::{
+    agent::{Ability, CheckResult},
+    at_once,
+    cluster::{Inventory, Node},
+    events::NodeRole,
+    system::{RunNumber, System},
+};
+
+/// The time limit for `prepare`, `read` and `clean`.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Tries the commands on the nodes that this process can enter, and from the place of the client `app`.
+pub fn commands(cluster: &Inventory) -> Vec<CheckResult> {
+    let Some(system) = &cluster.system else { return Vec::new() };
+    let mut findings = Vec::new();
+    let roles = node_roles(cluster);
+    let here = cluster.nodes.iter().filter(|node| is_here(&node.transport));
+    let of_nodes = at_once(here, |node| {
+        let role = roles.get(&node.name);
+        let mut found: Vec<_> = role.map(of_role).into_iter().chain(ready(cluster, system, node)).collect();
+        if role == Some(&NodeRole::Leader) && cluster.why_no_client().is_none() {
+            found.extend(write_and_read(cluster, system, node));
+        }
+        found.into_iter().map(|finding| finding.of(&node.name)).collect::<Vec<_>>()
+    });
+    findings.extend(of_nodes.concat());
+    if cluster.why_no_client().is_none() && is_here(cluster.written_from()) {
+        findings.extend(lookup(cluster, system));
+    }
+    findings
+}
+
+fn of_role(role: &NodeRole) -> CheckResult {
+    let fix = match role {
+        NodeRole::Leader | NodeRole::Follower => {
+            return CheckResult::works(CheckResult::ROLE, role.to_string());
+        }
+        NodeRole::Down(_) => "start the node's servers; if they run, correct `role` in [system]",
+        NodeRole::Unknown(_) => {
+            "correct `role` in [system]: it must print `leader` or `follower` within `timeout`, or 3 s if that is longer"
+        }
+    };
+    CheckResult::fails(CheckResult::ROLE, Ability::Missing, role.to_string(), fix)
+}
+
+/// A run waits for `ready` itself.
+fn ready(cluster: &Inventory, system: &System, node: &Node) -> Option<CheckResult> {
+    let result = Shell::on(cluster, node).succeed(system.ready.as_ref()?, system.patience(), &|| false);
+    Some(judged(
+        "ready",
+        result.map(|_| "succeeds".to_owned()),
+        "a run begins only when it succeeds on each node",
+    ))
+}
+
+fn lookup(cluster: &Inventory, system: &System) -> Option<CheckResult> {
+    let shell = Shell::towards(cluster, cluster.nodes.first()?, cluster.written_from());
+    let printed = shell.succeed(system.lookup.as_ref()?, system.timeout(), &|| false);
+    let address = printed.and_then(|printed| match printed.split_whitespace().collect::<Vec<_>>()[..] {
+        [address] => Ok(format!("prints {address} on {}", cluster.written_from())),
+        _ => Err("does not print one address".to_owned()),
+    });
+    Some(judged("lookup", address, "the client `app` cannot write without it"))
+}
+
+/// Writes one id on the leader, and looks for it.
+fn write_and_read(cluster: &Inventory, system: &System, leader: &Node) -> Vec<CheckResult> {
+    let run = RunNumber::random();
+    let id = run.id(0, 1);
+    let connect = cluster.client.as_ref().map(|client| client.connect.as_str());
+    let shell = Shell::on(cluster, leader).of_client(run, "doctor", connect);
+    let attempt = |shell: &Shell, command: &Option<String>, limit| {
+        command
+            .as_ref()
+            .map(|command| shell.succeed(command, limit, &|| false).map(|_| "succeeds".to_owned()))
+    };
+    let mut found = Vec::new();
+    found.extend(
+        attempt(&shell, &system.prepare, PATIENCE)
+            .map(|it| judged("prepare", it, "no client writes without it")),
+    );
+    let written =
+        attempt(&shell.clone().with("NETSPLIT_ID", id.to_string()), &system.write, system.timeout());
+    let is_written = matches!(written, Some(Ok(_)));
+    found.extend(written.map(|written| match written {
+        Ok(_) => CheckResult::works(CheckResult::CLIENT, format!("`write` wrote the id {id}")),
+        Err(why) => {
+            let fix = "correct `write` in [system]; without it, RTO, RPO and split brain are unknown";
+            CheckResult::fails(CheckResult::CLIENT, Ability::Lacking, format!("`write` {why}"), fix)
+        }
+    }));
+    if system.read.is_some() {
+        let read = read_ids(cluster, leader, &run.to_string(), PATIENCE, &|| false);
+        let read = read.map_err(|why| why.trim_start_matches("`read` ").to_owned()).and_then(|ids| {
+            match (is_written, ids.contains(&id)) {
+                (true, false) => Err(format!("does not print the id {id}, which `write` has written")),
+                (true, true) => Ok("prints the id that `write` has written".to_owned()),
+                (false, _) => Ok("succeeds".to_owned()),
+            }
+        });
+        found.push(judged("read", read, "without it, lost writes are unknown"));
+    }
+    found.extend(
+        attempt(&shell, &system.clean, PATIENCE)
+            .map(|it| judged("clean", it, "without it, a run's ids stay in the cluster")),
+    );
+    found
+}
+
+fn judged(key: &str, result: Result<String, String>, so: &str) -> CheckResult {
+    match result {
+        Ok(seen) => CheckResult::works(key, seen),
+        Err(why) => CheckResult::fails(
+            key,
+            Ability::Lacking,
+            format!("`{key}` {why}"),
+            &format!("correct `{key}` in [system]; {so}"),
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn findings(commands: &str) -> Vec<(String, Ability, String)> {
+        let folder = tempfile::tempdir().expect("a folder");
+        let dir = folder.path().display();
+        let text = format!(
+            "[system]\nkind = 'commands'\nfailover = '1s'\n{commands}\n[[node]]\nname = 'a'\ntransport = 'local'\naddress = '127.0.0.1'\ndir = '{dir}'"
+        );
+        let cluster = Inventory::parse(&text, "i.toml").expect("an inventory");
+        super::commands(&cluster).into_iter().map(|one| (one.what, one.verdict, one.seen)).collect()
+    }
+
+    #[test]
+    fn each_command_is_tried() {
+        let all = findings(
+            "role = 'echo leader'\nready = 'true'\nprepare = 'mkdir ids'\nwrite = 'touch ids/$NETSPLIT_ID'\nread = 'ls ids'\n\
+             clean = 'rm ids/$NETSPLIT_RUN*'\nlookup = 'echo $NETSPLIT_ADDRESS'",
+        );
+        let tried: Vec<_> = all.iter().filter(|one| one.1 == Ability::Works).map(|one| &one.0).collect();
+        assert_eq!(tried, ["role", "ready", "prepare", "client", "read", "clean", "lookup"], "{all:?}");
+    }
+
+    #[test]
+    fn a_command_that_does_not_work_is_named_with_its_cause() {
+        for (commands, cause) in [
+            ("role = 'no-such-tool | head -1'", "no-such-tool: not found"),
+            ("role = 'sleep 9'", "did not end within 3 s"),
+            ("role = 'echo leader'\nwrite = 'true'\nread = 'true'", "does not print the id"),
+            ("role = 'echo leader'\nwrite = 'true'\nread = 'echo OK'", "printed `OK`, which is no id"),
+        ] {
+            let all = findings(commands);
+            assert!(
+                all.iter().any(|one| one.1 != Ability::Works && one.2.contains(cause)),
+                "{commands}: {all:?}"
+            );
+        }
+    }
+}

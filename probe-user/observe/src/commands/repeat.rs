@@ -1,0 +1,79 @@
+//! Runs a command again and again on a node, and reports how it ends.
+
+use std::time::Duration;
+
+use super::observe;
+use crate::subject::{Reporter, Subject, poll};
+use netsplit_host::Shell;
+use netsplit_model::{
+    agent::RepeatedCommand,
+    clock::BootInstant,
+    cluster::{Inventory, Node},
+    events::{CommandResult, Source},
+};
+
+const PERIOD: Duration = Duration::from_millis(500);
+
+/// A run needs `ready` only before its first step, and when a step waits for a healthy cluster.
+const PERIOD_OF_READY: Duration = Duration::from_secs(1);
+
+/// How many bytes at the end of a command's output the record keeps.
+const KEPT: usize = 4096;
+
+pub(crate) struct Repeated {
+    shell: Shell,
+    command: String,
+    /// What stands for the command in the record.
+    shown: String,
+    timeout: Duration,
+    period: Duration,
+    state: Subject<CommandResult>,
+}
+
+impl Repeated {
+    pub(crate) fn new(
+        reporter: &Reporter,
+        cluster: &Inventory,
+        node: &Node,
+        order: &RepeatedCommand,
+    ) -> Self {
+        Self {
+            shell: Shell::on(cluster, node),
+            command: order.command.clone(),
+            shown: order.command.clone(),
+            timeout: order.timeout,
+            period: PERIOD,
+            state: reporter.optional(Some(&node.name), Source::System),
+        }
+    }
+
+    /// Returns the observer of the system's `ready`, if it has one.
+    pub(crate) fn ready(reporter: &Reporter, cluster: &Inventory, node: &Node) -> Option<Self> {
+        let system = cluster.system.as_ref()?;
+        Some(Self {
+            command: system.ready.clone()?,
+            shell: Shell::on(cluster, node),
+            shown: CommandResult::READY.to_owned(),
+            timeout: system.patience(),
+            period: PERIOD_OF_READY,
+            state: reporter.subject(Some(&node.name), Source::System),
+        })
+    }
+
+    pub(crate) async fn run(mut self) {
+        poll(self.period, async || {
+            let began = BootInstant::now();
+            let (exit, output, said) = match observe(&self.shell, &self.command, self.timeout).await {
+                Ok(ended) => {
+                    let all = ended.stdout.trim_end();
+                    let kept = &all[all.ceil_char_boundary(all.len().saturating_sub(KEPT))..];
+                    (Some(ended.code), kept.to_owned(), ended.said)
+                }
+                Err(why) => (None, String::new(), format!("the command {why}")),
+            };
+            let at = if exit.is_some() { BootInstant::now() } else { began };
+            self.state.saw_at(at, CommandResult { command: self.shown.clone(), exit, output, said });
+        })
+        .await;
+    }
+}

@@ -1,0 +1,58 @@
+//! What the agent has to know of a kind of system.
+
+use crate::{ObserveError, Watcher};
+use netsplit_model::{
+    agent::{CheckResult, Watching},
+    clients::{ClientsOrder, ClusterIdentity},
+    cluster::Node,
+    policy::Roles,
+};
+
+/// A function that says which cluster the clients may use. Without an answer, they ask for that themselves.
+pub type Identity<'a> = &'a dyn Fn() -> Option<ClusterIdentity>;
+
+/// One cluster of a kind of system, as the agent on this host reaches it.
+pub trait Observed {
+    /// Reads the roles once. A cluster without a leader is an answer, not an error.
+    fn roles(&self) -> Result<Roles, ObserveError>;
+
+    /// Reads the cluster's identity, if it has one and the observer's place is on this host.
+    fn identity(&self) -> Option<ClusterIdentity> {
+        None
+    }
+
+    /// Returns whether the programs that are installed on its hosts show the versions of its servers.
+    fn has_known_servers(&self) -> bool {
+        false
+    }
+
+    /// Starts its observers, among them [those inside the nodes](Watcher::look_inside), and the client `app` if that is to write.
+    fn start(
+        &self,
+        watcher: &mut Watcher,
+        watching: Watching,
+        identity: Identity<'_>,
+    ) -> Result<(), ObserveError>;
+
+    /// Starts the clients that join `app`.
+    fn start_clients(&self, watcher: &mut Watcher, order: &ClientsOrder) -> Result<(), ObserveError>;
+
+    /// Tries what a run needs inside a node that this process can enter.
+    fn examine_node(&self, _node: &Node) -> Result<Examined, ObserveError> {
+        Ok(Examined::default())
+    }
+
+    /// Tries the views from outside and the client, as far as they start on this host. Adds the results to those of the nodes.
+    fn examine(&self, _findings: &mut Vec<CheckResult>, _identity: Identity<'_>) -> Result<(), ObserveError> {
+        Ok(())
+    }
+}
+
+/// What was found inside a node.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Examined {
+    pub findings: Vec<CheckResult>,
+    /// Whether its server accepted a session. Then it runs, even if its process is not found.
+    pub has_session: bool,
+}

@@ -1,0 +1,379 @@
+//! How this host reaches the cluster's servers: certificates and logins. They come from the inventory, from the configuration of this
+//! host's Patroni, or from libpq's password file, and never leave the host.
+
+mod connect;
+mod haproxy;
+mod passfile;
+
+use std::{
+    net::SocketAddr,
+    sync::{Arc, Mutex},
+};
+
+use tokio_postgres::{Config, config::SslMode};
+
+pub use connect::only_host;
+pub(crate) use connect::{
+    CONNECT, ConnectError, Connected, Connector, Destination, Reconnect, Server, connect, connector,
+    names_user,
+};
+pub(crate) use haproxy::{HaproxyFiles, haproxy_files};
+use netsplit_host::{ConfigError, PatroniConfig};
+use netsplit_tls::{Tls, TlsError};
+
+use netsplit_host::{is_here, is_own, socket_address_now};
+use netsplit_model::{
+    causes::in_a_line,
+    cluster::{Certificates, Inventory, Login, Node},
+};
+
+/// The section of Patroni's configuration with its own login for PostgreSQL.
+const SUPERUSER: &str = "postgresql.authentication.superuser";
+
+/// The certificates and logins with which this host reaches the cluster's servers.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Access {
+    /// For Patroni's REST API; `None` if it is served by HTTP.
+    rest: Option<Tls>,
+    /// For requests to Patroni that change something.
+    pub(crate) rest_login: Option<Login>,
+    /// For etcd; `None` if it is served by HTTP.
+    etcd: Option<Tls>,
+    pub(crate) etcd_login: Option<Login>,
+    /// The token of the last login to etcd, or `None` before the first. All requests share it.
+    pub(crate) etcd_token: Arc<Mutex<Option<String>>>,
+    /// For every PostgreSQL, without a host.
+    postgres: Config,
+    /// The certificates of that login, if Patroni's configuration names some.
+    postgres_tls: Option<Tls>,
+    is_lab: bool,
+    /// What is missing, in words.
+    pub(crate) troubles: Vec<String>,
+}
+
+impl Access {
+    /// Reads what the inventory does not say from the configuration of this host's Patroni.
+    pub(crate) fn of(cluster: &Inventory) -> Self {
+        let with_tls = cluster.etcd.endpoints.iter().any(|url| url.starts_with("https:"));
+        let needed = cluster.postgres.is_none() || with_tls || cluster.patroni.https;
+        // A host that has only etcd or `HAProxy` needs no login.
+        let nodes = cluster.nodes.iter().map(|node| &node.transport);
+        let is_watched_from = nodes.chain([cluster.observed_from()]).any(is_here);
+        let is_written_from = is_here(cluster.written_from());
+        let mut troubles = Vec::new();
+        let config = match config_here(cluster) {
+            Some(Ok(config)) => config,
+            Some(Err(error)) if needed => {
+                troubles.push(in_a_line(&error));
+                PatroniConfig::default()
+            }
+            _ => PatroniConfig::default(),
+        };
+        let mut tls = |used: bool, files: Certificates, password: Option<String>| -> Option<Tls> {
+            let made = used.then(|| Tls::with(&files, password.as_deref(), Vec::new()))?;
+            // Without its certificate, netsplit can still reach servers that do not ask for a certificate.
+            Some(made.unwrap_or_else(|error: TlsError| {
+                troubles.push(in_a_line(&error));
+                Tls::default()
+            }))
+        };
+        let named_or = |own| cluster.tls.clone().unwrap_or(own);
+        let rest = tls(cluster.patroni.https, named_or(rest_certificates(&config)), rest_password(&config));
+        // Patroni has no password for etcd's key, but [tls] may name the key of the REST API.
+        let etcd = tls(with_tls, named_or(etcd_certificates(&config)), rest_password(&config));
+        let files = superuser_certificates(&config);
+        let is_used = cluster.postgres.is_none() && files != Certificates::default();
+        let postgres_tls = tls(is_used, files, config.text(&format!("{SUPERUSER}.sslpassword")));
+        let postgres = postgres(cluster, &config);
+        let needs_login = is_watched_from || !names_user(&cluster.written_to());
+        if postgres.get_user().is_none() && needs_login {
+            let help = if is_watched_from {
+                "add [postgres] with `user`, `password` and `database` to the inventory"
+            } else {
+                "name a `user` in `connect` of [client]"
+            };
+            troubles.push(format!("no login for PostgreSQL is known on this host: {help}"));
+        }
+        Self {
+            rest,
+            rest_login: login(&config, "ctl.authentication")
+                .or_else(|| login(&config, "restapi.authentication")),
+            etcd,
+            etcd_login: cluster.etcd.login.clone().or_else(|| etcd_login(&config)),
+            etcd_token: Arc::default(),
+            postgres,
+            postgres_tls,
+            is_lab: cluster.lab.is_some(),
+            troubles: if is_watched_from || is_written_from { troubles } else { Vec::new() },
+        }
+    }
+
+    /// Returns a node's REST API.
+    pub(crate) fn rest(&self, node: &Node) -> RestApi {
+        let address = SocketAddr::new(node.rest_address.unwrap_or(node.address), node.rest_port);
+        RestApi { address, tls: self.rest.clone() }
+    }
+
+    /// Returns the settings of an HTTP client that reaches Patroni.
+    pub(crate) fn rest_client(&self) -> reqwest::ClientBuilder {
+        http(self.rest.as_ref())
+    }
+
+    /// Returns the settings of an HTTP client that reaches etcd.
+    pub(crate) fn etcd_client(&self) -> reqwest::ClientBuilder {
+        http(self.etcd.as_ref())
+    }
+
+    /// Returns the login for PostgreSQL, without a host.
+    pub(crate) fn postgres(&self) -> Config {
+        self.postgres.clone()
+    }
+
+    /// Returns the connector for that login.
+    pub(crate) fn connector(&self) -> Connector {
+        self.postgres_tls.as_ref().map_or_else(connector, Connector::new)
+    }
+
+    /// Reads an application's connection string. If it names no user, the client has netsplit's own login, and its certificate.
+    pub(crate) fn client(&self, text: &str) -> Result<(Destination, Option<String>), String> {
+        let tls = self.postgres_tls.as_ref().filter(|tls| tls.has_certificate());
+        connect::client(text, &connect::Own { login: &self.postgres, tls, is_lab: self.is_lab })
+    }
+}
+
+/// Patroni's REST API on one node.
+#[derive(Clone, Debug)]
+pub(crate) struct RestApi {
+    /// Its address in the inventory.
+    pub(crate) address: SocketAddr,
+    /// `None` for HTTP.
+    pub(crate) tls: Option<Tls>,
+}
+
+impl RestApi {
+    pub(crate) fn url(&self, path: &str) -> String {
+        let scheme = if self.tls.is_some() { "https" } else { "http" };
+        format!("{scheme}://{}{path}", socket_address_now(self.address))
+    }
+}
+
+/// With a proxy from the environment, requests would go to the proxy, not to the cluster.
+fn http(tls: Option<&Tls>) -> reqwest::ClientBuilder {
+    let builder = reqwest::Client::builder().no_proxy();
+    match tls {
+        Some(tls) => builder.use_preconfigured_tls(tls.config()),
+        None => builder,
+    }
+}
+
+/// Reads the configuration of a Patroni on this machine, preferably of the one on this host itself. If the first node's container is
+/// stopped, the next node has the same logins. The inventory of a lab has all of them.
+fn config_here(cluster: &Inventory) -> Option<Result<PatroniConfig, ConfigError>> {
+    let is_used =
+        |node: &&Node| cluster.lab.is_none() && cluster.system.is_none() && is_here(&node.transport);
+    let mut here: Vec<&Node> = cluster.nodes.iter().filter(is_used).collect();
+    here.sort_by_key(|node| !is_own(&node.transport));
+    let mut configs = here.into_iter().map(PatroniConfig::of);
+    let first = configs.next()?;
+    Some(first.or_else(|error| configs.find_map(Result::ok).ok_or(error)))
+}
+
+/// Returns the files that Patroni's own requests to other members use.
+fn rest_certificates(config: &PatroniConfig) -> Certificates {
+    let verified = !config.flag("ctl.insecure");
+    let cacert = || config.file("ctl.cacert").or_else(|| config.file("restapi.cafile"));
+    // A server that asks for certificates accepts those of the members.
+    let (cert, key) = match config.file("ctl.certfile") {
+        Some(cert) => (Some(cert), config.file("ctl.keyfile")),
+        None if config.text("restapi.verify_client").is_some_and(|word| word != "none") => {
+            (config.file("restapi.certfile"), config.file("restapi.keyfile"))
+        }
+        None => (None, None),
+    };
+    Certificates { cacert: if verified { cacert() } else { None }, cert, key }
+}
+
+/// Returns the password of the key among these files.
+fn rest_password(config: &PatroniConfig) -> Option<String> {
+    let section = if config.text("ctl.certfile").is_some() { "ctl" } else { "restapi" };
+    config.text(&format!("{section}.keyfile_password"))
+}
+
+/// Returns the files of Patroni's own login. As in libpq, a missing certificate is no mistake.
+fn superuser_certificates(config: &PatroniConfig) -> Certificates {
+    let file = |name| config.file(&format!("{SUPERUSER}.{name}")).filter(|file| file.exists());
+    let verifies =
+        config.text(&format!("{SUPERUSER}.sslmode")).is_some_and(|mode| mode.starts_with("verify-"));
+    Certificates {
+        cacert: file("sslrootcert").filter(|_| verifies),
+        cert: file("sslcert"),
+        key: file("sslkey"),
+    }
+}
+
+fn etcd_certificates(config: &PatroniConfig) -> Certificates {
+    Certificates {
+        cacert: config.file("etcd3.cacert"),
+        cert: config.file("etcd3.cert"),
+        key: config.file("etcd3.key"),
+    }
+}
+
+/// Returns Patroni's login for etcd. If it names etcd by a URL, only the login in this URL counts.
+fn etcd_login(config: &PatroniConfig) -> Option<Login> {
+    let Some(url) = config.text("etcd3.proxy").or_else(|| config.text("etcd3.url")) else {
+        return login(config, "etcd3");
+    };
+    let (user, password) = url.split_once("://")?.1.rsplit_once('@')?.0.split_once(':')?;
+    Some(Login { user: user.to_owned(), password: password.to_owned() })
+}
+
+fn login(config: &PatroniConfig, section: &str) -> Option<Login> {
+    let part = |part| config.text(&format!("{section}.{part}"));
+    Some(Login { user: part("username")?, password: part("password")? })
+}
+
+fn postgres(cluster: &Inventory, config: &PatroniConfig) -> Config {
+    let mut to = Config::new();
+    // As libpq does. A lab's servers have no TLS, so asking for it would only cost time.
+    let usual = if cluster.lab.is_some() { SslMode::Disable } else { SslMode::Prefer };
+    to.application_name("netsplit").ssl_mode(usual);
+    if let Some(named) = &cluster.postgres {
+        to.user(&named.user).password(&named.password).dbname(&named.database);
+        return to;
+    }
+    let part = |part| config.text(&format!("{SUPERUSER}.{part}"));
+    to.dbname("postgres");
+    if config.has("postgresql") || cluster.system.is_some() {
+        to.user(part("username").unwrap_or_else(|| "postgres".to_owned()));
+    }
+    if let Some(password) = part("password") {
+        to.password(password);
+    }
+    to.ssl_mode(match part("sslmode").as_deref() {
+        None | Some("allow" | "prefer") => usual,
+        Some("disable") => SslMode::Disable,
+        Some(_) => SslMode::Require,
+    });
+    to
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::cluster::{Client, Observer, Target, Timings};
+
+    #[test]
+    fn logins_come_from_the_inventory_or_else_from_patroni() {
+        let mut cluster = Inventory::parse(crate::fake_host::INVENTORY, "x.toml").expect("an inventory");
+        let patroni = PatroniConfig::parsed(
+            "postgresql: {authentication: {superuser: {username: admin, password: x, sslmode: verify-ca}}}",
+            &[],
+        );
+        let named = postgres(&cluster, &patroni);
+        assert_eq!((named.get_user(), named.get_ssl_mode()), (Some("postgres"), SslMode::Disable));
+        cluster.lab = None;
+        assert_eq!(postgres(&cluster, &patroni).get_ssl_mode(), SslMode::Prefer, "as libpq, without a lab");
+        cluster.postgres = None;
+        let own = postgres(&cluster, &patroni);
+        assert_eq!((own.get_user(), own.get_password()), (Some("admin"), Some(&b"x"[..])));
+        assert_eq!((own.get_dbname(), own.get_ssl_mode()), (Some("postgres"), SslMode::Require));
+        assert_eq!(postgres(&cluster, &PatroniConfig::default()).get_user(), None);
+        for (superuser, expected) in [
+            ("username: admin", SslMode::Prefer),
+            ("sslmode: allow", SslMode::Prefer),
+            ("sslmode: disable", SslMode::Disable),
+            ("sslmode: require", SslMode::Require),
+        ] {
+            let text = format!("postgresql: {{authentication: {{superuser: {{{superuser}}}}}}}");
+            let seen = postgres(&cluster, &PatroniConfig::parsed(&text, &[])).get_ssl_mode();
+            assert_eq!(seen, expected, "{superuser}");
+        }
+    }
+
+    #[test]
+    fn a_host_with_only_the_client_needs_only_the_login_of_the_client() {
+        let elsewhere = |name: &str| format!("ssh:{name}").parse().expect("a target");
+        for (connect, observer, is_missing) in [
+            ("host=10.0.0.9 user=app password=x", elsewhere("db1"), false),
+            ("postgres://app:x@10.0.0.9/shop", elsewhere("db1"), false),
+            ("host=10.0.0.9", elsewhere("db1"), true),
+            ("host=10.0.0.9 user=app", Target::Local, true),
+        ] {
+            let node = Node::new("db1", elsewhere("db1"), [10, 0, 0, 1].into());
+            let cluster = Inventory {
+                observer: Some(Observer { transport: observer }),
+                client: Some(Client { connect: connect.to_owned(), from: Some(Target::Local) }),
+                ..Inventory::new("main", Timings::DEFAULT, vec![node])
+            };
+            let troubles = Access::of(&cluster).troubles;
+            assert_eq!(!troubles.is_empty(), is_missing, "{connect}: {troubles:?}");
+        }
+    }
+
+    #[test]
+    fn a_stopped_container_hides_no_login() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let file = folder.path().join("patroni.yml");
+        std::fs::write(&file, "postgresql: {authentication: {superuser: {username: admin}}}")
+            .expect("a file");
+        let node = |name: &str, place: &str, last| {
+            Node::new(name, place.parse().expect("a target"), [10, 0, 0, last].into())
+        };
+        let stopped = node("pg1", "container:netsplit-there-is-none-of-this-name", 1);
+        let next = node("pg2", "netns:netsplit-there-is-none-of-this-name", 2);
+        let next = Node { patroni_config: Some(file), ..next };
+        for (nodes, user, troubles) in
+            [(vec![stopped.clone(), next], Some("admin"), 0), (vec![stopped], None, 2)]
+        {
+            let access = Access::of(&Inventory::new("main", Timings::DEFAULT, nodes));
+            assert_eq!((access.postgres.get_user(), access.troubles.len()), (user, troubles), "{access:?}");
+        }
+    }
+
+    #[test]
+    fn patroni_s_passwords_open_its_keys() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let samples = concat!(env!("CARGO_MANIFEST_DIR"), "/../tls/src/samples");
+        let (cert, key) = (format!("'{samples}/v1.crt'"), format!("'{samples}/pkcs8-aes.key'"));
+        let node =
+            Node::new("pg1", "netns:netsplit-there-is-none".parse().expect("a target"), [10, 0, 0, 1].into());
+        let node = Node { patroni_config: Some(file.path().to_owned()), ..node };
+        let mut cluster = Inventory::new("main", Timings::DEFAULT, vec![node]);
+        cluster.patroni.https = true;
+        for (section, password, troubles) in
+            [("ctl", "secret", 0), ("restapi", "secret", 0), ("ctl", "guess", 2)]
+        {
+            let text = format!(
+                "{section}: {{verify_client: required, certfile: {cert}, keyfile: {key}, keyfile_password: {password}}}\n\
+                 postgresql: {{authentication: {{superuser: {{sslcert: {cert}, sslkey: {key}, sslpassword: {password}}}}}}}"
+            );
+            std::fs::write(&file, text).expect("a file");
+            let access = Access::of(&cluster);
+            let shown = [&access.rest, &access.postgres_tls]
+                .map(|tls| tls.as_ref().is_some_and(Tls::has_certificate));
+            assert_eq!(
+                (access.troubles.len(), shown),
+                (troubles, [troubles == 0; 2]),
+                "{:?}",
+                access.troubles
+            );
+        }
+    }
+
+    #[test]
+    fn members_show_their_own_certificates_if_the_servers_ask_for_some() {
+        let files = |text: &str| {
+            let Certificates { cacert, cert, key } = rest_certificates(&PatroniConfig::parsed(text, &[]));
+            [cacert, cert, key].map(|file| file.map(|file| file.display().to_string()).unwrap_or_default())
+        };
+        let server = "certfile: s.crt, keyfile: s.key, cafile: ca";
+        assert_eq!(files(&format!("restapi: {{{server}}}")), ["ca", "", ""]);
+        assert_eq!(
+            files(&format!("restapi: {{{server}, verify_client: required}}")),
+            ["ca", "s.crt", "s.key"]
+        );
+        let own = "ctl: {insecure: on, certfile: c.pem}";
+        assert_eq!(files(&format!("restapi: {{{server}}}\n{own}")), ["", "c.pem", ""]);
+    }
+}

@@ -1,0 +1,114 @@
+//! Runs `patronictl` in the observer's network namespace. Its output decides, because it exits 0 even if Patroni
+//! refuses.
+
+use std::{
+    process::Command,
+    thread,
+    time::{Duration, Instant},
+};
+
+use super::output::{parse_answer, went_through_dcs};
+use crate::observe::patroni::roles::roles_now;
+use netsplit_act::{ActError, ActionContext};
+use netsplit_host::{PATRONICTL_CONFIG, Program, ProgramError, within};
+use netsplit_model::{
+    agent::{PatroniChange, PatroniRequest},
+    cluster::{Inventory, Node},
+    events::Answered,
+};
+
+/// How often the leader key is read.
+const GLANCE: Duration = Duration::from_millis(250);
+
+/// Runs `patronictl`, and parses Patroni's answer from its output.
+pub(super) fn ask(
+    request: &PatroniRequest,
+    members: &[&Node],
+    context: &ActionContext<'_>,
+) -> Result<Answered, ActError> {
+    let arguments = &request.arguments;
+    let words = format!("patronictl {}", arguments.join(" "));
+    let command = command(arguments, members, context)?;
+    let answer = Answered { request: words.clone(), ..Answered::default() };
+    let program = Program { command, words };
+    match within(context.place(), || program.run(context.timeout, context.stop))? {
+        Ok(ended) if ended.status.code().is_none() => {
+            Err(ActError::Impossible(format!("patronictl crashed: {}", ended.status)))
+        }
+        Ok(ended) => {
+            let (status, body) = match parse_answer(&ended.stdout) {
+                Some((status, body)) => (Some(status), body),
+                None => (None, format!("{}{}", ended.stdout, ended.stderr).trim().to_owned()),
+            };
+            let new_leader = match &request.change {
+                Some(PatroniChange::Succession { from, to }) if went_through_dcs(&body) => {
+                    succession(from.as_ref(), to.as_ref(), context)?
+                }
+                _ => None,
+            };
+            Ok(Answered { status, body, exit: ended.status.code(), new_leader, ..answer })
+        }
+        Err(late @ ProgramError::TimedOut { .. }) => Ok(Answered { body: late.to_string(), ..answer }),
+        Err(ProgramError::Start { .. }) => Err(ActError::Impossible(
+            "`patronictl` is not in PATH: put it there, or leave out via = \"patronictl\" to ask the REST API"
+                .to_owned(),
+        )),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Waits until the expected member holds the leader key. Returns `None` after the timeout.
+fn succession(
+    from: Option<&String>,
+    to: Option<&String>,
+    context: &ActionContext<'_>,
+) -> Result<Option<String>, ActError> {
+    let wanted = |leader: &String| to.map_or(from != Some(leader), |to| to == leader);
+    let deadline = Instant::now() + context.timeout;
+    while Instant::now() < deadline {
+        // While etcd does not answer, the leader is unknown.
+        let leader = roles_now(context.cluster).ok().and_then(|roles| roles.leader);
+        if let Some(leader) = leader.filter(wanted) {
+            return Ok(Some(leader));
+        }
+        if (context.stop)() {
+            return Err(ActError::Interrupted);
+        }
+        thread::sleep(GLANCE);
+    }
+    Ok(None)
+}
+
+/// Returns the `patronictl` that belongs to the first member that has one and can be managed, or else the one in `PATH`.
+fn command(
+    arguments: &[String],
+    members: &[&Node],
+    context: &ActionContext<'_>,
+) -> Result<Command, ActError> {
+    let managed = members.iter().filter_map(|node| Some(context.manager(node)?.patronictl(node, arguments)));
+    // Only a member whose Patroni runs shows how Patroni is configured.
+    let mut last = None;
+    for command in managed {
+        match command {
+            Ok(command) => return Ok(command),
+            Err(error) => last = Some(error),
+        }
+    }
+    if let Some(error) = last {
+        return Err(error.into());
+    }
+    let mut command = Command::new("patronictl");
+    command.args(arguments);
+    if std::env::var_os(PATRONICTL_CONFIG).is_none() {
+        command.envs(settings(context.cluster));
+    }
+    Ok(command)
+}
+
+/// Returns the environment variables that tell `patronictl` about the cluster, taken from the inventory only.
+fn settings(inventory: &Inventory) -> [(&'static str, String); 2] {
+    let hosts = inventory.etcd.endpoints.iter();
+    let bare = |url: &String| url.split("://").last().unwrap_or_default().trim_end_matches('/').to_owned();
+    let hosts: Vec<_> = hosts.map(bare).collect();
+    [("PATRONI_ETCD3_HOSTS", hosts.join(",")), ("PATRONI_NAMESPACE", inventory.namespace.clone())]
+}

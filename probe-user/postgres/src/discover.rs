@@ -1,0 +1,425 @@
+//! Finds out what an inventory needs: from the Patroni that runs at a target, its configuration and its REST API.
+
+mod endpoints;
+mod haproxy;
+mod pod;
+mod setup;
+mod virtual_address;
+
+use std::{
+    fs,
+    net::{IpAddr, SocketAddr},
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use serde_json::{Map, Value};
+
+use crate::{
+    access::Access,
+    observe::{
+        postgres::{
+            inside::{physical_slots, replication_peers},
+            pgbouncer,
+        },
+        reach::get_within,
+    },
+};
+use endpoints::{etcd, port_of, with_port};
+use haproxy::haproxies;
+use netsplit_cut::cut::own_connections;
+use netsplit_host::{
+    NamespaceError, PatroniConfig, Process, address_towards, block_on, is_own, names_of, names_of_containers,
+    path_on, resolve, resolve_beside, unit_of, within,
+};
+use netsplit_model::{
+    agent::{
+        Discovered, FoundHaproxy, FoundInPod, FoundPatroni, FoundPgbouncer, PatroniChoice, RefusalReason,
+        Refused,
+    },
+    at_once,
+    causes::in_a_line,
+    cluster::{
+        Inventory, LogLocation, Node, PatroniSetup, Protected, Server, Store, Target, Timings, replayed_hosts,
+    },
+};
+use setup::{can_write, namespace, setup, watchdog};
+use virtual_address::{HostAddresses, virtual_addresses};
+
+/// How long Patroni may take to answer.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Describes the cluster as the only Patroni at this target knows it, and the target's `HAProxy`.
+pub fn discover(target: &Target) -> Result<Discovered, Refused> {
+    discover_chosen(target, &PatroniChoice::default())
+}
+
+/// Does the same for the Patroni that fits a choice. If none does, or several do, describes only the machine.
+pub fn discover_chosen(target: &Target, choice: &PatroniChoice) -> Result<Discovered, Refused> {
+    let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    let mut node = Node::new(&host, target.clone(), IpAddr::from([127, 0, 0, 1]));
+    let mut found = Discovery::default();
+    let processes = Process::all(Server::Patroni, &node)
+        .map_err(|error| Refused::because(RefusalReason::Request, &error))?;
+    let (mut configs, mut unreadable) = (Vec::new(), Vec::new());
+    for process in &processes {
+        match PatroniConfig::of_process(process, &node) {
+            Ok(config) => configs.push(config),
+            Err(error) => unreadable.push(error),
+        }
+    }
+    found.patronis = configs.iter().map(|config| patroni_of(config, &host)).collect();
+    let own = match choice.among(&found.patronis)[..] {
+        [own] => own.clone(),
+        [] if !unreadable.is_empty() => return Err(Refused::because(RefusalReason::Request, &unreadable[0])),
+        [] if found.patronis.is_empty() && target.pod().is_some() => {
+            return Ok(found.pod_without_patroni(node));
+        }
+        _ => return found.other_machine(node),
+    };
+    found
+        .unknown
+        .extend(unreadable.iter().map(|error| format!("another Patroni on {host}: {}", in_a_line(error))));
+    let config = configs.swap_remove(found.patronis.iter().position(|one| *one == own).unwrap_or_default());
+    found.foreign =
+        configs.iter().filter_map(|other| postgres_of(target, other)).map(|other| other.ip()).collect();
+    // From here on, these paths select the process.
+    (node.name, node.patroni_config, node.data_dir) = (own.name, own.config, own.data_dir);
+    found.describe_node(&mut node, &config);
+    let in_pod = target.pod().map(|_| pod::at_own_address(&mut node, &config));
+    let mut cluster = Inventory {
+        namespace: namespace(&config),
+        citus_group: own.citus_group,
+        patroni: setup(&config, None, None),
+        ..Inventory::new(&own.scope, Timings::DEFAULT, vec![node])
+    };
+    let place = |error: NamespaceError| Refused::because(RefusalReason::Namespace, &error);
+    let asked = within(target, || block_on(found.ask(&mut cluster, &config)));
+    if let Err(error) = asked.map_err(place)? {
+        found.refusal = Some(in_a_line(&error));
+    }
+    if let Some(address) = in_pod {
+        cluster.nodes[0].address = address;
+        found.describe_pod(&cluster, Some(&config));
+    }
+    let haproxies = haproxies(&cluster.nodes[0], &mut found.unknown);
+    Ok(found.described(target, cluster, haproxies))
+}
+
+fn patroni_of(config: &PatroniConfig, host: &str) -> FoundPatroni {
+    FoundPatroni {
+        scope: config.text("scope").unwrap_or_default(),
+        citus_group: config.citus_group(),
+        name: config.text("name").unwrap_or_else(|| host.to_owned()),
+        config: config.path.clone(),
+        data_dir: config.path_in("postgresql.data_dir"),
+    }
+}
+
+/// Returns where other hosts reach a Patroni's PostgreSQL. `listen` may name several hosts before one port.
+fn postgres_of(place: &Target, config: &PatroniConfig) -> Option<SocketAddr> {
+    let named = config.text("postgresql.connect_address").or_else(|| config.text("postgresql.listen"))?;
+    let named = with_port(&named, 5432);
+    let (hosts, port) = named.rsplit_once(':')?;
+    let addresses = hosts.split(',').filter_map(|host| resolve(place, &format!("{}:{port}", host.trim())));
+    addresses.min_by_key(|address| address.ip().is_loopback())
+}
+
+fn way_in(client: SocketAddr, server: SocketAddr) -> Protected {
+    Protected { addresses: client.ip().into(), port: Some(server.port()) }
+}
+
+/// A search for a cluster from one machine.
+#[derive(Default)]
+struct Discovery {
+    patronis: Vec<FoundPatroni>,
+    /// The addresses of the machine's other Patronis.
+    foreign: Vec<IpAddr>,
+    /// The replication slots of members.
+    slots: Vec<String>,
+    /// The servers with which PostgreSQL replicates, if Patroni's REST API does not list the members.
+    peers: Vec<IpAddr>,
+    pgbouncer: Option<FoundPgbouncer>,
+    pod: FoundInPod,
+    /// Why Patroni's REST API did not give the members or their settings.
+    refusal: Option<String>,
+    /// What could not be found out, and why.
+    unknown: Vec<String>,
+}
+
+/// Returns the address of a host, as the processes at this place find it.
+fn address_of(place: &Target, host: &str) -> Option<IpAddr> {
+    // An address has no port, so any port will do.
+    resolve(place, &format!("{host}:5432")).map(|address| address.ip())
+}
+
+impl Discovery {
+    fn described(self, target: &Target, cluster: Inventory, haproxies: Vec<FoundHaproxy>) -> Discovered {
+        let own = cluster.nodes.first().or(haproxies.first().map(|haproxy| &haproxy.machine));
+        let own: Vec<IpAddr> = own.into_iter().flat_map(Node::addresses).collect();
+        let (held, mut moving) = (HostAddresses::of(target), virtual_addresses(target));
+        moving.retain(|address| held.all().any(|held| held == *address));
+        // kubectl does not enter a pod by the pod's network.
+        let connections = if target.pod().is_some() { Vec::new() } else { own_connections() };
+        let mut entries = connections.iter().map(|(_, server)| server.ip().to_canonical());
+        let movable_entry = entries
+            .find(|entry| !own.contains(entry) && (moving.contains(entry) || held.is_added(*entry, &own)));
+        // The machine itself needs another name, too, if its target has a virtual address.
+        let others = cluster.nodes.iter().skip(1).chain(&cluster.etcd.on).map(|machine| machine.address);
+        let others = others.chain(movable_entry.and(own.first().copied()));
+        let names_at =
+            |address| names_of(address).into_iter().map(|name| (address, name)).collect::<Vec<_>>();
+        // Only ssh needs the names of hosts.
+        let names = if is_own(target) && target.pod().is_none() {
+            at_once(others.chain(self.peers.iter().copied()), names_at).concat()
+        } else {
+            Vec::new()
+        };
+        Discovered {
+            names,
+            cluster,
+            patronis: self.patronis,
+            haproxies,
+            addresses: held.all().filter(|address| !self.foreign.contains(address)).collect(),
+            movable_entry,
+            way_in: connections.iter().map(|(client, server)| way_in(*client, *server)).collect(),
+            neighbours: if let Target::Container(own) = target {
+                names_of_containers().into_iter().filter(|name| name != own).map(Target::Container).collect()
+            } else {
+                Vec::new()
+            },
+            slots: self.slots,
+            peers: self.peers,
+            pgbouncer: self.pgbouncer,
+            virtual_address: movable_entry.filter(|entry| moving.contains(entry)).or(moving.first().copied()),
+            pod: self.pod,
+            refusal: self.refusal,
+            unknown: self.unknown,
+        }
+    }
+
+    /// Describes a machine that is no node. Fails if it has neither Patroni, nor etcd, nor `HAProxy`.
+    fn other_machine(mut self, mut machine: Node) -> Result<Discovered, Refused> {
+        if let Target::Container(name) | Target::Netns(name) = &machine.transport {
+            machine.name.clone_from(name);
+        }
+        let has_etcd = Process::all(Server::Etcd, &machine).is_ok_and(|all| !all.is_empty());
+        let haproxies = haproxies(&machine, &mut self.unknown);
+        let is_known =
+            has_etcd || !haproxies.is_empty() || !self.unknown.is_empty() || !self.patronis.is_empty();
+        if !is_known && let Err(error) = PatroniConfig::of(&machine) {
+            return Err(Refused::because(RefusalReason::Request, &error));
+        }
+        Ok(self.described(&machine.transport, Inventory::new("", Timings::DEFAULT, Vec::new()), haproxies))
+    }
+
+    /// Adds what Patroni's configuration says about the node on which Patroni runs.
+    fn describe_node(&mut self, node: &mut Node, config: &PatroniConfig) {
+        let rest = config.text("restapi.connect_address").or_else(|| config.text("restapi.listen"));
+        let rest = rest.map(|host| with_port(&host, node.rest_port));
+        let listen = config.text("postgresql.listen");
+        node.postgres_port = listen.as_deref().and_then(port_of).unwrap_or(node.postgres_port);
+        if let Some(address) = postgres_of(&node.transport, config) {
+            (node.address, node.postgres_port) = (address.ip(), address.port());
+        }
+        let listen = config.text("restapi.listen").and_then(|host| host.parse::<SocketAddr>().ok());
+        let connect = rest.as_deref().and_then(|host| resolve_beside(node.address, &node.transport, host));
+        // Debian's `/etc/hosts` gives a host's own name a loopback address, and Patroni may not answer there.
+        let mut usable = [connect, listen].into_iter().flatten().map(|address| address.ip());
+        node.rest_address = usable.find(|address| !address.is_loopback() && !address.is_unspecified());
+        if let Some(port) = rest.as_deref().and_then(port_of) {
+            node.rest_port = port;
+        }
+        node.socket_dir = node.data_dir.as_ref().and_then(|folder| socket_dir(&node.transport, folder));
+        if node.socket_dir.is_none() {
+            self.unknown.push(format!(
+                "where PostgreSQL on {} has its Unix socket: `postmaster.pid` in its data directory does not say so",
+                node.name
+            ));
+        }
+        let process = Process::of(Server::Patroni, node).ok();
+        // Without `log.dir`, Patroni writes its log to stderr, which leads to a file or to systemd.
+        let file = || fs::read_link(format!("/proc/{}/fd/2", process.as_ref()?.pid())).ok();
+        let file = || file().filter(|file| file.is_file()).map(LogLocation::File);
+        let unit = || process.as_ref().and_then(|process| unit_of(process.pid())).map(LogLocation::Journal);
+        node.patroni_log = match config.path_in("log.dir") {
+            Some(folder) => Some(LogLocation::File(folder.join("patroni.log"))),
+            None if matches!(node.transport, Target::Container(_)) => None,
+            None if node.transport.pod().is_some() => file().or_else(|| pod::log_of(process.as_ref()?)),
+            None => file().or_else(unit),
+        };
+        if node.patroni_log.is_none() {
+            self.unknown.push(format!("where Patroni on {} writes its log", node.name));
+        }
+    }
+
+    /// Looks for what observers need, and asks Patroni for the members and the settings that all share, and etcd for its members.
+    async fn ask(&mut self, cluster: &mut Inventory, config: &PatroniConfig) {
+        if let Some(own) = cluster.nodes.first_mut()
+            && let Ok(patroni) = Process::of(Server::Patroni, own)
+        {
+            own.pgbouncer = pgbouncer::find(own, patroni.pid()).await;
+        }
+        let access = Access::of(cluster);
+        self.unknown.extend(access.troubles.iter().cloned());
+        let api = access.rest(&cluster.nodes[0]);
+        let mut refusals = Vec::new();
+        let mut answer = async |path| {
+            let why = match get_within(PATIENCE, &api, path).await {
+                Ok((status, body)) => match serde_json::from_slice::<Map<String, Value>>(&body) {
+                    Ok(answer) => return Some(answer),
+                    Err(_) => format!("status {status}"),
+                },
+                Err(why) => why,
+            };
+            refusals.push(format!("{}: {why}", api.url(path)));
+            None
+        };
+        let about = answer("/patroni").await.unwrap_or_default();
+        let dynamic = answer("/config").await;
+        let members = answer("/cluster").await;
+        if dynamic.is_some() && members.is_some() {
+            self.unknown.extend(refusals);
+        } else {
+            // All requests most often fail for the same reason.
+            self.refusal = refusals.into_iter().next();
+            self.peers = self.peers_of(&cluster.nodes[0], &access).await;
+        }
+        let members = members.unwrap_or_default();
+        let version = PatroniSetup::version_in(&about);
+        let own = &cluster.nodes[0];
+        let patroni = Process::of(Server::Patroni, own).ok();
+        let watchdog = watchdog(config)
+            .and_then(|device| path_on(&own.transport, &device).ok())
+            .zip(patroni)
+            .is_some_and(|(device, patroni)| can_write(patroni.pid(), &device));
+        cluster.patroni =
+            PatroniSetup { watchdog: Some(watchdog), ..setup(config, version, dynamic.as_ref()) };
+        if let Some(dynamic) = &dynamic {
+            cluster.timings = Timings::DEFAULT.configured(dynamic).as_used_by(version);
+            cluster.patroni.standby_cluster = self.sources(&cluster.nodes[0].transport, dynamic);
+            match physical_slots(&cluster.nodes[0], &access).await {
+                Ok(slots) => {
+                    self.slots = slots.into_iter().filter(|slot| !is_configured(dynamic, slot)).collect();
+                }
+                Err(why) => {
+                    self.unknown.push(format!("the replication slots of {}: {why}", cluster.nodes[0].name));
+                }
+            }
+        }
+        let members: Vec<_> =
+            members.get("members").and_then(Value::as_array).into_iter().flatten().collect();
+        for member in &members {
+            cluster.patroni.tag(member["name"].as_str().unwrap_or_default(), &member["tags"]);
+        }
+        let place = cluster.nodes[0].transport.clone();
+        for member in members.into_iter().filter_map(|listed| member(&place, listed)) {
+            match cluster.nodes.iter_mut().find(|node| node.name == member.name) {
+                Some(own) if member.address.is_loopback() && !own.address.is_loopback() => {}
+                Some(own) => own.address = member.address,
+                None => cluster.nodes.push(member),
+            }
+        }
+        let peer = cluster.nodes.iter().find(|node| !node.address.is_loopback());
+        let towards_peer = peer.and_then(|peer| address_towards(peer.address));
+        if let Some(own) = cluster.nodes.first_mut()
+            && own.address.is_loopback()
+        {
+            own.address = towards_peer.or(own.rest_address).unwrap_or(own.address);
+        }
+        self.pgbouncer = pgbouncer::pgbouncer_of(&cluster.nodes[0]).await;
+        if cluster.patroni.store == Some(Store::Etcd3) {
+            cluster.etcd = etcd(cluster, config, &mut self.unknown).await;
+        }
+    }
+
+    /// Returns the addresses of the servers with which a node's PostgreSQL replicates.
+    async fn peers_of(&mut self, node: &Node, access: &Access) -> Vec<IpAddr> {
+        let hosts = replication_peers(node, access).await.unwrap_or_else(|why| {
+            self.unknown.push(format!("with which servers PostgreSQL on {} replicates: {why}", node.name));
+            Vec::new()
+        });
+        let addresses = hosts.iter().filter_map(|host| address_of(&node.transport, host));
+        addresses.filter(|address| !address.is_loopback()).collect()
+    }
+
+    /// Returns the addresses of the servers that a standby cluster replays, or `None` if it is no standby cluster.
+    fn sources(&mut self, place: &Target, dynamic: &Map<String, Value>) -> Option<Vec<IpAddr>> {
+        let mut addresses = Vec::new();
+        for host in replayed_hosts(dynamic)? {
+            match address_of(place, host) {
+                Some(address) => addresses.push(address),
+                None => self.unknown.push(format!(
+                    "the address of {host}, which this standby cluster replays: add it to `standby_cluster` in [patroni]"
+                )),
+            }
+        }
+        Some(addresses)
+    }
+}
+
+/// Returns whether Patroni's dynamic configuration names a replication slot. Then it belongs to another program, such as one that archives
+/// WAL. Patroni removes every other slot that belongs to no member.
+fn is_configured(dynamic: &Map<String, Value>, slot: &str) -> bool {
+    let mut ignored = dynamic.get("ignore_slots").and_then(Value::as_array).into_iter().flatten();
+    dynamic.get("slots").is_some_and(|slots| slots.get(slot).is_some())
+        || ignored.any(|one| one["name"] == *slot)
+}
+
+/// Reads a member from `GET /cluster`, as the node at `place` lists it. The list does not say how netsplit can enter the member.
+fn member(place: &Target, value: &Value) -> Option<Node> {
+    let (name, host) = (value["name"].as_str()?, value["host"].as_str()?);
+    let address = resolve(place, &format!("{host}:{}", value["port"].as_u64().unwrap_or(5432)))?;
+    let mut node = Node::new(name, Target::Local, address.ip());
+    node.postgres_port = address.port();
+    let api = value["api_url"].as_str().and_then(|url| url.split('/').nth(2));
+    if let Some(port) = api.and_then(port_of) {
+        node.rest_port = port;
+    }
+    let api = api.and_then(|host| resolve_beside(node.address, place, host)).map(|address| address.ip());
+    node.rest_address = api.filter(|address| !address.is_loopback());
+    Some(node)
+}
+
+/// Returns the folder of the Unix socket, which is the fifth line of `postmaster.pid`.
+fn socket_dir(target: &Target, data_dir: &Path) -> Option<PathBuf> {
+    postmaster_line(target, data_dir, 4).map(PathBuf::from)
+}
+
+/// Returns a line of `postmaster.pid`, counted from 0, unless it is empty.
+fn postmaster_line(target: &Target, data_dir: &Path, index: usize) -> Option<String> {
+    let text = fs::read_to_string(path_on(target, &data_dir.join("postmaster.pid")).ok()?).ok()?;
+    text.lines().nth(index).filter(|line| !line.is_empty()).map(str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_as_patroni_lists_it() {
+        let listed = serde_json::json!({
+            "name": "db1", "role": "leader", "state": "running", "host": "10.0.0.1", "port": 5433,
+            "api_url": "https://10.1.0.1:8009/patroni"
+        });
+        let node = member(&Target::Local, &listed).expect("a member");
+        assert_eq!((node.name.as_str(), node.postgres_port, node.rest_port), ("db1", 5433, 8009));
+        assert_eq!(node.addresses().collect::<Vec<_>>(), [[10, 0, 0, 1], [10, 1, 0, 1]].map(IpAddr::from));
+        // A member that has not started yet has no address.
+        let stopped = serde_json::json!({"name": "db2", "role": "replica", "state": "stopped"});
+        assert_eq!(member(&Target::Local, &stopped), None);
+    }
+
+    #[test]
+    fn a_slot_that_the_configuration_names_belongs_to_no_member() {
+        let dynamic = serde_json::json!({
+            "slots": {"archive": {"type": "physical"}},
+            "ignore_slots": [{"type": "logical"}, {"name": "backup", "type": "physical"}]
+        });
+        let dynamic = dynamic.as_object().expect("a configuration");
+        for (slot, expected) in [("archive", true), ("backup", true), ("db1", false)] {
+            assert_eq!(is_configured(dynamic, slot), expected, "{slot}");
+            assert!(!is_configured(&Map::new(), slot), "{slot}");
+        }
+    }
+}

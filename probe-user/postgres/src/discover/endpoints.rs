@@ -1,0 +1,256 @@
+//! Reads where the configuration store is from Patroni's configuration, and finds the machines of etcd that are not nodes.
+
+use std::{collections::BTreeSet, net::SocketAddr};
+
+use crate::{
+    access::Access,
+    observe::patroni::etcd::{EtcdMember, gateways},
+};
+use netsplit_host::{PatroniConfig, resolve};
+use netsplit_model::cluster::{EtcdEndpoints, Inventory, Node, Target, endpoint_address};
+
+/// etcd's usual port for clients.
+const PORT: u16 = 2379;
+
+/// Returns etcd's endpoints by their addresses, and its machines that are not nodes. A node often names only one member. So netsplit asks
+/// etcd for the others, as Patroni does. Adds to `unknown` what it cannot find out.
+pub(super) async fn etcd(
+    cluster: &Inventory,
+    config: &PatroniConfig,
+    unknown: &mut Vec<String>,
+) -> EtcdEndpoints {
+    let own = &cluster.nodes[0];
+    let asked = Inventory { etcd: EtcdEndpoints::at(endpoints_of(config)), ..cluster.clone() };
+    let mut members = Err(
+        "Patroni's configuration names no endpoint, and netsplit does not look up SRV records".to_owned(),
+    );
+    // The certificates depend on whether an endpoint is served by HTTPS.
+    for etcd in gateways(&asked, &Access::of(&asked)).unwrap_or_default() {
+        members = etcd.members().await.map_err(|why| why.to_string());
+        if members.is_ok() {
+            break;
+        }
+    }
+    let mut members = members.unwrap_or_else(|why| {
+        unknown.push(format!("the members of etcd: {why}"));
+        Vec::new()
+    });
+    for member in &mut members {
+        member.urls = advertised(own, &member.urls);
+    }
+    let (is_reachable, named) = addressed(own, &asked.etcd.endpoints);
+    // Behind a proxy, Patroni does not connect to the members.
+    let keeps_named = is_reachable && (config.flag("etcd3.use_proxies") || config.has("etcd3.proxy"));
+    let endpoints = if keeps_named { named } else { completed(named, is_reachable, &members) };
+    EtcdEndpoints { on: apart(&cluster.nodes, &endpoints, &members), ..EtcdEndpoints::at(endpoints) }
+}
+
+/// Returns the URLs of a member that other hosts can use, with addresses instead of names.
+fn advertised(own: &Node, urls: &[String]) -> Vec<String> {
+    let usable = |url: &String| {
+        let (scheme, host) = url.trim_end_matches('/').split_once("://")?;
+        let mut address = resolve(&own.transport, host)?;
+        if address.ip().is_loopback() {
+            // Debian's `/etc/hosts` gives a host's own name a loopback address. Any member may say `localhost`.
+            let is_own_name = endpoint_address(url).is_none() && !host.starts_with("localhost");
+            address.set_ip(is_own_name.then_some(own.address)?);
+        }
+        Some(format!("{scheme}://{address}"))
+    };
+    urls.iter().filter_map(usable).collect()
+}
+
+/// Returns one endpoint for each member, those that Patroni names first. Other endpoints that it names stay only if a member has none, and
+/// loopback addresses only if no member has one.
+fn completed(mut named: Vec<String>, is_reachable: bool, members: &[EtcdMember]) -> Vec<String> {
+    let scheme = named.first().and_then(|url| url.split_inclusive(':').next()).unwrap_or_default();
+    let best = |member: &EtcdMember| {
+        member.urls.iter().min_by_key(|url| (!named.contains(url), !url.starts_with(scheme))).cloned()
+    };
+    let mut found: BTreeSet<String> = members.iter().filter_map(best).collect();
+    // A member that has never started has no name.
+    let is_complete = members.iter().all(|member| member.name.is_empty() || !member.urls.is_empty());
+    if !found.is_empty() && (is_complete || !is_reachable) {
+        named.retain(|url| found.contains(url));
+    }
+    found.retain(|url| !named.contains(url));
+    named.extend(found);
+    named
+}
+
+/// Returns the endpoints as Patroni's configuration names them. The first of `proxy`, `url`, `hosts` and `host` counts.
+fn endpoints_of(config: &PatroniConfig) -> Vec<String> {
+    let protocol = config.text("etcd3.protocol").unwrap_or_else(|| "http".to_owned());
+    let port = config.text("etcd3.port").and_then(|port| port.parse().ok());
+    let url = |text: &str, port: u16| {
+        let (scheme, rest) = text.split_once("://").unwrap_or((&protocol, text));
+        // The login must stay on this host.
+        let host = rest.rsplit('@').next().and_then(|rest| rest.split('/').next()).unwrap_or_default();
+        format!("{scheme}://{}", with_port(host, port))
+    };
+    if let Some(named) = config.text("etcd3.proxy").or_else(|| config.text("etcd3.url")) {
+        return vec![url(&named, PORT)];
+    }
+    let mut hosts = config.list("etcd3.hosts");
+    if let Some(host) = config.text("etcd3.host").filter(|_| hosts.is_empty()) {
+        // Here, `port` also replaces a port that the host has.
+        let bare = host.rsplit_once(':').filter(|_| port.and(port_of(&host)).is_some());
+        hosts.push(bare.map_or(&*host, |(bare, _)| bare).to_owned());
+    }
+    hosts.iter().map(|host| url(host, port.unwrap_or(PORT))).collect()
+}
+
+/// Returns `HOST:PORT`, with this port if the host has none.
+pub(super) fn with_port(host: &str, port: u16) -> String {
+    if port_of(host).is_some() { host.to_owned() } else { format!("{host}:{port}") }
+}
+
+/// Returns the ports at which Patroni reaches its configuration store. `section` is the store's section in Patroni's configuration.
+pub(super) fn store_ports(config: &PatroniConfig, section: &str) -> BTreeSet<u16> {
+    let keys = ["hosts", "host", "url", "self_addr", "partner_addrs"];
+    let hosts = keys.iter().flat_map(|key| config.list(&format!("{section}.{key}")));
+    let port = config.text(&format!("{section}.port")).and_then(|port| port.parse().ok());
+    hosts.filter_map(|host| port_of(host.trim_end_matches('/'))).chain(port).collect()
+}
+
+/// Returns URLs with addresses instead of names, and whether other hosts can reach one of them. If they can, a loopback address
+/// beside it becomes the node's own.
+fn addressed(own: &Node, urls: &[String]) -> (bool, Vec<String>) {
+    let parts = urls.iter().filter_map(|url| url.trim_end_matches('/').split_once("://"));
+    let mut found: Vec<(&str, SocketAddr)> =
+        parts.filter_map(|(scheme, host)| Some((scheme, resolve(&own.transport, host)?))).collect();
+    let reachable = found.iter().any(|(_, address)| !address.ip().is_loopback());
+    for (_, address) in &mut found {
+        if reachable && address.ip().is_loopback() {
+            address.set_ip(own.address);
+        }
+    }
+    let mut seen = BTreeSet::new();
+    found.retain(|one| seen.insert(*one));
+    (reachable, found.into_iter().map(|(scheme, address)| format!("{scheme}://{address}")).collect())
+}
+
+pub(super) fn port_of(host: &str) -> Option<u16> {
+    host.rsplit_once(':')?.1.parse().ok()
+}
+
+/// Returns the machines of these endpoints that are not nodes, by the names of etcd's members. How netsplit can enter them is unknown.
+fn apart(nodes: &[Node], endpoints: &[String], members: &[EtcdMember]) -> Vec<Node> {
+    let mut apart: Vec<Node> = Vec::new();
+    for address in endpoints.iter().filter_map(|url| endpoint_address(url)).filter(|ip| !ip.is_loopback()) {
+        let known = nodes.iter().chain(&apart);
+        if known.clone().flat_map(Node::addresses).any(|known| known == address) {
+            continue;
+        }
+        let is_there = |url: &String| endpoint_address(url) == Some(address);
+        let member = members.iter().find(|member| member.urls.iter().any(is_there));
+        // `default` is etcd's default.
+        let is_free = |name: &str| {
+            !["default", "local"].contains(&name) && !known.clone().any(|node| node.name == name)
+        };
+        let name = member.map(|member| member.name.clone()).filter(|name| {
+            let is_word = name.chars().all(|one| one.is_alphanumeric() || "-_.".contains(one));
+            is_word && name.starts_with(char::is_alphanumeric) && is_free(name)
+        });
+        let name = name.unwrap_or_else(|| {
+            let mut number = apart.len() + 1;
+            while !is_free(&format!("etcd{number}")) {
+                number += 1;
+            }
+            format!("etcd{number}")
+        });
+        apart.push(Node::new(&name, Target::Local, address));
+    }
+    apart
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_endpoints_of_etcd_as_people_write_them() {
+        for (text, urls) in [
+            (
+                "etcd3: {hosts: '10.0.0.1:2379,10.0.0.2:2379', protocol: https}",
+                vec!["https://10.0.0.1:2379", "https://10.0.0.2:2379"],
+            ),
+            ("etcd3: {host: 127.0.0.1}", vec!["http://127.0.0.1:2379"]),
+            ("etcd3: {url: 'https://10.0.0.1:2390'}", vec!["https://10.0.0.1:2390"]),
+            ("etcd3: {url: 'https://10.0.0.1:2390/'}", vec!["https://10.0.0.1:2390"]),
+            ("etcd3: {host: 10.0.0.1, port: 2389}", vec!["http://10.0.0.1:2389"]),
+            ("etcd3: {host: '10.0.0.1:2379', port: '2389'}", vec!["http://10.0.0.1:2389"]),
+            (
+                "etcd3: {hosts: [a, 'b:1', '[fd00::1]:2'], host: c, port: 2389}",
+                vec!["http://a:2389", "http://b:1", "http://[fd00::1]:2"],
+            ),
+            ("etcd3: {url: 'https://root:secret@a/v3', hosts: b, port: 1}", vec!["https://a:2379"]),
+            ("etcd3: {proxy: 'http://a:23790', url: 'http://b'}", vec!["http://a:23790"]),
+            ("consul: {host: x}", vec![]),
+        ] {
+            assert_eq!(endpoints_of(&PatroniConfig::parsed(text, &[])), urls, "{text}");
+        }
+    }
+
+    #[test]
+    fn etcd_names_the_members_that_patroni_does_not() {
+        let own = Node::new("db1", Target::Local, [10, 0, 0, 1].into());
+        let urls = |hosts: &str| {
+            hosts.split_whitespace().map(|host| format!("http://{host}:2379")).collect::<Vec<_>>()
+        };
+        let all = ["10.0.0.3", "127.0.0.1 10.0.0.2", "10.0.0.1"];
+        for (named, members, expected) in [
+            ("10.0.0.2", &all[..], "10.0.0.2 10.0.0.1 10.0.0.3"),
+            ("127.0.0.1", &all, "10.0.0.1 10.0.0.2 10.0.0.3"),
+            // A load balancer is no member.
+            ("10.0.0.100", &all, "10.0.0.1 10.0.0.2 10.0.0.3"),
+            ("10.1.0.1", &["10.0.0.1 10.1.0.1", "10.0.0.2"], "10.1.0.1 10.0.0.2"),
+            ("10.0.0.1", &["0.0.0.0", "10.0.0.2"], "10.0.0.1 10.0.0.2"),
+            ("127.0.0.1", &["localhost"], "127.0.0.1"),
+            ("10.0.0.1", &[], "10.0.0.1"),
+        ] {
+            let member =
+                |hosts: &&str| EtcdMember { name: "etcd".to_owned(), urls: advertised(&own, &urls(hosts)) };
+            let members: Vec<_> = members.iter().map(member).collect();
+            let (is_reachable, found) = addressed(&own, &urls(named));
+            assert_eq!(completed(found, is_reachable, &members), urls(expected), "{named}");
+        }
+    }
+
+    #[test]
+    fn other_hosts_reach_etcd_on_this_one() {
+        let own = Node::new("db1", Target::Local, [10, 0, 0, 1].into());
+        for (named, reachable, urls) in [
+            (
+                ["http://127.0.1.1:2379", "http://10.0.0.2:2379/"],
+                true,
+                ["http://10.0.0.1:2379", "http://10.0.0.2:2379"],
+            ),
+            (
+                ["http://127.0.0.1:2379", "http://127.0.0.1:2389"],
+                false,
+                ["http://127.0.0.1:2379", "http://127.0.0.1:2389"],
+            ),
+        ] {
+            let expected = (reachable, urls.map(str::to_owned).to_vec());
+            assert_eq!(addressed(&own, &named.map(str::to_owned)), expected);
+        }
+    }
+
+    #[test]
+    fn etcd_on_other_machines_has_the_names_of_its_members() {
+        let nodes = [Node::new("db1", Target::Local, [10, 0, 0, 1].into())];
+        let member = |name: &str, last: u8| EtcdMember {
+            name: name.to_owned(),
+            urls: vec![format!("https://10.0.0.{last}:2379")],
+        };
+        let members = [member("db1", 1), member("infra-a", 4), member("default", 5), member("db1", 6)];
+        let urls = [1, 4, 5, 6, 7, 4].map(|last| format!("https://10.0.0.{last}:2379"));
+        let found = apart(&nodes, &urls, &members);
+        let found: Vec<_> = found.iter().map(|one| format!("{} {}", one.name, one.address)).collect();
+        assert_eq!(found, ["infra-a 10.0.0.4", "etcd2 10.0.0.5", "etcd3 10.0.0.6", "etcd4 10.0.0.7"]);
+        assert!(apart(&nodes, &urls[..1], &members).is_empty());
+        let names = apart(&nodes, &urls[1..3], &[member("etcd2", 4)]).into_iter().map(|one| one.name);
+        assert_eq!(names.collect::<Vec<_>>(), ["etcd2", "etcd3"], "each name is there once");
+    }
+}

@@ -1,0 +1,111 @@
+//! Describes each `HAProxy` of a machine: by its files, and by what the running process says of itself.
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    io::{self, Read, Write},
+    net::IpAddr,
+    os::unix::net::UnixStream,
+    path::Path,
+};
+
+use super::{PATIENCE, address_of};
+use crate::access::{HaproxyFiles, haproxy_files};
+use netsplit_host::{address_towards, path_on, within};
+use netsplit_model::{
+    agent::FoundHaproxy,
+    causes::in_a_line,
+    cluster::{HaproxyConfig, Node, Target},
+};
+
+/// Returns each `HAProxy` of a machine that has servers. The configuration that packages install has none. Adds to `unknown` what cannot be
+/// read.
+pub(super) fn haproxies(machine: &Node, unknown: &mut Vec<String>) -> Vec<FoundHaproxy> {
+    let mut found = Vec::new();
+    for files in haproxy_files(machine) {
+        match files {
+            Ok(files) => found.extend(described(machine.clone(), files, unknown)),
+            Err(why) => unknown.push(why),
+        }
+    }
+    found
+}
+
+fn described(mut machine: Node, files: HaproxyFiles, unknown: &mut Vec<String>) -> Option<FoundHaproxy> {
+    let HaproxyFiles { first: file, text, pid, environment } = files;
+    let place = machine.transport.clone();
+    let resolve = |host: &str| address_of(&place, host);
+    let mut config = HaproxyConfig::parse_with(&text, environment, &resolve);
+    if let Some(pid) = pid {
+        ask(&place, pid, &mut config);
+    }
+    config.resolve_servers(&resolve);
+    let unread = config.unread.iter();
+    unknown.extend(unread.map(|what| format!("in {} on {}, {what}", file.display(), machine.name)));
+    let servers = config.sections.iter().flat_map(|section| section.servers.values());
+    let mut servers: Vec<IpAddr> = servers.filter_map(|server| server.address).collect();
+    if servers.is_empty() {
+        return None;
+    }
+    if pid.is_none() {
+        let (name, file) = (&machine.name, file.display());
+        unknown.push(format!("whether {file} on {name} is in use: netsplit sees no HAProxy run there"));
+    }
+    if machine.address.is_loopback() {
+        servers.retain(|server| !server.is_loopback());
+        let own = within(&place, || servers.into_iter().find_map(address_towards));
+        machine.address = own.ok().flatten().unwrap_or(machine.address);
+    }
+    // Debian's `/etc/hosts` gives a host's own name a loopback address.
+    config.readdress(|server| {
+        (server.is_loopback() && !machine.address.is_loopback()).then_some(machine.address)
+    });
+    Some(FoundHaproxy { machine, file, config })
+}
+
+/// Corrects a configuration by the servers and the ports that the running `HAProxy` has.
+fn ask(place: &Target, pid: u32, config: &mut HaproxyConfig) {
+    if let Some(socket) = config.stats_socket.clone() {
+        let why = match servers_state(place, &socket) {
+            Ok(answer) if config.take_servers(&answer) => None,
+            Ok(answer) => Some(format!("it answers `{}`", answer.lines().next().unwrap_or_default())),
+            Err(error) => Some(in_a_line(&error)),
+        };
+        let unread = |why| format!("which servers the running HAProxy has: {}: {why}", socket.display());
+        config.unread.extend(why.map(unread));
+    }
+    let table = |name| fs::read_to_string(format!("/proc/{pid}/net/{name}"));
+    if let Ok(sockets) = table("tcp") {
+        config.keep_binds(&listening_ports(&(sockets + &table("tcp6").unwrap_or_default())));
+    }
+}
+
+fn servers_state(place: &Target, socket: &Path) -> io::Result<String> {
+    let mut stream = UnixStream::connect(path_on(place, socket).map_err(io::Error::other)?)?;
+    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.write_all(b"show servers state\n")?;
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer)?;
+    Ok(answer)
+}
+
+/// Returns the ports of the sockets in `/proc/PID/net/tcp` that listen, which is the state `0A`.
+fn listening_ports(sockets: &str) -> BTreeSet<u16> {
+    let port = |line: &str| match *line.split_whitespace().collect::<Vec<_>>() {
+        [_, own, _, "0A", ..] => u16::from_str_radix(own.rsplit_once(':')?.1, 16).ok(),
+        _ => None,
+    };
+    sockets.lines().filter_map(port).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_sockets_that_listen_count() {
+        let sockets = "  sl  local_address rem_address   st tx_queue\n   0: 00000000:1388 00000000:0000 0A 0\n   \
+            1: 0100007F:1389 0100007F:C350 01 0\n";
+        assert_eq!(listening_ports(sockets), [5000].into());
+    }
+}

@@ -1,0 +1,92 @@
+//! The checks of `netsplit doctor --cluster` for PostgreSQL. Nothing is stopped or cut.
+
+mod patroni;
+mod postgres;
+
+use std::time::Duration;
+
+use crate::{
+    access::Access,
+    observe::postgres::{clients::OwnCluster, haproxy::inspect_haproxy, members::Members},
+    system::has_patroni,
+};
+use netsplit_host::{NamespaceError, block_on, is_here, within};
+use netsplit_model::{
+    agent::{Ability, CheckResult},
+    at_once,
+    causes::in_a_line,
+    cluster::{Inventory, LogLocation, Node},
+};
+use netsplit_observe::{Examined, Identity, ObserveError};
+pub use patroni::log::judge_log;
+use patroni::{log::log, rest::from_outside, rewind::rewind};
+use postgres::{client, from_inside, roles_by_sql};
+
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// Tries a session with the node's PostgreSQL, and what Patroni needs there.
+pub(crate) fn node(cluster: &Inventory, node: &Node, access: &Access) -> Result<Examined, ObserveError> {
+    let (mut found, inside) = (Examined::default(), block_on(from_inside(node, access))?);
+    found.has_session = inside.verdict == Ability::Works;
+    found.findings.push(inside);
+    if has_patroni(cluster) {
+        found.findings.extend((node.patroni_log != Some(LogLocation::Kubectl)).then(|| log(cluster, node)));
+        if found.has_session {
+            found.findings.extend(block_on(rewind(cluster, node, access))?);
+        }
+    }
+    Ok(found)
+}
+
+/// Tries the load balancer, the views from outside, and the client.
+pub(crate) fn cluster(
+    cluster: &Inventory,
+    access: &Access,
+    findings: &mut Vec<CheckResult>,
+    identity: Identity<'_>,
+) -> Result<(), ObserveError> {
+    findings.extend(block_on(inspect_haproxy(cluster))?);
+    // Without `[observer]`, a run watches from a node that its scenario does not touch, so each node must be able to.
+    let views: Vec<_> = match &cluster.observer {
+        Some(observer) => vec![(observer.transport.to_string(), &observer.transport)],
+        None => cluster.nodes.iter().map(|node| (node.name.clone(), &node.transport)).collect(),
+    };
+    // A node's container may be stopped.
+    let not_entered = |what, table, error: NamespaceError| {
+        let fix = match error {
+            NamespaceError::Enter { .. } => "run netsplit as root".to_owned(),
+            _ => format!("start it, or name another place in [{table}]"),
+        };
+        vec![CheckResult::fails(what, Ability::Missing, in_a_line(&error), &fix)]
+    };
+    let views = views.into_iter().filter(|(_, place)| is_here(place));
+    let seen = at_once(views, |(name, place)| {
+        let seen = within(place, || block_on(outside_view(cluster, access))?);
+        let seen = seen.unwrap_or_else(|error| Ok(not_entered(CheckResult::REST, "observer", error)))?;
+        Ok::<Vec<_>, ObserveError>(seen.into_iter().map(|finding| finding.of(&name)).collect())
+    });
+    for seen in seen {
+        findings.extend(seen?);
+    }
+    if is_here(cluster.written_from()) {
+        let own = OwnCluster::new(cluster, access, identity());
+        let client = within(cluster.written_from(), || block_on(client(cluster, access, &own))?);
+        findings
+            .extend(client.unwrap_or_else(|error| Ok(not_entered(CheckResult::CLIENT, "client", error)))?);
+    }
+    if findings.iter().any(|finding| finding.verdict != Ability::Works) {
+        let fix = "correct the inventory, or let netsplit read Patroni's configuration on the host";
+        let trouble =
+            |why: &String| CheckResult::fails("logins and certificates", Ability::Lacking, why.clone(), fix);
+        findings.extend(access.troubles.iter().map(trouble));
+    }
+    Ok(())
+}
+
+/// Asks over the network who leads: the nodes themselves, or else Patroni.
+async fn outside_view(cluster: &Inventory, access: &Access) -> Result<Vec<CheckResult>, ObserveError> {
+    match Members::of(cluster, access) {
+        Some(members) => Ok(roles_by_sql(&members).await),
+        None => from_outside(cluster, access).await,
+    }
+}

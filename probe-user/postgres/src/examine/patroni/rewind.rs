@@ -1,0 +1,217 @@
+//! Finds a `pg_hba.conf` that keeps an old primary from being rewound.
+//!
+//! The old primary's Patroni logs in to the new primary in two ways. Its user `rewind`, or else its superuser, connects to
+//! `postgresql.database`: that login asks for the checkpoint, and runs `pg_rewind`. Its user `replication` reads the timeline's history over a
+//! replication connection. A healthy cluster never uses the first login, and never the second from the primary's address.
+
+use std::{fs, net::IpAddr};
+
+use ipnet::IpNet;
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::{
+    access::Access,
+    examine::{PATIENCE, postgres::session_inside},
+};
+use netsplit_host::{PatroniConfig, path_on};
+use netsplit_model::{
+    agent::{Ability, CheckResult},
+    cluster::{Inventory, Node, is_truthy},
+};
+
+/// The query for the lines about TCP, in the file's order. Only a superuser may read them.
+const LINES: &str =
+    "SELECT row_to_json(line) FROM pg_hba_file_rules line WHERE type LIKE 'host%' AND error IS NULL";
+
+/// A line of `pg_hba.conf`.
+#[derive(Debug, Deserialize)]
+struct Line {
+    #[serde(rename = "type")]
+    kind: String,
+    database: Vec<String>,
+    user_name: Vec<String>,
+    address: String,
+    netmask: Option<IpAddr>,
+    auth_method: String,
+}
+
+#[derive(Debug, PartialEq)]
+struct Login {
+    user: String,
+    /// `None` for a replication connection.
+    database: Option<String>,
+}
+
+/// Whether a line is about a login. Names of hosts, groups, patterns and encryption leave that open.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fit {
+    No,
+    Perhaps,
+    Yes,
+}
+
+/// Returns a warning for each login of a rewind that this node is certain to refuse. Returns none if netsplit cannot read the lines or
+/// Patroni's configuration.
+pub(crate) async fn rewind(cluster: &Inventory, node: &Node, access: &Access) -> Vec<CheckResult> {
+    let Ok(config) = PatroniConfig::of(node) else { return Vec::new() };
+    let Some(lines) = lines(node, access).await else { return Vec::new() };
+    let logins = logins(&config, &dynamic(node).unwrap_or_default());
+    logins.iter().filter_map(|login| warning(cluster, node, &lines, login)).collect()
+}
+
+async fn lines(node: &Node, access: &Access) -> Option<Vec<Line>> {
+    let rows = session_inside(node, access).await.ok()?.run_within(PATIENCE, LINES).await.ok()?;
+    rows.iter().map(|row| serde_json::from_str(row.get(0)?).ok()).collect()
+}
+
+/// Reads Patroni's copy of the dynamic configuration.
+fn dynamic(node: &Node) -> Option<Value> {
+    let file = path_on(&node.transport, &node.data_dir.as_ref()?.join("patroni.dynamic.json")).ok()?;
+    serde_json::from_slice(&fs::read(file).ok()?).ok()
+}
+
+/// Returns the logins that Patroni needs to find out that a member has diverged, and to rewind it. There are none if it never does that.
+fn logins(config: &PatroniConfig, dynamic: &Value) -> Vec<Login> {
+    let is_on = |key: &str| {
+        let own = format!("postgresql.{key}");
+        if config.has(&own) { config.flag(&own) } else { is_truthy(&dynamic["postgresql"][key]) }
+    };
+    if !is_on("use_pg_rewind") && !is_on("remove_data_directory_on_diverged_timelines") {
+        return Vec::new();
+    }
+    let user = |kind: &str| config.text(&format!("postgresql.authentication.{kind}.username"));
+    let shared = || dynamic["postgresql"]["database"].as_str().map(str::to_owned);
+    let database =
+        config.text("postgresql.database").or_else(shared).unwrap_or_else(|| "postgres".to_owned());
+    let all = [(user("rewind").or_else(|| user("superuser")), Some(database)), (user("replication"), None)];
+    all.into_iter().filter_map(|(user, database)| Some(Login { user: user?, database })).collect()
+}
+
+fn warning(cluster: &Inventory, node: &Node, lines: &[Line], login: &Login) -> Option<CheckResult> {
+    let is_refused = |other: &&Node| other.addresses().all(|address| refuses(lines, login, address));
+    let refused: Vec<_> =
+        cluster.nodes.iter().filter(|other| other.name != node.name).filter(is_refused).collect();
+    let from = IpNet::from(refused.first()?.address);
+    let names: Vec<_> = refused.iter().map(|other| format!("{} ({})", other.name, other.address)).collect();
+    let Login { user, database } = login;
+    let to =
+        database.as_ref().map_or("for replication".to_owned(), |name| format!("to the database `{name}`"));
+    let seen = format!(
+        "pg_hba.conf does not let `{user}` connect {to} from {}: if {} takes over, an old primary there cannot be rewound",
+        names.join(", "),
+        node.name
+    );
+    let fix = format!(
+        "add a line such as `host {} {user} {from} scram-sha-256` for each node to `pg_hba` of Patroni or to the file, before any line that rejects it",
+        database.as_deref().unwrap_or("replication")
+    );
+    Some(CheckResult::fails("pg_rewind", Ability::Lacking, seen, &fix))
+}
+
+/// Returns whether PostgreSQL is certain to refuse a login. The first line that fits decides.
+fn refuses(lines: &[Line], login: &Login, from: IpAddr) -> bool {
+    let decision =
+        lines.iter().find_map(|line| match (line.fit(login, from), line.auth_method == "reject") {
+            (Fit::No, _) | (Fit::Perhaps, true) => None,
+            (_, rejects) => Some(rejects),
+        });
+    decision.unwrap_or(true)
+}
+
+impl Line {
+    fn fit(&self, login: &Login, from: IpAddr) -> Fit {
+        let certain = |fits| if fits { Fit::Yes } else { Fit::No };
+        let database = |word: &String| match (word.as_str(), &login.database) {
+            (word, None) => certain(word == "replication"),
+            ("replication", _) => Fit::No,
+            ("sameuser", Some(name)) => certain(*name == login.user),
+            (word, _) if ["samerole", "samegroup"].contains(&word) || word.starts_with('/') => Fit::Perhaps,
+            (word, Some(name)) => certain(word == "all" || word == name),
+        };
+        let user = |word: &String| {
+            if word.starts_with(['+', '/']) {
+                Fit::Perhaps
+            } else {
+                certain(word == "all" || *word == login.user)
+            }
+        };
+        let network = self.address.parse().ok().zip(self.netmask);
+        let address = match network.and_then(|(address, mask)| IpNet::with_netmask(address, mask).ok()) {
+            Some(network) => certain(network.contains(&from)),
+            None if self.address == "all" => Fit::Yes,
+            None => Fit::Perhaps,
+        };
+        let kind = if self.kind == "host" { Fit::Yes } else { Fit::Perhaps };
+        let lists = [self.database.iter().map(database).max(), self.user_name.iter().map(user).max()];
+        lists.into_iter().flatten().fold(address.min(kind), Fit::min)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use netsplit_model::cluster::{Target, Timings};
+
+    fn line(text: &str) -> Line {
+        let [kind, database, user, address, method] = text.split(' ').collect::<Vec<_>>()[..] else {
+            panic!("{text}")
+        };
+        let network = address.parse::<IpNet>().ok();
+        let list = |words: &str| words.split(',').map(str::to_owned).collect();
+        Line {
+            kind: kind.to_owned(),
+            database: list(database),
+            user_name: list(user),
+            address: network.map_or(address.to_owned(), |network| network.addr().to_string()),
+            netmask: network.map(|network| network.netmask()),
+            auth_method: method.to_owned(),
+        }
+    }
+
+    fn login(user: &str, database: Option<&str>) -> Login {
+        Login { user: user.to_owned(), database: database.map(str::to_owned) }
+    }
+
+    #[test]
+    fn a_login_that_pg_hba_is_certain_to_refuse_is_a_warning() {
+        let node = |n: u8| Node::new(&format!("pg{n}"), Target::Local, [10, 0, 0, n].into());
+        let cluster = Inventory::new("main", Timings::DEFAULT, vec![node(1), node(2)]);
+        let (rewinder, replicator) = (login("rewinder", Some("postgres")), login("replicator", None));
+        for (lines, login, warns) in [
+            ("host all all 10.0.0.0/24 md5", &rewinder, false),
+            ("host shop,postgres app,rewinder all md5", &rewinder, false),
+            ("host replication all 10.0.0.0/24 md5;host all all 127.0.0.1/32 md5", &rewinder, true),
+            ("host shop all all md5;host all app all md5;host sameuser all all md5", &rewinder, true),
+            ("host all rewinder all reject;host all all all md5", &rewinder, true),
+            ("hostnossl all all all reject;hostssl all all all md5", &rewinder, false),
+            ("host all +admins .example.com md5", &rewinder, false),
+            ("host all all ::/0 md5", &rewinder, true),
+            ("host all all all md5", &replicator, true),
+            ("host replication replicator 10.0.0.2/32 md5", &replicator, false),
+        ] {
+            let parsed: Vec<_> = lines.split(';').map(line).collect();
+            let found = warning(&cluster, &cluster.nodes[0], &parsed, login);
+            assert_eq!(found.is_some(), warns, "{lines}");
+            let Some(CheckResult { seen, fix: Some(fix), .. }) = found else { continue };
+            assert!(seen.contains("from pg2 (10.0.0.2)"), "{seen}");
+            let added = line(fix.split('`').nth(1).unwrap());
+            assert_eq!(warning(&cluster, &cluster.nodes[0], &[added], login), None, "{fix}");
+        }
+    }
+
+    #[test]
+    fn the_logins_are_those_of_patronis_configuration() {
+        let users = "authentication: {superuser: {username: boss}, replication: {username: rep}}";
+        let of = |more: &str, variables: &[(&str, &str)], dynamic: &Value| {
+            logins(&PatroniConfig::parsed(&format!("postgresql: {{{users}, {more}}}"), variables), dynamic)
+        };
+        let on = json!({"postgresql": {"use_pg_rewind": true}});
+        assert_eq!(of("", &[], &on), [login("boss", Some("postgres")), login("rep", None)]);
+        assert_eq!(of("database: db", &[("PATRONI_REWIND_USERNAME", "re")], &on)[0], login("re", Some("db")));
+        assert_eq!(of("use_pg_rewind: false", &[], &on), []);
+        assert_eq!(of("", &[], &Value::Null), []);
+    }
+}

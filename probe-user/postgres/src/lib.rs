@@ -1,0 +1,30 @@
+//! PostgreSQL and Patroni on the agent's side: logins, observers, clients, requests, the checks of `netsplit doctor`, and `netsplit discover`.
+//!
+//! It also has what stands around them: etcd, `HAProxy` and pgbouncer. [`Postgres`] is what the agent sees of it.
+
+mod access;
+mod act;
+mod discover;
+mod examine;
+// Shared by path, because a crate does not export its test code.
+#[cfg(test)]
+#[path = "../../host/src/fakes.rs"]
+#[allow(dead_code, reason = "each crate uses its own part")]
+mod fake_host;
+#[cfg(test)]
+#[path = "../../observe/src/fakes.rs"]
+#[allow(dead_code, reason = "each crate uses its own part")]
+mod fake_reporter;
+mod observe;
+mod system;
+#[cfg(test)]
+mod tests_of_moves;
+
+pub use access::only_host;
+pub use act::PATRONI;
+pub use discover::{discover, discover_chosen};
+pub use examine::judge_log;
+#[cfg(test)]
+use netsplit_observe::Reporter;
+pub use observe::{patroni::log::LogEntries, postgres::clients::identity_now};
+pub use system::Postgres;

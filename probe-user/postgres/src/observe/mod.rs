@@ -1,0 +1,8 @@
+//! The observers and clients of PostgreSQL and Patroni. `netsplit-observe` has the table of all observers.
+
+#[cfg(test)]
+pub(crate) mod fakes;
+pub(crate) mod observers;
+pub(crate) mod patroni;
+pub(crate) mod postgres;
+pub(crate) mod reach;

@@ -1,0 +1,94 @@
+//! Which observers a cluster of PostgreSQL has.
+
+use super::{
+    patroni::{etcd, rest},
+    postgres::{
+        haproxy, inside::PostgresInside, open_session::KeptSession, peers::PeerObserver, pgbouncer::Pooler,
+        port::PortObserver, session::socket_of,
+    },
+};
+use crate::{access::Access, system::has_patroni};
+use netsplit_host::{is_here, is_own};
+use netsplit_model::{
+    cluster::{Inventory, Node},
+    events::Watched,
+};
+use netsplit_observe::{Inside, ObserveError, Observers, Reporter};
+
+/// Returns the observers that use the network, with or without that of the leader key's lease.
+pub(crate) fn outside_of(
+    reporter: &Reporter,
+    inventory: &Inventory,
+    access: &Access,
+    with_lease: bool,
+) -> Result<Observers, ObserveError> {
+    let mut observers = Observers::default();
+    for node in &inventory.nodes {
+        observers.add(PortObserver::new(reporter, node, access), PortObserver::run);
+        observers.add(KeptSession::new(reporter, node, access), KeptSession::run);
+    }
+    if has_patroni(inventory) {
+        of_patroni(&mut observers, reporter, inventory, access, with_lease)?;
+    }
+    Ok(observers)
+}
+
+fn of_patroni(
+    observers: &mut Observers,
+    reporter: &Reporter,
+    inventory: &Inventory,
+    access: &Access,
+    with_lease: bool,
+) -> Result<(), ObserveError> {
+    for node in &inventory.nodes {
+        observers.add(rest::RestObserver::new(reporter, node, access), rest::RestObserver::run);
+    }
+    observers.add(rest::Cluster::new(reporter, inventory, access), rest::Cluster::run);
+    if !inventory.etcd.endpoints.is_empty() {
+        let gateways = etcd::gateways(inventory, access)?;
+        if with_lease {
+            observers.add(etcd::Lease::new(reporter, inventory, gateways.clone()), etcd::Lease::run);
+        }
+        observers.add(etcd::Keys::new(reporter, inventory, access, gateways), etcd::Keys::run);
+    }
+    Ok(())
+}
+
+/// Returns the observers of the nodes that this process can enter, and of the load balancer.
+pub(crate) fn inside(reporter: &Reporter, inventory: &Inventory, access: &Access) -> Inside {
+    let mut inside = Inside::default();
+    for node in inventory.nodes.iter().filter(|node| is_here(&node.transport)) {
+        of_postgres(&mut inside.observers, reporter, inventory, node, access);
+    }
+    if let Some(servers) = haproxy::Servers::new(reporter, inventory) {
+        inside.watched.push(Watched::Proxy);
+        inside.observers.add(servers, haproxy::Servers::run);
+    }
+    inside
+}
+
+fn of_postgres(
+    observers: &mut Observers,
+    reporter: &Reporter,
+    inventory: &Inventory,
+    node: &Node,
+    access: &Access,
+) {
+    let has_patroni = has_patroni(inventory);
+    if let Some(socket) = socket_of(node) {
+        let inside = PostgresInside::new(reporter, node, access, socket);
+        observers
+            .add(if has_patroni { inside } else { inside.with_role(reporter, node) }, PostgresInside::run);
+    }
+    if let Some(socket) = &node.pgbouncer {
+        observers.add(Pooler::new(reporter, node, socket), Pooler::run);
+    }
+    // If the node is this host itself, the observers here also check how it reaches its peers on other hosts.
+    for peer in inventory.nodes.iter().filter(|peer| is_own(&node.transport) && !is_here(&peer.transport)) {
+        let [postgres, patroni] = PeerObserver::both(reporter, &node.name, peer, access);
+        observers.add(postgres, PeerObserver::run);
+        if has_patroni {
+            observers.add(patroni, PeerObserver::run);
+        }
+    }
+}

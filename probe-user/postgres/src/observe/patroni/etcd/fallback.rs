@@ -1,0 +1,86 @@
+//! Asks Patroni for the leader and the members while no member of etcd answers the observer.
+//!
+//! A Patroni that has lost etcd, too, can answer `GET /cluster` from its last copy of the keys. Such an answer never changes. So
+//! the observer asks every Patroni, and reports an answer only if it differs from the previous one of the same node.
+
+use std::{convert::Infallible, time::Duration};
+
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use tokio::time::sleep;
+
+use crate::{
+    access::{Access, RestApi},
+    observe::{
+        patroni::rest::{Keys, cluster_view},
+        reach::get_within,
+    },
+};
+use netsplit_model::{cluster::Inventory, events::ClusterView};
+use netsplit_observe::{Reporter, timeout};
+
+/// The pause between two requests to one node.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// How long a request may take. A Patroni without etcd answers slowly, and gets no other request meanwhile.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// If no Patroni has answered for this long, it is unknown who leads.
+const SILENCE: Duration = Duration::from_secs(2);
+
+pub(super) struct Fallback {
+    apis: Vec<RestApi>,
+    keys: Keys,
+    has_reported: bool,
+}
+
+impl Fallback {
+    pub(super) fn new(reporter: &Reporter, inventory: &Inventory, access: &Access) -> Self {
+        Self {
+            apis: inventory.nodes.iter().map(|node| access.rest(node)).collect(),
+            keys: Keys::optional(reporter, inventory),
+            has_reported: false,
+        }
+    }
+
+    /// Reports the changes since `known`, which etcd has shown last.
+    pub(super) async fn run(&mut self, mut known: ClusterView) -> Infallible {
+        let ask = async |place: usize, pause: Duration| {
+            sleep(pause).await;
+            let answer = get_within(PATIENCE, &self.apis[place], "/cluster").await.ok();
+            let body = answer.filter(|(status, _)| *status == 200);
+            (place, body.and_then(|(_, body)| cluster_view(&body).ok()))
+        };
+        let mut previous = vec![known.clone(); self.apis.len()];
+        let mut requests: FuturesUnordered<_> =
+            (0..self.apis.len()).map(|place| ask(place, Duration::ZERO)).collect();
+        loop {
+            let next_answer = async {
+                while let Some((place, answer)) = requests.next().await {
+                    requests.push(ask(place, PAUSE));
+                    if let Some(view) = answer {
+                        return (place, view);
+                    }
+                }
+                std::future::pending().await
+            };
+            let Ok((place, view)) = timeout(SILENCE, next_answer).await else {
+                self.keys.saw_nothing();
+                continue;
+            };
+            if view == previous[place] {
+                self.keys.saw_no_change(&known);
+            } else {
+                self.keys.saw(&view);
+                self.has_reported = true;
+                known.clone_from(&view);
+                previous[place] = view;
+            }
+        }
+    }
+
+    /// Prepares for the next time without etcd. Returns whether a change was reported in this one.
+    pub(super) fn end(&mut self) -> bool {
+        self.keys.forget();
+        std::mem::take(&mut self.has_reported)
+    }
+}

@@ -1,0 +1,631 @@
+//! Sends requests to etcd's v3 JSON gateway, and reads the frames of a watch.
+//!
+//! Keys and values are base64, 64-bit numbers are strings (the JSON mapping of proto3), and fields with their
+//! default value are left out.
+
+use std::{
+    net::IpAddr,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
+use serde::{
+    Deserialize, Deserializer,
+    de::{DeserializeOwned, Error as _},
+};
+use serde_json::{Value, json};
+
+use crate::access::Access;
+use netsplit_model::{
+    causes::in_a_line,
+    cluster::{Inventory, Login},
+    lock,
+};
+use netsplit_observe::timeout;
+
+/// Longer in tests, because other tests use the processor at the same time.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 1 });
+
+/// etcd hashes the password for each login, which takes a busy machine longer than any other answer.
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The most bytes of an unfinished frame that are kept. Patroni's values have some hundred bytes.
+const LONGEST_FRAME: usize = 4 * 1024 * 1024;
+
+/// One endpoint of etcd.
+#[derive(Clone, Debug)]
+pub(crate) struct Gateway {
+    http: Client,
+    endpoint: String,
+    /// Whether its paths begin with `/v3beta`, as in etcd 3.3, and not with `/v3`.
+    is_beta: Arc<AtomicBool>,
+    login: Option<Login>,
+    /// Shared with the other endpoints. It expires after some minutes without a request.
+    token: Arc<Mutex<Option<String>>>,
+    /// Locked during a login at this endpoint, so that requests side by side wait for one token.
+    logging_in: Arc<tokio::sync::Mutex<()>>,
+}
+
+/// Returns every endpoint that the inventory names.
+pub(crate) fn gateways(inventory: &Inventory, access: &Access) -> Result<Vec<Gateway>, reqwest::Error> {
+    // A kept connection would hang where a new one is refused.
+    let http = access.etcd_client().pool_max_idle_per_host(0).build()?;
+    let gateway = |endpoint| Gateway {
+        login: access.etcd_login.clone(),
+        token: access.etcd_token.clone(),
+        ..Gateway::new(&http, endpoint)
+    };
+    Ok(inventory.etcd.endpoints.iter().map(|endpoint| gateway(endpoint)).collect())
+}
+
+/// The reason why an endpoint gave no answer.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct Unanswered(pub(crate) String);
+
+impl Gateway {
+    /// Returns the value of one key as the quorum has it, or `None` if the key does not exist.
+    pub(crate) async fn value(&self, key: &str) -> Result<Option<String>, Unanswered> {
+        Ok(self.key(key).await?.map(|kv| kv.value))
+    }
+
+    /// Returns one key as the quorum has it, or `None` if it does not exist.
+    pub(super) async fn key(&self, key: &str) -> Result<Option<KeyValue>, Unanswered> {
+        let range = self.range(key, &format!("{key}\0")).await?;
+        Ok(range.kvs.into_iter().next())
+    }
+
+    /// Returns all members.
+    pub(crate) async fn members(&self) -> Result<Vec<EtcdMember>, Unanswered> {
+        let MemberList { members } = self.ask("/cluster/member/list", &json!({})).await?;
+        Ok(members)
+    }
+
+    /// Returns an endpoint for each member of which `known` has none. They have this endpoint's login.
+    pub(super) async fn others(&self, known: &[Self]) -> Result<Vec<Self>, Unanswered> {
+        let is_known = |url: &String| known.iter().any(|known| known.endpoint == url.trim_end_matches('/'));
+        let members = self.members().await?;
+        let unknown = members.iter().filter(|member| !member.urls.iter().any(is_known));
+        let urls = unknown.filter_map(|member| member.urls.iter().find(|url| is_beside(&self.endpoint, url)));
+        let (login, token) = (&self.login, &self.token);
+        Ok(urls
+            .map(|url| Self { login: login.clone(), token: token.clone(), ..Self::new(&self.http, url) })
+            .collect())
+    }
+
+    /// Returns the remaining time of a lease. The request does not renew it.
+    pub(super) async fn lease(&self, id: i64) -> Result<LeaseAnswer, Unanswered> {
+        // All versions have this path. etcd 3.3 has no shorter one.
+        self.ask("/kv/lease/timetolive", &json!({ "ID": id.to_string() })).await
+    }
+
+    pub(crate) fn new(http: &Client, endpoint: &str) -> Self {
+        Self {
+            http: http.clone(),
+            endpoint: endpoint.trim_end_matches('/').to_owned(),
+            is_beta: Arc::default(),
+            login: None,
+            token: Arc::default(),
+            logging_in: Arc::default(),
+        }
+    }
+
+    /// Returns the keys from `first` up to `end`, without `end`, as the quorum has them.
+    pub(super) async fn range(&self, first: &str, end: &str) -> Result<Range, Unanswered> {
+        let request = json!({ "key": STANDARD.encode(first), "range_end": STANDARD.encode(end) });
+        self.ask("/kv/range", &request).await
+    }
+
+    /// Sends a request. If this etcd does not have the path, tries that of the other versions. If etcd refuses the request because of a
+    /// missing or old token, logs in and sends it again.
+    async fn ask<T: DeserializeOwned>(&self, path: &str, request: &Value) -> Result<T, Unanswered> {
+        let send = |token| self.in_time(self.post(path, request, token).send());
+        let (token, is_beta) = (self.token(), self.is_beta.load(Relaxed));
+        let mut answer = send(token.clone()).await?;
+        if answer.as_ref().is_ok_and(|answer| answer.status() == StatusCode::NOT_FOUND) {
+            self.is_beta.store(!is_beta, Relaxed);
+            answer = send(token.clone()).await?;
+        }
+        if let (Some(login), Ok(refusal)) = (&self.login, &answer)
+            && is_about_login(refusal.status())
+        {
+            let login = timeout(LOGIN_TIMEOUT, self.log_in(login, token));
+            login.await.map_err(|_| self.unanswered("no answer to the login in time"))??;
+            answer = send(self.token()).await?;
+        }
+        self.in_time(self.read(answer)).await?
+    }
+
+    async fn in_time<T>(&self, work: impl Future<Output = T>) -> Result<T, Unanswered> {
+        timeout(ANSWER_TIMEOUT, work).await.map_err(|_| self.unanswered("no answer in time"))
+    }
+
+    /// Watches the keys from `first` up to `end` for every change since `revision`, including that one. Does not log in, so
+    /// read the range first: that renews an old token, and finds the paths of this etcd.
+    pub(super) async fn watch(&self, first: &str, end: &str, revision: i64) -> Result<Changes, Unanswered> {
+        let request = json!({ "create_request": {
+            "key": STANDARD.encode(first),
+            "range_end": STANDARD.encode(end),
+            "start_revision": revision.to_string(),
+        } });
+        let request = self.post("/watch", &request, self.token());
+        let response = timeout(ANSWER_TIMEOUT, async { self.accepted(request.send().await).await })
+            .await
+            .map_err(|_| self.unanswered("no watch in time"))??;
+        Ok(Changes { gateway: self.clone(), response, frames: Frames::default() })
+    }
+
+    fn post(&self, path: &str, body: &Value, token: Option<String>) -> RequestBuilder {
+        let version = if self.is_beta.load(Relaxed) { "v3beta" } else { "v3" };
+        let request = self.http.post(format!("{}/{version}{path}", self.endpoint)).json(body);
+        match token {
+            Some(token) => request.header("authorization", token),
+            None => request,
+        }
+    }
+
+    /// Returns an answer, or etcd's own error message if it refuses the request.
+    async fn accepted(&self, answer: reqwest::Result<Response>) -> Result<Response, Unanswered> {
+        let answer = answer.map_err(|error| self.failed(error))?;
+        let status = answer.status();
+        if status.is_success() {
+            return Ok(answer);
+        }
+        let body: Value = answer.json().await.unwrap_or_default();
+        // Since version 3.6, etcd has only `message`.
+        let why = body["error"].as_str().or(body["message"].as_str());
+        Err(self.unanswered(why.unwrap_or(&status.to_string())))
+    }
+
+    async fn read<T: DeserializeOwned>(&self, answer: reqwest::Result<Response>) -> Result<T, Unanswered> {
+        self.accepted(answer).await?.json().await.map_err(|error| self.failed(error))
+    }
+
+    fn token(&self) -> Option<String> {
+        lock(&self.token).clone()
+    }
+
+    /// Replaces the token that etcd refused, unless another request has already done so.
+    async fn log_in(
+        &self,
+        Login { user, password }: &Login,
+        refused: Option<String>,
+    ) -> Result<(), Unanswered> {
+        #[derive(Deserialize)]
+        struct Authenticated {
+            token: String,
+        }
+        let _one_at_a_time = self.logging_in.lock().await;
+        if self.token() == refused {
+            let request = json!({ "name": user, "password": password });
+            let answer = self.post("/auth/authenticate", &request, None).send().await;
+            let Authenticated { token } = self.read(answer).await?;
+            *lock(&self.token) = Some(token);
+        }
+        Ok(())
+    }
+
+    fn failed(&self, error: reqwest::Error) -> Unanswered {
+        if error.is_timeout() {
+            return self.unanswered("no answer in time");
+        }
+        self.unanswered(&in_a_line(&error.without_url()))
+    }
+
+    fn unanswered(&self, why: &str) -> Unanswered {
+        Unanswered(format!("{}: {why}", self.endpoint))
+    }
+}
+
+/// Returns whether a URL that the member at `endpoint` names can be used in its place. The login must not leave TLS. A loopback address
+/// in the answer of another host does not lead to that host.
+fn is_beside(endpoint: &str, url: &str) -> bool {
+    let (Ok(endpoint), Ok(url)) = (Url::parse(endpoint), Url::parse(url)) else { return false };
+    let is_local = |url: &Url| {
+        let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+        host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified())
+    };
+    url.scheme() == endpoint.scheme() && (!is_local(&url) || is_local(&endpoint))
+}
+
+/// Returns whether etcd answers so if the token is missing, unknown, or older than the last change of a user. Some versions answer 500 to
+/// an old token.
+fn is_about_login(status: StatusCode) -> bool {
+    matches!(status, StatusCode::BAD_REQUEST | StatusCode::UNAUTHORIZED | StatusCode::INTERNAL_SERVER_ERROR)
+}
+
+/// A running watch.
+pub(super) struct Changes {
+    gateway: Gateway,
+    response: Response,
+    frames: Frames,
+}
+
+impl Changes {
+    /// Waits for the next frames, and returns at least one.
+    pub(super) async fn next(&mut self) -> Result<Vec<Frame>, Unanswered> {
+        loop {
+            let chunk = self.response.chunk().await;
+            let chunk = chunk
+                .map_err(|error| self.gateway.failed(error))?
+                .ok_or_else(|| self.gateway.unanswered("the watch ended"))?;
+            let frames =
+                self.frames.split(&chunk).map_err(|error| self.gateway.unanswered(&error.to_string()))?;
+            if !frames.is_empty() {
+                return Ok(frames);
+            }
+        }
+    }
+}
+
+/// The unfinished part of a stream of frames. A chunk may contain several frames, or a part of one.
+#[derive(Debug, Default)]
+struct Frames {
+    pending: Vec<u8>,
+}
+
+impl Frames {
+    fn split(&mut self, chunk: &[u8]) -> Result<Vec<Frame>, serde_json::Error> {
+        self.pending.extend_from_slice(chunk);
+        let mut stream = serde_json::Deserializer::from_slice(&self.pending).into_iter();
+        let (mut frames, mut whole) = (Vec::new(), 0);
+        while let Some(frame) = stream.next() {
+            match frame {
+                Ok(frame) => frames.push(frame),
+                Err(error) if error.is_eof() && self.pending.len() < LONGEST_FRAME => break,
+                Err(error) => return Err(error),
+            }
+            whole = stream.byte_offset();
+        }
+        self.pending.drain(..whole);
+        Ok(frames)
+    }
+}
+
+/// The answer to a range request.
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct Range {
+    pub(super) header: Header,
+    #[serde(default)]
+    pub(super) kvs: Vec<KeyValue>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct Header {
+    #[serde(deserialize_with = "number")]
+    pub(super) revision: i64,
+}
+
+/// One frame of a watch: a result, or the reason for its end.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Frame {
+    Result(WatchAnswer),
+    Error(WatchError),
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct WatchAnswer {
+    pub(super) canceled: bool,
+    pub(super) cancel_reason: String,
+    /// Above zero if etcd has already compacted the revisions that the watch asked for.
+    #[serde(deserialize_with = "number")]
+    pub(super) compact_revision: i64,
+    pub(super) events: Vec<WatchEvent>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct WatchError {
+    #[serde(default)]
+    pub(super) message: String,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct WatchEvent {
+    #[serde(default, rename = "type")]
+    pub(super) what: WatchEventType,
+    pub(super) kv: KeyValue,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub(super) enum WatchEventType {
+    #[default]
+    Put,
+    Delete,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct KeyValue {
+    #[serde(deserialize_with = "text")]
+    pub(super) key: String,
+    #[serde(default, deserialize_with = "text")]
+    pub(super) value: String,
+    #[serde(default, deserialize_with = "number")]
+    pub(super) mod_revision: i64,
+    /// The key's lease, or 0 if it has none.
+    #[serde(default, deserialize_with = "number")]
+    pub(super) lease: i64,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+struct MemberList {
+    #[serde(default)]
+    members: Vec<EtcdMember>,
+}
+
+/// A member of etcd.
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct EtcdMember {
+    /// Its name; empty until it has started.
+    #[serde(default)]
+    pub(crate) name: String,
+    /// Its URLs for clients, as it advertises them.
+    #[serde(default, rename = "clientURLs")]
+    pub(crate) urls: Vec<String>,
+}
+
+/// The remaining time of a lease, in seconds.
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct LeaseAnswer {
+    /// -1 if the lease has ended.
+    #[serde(default, rename = "TTL", deserialize_with = "number")]
+    pub(super) left: i64,
+    #[serde(default, rename = "grantedTTL", deserialize_with = "number")]
+    pub(super) granted: i64,
+}
+
+fn number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<i64, D::Error> {
+    #[derive(Deserialize)]
+    #[serde(untagged)]
+    enum Number {
+        Text(String),
+        Plain(i64),
+    }
+    match Number::deserialize(deserializer)? {
+        Number::Text(text) => text.parse().map_err(D::Error::custom),
+        Number::Plain(number) => Ok(number),
+    }
+}
+
+fn text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+    let bytes = STANDARD.decode(String::deserialize(deserializer)?).map_err(D::Error::custom)?;
+    // Patroni writes UTF-8. Another program's key in another encoding must not end the watch.
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        sync::atomic::{AtomicU64, Ordering::SeqCst},
+        thread,
+    };
+
+    use proptest::prelude::*;
+    use tokio::time::sleep;
+
+    use super::*;
+    use crate::observe::{fakes, patroni::roles::Roster};
+    use netsplit_model::{
+        cluster::{EtcdEndpoints, Timings},
+        policy::Roles,
+    };
+
+    const STREAM: &str = concat!(
+        r#"{"result":{"header":{"cluster_id":"14841639068965178418","member_id":"10276657743932975437","#,
+        r#""revision":"4","raft_term":"2"},"created":true}}"#,
+        "\n",
+        r#"{"result":{"header":{"revision":"5"},"events":[{"kv":{"key":"L3NlcnZpY2UvbGFiL2xlYWRlcg==","#,
+        r#""create_revision":"5","mod_revision":"5","version":"1","value":"cGcx","lease":"7587"}}]}}"#,
+        "\n",
+        r#"{"result":{"header":{"revision":"6"},"events":[{"type":"DELETE","kv":{"#,
+        r#""key":"L3NlcnZpY2UvbGFiL2xlYWRlcg==","mod_revision":"6"}}]}}"#,
+        "\n",
+        r#"{"result":{"header":{"revision":"7"},"canceled":true,"compact_revision":"7"}}"#,
+        "\n",
+        r#"{"error":{"grpc_code":14,"http_code":503,"message":"transport is closing"}}"#,
+        "\n",
+    );
+
+    #[test]
+    fn only_urls_that_lead_to_another_member_safely_are_used() {
+        for (endpoint, url, is_used) in [
+            ("https://db1:2379", "https://db2:2379", true),
+            ("http://127.0.0.1:2379", "http://127.0.0.1:22379", true),
+            ("https://db1:2379", "http://db2:2379", false),
+            ("http://db1:2379", "http://localhost:2379", false),
+            ("http://db1:2379", "http://[::1]:2379", false),
+            ("http://db1:2379", "http://0.0.0.0:2379", false),
+            ("http://db1:2379", "db2", false),
+        ] {
+            assert_eq!(is_beside(endpoint, url), is_used, "{endpoint} {url}");
+        }
+    }
+
+    fn in_short(frames: &[Frame]) -> Vec<String> {
+        let event = |event: &WatchEvent| {
+            format!("{:?} {}={}@{}", event.what, event.kv.key, event.kv.value, event.kv.mod_revision)
+        };
+        frames
+            .iter()
+            .map(|frame| match frame {
+                Frame::Error(error) => error.message.clone(),
+                Frame::Result(answer) if answer.canceled => format!("compacted {}", answer.compact_revision),
+                Frame::Result(answer) => answer.events.iter().map(event).collect(),
+            })
+            .collect()
+    }
+
+    const EXPECTED: [&str; 5] = [
+        "",
+        "Put /service/lab/leader=pg1@5",
+        "Delete /service/lab/leader=@6",
+        "compacted 7",
+        "transport is closing",
+    ];
+
+    #[test]
+    fn several_frames_in_one_chunk() {
+        assert_eq!(in_short(&Frames::default().split(STREAM.as_bytes()).unwrap()), EXPECTED);
+    }
+
+    #[test]
+    fn an_answer_that_is_not_json_is_an_error() {
+        assert!(Frames::default().split(b"404 page not found").is_err());
+    }
+
+    proptest! {
+        #[test]
+        fn frames_do_not_depend_on_the_chunks(cuts in proptest::collection::vec(0..STREAM.len(), 0..20)) {
+            let mut cuts = cuts;
+            cuts.extend([0, STREAM.len()]);
+            cuts.sort_unstable();
+            let mut frames = Frames::default();
+            let mut seen = Vec::new();
+            for pair in cuts.windows(2) {
+                seen.extend(frames.split(&STREAM.as_bytes()[pair[0]..pair[1]]).unwrap());
+            }
+            prop_assert_eq!(in_short(&seen), EXPECTED);
+        }
+    }
+
+    #[test]
+    fn a_range_of_keys_can_be_empty() {
+        let range: Range = serde_json::from_str(
+            r#"{"header":{"revision":"12"},"kvs":[{"key":"YQ==","value":"Yg==","mod_revision":"3"}],"count":"1"}"#,
+        )
+        .unwrap();
+        assert_eq!(
+            (range.header.revision, range.kvs[0].key.as_str(), range.kvs[0].value.as_str()),
+            (12, "a", "b")
+        );
+        assert!(serde_json::from_str::<Range>(r#"{"header":{"revision":"1"}}"#).unwrap().kvs.is_empty());
+        assert!(serde_json::from_str::<Range>(r#"{"error":"etcdserver: request timed out"}"#).is_err());
+    }
+
+    const NO_KEYS: &str = r#"{"header":{"revision":"4"}}"#;
+
+    /// Starts an etcd that accepts only the token of its last login, and answers with the status `refusal` to all other requests.
+    /// All its paths begin with `prefix`. Returns its endpoint.
+    fn etcd_with_users(
+        prefix: &'static str,
+        logins: &Arc<AtomicU64>,
+        login_takes: Duration,
+        refusal: u16,
+    ) -> String {
+        let logins = logins.clone();
+        fakes::gateway(move |path, token| {
+            let Some(path) = path.strip_prefix(prefix) else {
+                return (404, "404 page not found".to_owned());
+            };
+            if path == "auth/authenticate" {
+                let login = logins.fetch_add(1, SeqCst) + 1;
+                thread::sleep(login_takes);
+                (200, format!(r#"{{"token":"token-{login}"}}"#))
+            } else if token == format!("token-{}", logins.load(SeqCst)) {
+                (200, NO_KEYS.to_owned())
+            } else {
+                (refusal, r#"{"error":"etcdserver: invalid auth token"}"#.to_owned())
+            }
+        })
+    }
+
+    fn with_login(endpoints: &[&str]) -> (Inventory, Access) {
+        let login = Login { user: "root".to_owned(), password: "secret".to_owned() };
+        let endpoints = endpoints.iter().map(|&endpoint| endpoint.to_owned()).collect();
+        let inventory = Inventory {
+            etcd: EtcdEndpoints { login: Some(login), ..EtcdEndpoints::at(endpoints) },
+            ..Inventory::new("lab", Timings::DEFAULT, Vec::new())
+        };
+        let access = Access::of(&inventory);
+        (inventory, access)
+    }
+
+    fn gateway_with_login(endpoint: &str) -> Gateway {
+        let (inventory, access) = with_login(&[endpoint]);
+        gateways(&inventory, &access).unwrap().remove(0)
+    }
+
+    #[tokio::test]
+    async fn one_slow_login_is_enough_for_all_requests() {
+        let logins = Arc::default();
+        let slow = ANSWER_TIMEOUT + Duration::from_millis(200);
+        let (inventory, access) = with_login(&[&etcd_with_users("/v3/", &logins, slow, 400)]);
+        let gateway = || gateways(&inventory, &access).unwrap().remove(0);
+        let (observer, client) = (gateway(), gateway());
+        assert_eq!(tokio::join!(observer.value("a"), observer.value("b")), (Ok(None), Ok(None)));
+        assert_eq!(client.value("c").await, Ok(None));
+        assert_eq!(logins.load(SeqCst), 1);
+    }
+
+    #[tokio::test]
+    async fn only_a_refusal_about_the_login_renews_the_token() {
+        for (prefix, refusal, renews) in [
+            ("/v3/", 400, true),
+            ("/v3/", 401, true),
+            ("/v3/", 500, true),
+            ("/v3/", 408, false),
+            ("/v3/", 503, false),
+            // etcd 3.3.
+            ("/v3beta/", 400, true),
+        ] {
+            let logins = Arc::default();
+            let etcd = gateway_with_login(&etcd_with_users(prefix, &logins, Duration::ZERO, refusal));
+            for _ in 0..2 {
+                assert_eq!(etcd.value("a").await.is_ok(), renews, "{prefix} {refusal}");
+                assert_eq!(etcd.watch("a", "b", 5).await.is_ok(), renews, "{prefix} {refusal}");
+                // Another program logs in, so this etcd refuses the token from now on.
+                logins.fetch_add(1, SeqCst);
+            }
+            assert_eq!(logins.load(SeqCst), if renews { 4 } else { 2 }, "{prefix} {refusal}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_login_that_hangs_does_not_delay_other_endpoints() {
+        let hanging = Arc::default();
+        let hangs = etcd_with_users("/v3/", &hanging, Duration::from_secs(20), 401);
+        // It counts its logins from another number, so each endpoint refuses the tokens of the other.
+        let healthy = etcd_with_users("/v3/", &Arc::new(AtomicU64::new(6)), Duration::ZERO, 401);
+        let (inventory, access) = with_login(&[&hangs, &healthy]);
+        let gateways = gateways(&inventory, &access).unwrap();
+        let roster = Roster::new(&inventory, &access).unwrap();
+        let during_login = async {
+            while hanging.load(SeqCst) == 0 {
+                sleep(Duration::from_millis(5)).await;
+            }
+            (gateways[1].value("a").await, roster.roles().await)
+        };
+        tokio::select! {
+            answer = gateways[0].value("a") => panic!("{answer:?}"),
+            answers = during_login => assert_eq!(answers, (Ok(None), Ok(Roles::default()))),
+        }
+    }
+
+    #[tokio::test]
+    async fn etcd_without_authentication_is_read_without_a_token() {
+        let etcd = fakes::gateway(|path, token| match (path, token) {
+            ("/v3/kv/range", "") => (200, NO_KEYS.to_owned()),
+            _ => (400, r#"{"error":"etcdserver: authentication is not enabled"}"#.to_owned()),
+        });
+        assert_eq!(gateway_with_login(&etcd).value("a").await, Ok(None));
+    }
+
+    #[tokio::test]
+    async fn a_refused_login_is_explained_in_the_words_of_etcd() {
+        for field in ["error", "message"] {
+            let etcd = fakes::gateway(move |path, _| match path {
+                "/v3/auth/authenticate" => (400, format!(r#"{{"{field}":"wrong password","code":3}}"#)),
+                _ => (400, format!(r#"{{"{field}":"no user","code":3}}"#)),
+            });
+            let answer = gateway_with_login(&etcd).value("a").await;
+            assert_eq!(answer, Err(Unanswered(format!("{etcd}: wrong password"))));
+        }
+    }
+}

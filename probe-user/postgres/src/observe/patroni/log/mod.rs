@@ -1,0 +1,12 @@
+//! Follows Patroni's log on each node.
+//!
+//! Four times a second the observer reads what was appended; entries from before the watch are ignored. It also follows
+//! a log that is rotated or truncated, or does not exist yet. Patroni's default format
+//! (`2026-01-26 14:02:35,835 WARNING: text`) and its JSON are parsed; other lines are reported as they are. An entry is reported when the next
+//! one begins or a read returns nothing more, so an event's time is within 0.5 s of the log's.
+
+mod entries;
+mod follow;
+
+pub use entries::Entries as LogEntries;
+pub(crate) use follow::{NodeLog, follow, journal_has};

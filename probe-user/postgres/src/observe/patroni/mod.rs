@@ -1,0 +1,6 @@
+//! The observers of Patroni: its REST API, its log, and its keys in etcd.
+
+pub(crate) mod etcd;
+pub(crate) mod log;
+pub(crate) mod rest;
+pub(crate) mod roles;

@@ -1,0 +1,142 @@
+//! Reads the current roles once: from etcd, or else from Patroni's REST API.
+
+use std::{collections::BTreeSet, io, time::Duration};
+
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use serde::Deserialize;
+
+use super::{
+    etcd::{Gateway, KeySpace, gateways},
+    rest::{cluster_view, leader_of},
+};
+use crate::{
+    access::{Access, RestApi},
+    observe::{postgres::members::Members, reach::get_within},
+};
+use netsplit_host::{block_on, within};
+use netsplit_model::{
+    cluster::{Inventory, is_synchronous},
+    events::ClusterView,
+    policy::Roles,
+};
+use netsplit_observe::ObserveError;
+
+/// How long a Patroni may take to answer before the next one is asked.
+const PROMPT: Duration = Duration::from_secs(2);
+
+/// Reads the leader key and the synchronous standbys. A cluster without a leader is an answer, not an error.
+pub(crate) fn roles_now(inventory: &Inventory) -> Result<Roles, ObserveError> {
+    within(inventory.observed_from(), || {
+        let roster = Roster::new(inventory, &Access::of(inventory))?;
+        block_on(roster.roles())?.map_err(|why| ObserveError::Start(io::Error::other(why)))
+    })?
+}
+
+/// The servers that know which node has which role.
+#[derive(Clone)]
+pub(crate) struct Roster {
+    gateways: Vec<Gateway>,
+    keys: KeySpace,
+    /// Asked for the roles only if the inventory has no etcd endpoints.
+    patronis: Vec<RestApi>,
+    /// Asked instead of both, if the cluster has no Patroni.
+    members: Option<Members>,
+    nofailover: BTreeSet<String>,
+}
+
+impl Roster {
+    pub(crate) fn new(inventory: &Inventory, access: &Access) -> Result<Self, reqwest::Error> {
+        Ok(Self {
+            gateways: gateways(inventory, access)?,
+            keys: KeySpace::new(inventory),
+            patronis: inventory
+                .nodes
+                .iter()
+                .filter(|_| inventory.system.is_none())
+                .map(|node| access.rest(node))
+                .collect(),
+            members: Members::of(inventory, access),
+            nofailover: inventory.patroni.nofailover.clone(),
+        })
+    }
+
+    /// Returns the first answer, or the reason why no server answered.
+    pub(crate) async fn roles(&self) -> Result<Roles, String> {
+        if let Some(members) = &self.members {
+            return Ok(Roles { leader: members.leader().await?, ..Roles::default() });
+        }
+        let roles = if self.gateways.is_empty() { self.by_patroni().await } else { self.by_etcd().await };
+        roles.map(|roles| Roles { nofailover: self.nofailover.clone(), ..roles })
+    }
+
+    /// Asks all endpoints at once: at the end of a run, there is no time to wait for one that hangs.
+    async fn by_etcd(&self) -> Result<Roles, String> {
+        let mut answers: FuturesUnordered<_> = self.gateways.iter().map(|etcd| self.ask(etcd)).collect();
+        let mut refusals = Vec::new();
+        while let Some(answer) = answers.next().await {
+            match answer {
+                Ok(roles) => return Ok(roles),
+                Err(refusal) => refusals.push(refusal),
+            }
+        }
+        Err(format!("no etcd answers: {}", refusals.join("; ")))
+    }
+
+    async fn ask(&self, etcd: &Gateway) -> Result<Roles, String> {
+        let leader = etcd.value(&self.keys.leader()).await.map_err(|why| why.to_string())?;
+        let sync = etcd.value(&self.keys.sync()).await.ok().flatten();
+        let sync = sync.as_deref().map(standbys).unwrap_or_default();
+        Ok(Roles { leader, sync, ..Roles::default() })
+    }
+
+    async fn by_patroni(&self) -> Result<Roles, String> {
+        let view = self.view().await.ok_or("no Patroni answers `GET /cluster`")?;
+        let sync = view.members.iter().filter(|(_, member)| is_synchronous(&member.role));
+        Ok(Roles {
+            leader: leader_of(&view).map(str::to_owned),
+            sync: sync.map(|(name, _)| name.clone()).collect(),
+            ..Roles::default()
+        })
+    }
+
+    /// Returns the cluster as the first Patroni that answers lists it.
+    pub(crate) async fn view(&self) -> Option<ClusterView> {
+        for api in &self.patronis {
+            if let Ok((200, body)) = get_within(PROMPT, api, "/cluster").await
+                && let Ok(view) = cluster_view(&body)
+            {
+                return Some(view);
+            }
+        }
+        None
+    }
+}
+
+/// Returns the synchronous standbys in the value of Patroni's `sync` key, or an empty set if replication is not synchronous.
+fn standbys(value: &str) -> BTreeSet<String> {
+    #[derive(Deserialize)]
+    struct Sync {
+        #[serde(default)]
+        sync_standby: Option<String>,
+    }
+    let names = serde_json::from_str::<Sync>(value).ok().and_then(|sync| sync.sync_standby);
+    let names = names.iter().flat_map(|names| names.split(','));
+    names.map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::standbys;
+
+    #[test]
+    fn synchronous_standbys() {
+        for (value, names) in [
+            (r#"{"leader":"pg1","sync_standby":"pg2,pg3"}"#, vec!["pg2", "pg3"]),
+            (r#"{"leader":"pg1","sync_standby":null}"#, vec![]),
+            (r#"{"leader":"pg1","sync_standby":""}"#, vec![]),
+            ("nonsense", vec![]),
+        ] {
+            assert_eq!(standbys(value), names.into_iter().map(str::to_owned).collect(), "{value}");
+        }
+    }
+}

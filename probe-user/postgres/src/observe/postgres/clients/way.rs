@@ -1,0 +1,128 @@
+//! How a client reaches PostgreSQL, and how it waits for an answer.
+
+use std::{net::SocketAddr, path::PathBuf};
+
+use tokio_postgres::{CancelToken, Config, NoTls, SimpleQueryRow};
+
+use crate::{
+    access::{Access, CONNECT, Connector, Destination, Reconnect, connector},
+    observe::postgres::{
+        own_errors::socket_on,
+        session::{OpenError, PostgresSession, StatementError, socket_of, stream_to},
+    },
+};
+use netsplit_model::{
+    clients::Patience,
+    cluster::Node,
+    events::{Source, Trouble},
+};
+use netsplit_observe::{Reporter, limit, timeout};
+
+/// A way to PostgreSQL, with the login.
+#[derive(Clone)]
+pub(super) struct Way {
+    destination: Destination,
+    /// The node, and its Unix socket as the node sees it. Without them, `destination` names the hosts.
+    socket: Option<(Node, PathBuf)>,
+}
+
+/// The answer to a statement.
+pub(super) struct Answer {
+    pub(super) rows: Result<Vec<SimpleQueryRow>, StatementError>,
+    /// Whether the client had asked the server to cancel the statement. The request can still hit any later statement of the session.
+    pub(super) was_cancelled: bool,
+}
+
+impl Way {
+    /// Reads an application's connection string.
+    pub(super) fn by_string(connect: &str, access: &Access, reporter: &Reporter) -> Result<Self, String> {
+        let (destination, no_password) = access.client(connect)?;
+        if let Some(why) = no_password {
+            reporter.send(None, Source::Client, Trouble(why));
+        }
+        Ok(Self { destination, socket: None })
+    }
+
+    pub(super) fn to_node(login: &Config, node: &Node, access: &Access) -> Self {
+        Self { destination: Destination::of(login, &access.connector()), socket: None }.to((
+            node.address,
+            node.postgres_port,
+        )
+            .into())
+    }
+
+    /// Returns `None` if the node's socket is unknown.
+    pub(super) fn by_socket(login: &Config, node: &Node) -> Option<Self> {
+        let socket = Some((node.clone(), socket_of(node)?));
+        Some(Self { destination: Destination::of(login, &connector()), socket })
+    }
+
+    /// Returns the way with the same login to any server at this address.
+    pub(super) fn to(self, address: SocketAddr) -> Self {
+        Self { destination: self.destination.at(address), ..self }
+    }
+
+    /// Sets how long each host may take to accept a connection, unless the connection string says it.
+    pub(super) fn waiting(mut self, patience: Patience) -> Self {
+        self.destination.patience.get_or_insert(patience);
+        self
+    }
+
+    /// Returns the name of the node, if the way is its Unix socket.
+    pub(super) fn node(&self) -> Option<&str> {
+        self.socket.as_ref().map(|(node, _)| node.name.as_str())
+    }
+
+    /// Returns the login, without a host.
+    pub(super) fn login(&self) -> (Config, Connector) {
+        (self.destination.login.clone(), self.destination.connector.clone())
+    }
+
+    pub(super) async fn open(&self) -> Result<PostgresSession, OpenError> {
+        match self.socket_now() {
+            Some(socket) => PostgresSession::open_inside(&self.destination.login, &socket?, CONNECT).await,
+            None => PostgresSession::open_to(&self.destination).await,
+        }
+    }
+
+    /// Returns where the socket is now. A container that was started again has its files elsewhere.
+    fn socket_now(&self) -> Option<Result<PathBuf, OpenError>> {
+        let (node, socket) = self.socket.as_ref()?;
+        Some(socket_on(&node.transport, socket))
+    }
+
+    /// Runs a statement. If the answer takes too long and `cancels` is set, asks the server to cancel it, and waits a little longer.
+    pub(super) async fn ask(
+        &self,
+        session: &PostgresSession,
+        sql: &str,
+        patience: Patience,
+        cancels: bool,
+    ) -> Answer {
+        let late = || Err(StatementError::late());
+        let running = session.run(sql);
+        tokio::pin!(running);
+        match timeout(limit(patience), &mut running).await {
+            Ok(rows) => Answer { rows, was_cancelled: false },
+            Err(_) if cancels => {
+                self.cancel(session);
+                let rows = timeout(Patience::USUAL, running).await.unwrap_or_else(|_| late());
+                Answer { rows, was_cancelled: true }
+            }
+            Err(_) => Answer { rows: late(), was_cancelled: false },
+        }
+    }
+
+    /// Asks the server by another connection to cancel the session's statement. The server does not say whether it did.
+    pub(super) fn cancel(&self, session: &PostgresSession) {
+        let (way, token, reconnect) = (self.clone(), session.cancel_token(), session.reconnect());
+        tokio::spawn(timeout(Patience::USUAL, async move { way.send_cancel(&token, reconnect).await }));
+    }
+
+    async fn send_cancel(&self, token: &CancelToken, reconnect: Option<Reconnect>) -> Option<()> {
+        match self.socket_now() {
+            Some(socket) => token.cancel_query_raw(stream_to(&socket.ok()?).ok()?, NoTls).await.ok(),
+            None => reconnect?.cancel(token).await.ok(),
+        }
+    }
+}

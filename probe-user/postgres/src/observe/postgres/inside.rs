@@ -1,0 +1,382 @@
+//! Reads PostgreSQL's own state over its Unix socket, which cuts do not affect.
+//!
+//! The observer keeps one session with each node and queries it every 200 ms. If the session has ended, it opens a new
+//! one at once, so that the end of a session alone is no event. PostgreSQL is silent if its socket is missing or refuses, if it says that it
+//! starts or shuts down, or if a signal has stopped it. If it only does not answer within 1 s, it is unseen from the beginning of that query.
+//! If a running server refuses the session, the observer reports its message; whether it is writable is unknown then. An event's time is
+//! accurate to 0.2 s, and to 1.2 s when the server is paused. The LSN is reported at most once a second.
+//!
+//! The same query returns the standbys that stream from this server, whatever its role: a standby may have standbys of
+//! its own. It also returns whether this server streams itself, because a primary can list a dead standby for a minute.
+//!
+//! The query is prepared once for each session, because planning it costs more than running it. It is one statement, so
+//! all its values are from the same moment.
+//!
+//! Between queries the session is idle outside a transaction: it holds no lock and no snapshot, and delays nothing.
+
+use std::{path::PathBuf, pin::pin, time::Duration};
+
+use tokio::time::Instant;
+use tokio_postgres::{Config, SimpleQueryRow};
+
+use super::{
+    own_errors::socket_on,
+    session::{OpenError, PostgresSession, StatementError, socket_of},
+};
+use crate::access::Access;
+use netsplit_host::{Process, path_on};
+use netsplit_model::{
+    clock::BootInstant,
+    cluster::{Node, Server, Target},
+    events::{Inside, InsideState, NodeRole, Source, Standbys, Streaming, Trouble, WalPosition, WalReceiver},
+};
+use netsplit_observe::{Reporter, Subject, poll, timeout};
+
+const PERIOD: Duration = Duration::from_millis(200);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How many times [`ANSWER_TIMEOUT`] the observer waits before it opens another session. On a busy machine, a new one is slower still.
+const WAITS: u32 = 5;
+
+const LSN_PERIOD: Duration = Duration::from_secs(1);
+
+/// In recovery, the timeline is that of the WAL being received. If no WAL is being received, it is the control file's.
+/// On a primary, it is in the name of the current WAL file, immediately after a promotion; the control file has it only
+/// after the next checkpoint.
+///
+/// A standby's LSN is the end of the WAL that it has: received by streaming, or replayed from any source.
+///
+/// A standby's name is its `application_name`, which Patroni sets to the member's name. If two connections have the
+/// same name, the one that streams counts, or else the younger one. A base backup is not a standby.
+const PREPARE: &str = "
+PREPARE netsplit_look AS
+SELECT pg_is_in_recovery(),
+       current_setting('transaction_read_only'),
+       CASE WHEN pg_is_in_recovery()
+            THEN greatest((SELECT received_tli FROM pg_stat_wal_receiver),
+                          (SELECT timeline_id FROM pg_control_checkpoint()),
+                          (SELECT min_recovery_end_timeline FROM pg_control_recovery()))::text
+            ELSE left(pg_walfile_name(pg_current_wal_lsn()), 8) END,
+       CASE WHEN pg_is_in_recovery()
+            THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
+            ELSE pg_current_wal_lsn() END,
+       (SELECT json_object_agg(application_name, json_build_object(
+                   'state', coalesce(state, 'unknown'), 'sync_state', coalesce(sync_state, 'unknown'))
+                   ORDER BY state IS NOT DISTINCT FROM 'streaming', backend_start)
+          FROM pg_stat_replication
+         WHERE application_name <> 'pg_basebackup'),
+       (SELECT coalesce(status, 'unknown') FROM pg_stat_wal_receiver)";
+
+const LOOK: &str = "EXECUTE netsplit_look";
+
+/// A base backup has a temporary slot.
+const SLOTS: &str =
+    "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary";
+
+/// The host is as `primary_conninfo` names it. A session over a Unix socket has none.
+const PEERS: &str =
+    "SELECT sender_host FROM pg_stat_wal_receiver UNION SELECT host(client_addr) FROM pg_stat_replication";
+
+/// Returns the names of a node's physical replication slots, or none if its Unix socket is unknown.
+pub(crate) async fn physical_slots(node: &Node, access: &Access) -> Result<Vec<String>, String> {
+    first_column(node, access, SLOTS).await
+}
+
+/// Returns the hosts from which and to which a node's PostgreSQL streams, or none if its Unix socket is unknown.
+pub(crate) async fn replication_peers(node: &Node, access: &Access) -> Result<Vec<String>, String> {
+    first_column(node, access, PEERS).await
+}
+
+async fn first_column(node: &Node, access: &Access, sql: &str) -> Result<Vec<String>, String> {
+    let Some(socket) = socket_of(node) else { return Ok(Vec::new()) };
+    let socket = path_on(&node.transport, &socket).map_err(|error| error.to_string())?;
+    let session = PostgresSession::open_inside(&access.postgres(), &socket, ANSWER_TIMEOUT).await?;
+    let rows = session.run_within(ANSWER_TIMEOUT, sql).await?;
+    Ok(rows.iter().filter_map(|row| row.get(0)).map(str::to_owned).collect())
+}
+
+/// The observer of one PostgreSQL's own state.
+pub(crate) struct PostgresInside {
+    node: Node,
+    asker: Asker,
+    states: States,
+    lsn: Subject<WalPosition>,
+    lsn_due: Instant,
+    trouble: Subject<Trouble>,
+}
+
+/// The observer's session, and what it needs to open the next one.
+struct Asker {
+    config: Config,
+    /// The socket, as the node's own processes see it.
+    socket: (Target, PathBuf),
+    session: Option<PostgresSession>,
+    /// The highest timeline that this session has seen in recovery. The control file lags behind the received WAL, and
+    /// a server in recovery never returns to an older timeline.
+    followed: u32,
+}
+
+/// What the observer reports of the server.
+struct States {
+    inside: Subject<InsideState>,
+    /// The role that follows from that, if no Patroni says who leads.
+    role: Option<Subject<NodeRole>>,
+    replication: Subject<Option<Standbys>>,
+    receiver: Subject<Option<WalReceiver>>,
+}
+
+impl PostgresInside {
+    pub(crate) fn new(reporter: &Reporter, node: &Node, access: &Access, socket: PathBuf) -> Self {
+        let socket = (node.transport.clone(), socket);
+        Self {
+            node: node.clone(),
+            asker: Asker { config: access.postgres(), socket, session: None, followed: 0 },
+            states: States {
+                role: None,
+                inside: reporter.subject(Some(&node.name), Source::Postgres),
+                replication: reporter.subject(Some(&node.name), Source::Postgres),
+                receiver: reporter.subject(Some(&node.name), Source::Postgres),
+            },
+            lsn: reporter.optional(Some(&node.name), Source::Postgres),
+            lsn_due: Instant::now(),
+            trouble: reporter.trouble(Some(&node.name), Source::Postgres),
+        }
+    }
+
+    /// Makes it report the node's role, too.
+    pub(crate) fn with_role(mut self, reporter: &Reporter, node: &Node) -> Self {
+        self.states.role = Some(reporter.subject(Some(&node.name), Source::Postgres));
+        self
+    }
+
+    pub(crate) async fn run(mut self) {
+        poll(PERIOD, async || self.look().await).await;
+    }
+
+    async fn look(&mut self) {
+        let answer = self.answer().await;
+        match answer {
+            Some((_, Ok(row))) => return self.tell(&row),
+            Some((_, Err(OpenError::Down(_)))) => self.states.without_session(InsideState::Silent),
+            Some((since, Err(OpenError::Own(why)))) => {
+                self.states.unseen(since, format!("netsplit cannot ask PostgreSQL: {why}"));
+            }
+            Some((_, Err(refused))) => self.states.without_session(InsideState::Refuses(refused.into())),
+            None => {}
+        }
+        self.asker.session = None;
+    }
+
+    /// Asks the server, and reports while it does not answer. Returns the answer, and the beginning of the last wait for it.
+    async fn answer(&mut self) -> Option<(BootInstant, Result<SimpleQueryRow, OpenError>)> {
+        let mut asking = pin!(self.asker.ask());
+        for _ in 0..WAITS {
+            let since = BootInstant::now();
+            if let Ok(answer) = timeout(ANSWER_TIMEOUT, &mut asking).await {
+                return Some((since, answer));
+            }
+            if Process::of(Server::Postgres, &self.node).is_ok_and(|server| server.is_paused()) {
+                self.states.without_session(InsideState::Silent);
+            } else {
+                self.states.unseen(since, "PostgreSQL did not answer in time".to_owned());
+            }
+        }
+        None
+    }
+
+    fn tell(&mut self, row: &SimpleQueryRow) {
+        let Some((mut inside, lsn, standbys)) = read(row) else {
+            return self.trouble.saw(format!("cannot read PostgreSQL's answer: {row:?}"));
+        };
+        if inside.in_recovery {
+            self.asker.followed = self.asker.followed.max(inside.timeline);
+            inside.timeline = self.asker.followed;
+        }
+        self.states.saw(BootInstant::now(), InsideState::Answers(inside));
+        self.states.replication.saw(standbys);
+        self.states.receiver.saw(receiver(row.try_get(5).ok().flatten()));
+        if Instant::now() >= self.lsn_due {
+            self.lsn.saw(WalPosition(lsn));
+            self.lsn_due = Instant::now() + LSN_PERIOD;
+        }
+    }
+}
+
+impl States {
+    fn saw(&mut self, at: BootInstant, state: InsideState) {
+        if let Some(subject) = &mut self.role {
+            let role = match &state {
+                InsideState::Answers(inside) if inside.in_recovery => NodeRole::Follower,
+                InsideState::Answers(_) => NodeRole::Leader,
+                InsideState::Silent => NodeRole::Down("PostgreSQL does not answer".to_owned()),
+                InsideState::Refuses(why) | InsideState::Unseen { unseen: why } => {
+                    NodeRole::Unknown(why.clone())
+                }
+            };
+            subject.saw_at(at, role);
+        }
+        self.inside.saw_at(at, state);
+    }
+
+    /// Reports a server that is down, or that refuses the observer.
+    fn without_session(&mut self, state: InsideState) {
+        self.saw(BootInstant::now(), state);
+        self.replication.saw(None);
+        self.receiver.saw(None);
+    }
+
+    /// Reports that the state is unknown. The server may stream as before.
+    fn unseen(&mut self, since: BootInstant, why: String) {
+        self.saw(since, InsideState::Unseen { unseen: why });
+        self.replication.stop_awaiting();
+        self.receiver.stop_awaiting();
+    }
+}
+
+impl Asker {
+    /// Does not end by a timeout before the observer has stopped waiting.
+    async fn ask(&mut self) -> Result<SimpleQueryRow, OpenError> {
+        let no_row = || OpenError::Own("an answer without a row".to_owned());
+        if let Some(session) = &self.session
+            && let Ok(rows) = session.run(LOOK).await
+        {
+            return rows.into_iter().next().ok_or_else(no_row);
+        }
+        let socket = socket_on(&self.socket.0, &self.socket.1)?;
+        let limit = 2 * WAITS * ANSWER_TIMEOUT;
+        let session =
+            PostgresSession::open_inside(&self.config, &socket, limit).await.inspect_err(|why| {
+                tracing::debug!(?why, "PostgreSQL does not answer over its socket");
+            })?;
+        self.followed = 0;
+        let session = self.session.insert(session);
+        let first = async {
+            session.run(PREPARE).await?;
+            session.run(LOOK).await
+        };
+        match first.await {
+            Ok(rows) => rows.into_iter().next().ok_or_else(no_row),
+            Err(StatementError::Lost(words)) => Err(OpenError::Down(words)),
+            Err(StatementError::Refused(_, words)) => Err(OpenError::Refused(words)),
+        }
+    }
+}
+
+fn read(row: &SimpleQueryRow) -> Option<(Inside, String, Standbys)> {
+    let [recovery, read_only, timeline, lsn, standbys] =
+        std::array::from_fn(|column| row.try_get(column).ok().flatten());
+    Some((parse(recovery?, read_only?, timeline?)?, lsn?.to_owned(), of_standbys(standbys)?))
+}
+
+/// Parses the state of the process that receives WAL. `NULL` means that there is no such process.
+fn receiver(status: Option<&str>) -> WalReceiver {
+    match status {
+        Some("streaming") => WalReceiver::Streaming,
+        Some(Streaming::HIDDEN) => WalReceiver::Hidden,
+        _ => WalReceiver::NotStreaming,
+    }
+}
+
+/// Parses the standbys. `NULL` means none. If a name occurs twice, the last one counts.
+fn of_standbys(json: Option<&str>) -> Option<Standbys> {
+    json.map_or_else(|| Some(Standbys::new()), |json| serde_json::from_str(json).ok())
+}
+
+/// Parses the server's state. The timeline is decimal in recovery, and hexadecimal on a primary, as in a WAL file's
+/// name.
+fn parse(recovery: &str, read_only: &str, timeline: &str) -> Option<Inside> {
+    let in_recovery = recovery == "t";
+    let timeline = u32::from_str_radix(timeline, if in_recovery { 10 } else { 16 }).ok()?;
+    Some(Inside { in_recovery, read_only: read_only == "on", timeline })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::net::UnixListener;
+
+    use super::*;
+    use crate::{fake_host::Postmaster, observe::fakes};
+    use netsplit_model::{
+        cluster::{Inventory, Timings},
+        events::{Event, EventKind},
+    };
+
+    /// Returns the first events of an observer whose socket is `socket` in the server's folder.
+    async fn first_events(server: &Postmaster) -> Vec<Event> {
+        let ((reporter, events), node) = (fakes::reporter(), server.node());
+        let access = Access::of(&Inventory::new("main", Timings::DEFAULT, vec![node.clone()]));
+        let observer = PostgresInside::new(&reporter, &node, &access, server.data_dir().join("socket"));
+        tokio::select! {
+            () = observer.with_role(&reporter, &node).run() => unreachable!("it goes on forever"),
+            events = fakes::next_events(&events) => events,
+        }
+    }
+
+    #[tokio::test]
+    async fn a_server_that_only_does_not_answer_is_unseen_and_not_stopped() {
+        let server = Postmaster::start();
+        let _listens = UnixListener::bind(server.data_dir().join("socket")).unwrap();
+        let events = first_events(&server).await;
+        let kinds: Vec<_> = events.iter().map(Event::kind).collect();
+        assert_eq!(kinds, [EventKind::Role, EventKind::Inside], "replication is as it was");
+        assert!(matches!(events[0].after(), Some(NodeRole::Unknown(_))), "{events:?}");
+        assert!(matches!(events[1].after(), Some(InsideState::Unseen { .. })), "{events:?}");
+        assert!(BootInstant::now().since(events[1].boot_ns) >= ANSWER_TIMEOUT, "it began with the query");
+    }
+
+    #[tokio::test]
+    async fn a_server_is_silent_if_its_socket_is_missing_or_refuses_or_it_is_paused() {
+        let server = Postmaster::start();
+        let is_silent = async || first_events(&server).await[1].after() == Some(&InsideState::Silent);
+        assert!(is_silent().await, "missing");
+        let listens = UnixListener::bind(server.data_dir().join("socket")).unwrap();
+        let _paused = Process::of(Server::Postgres, &server.node()).unwrap().pause().unwrap();
+        server.wait_for_state('T');
+        assert!(is_silent().await, "paused");
+        drop(listens);
+        assert!(is_silent().await, "refuses");
+    }
+
+    #[test]
+    fn the_standbys_are_read_from_json() {
+        let in_short = |json| {
+            let standbys = of_standbys(json)?;
+            let line =
+                |(name, seen): (&String, &Streaming)| format!("{name} {} {}", seen.state, seen.sync_state);
+            Some(standbys.iter().map(line).collect::<Vec<_>>().join(", "))
+        };
+        for (json, expected) in [
+            (None, Some("")),
+            // A connection that PostgreSQL has not closed yet, and the one that replaced it.
+            (
+                Some(
+                    r#"{ "pg2" : {"state" : "catchup", "sync_state" : "async"},
+                         "pg3" : {"state" : "streaming", "sync_state" : "sync"},
+                         "pg2" : {"state" : "streaming", "sync_state" : "async"} }"#,
+                ),
+                Some("pg2 streaming async, pg3 streaming sync"),
+            ),
+            (Some("[]"), None),
+        ] {
+            assert_eq!(in_short(json).as_deref(), expected, "{json:?}");
+        }
+    }
+
+    #[test]
+    fn the_answer_of_postgresql_is_parsed() {
+        for (row, expected) in [
+            (("f", "off", "0000000A"), Some((false, false, 10))),
+            (("t", "on", "10"), Some((true, true, 10))),
+            (("f", "on", "00000001"), Some((false, true, 1))),
+            (("t", "on", "0000000A"), None),
+            (("f", "off", ""), None),
+        ] {
+            let parsed = parse(row.0, row.1, row.2);
+            assert_eq!(
+                parsed.map(|seen| (seen.in_recovery, seen.read_only, seen.timeline)),
+                expected,
+                "{row:?}"
+            );
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! Watches how many clients of a node's pgbouncer wait for a connection to PostgreSQL.
+//!
+//! Once a second the observer asks pgbouncer's console over the Unix socket. pgbouncer lets its own user in there without a password,
+//! and the session takes no connection from its pools.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use tokio::net::TcpStream;
+use tokio_postgres::Config;
+
+use super::{
+    own_errors::socket_on,
+    session::{OpenError, PostgresSession},
+};
+use netsplit_model::{
+    agent::FoundPgbouncer,
+    cluster::{Node, Target},
+    events::{PoolerState, Source, Trouble},
+};
+use netsplit_observe::{Reporter, Subject, poll, timeout};
+
+const PERIOD: Duration = Duration::from_secs(1);
+const PATIENCE: Duration = Duration::from_secs(1);
+
+pub(crate) struct Pooler {
+    /// Its socket, as the node's own processes see it.
+    socket: (Target, PathBuf),
+    session: Option<PostgresSession>,
+    state: Subject<PoolerState>,
+    trouble: Subject<Trouble>,
+}
+
+impl Pooler {
+    pub(crate) fn new(reporter: &Reporter, node: &Node, socket: &Path) -> Self {
+        Self {
+            socket: (node.transport.clone(), socket.to_owned()),
+            session: None,
+            state: reporter.subject(Some(&node.name), Source::Pgbouncer),
+            trouble: reporter.trouble(Some(&node.name), Source::Pgbouncer),
+        }
+    }
+
+    pub(crate) async fn run(mut self) {
+        poll(PERIOD, async || self.look().await).await;
+    }
+
+    /// Without an answer in time, the last state stays, and a trouble says that it is unknown.
+    async fn look(&mut self) {
+        let late = |_| Err(OpenError::Own("no answer in time".to_owned()));
+        let waiting = match timeout(PATIENCE, self.waiting()).await.unwrap_or_else(late) {
+            Err(OpenError::Own(why)) => {
+                self.session = None;
+                self.state.stop_awaiting();
+                return self.trouble.saw(format!("it is unknown whether clients of pgbouncer wait: {why}"));
+            }
+            answer => answer.ok().flatten(),
+        };
+        if waiting.is_none() {
+            self.session = None;
+        }
+        if self.trouble.forget() {
+            self.state.forget();
+        }
+        self.state.saw(PoolerState { waiting });
+    }
+
+    async fn waiting(&mut self) -> Result<Option<u32>, OpenError> {
+        let session = match self.session.take() {
+            Some(session) => session,
+            None => open(&self.socket.0, &self.socket.1, 2 * PATIENCE).await?,
+        };
+        let pools = self
+            .session
+            .insert(session)
+            .run("SHOW POOLS")
+            .await
+            .map_err(|why| OpenError::Down(why.into()))?;
+        Ok(pools.iter().map(|pool| pool.try_get("cl_waiting").ok()??.parse::<u32>().ok()).sum())
+    }
+}
+
+async fn open(target: &Target, socket: &Path, limit: Duration) -> Result<PostgresSession, OpenError> {
+    let socket = socket_on(target, socket)?;
+    PostgresSession::open_inside(Config::new().user("pgbouncer").dbname("pgbouncer"), &socket, limit).await
+}
+
+/// Finds the socket of a node's pgbouncer. `process` is any process of the node.
+pub(crate) async fn find(node: &Node, process: u32) -> Option<PathBuf> {
+    let sockets = fs::read_to_string(format!("/proc/{process}/net/unix")).ok()?;
+    let postgres = format!(".s.PGSQL.{}", node.postgres_port);
+    let mut candidates: Vec<_> = sockets.lines().filter_map(|line| line.split_whitespace().nth(7)).collect();
+    candidates.retain(|path| path.contains("/.s.PGSQL.") && !path.ends_with(&postgres));
+    candidates.sort_unstable();
+    candidates.dedup();
+    for path in candidates {
+        if open(&node.transport, Path::new(path), PATIENCE).await.is_ok() {
+            return Some(path.into());
+        }
+    }
+    None
+}
+
+/// Describes a node's pgbouncer. Returns `None` if it does not listen at the node's address, because other hosts cannot use it then.
+pub(crate) async fn pgbouncer_of(node: &Node) -> Option<FoundPgbouncer> {
+    let socket = node.pgbouncer.as_ref()?;
+    // pgbouncer has the same port by TCP.
+    let port = socket.extension()?.to_str()?.parse().ok()?;
+    timeout(PERIOD, TcpStream::connect((node.address, port))).await.ok()?.ok()?;
+    let session = open(&node.transport, socket, PATIENCE).await.ok()?;
+    let databases = session.run_within(PERIOD, "SHOW DATABASES").await.ok()?;
+    let databases = databases.iter().filter_map(|row| row.get(0)).filter(|name| *name != "pgbouncer");
+    Some(FoundPgbouncer { node: node.name.clone(), port, databases: databases.map(str::to_owned).collect() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::observe::fakes::{self, LOGGED_IN};
+
+    /// The answer to `SHOW POOLS`, with two of its columns: 2 clients of `shop` wait, 1 of `jobs`, and none of `pgbouncer`.
+    const POOLS: &[u8] = b"T\0\0\0\x3e\0\x02\
+        database\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\
+        cl_waiting\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\
+        D\0\0\0\x13\0\x02\0\0\0\x04shop\0\0\0\x012\
+        D\0\0\0\x13\0\x02\0\0\0\x04jobs\0\0\0\x011\
+        D\0\0\0\x18\0\x02\0\0\0\x09pgbouncer\0\0\0\x010\
+        C\0\0\0\x09SHOW\0Z\0\0\0\x05I";
+
+    #[tokio::test]
+    async fn the_waiting_clients_of_all_pools_count() {
+        let server = fakes::says_and_hangs(&[LOGGED_IN, POOLS]);
+        let session = fakes::session(&[&server], "").await.unwrap();
+        let node = Node::new("pg1", Target::Local, server.address.ip());
+        let pooler = Pooler::new(&fakes::reporter().0, &node, Path::new("/nowhere"));
+        let mut pooler = Pooler { session: Some(session), ..pooler };
+        assert_eq!(pooler.waiting().await, Ok(Some(3)));
+    }
+
+    #[tokio::test]
+    async fn a_late_answer_is_no_state_and_a_missing_socket_is_one() {
+        let ((reporter, events), server) = (fakes::reporter(), fakes::says_and_hangs(&[LOGGED_IN]));
+        let node = Node::new("pg1", Target::Local, server.address.ip());
+        let mut pooler = Pooler::new(&reporter, &node, Path::new("/nowhere"));
+        pooler.session = fakes::session(&[&server], "").await.ok();
+        let mut look = async || {
+            pooler.look().await;
+            events.try_iter().find_map(|event| event.after().cloned())
+        };
+        assert_eq!(look().await, None);
+        assert_eq!(look().await, Some(PoolerState { waiting: None }));
+    }
+}

@@ -1,0 +1,329 @@
+//! A session with PostgreSQL that the caller can end at any time.
+
+mod hosts;
+
+use std::{
+    fs::File,
+    io,
+    os::{
+        fd::AsRawFd,
+        unix::{fs::MetadataExt, net},
+    },
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use rustix::{
+    fs::{Mode, OFlags, open},
+    process::Uid,
+    thread::set_thread_res_uid,
+};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::UnixStream,
+    task::JoinHandle,
+};
+use tokio_postgres::{
+    CancelToken, Config, Connection, Error, NoTls, SimpleQueryMessage, SimpleQueryRow,
+    config::SslMode,
+    error::{Severity, SqlState},
+};
+
+use super::{cancelled_waits::CancelledWaits, own_errors::is_own};
+use crate::access::{ConnectError, Connector, Destination, Reconnect};
+use netsplit_host::on_own_thread;
+use netsplit_model::{causes::in_a_line, cluster::Node};
+use netsplit_observe::timeout;
+
+/// How long the end of a session may take.
+const FAREWELL: Duration = Duration::from_secs(1);
+
+/// A session with PostgreSQL or pgbouncer. Dropping it closes the socket at once, even while a statement runs.
+#[derive(Debug)]
+pub(crate) struct PostgresSession {
+    client: tokio_postgres::Client,
+    connection: Driver,
+    cancelled_waits: CancelledWaits,
+    /// `None` for a session from inside.
+    reconnect: Option<Box<Reconnect>>,
+}
+
+/// The task that drives a connection. Dropping it ends the task.
+#[derive(Debug)]
+struct Driver(JoinHandle<()>);
+
+/// Why a statement has no result. Shows whether it may have been executed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum StatementError {
+    /// The server answered with an error: the statement was rolled back.
+    Refused(SqlState, String),
+    /// The session ended before an answer: the statement may have been executed.
+    Lost(String),
+}
+
+impl StatementError {
+    pub(crate) fn late() -> Self {
+        Self::Lost("no answer in time".to_owned())
+    }
+}
+
+impl From<StatementError> for String {
+    fn from(error: StatementError) -> Self {
+        match error {
+            StatementError::Refused(_, words) | StatementError::Lost(words) => words,
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum OpenError {
+    /// No server answers in time, or the server is starting up or shutting down. Other clients cannot open a session either.
+    Down(String),
+    /// The server runs and refuses this session, for example because it has too many.
+    Refused(String),
+    /// The server does not accept netsplit's login, for example because of a wrong password.
+    NoLogin(String),
+    /// One host does not accept netsplit's login, and another one failed in another way. That one may be the next primary.
+    NoLoginYet(String),
+    /// netsplit could not try, for example because it has no file descriptor left. That says nothing about the server.
+    Own(String),
+}
+
+impl OpenError {
+    fn late() -> Self {
+        Self::Down("no session in time".to_owned())
+    }
+}
+
+impl From<ConnectError> for OpenError {
+    fn from(error: ConnectError) -> Self {
+        let words = error.as_db_error().map_or_else(|| in_a_line(&error), |said| said.message().to_owned());
+        let is_forbidden = matches!(error, ConnectError::Method(_) | ConnectError::OtherPeer(_));
+        match error.code() {
+            Some(code) if NO_LOGIN.contains(code) => Self::NoLogin(words),
+            Some(code) if !NOT_NOW.contains(code) => Self::Refused(words),
+            None if is_forbidden || CANNOT_LOG_IN.contains(&&*error.to_string()) => Self::NoLogin(words),
+            None if is_own(&error) => Self::Own(words),
+            _ => Self::Down(words),
+        }
+    }
+}
+
+impl From<OpenError> for String {
+    fn from(error: OpenError) -> Self {
+        match error {
+            OpenError::Down(words)
+            | OpenError::Refused(words)
+            | OpenError::NoLogin(words)
+            | OpenError::NoLoginYet(words)
+            | OpenError::Own(words) => words,
+        }
+    }
+}
+
+/// The errors of a server that accepts no sessions at the moment.
+const NOT_NOW: [SqlState; 3] =
+    [SqlState::CANNOT_CONNECT_NOW, SqlState::ADMIN_SHUTDOWN, SqlState::CRASH_SHUTDOWN];
+
+/// The errors of a server that does not accept the login.
+const NO_LOGIN: [SqlState; 3] = [
+    SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
+    SqlState::INVALID_PASSWORD,
+    SqlState::INSUFFICIENT_PRIVILEGE,
+];
+
+/// The library's messages if the server asks for a password that netsplit does not have, or for a kind of login that the library does not
+/// know. The library marks these errors in no other way.
+const CANNOT_LOG_IN: [&str; 2] = ["invalid configuration", "authentication error"];
+
+impl PostgresSession {
+    /// Connects to any server at the hosts of `config`, and logs in.
+    pub(crate) async fn open(config: &Config, connector: &Connector) -> Result<Self, OpenError> {
+        Self::open_to(&Destination::of(config, connector)).await
+    }
+
+    /// Connects to a server's Unix socket and logs in.
+    pub(crate) async fn open_inside(
+        config: &Config,
+        socket: &Path,
+        limit: Duration,
+    ) -> Result<Self, OpenError> {
+        let stream = stream_to(socket).map_err(|error| OpenError::of_socket(&error))?;
+        // PostgreSQL has no TLS there, even if the login over the network requires it.
+        let mut config = config.clone();
+        config.ssl_mode(SslMode::Disable);
+        let connected =
+            timeout(limit, config.connect_raw(stream, NoTls)).await.map_err(|_| OpenError::late())?;
+        let (client, connection) = connected.map_err(ConnectError::from)?;
+        Ok(Self::of(client, connection, None))
+    }
+
+    fn of<S, T>(
+        client: tokio_postgres::Client,
+        connection: Connection<S, T>,
+        reconnect: Option<Reconnect>,
+    ) -> Self
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        // The caller that waits for a statement gets the connection's errors.
+        let cancelled_waits = CancelledWaits::default();
+        let connection = Driver(tokio::spawn(cancelled_waits.clone().drive(connection)));
+        Self { client, connection, cancelled_waits, reconnect: reconnect.map(Box::new) }
+    }
+
+    /// Returns whether the server has warned that a commit in this session stopped waiting for a standby.
+    pub(crate) fn has_cancelled_wait(&self) -> bool {
+        self.cancelled_waits.any()
+    }
+
+    /// Tells the server that the session ends, and closes the socket after that. The caller does not wait for it.
+    pub(crate) fn close(self) {
+        let Self { client, mut connection, .. } = self;
+        drop(client);
+        tokio::spawn(async move {
+            let _ = timeout(FAREWELL, &mut connection.0).await;
+            drop(connection);
+        });
+    }
+
+    pub(crate) fn cancel_token(&self) -> CancelToken {
+        self.client.cancel_token()
+    }
+
+    /// Returns the way for a cancel request, unless the session is from inside. The token does not know its server.
+    pub(crate) fn reconnect(&self) -> Option<Reconnect> {
+        self.reconnect.as_deref().cloned()
+    }
+
+    /// Returns whether the server would accept a write in this session.
+    pub(crate) async fn is_writable(&self) -> Result<bool, StatementError> {
+        let rows = self.run("SHOW transaction_read_only").await?;
+        Ok(rows.first().and_then(|row| row.get(0)) == Some("off"))
+    }
+
+    /// Returns whether the other side is known to have ended the session.
+    pub(crate) fn is_over(&self) -> bool {
+        self.client.is_closed()
+    }
+
+    /// Runs one statement outside a transaction block and returns its rows, all columns as text.
+    ///
+    /// Uses the simple protocol: one round trip, no prepared statement, and the answer comes after the commit.
+    pub(crate) async fn run(&self, sql: &str) -> Result<Vec<SimpleQueryRow>, StatementError> {
+        let messages = self.client.simple_query(sql).await.map_err(|error| {
+            let words = words_of(&error);
+            match error.as_db_error().filter(|said| ends_the_statement_only(said.parsed_severity())) {
+                Some(said) => StatementError::Refused(said.code().clone(), words),
+                None => StatementError::Lost(words),
+            }
+        })?;
+        let rows = messages.into_iter().filter_map(|message| match message {
+            SimpleQueryMessage::Row(row) => Some(row),
+            _ => None,
+        });
+        Ok(rows.collect())
+    }
+
+    /// Like [`Self::run`], but waits at most `limit` for the answer.
+    pub(crate) async fn run_within(
+        &self,
+        limit: Duration,
+        sql: &str,
+    ) -> Result<Vec<SimpleQueryRow>, StatementError> {
+        timeout(limit, self.run(sql)).await.map_err(|_| StatementError::late())?
+    }
+}
+
+impl Drop for Driver {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+/// Returns the Unix socket of a node's PostgreSQL, as the node's own processes see it.
+pub(crate) fn socket_of(node: &Node) -> Option<PathBuf> {
+    Some(node.socket_dir.as_ref()?.join(format!(".s.PGSQL.{}", node.postgres_port)))
+}
+
+pub(crate) fn stream_to(socket: &Path) -> io::Result<UnixStream> {
+    connect_as_owner(socket).and_then(UnixStream::from_std)
+}
+
+/// Connects as the user that the server runs as. PostgreSQL's `peer` authentication asks the kernel who the client is, and lets the
+/// server's own user in.
+fn connect_as_owner(socket: &Path) -> io::Result<net::UnixStream> {
+    // The other user may not be able to walk the path, but can use the descriptor.
+    let socket = File::from(open(socket, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?);
+    let owner = Uid::from_raw(socket.metadata()?.uid());
+    let path = format!("/proc/self/fd/{}", socket.as_raw_fd());
+    on_own_thread(|| {
+        // Only this thread changes, and it ends. Without root, netsplit connects as itself.
+        let _ = set_thread_res_uid(owner, owner, owner);
+        let stream = net::UnixStream::connect(path)?;
+        stream.set_nonblocking(true)?;
+        Ok(stream)
+    })
+}
+
+/// Returns whether the error only rolled the statement back. FATAL and PANIC end the session, perhaps after the commit.
+fn ends_the_statement_only(severity: Option<Severity>) -> bool {
+    severity == Some(Severity::Error)
+}
+
+fn words_of(error: &Error) -> String {
+    error.as_db_error().map_or_else(|| in_a_line(error), |said| said.message().to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::observe::fakes::{self, LOGGED_IN};
+
+    #[tokio::test]
+    async fn a_silent_host_takes_no_time_from_the_next() {
+        let (silent, works) = (fakes::hangs(), fakes::says(LOGGED_IN));
+        let opened = fakes::session(&[&silent, &works], "connect_timeout=1").await;
+        assert!(opened.is_ok(), "{opened:?}");
+    }
+
+    #[tokio::test]
+    async fn a_server_whose_tls_fails_is_reached_without_it() {
+        for (mode, reached) in [("prefer", true), ("require", false)] {
+            let server = fakes::says_in_turn(&[b"S", LOGGED_IN]);
+            let opened = fakes::session(&[&server], &format!("sslmode={mode}")).await;
+            assert_eq!(opened.is_ok(), reached, "{mode}: {opened:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_refused_login_differs_from_other_failures() {
+        const WRONG_PASSWORD: &[u8] = b"E\0\0\0\x17SFATAL\0C28P01\0Mno\0\0";
+        for (first, last, expected) in [
+            // `HAProxy` closes the connection if it has no primary.
+            (&b""[..], &b""[..], OpenError::Down as fn(String) -> OpenError),
+            (b"", b"E\0\0\0\x17SFATAL\0C57P03\0Mno\0\0", OpenError::Down),
+            (b"", b"E\0\0\0\x17SFATAL\0C53300\0Mno\0\0", OpenError::Refused),
+            (b"", WRONG_PASSWORD, OpenError::NoLoginYet),
+            (WRONG_PASSWORD, b"", OpenError::NoLoginYet),
+            // The server asks for a password.
+            (WRONG_PASSWORD, b"R\0\0\0\x08\0\0\0\x03", OpenError::NoLogin),
+        ] {
+            let error = fakes::session(&[&fakes::says(first), &fakes::says(last)], "").await.unwrap_err();
+            assert_eq!(error, expected(error.clone().into()), "{first:?} {last:?}");
+        }
+    }
+
+    #[test]
+    fn only_the_severity_error_proves_that_a_statement_failed() {
+        for (severity, expected) in [
+            (Some(Severity::Error), true),
+            (Some(Severity::Fatal), false),
+            (Some(Severity::Panic), false),
+            (None, false),
+        ] {
+            assert_eq!(ends_the_statement_only(severity), expected, "{severity:?}");
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! Chooses the server of a session among the hosts of a connection string.
+
+use std::{io, time::Duration};
+
+use tokio_postgres::{Config, error::SqlState};
+
+use super::{OpenError, PostgresSession, StatementError};
+use crate::access::{CONNECT, Connected, Destination, Server, connect};
+use netsplit_model::libpq::{Host, SessionKind};
+use netsplit_observe::timeout;
+
+/// Why one address gave no session.
+struct Miss {
+    error: OpenError,
+    /// libpq takes all addresses of a host for one server. It leaves them out if that server is of the wrong kind, or is starting.
+    ends_host: bool,
+}
+
+impl From<OpenError> for Miss {
+    fn from(error: OpenError) -> Self {
+        Self { error, ends_host: false }
+    }
+}
+
+impl PostgresSession {
+    /// Connects over the network and logs in. As libpq does, it tries each address of each host in turn, and each of them may take
+    /// the whole `connect_timeout`, login included. Returns the last error, or a refused login if there was one: if a standby accepts the
+    /// login later, its error only says that it is no primary.
+    pub(crate) async fn open_to(to: &Destination) -> Result<Self, OpenError> {
+        let limit = to.patience.map_or(CONNECT, |patience| patience.0.unwrap_or(Duration::MAX));
+        let (mut no_login, mut other) = (None, None);
+        let mut failed = |error| match error {
+            OpenError::NoLogin(words) => no_login = Some(words),
+            // The host that netsplit could not try may be the primary.
+            _ if matches!(other, Some(OpenError::Own(_))) => {}
+            error => other = Some(error),
+        };
+        let rounds: &[_] = match to.wanted {
+            SessionKind::PreferStandby => &[SessionKind::Standby, SessionKind::Any],
+            wanted => &[wanted],
+        };
+        let hosts = to.each_host();
+        for &wanted in rounds {
+            for (host, login) in &hosts {
+                let servers = servers_of(to, host, limit).await.map_err(&mut failed).unwrap_or_default();
+                for server in servers {
+                    let opened = timeout(limit, Self::open_one(to, login, server, wanted)).await;
+                    match opened.unwrap_or_else(|_| Err(OpenError::late().into())) {
+                        Ok(session) => return Ok(session),
+                        Err(Miss { error, ends_host }) => {
+                            failed(error);
+                            if ends_host {
+                                break;
+                            }
+                        }
+                    }
+                }
+            }
+        }
+        Err(match (no_login, other) {
+            (Some(words), None) => OpenError::NoLogin(words),
+            (Some(words), Some(_)) => OpenError::NoLoginYet(words),
+            (None, other) => other.unwrap_or_else(|| OpenError::Down("no host is named".to_owned())),
+        })
+    }
+
+    async fn open_one(
+        to: &Destination,
+        login: &Config,
+        server: Server,
+        wanted: SessionKind,
+    ) -> Result<Self, Miss> {
+        let Connected { client, connection, reconnect } =
+            connect(login, &to.connector, server).await.map_err(|error| Miss {
+                ends_host: error.code() == Some(&SqlState::CANNOT_CONNECT_NOW),
+                error: error.into(),
+            })?;
+        let session = Self::of(client, connection, Some(reconnect));
+        let Some(why) = session.why_not(wanted).await.map_err(|error| OpenError::Down(error.into()))? else {
+            return Ok(session);
+        };
+        // A server with TLS logs an error if a client leaves without a word.
+        session.close();
+        Err(Miss { error: OpenError::Down(why.to_owned()), ends_host: true })
+    }
+
+    /// Returns why the server is not of the wanted kind. It asks the server, because a pooler may repeat an old answer at the login.
+    async fn why_not(&self, wanted: SessionKind) -> Result<Option<&'static str>, StatementError> {
+        Ok(match wanted {
+            SessionKind::Any | SessionKind::PreferStandby => None,
+            SessionKind::ReadWrite => {
+                (!self.is_writable().await?).then_some("database does not allow writes")
+            }
+            SessionKind::ReadOnly => self.is_writable().await?.then_some("database is not read only"),
+            SessionKind::Primary => self.is_standby().await?.then_some("the server is a standby"),
+            SessionKind::Standby => (!self.is_standby().await?).then_some("the server is no standby"),
+        })
+    }
+
+    async fn is_standby(&self) -> Result<bool, StatementError> {
+        let rows = self.run("SELECT pg_catalog.pg_is_in_recovery()").await?;
+        Ok(rows.first().and_then(|row| row.get(0)) == Some("t"))
+    }
+}
+
+async fn servers_of(to: &Destination, host: &Host, limit: Duration) -> Result<Vec<Server>, OpenError> {
+    let found =
+        timeout(limit, to.servers_of(host)).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+    found.map_err(|error| OpenError::Down(format!("the host's name is not resolved: {error}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        collections::BTreeSet,
+        io::{Read, Write},
+        net::{TcpListener, TcpStream},
+        thread,
+    };
+
+    use super::*;
+    use crate::{
+        access::Access,
+        observe::fakes::{self, LOGGED_IN},
+    };
+
+    fn message(kind: u8, body: &[u8]) -> Vec<u8> {
+        [&[kind], &u32::try_from(body.len() + 4).unwrap().to_be_bytes()[..], body].concat()
+    }
+
+    /// Answers whether it is in recovery, whether it is read-only, and every other query with its name.
+    fn serve(mut stream: TcpStream, name: &str) -> io::Result<()> {
+        let mut request = [0; 4096];
+        let _ = stream.read(&mut request)?;
+        stream.write_all(LOGGED_IN)?;
+        while let (read @ 1.., b'Q') = (stream.read(&mut request)?, request[0]) {
+            let value = match (String::from_utf8_lossy(&request[..read]), name) {
+                (query, "standby") if query.contains("recovery") => "t",
+                (query, _) if query.contains("recovery") => "f",
+                (query, "primary") if query.contains("read_only") => "off",
+                (query, _) if query.contains("read_only") => "on",
+                _ => name,
+            };
+            let row = [b"\0\x01", &u32::try_from(value.len()).unwrap().to_be_bytes()[..], value.as_bytes()];
+            let columns = message(b'T', &[&b"\0\x01a\0"[..], &[0; 18]].concat());
+            let end = [message(b'C', b"SELECT 1\0"), message(b'Z', b"I")];
+            stream.write_all(&[columns, message(b'D', &row.concat()), end.concat()].concat())?;
+        }
+        Ok(())
+    }
+
+    /// Starts a `primary`, a `standby`, or a `frozen` primary whose transactions are read-only. Returns the port.
+    fn server(name: &'static str) -> u16 {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        thread::spawn(move || {
+            for stream in listener.incoming() {
+                thread::spawn(move || serve(stream?, name));
+            }
+        });
+        port
+    }
+
+    /// Returns the name of the server that a client reaches, or its error.
+    async fn reached(ports: &[u16], settings: &str) -> String {
+        let hosts = vec!["127.0.0.1"; ports.len()].join(",");
+        let ports = ports.iter().map(u16::to_string).collect::<Vec<_>>().join(",");
+        let text = format!(
+            "host={hosts} port={ports} user=app password=x sslmode=disable connect_timeout=60 {settings}"
+        );
+        match PostgresSession::open_to(&Access::default().client(&text).unwrap().0).await {
+            Ok(session) => session.run("name").await.unwrap()[0].get(0).unwrap().to_owned(),
+            Err(error) => error.into(),
+        }
+    }
+
+    #[tokio::test]
+    async fn each_value_of_target_session_attrs_finds_its_server() {
+        let [primary, standby, frozen] = ["primary", "standby", "frozen"].map(server);
+        for (wanted, ports, expected) in [
+            ("any", &[standby, primary][..], "standby"),
+            ("read-write", &[standby, frozen, primary], "primary"),
+            ("read-write", &[frozen], "database does not allow writes"),
+            ("primary", &[standby, frozen, primary], "frozen"),
+            ("primary", &[standby], "the server is a standby"),
+            ("read-only", &[primary, frozen, standby], "frozen"),
+            ("read-only", &[primary], "database is not read only"),
+            ("standby", &[primary, frozen, standby], "standby"),
+            ("standby", &[primary, frozen], "the server is no standby"),
+            ("prefer-standby", &[primary, frozen, standby], "standby"),
+            ("prefer-standby", &[primary, frozen], "primary"),
+        ] {
+            assert_eq!(reached(ports, &format!("target_session_attrs={wanted}")).await, expected, "{wanted}");
+        }
+    }
+
+    #[tokio::test]
+    async fn each_connection_of_a_balanced_client_draws_its_order() {
+        let ports = ["primary", "standby"].map(server);
+        for (order, expected) in [("disable", 1), ("random", 2)] {
+            let mut seen = BTreeSet::new();
+            for _ in 0..40 {
+                seen.insert(reached(&ports, &format!("load_balance_hosts={order}")).await);
+            }
+            assert_eq!(seen.len(), expected, "{order}: {seen:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_connect_timeout_of_0_waits_longer_than_the_default() {
+        let slow = fakes::says_late(&[2500], LOGGED_IN);
+        let text = format!(
+            "host=127.0.0.1 port={} user=app password=x sslmode=disable connect_timeout=0",
+            slow.address.port()
+        );
+        let (to, _) = Access::default().client(&text).unwrap();
+        assert_eq!(PostgresSession::open_to(&to).await.err(), None);
+    }
+}

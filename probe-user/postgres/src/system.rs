@@ -1,0 +1,153 @@
+//! PostgreSQL as a kind of system, under Patroni or under another manager.
+
+use std::cell::OnceCell;
+
+use crate::{
+    access::Access,
+    examine,
+    observe::{
+        observers::{inside, outside_of},
+        patroni::{
+            log::{NodeLog, follow},
+            roles::roles_now,
+        },
+        postgres::clients::{App, Neighbours, OwnCluster, identity_now},
+    },
+};
+use netsplit_host::is_here;
+use netsplit_model::{
+    agent::{CheckResult, Watching},
+    clients::{ClientsOrder, ClusterIdentity},
+    cluster::{Inventory, Node},
+    events::{Source, Trouble},
+    policy::Roles,
+    system::SystemKind,
+};
+use netsplit_observe::{Examined, Identity, ObserveError, Observed, Watcher};
+
+/// A cluster that netsplit watches, and writes to, by SQL.
+pub struct Postgres<'c> {
+    cluster: &'c Inventory,
+    access: OnceCell<Access>,
+}
+
+pub(crate) fn has_patroni(cluster: &Inventory) -> bool {
+    cluster.kind() == SystemKind::Patroni
+}
+
+impl<'c> Postgres<'c> {
+    pub fn of(cluster: &'c Inventory) -> Self {
+        Self { cluster, access: OnceCell::new() }
+    }
+
+    fn access(&self) -> &Access {
+        self.access.get_or_init(|| Access::of(self.cluster))
+    }
+
+    fn look_inside(&self, watcher: &mut Watcher) -> Result<(), ObserveError> {
+        let mut inside = inside(watcher.reporter(), self.cluster, self.access());
+        let here = self.cluster.nodes.iter().filter(|node| is_here(&node.transport));
+        let mut logs: Vec<_> = here.filter_map(|node| NodeLog::new(watcher.reporter(), node)).collect();
+        inside.watched.extend(logs.iter().map(NodeLog::watched));
+        watcher.look_inside(self.cluster, inside, async move |mut stop| {
+            tokio::select! {
+                () = follow(&mut logs) => {}
+                () = stop.asked() => {}
+            }
+            logs.into_iter().for_each(NodeLog::end);
+        })
+    }
+}
+
+impl Observed for Postgres<'_> {
+    fn roles(&self) -> Result<Roles, ObserveError> {
+        roles_now(self.cluster)
+    }
+
+    fn identity(&self) -> Option<ClusterIdentity> {
+        is_here(self.cluster.observed_from()).then(|| identity_now(self.cluster).ok())?
+    }
+
+    fn has_known_servers(&self) -> bool {
+        true
+    }
+
+    fn start(
+        &self,
+        watcher: &mut Watcher,
+        watching: Watching,
+        identity: Identity<'_>,
+    ) -> Result<(), ObserveError> {
+        let (cluster, access, reporter) = (self.cluster, self.access(), watcher.reporter().clone());
+        let own = Watcher::runs_app(cluster, watching).then(|| OwnCluster::new(cluster, access, identity()));
+        let app = own.map(|own| App::new(&reporter, cluster, access, &own, watching)).transpose()?;
+        for trouble in &access.troubles {
+            reporter.send(None, Source::Agent, Trouble(trouble.clone()));
+        }
+        if is_here(cluster.observed_from()) {
+            watcher.look_from_outside(
+                cluster,
+                outside_of(&reporter, cluster, access, watching != Watching::Run)?,
+            )?;
+        }
+        if let Some(app) = app {
+            watcher.start_app(cluster, |stop| app.run(stop))?;
+        }
+        self.look_inside(watcher)
+    }
+
+    fn start_clients(&self, watcher: &mut Watcher, order: &ClientsOrder) -> Result<(), ObserveError> {
+        for (place, neighbours) in Neighbours::of(order, watcher.reporter(), self.cluster, self.access())? {
+            let (stop, runs) = watcher.client_thread();
+            watcher.spawn(&place, |end| neighbours.run(stop, || drop(runs), end))?;
+        }
+        Ok(())
+    }
+
+    fn examine_node(&self, node: &Node) -> Result<Examined, ObserveError> {
+        examine::node(self.cluster, node, self.access())
+    }
+
+    fn examine(&self, findings: &mut Vec<CheckResult>, identity: Identity<'_>) -> Result<(), ObserveError> {
+        examine::cluster(self.cluster, self.access(), findings, identity)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{sync::mpsc, thread, time::Duration};
+
+    use super::*;
+    use crate::observe::fakes;
+    use netsplit_model::{
+        clients::APP,
+        cluster::{LogLocation, Target, Timings},
+        events::{EventSink, GapCause, Watched},
+    };
+
+    #[test]
+    fn a_stall_of_any_thread_hides_all_that_the_watch_sees() {
+        let (closed, log) = (fakes::refuses().address, tempfile::NamedTempFile::new().unwrap());
+        let node = Node {
+            postgres_port: closed.port(),
+            rest_port: closed.port(),
+            patroni_log: Some(LogLocation::File(log.path().to_owned())),
+            ..Node::new("db2", Target::Local, closed.ip())
+        };
+        let (sender, events) = mpsc::channel();
+        let inventory = Inventory::new("main", Timings::DEFAULT, vec![node]);
+        let inventory = inventory.spelled_out();
+        let mut watch = Watcher::new(&inventory, EventSink::new(sender), None);
+        Postgres::of(&inventory).start(&mut watch, Watching::Run, &|| None).unwrap();
+        watch.spawn(&Target::Local, async |_| thread::sleep(Duration::from_secs(1))).unwrap();
+        drop(watch);
+        let (_, gap) =
+            fakes::gaps(&events).into_iter().rfind(|(_, gap)| gap.cause == GapCause::Stall).unwrap();
+        let db2 = || "db2".to_owned();
+        assert_eq!(
+            gap.of,
+            [Watched::Node(db2()), Watched::Log(db2()), Watched::Outside, Watched::Client(APP.to_owned())]
+        );
+        assert_eq!(gap.why, "netsplit stalled on db2");
+    }
+}

@@ -1,0 +1,171 @@
+//! Connections by TLS, with the files that this host's Patroni or an application uses.
+
+mod key;
+mod name;
+mod revoked;
+#[cfg(test)]
+mod tests;
+mod verifier;
+mod version1;
+
+use std::{
+    fs, io,
+    net::IpAddr,
+    path::Path,
+    sync::{Arc, OnceLock},
+};
+
+use rustls::{
+    ClientConfig, Error, InconsistentKeys, SupportedProtocolVersion,
+    client::ResolvesClientCert,
+    crypto::CryptoProvider,
+    pki_types::{CertificateDer, ServerName},
+    sign::{CertifiedKey, SingleCertAndKey},
+    version::{TLS12, TLS13},
+};
+use tokio::net::TcpStream;
+use tokio_rustls::{TlsConnector, client::TlsStream};
+
+use netsplit_model::{
+    cluster::Certificates,
+    libpq::{Ssl, TlsVersion},
+};
+pub use revoked::Revoked;
+use verifier::Verifier;
+use version1::Version1;
+
+/// Why the files cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum TlsError {
+    #[error("{file} cannot be read: {why}")]
+    File { file: String, why: String },
+    #[error("the certificate and its key cannot be used")]
+    Identity(#[source] Error),
+}
+
+impl TlsError {
+    fn of(file: &Path, why: &dyn ToString) -> Self {
+        Self::File { file: file.display().to_string(), why: why.to_string() }
+    }
+}
+
+#[expect(
+    deprecated,
+    reason = "a cluster's servers speak classical TLS, and the other provider needs minutes to build"
+)]
+pub fn provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
+/// What a client needs to connect by TLS.
+#[derive(Clone, Debug)]
+pub struct Tls {
+    verifier: Arc<Verifier>,
+    /// The client's certificate and its key.
+    own: Option<Arc<dyn ResolvesClientCert>>,
+    /// The usual settings. Connections that share them can resume a session, which spares the server a signature.
+    shared: Arc<OnceLock<Arc<ClientConfig>>>,
+}
+
+/// Accepts every server, and shows no certificate.
+impl Default for Tls {
+    fn default() -> Self {
+        Self::new(&Certificates::default()).expect("no file is read")
+    }
+}
+
+impl Tls {
+    /// Reads the files. Without an authority, every server is accepted.
+    pub(crate) fn new(files: &Certificates) -> Result<Self, TlsError> {
+        Self::with(files, None, Vec::new())
+    }
+
+    /// Does the same with the password of an encrypted key. A server that is reached as one of `hosts` must have this name in its
+    /// certificate. Other names do not matter: an inventory has addresses, and a certificate may have only a host name.
+    pub fn with(
+        files: &Certificates,
+        password: Option<&str>,
+        hosts: Vec<ServerName<'static>>,
+    ) -> Result<Self, TlsError> {
+        // A file can have both.
+        let own =
+            files.cert.as_ref().map(|cert| identity(cert, files.key.as_ref().unwrap_or(cert), password));
+        let own = own.transpose()?;
+        let trusted = files.cacert.as_deref().map(certificates).transpose()?;
+        let algorithms = provider().signature_verification_algorithms;
+        let verifier = Arc::new(Verifier { trusted, revoked: Revoked::default(), hosts, algorithms });
+        Ok(Self { verifier, own: own.map(|own| Arc::new(own) as _), shared: Arc::default() })
+    }
+
+    /// Also refuses servers with these certificates. Without an authority, every server is still accepted.
+    pub fn refusing(mut self, revoked: Revoked) -> Self {
+        Arc::make_mut(&mut self.verifier).revoked = revoked;
+        Self { shared: Arc::default(), ..self }
+    }
+
+    /// Returns whether the client has a certificate of its own.
+    pub fn has_certificate(&self) -> bool {
+        self.own.is_some()
+    }
+
+    /// Returns the settings for a library that makes its own connections.
+    pub fn config(&self) -> ClientConfig {
+        (*self.shared()).clone()
+    }
+
+    fn shared(&self) -> Arc<ClientConfig> {
+        Arc::clone(self.shared.get_or_init(|| Arc::new(self.with_versions(&[&TLS13, &TLS12]))))
+    }
+
+    /// Returns the settings for the handshake that a connection string asks for.
+    pub fn for_postgres(&self, ssl: &Ssl) -> ClientConfig {
+        let mut config = match (ssl.oldest, ssl.newest) {
+            (Some(TlsVersion::V1_3), _) => self.with_versions(&[&TLS13]),
+            (_, Some(TlsVersion::V1_2)) => self.with_versions(&[&TLS12]),
+            _ => self.config(),
+        };
+        config.enable_sni = !ssl.is_without_sni;
+        // PostgreSQL closes a direct connection that does not name its protocol. Otherwise it needs none, and a proxy may refuse it.
+        config.alpn_protocols.extend(ssl.is_direct.then(|| b"postgresql".to_vec()));
+        config
+    }
+
+    fn with_versions(&self, versions: &[&'static SupportedProtocolVersion]) -> ClientConfig {
+        let builder = ClientConfig::builder_with_provider(provider())
+            .with_protocol_versions(versions)
+            .expect("ring knows TLS 1.2 and 1.3")
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::clone(&self.verifier) as _);
+        match &self.own {
+            Some(own) => builder.with_client_cert_resolver(Arc::clone(own)),
+            None => builder.with_no_client_auth(),
+        }
+    }
+
+    pub async fn connect(&self, to: IpAddr, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
+        TlsConnector::from(self.shared()).connect(ServerName::from(to), stream).await
+    }
+}
+
+/// Reads a certificate and its key, and checks that they belong together.
+fn identity(cert: &Path, key: &Path, password: Option<&str>) -> Result<SingleCertAndKey, TlsError> {
+    let content = fs::read(key).map_err(|why| TlsError::of(key, &why))?;
+    let secret = key::read(&content, password).map_err(|why| TlsError::of(key, &why))?;
+    let secret = provider().key_provider.load_private_key(secret).map_err(TlsError::Identity)?;
+    let both = CertifiedKey::new(certificates(cert)?, secret);
+    let matched = match both.cert.first().and_then(Version1::read) {
+        Some(own) if both.key.public_key() == own.public_key() => Ok(()),
+        Some(_) => Err(InconsistentKeys::KeyMismatch.into()),
+        None => both.keys_match(),
+    };
+    matched.map(|()| both.into()).map_err(TlsError::Identity)
+}
+
+fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    let content = fs::read(file).map_err(|why| TlsError::of(file, &why))?;
+    // The library's error can repeat a line of the file, which may have a key.
+    let all = pem::parse_many(content).map_err(|_| TlsError::of(file, &"its PEM is damaged"))?;
+    let all = all.into_iter().filter(|section| section.tag() == "CERTIFICATE");
+    let all: Vec<_> = all.map(|section| section.into_contents().into()).collect();
+    if all.is_empty() { Err(TlsError::of(file, &"it has no certificate in PEM")) } else { Ok(all) }
+}

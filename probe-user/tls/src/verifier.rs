@@ -1,0 +1,123 @@
+//! Decides whether a server's certificate is accepted.
+
+use rustls::{
+    CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
+    client::{
+        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+        verify_server_cert_signed_by_trust_anchor,
+    },
+    crypto::{
+        WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
+        verify_tls13_signature_with_raw_key,
+    },
+    pki_types::{CertificateDer, ServerName, UnixTime},
+    server::ParsedCertificate,
+};
+use x509_cert::{Certificate, TbsCertificate, der::Decode};
+
+use crate::{
+    Revoked, name,
+    version1::{Version1, check_dates},
+};
+
+/// Accepts a server whose certificate an authority has signed. rustls verifies certificates of version 3, and [`Version1`] the others.
+#[derive(Clone, Debug)]
+pub(crate) struct Verifier {
+    /// The certificates of the authorities. Without them, every server is accepted that has the key of its certificate.
+    pub(crate) trusted: Option<Vec<CertificateDer<'static>>>,
+    pub(crate) revoked: Revoked,
+    /// The hosts that must have their name in their certificate.
+    pub(crate) hosts: Vec<ServerName<'static>>,
+    pub(crate) algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl Verifier {
+    fn verify_chain(
+        &self,
+        own: &CertificateDer<'_>,
+        sent: &[CertificateDer<'_>],
+        trusted: &[CertificateDer<'static>],
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        // A server may sign for itself.
+        if trusted.iter().any(|trusted| trusted == own) {
+            return Ok(check_dates(&fields(own)?, now)?);
+        }
+        if let Some(own) = Version1::read(own) {
+            return Ok(own.verify(sent, trusted, now, self.algorithms.all)?);
+        }
+        let own = ParsedCertificate::try_from(own)?;
+        let signed_by = |authorities: Vec<CertificateDer<'static>>| {
+            let mut roots = RootCertStore::empty();
+            roots.add_parsable_certificates(authorities);
+            verify_server_cert_signed_by_trust_anchor(&own, &roots, sent, now, self.algorithms.all)
+        };
+        // rustls does not look at the dates of a root. OpenSSL does.
+        let outdated = |root: &CertificateDer<'_>| check_dates(&fields(root).ok()?, now).err();
+        let valid = trusted.iter().filter(|root| outdated(root).is_none()).cloned().collect();
+        signed_by(valid).map_err(|error| {
+            let why = |root: &CertificateDer<'static>| {
+                outdated(root).filter(|_| signed_by(vec![root.clone()]).is_ok())
+            };
+            trusted.iter().find_map(why).map_or(error, Error::from)
+        })
+    }
+}
+
+fn fields(der: &CertificateDer<'_>) -> Result<TbsCertificate, CertificateError> {
+    Certificate::from_der(der).map(|read| read.tbs_certificate).map_err(|_| CertificateError::BadEncoding)
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        own: &CertificateDer<'_>,
+        sent: &[CertificateDer<'_>],
+        host: &ServerName<'_>,
+        _ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        if let Some(trusted) = &self.trusted {
+            self.verify_chain(own, sent, trusted, now)?;
+            if [own].into_iter().chain(sent).flat_map(fields).any(|it| self.revoked.has(&it)) {
+                return Err(CertificateError::Revoked.into());
+            }
+        }
+        if self.hosts.iter().any(|named| named == host) {
+            name::check(&fields(own)?, host)?;
+        }
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let Some(own) = Version1::read(cert) else {
+            return verify_tls12_signature(message, cert, signed, &self.algorithms);
+        };
+        let mut of_scheme = self.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signed.scheme);
+        if of_scheme.any(|(_, algorithms)| own.has_signed(message, signed.signature(), algorithms)) {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
+        Err(CertificateError::BadSignature.into())
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        match Version1::read(cert).and_then(|own| own.public_key()) {
+            Some(key) => verify_tls13_signature_with_raw_key(message, &key, signed, &self.algorithms),
+            None => verify_tls13_signature(message, cert, signed, &self.algorithms),
+        }
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}

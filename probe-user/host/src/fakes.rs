@@ -12,7 +12,7 @@ use std::{
 use netsplit_model::cluster::{Node, Target};
 
 /// A cluster of two nodes that do not exist.
-pub(crate) const INVENTORY: &str = include_str!("../../model/src/cluster/two-nodes.toml");
+pub(crate) const INVENTORY: &str = include_str!("../../core/src/cluster/two-nodes.toml");
 
 /// A sleeping process that calls itself `postgres`, and its data directory. Dropping it removes both.
 #[derive(Debug)]

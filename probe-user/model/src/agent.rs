@@ -25,17 +25,17 @@ use derive_more::TryInto;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::{
+use crate::explain::Decision;
+use netsplit_core::{
     clients::{ClientsOrder, ClusterIdentity},
     clock::BootInstant,
     cluster::{Misplaced, Node, PodAddresses, Target},
     cut::{self, BackendChoice, Cut, CutId, CutStatus, PlannedHooks},
     events::{EdgeProbe, HostSeen, NodeRole, ProbeMet},
-    explain::Decision,
-    packet::Packet,
     policy::{NodePlan, Roles},
     proof::{self, PlannedEdge, RuleHits},
 };
+use netsplit_text::packet::Packet;
 
 /// The part of netsplit that works on one host. It carries out several requests at the same time.
 pub trait Agent: Sync {

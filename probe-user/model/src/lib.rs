@@ -1,28 +1,17 @@
-//! netsplit's data and pure rules: the cluster's nodes, the policies that cut them from each other, what a policy means for each
-//! packet, and the events of a run.
+//! All of netsplit's data and pure rules under one name. This crate adds what a controller asks an agent, and who reaches whom under a plan.
 //!
-//! Nothing in this crate touches a host. Every other crate may use it; it uses only `probe-ebpf`, for the kernel's types.
+//! Nothing in it touches a host. Every other crate may use it.
 
-pub mod accept;
 pub mod agent;
-pub mod causes;
-pub mod clients;
-pub mod clock;
-pub mod cluster;
-pub mod cut;
-pub mod document;
-pub mod events;
 pub mod explain;
-pub mod libpq;
-pub mod packet;
-pub mod policy;
-pub mod proof;
-pub mod schema;
-pub mod secrets;
-pub mod system;
-pub mod tables;
-mod threads;
-pub mod visible;
+// Shared by path, because a crate does not export its test code.
+#[cfg(test)]
+#[path = "../../core/src/policy/tests.rs"]
+mod plans;
 pub mod wire;
 
-pub use threads::{at_once, lock};
+pub use netsplit_core::{
+    accept, at_once, clients, clock, cluster, cut, events, libpq, lock, policy, proof, secrets, system,
+    tables,
+};
+pub use netsplit_text::{causes, document, packet, schema, visible};

@@ -11,8 +11,8 @@ use std::net::SocketAddr;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    agent::{Answer, Refused, Request, Reservation},
+use crate::agent::{Answer, Refused, Request, Reservation};
+use netsplit_core::{
     clock::BootInstant,
     cluster::{Inventory, SshHost, Target},
     events::Event,

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::Refused;
-use crate::{
+use netsplit_core::{
     cluster::Server,
     events::{Answered, LeftBehind},
 };

@@ -8,7 +8,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::{HaproxyConfig, Inventory, Node, Protected, Target};
+use netsplit_core::cluster::{HaproxyConfig, Inventory, Node, Protected, Target};
 
 /// What an agent found out about a cluster. It has no password.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use std::error::Error;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{cluster::SshHost, cut::UnsupportedRule};
+use netsplit_core::{cluster::SshHost, cut::UnsupportedRule};
 
 /// Why an agent did not carry out a request, with the causes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
@@ -76,7 +76,7 @@ mod tests {
     use std::io;
 
     use super::*;
-    use crate::causes::chain;
+    use netsplit_text::causes::chain;
 
     #[test]
     fn a_refusal_names_its_host_once() {

@@ -5,11 +5,11 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use ipnet::IpNet;
 use probe_ebpf::abi::Way;
 
-use crate::{
+use netsplit_core::{
     cluster::{Inventory, Node, Target, endpoint_address},
-    packet::Packet,
     policy::{NodePlan, Peer, Plan, PlannedRule},
 };
+use netsplit_text::packet::Packet;
 
 /// One node and direction in which a packet is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

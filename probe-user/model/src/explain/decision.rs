@@ -3,7 +3,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::cut::HookKind;
+use netsplit_core::cut::HookKind;
 
 /// What happened to a packet at one node, and the rule that decided it.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

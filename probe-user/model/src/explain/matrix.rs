@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::Party;
-use crate::{
+use netsplit_core::{
     clock::BootInstant,
     cluster::Target,
     policy::{Action, Plan, PlannedRule, PortRange, Protocol},

@@ -7,14 +7,12 @@ use super::{
     matrix::{classes, matrix},
     *,
 };
-use crate::{
+use crate::plans::{cluster, plan_of, policy};
+use netsplit_core::{
     cluster::{Inventory, Target},
-    packet,
-    policy::{
-        NodePlan, Plan, PlannedRule, Policy,
-        tests::{cluster, plan_of, policy},
-    },
+    policy::{NodePlan, Plan, PlannedRule, Policy},
 };
+use netsplit_text::packet;
 
 fn plan(text: &str, cluster: Option<&Inventory>) -> Plan {
     plan_of(&policy(text), cluster).expect("a plan")

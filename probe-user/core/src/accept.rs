@@ -1,0 +1,350 @@
+//! What is acceptable: the `[accept]` table of a scenario, a suite or an inventory.
+//!
+//! An expectation predicts what the cluster does. A limit says what the operator accepts. A run passes only if both hold.
+//! Without a table, no acknowledged write may be lost, two nodes may never be writable at the same time, the cluster must
+//! recover, and an outage may last for any time.
+
+use std::{fmt, str::FromStr, time::Duration};
+
+use jiff::SignedDuration;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use netsplit_text::document::{NoSpan, Problem, Reported, Scalar, Value, any_time_span};
+
+/// The limits for an acceptable result. If a limit is missing, the next table decides. The order is: scenario, suite, inventory, default.
+#[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Accept {
+    /// The longest acceptable time without an acknowledged write (RTO), such as `30s`, or `any`. The default is `any`, if no table sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outage: Option<TimeLimit>,
+    /// The largest acceptable number of lost acknowledged writes (RPO), or `any`. The default is 0, if no table sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_writes: Option<CountLimit>,
+    /// The longest acceptable time with two writable nodes (split brain) or two holders of a virtual address, such as `10s`, or `any`. The default is `0s`, if no
+    /// table sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub split_brain: Option<TimeLimit>,
+    /// The largest acceptable number of lost acknowledged writes of all clients, those beside the nodes included, or `any`. The default is
+    /// `any`, if no table sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_writes_anywhere: Option<CountLimit>,
+    /// The largest acceptable age of what a client reads, such as `5s`, or `any`. The default is `any`, if no table sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stale_reads: Option<TimeLimit>,
+    /// The longest acceptable time until the cluster is healthy after all is put back, such as `2m`. With `any`, the run does not wait. If no
+    /// table sets it, the run waits for a minute more than two failovers take.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<TimeLimit>,
+    /// The longest acceptable time for 99 % of the acknowledged writes under the fault, such as `500ms`, or `any`. The default is `any`, if no
+    /// table sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub latency: Option<TimeLimit>,
+    /// The reason for the limits. Required if they accept lost writes or two writable nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub because: Option<String>,
+}
+
+/// The longest acceptable time: a time span such as `30s`, or `any` for no limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(try_from = "Scalar", into = "String")]
+#[schemars(with = "String", extend("examples" = ["30s", "1m 30s", "any"]))]
+pub enum TimeLimit {
+    /// The longest acceptable time.
+    AtMost(Duration),
+    /// There is no limit.
+    Any,
+}
+
+/// The largest acceptable number: a whole number, or `any` for no limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize)]
+#[serde(untagged)]
+pub enum CountLimit {
+    /// The largest acceptable number.
+    AtMost(u64),
+    /// There is no limit.
+    Any(Any),
+}
+
+/// The word `any`, which means that there is no limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Any {
+    /// There is no limit.
+    Any,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{why}: {}", why.fix())]
+pub struct NoTime {
+    why: NoSpan,
+}
+
+const NO_REASON: &str = "`[accept]` allows lost writes or two writable nodes without a reason";
+const REASON: &str = "add because = \"…\": the reports show the reason beside the figures";
+
+impl Accept {
+    pub fn read(value: &Value<'_>) -> Result<Self, Reported> {
+        let table = value.table("`[accept]`")?;
+        let span = |key| table.optional(key).map(|value| value.own()).transpose();
+        let (outage, split_brain) = (span("outage"), span("split_brain"));
+        let number = |key| table.optional(key).map(|value| value.own()).transpose();
+        let (lost_writes, anywhere) = (number("lost_writes"), number("lost_writes_anywhere"));
+        let (stale_reads, recovery, latency) = (span("stale_reads"), span("recovery"), span("latency"));
+        let because = table.optional("because").map(|value| value.text()).transpose();
+        let (place, problems) = (table.span(), table.problems());
+        table.finish();
+        let because = because?.map(|text| text.trim().to_owned());
+        let read = Self {
+            outage: outage?,
+            lost_writes: lost_writes?,
+            split_brain: split_brain?,
+            lost_writes_anywhere: anywhere?,
+            stale_reads: stale_reads?,
+            recovery: recovery?,
+            latency: latency?,
+            because,
+        };
+        match read.mistake() {
+            None => Ok(read),
+            Some((message, help)) => {
+                Err(problems.report(Problem::new(message).at(place, "`because` is missing").help(help)))
+            }
+        }
+    }
+
+    /// Returns what is wrong with the table as a whole, and the fix.
+    pub fn mistake(&self) -> Option<(&'static str, &'static str)> {
+        let silent = self.because.as_deref().is_none_or(str::is_empty);
+        (silent && self.allows_more()).then_some((NO_REASON, REASON))
+    }
+
+    /// Returns whether it allows more than the default.
+    fn allows_more(&self) -> bool {
+        self.lost_writes.is_some_and(|limit| limit != CountLimit::AtMost(0))
+            || self.split_brain.is_some_and(|limit| limit != TimeLimit::AtMost(Duration::ZERO))
+    }
+
+    /// Returns these limits, and those of `outer` where this table has no limit.
+    #[must_use]
+    pub fn or(&self, outer: &Self) -> Self {
+        let taken = Self {
+            lost_writes: outer.lost_writes.filter(|_| self.lost_writes.is_none()),
+            split_brain: outer.split_brain.filter(|_| self.split_brain.is_none()),
+            ..Self::default()
+        };
+        let reasons = [self.because.clone(), outer.because.clone().filter(|_| taken.allows_more())];
+        let reasons: Vec<String> = reasons.into_iter().flatten().collect();
+        Self {
+            outage: self.outage.or(outer.outage),
+            lost_writes: self.lost_writes.or(outer.lost_writes),
+            split_brain: self.split_brain.or(outer.split_brain),
+            lost_writes_anywhere: self.lost_writes_anywhere.or(outer.lost_writes_anywhere),
+            stale_reads: self.stale_reads.or(outer.stale_reads),
+            recovery: self.recovery.or(outer.recovery),
+            latency: self.latency.or(outer.latency),
+            because: (!reasons.is_empty()).then(|| reasons.join(" ")),
+        }
+    }
+
+    /// Returns whether no limit is named.
+    pub fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Returns the longest acceptable outage in seconds; `None` for any.
+    pub fn outage_s(&self) -> Option<f64> {
+        self.outage.unwrap_or(TimeLimit::Any).seconds()
+    }
+
+    /// Returns the largest acceptable number of lost writes; `None` for any.
+    pub fn lost_writes(&self) -> Option<f64> {
+        self.lost_writes.unwrap_or(CountLimit::AtMost(0)).number()
+    }
+
+    /// Returns the largest acceptable number of lost writes of all clients; `None` for any.
+    pub fn lost_writes_anywhere(&self) -> Option<f64> {
+        self.lost_writes_anywhere?.number()
+    }
+
+    /// Returns the largest acceptable age of a read in seconds; `None` for any.
+    pub fn stale_reads_s(&self) -> Option<f64> {
+        self.stale_reads?.seconds()
+    }
+
+    /// Returns the largest acceptable 99th percentile of the writes under the fault in seconds; `None` for any.
+    pub fn latency_s(&self) -> Option<f64> {
+        self.latency?.seconds()
+    }
+
+    /// Returns how long a run waits for a healthy cluster after all is put back; `None` if it does not wait.
+    pub fn recovery(&self, failover: Duration) -> Option<Duration> {
+        match self.recovery {
+            None => Some(failover.saturating_mul(2).saturating_add(Duration::from_mins(1))),
+            Some(TimeLimit::AtMost(most)) => Some(most),
+            Some(TimeLimit::Any) => None,
+        }
+    }
+
+    /// Returns the longest acceptable split brain in seconds; `None` for any.
+    pub fn split_brain_s(&self) -> Option<f64> {
+        self.split_brain.unwrap_or(TimeLimit::AtMost(Duration::ZERO)).seconds()
+    }
+}
+
+impl FromStr for CountLimit {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        if text.trim().eq_ignore_ascii_case("any") {
+            return Ok(Self::Any(Any::Any));
+        }
+        // The fix does not name `any`: that switches the limit off.
+        let most = text.trim().trim_end_matches(".0").parse();
+        most.map(Self::AtMost).map_err(|_| "not a number of writes: write a whole number, such as 0")
+    }
+}
+
+impl<'de> Deserialize<'de> for CountLimit {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Scalar::deserialize(deserializer)?.0.parse().map_err(serde::de::Error::custom)
+    }
+}
+
+impl CountLimit {
+    #[expect(clippy::cast_precision_loss, reason = "no limit is as large as 2^53")]
+    fn number(self) -> Option<f64> {
+        match self {
+            Self::AtMost(most) => Some(most as f64),
+            Self::Any(_) => None,
+        }
+    }
+}
+
+impl TimeLimit {
+    fn seconds(self) -> Option<f64> {
+        match self {
+            Self::AtMost(most) => Some(most.as_secs_f64()),
+            Self::Any => None,
+        }
+    }
+}
+
+impl FromStr for TimeLimit {
+    type Err = NoTime;
+
+    fn from_str(text: &str) -> Result<Self, NoTime> {
+        if text.trim().eq_ignore_ascii_case("any") {
+            return Ok(Self::Any);
+        }
+        any_time_span(text).map(Self::AtMost).map_err(|why| NoTime { why })
+    }
+}
+
+impl TryFrom<Scalar> for TimeLimit {
+    type Error = NoTime;
+
+    fn try_from(text: Scalar) -> Result<Self, NoTime> {
+        text.0.parse()
+    }
+}
+
+impl fmt::Display for TimeLimit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::AtMost(most) => {
+                write!(f, "{:#}", SignedDuration::try_from(*most).unwrap_or(SignedDuration::MAX))
+            }
+            Self::Any => f.write_str("any"),
+        }
+    }
+}
+
+impl From<TimeLimit> for String {
+    fn from(time: TimeLimit) -> Self {
+        time.to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_text::document::read;
+
+    fn accept(text: &str) -> Result<Accept, String> {
+        let whole = format!("[accept]\n{text}");
+        let read = read("x.toml", &whole, |file| {
+            let accept = Accept::read(&file.required("accept", "write it")?);
+            file.finish();
+            accept
+        });
+        read.map_err(|rejected| format!("{:?}", miette::Report::new(rejected)))
+    }
+
+    fn limits(accept: &Accept) -> [Option<f64>; 3] {
+        [accept.outage_s(), accept.lost_writes(), accept.split_brain_s()]
+    }
+
+    #[test]
+    fn the_default_accepts_no_lost_writes_and_no_split_brain() {
+        assert_eq!(limits(&Accept::default()), [None, Some(0.0), Some(0.0)]);
+    }
+
+    #[test]
+    fn more_than_the_default_needs_a_reason() {
+        assert_eq!(limits(&accept("outage = '1m 30s'").unwrap())[0], Some(90.0));
+        assert_eq!(
+            limits(&accept("outage = 'ANY'\nlost_writes = '0'").unwrap()),
+            [None, Some(0.0), Some(0.0)]
+        );
+        for (more, limits_then) in [
+            ("lost_writes = 3", [None, Some(3.0), Some(0.0)]),
+            ("lost_writes = 'any'", [None, None, Some(0.0)]),
+            ("split_brain = '40s'", [None, Some(0.0), Some(40.0)]),
+            ("split_brain = 'any'", [None, Some(0.0), None]),
+        ] {
+            let refused = accept(more).unwrap_err();
+            assert!(refused.contains("without a reason") && refused.contains("because = "), "{refused}");
+            let read = accept(&format!("{more}\nbecause = 'so it is'")).unwrap();
+            assert_eq!(limits(&read), limits_then, "{more}");
+        }
+    }
+
+    #[test]
+    fn invalid_limits_are_refused_at_their_place() {
+        for (text, said) in [
+            ("outage = 'soon'", "`outage` cannot be `soon`"),
+            ("outage = 30", "for seconds"),
+            ("lost_writes = 'all'", "such as 0"),
+            ("lost_writes = -1", "`lost_writes` cannot be `-1`"),
+            ("split_brian = '0s'", "did you mean `split_brain`"),
+        ] {
+            let refused = accept(text).unwrap_err();
+            assert!(refused.contains(said), "{text}: {refused}");
+        }
+    }
+
+    #[test]
+    fn the_nearest_table_that_names_a_limit_decides_it() {
+        let scenario = accept("split_brain = 'any'\nbecause = 'Patroni hangs.'").unwrap();
+        let suite = accept("outage = '30s'\nsplit_brain = '5s'\nbecause = 'Short ones heal.'").unwrap();
+        let inventory =
+            accept("outage = '1m'\nlost_writes = 2\nbecause = 'Replication is asynchronous.'").unwrap();
+        let all = scenario.or(&suite).or(&inventory);
+        assert_eq!(limits(&all), [Some(30.0), Some(2.0), None]);
+        assert_eq!(all.because.as_deref(), Some("Patroni hangs. Replication is asynchronous."));
+        assert_eq!(scenario.or(&Accept::default()), scenario);
+    }
+
+    #[test]
+    fn limits_survive_a_round_trip_through_toml_and_json() {
+        let accept =
+            accept("outage = '90s'\nlost_writes = 'any'\nsplit_brain = '500ms'\nbecause = 'x'").unwrap();
+        let toml = toml::to_string(&accept).unwrap();
+        assert_eq!(toml::from_str::<Accept>(&toml).unwrap(), accept, "{toml}");
+        let json = serde_json::to_string(&accept).unwrap();
+        assert_eq!(serde_json::from_str::<Accept>(&json).unwrap(), accept, "{json}");
+    }
+}

@@ -1,0 +1,36 @@
+//! The cluster under test, as its inventory describes it.
+
+mod addresses;
+mod endpoints;
+mod haproxy;
+mod inventory;
+mod kubernetes;
+pub mod lab_setting;
+mod machine;
+mod misplaced;
+mod node;
+mod patroni;
+mod protected;
+mod target;
+
+pub use addresses::{PodAddresses, replace_addresses};
+pub(crate) use endpoints::NOT_KEPT;
+pub use endpoints::{
+    Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Login, Observer, Postgres, without_password,
+};
+pub use haproxy::{HaproxyConfig, HaproxyRoute, HaproxySection, HaproxyServer};
+pub use inventory::{Healed, Inventory, InventoryError, healing_patience};
+pub use kubernetes::{Kubernetes, Pod};
+pub use misplaced::Misplaced;
+pub use node::{LogLocation, Node, Server};
+pub use patroni::{
+    dynamic::is_truthy,
+    setup::{
+        LabFacts, LocalConnection, PatroniSetup, Store, Timings, is_on, is_synchronous, merge, replayed_hosts,
+    },
+};
+pub use protected::{Protected, ProtectedError};
+pub use target::{SshHost, Target, TargetError, endpoint_address};
+
+/// What is known of a cluster's settings. It decides which steps and expectations are for the cluster (`when`).
+pub type Setup = PatroniSetup;

@@ -1,0 +1,18 @@
+//! netsplit's data and pure rules: the cluster's nodes, the policies that cut them from each other, the kernel's tables for them, and the
+//! events of a run. Nothing in this crate touches a host. Other crates reach it through `netsplit-model`.
+
+pub mod accept;
+pub mod clients;
+pub mod clock;
+pub mod cluster;
+pub mod cut;
+pub mod events;
+pub mod libpq;
+pub mod policy;
+pub mod proof;
+pub mod secrets;
+pub mod system;
+pub mod tables;
+mod threads;
+
+pub use threads::{at_once, lock};

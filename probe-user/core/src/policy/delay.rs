@@ -1,0 +1,167 @@
+//! `delay = "100ms"`: how long the action of that name delays packets.
+
+use std::{fmt, time::Duration};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::span::{nanoseconds, written};
+use netsplit_text::{
+    document::{Reported, Value},
+    schema::{self, Key, flag, table},
+};
+
+/// The time by which a rule delays packets.
+///
+/// A policy file has it as `delay = "100ms"`, or as `delay = { time = "100ms", jitter = "20ms", reorder = true }`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct Delay {
+    /// The delay without jitter, in nanoseconds. It is never 0.
+    pub time_ns: u64,
+    /// The largest random change of the delay, in nanoseconds. A delay is up to that much longer or shorter, and every value
+    /// is equally likely. It is at most `time_ns`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub jitter_ns: u64,
+    /// Whether a packet may overtake earlier packets of the same rule, interface and direction. Otherwise, a late packet
+    /// holds up the packets behind it, as in a queue.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reorder: bool,
+}
+
+impl Delay {
+    /// The longest delay. An attempt to connect by TCP gives up well before that.
+    pub const LONGEST: Duration = Duration::from_mins(10);
+
+    /// Its key in a rule.
+    pub(super) const KEY: &'static str = "delay";
+
+    pub(super) fn read(value: &Value<'_>) -> Result<Self, Reported> {
+        if !value.is_table() {
+            return Ok(Self { time_ns: late(value)?, jitter_ns: 0, reorder: false });
+        }
+        let table = value.table("`delay`")?;
+        let time = table
+            .required("time", "say how long packets are delayed: time = \"100ms\"")
+            .and_then(|value| late(&value));
+        let jitter = table.optional("jitter").map(|value| late(&value).map(|ns| (ns, value))).transpose();
+        let reorder = table.optional("reorder").map_or(Ok(false), |value| value.boolean());
+        table.finish();
+        let (time_ns, jitter, reorder) = (time?, jitter?, reorder?);
+        let jitter_ns = match jitter {
+            None => 0,
+            Some((ns, _)) if ns <= time_ns => ns,
+            Some((_, value)) => {
+                let help = "write a `jitter` of at most `time`: no packet can leave before it arrives";
+                return Err(value.refuse(
+                    "`jitter` is longer than `time`",
+                    "longer than the delay itself",
+                    help,
+                ));
+            }
+        };
+        if reorder && jitter_ns == 0 {
+            let help = "add a `jitter`, or leave `reorder` out; with a `probability` on the rule, the packets that are \
+                        not hit overtake the others anyway";
+            return Err(value.refuse(
+                "nothing can be reordered without a `jitter`",
+                "all packets have the same delay",
+                help,
+            ));
+        }
+        Ok(Self { time_ns, jitter_ns, reorder })
+    }
+
+    /// Returns the JSON schema of what [`Self::read`] reads.
+    pub(super) fn schema(about: &str) -> serde_json::Value {
+        let keys = [
+            Key::required("time", schema::span("The delay without jitter.")),
+            Key::optional(
+                "jitter",
+                schema::span("The largest random change of the delay, up or down. It is at most `time`."),
+            ),
+            Key::optional("reorder", flag("Whether packets may overtake each other. This needs a `jitter`.")),
+        ];
+        json!({"description": about, "anyOf": [schema::span(about), table(about, &keys)]})
+    }
+
+    pub fn has_jitter(&self) -> bool {
+        self.jitter_ns > 0
+    }
+}
+
+/// Continues the word "delay", as in ` by 100ms, 20ms more or less`.
+impl fmt::Display for Delay {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, " by {}", written(self.time_ns))?;
+        if self.has_jitter() {
+            write!(f, ", {} more or less", written(self.jitter_ns))?;
+        }
+        if self.reorder {
+            f.write_str(", in any order")?;
+        }
+        Ok(())
+    }
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks for it")]
+const fn is_zero(ns: &u64) -> bool {
+    *ns == 0
+}
+
+fn late(value: &Value<'_>) -> Result<u64, Reported> {
+    let ns = nanoseconds(value)?;
+    if ns > 0 && Duration::from_nanos(ns) <= Delay::LONGEST {
+        return Ok(ns);
+    }
+    Err(value.refuse(
+        format!("`{}` must be more than 0 and at most 10 minutes", value.key()),
+        "out of range",
+        "write a time span such as \"100ms\"",
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_text::document;
+
+    fn read(text: &str) -> Result<Delay, String> {
+        let read = document::read("delay.toml", text, |table| {
+            let delay = table.required("delay", "").and_then(|value| Delay::read(&value));
+            table.finish();
+            delay
+        });
+        read.map_err(|rejected| netsplit_text::causes::drawn(&rejected))
+    }
+
+    #[test]
+    fn delays_are_parsed_and_printed() {
+        for (text, printed) in [
+            ("delay = \"100ms\"", " by 100ms"),
+            ("delay = { time = \"1s\" }", " by 1s"),
+            ("delay = { time = \"100ms\", jitter = \"20ms\" }", " by 100ms, 20ms more or less"),
+            (
+                "delay = { time = \"100ms\", jitter = \"100ms\", reorder = true }",
+                " by 100ms, 100ms more or less, in any order",
+            ),
+        ] {
+            assert_eq!(read(text).map(|delay| delay.to_string()), Ok(printed.to_owned()));
+        }
+    }
+
+    #[test]
+    fn invalid_delays_are_reported_with_a_fix() {
+        let problems: Vec<_> = [
+            "delay = 100",
+            "delay = \"0s\"",
+            "delay = \"11m\"",
+            "delay = { jitter = \"1s\" }",
+            "delay = { time = \"1ms\", jitter = \"2ms\" }",
+            "delay = { time = \"1ms\", reorder = true }",
+        ]
+        .map(|text| read(text).expect_err(text))
+        .into();
+        insta::assert_snapshot!(problems.join("\n"));
+    }
+}

@@ -1,0 +1,43 @@
+//! `shorter_than = 100`: only short packets, such as handshakes and acknowledgements.
+
+use std::ops::RangeInclusive;
+
+use probe_ebpf::abi::Sieve;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::Narrow;
+use netsplit_text::{
+    document::{Reported, Value},
+    schema::integer,
+};
+
+/// The number of bytes that an IP packet must stay below to match, counted as for `longer_than`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct ShorterThan(pub u16);
+
+/// In bytes.
+const BOUNDS: RangeInclusive<i64> = 1..=65_535;
+
+impl Narrow for ShorterThan {
+    const KEY: &'static str = "shorter_than";
+
+    fn read(value: &Value<'_>) -> Result<Self, Reported> {
+        value.integer(BOUNDS).map(Self)
+    }
+
+    fn schema() -> serde_json::Value {
+        integer(
+            "The number of bytes that an IP packet must stay below to match, counted from the IP header on.",
+            &BOUNDS,
+        )
+    }
+
+    fn phrase(&self) -> String {
+        format!("packets shorter than {} bytes", self.0)
+    }
+
+    fn fill(&self, sieve: &mut Sieve) {
+        sieve.shorter_than = self.0;
+    }
+}

@@ -1,0 +1,174 @@
+//! Why a policy cannot be resolved against the cluster as it is now.
+
+use std::net::IpAddr;
+
+use miette::Diagnostic;
+
+use super::super::{Policy, Role};
+use netsplit_text::document::{did_you_mean, list_of};
+
+/// Why a policy could not be resolved: which rule, why, and the fix.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Diagnostic)]
+#[error("{part} cannot be resolved: {why}")]
+#[diagnostic(help("{}", why.fix()))]
+pub struct ResolveError {
+    /// The rule or the topology, counted as [`Policy::part`] does.
+    pub origin: usize,
+    part: String,
+    why: Why,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(in crate::policy) enum Why {
+    #[error("it names `{named}`, but no cluster is given")]
+    NoCluster { named: String },
+    #[error("it names `{role}`, but the cluster has no known leader")]
+    NoLeader { role: Role },
+    #[error("the leader is `{leader}`, which is not in the inventory")]
+    ForeignLeader { leader: String },
+    #[error("the inventory has no node `{name}`")]
+    UnknownNode { name: String, known: Vec<String> },
+    #[error("no node is `{role}`")]
+    NoNode { role: Role },
+    #[error("the inventory has no host for `{role}` that is not a node")]
+    NoHost { role: Role },
+    #[error("`{role}` is {address}, and the inventory does not say how to enter this host")]
+    NoWayIn { role: Role, address: IpAddr },
+    #[error("it would cut `{node}` only from itself")]
+    OnlyItself { node: Role },
+    #[error("its exceptions leave no packet to match")]
+    AllExcepted,
+    #[error("it includes `lo` on {node}, but none of its peers can send there")]
+    NothingOnLoopback { node: String, address: IpAddr },
+    #[error(
+        "the inventory's etcd endpoint `{endpoint}` is not an IP address, and packets carry only addresses"
+    )]
+    NamedEndpoint { endpoint: String },
+    #[error("it names `@dcs`, but the inventory does not say where the configuration store runs")]
+    UnknownStore,
+    #[error(
+        "`@dcs` and `store` mean the API server of Kubernetes, but the inventory does not have its addresses"
+    )]
+    UnknownApi,
+    #[error("`@dcs` is the API server of Kubernetes, and netsplit changes nothing there")]
+    OnApiServer,
+    #[error("it names the port `{name}`, but the cluster has no port with this name")]
+    UnknownPort { name: String, known: Vec<String> },
+    #[error("it names `@source`, but the standby cluster replays only an archive")]
+    OnlyArchive,
+    #[error("`{who}` is on two sides: in {first} and in {second}")]
+    TwoSides { who: String, first: String, second: String },
+    #[error("no node is in {side}")]
+    EmptySide { side: String },
+    #[error("`{named}` is {found}, but the shape takes only one there")]
+    NotOne { named: String, found: String },
+    #[error("`{who}` is in no group")]
+    LeftOut { who: String, has_bridge: bool },
+    #[error("{minority} of {nodes} nodes are not a minority")]
+    NoMinority { minority: usize, nodes: usize },
+    #[error("the ring has {found}, but a ring needs at least three")]
+    SmallRing { found: usize },
+    #[error(
+        "neither `{one}` nor `{other}` is a node of the inventory, so nothing can be enforced between them"
+    )]
+    BothOutside { one: String, other: String },
+    #[error("it cuts no node off")]
+    CutsNoNode { is_ring: bool },
+}
+
+impl ResolveError {
+    pub fn why(&self) -> String {
+        self.why.to_string()
+    }
+
+    pub fn fix(&self) -> String {
+        self.why.fix()
+    }
+}
+
+impl Why {
+    pub(super) fn in_part(self, policy: &Policy, origin: usize) -> ResolveError {
+        ResolveError { origin, part: policy.part(origin), why: self }
+    }
+
+    pub(super) fn fix(&self) -> String {
+        match self {
+            Self::NoCluster { .. } => {
+                "give the cluster's inventory with --cluster FILE, or write node = \"local\" and addresses as peers, \
+                 and say with --on which host or namespace `local` is"
+            }
+            Self::NoLeader { .. } => {
+                "wait until the cluster has a leader (`patronictl list`), or name the node"
+            }
+            Self::ForeignLeader { .. } => "add it to the inventory as a [[node]]",
+            Self::UnknownNode { name, known } => {
+                let known = || known.iter().map(String::as_str);
+                return did_you_mean(name, known()).unwrap_or_else(|| format!("it has {}", list_of(known(), "and")));
+            }
+            Self::NoNode { role: Role::Sync } => "turn synchronous_mode on in Patroni, or name another role",
+            Self::NoNode { .. } => "name another role, or a node",
+            Self::NoHost { role: Role::Dcs } => {
+                "etcd runs on the nodes, and `@dcs` never means nodes: name them; a rule with direction = \"out\", \
+                 peer_ports = [\"store\"] and loopback = true, without `peers`, cuts a node from etcd wherever it runs"
+            }
+            Self::NoHost { role: Role::Haproxy } => {
+                "add [haproxy] to the inventory; if HAProxy runs on nodes, name them, because `@haproxy` never means nodes"
+            }
+            Self::NoHost { .. } => "only a standby cluster has a source: write the addresses of the hosts",
+            Self::NoWayIn { .. } => {
+                "add its machine to the inventory, in [[etcd.on]] or [[haproxy.on]], or cut on the nodes and name it in `peers`"
+            }
+            Self::OnlyItself { .. } => "name other peers; for what a node sends to itself, set loopback = true",
+            Self::AllExcepted => "make an exception narrower, or leave the rule out",
+            Self::NothingOnLoopback { address, .. } => {
+                return format!("add \"{address}\" or \"127.0.0.0/8\" to the peers, or write a separate rule without loopback");
+            }
+            Self::NamedEndpoint { .. } => {
+                "write the endpoint's address in the inventory, or the addresses here instead of \"@dcs\""
+            }
+            Self::UnknownPort { known, .. } if !known.is_empty() => {
+                return format!("write a number, or a name from `ports` in [system]: {}", known.join(", "));
+            }
+            Self::UnknownPort { .. } => "write a number such as 5432, or give the port its name in `ports` of [system]",
+            Self::UnknownStore => {
+                "write the addresses of its hosts instead of \"@dcs\"; a rule with peer_ports = [\"store\"] and \
+                 loopback = true cuts a node from it wherever it runs"
+            }
+            Self::UnknownApi => {
+                "add `api = [\"ADDRESS\"]` to [kubernetes], with the value of KUBERNETES_SERVICE_HOST in a pod, or run \
+                 `netsplit discover` again"
+            }
+            Self::OnApiServer => "cut the pods off from it: name them in `node`, and `@dcs` in `peers`",
+            Self::OnlyArchive => "write the addresses of the archive's hosts instead of \"@source\"",
+            Self::TwoSides { .. } => {
+                "a node can have several roles: name the nodes, or roles that exclude each other, such as \
+                 @leader and @replica"
+            }
+            Self::EmptySide { .. } => {
+                "name a node there that the cluster has now; `@dcs` and `@haproxy` never mean nodes, so if etcd runs on \
+                 the nodes, cut one off from it by a rule with peer_ports = [\"store\"] and loopback = true"
+            }
+            Self::NotOne { .. } => "name one node, or a role that means one, such as @leader or @any-replica",
+            Self::LeftOut { has_bridge: true, .. } => {
+                "put every node but the bridge into one of the two groups, and cut single pairs with kind = \"edge\""
+            }
+            Self::LeftOut { .. } => {
+                "put every node into a group; if one node must hear both sides, write kind = \"bridge\""
+            }
+            Self::NoMinority { .. } => {
+                "name fewer than half of the nodes; for halves, write kind = \"split\" with their groups"
+            }
+            Self::SmallRing { .. } => "name three or more, the inventory's nodes or others, such as \"@dcs\"",
+            Self::BothOutside { .. } => {
+                "put the two on the same side, or name the machine of one in the inventory, as a [[node]], in [[etcd.on]] or in \
+                 [[haproxy.on]]"
+            }
+            Self::CutsNoNode { is_ring: true } => {
+                "in a ring of three, each node is a neighbour of all others: name a fourth member, such as \"@dcs\" if etcd runs on \
+                 a host of its own"
+            }
+            Self::CutsNoNode { .. } => "name a node to be cut from",
+        }
+        .to_owned()
+    }
+}

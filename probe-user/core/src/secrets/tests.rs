@@ -1,0 +1,184 @@
+use super::*;
+use crate::{
+    cluster::Inventory,
+    events::{
+        ClientWrite, CommandResult, Event, InsideState, LogEntry, NodeRole, OfKind, PortState, Source,
+        Trouble, WalPosition, WriteOutcome,
+    },
+};
+use netsplit_text::visible::in_short;
+
+fn knowing(secret: &str) -> Secrets {
+    let mut secrets = Secrets::default();
+    secrets.add(secret);
+    secrets
+}
+
+fn masked<T: OfKind>(secrets: &Secrets, payload: T) -> T {
+    let event = Event::now(Some("pg1"), Source::System, Some(payload.clone()), payload);
+    let event = secrets.in_event(event);
+    let change = T::change(&event.observation).expect("the same kind");
+    assert_eq!((change.before.as_ref(), event.node.as_deref()), (Some(&change.after), Some("pg1")));
+    change.after.clone()
+}
+
+#[test]
+fn the_look_of_a_secret_decides_where_it_is_masked() {
+    for (secret, text, in_message, in_text) in [
+        ("hunter2", "xhunter2y, hunter2", "x***y, ***", "x***y, ***"),
+        ("swordfish", "no swordfish; swordfishes", "no ***; swordfishes", "no swordfish; swordfishes"),
+        ("swordfish", "cli -a swordfish -pswordfish", "cli -a *** -p***", "cli -a *** -p***"),
+        ("123456", "bad 123456 of 91234567", "bad *** of 91234567", "bad 123456 of 91234567"),
+        (
+            "postgres",
+            "user=postgres password=postgres",
+            "user=postgres password=***",
+            "user=postgres password=***",
+        ),
+        (
+            "postgres",
+            "postgres://postgres:postgres@a",
+            "postgres://postgres:***@a",
+            "postgres://postgres:***@a",
+        ),
+        (
+            "1",
+            "10.0.0.1, exit code 1, DB_PWD='1'",
+            "10.0.0.1, exit code 1, DB_PWD='***'",
+            "10.0.0.1, exit code 1, DB_PWD='***'",
+        ),
+        (
+            "1",
+            r#"{"password": "1"} password=12"#,
+            r#"{"password": "***"} password=12"#,
+            r#"{"password": "***"} password=12"#,
+        ),
+        ("netsplit", "run `netsplit doctor`", "run `netsplit doctor`", "run `netsplit doctor`"),
+        ("p@ss \"w/1", r#"p%40ss%20%22w%2F1 "p@ss \"w/1""#, r#"*** "***""#, r#"*** "***""#),
+        ("line-1-of-key\nline-2-of-key", "bad: line-2-of-key", "bad: ***", "bad: ***"),
+        ("größe-7", "–größe-7–", "–***–", "–***–"),
+        ("", "nothing", "nothing", "nothing"),
+    ] {
+        let secrets = knowing(secret);
+        assert_eq!([secrets.in_message(text), secrets.in_text(text)], [in_message, in_text], "{secret}");
+        assert_eq!(secrets.in_message(in_message), in_message, "a second mask changes nothing");
+    }
+}
+
+#[test]
+fn secrets_that_overlap_leave_no_part() {
+    let mut secrets = knowing("abc123def");
+    secrets.add("123def456");
+    secrets.add("abc123");
+    assert_eq!(secrets.in_text("<abc123def456>"), "<***>");
+}
+
+#[test]
+fn a_text_that_was_shortened_inside_a_secret_keeps_no_part() {
+    let secrets = knowing("tr0ub4dor&3");
+    assert_eq!(secrets.in_message(&in_short("denied: tr0ub4dor&3", 15)), "denied: ***…");
+    let rest = " and more".repeat(200);
+    assert_eq!(secrets.in_message(&format!("b4dor&3{rest}")), format!("***{rest}"));
+}
+
+#[test]
+fn the_passwords_of_connection_strings_are_found() {
+    for (connect, passwords) in [
+        ("host=a password=pw-one1 user=b", &["pw-one1"][..]),
+        (r"password = 'a b\'c=1' sslpassword=d\ e-f2", &["a b'c=1", r"a b\'c=1", "d e-f2"]),
+        ("postgresql://app:p%40ss-1@a:1,b:2/shop?sslpassword=k%65y-22", &["p@ss-1", "p%40ss-1", "key-22"]),
+        ("redis://:se@cret1@a", &["se@cret1"]),
+        ("host=a password='not-closed1", &["not-closed1"]),
+        ("host=a password=x://y:z@1", &["x://y:z@1"]),
+    ] {
+        let mut secrets = Secrets::default();
+        secrets.add_connect(connect);
+        for password in passwords {
+            assert_eq!(secrets.in_message(password), MASK, "{connect}");
+        }
+    }
+    let mut secrets = Secrets::default();
+    for connect in ["host=a user=b passfile=/etc/pass", "postgresql://app@a:5432/shop", "http://a:7000/"] {
+        secrets.add_connect(connect);
+    }
+    assert!(secrets.is_empty());
+}
+
+#[test]
+fn an_inventory_gives_its_secrets_and_keeps_its_names() {
+    let text = r#"
+        [system]
+        kind = "commands"
+        failover = "10s"
+        role = "cli -a of-env-1 role"
+        env = { DB_PASSWORD = "of-env-1", URL = "redis://:of-url-2@a", NODE_KEY = "db-node-1", MODE = "fast-3" }
+        [[node]]
+        name = "db-node-1"
+        address = "10.0.0.1"
+        transport = "local"
+    "#;
+    let inventory = Inventory::parse(text, "x.toml").expect("a good inventory");
+    let mut secrets = Secrets::default();
+    secrets.add_inventory(&inventory);
+    assert_eq!(secrets.in_message("of-env-1 of-url-2 db-node-1 fast-3"), "*** *** db-node-1 fast-3");
+    let kept = inventory.without_passwords();
+    let system = kept.system.as_ref().expect("a system");
+    assert_eq!((system.role.as_deref(), &*system.env["URL"]), (Some("cli -a *** role"), "redis://:***@a"));
+    assert_eq!(kept.names(), ["db-node-1"]);
+}
+
+#[test]
+fn all_free_text_of_an_event_is_masked() {
+    let secrets = knowing("swordfish");
+    let (said, shown) = (|| "denied: swordfish".to_owned(), || "denied: ***".to_owned());
+    assert_eq!(masked(&secrets, Trouble(said())), Trouble(shown()));
+    assert_eq!(masked(&secrets, NodeRole::Down(said())), NodeRole::Down(shown()));
+    assert_eq!(masked(&secrets, PortState::Answers(said())), PortState::Answers(shown()));
+    assert_eq!(masked(&secrets, InsideState::Refuses(said())), InsideState::Refuses(shown()));
+    let write =
+        |error| ClientWrite { id: 1, outcome: WriteOutcome::Failed, took_ms: 1, pooled: false, error };
+    assert_eq!(masked(&secrets, write(Some(said()))), write(Some(shown())));
+    let entry = |text: &str| LogEntry::foreign(text);
+    assert_eq!(masked(&knowing("hunter2"), entry("conninfo hunter2")), entry("conninfo ***"));
+}
+
+#[test]
+fn a_secret_changes_no_word_by_which_a_run_is_judged() {
+    let write = ClientWrite {
+        id: 3_000_148,
+        outcome: WriteOutcome::Acknowledged,
+        took_ms: 1,
+        pooled: false,
+        error: None,
+    };
+    let entry = LogEntry::foreign("promoted self to leader, postgres has timeline=1");
+    for secret in ["acknowledged", "times-out", "promoted", "postgres", "pg1", "1", "3000148", "system"] {
+        let secrets = knowing(secret);
+        assert_eq!(masked(&secrets, write.clone()), write);
+        assert_eq!(masked(&secrets, entry.clone()), entry);
+        assert_eq!(masked(&secrets, PortState::TimesOut), PortState::TimesOut);
+        assert_eq!(masked(&secrets, WalPosition("0/3000148".to_owned())).0, "0/3000148");
+    }
+}
+
+#[test]
+fn a_scenario_still_finds_the_words_that_it_looks_for() {
+    let mut secrets = knowing("scram-sha-256");
+    secrets
+        .add_scenario("[[expect]]\nprints = 'scram'\n[[expect]]\nprints = 256\n[[expect]]\nprints = 'md5'");
+    let result = |output: &str| CommandResult {
+        command: "show".to_owned(),
+        exit: Some(0),
+        output: output.to_owned(),
+        said: String::new(),
+    };
+    let shown = result("*** (masked text has: 256) (masked text has: scram)");
+    assert_eq!(masked(&secrets, result("scram-sha-256")), shown);
+}
+
+#[test]
+fn a_file_stays_valid() {
+    let text = "that = 'writes-continue'\n# writes-continue\n";
+    let is_valid = |text: &str| text.starts_with("that = 'writes-continue'");
+    assert_eq!(knowing("writes-continue").in_file(text, is_valid), "that = 'writes-continue'\n# ***\n");
+}

@@ -1,0 +1,108 @@
+//! The values that no `[system]` may have.
+
+use super::{DeclaredKind, System};
+use crate::{cluster::Server, policy::Port};
+use netsplit_text::{document::nearest, visible::is_hidden};
+
+/// What is wrong, the fix, and the text in the file that shows the place.
+pub(crate) type Report<'r> = &'r dyn Fn(String, &str, &str);
+
+impl System {
+    /// Returns the commands that only `kind = "commands"` has, with their keys.
+    fn commands(&self) -> [(&'static str, Option<&String>); 6] {
+        let Self { role, write, read, lookup, prepare, clean, .. } = self;
+        [
+            ("role", role),
+            ("write", write),
+            ("read", read),
+            ("lookup", lookup),
+            ("prepare", prepare),
+            ("clean", clean),
+        ]
+        .map(|(key, command)| (key, command.as_ref()))
+    }
+
+    pub(crate) fn check(&self, report: Report<'_>) {
+        self.check_commands(report);
+        self.check_names(report);
+        if let Some(nodes) = self.nodes.filter(|nodes| !(3..=9).contains(nodes)) {
+            report(format!("a lab cannot have {nodes} nodes"), "write a number from 3 to 9", "nodes");
+        }
+        for (name, _) in self.ports.iter().filter(|(_, port)| **port == 0) {
+            report(format!("the port `{name}` cannot be 0"), "ports go from 1 to 65535", name.as_str());
+        }
+        let order = self.in_order();
+        for (name, spec) in self.server.iter().filter(|(name, _)| !order.contains(name)) {
+            let after = spec.after.map(String::from).unwrap_or_default();
+            let message =
+                format!("the server `{name}` never starts, because `{after}` does not start before it");
+            report(
+                message,
+                "name another server of [system.server] in `after`, or leave `after` out",
+                &after,
+            );
+        }
+    }
+
+    fn check_commands(&self, report: Report<'_>) {
+        for (key, command) in self.commands().into_iter().filter_map(|(key, command)| Some((key, command?))) {
+            let place = format!("\n{key}");
+            if self.kind == DeclaredKind::Postgres {
+                let help =
+                    "netsplit asks PostgreSQL by SQL: leave the command out, or write kind = \"commands\"";
+                report(format!("kind = \"postgres\" has no `{key}`"), help, &place);
+            } else if command.trim().is_empty() {
+                report(format!("`{key}` is empty"), "write a command, or leave the key out", &place);
+            } else if self.write.is_none() && key != "role" {
+                report(
+                    format!("`{key}` does nothing without `write`"),
+                    "add `write`, or leave this key out",
+                    &place,
+                );
+            }
+        }
+    }
+
+    fn check_names(&self, report: Report<'_>) {
+        for name in self.env.keys() {
+            let is_word = name.chars().all(|one| one.is_ascii_alphanumeric() || one == '_');
+            if !is_word
+                || !name.starts_with(|first: char| !first.is_ascii_digit())
+                || name.starts_with("NETSPLIT_")
+            {
+                let help =
+                    "use letters, digits and `_`; netsplit sets the variables that begin with NETSPLIT_";
+                report(format!("`{name}` cannot be a variable's name"), help, name);
+            }
+        }
+        if let Some(name) = self.name.as_ref().filter(|name| name.is_empty() || name.chars().any(is_hidden)) {
+            report(format!("`{name}` cannot be a name"), "write it without control characters", name);
+        }
+        // Programs get these as arguments, and would take a leading `-` for an option.
+        let units = self.server.values().filter_map(|spec| spec.unit.as_ref());
+        for word in self.packages.iter().chain(&self.user).chain(units) {
+            let is_plain = word.chars().all(|one| one.is_ascii_alphanumeric() || "+-._@:\\".contains(one));
+            if !is_plain || !word.starts_with(|first: char| first.is_ascii_alphanumeric() || first == '_') {
+                report(
+                    format!("`{word}` is not the name of a package, a user or a unit"),
+                    "write one name",
+                    word,
+                );
+            }
+        }
+        // Scenarios and rules would refuse such a name as a typing error.
+        let servers = Server::WORDS.map(|(word, _)| word);
+        let ports = Port::WORDS.map(|(word, _)| word);
+        let all = self
+            .server
+            .keys()
+            .map(|name| (name, &servers[..]))
+            .chain(self.ports.keys().map(|name| (name, &ports[..])));
+        for (name, known) in all.map(|(name, known)| (name.as_str(), known)) {
+            if let Some(near) = nearest(name, known.iter().copied()).filter(|near| *near != name) {
+                let help = format!("call it `{near}`, or choose a name that differs more");
+                report(format!("`{name}` looks like a typing error for `{near}`"), &help, name);
+            }
+        }
+    }
+}

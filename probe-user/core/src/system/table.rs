@@ -1,0 +1,303 @@
+//! The keys of `[system]`.
+
+use std::{collections::BTreeMap, fmt, time::Duration};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{ServerSpec, Word};
+use crate::{
+    accept::{Accept, Any, CountLimit, TimeLimit},
+    clients::Patience,
+    cluster::Inventory,
+};
+use netsplit_text::document::{Scalar, time_span};
+
+/// A cluster that Patroni does not manage. Each command is a script for `sh`, and gets its values in environment variables.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct System {
+    /// How netsplit watches the cluster, and writes to it.
+    pub kind: DeclaredKind,
+    /// The system's name in reports. In a file for `--system`, the default is the file's name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// How long a failover may take. Scenarios use it as the time span `failover`.
+    pub failover: Period,
+    /// The system's ports. Rules can use their names, and hunts cut them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub ports: BTreeMap<Word, u16>,
+    /// The command that prints `leader` or `follower`. It runs on each node. A node is down if the command fails or prints nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
+    /// The command that writes `$NETSPLIT_ID` to the node at `$NETSPLIT_ADDRESS`. Exit code 0 means acknowledged, 1 certainly not written, and
+    /// every other one unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub write: Option<String>,
+    /// The command that prints the ids that the node at `$NETSPLIT_ADDRESS` has, one a line. It runs on the leader.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub read: Option<String>,
+    /// The command that asks the node at `$NETSPLIT_ADDRESS` where to write, and prints that address. Without it, applications try one node
+    /// after the other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lookup: Option<String>,
+    /// The command that succeeds on each node when the cluster is ready for a fault. A run waits for that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ready: Option<String>,
+    /// The command that makes what `write` needs, such as a table. It runs before the first write of each run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prepare: Option<String>,
+    /// The command that removes what a run has written. It runs after `read`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clean: Option<String>,
+    /// How long a client waits for `write` and for `lookup`. The default is `2s`. `role` and `ready` have as long, but at least 3 s.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeout: Option<Period>,
+    /// The time between two writes of a client. `role` runs half as often. The default is `100ms`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub every: Option<Period>,
+    /// The user that runs the commands, and the servers of a lab. The default is the user who has logged in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
+    /// The number of nodes in a lab. The default is 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 3, max = 9))]
+    pub nodes: Option<u8>,
+    /// The packages of Debian that a lab needs. `netsplit lab setup --system FILE` installs them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub packages: Vec<String>,
+    /// More environment variables for all commands. In a lab, `--set NAME=VALUE` changes one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub env: BTreeMap<String, String>,
+    /// The servers on each node, by the names that `stop`, `start`, `kill` and `pause` use.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub server: BTreeMap<Word, ServerSpec>,
+}
+
+/// How netsplit watches a cluster, and writes to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DeclaredKind {
+    /// By the commands in the table.
+    Commands,
+    /// By SQL. The cluster is PostgreSQL under another manager than Patroni.
+    Postgres,
+}
+
+/// The kind of a cluster. It selects the observers, the clients and the rules of health.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SystemKind {
+    /// PostgreSQL under Patroni.
+    #[default]
+    Patroni,
+    /// PostgreSQL under another manager.
+    Postgres,
+    /// A system that commands describe.
+    Commands,
+    /// The inventory has only nodes.
+    Nodes,
+}
+
+impl SystemKind {
+    /// Returns whether netsplit watches the nodes, and writes to them, by SQL.
+    pub fn has_sql(self) -> bool {
+        matches!(self, Self::Patroni | Self::Postgres)
+    }
+}
+
+/// What a record says of a system that Patroni does not manage. It has no commands, because they can contain passwords.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SystemFacts {
+    /// The kind of the system.
+    pub kind: SystemKind,
+    /// The system's name, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// How long a failover may take. Missing if the inventory has only nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failover: Option<Period>,
+    /// The time between two writes of a client. Missing unless `[system]` names it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub every: Option<Period>,
+    /// Whether netsplit has a way to see the nodes' roles.
+    pub roles: bool,
+    /// Whether netsplit has a way to write.
+    pub writes: bool,
+    /// Whether netsplit has a way to read the writes back.
+    pub reads: bool,
+}
+
+impl SystemFacts {
+    /// Returns why no client writes to such a system.
+    pub fn why_no_client(&self) -> Option<&'static str> {
+        self.lacks(self.writes, "[system] has no `write`")
+    }
+
+    /// Returns why the nodes' roles are unknown.
+    pub fn why_no_roles(&self) -> Option<&'static str> {
+        self.lacks(self.roles, "[system] has no `role`")
+    }
+
+    /// Returns why lost writes cannot be counted.
+    pub fn why_unread(&self) -> Option<&'static str> {
+        self.why_no_client().or(self.lacks(self.reads, "[system] has no `read`")).or(self.why_no_roles())
+    }
+
+    /// Returns why it is unknown which nodes are writable.
+    pub fn why_not_seen_writable(&self) -> Option<&'static str> {
+        self.why_no_roles().or(self.why_no_client())
+    }
+
+    fn lacks(&self, has: bool, why: &'static str) -> Option<&'static str> {
+        (!has).then_some(if self.kind == SystemKind::Nodes { "the inventory has only nodes" } else { why })
+    }
+}
+
+/// A time span above 0, such as `10s`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(try_from = "Scalar", into = "String")]
+#[schemars(with = "String", extend("examples" = ["10s", "500ms"]))]
+pub struct Period(pub Duration);
+
+impl TryFrom<Scalar> for Period {
+    type Error = String;
+
+    fn try_from(text: Scalar) -> Result<Self, String> {
+        match time_span(&text.0) {
+            Ok(span) if !span.is_zero() && span <= Patience::LONGEST => Ok(Self(span)),
+            Ok(_) => Err("not a time span above 0 and up to 24h: write one such as \"10s\"".to_owned()),
+            Err(why) => Err(format!("{why}: {}", why.fix())),
+        }
+    }
+}
+
+impl fmt::Display for Period {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Patience(Some(self.0)).fmt(f)
+    }
+}
+
+impl From<Period> for String {
+    fn from(period: Period) -> Self {
+        period.to_string()
+    }
+}
+
+impl System {
+    /// Returns PostgreSQL under another manager than Patroni, of which nothing else is known.
+    pub fn postgres(failover: Duration) -> Self {
+        Self {
+            kind: DeclaredKind::Postgres,
+            name: None,
+            failover: Period(failover),
+            ports: BTreeMap::new(),
+            role: None,
+            write: None,
+            read: None,
+            lookup: None,
+            ready: None,
+            prepare: None,
+            clean: None,
+            timeout: None,
+            every: None,
+            user: None,
+            nodes: None,
+            packages: Vec::new(),
+            env: BTreeMap::new(),
+            server: BTreeMap::new(),
+        }
+    }
+
+    pub fn timeout(&self) -> Duration {
+        self.timeout.map_or(Patience::USUAL, |span| span.0)
+    }
+
+    /// Returns the time limit for `role` and `ready`. A client's short limit would make them unknown whenever the machine is busy.
+    pub fn patience(&self) -> Duration {
+        self.timeout().max(Duration::from_secs(3))
+    }
+
+    pub fn every(&self) -> Duration {
+        self.every.map_or(Duration::from_millis(100), |span| span.0)
+    }
+
+    /// Returns the system without the values of variables whose names suggest a secret.
+    #[must_use]
+    pub fn without_secrets(mut self) -> Self {
+        for (name, value) in &mut self.env {
+            if crate::secrets::names_a_secret(name) {
+                "(not kept)".clone_into(value);
+            }
+        }
+        self
+    }
+}
+
+impl Inventory {
+    pub fn kind(&self) -> SystemKind {
+        match self.system.as_ref().map(|system| system.kind) {
+            Some(DeclaredKind::Commands) => SystemKind::Commands,
+            Some(DeclaredKind::Postgres) => SystemKind::Postgres,
+            None if self.timings.is_none() => SystemKind::Nodes,
+            None => SystemKind::Patroni,
+        }
+    }
+
+    /// Returns the cluster's name.
+    pub fn name(&self) -> &str {
+        let of_system = || self.system.as_ref()?.name.as_deref();
+        Some(self.scope.as_str()).filter(|scope| !scope.is_empty()).or_else(of_system).unwrap_or("cluster")
+    }
+
+    /// Returns how long a failover may take. It is zero if the inventory has only nodes.
+    pub fn failover(&self) -> Duration {
+        self.system.as_ref().map_or_else(|| self.timings.failover(), |system| system.failover.0)
+    }
+
+    /// Returns how long the cluster may take to notice that its leader is gone.
+    pub fn detection(&self) -> Duration {
+        self.system.as_ref().map_or_else(|| self.timings.ttl(), |system| system.failover.0)
+    }
+
+    /// Returns what a record says of the system. It says nothing there of Patroni.
+    pub fn system_facts(&self) -> Option<SystemFacts> {
+        let kind = Some(self.kind()).filter(|kind| *kind != SystemKind::Patroni)?;
+        let system = self.system.as_ref();
+        let has = |command: fn(&System) -> &Option<String>| {
+            kind.has_sql() || system.is_some_and(|it| command(it).is_some())
+        };
+        Some(SystemFacts {
+            every: system.and_then(|it| it.every),
+            kind,
+            name: system.and_then(|system| system.name.clone()),
+            failover: system.map(|system| system.failover),
+            roles: has(|system| &system.role),
+            writes: has(|system| &system.write),
+            reads: has(|system| &system.read),
+        })
+    }
+
+    /// Returns why the nodes' roles cannot be known, or `None` if they can.
+    pub fn why_no_roles(&self) -> Option<&'static str> {
+        self.system_facts()?.why_no_roles()
+    }
+}
+
+impl Accept {
+    /// Returns the limits for a system on which netsplit cannot measure every figure. Such a figure has a limit only if a table names it.
+    #[must_use]
+    pub fn on(&self, system: Option<&SystemFacts>) -> Self {
+        let any_if = |why: fn(&SystemFacts) -> Option<&'static str>| system.and_then(why).is_some();
+        Self {
+            lost_writes: self
+                .lost_writes
+                .or(any_if(SystemFacts::why_unread).then_some(CountLimit::Any(Any::Any))),
+            split_brain: self
+                .split_brain
+                .or(any_if(SystemFacts::why_not_seen_writable).then_some(TimeLimit::Any)),
+            ..self.clone()
+        }
+    }
+}

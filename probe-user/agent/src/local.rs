@@ -21,7 +21,7 @@ use netsplit_host::{
     Following, Process, ServiceManager, check_whereabouts, identify, installed_servers, is_own, secrets,
 };
 use netsplit_model::{
-    agent::{Agent, Answer, HostFacts, RefusalReason, Refused, Request, StopCheck, Watching},
+    agent::{ActionRequest, Agent, Answer, HostFacts, RefusalReason, Refused, Request, StopCheck, Watching},
     clients::ClusterIdentity,
     clock::BootInstant,
     cluster::Inventory,
@@ -161,6 +161,22 @@ impl Local {
         }
     }
 
+    fn revert_and_report(&self, id: &CutId) -> Result<Answer, Refused> {
+        let ended = self.revert(id)?;
+        // Other hosts of the cut may answer much later, so each one reports the moment itself. The runner records
+        // the end of a lease, because an event from here would count as late.
+        for last in ended.iter().filter(|last| !last.expired) {
+            self.events.send(Event::now(Some(&last.node), Source::Cut, None, Reverted::of(last)));
+        }
+        Ok(Answer::Parts(ended))
+    }
+
+    fn act(&self, action: &ActionRequest, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
+        let done =
+            act::perform(action, self.cluster()?, self.services.as_ref(), &self.until_end, stop, PATRONI);
+        Ok(Answer::Outcome(done?))
+    }
+
     /// Returns the identity of the cluster, if the controller has named it or the observer's place is here.
     fn identity(&self) -> Option<ClusterIdentity> {
         let expected = lock(&self.expected).clone();
@@ -263,15 +279,7 @@ impl Local {
             Request::Reserve(run) => act::reserve(&run, self.cluster()?, &self.until_end, PATRONI)?,
             Request::Status => return Ok(Answer::Parts(cut::status()?)),
             Request::OtherHosts => return Ok(Answer::OtherHosts(cut::other_hosts()?)),
-            Request::Revert(id) => {
-                let ended = self.revert(&id)?;
-                // Other hosts of the cut may answer much later, so each one reports the moment itself. The runner records
-                // the end of a lease, because an event from here would count as late.
-                for last in ended.iter().filter(|last| !last.expired) {
-                    self.events.send(Event::now(Some(&last.node), Source::Cut, None, Reverted::of(last)));
-                }
-                return Ok(Answer::Parts(ended));
-            }
+            Request::Revert(id) => return self.revert_and_report(&id),
             Request::RevertOn { cut, targets } => {
                 return Ok(Answer::Parts(cut::revert_on(&cut, &targets)?));
             }
@@ -300,17 +308,7 @@ impl Local {
                     watch.stop(last_check);
                 }
             }
-            Request::Act(act) => {
-                let done = act::perform(
-                    &act,
-                    self.cluster()?,
-                    self.services.as_ref(),
-                    &self.until_end,
-                    stop,
-                    PATRONI,
-                );
-                return Ok(Answer::Outcome(done?));
-            }
+            Request::Act(action) => return self.act(&action, stop),
             Request::PutBack => return Ok(Answer::PutBack(self.until_end.undo())),
             Request::KillAgent((pid, begin)) => {
                 if let Some(agent) = Process::begun_at(pid, begin) {

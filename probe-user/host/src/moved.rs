@@ -27,7 +27,6 @@ static HOLDERS: Mutex<BTreeMap<IpAddr, IpAddr>> = Mutex::new(BTreeMap::new());
 pub struct Following;
 
 impl Following {
-    #[expect(clippy::unused_self, reason = "only the owner may change the table")]
     pub fn note(&self, cluster: &Inventory, addresses: &PodAddresses) {
         let now = addresses.by_address_in(cluster);
         lock(&HOLDERS).extend(now.iter().map(|(named, now)| (*now, *named)));

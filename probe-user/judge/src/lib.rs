@@ -1,9 +1,8 @@
 //! The part that judges a cluster from afar: scenarios with their expectations, suites, comparisons, and the evaluation of a
 //! run's events.
 //!
-//! It uses `netsplit-model` alone, and reaches hosts by messages to an agent. It writes no reports; its callers do.
+//! It joins the crates for records, scenarios and causes, and reaches hosts by messages to an agent. It writes no reports; its callers do.
 
-pub mod causes;
 pub mod compare;
 pub mod crew;
 // Shared with the agent's tests by path, because a crate does not export its test code.
@@ -13,9 +12,15 @@ pub mod crew;
 mod fakes;
 pub mod hunt;
 pub mod journal;
-pub mod record;
 pub mod recorder;
 pub mod runner;
-pub mod scenario;
 pub mod suite;
 pub mod verdict;
+
+pub use netsplit_record as record;
+pub use netsplit_scenario as scenario;
+
+/// The account of a run: where the time of its outage went, who acknowledged its lost writes, and which setting would change that.
+pub mod causes {
+    pub use netsplit_causes::{Advice, Cause, Loss, Phase, PhaseState, Subject, Witness};
+}

@@ -6,7 +6,7 @@ use std::{
 };
 
 const NEUTRAL: [&str; 8] = [
-    "judge/src/record/figures",
+    "record/src/figures",
     "judge/src/verdict",
     "judge/src/runner",
     "judge/src/suite",
@@ -56,8 +56,29 @@ fn only_a_products_own_folders_and_the_seams_name_it() {
 #[test]
 fn no_code_knows_the_systems_that_files_describe() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let files = ["src", "model", "agent", "fleet", "lab", "judge", "report", "../xtask/src"]
-        .map(|folder| sources(&root.join(folder)));
+    let files = [
+        "src",
+        "text",
+        "core",
+        "model",
+        "host",
+        "cut",
+        "observe",
+        "act",
+        "tls",
+        "postgres",
+        "agent",
+        "fleet",
+        "lab",
+        "record",
+        "scenario",
+        "causes",
+        "patroni",
+        "judge",
+        "report",
+        "../xtask/src",
+    ]
+    .map(|folder| sources(&root.join(folder)));
     let found: Vec<_> = files
         .iter()
         .flatten()

@@ -98,6 +98,7 @@ impl Tls {
     }
 
     /// Also refuses servers with these certificates. Without an authority, every server is still accepted.
+    #[must_use]
     pub fn refusing(mut self, revoked: Revoked) -> Self {
         Arc::make_mut(&mut self.verifier).revoked = revoked;
         Self { shared: Arc::default(), ..self }

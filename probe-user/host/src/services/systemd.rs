@@ -45,6 +45,7 @@ impl Systemd {
     }
 
     /// Adds the unit that ran a server, if it is known.
+    #[must_use]
     pub fn with_unit(self, server: Server, unit: Option<String>) -> Self {
         self.known().units.extend(unit.map(|unit| (server, unit)));
         self

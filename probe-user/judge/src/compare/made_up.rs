@@ -5,7 +5,9 @@ use std::{collections::BTreeMap, path::Path};
 use jiff::Timestamp;
 
 use super::{Comparison, ComparisonJournalEntry, ComparisonSettings, Variant, design::design, variants};
-use crate::{hunt::made_up_system, record::story::Story, scenario::Scenario, verdict::RunResult};
+use crate::{hunt::made_up_system, verdict::RunResult};
+use netsplit_record::story::Story;
+use netsplit_scenario::Scenario;
 
 /// Returns a comparison of three actions and two ports, with five runs each on one lab.
 pub fn sample() -> Comparison {

@@ -4,11 +4,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::MEASURES;
-use crate::{
-    record::{Accepted, Metrics},
-    verdict::RunResult,
-};
+use crate::verdict::RunResult;
 use Unit::{Count, Seconds, SecondsUntil};
+use netsplit_record::{Accepted, Metrics};
 
 /// A number that a run can have.
 #[derive(Clone, Copy)]
@@ -183,7 +181,7 @@ impl Measure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::{metrics, story::Story};
+    use netsplit_record::{metrics, story::Story};
 
     #[test]
     fn names_are_plain_and_differ() {

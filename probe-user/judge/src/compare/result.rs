@@ -11,11 +11,9 @@ use super::{
     statistics::{chance, holm, least_chance},
     system::{are_alike, measures},
 };
-use crate::{
-    record::Figures,
-    verdict::{RunResult, RunVerdict},
-};
+use crate::verdict::{RunResult, RunVerdict};
 use netsplit_model::events::Environment;
+use netsplit_record::Figures;
 
 pub const SCHEMA: u32 = 1;
 

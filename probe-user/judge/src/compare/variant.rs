@@ -16,13 +16,13 @@ use super::{
     field::{FieldPath, Segment, put, setting_of, spell_out, value_of},
     system::{LAB, SETTINGS, is_version, mistyped_setting, timings},
 };
-use crate::scenario::{CutSource, PreparedScenario, Scenario, StepKind};
 use netsplit_model::{
     cluster::lab_setting,
     cut::BackendChoice,
     document::{self, LoadError, list_of, nearest},
     policy::{self, Policy},
 };
+use netsplit_scenario::{CutSource, PreparedScenario, Scenario, StepKind};
 
 #[derive(Debug, thiserror::Error, miette::Diagnostic)]
 pub enum VariantError {

@@ -2,8 +2,8 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use crate::scenario::{Scenario, Scope, StepKind};
 use netsplit_model::cluster::Inventory;
+use netsplit_scenario::{Scenario, Scope, StepKind};
 
 /// The assumed part of its timeout that a waiting step takes, before there are measurements. Timeouts are generous.
 const PART: f64 = 0.1;

@@ -16,13 +16,13 @@ use crate::{
     compare::made_up::made_up,
     fakes::INVENTORY,
     runner::{RunError, RunListener, RunNotice},
-    scenario::LabNeeds,
     verdict::{RunResult, RunVerdict},
 };
 use netsplit_model::{
     causes::Failure,
     cluster::{Healed, Inventory, LocalConnection},
 };
+use netsplit_scenario::LabNeeds;
 
 /// What goes wrong in a run.
 #[derive(Clone, Copy)]

@@ -4,7 +4,6 @@ use std::{path::Path, time::Duration};
 
 use crate::{
     runner::{RunError, RunListener},
-    scenario::{LabNeeds, PreparedScenario},
     verdict::RunResult,
 };
 use netsplit_model::{
@@ -12,6 +11,7 @@ use netsplit_model::{
     cluster::{Healed, Inventory},
     cut::BackendChoice,
 };
+use netsplit_scenario::{LabNeeds, PreparedScenario};
 
 /// A run that waits for a cluster.
 #[derive(Clone, Debug)]

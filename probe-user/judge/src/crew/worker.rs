@@ -12,7 +12,6 @@ use super::{ClusterPool, Crew, CrewListener, CrewNotice, Forecast, GoOn, Job, La
 use crate::{
     journal::JournalError,
     runner::RunNotice,
-    scenario::LabNeeds,
     verdict::{RunResult, RunVerdict},
 };
 use netsplit_model::{
@@ -20,6 +19,7 @@ use netsplit_model::{
     cluster::{Healed, healing_patience},
     lock,
 };
+use netsplit_scenario::LabNeeds;
 
 /// The result of a crew's work.
 pub(crate) struct CrewResult {

@@ -6,11 +6,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::system::Hunted;
-use crate::{
-    record::{Accepted, Outage, View, before, in_order, outages, two_primaries, zero},
-    verdict::{RunResult, StepDoes},
-};
+use crate::verdict::{RunResult, StepDoes};
 use netsplit_model::events::Event;
+use netsplit_record::{Accepted, Outage, View, before, in_order, outages, two_primaries, zero};
 
 /// The worst harm that a run did to the cluster. Runs with the same kind and the same story are one find.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]

@@ -7,11 +7,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Harm, Recipe};
-use crate::{
-    journal::{self, JournalError},
-    record::Figures,
-};
+use crate::journal::{self, JournalError};
 use netsplit_model::events::Environment;
+use netsplit_record::Figures;
 
 pub const JOURNAL: &str = "hunt.jsonl";
 

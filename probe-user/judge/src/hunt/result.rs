@@ -10,8 +10,8 @@ use super::{
     Disruption, Harm, HarmKind, HarmTrials, HuntJournalEntry, RecipeCut, Trial, finds, journal::tried,
     scenario::FindFacts, system::hunted,
 };
-use crate::record::Figures;
 use netsplit_model::events::Environment;
+use netsplit_record::Figures;
 
 /// What a hunt tried and found.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]

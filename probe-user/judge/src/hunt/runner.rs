@@ -19,10 +19,8 @@ use super::{
 use crate::{
     crew::{ClusterPool, Job},
     journal::{Journal, JournalError},
-    record::{in_order, lacks_now, longest_wait_before, zero},
     recorder::{EVENTS_FILE, read_events},
     runner::RunNotice,
-    scenario::LabNeeds,
     verdict::{RunResult, RunVerdict, name},
 };
 use netsplit_model::{
@@ -31,6 +29,8 @@ use netsplit_model::{
     events::{Event, EventKind},
     lock,
 };
+use netsplit_record::{in_order, lacks_now, longest_wait_before, zero};
+use netsplit_scenario::LabNeeds;
 
 /// The part of its time that a hunt spends on confirming and shrinking its finds.
 const LAST_PART: f64 = 0.35;

@@ -7,13 +7,13 @@ use super::{
     recipe::{CutAction, Disruption, NodeRole, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait},
     system::Ports,
 };
-use crate::scenario::{PreparedScenario, Scenario};
 use netsplit_model::{
     accept::TimeLimit,
     causes::in_a_line,
     cluster::LabFacts,
     policy::{Direction, Role},
 };
+use netsplit_scenario::{PreparedScenario, Scenario};
 
 /// The keys of a rule for all ports except 22. The operator and netsplit itself come by SSH.
 pub(super) const ALL_BUT_SSH: &str =

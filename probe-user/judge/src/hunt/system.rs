@@ -13,12 +13,12 @@ use super::{
     patroni::Patroni,
     scenario::{ALL_BUT_SSH, FindFacts},
 };
-use crate::record::{Figures, View};
 use netsplit_model::{
     accept::Accept,
     cluster::Inventory,
     system::{SystemFacts, Word},
 };
+use netsplit_record::{Figures, View};
 
 /// What a hunt has to know of a kind of system.
 pub(super) trait Hunted {

@@ -13,15 +13,7 @@ use super::{
     system,
     undecided::{Undecided, cuts_have_ended, undecided},
 };
-use crate::{
-    record::{View, blind_spots, in_order, lacks_now, setup},
-    recorder::Recorder,
-    scenario::{
-        ActionStep, ApplyStep, Check, Condition, Evidence, Expectation, Expression, PreparedScenario, Scope,
-        Step, StepContext, StepKind, UntilStep,
-    },
-    verdict::INTERRUPTED,
-};
+use crate::{recorder::Recorder, verdict::INTERRUPTED};
 use netsplit_model::{
     agent::{self, ActionOutcome, Agent, PutBack, RefusalReason, Refused, Request, TO_THE_END, Watching},
     at_once,
@@ -33,6 +25,11 @@ use netsplit_model::{
         Acted, Answered, Checkpoint, Event, EventKind, EventSink, LeftBehind, OfKind, Source, StepMark,
         Trouble,
     },
+};
+use netsplit_record::{View, blind_spots, in_order, lacks_now, setup};
+use netsplit_scenario::{
+    ActionStep, ApplyStep, Check, Condition, Evidence, Expectation, Expression, PreparedScenario, Scope,
+    Step, StepContext, StepKind, UntilStep,
 };
 
 /// How often a waiting step reads the record.

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use crate::record::{ClientHistory, History, in_order, zero};
 use netsplit_model::{
     clients::{APP, ClientOrder, ClientPlan, ClientsOrder, Counts, Does, READER},
     cluster::Inventory,
     events::{ClientRead, ClientReady, Event, NamedWrite, Trouble, WriteOutcome},
 };
+use netsplit_record::{ClientHistory, History, in_order, zero};
 
 /// How long the clients may take for their first operations. A client of `[[clients]]` may have to make a table first.
 pub(super) const FIRST_OPERATION: Duration = Duration::from_secs(10);

@@ -5,10 +5,6 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use super::attempt::{Attempt, EarlyEnd, GLANCE};
-use crate::{
-    record::{View, in_order},
-    scenario::ExpectedState,
-};
 use netsplit_model::{
     agent::{RepeatedCommand, Request, TO_THE_END},
     causes::in_a_line,
@@ -20,6 +16,8 @@ use netsplit_model::{
     policy::{Role, Roles},
     system::RunNumber,
 };
+use netsplit_record::{View, in_order};
+use netsplit_scenario::ExpectedState;
 
 /// The time limit for one `read`.
 const READ: Duration = Duration::from_secs(20);

@@ -6,11 +6,11 @@ use super::{
     attempt::{Attempt, EarlyEnd, event, patience},
     live::RunNotice,
 };
-use crate::record::{Health, health, in_order, lacks_for_a_fault, put_back};
 use netsplit_model::{
     clock::BootInstant,
     events::{Checkpoint, Environment, Event},
 };
+use netsplit_record::{Health, health, in_order, lacks_for_a_fault, put_back};
 
 /// A run says what it waits for only after this time.
 const QUIET: Duration = Duration::from_secs(5);

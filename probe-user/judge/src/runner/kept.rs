@@ -5,13 +5,13 @@ use std::{fs, path::Path, sync::Arc};
 use super::RunError;
 use crate::{
     recorder::Recorder,
-    scenario::Scenario,
     verdict::{INVENTORY, SCENARIO},
 };
 use netsplit_model::{
     cluster::Inventory,
     secrets::{KNOWN, Secrets},
 };
+use netsplit_scenario::Scenario;
 
 /// Makes the directory of a run. Returns its recorder, and the scenario as the directory keeps it. The record is judged by that one, because
 /// both have the same masks.

@@ -2,11 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 
-use crate::{
-    record::{FLAP, Transition, TransitionKind, ZeroFrom, transitions, zero},
-    recorder::Recorder,
-};
+use crate::recorder::Recorder;
 use netsplit_model::{clock::BootInstant, events::Event};
+use netsplit_record::{FLAP, Transition, TransitionKind, ZeroFrom, transitions, zero};
 
 /// The receiver of a run's notices.
 pub trait RunListener {

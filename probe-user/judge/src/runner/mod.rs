@@ -44,9 +44,7 @@ pub use rehearsal::rehearse_steps;
 
 use crate::{
     journal::JournalError,
-    record::{in_order, outdated_cuts},
     recorder::{RecordError, Recorder},
-    scenario::{Briefing, PreparedScenario},
     verdict::RunResult,
 };
 use netsplit_model::{
@@ -57,6 +55,8 @@ use netsplit_model::{
     events::{Event, EventSink, StepMark, Trouble},
     policy::Roles,
 };
+use netsplit_record::{in_order, outdated_cuts};
+use netsplit_scenario::{Briefing, PreparedScenario};
 
 /// The pause between two attempts to reach a host, or to find a leader.
 const PAUSE: Duration = if cfg!(test) { Duration::ZERO } else { Duration::from_secs(2) };

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::attempt::{Attempt, EarlyEnd};
-use crate::record::{View, in_order};
 use netsplit_model::cluster::Inventory;
+use netsplit_record::{View, in_order};
 
 impl Attempt<'_> {
     /// Refuses a cluster in maintenance mode, because Patroni would not repair there what the scenario breaks.

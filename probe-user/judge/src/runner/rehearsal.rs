@@ -9,13 +9,13 @@ use super::{
     Cutting,
     attempt::{Attempt, EarlyEnd},
 };
-use crate::scenario::{ActionStep, ApplyStep, PreparedScenario, Step, StepContext, StepKind};
 use netsplit_model::{
     agent::{Agent, Operation, RefusalReason, Refused},
     cluster::{Inventory, Node, Target},
     cut::CutRehearsal,
     policy::{Policy, Role, Roles, Targets, resolve},
 };
+use netsplit_scenario::{ActionStep, ApplyStep, PreparedScenario, Step, StepContext, StepKind};
 
 /// Fails if a step would be refused when its time comes, as far as today's roles show that.
 pub fn rehearse_steps(

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::record::{View, in_order, new_leader};
 use netsplit_model::{clock::BootInstant, events::Event, policy::Roles};
+use netsplit_record::{View, in_order, new_leader};
 
 /// The moment at which something was first done to the cluster, and the roles then.
 #[derive(Clone, Debug)]
@@ -37,7 +37,7 @@ pub(super) fn roles_now(events: &[Event], at_start: &mut Option<RolesAtStart>) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::story::Story;
+    use netsplit_record::story::Story;
 
     #[test]
     fn the_first_question_fixes_the_old_leader() {
@@ -46,7 +46,7 @@ mod tests {
         let roles = roles_now(&story.events, &mut at_start);
         assert_eq!((roles.leader.as_deref(), roles.old_leader.as_deref()), (Some("pg1"), Some("pg1")));
         assert_eq!(roles.new_leader, None);
-        at_start.as_mut().expect("settled").at = crate::record::story::boot(0.0);
+        at_start.as_mut().expect("settled").at = netsplit_record::story::boot(0.0);
         story = story.leader(1.0, None).leader(2.0, Some("pg2")).leader(3.0, Some("pg3"));
         let roles = roles_now(&story.events, &mut at_start);
         assert_eq!((roles.leader.as_deref(), roles.old_leader.as_deref()), (Some("pg3"), Some("pg1")));

@@ -4,16 +4,14 @@ use super::{
     attempt::{Attempt, EarlyEnd},
     patroni,
 };
-use crate::{
-    record::{View, in_order},
-    scenario::Scenario,
-};
 use netsplit_model::{
     agent::HostFacts,
     cluster::{Inventory, Setup},
     events::{Environment, Event},
     system::SystemKind,
 };
+use netsplit_record::{View, in_order};
+use netsplit_scenario::Scenario;
 
 impl Attempt<'_> {
     /// Refuses a cluster that would not react to a fault.

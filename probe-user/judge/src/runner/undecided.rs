@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
-use crate::{
-    record::setup,
-    scenario::{Evidence, Expectation, Scenario},
-};
 use netsplit_model::{
     clock::BootInstant,
     cluster::Timings,
     events::{Applied, Event, Reverted},
 };
+use netsplit_record::setup;
+use netsplit_scenario::{Evidence, Expectation, Scenario};
 
 /// The expectations that are not decided yet.
 #[derive(Debug, PartialEq, Eq)]

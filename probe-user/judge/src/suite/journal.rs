@@ -7,10 +7,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Suite;
-use crate::{
-    journal::{self, JournalError},
-    scenario::{PreparedScenario, Row},
-};
+use crate::journal::{self, JournalError};
+use netsplit_scenario::{PreparedScenario, Row};
 
 pub const JOURNAL: &str = "suite.jsonl";
 

@@ -10,14 +10,12 @@ use super::{
     file::{in_any_case, is_suite_file},
     scenario_names,
 };
-use crate::{
-    scenario::{PreparedScenario, Scenario, UnusablePolicy},
-    verdict::name,
-};
+use crate::verdict::name;
 use netsplit_model::{
     cluster::Inventory,
     document::{self, LoadError, list_of, nearest},
 };
+use netsplit_scenario::{PreparedScenario, Scenario, UnusablePolicy};
 
 /// Scenarios in the order in which they run, with the content of every file that they name.
 #[derive(Clone, Debug)]

@@ -12,12 +12,10 @@ use super::{
     journal::{is_one, killed_in_words, one, unended},
     time::{TimeSplit, waited_s},
 };
-use crate::{
-    record::{Figures, Metrics, milliseconds},
-    scenario::{Judgement, Row},
-    verdict::{RunResult, RunVerdict, deviations, figures::accepted_because, measured},
-};
+use crate::verdict::{RunResult, RunVerdict, deviations, figures::accepted_because, measured};
 use netsplit_model::events::Environment;
+use netsplit_record::{Figures, Metrics, milliseconds};
+use netsplit_scenario::{Judgement, Row};
 
 pub const SUITE_SCHEMA: u32 = 1;
 

@@ -8,9 +8,9 @@ use super::{JOURNAL, Outline, Suite, SuiteJournalEntry, SuiteResult};
 use crate::{
     crew::{ClusterPool, Crew, CrewListener, CrewNotice, GoOn, Job},
     journal::{Journal, JournalError},
-    scenario::PreparedScenario,
     verdict::{RunResult, name},
 };
+use netsplit_scenario::PreparedScenario;
 
 /// The options for running a suite.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

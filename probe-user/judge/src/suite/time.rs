@@ -3,10 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    record::milliseconds,
-    verdict::{RunResult, StepDoes, StepRecord},
-};
+use crate::verdict::{RunResult, StepDoes, StepRecord};
+use netsplit_record::milliseconds;
 
 /// How a suite spent its time. If labs ran in parallel, their times are added together, except in `wall_s`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, JsonSchema, Serialize, Deserialize)]

@@ -1,8 +1,8 @@
 //! Describes the differences between a cluster and the procedure, in one sentence each.
 
 use super::{DeviationRecord, RunResult};
-use crate::scenario::{Judgement, Scenario};
 use netsplit_model::cluster::Setup;
+use netsplit_scenario::{Judgement, Scenario};
 
 /// Returns what was observed for each expectation, such as `leader lost: after 21.3 s`.
 pub(crate) fn measured(result: &RunResult) -> Vec<String> {
@@ -57,7 +57,7 @@ pub(super) fn recorded(scenario: &Scenario, setup: &Setup) -> Vec<DeviationRecor
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::ExpectationVerdict;
+    use netsplit_scenario::ExpectationVerdict;
 
     #[test]
     fn a_name_is_not_repeated_before_its_result() {
@@ -66,16 +66,7 @@ mod tests {
             ("longest-outage", "longest outage: 25.0 s", "longest outage: 25.0 s"),
         ] {
             let (name, observed) = (name.to_owned(), observed.to_owned());
-            let expected = String::new();
-            let judged = Judgement {
-                name,
-                observed,
-                expected,
-                verdict: ExpectationVerdict::Pass,
-                at_s: None,
-                in_table: true,
-                limits_a_figure: false,
-            };
+            let judged = Judgement::new(name, ExpectationVerdict::Pass, String::new(), observed);
             assert_eq!(in_words(&judged), words);
         }
     }

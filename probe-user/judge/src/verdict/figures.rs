@@ -3,8 +3,8 @@
 use std::cmp::Ordering;
 
 use super::RunResult;
-use crate::record::{Accepted, Figure, Figures, Uncounted, WRITE_PAUSE};
 use netsplit_model::{clients::client_in_words, clock::in_short_seconds};
+use netsplit_record::{Accepted, Figure, Figures, Uncounted, WRITE_PAUSE};
 
 /// A figure with its names.
 pub struct InWords<'f> {

@@ -6,16 +6,14 @@ use super::{
     steps::{EndMark, StepsAndCuts, steps_and_cuts},
     system, troubles,
 };
-use crate::{
-    causes::{Account, Run, Subject},
-    record::{Accepted, AllClients, ClientResult, Figure, Figures, History, Metrics, in_order, setup, zero},
-    scenario::{Evidence, ExpectationVerdict, Judgement, Scenario, StepKind},
-};
+use netsplit_causes::{Account, Run, Subject};
 use netsplit_model::{
     clients::APP,
     cluster::{Setup, Timings},
     events::{Environment, Event, LeftBehind, StepMark},
 };
+use netsplit_record::{Accepted, AllClients, ClientResult, Figure, Figures, History, in_order, setup, zero};
+use netsplit_scenario::{Evidence, ExpectationVerdict, Judgement, Scenario, StepKind};
 
 impl RunResult {
     /// Judges a record. `id` is the run's own name. Pure: the same record always gives the same result.
@@ -60,13 +58,14 @@ impl RunResult {
         let has_failed = expectations.iter().any(|one| one.verdict == ExpectationVerdict::Fail)
             || record.steps.iter().any(|step| step.error.as_ref().is_some_and(|error| error != INTERRUPTED));
         let has_failed = has_failed || grounds.recovery.holds == Accepted::No;
-        let failures = Subject::of_failures(&grounds, &failed, &figures);
+        let failures = Subject::of_failures(grounds.recovery.holds, &failed, &figures);
         let Account { phases, losses, causes, explained_first } = history
             .and_then(|(history, _)| Run::new(scenario, &evidence, history, figures.outage.value, has_failed))
-            .map(|run| Account::of(&run, &failures))
+            .map(|run| Account::of(&run, system::explained(run.environment), &failures))
             .unwrap_or_default();
         let of_app = clients.iter().find(|client| client.name == APP);
-        let under_the_fault = of_app.and_then(|app| app.speed.under);
+        (metrics.all_clients, metrics.under_the_fault) =
+            (all_clients, of_app.and_then(|app| app.speed.under));
         Self {
             schema: SCHEMA,
             scenario: scenario.id.clone(),
@@ -91,7 +90,7 @@ impl RunResult {
             left_behind,
             interrupted: error == Some(INTERRUPTED),
             expectations,
-            metrics: Metrics { all_clients, under_the_fault, ..metrics },
+            metrics,
             transitions: evidence.transitions,
             cuts: record.cuts,
             steps: record.steps,

@@ -17,11 +17,12 @@ mod troubles;
 pub use deviation::deviations;
 pub(crate) use deviation::measured;
 pub use grounds::{GapRecord, Ground, Grounds};
-pub use rebuild::{INVENTORY, RebuildError, SCENARIO, name, rebuild};
+pub use netsplit_scenario::SCENARIO;
+pub use rebuild::{INVENTORY, RebuildError, name, rebuild};
 pub(crate) use result::INTERRUPTED;
 pub use result::{
     DeviationRecord, NOT_AS_EXPECTED, RuleResult, RunResult, RunVerdict, SCHEMA, StepDoes, StepRecord,
 };
 pub(crate) use system::is_as_expected;
 #[cfg(test)]
-mod tests_of_systems;
+mod tests;

@@ -8,17 +8,13 @@ use std::{
 use miette::Diagnostic;
 
 use super::RunResult;
-use crate::{
-    recorder::{EVENTS_FILE, RecordError, read_events},
-    scenario::Scenario,
-};
+use crate::recorder::{EVENTS_FILE, RecordError, read_events};
 use netsplit_model::{
     document::Rejected,
     events::{Environment, Event},
 };
+use netsplit_scenario::{SCENARIO, Scenario};
 
-/// The file with the scenario's text at the time of the run.
-pub const SCENARIO: &str = "scenario.toml";
 /// The file with the cluster's inventory at the time of the run, without its password.
 pub const INVENTORY: &str = "inventory.toml";
 

@@ -5,15 +5,13 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Grounds;
-use crate::{
-    causes::{Cause, Loss, Phase, Subject},
-    record::{Accepted, ClientResult, Figures, Metrics, Transition},
-    scenario::{Judgement, Row},
-};
+use netsplit_causes::{Cause, Loss, Phase, Subject};
 use netsplit_model::{
     events::{Acted, Environment, LeftBehind},
     proof::Edge,
 };
+use netsplit_record::{Accepted, ClientResult, Figures, Metrics, Transition};
+use netsplit_scenario::{Judgement, Row};
 
 pub const SCHEMA: u32 = 1;
 

@@ -6,14 +6,12 @@ use super::{
     RuleResult, StepDoes, StepRecord,
     proof::{self, RulePart},
 };
-use crate::{
-    record::{Zero, hits, own_probes},
-    scenario::{Condition, Scenario, StepKind},
-};
 use netsplit_model::{
     events::{Applied, Event, HitSummary, Observation},
     policy::{PlannedRule, part_of, rule_in_words},
 };
+use netsplit_record::{Zero, hits, own_probes};
+use netsplit_scenario::{Condition, Scenario, StepKind};
 
 /// What the events say about the steps and the cuts.
 pub(super) struct StepsAndCuts {
@@ -145,20 +143,18 @@ fn lines(applied: &Applied, node: &str, counters: &Counters<'_>) -> Vec<(RulePar
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        fakes::INVENTORY,
-        record::{
-            in_order,
-            story::{Story, boot},
-            zero,
-        },
-    };
+    use crate::fakes::INVENTORY;
     use netsplit_model::{
         cluster::{Inventory, Target},
         cut::{CutStatus, RuleStatus},
         events::{Reverted, Source},
         policy::{self, Protocol, Roles, Targets, resolve},
         proof::planned_edges,
+    };
+    use netsplit_record::{
+        in_order,
+        story::{Story, boot},
+        zero,
     };
 
     const ALL_BUT_SSH: &str = "[[rule]]\nnode = 'pg1'\ndirection = 'both'\nprotocol = 'any'\naction = 'drop'\n\

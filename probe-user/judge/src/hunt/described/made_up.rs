@@ -5,8 +5,6 @@ use crate::{
         CutAction, Disruption, Harm, HarmKind, HuntJournalEntry, HuntSettings, PeerGroup, Ports, Recipe,
         RecipeCut, Trial, TrialOutcome, Wait, system::hunted,
     },
-    record::story::{NODES, Story},
-    scenario::Scenario,
     verdict::RunResult,
 };
 use netsplit_model::{
@@ -15,6 +13,8 @@ use netsplit_model::{
     cluster::{Inventory, LabFacts, Timings},
     events::{Environment, NodeRole, Source, Writable},
 };
+use netsplit_record::story::{NODES, Story};
+use netsplit_scenario::Scenario;
 
 /// The table of a system with two ports and two servers. Only `db` has a unit.
 const SYSTEM: &str = "[system]\nkind = 'commands'\nname = 'kv'\nfailover = '10s'\nports = { data = 7000, vote = 7001 }\n\

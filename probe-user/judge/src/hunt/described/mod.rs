@@ -17,12 +17,12 @@ use super::{
     scenario::FindFacts,
     system::{Faults, Hunted},
 };
-use crate::record::{Figures, View};
 use netsplit_model::{
     accept::{Accept, CountLimit, TimeLimit},
     cluster::Inventory,
     system::{System, SystemFacts},
 };
+use netsplit_record::{Figures, View};
 use space::SystemSpace;
 
 pub(super) struct Described {

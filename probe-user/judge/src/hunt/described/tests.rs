@@ -16,8 +16,6 @@ use crate::{
         scenario::{FindFacts, prepare},
         system::{Faults, Hunted, hunted},
     },
-    record::story::{Story, boot},
-    scenario::{Condition, Scenario, StepKind},
     verdict::{RunResult, RunVerdict},
 };
 use netsplit_model::{
@@ -27,6 +25,8 @@ use netsplit_model::{
     policy::Direction,
     system::System,
 };
+use netsplit_record::story::{Story, boot};
+use netsplit_scenario::{Condition, Scenario, StepKind};
 
 fn system() -> Box<dyn Hunted> {
     hunted(cluster().system_facts().as_ref())

@@ -1,11 +1,15 @@
 //! A hand-written hunt, for the tests of everything that reads one.
 
-use crate::hunt::{
-    ActionKind, CutAction, Disruption, Harm, HarmKind, HuntJournalEntry, HuntSettings, NodeRole, PeerGroup,
-    Ports, Recipe, RecipeAction, RecipeCut, RecipeStep, Trial, TrialOutcome, Wait,
+use crate::{
+    hunt::{
+        ActionKind, CutAction, Disruption, Harm, HarmKind, HuntJournalEntry, HuntSettings, NodeRole,
+        PeerGroup, Ports, Recipe, RecipeAction, RecipeCut, RecipeStep, Trial, TrialOutcome, Wait,
+    },
+    verdict::RunResult,
 };
-use crate::{record::story::Story, scenario::Scenario, verdict::RunResult};
 use netsplit_model::policy::Direction;
+use netsplit_record::story::Story;
+use netsplit_scenario::Scenario;
 
 /// Returns the journal of a hunt with a cut that hurts in two runs of three, the same before a power failure, and a cut that does no harm.
 pub fn sample() -> Vec<HuntJournalEntry> {

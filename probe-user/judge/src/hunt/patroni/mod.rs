@@ -18,11 +18,11 @@ use super::{
     scenario::FindFacts,
     system::{Faults, Hunted},
 };
-use crate::record::View;
 use netsplit_model::{
     accept::{Accept, TimeLimit},
     cluster::{Inventory, Server, Timings},
 };
+use netsplit_record::View;
 
 pub(super) struct Patroni;
 

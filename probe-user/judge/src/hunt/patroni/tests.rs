@@ -1,15 +1,20 @@
 use std::{collections::BTreeSet, time::Duration};
 
-use crate::hunt::{
-    ActionKind, CutAction, Disruption, Harm, HarmKind, HarmTrials, NodeRole, PeerGroup, Ports, REPEATS,
-    Recipe, RecipeAction, RecipeCut, RecipeStep, Search, Space, Trial, TrialOutcome, Wait, finds,
-    scenario::FindFacts, scenario::prepare, system::hunted,
+use crate::{
+    hunt::{
+        ActionKind, CutAction, Disruption, Harm, HarmKind, HarmTrials, NodeRole, PeerGroup, Ports, REPEATS,
+        Recipe, RecipeAction, RecipeCut, RecipeStep, Search, Space, Trial, TrialOutcome, Wait, finds,
+        scenario::{FindFacts, prepare},
+        system::hunted,
+    },
+    verdict::RunResult,
 };
-use crate::{record::story::Story, scenario::Scenario, verdict::RunResult};
 use netsplit_model::{
     accept::TimeLimit,
     cluster::{HaproxyEndpoints, Inventory, Kubernetes, Node, Store, Target, Timings},
 };
+use netsplit_record::story::Story;
+use netsplit_scenario::Scenario;
 
 const LAB: Space = Space { store: true, proxy: true, power: true };
 

@@ -1,13 +1,14 @@
 use std::{fs, path::PathBuf};
 
 use super::*;
-use crate::{fakes::INVENTORY, scenario::Scenario};
+use crate::fakes::INVENTORY;
 use netsplit_agent::cut::check_way_to_host;
 use netsplit_model::{
     agent::{Answer, Request, StopCheck},
     cluster::{HaproxyEndpoints, Observer, Protected},
     policy,
 };
+use netsplit_scenario::Scenario;
 
 const OPERATOR: &str = "192.0.2.9";
 

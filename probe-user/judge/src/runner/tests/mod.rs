@@ -21,9 +21,7 @@ use world::MadeUp;
 use super::{Cluster, Cutting, PreparedScenario, RunNotice, kept, run};
 use crate::{
     fakes::{INVENTORY, Postmaster},
-    record::{TransitionKind, ZeroFrom},
     recorder::EVENTS_FILE,
-    scenario::Scenario,
     verdict::{RunResult, RunVerdict, rebuild},
 };
 use netsplit_model::{
@@ -34,6 +32,8 @@ use netsplit_model::{
     lock,
     proof::EdgeVerdict,
 };
+use netsplit_record::{TransitionKind, ZeroFrom};
+use netsplit_scenario::Scenario;
 
 const CUT_AND_REVERT: &str = r#"
 title = "x"

@@ -3,11 +3,9 @@
 use std::time::Duration;
 
 use super::{MadeUp, assert_ends, go};
-use crate::{
-    record::TransitionKind,
-    verdict::{RunResult, RunVerdict},
-};
+use crate::verdict::{RunResult, RunVerdict};
 use netsplit_model::{events::Answered, lock};
+use netsplit_record::TransitionKind;
 
 /// No step waits for the cluster, and none reverts the cut.
 const HASTY: &str = r#"

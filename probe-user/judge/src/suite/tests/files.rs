@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use crate::suite::{Outline, Suite, SuiteFile};
 use netsplit_model::{
     causes::drawn,
-    cluster::{Inventory, Timings},
+    cluster::{Inventory, Kubernetes, LocalConnection, Node, Store, Timings},
 };
 
 pub(super) fn scenario(title: &str, more: &str) -> String {
@@ -164,4 +164,22 @@ fn the_outline_names_what_was_left_out_and_why() {
     let [unselected, unfit] = &outline.left_out[..] else { panic!("{outline:?}") };
     assert_eq!((unselected.id.as_str(), unselected.reason.as_str()), ("c", "not selected by `--only`"));
     assert_eq!(format!("`{}` is {}", unfit.id, unfit.reason), said[0]);
+}
+
+#[test]
+fn the_shipped_suites_fit_pods() {
+    let of_procedure = "log-1 log-1-quiet standby-process-3 standby-process-3-power standby-process-4 primary-process-3 \
+        primary-process-3-power primary-process-4 primary-process-5";
+    let node = |last| {
+        Node::new(&format!("pg{last}"), format!("pod:pg{last}").parse().unwrap(), [10, 0, 0, last].into())
+    };
+    let mut pods = Inventory::new("main", Timings::DEFAULT, (1..=3).map(node).collect());
+    (pods.patroni.store, pods.patroni.local) = (Some(Store::Kubernetes), Some(LocalConnection::Socket));
+    pods.kubernetes = Some(Kubernetes { api: vec![[10, 96, 0, 1].into()], ..Kubernetes::default() });
+    for (folder, expected) in [("kubernetes", ""), ("partitions", ""), ("patroni-ha", of_procedure)] {
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../policies").join(folder);
+        let mut suite = Suite::load(&[folder]).expect("a shipped suite");
+        suite.fitting(&pods);
+        assert_eq!(suite.left_out.iter().map(|it| it.id.as_str()).collect::<Vec<_>>().join(" "), expected);
+    }
 }

@@ -1,11 +1,9 @@
 //! Whether the first fault met a steady cluster.
 
 use super::Ground;
-use crate::{
-    record::{Accepted, History, WRITE_PAUSE, Zero, ZeroFrom, checkpoint, first_action},
-    scenario::Evidence,
-};
 use netsplit_model::{clients::Counts, clock::in_seconds, events::Checkpoint};
+use netsplit_record::{Accepted, History, WRITE_PAUSE, Zero, ZeroFrom, checkpoint, first_action};
+use netsplit_scenario::Evidence;
 
 pub(super) fn of(evidence: &Evidence<'_>, history: &History, zero: Zero, error: Option<&str>) -> Ground {
     if checkpoint(&evidence.events, Checkpoint::Baseline).is_none() {

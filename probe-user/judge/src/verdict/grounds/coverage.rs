@@ -1,14 +1,12 @@
 //! The gaps of a run, as its result lists them.
 
 use super::{GapRecord, Ground};
-use crate::{
-    record::{Accepted, RESOLUTION, Unseen, Zero, checkpoint},
-    scenario::Evidence,
-};
 use netsplit_model::{
     clock::in_seconds,
     events::{Checkpoint, GapCause, Watched},
 };
+use netsplit_record::{Accepted, RESOLUTION, Unseen, Zero, checkpoint};
+use netsplit_scenario::Evidence;
 
 /// The number of reasons that the words name.
 const MOST_REASONS: usize = 3;

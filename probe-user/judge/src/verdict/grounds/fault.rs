@@ -3,14 +3,12 @@
 use std::time::Duration;
 
 use super::Ground;
-use crate::{
-    record::{Accepted, outdated_cuts, setup},
-    scenario::{ApplyStep, Scenario, StepKind},
-};
 use netsplit_model::{
     clock::{BootInstant, in_seconds},
     events::{Applied, Checkpoint, Event, OrphanedActions, Payload, Reverted, StepMark},
 };
+use netsplit_record::{Accepted, outdated_cuts, setup};
+use netsplit_scenario::{ApplyStep, Scenario, StepKind};
 
 /// A cut that ends this much too early has still held. The last moment at which a lost agent was heard is no more exact.
 const SLACK: Duration = Duration::from_secs(1);

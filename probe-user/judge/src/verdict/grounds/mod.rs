@@ -10,11 +10,9 @@ mod tests;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    record::{Accepted, Figures, History},
-    scenario::{Evidence, Scenario},
-};
 use netsplit_model::events::{GapCause, Watched};
+use netsplit_record::{Accepted, Figures, History};
+use netsplit_scenario::{Evidence, Scenario};
 
 /// What a run rests on.
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema, Serialize, Deserialize)]

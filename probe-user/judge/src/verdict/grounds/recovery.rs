@@ -1,15 +1,13 @@
 //! How the cluster ended.
 
 use super::Ground;
-use crate::{
-    record::{Accepted, Health, RESOLUTION, app, checkpoint, health, milliseconds, put_back},
-    scenario::Evidence,
-};
 use netsplit_model::{
     accept::TimeLimit,
     clock::{BootInstant, in_seconds},
     events::{Checkpoint, Environment, EventKind, NodeRole},
 };
+use netsplit_record::{Accepted, Health, RESOLUTION, app, checkpoint, health, milliseconds, put_back};
+use netsplit_scenario::Evidence;
 
 #[derive(Default)]
 pub(super) struct Recovered {

@@ -1,16 +1,14 @@
 //! Tests the grounds on made-up records.
 
-use crate::{
-    record::{
-        Accepted, in_order, lacks_for_a_fault,
-        story::{NODES, Story, boot},
-    },
-    scenario::Scenario,
-    verdict::{RunResult, RunVerdict},
-};
+use crate::verdict::{RunResult, RunVerdict};
 use netsplit_model::events::{
     Checkpoint, ClientReady, GapCause, Observation, OrphanedActions, Reverted, Source, WalPosition, Watched,
 };
+use netsplit_record::{
+    Accepted, in_order, lacks_for_a_fault,
+    story::{NODES, Story, boot},
+};
+use netsplit_scenario::Scenario;
 
 const STEPS: &str = "title = 't'\nexpect = []\n[[step]]\nmust_hit = false\nFOR\n[[step.rule]]\nnode = 'pg1'\nports = [5432]\naction = 'drop'\n\
     [[step]]\nwait = '20s'\n[[step]]\nrevert = true\n";

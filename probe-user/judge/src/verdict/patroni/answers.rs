@@ -1,10 +1,8 @@
 //! Checks whether Patroni answered each request as its step expects. Each answer is an expectation of its own.
 
-use crate::{
-    scenario::{ExpectationVerdict, Judgement, Scenario},
-    verdict::StepRecord,
-};
+use crate::verdict::StepRecord;
 use netsplit_model::{events::Answered, visible::in_short};
+use netsplit_scenario::{ExpectationVerdict, Judgement, Scenario};
 
 /// The success codes that Patroni documents; the default if a step expects no other.
 const SUCCESS: [u16; 2] = [200, 202];
@@ -16,14 +14,13 @@ const LONGEST: usize = 160;
 pub(in crate::verdict) fn judged(scenario: &Scenario, steps: &[StepRecord]) -> Vec<Judgement> {
     let name = |index: usize| scenario.steps.get(index).and_then(|step| step.name.clone());
     let requests = steps.iter().filter_map(|step| Some((step, step.action.as_ref()?.request.as_ref()?)));
-    let judge = |(step, answer): (&StepRecord, &Answered)| Judgement {
-        name: format!("{}-answer", name(step.index).unwrap_or_else(|| format!("step-{}", step.index + 1))),
-        verdict: verdict(answer),
-        expected: format!("{} to {}", expected(answer), answer.request),
-        observed: observed(answer),
-        at_s: step.to_s,
-        in_table: true,
-        limits_a_figure: false,
+    let judge = |(step, answer): (&StepRecord, &Answered)| {
+        let name =
+            format!("{}-answer", name(step.index).unwrap_or_else(|| format!("step-{}", step.index + 1)));
+        let expected = format!("{} to {}", expected(answer), answer.request);
+        let mut judged = Judgement::new(name, verdict(answer), expected, observed(answer));
+        judged.at_s = step.to_s;
+        judged
     };
     requests.filter(|(_, answer)| !answer.any).map(judge).collect()
 }

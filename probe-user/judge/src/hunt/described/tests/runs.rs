@@ -11,16 +11,16 @@ use super::super::made_up::{cluster, story};
 use crate::{
     crew::{ClusterPool, Job, made_up::well},
     hunt::{HarmKind, HuntListener, HuntNotice, HuntResult, HuntSettings, JOURNAL, run},
-    record::story::Story,
     recorder::EVENTS_FILE,
     runner::{RunError, RunListener},
-    scenario::LabNeeds,
     verdict::RunResult,
 };
 use netsplit_model::{
     causes::Failure,
     cluster::{Healed, Inventory},
 };
+use netsplit_record::story::Story;
+use netsplit_scenario::LabNeeds;
 
 /// A cluster that is no lab. If it `loses` writes, it does so under each long cut from the other nodes.
 struct Pool<'p> {

@@ -1,0 +1,214 @@
+//! The account of a run: where the time of its outage went, who acknowledged its lost writes, and which setting would change that.
+//!
+//! The account is a pure function of the record. [`phases`] and [`losses`] divide the outage and the lost writes, in the same way for every
+//! system. A cause is what a system knows of such a part, or of another figure. It needs its evidence, and is left out if the time of that
+//! evidence is unknown. A kind of system adds its causes by [`Explained`].
+
+pub mod fatal;
+mod kubernetes;
+mod losses;
+mod phases;
+mod roles;
+mod run;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+pub use losses::{Loss, Lost};
+use netsplit_record::{Accepted, Figures};
+use netsplit_scenario::{Check, Expectation};
+pub use phases::{Phase, PhaseState};
+pub use roles::BY_ROLES;
+pub use run::{Run, Takeover, earlier, lasted, later, synchronous};
+
+/// A function that returns a cause if the record has its evidence.
+pub type Finder = fn(&Run<'_>) -> Option<Cause>;
+
+/// What a kind of system adds to the account of a run.
+pub trait Explained {
+    /// Returns its causes, in the order of the sentences in a phase.
+    fn causes(&self) -> &'static [Finder];
+
+    /// Returns why these writes were lost, if it knows more than the node that acknowledged them.
+    fn lost(&self, _run: &Run<'_>, _lost: &Lost<'_>) -> Option<Cause> {
+        None
+    }
+
+    /// Says what is known of a node that counts as the leader.
+    fn led(&self, node: &str) -> String {
+        format!("{node} said that it leads")
+    }
+}
+
+/// The reason for a figure or for a failed expectation.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Cause {
+    /// The stable name of this kind of cause, such as `lag`.
+    pub name: String,
+    /// What it explains.
+    #[serde(default)]
+    pub about: Subject,
+    /// The place, from 0, of the entry in `phases` or in `losses` that says the same. Missing if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub part: Option<usize>,
+    /// What happened, in one sentence.
+    pub what: String,
+    /// Why it happened.
+    pub because: String,
+    /// The events that show it, in order of time. There is at least one.
+    pub events: Vec<Witness>,
+    /// The setting that would change it. Missing if netsplit knows none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change: Option<Advice>,
+}
+
+/// What a cause explains.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Subject {
+    /// Why a node did not come back.
+    Recovery,
+    /// Why clients could not write, or why the lead moved or did not move.
+    #[default]
+    Outage,
+    /// Why acknowledged writes were lost.
+    LostWrites,
+    /// Why two nodes were writable.
+    SplitBrain,
+    /// Why one client waited longer than the others.
+    Client,
+}
+
+/// An event that shows a cause.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+pub struct Witness {
+    /// The event's line in `events.jsonl`, from 1. `null` if the event could not be written.
+    pub line: Option<usize>,
+    /// When the event happened, in seconds from the run's zero.
+    pub at_s: f64,
+    /// What the event shows, in words.
+    pub shows: String,
+}
+
+/// A setting that would change a cause.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct Advice {
+    /// The setting with its new value, in the words of the system's own configuration, such as `failsafe_mode=true`.
+    pub setting: String,
+    /// What the setting does, and what it costs.
+    pub effect: String,
+    /// The command that measures the scenario on labs with and without the change. `null` if no lab can run the scenario.
+    pub command: Option<String>,
+}
+
+impl Cause {
+    pub fn new(name: &str, about: Subject, what: String, because: String, events: Vec<Witness>) -> Self {
+        Self { name: name.to_owned(), about, part: None, what, because, events, change: None }
+    }
+
+    /// Names the phase or the loss that it explains.
+    #[must_use]
+    pub fn in_part(self, part: Option<usize>) -> Self {
+        Self { part, ..self }
+    }
+
+    /// Names the setting that would change it.
+    #[must_use]
+    pub fn advising(self, change: Option<Advice>) -> Self {
+        Self { change, ..self }
+    }
+
+    /// Replaces its events.
+    #[must_use]
+    pub fn shown_by(self, events: Vec<Witness>) -> Self {
+        Self { events, ..self }
+    }
+
+    /// Replaces the sentence that says what happened.
+    #[must_use]
+    pub fn saying(self, what: String) -> Self {
+        Self { what, ..self }
+    }
+
+    /// Adds what it knows to the words and the advice of its phase or its loss.
+    fn add_to(&self, because: &mut String, changes: &mut Vec<Advice>) {
+        *because = format!("{because} {}", self.because);
+        changes.extend(self.change.clone());
+    }
+}
+
+impl Advice {
+    /// Names the setting as the user's own configuration does, if a lab has another key for it.
+    #[must_use]
+    pub fn called(self, setting: &str) -> Self {
+        Self { setting: setting.to_owned(), ..self }
+    }
+}
+
+impl Subject {
+    /// Returns the subjects of what has failed: the recovery, these expectations, and the limits.
+    pub fn of_failures(recovery: Accepted, failed: &[&Expectation], figures: &Figures) -> Vec<Self> {
+        let of_check = |failed: &&Expectation| match failed.check {
+            Check::WritesLost { .. } => vec![Self::LostWrites],
+            Check::TwoWritablePrimaries { .. } => vec![Self::SplitBrain],
+            Check::MemberBack(_) | Check::Seen(..) => vec![Self::Recovery],
+            _ if failed.client.is_some() => vec![Self::Client, Self::Outage],
+            _ => vec![Self::Outage],
+        };
+        let limits = [Self::Outage, Self::LostWrites, Self::SplitBrain].into_iter().zip(figures.each());
+        let exceeded =
+            limits.filter(|(_, figure)| figure.accepted == Accepted::No).map(|(subject, _)| subject);
+        let recovery = (recovery == Accepted::No).then_some(Self::Recovery);
+        recovery.into_iter().chain(failed.iter().flat_map(of_check)).chain(exceeded).collect()
+    }
+}
+
+/// All that explains a run.
+#[derive(Default)]
+pub struct Account {
+    pub phases: Vec<Phase>,
+    pub losses: Vec<Loss>,
+    /// The causes of the subject that comes first, and then the others in the order of their first events.
+    pub causes: Vec<Cause>,
+    pub explained_first: Option<Subject>,
+}
+
+impl Account {
+    /// The first of the `failures` of which something is known is explained first.
+    pub fn of(run: &Run<'_>, system: &dyn Explained, failures: &[Subject]) -> Self {
+        let mut causes: Vec<Cause> = system.causes().iter().filter_map(|find| find(run)).collect();
+        causes.extend(kubernetes::service_led_astray(run));
+        causes.retain(|cause| run.is_in_time(cause));
+        let mut phases = phases::in_words(run, system);
+        for cause in &causes {
+            if let Some(phase) = cause.part.and_then(|part| phases.get_mut(part)) {
+                cause.add_to(&mut phase.because, &mut phase.changes);
+            }
+        }
+        let mut losses = Vec::new();
+        for (part, lost) in losses::by_node(run).iter().enumerate() {
+            let mut loss = lost.in_words(run);
+            let own = system.lost(run, lost).filter(|it| run.is_in_time(it));
+            if let Some(own) = &own {
+                own.add_to(&mut loss.because, &mut loss.changes);
+            }
+            causes.extend(own.or_else(|| lost.cause(run)).map(|cause| Cause { part: Some(part), ..cause }));
+            losses.push(loss);
+        }
+        for cause in &mut causes {
+            cause.events.sort_by(|one, other| one.at_s.total_cmp(&other.at_s));
+        }
+        let begin = |cause: &Cause| cause.events.first().map_or(0.0, |event| event.at_s);
+        causes.sort_by(|one, other| begin(one).total_cmp(&begin(other)));
+        let is_explained = |subject: &Subject| match subject {
+            Subject::Outage if !phases.is_empty() => true,
+            Subject::LostWrites => !losses.is_empty(),
+            _ => causes.iter().any(|cause| cause.about == *subject),
+        };
+        let explained_first = failures.iter().copied().find(is_explained);
+        causes.sort_by_key(|cause| Some(cause.about) != explained_first);
+        Self { phases, losses, causes, explained_first }
+    }
+}

@@ -1,0 +1,123 @@
+//! The words for the phases.
+
+use std::collections::BTreeSet;
+
+use super::{Phase, PhaseState, Stretch, Wait, state::By};
+use crate::{
+    Explained, Run,
+    fatal::{self, quoted},
+    run::earlier,
+};
+use netsplit_model::{
+    clock::BootInstant,
+    document::in_a_row,
+    events::{NodeRole, PortState},
+};
+use netsplit_record::{WRITE_PAUSE, milliseconds};
+
+/// The seconds by which a server's last words can come before an observer misses it.
+const LAST_WORDS: u64 = 3;
+
+/// Returns the phases of the longest outage. They quote the same words only once.
+pub(crate) fn in_words(run: &Run<'_>, system: &dyn Explained) -> Vec<Phase> {
+    let Some(wait) = run.wait else { return Vec::new() };
+    let (begin, begin_s) = (wait.outage.begin, run.zero.seconds(wait.outage.begin));
+    // Counted from the outage's beginning, the rounded lengths add up to its rounded length.
+    let seconds = |at: BootInstant| milliseconds(begin_s + milliseconds(at.seconds_after(begin)));
+    let mut said = BTreeSet::new();
+    let phase = |stretch: &Stretch| {
+        let quotation = quotation(run, wait, stretch).filter(|(_, words)| said.insert(words.clone()));
+        let quotation = quotation.map(|(who, words)| format!(" {who} {words}."));
+        Phase {
+            from_s: seconds(stretch.from),
+            to_s: seconds(stretch.to),
+            state: stretch.seen.state,
+            node: stretch.seen.node.clone(),
+            because: sentence(run, system, stretch) + &quotation.unwrap_or_default(),
+            changes: Vec::new(),
+        }
+    };
+    run.phases.iter().map(phase).collect()
+}
+
+fn sentence(run: &Run<'_>, system: &dyn Explained, stretch: &Stretch) -> String {
+    let node = stretch.seen.node.as_deref().unwrap_or_default();
+    let led = system.led(node);
+    let leader = if matches!(stretch.seen.by, By::Gap(_)) { "the last known leader" } else { "the leader" };
+    match (stretch.seen.state, &stretch.seen.by) {
+        (PhaseState::NoLeader, _) => format!("There was no leader.{}", absent(run, stretch)),
+        (PhaseState::LeaderDown, _) => format!("The database on {leader} {node} was down."),
+        (PhaseState::LeaderReadOnly, _) => {
+            format!("The database on {leader} {node} was read-only.{}", absent(run, stretch))
+        }
+        (PhaseState::LeaderUnreachable, By::Port(port)) => {
+            format!("Connections to the leader {node} {}.", met(port))
+        }
+        (PhaseState::LeaderUnreachable, _) => {
+            format!("The leader {node} took writes on its own host, but the client got no answer.")
+        }
+        (PhaseState::LeaderStalled, _) => format!("{led}, but took no writes, not even from its own host."),
+        (PhaseState::WaitsForStandby, _) => {
+            format!("Each commit on {node} waited for a synchronous standby.")
+        }
+        (PhaseState::NoRoute, By::Proxy(nodes)) if nodes.is_empty() => {
+            format!("{led}, but HAProxy had no server for writes.")
+        }
+        (PhaseState::NoRoute, By::Proxy(nodes)) => {
+            format!("{led}, but HAProxy sent writes to {}.", in_a_row(nodes, "and"))
+        }
+        (PhaseState::NoRoute, _) => format!("{node} was writable, but the Service did not lead to it alone."),
+        (PhaseState::Refused, By::Port(_)) => format!("{node} refused new connections."),
+        (PhaseState::Refused, _) => "The client's writes ended with errors.".to_owned(),
+        (PhaseState::OldConnection, _) => {
+            format!("{node} was ready, but the client still waited for an earlier attempt.")
+        }
+        (PhaseState::ClientSearches, _) => {
+            format!("{node} was ready, but the client did not write there yet.")
+        }
+        (PhaseState::Unknown, By::Gap(why)) => format!("netsplit did not see which node led: {why}."),
+        (PhaseState::Unknown, _) => "netsplit did not see what kept the client from writing.".to_owned(),
+    }
+}
+
+fn met(port: &PortState) -> &'static str {
+    match port {
+        PortState::Refused => "were refused",
+        PortState::Reset => "were reset",
+        PortState::Unreachable => "found no route",
+        _ => "timed out",
+    }
+}
+
+/// Says that no node ran, or that the store did not answer, if that was so in the middle of a phase.
+fn absent(run: &Run<'_>, stretch: &Stretch) -> &'static str {
+    let view = run.view(stretch.from + stretch.length() / 2);
+    let is_down = |node: &String| {
+        view.inside_now(node) == Some(&None) || matches!(view.roles.of(node), Some(NodeRole::Down(_)))
+    };
+    match (run.evidence.nodes.iter().all(is_down), view.etcd) {
+        (true, _) => " All nodes were down.",
+        (_, Some(false)) => " The configuration store did not answer netsplit.",
+        _ => "",
+    }
+}
+
+/// Returns who has said why a phase lasted, and the words.
+fn quotation(run: &Run<'_>, wait: Wait<'_>, stretch: &Stretch) -> Option<(&'static str, String)> {
+    let of_server = || {
+        let (node, from) = (stretch.seen.node.as_deref()?, earlier(stretch.from, LAST_WORDS));
+        let logged = fatal::of(run, node, from, stretch.to).map(|fatal| ("Its log says", fatal.words));
+        let (who, words) =
+            logged.or_else(|| Some(("A client got", fatal::of_clients(run, from, stretch.to)?)))?;
+        Some((who, quoted(words)))
+    };
+    let of_client =
+        || Some(("The client got", quoted(run.usual_error(wait.client, stretch.from, stretch.to)?)));
+    match (stretch.seen.state, &stretch.seen.by) {
+        (_, By::Port(PortState::Answers(words))) => Some(("It said", quoted(words))),
+        (PhaseState::LeaderDown | PhaseState::LeaderReadOnly | PhaseState::LeaderStalled, _) => of_server(),
+        (PhaseState::Refused, _) => of_client(),
+        (PhaseState::ClientSearches, _) if stretch.length() >= WRITE_PAUSE => of_client(),
+        _ => None,
+    }
+}

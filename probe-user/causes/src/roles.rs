@@ -1,0 +1,131 @@
+//! The causes that follow from roles and clients alone, and so exist for every system. netsplit knows no setting of such a system.
+
+use crate::{
+    Cause, Explained, Finder, Run, Subject, Witness,
+    fatal::quoted,
+    run::{lasted, later},
+};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{Applied, NodeRole},
+};
+use netsplit_record::{Transition, WRITE_PAUSE, sources_of_lead};
+
+/// The account of a system of which netsplit knows only roles and clients.
+pub const BY_ROLES: &dyn Explained = &ByRoles;
+
+struct ByRoles;
+
+impl Explained for ByRoles {
+    fn causes(&self) -> &'static [Finder] {
+        &[failover, no_failover, after_the_revert, node_took_no_writes]
+    }
+}
+
+/// A stop of writes that begins within this many seconds after the revert is put down to the revert.
+const SOON: u64 = 15;
+
+/// Returns the changes of the leader between two moments.
+fn takeovers<'r>(run: &Run<'r>, from: BootInstant, to: BootInstant) -> impl Iterator<Item = &'r Transition> {
+    let all = run.evidence.transitions.iter().filter(move |one| (from..=later(to, 1)).contains(&one.at));
+    all.filter(|one| one.elects_another_than(one.from.as_deref()))
+}
+
+/// Returns the event at a moment as a witness.
+fn witness_at(run: &Run<'_>, at: BootInstant, shows: impl Into<String>) -> Witness {
+    let line = run.evidence.events.iter().find(|event| event.boot_ns >= at).and_then(|event| event.line);
+    Witness { line, at_s: run.zero.seconds(at), shows: shows.into() }
+}
+
+/// Another node took over during the outage.
+fn failover(run: &Run<'_>) -> Option<Cause> {
+    let outage = run.outage()?;
+    let takeover = takeovers(run, outage.begin, outage.end?).last()?;
+    let (old, new) = takeover.from.as_deref().zip(takeover.to.as_deref())?;
+    let events = vec![
+        witness_at(run, outage.begin, "the outage begins"),
+        witness_at(run, takeover.at, format!("{new} says that it leads")),
+    ];
+    let what = format!(
+        "{new} took over {} after the outage began.",
+        lasted(outage.begin, takeover.at.max(outage.begin))
+    );
+    let because = format!("The lead had to move from {old} to {new}.");
+    let part = run.longest_phase(|phase| phase.from < takeover.at && !phase.seen.state.is_of_the_client());
+    Some(Cause { part, ..Cause::new("failover", Subject::Outage, what, because, events) })
+}
+
+/// The outage lasted longer than a failover may take, and no other node took over.
+fn no_failover(run: &Run<'_>) -> Option<Cause> {
+    let outage = run.outage().filter(|outage| outage.length() > run.environment.failover())?;
+    let leader = run.view(outage.begin).holder()?.to_owned();
+    let roles = sources_of_lead(run.environment.kind(), &run.evidence.nodes);
+    if takeovers(run, outage.begin, outage.seen_until).next().is_some()
+        || run.evidence.coverage.hiding(&roles, outage.begin, outage.seen_until).is_some()
+    {
+        return None;
+    }
+    let what = format!("No node took over from {leader}.");
+    let because =
+        "No other node took over, although the outage was longer than a failover should take.".to_owned();
+    let events = vec![witness_at(run, outage.begin, "the outage begins")];
+    Some(Cause {
+        part: run.longest_phase(|_| true),
+        ..Cause::new("no-failover", Subject::Outage, what, because, events)
+    })
+}
+
+/// Writes went on to the end of the cut, and stopped after it.
+fn after_the_revert(run: &Run<'_>) -> Option<Cause> {
+    let revert = run.evidence.revert?;
+    let outage = run.outages.iter().find(|outage| {
+        revert <= later(outage.begin, 1) && outage.begin <= later(revert, SOON) && outage.seen_until > revert
+    })?;
+    let is_of_leader =
+        |one: &&Transition| one.what.ends_a_leadership() && (revert..=outage.seen_until).contains(&one.at);
+    let lost = run.evidence.transitions.iter().find(is_of_leader)?;
+    let leader = lost.from.as_deref()?;
+    let what =
+        format!("Clients could not write for {} after the revert.", lasted(outage.begin, outage.seen_until));
+    let because = format!(
+        "{leader} lost the lead {} after the nodes could reach each other again.",
+        lasted(revert, lost.at)
+    );
+    let events = vec![
+        witness_at(run, revert, "the cut is reverted"),
+        witness_at(run, lost.at, format!("{leader} no longer leads")),
+    ];
+    let part = run.longest_phase(|phase| phase.from < outage.seen_until && outage.begin < phase.to);
+    Some(Cause { part, ..Cause::new("after-the-revert", Subject::Outage, what, because, events) })
+}
+
+/// Something has failed, and a node took no writes of the client on its own host, while the applications could write.
+fn node_took_no_writes(run: &Run<'_>) -> Option<Cause> {
+    let clients =
+        run.history.clients.iter().filter(|it| it.is_beside() && run.history.has_outages(it, run.zero.at));
+    let waits = clients.flat_map(|client| client.waits().into_iter().map(move |(_, wait)| (client, wait)));
+    let (client, wait) =
+        waits.filter(|(_, wait)| wait.seen_until > run.zero.at).max_by_key(|(_, wait)| wait.length())?;
+    let rto = run.wait.map(|wait| wait.outage.length()).unwrap_or_default();
+    let node = client
+        .plan
+        .as_ref()?
+        .machine
+        .as_ref()
+        .filter(|_| run.has_failed && wait.length() > rto + WRITE_PAUSE)?;
+    let middle = wait.begin + wait.length() / 2;
+    let is_cut = run.of::<Applied>(node).any(|(event, _)| event.boot_ns <= middle)
+        && run.evidence.revert.is_none_or(|at| middle < at);
+    let state = match run.view(middle).roles.of(node) {
+        Some(NodeRole::Down(_)) => " while it was down",
+        _ if is_cut => " while it was cut",
+        _ => "",
+    };
+    let error = run
+        .usual_error(client, wait.begin, wait.seen_until)
+        .map(|error| format!(" The client got {}.", quoted(error)));
+    let what = format!("{node} took no writes for {}.", lasted(wait.begin, wait.seen_until));
+    let because = format!("{node} took no writes on its own host{state}.{}", error.unwrap_or_default());
+    let events = vec![witness_at(run, wait.begin, format!("a write on {node} is not acknowledged in time"))];
+    Some(Cause::new("node-took-no-writes", Subject::Client, what, because, events))
+}

@@ -1,0 +1,227 @@
+//! The record in the form that causes need.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use crate::{
+    Cause, Witness,
+    phases::{Stretch, Wait, divide},
+};
+use netsplit_model::{
+    clients::APP,
+    clock::{BootInstant, in_seconds},
+    cluster::{PatroniSetup, Target, lab_setting},
+    events::{ClientWrite, Environment, Event, LeaderKey, NamedWrite, OfKind, Standbys},
+};
+use netsplit_record::{
+    ClientHistory, History, Outage, View, Write, Zero, app, before, longest_wait, setup, stops, watched_by,
+};
+use netsplit_scenario::{Evidence, Scenario};
+
+/// A run whose causes are looked for.
+pub struct Run<'r> {
+    pub scenario: &'r Scenario,
+    pub evidence: &'r Evidence<'r>,
+    pub environment: &'r Environment,
+    pub history: &'r History,
+    pub setup: PatroniSetup,
+    pub zero: Zero,
+    /// The times after the zero in which clients could not write.
+    pub(crate) outages: Vec<Outage>,
+    /// The wait that is the RTO. `None` if that is unknown.
+    pub(crate) wait: Option<Wait<'r>>,
+    /// The phases of that wait.
+    pub phases: Vec<Stretch>,
+    /// Whether an expectation, a step or the recovery failed.
+    pub has_failed: bool,
+}
+
+/// A node took the leader key from another one.
+pub struct Takeover<'r> {
+    pub old: &'r str,
+    pub new: &'r str,
+    pub event: &'r Event,
+}
+
+impl<'r> Run<'r> {
+    /// Returns `None` if the record does not describe the cluster.
+    pub fn new(
+        scenario: &'r Scenario,
+        evidence: &'r Evidence<'r>,
+        history: &'r History,
+        rto: Option<f64>,
+        has_failed: bool,
+    ) -> Option<Self> {
+        let (events, zero) = (&evidence.events, evidence.zero?);
+        let environment = events.iter().find_map(|event| event.after())?;
+        // No cause can account for an outage of which only a part was seen.
+        let is_whole = |outage: &Outage| {
+            let (from, to) =
+                (evidence.coverage.earliest(&app(), outage.begin), outage.end.unwrap_or(evidence.end));
+            evidence.coverage.hiding(&app(), from, to).is_none()
+        };
+        let stops = stops(events, &evidence.coverage).into_iter();
+        let outages = stops.filter(|outage| outage.seen_until > zero.at && is_whole(outage)).collect();
+        let wait = rto.and(longest_wait(history, zero)).filter(|(.., outage)| !outage.length().is_zero());
+        let wait = wait.map(|(client, session, outage)| Wait { client, session, outage });
+        let run = Self {
+            scenario,
+            evidence,
+            environment,
+            history,
+            setup: setup(events),
+            zero,
+            outages,
+            wait,
+            phases: Vec::new(),
+            has_failed,
+        };
+        Some(Self { phases: wait.map(|wait| divide(&run, wait)).unwrap_or_default(), ..run })
+    }
+
+    /// Returns the wait that is the RTO, if writes had stopped, and no gap of the client hides a part of that time.
+    pub fn outage(&self) -> Option<Outage> {
+        let Wait { client, outage, .. } = self.wait?;
+        let end = outage.end.unwrap_or(outage.seen_until);
+        let is_whole =
+            !client.gaps.iter().any(|gap| gap.is_long() && gap.overlaps(earlier(outage.begin, 1), end));
+        (outage.is_stop() && is_whole).then_some(outage)
+    }
+
+    /// Returns the place of the longest such phase. A pause that is no outage has none.
+    pub fn longest_phase(&self, wanted: impl Fn(&Stretch) -> bool) -> Option<usize> {
+        self.wait.filter(|wait| wait.outage.is_stop())?;
+        (0..self.phases.len())
+            .filter(|place| wanted(&self.phases[*place]))
+            .max_by_key(|place| self.phases[*place].length())
+    }
+
+    /// Returns whether the client finds the leader itself, and not through a proxy or a Service.
+    pub fn chooses_its_node(&self, client: &ClientHistory) -> bool {
+        client.plan.as_ref().is_some_and(|plan| plan.route.contains("target_session_attrs"))
+            || self.lab_value(lab_setting::ROUTE) == Some("hosts")
+    }
+
+    /// Returns whether the nodes are pods or containers.
+    pub fn is_in_containers(&self) -> bool {
+        let places =
+            self.history.clients.iter().filter(|it| it.is_beside()).filter_map(|it| it.plan.as_ref());
+        let hosts = self.environment.hosts.keys().filter_map(|host| host.parse().ok());
+        let mut all = places.map(|plan| plan.from.clone()).chain(hosts);
+        !self.evidence.last.kubernetes.pods.is_empty()
+            || all.any(|it| matches!(it, Target::Pod(_) | Target::Container(_)))
+    }
+
+    /// Returns the error with which most writes of a client have ended between two moments.
+    pub(crate) fn usual_error(
+        &self,
+        client: &ClientHistory,
+        from: BootInstant,
+        to: BootInstant,
+    ) -> Option<&'r str> {
+        let mut counts = BTreeMap::<_, usize>::new();
+        let then = client.writes.iter().filter(|write| from < write.end && write.begin < to);
+        for error in then.filter_map(|write| self.error_of(client, write)) {
+            *counts.entry(error).or_default() += 1;
+        }
+        counts.into_iter().max_by_key(|(_, count)| *count).map(|(error, _)| error)
+    }
+
+    /// Returns the error with which a write has ended.
+    pub(crate) fn error_of(&self, client: &ClientHistory, write: &Write) -> Option<&'r str> {
+        let events = &self.evidence.events;
+        let then = events[events.partition_point(|it| it.boot_ns < write.end)..]
+            .iter()
+            .take_while(|it| it.boot_ns == write.end);
+        let mut writes = then.filter_map(|event| match event.after::<NamedWrite>() {
+            Some(named) => (named.client == client.name).then_some(&named.write),
+            None => event.after::<ClientWrite>().filter(|_| client.name == APP),
+        });
+        writes.find(|it| it.id == write.id)?.error.as_deref()
+    }
+
+    /// Returns all events of one kind, in order.
+    pub fn all<T: OfKind + 'r>(&self) -> impl DoubleEndedIterator<Item = (&'r Event, &'r T)> + use<'r, T> {
+        self.evidence.events.iter().filter_map(|event| Some((*event, event.after()?)))
+    }
+
+    /// Returns all events of one kind about one node, in order.
+    pub fn of<T: OfKind + 'r>(&self, node: &str) -> impl DoubleEndedIterator<Item = (&'r Event, &'r T)> {
+        self.all().filter(move |(event, _)| event.node.as_deref() == Some(node))
+    }
+
+    /// Returns the last such event at or before a moment.
+    pub fn last<T: OfKind + 'r>(&self, node: &str, at: BootInstant) -> Option<(&'r Event, &'r T)> {
+        self.of(node).rfind(|(event, _)| event.boot_ns <= at)
+    }
+
+    /// Returns the cluster's state just before a moment.
+    pub fn view(&self, at: BootInstant) -> View {
+        View::after(before(&self.evidence.events, at))
+    }
+
+    /// Returns each change of the leader after the zero, in order.
+    pub fn takeovers(&self) -> Vec<Takeover<'r>> {
+        let held: Vec<_> =
+            self.all::<Option<LeaderKey>>().filter_map(|(event, key)| Some((event, key.as_ref()?))).collect();
+        let pairs = held.iter().zip(held.iter().skip(1));
+        let all =
+            pairs.map(|((_, old), (event, new))| Takeover { old: &old.holder, new: &new.holder, event });
+        all.filter(|one| one.old != one.new && one.event.boot_ns >= self.zero.at).collect()
+    }
+
+    /// Returns the first outage that overlaps a time.
+    pub fn outage_between(&self, from: BootInstant, to: BootInstant) -> Option<&Outage> {
+        self.outages.iter().find(|outage| outage.begin <= to && from <= outage.seen_until)
+    }
+
+    /// Returns the value with which the lab was made. `None` if it has the default, or if the cluster is no lab.
+    pub fn lab_value(&self, key: &str) -> Option<&'r str> {
+        lab_setting::value(&self.environment.lab.as_ref()?.set, key)
+    }
+
+    /// Returns a moment in words, such as `9.3 s`.
+    pub fn when(&self, at: BootInstant) -> String {
+        in_seconds(self.zero.seconds(at))
+    }
+
+    /// Returns whether the times of a cause's events are known.
+    pub(crate) fn is_in_time(&self, cause: &Cause) -> bool {
+        !cause.events.iter().any(|witness| self.is_late(witness))
+    }
+
+    /// Returns whether the event was seen only after a gap.
+    fn is_late(&self, witness: &Witness) -> bool {
+        let event =
+            self.evidence.events.iter().find(|event| event.line.is_some() && event.line == witness.line);
+        event.is_some_and(|event| {
+            self.evidence.coverage.late_since(watched_by(event).as_slice(), event.boot_ns).is_some()
+        })
+    }
+
+    pub fn witness(&self, event: &Event, shows: impl Into<String>) -> Witness {
+        Witness { line: event.line, at_s: self.zero.seconds(event.boot_ns), shows: shows.into() }
+    }
+}
+
+/// Returns the synchronous ones of these standbys.
+pub fn synchronous(standbys: Option<&Standbys>) -> Vec<&str> {
+    let all = standbys.into_iter().flatten();
+    all.filter(|(_, it)| ["sync", "quorum"].contains(&it.sync_state.as_str()))
+        .map(|(name, _)| name.as_str())
+        .collect()
+}
+
+/// Returns the time between two moments in words.
+pub fn lasted(from: BootInstant, to: BootInstant) -> String {
+    in_seconds(to.seconds_after(from))
+}
+
+/// Returns a moment some seconds earlier.
+pub fn earlier(at: BootInstant, seconds: u64) -> BootInstant {
+    at - Duration::from_secs(seconds)
+}
+
+/// Returns a moment some seconds later.
+pub fn later(at: BootInstant, seconds: u64) -> BootInstant {
+    at + Duration::from_secs(seconds)
+}

@@ -1,0 +1,126 @@
+//! Tests the figures of runs with several clients.
+
+use crate::verdict::{RunResult, RunVerdict, figures::lost_elsewhere};
+use netsplit_model::events::{HeldAddresses, Source, WalPosition};
+use netsplit_record::{Accepted, ClientResult, story::Story};
+use netsplit_scenario::{ExpectationVerdict, Scenario};
+
+fn judged(story: &Story, more: &str) -> RunResult {
+    let expect = if more.contains("[[expect]]") { "" } else { "expect = []" };
+    let text = format!("title = 't'\nstep = [{{ wait = '1s' }}]\n{expect}\n{more}");
+    let events = story.clone().over(70.0, 1, None).events;
+    RunResult::of("s", &Scenario::parse("s.toml", "s", &text).unwrap(), &events)
+}
+
+fn client<'r>(result: &'r RunResult, name: &str) -> &'r ClientResult {
+    result.clients.iter().find(|client| client.name == name).unwrap()
+}
+
+/// All clients work until pg1 is cut at 0. `app` goes on.
+fn cut() -> Story {
+    let story =
+        Story::healthy().with_clients().writing(-8.0, 60.0).applied(0.0, "pg1").hit(0.5, "pg1", 0.0, 9);
+    story.others_write("new-connections", "pg1", -8.0, 0.0).others_write("beside-pg1", "pg1", -8.0, 0.0)
+}
+
+#[test]
+fn refused_new_connections_are_an_outage() {
+    let story = cut().other_write("new-connections", "", 20.0, 20.0, "failed");
+    let story =
+        story.others_write("beside-pg1", "pg1", 0.0, 30.0).others_write("new-connections", "pg1", 20.5, 60.0);
+    let expect = "[[expect]]\nthat = 'writes-continue'\n[[expect]]\nthat = 'writes-stop'\nclient = 'new-connections'\nwithin = '2s'";
+    let result = judged(
+        &story.reverted(30.0, "pg1").kept(61.0, |_, _| true),
+        &format!("accept.outage = '5s'\n{expect}"),
+    );
+    assert_eq!((result.verdict, result.figures.outage.value), (RunVerdict::NotAcceptable, Some(20.5)));
+    assert_eq!(client(&result, "app").outage, Some(0.01));
+    let cut_off = client(&result, "new-connections").cut_off.as_ref().unwrap();
+    assert_eq!((&*cut_off.node, cut_off.seconds), ("pg1", 19.5));
+}
+
+#[test]
+fn writes_that_are_lost_beside_a_node_are_loud_and_count_with_their_key() {
+    let story = cut().others_write("beside-pg1", "pg1", 0.0, 5.0).reverted(30.0, "pg1");
+    let story = story.kept(61.0, |client, end| client != "beside-pg1" || end < 0.0);
+    let result = judged(
+        &story,
+        "[[expect]]\nthat = 'acknowledged-writes-lost'\nclient = 'beside-@leader'\nat_least = 10",
+    );
+    assert_eq!((result.verdict, result.figures.lost_writes.value), (RunVerdict::Pass, Some(0.0)));
+    let said = lost_elsewhere(&result.figures).unwrap();
+    assert!(
+        said.contains("a client on pg1 itself LOST 10") && said.contains("lost_writes_anywhere"),
+        "{said}"
+    );
+    let result = judged(&story, "accept.lost_writes_anywhere = 0");
+    assert_eq!((result.verdict, result.figures.lost_writes.value), (RunVerdict::NotAcceptable, Some(10.0)));
+    assert!(client(&result, "beside-pg1").counts && lost_elsewhere(&result.figures).is_none());
+    let unread = judged(&cut().rows(61.0, &[]), "");
+    assert_eq!(unread.figures.lost_writes.accepted, Accepted::Unknown, "only `app` was read back");
+}
+
+#[test]
+fn a_read_is_as_stale_as_the_first_write_that_it_lacks() {
+    // Row 17 of `app` was written at 0, and row 18 at 0.5.
+    let story = cut().read(28.5, "pg2", 17).read(40.0, "pg3", 97).kept(61.0, |_, _| true);
+    let result = judged(&story, "[[expect]]\nthat = 'stale-reads'\nat_most = '5s'");
+    assert_eq!(client(&result, "reader").stalest_read, Some(28.0));
+    assert_eq!(result.expectations[0].observed, "28.0 s on pg2");
+    assert_eq!((result.verdict, result.accepted), (RunVerdict::Fail, Accepted::Yes));
+    assert_eq!(judged(&story, "accept.stale_reads = '5s'").verdict, RunVerdict::NotAcceptable);
+    let blind = judged(&cut().kept(61.0, |_, _| true), "accept.stale_reads = '5s'");
+    assert_eq!(blind.verdict, RunVerdict::Unknown);
+    let lost =
+        judged(&cut().read(1.0, "pg2", 17).kept(61.0, |client, end| client != "app" || end < -1.0), "");
+    assert_eq!(client(&lost, "reader").seen_then_lost, Some(3));
+}
+
+#[test]
+fn lag_is_judged_in_time_and_in_bytes() {
+    let at = |story: Story, at: f64, node: &str, lsn: &str| {
+        story.tell(at, node, Source::Postgres, WalPosition(lsn.to_owned()))
+    };
+    let story = at(at(at(cut(), -1.0, "pg2", "0/100"), 1.0, "pg1", "0/200"), 9.0, "pg1", "0/200100");
+    for (bound, verdict, observed) in [
+        ("node = 'pg2'\nat_most = '5s'", ExpectationVerdict::Fail, "8.0 s on pg2"),
+        ("node = 'pg2'\nat_most = '3MB'", ExpectationVerdict::Pass, "2.0 MB on pg2"),
+        ("at_least = '1MB'", ExpectationVerdict::Pass, "2.0 MB on pg2"),
+        (
+            "at_most = '3MB'",
+            ExpectationVerdict::Error,
+            "2.0 MB on pg2, but the WAL position of pg3 was not seen all the time",
+        ),
+    ] {
+        let result = judged(&story, &format!("[[expect]]\nthat = 'lag'\n{bound}"));
+        assert_eq!(
+            (result.expectations[0].verdict, &*result.expectations[0].observed),
+            (verdict, observed),
+            "{bound}"
+        );
+    }
+}
+
+#[test]
+fn two_holders_of_an_address_are_judged_as_two_primaries_are() {
+    let holds = |story: Story, at: f64, node: &str, holds: bool| {
+        let held = HeldAddresses(holds.then(|| "10.0.0.9".parse().unwrap()).into_iter().collect());
+        story.tell(at, node, Source::Kernel, Some(held))
+    };
+    let both = holds(holds(cut().kept(61.0, |_, _| true), -9.0, "pg1", true), 5.0, "pg2", true);
+    let result = judged(&holds(both.clone(), 57.0, "pg1", false), "");
+    assert_eq!(
+        (result.verdict, result.figures.two_holders.unwrap().value),
+        (RunVerdict::NotAcceptable, Some(52.0))
+    );
+    assert_eq!(judged(&holds(both, 6.0, "pg1", false), "").verdict, RunVerdict::Pass, "a handover");
+}
+
+#[test]
+fn a_standby_without_power_does_not_stream() {
+    let story =
+        cut().streaming(-9.0, "pg1", &["pg2", "pg3"]).stopped(3.0, "pg2").port(4.0, "pg2", "times-out");
+    let result =
+        judged(&story, "[[expect]]\nthat = 'replication'\nnode = 'pg2'\nstreaming = true\nthroughout = true");
+    assert_eq!(result.expectations[0].verdict, ExpectationVerdict::Fail);
+}

@@ -1,0 +1,110 @@
+//! Writes the command that measures a piece of advice: a comparison on labs that resemble the run's cluster.
+
+use netsplit_causes::{Advice, Run};
+use netsplit_model::cluster::{LocalConnection, Timings, lab_setting};
+use netsplit_scenario::{ApplyStep, CutSource, SCENARIO, StepKind};
+
+/// The names of a lab's nodes.
+const LAB_NODES: [&str; 3] = ["pg1", "pg2", "pg3"];
+
+/// A key of `netsplit compare --vary`, with its value in the run and the proposed one.
+pub(crate) struct Varied<'v> {
+    pub(crate) key: &'v str,
+    pub(crate) from: &'v str,
+    pub(crate) to: &'v str,
+}
+
+/// Returns the advice to change a setting, or `None` if it already has the proposed value. Both labs also get the settings in `with`.
+pub(crate) fn advice(run: &Run<'_>, varied: &Varied<'_>, with: &[String], effect: &str) -> Option<Advice> {
+    let Varied { key, from, to } = varied;
+    (from != to).then(|| Advice {
+        setting: format!("{key}={to}"),
+        effect: effect.to_owned(),
+        command: fits_a_lab(run).then(|| {
+            let mut words = vec!["netsplit".to_owned(), "compare".to_owned(), scenario_file(run)];
+            words.extend(["--vary".to_owned(), format!("{key}={from},{to}")]);
+            words.extend(lab_options(run, key, with));
+            words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
+        }),
+    })
+}
+
+/// Returns the scenario's file: the original if the record names it, else the copy in the run's directory. That has no copies of policies, so a scenario that names some is called
+/// as in its own folder.
+fn scenario_file(run: &Run<'_>) -> String {
+    if let Some(file) = &run.environment.file {
+        return file.clone();
+    }
+    let mut steps = run.scenario.steps.iter();
+    if steps.any(|step| matches!(step.kind, StepKind::Apply(ApplyStep { source: CutSource::File(_), .. }))) {
+        format!("./{}.toml", run.environment.scenario)
+    } else {
+        SCENARIO.to_owned()
+    }
+}
+
+/// Returns whether a lab can run the scenario. It cannot be a standby cluster, and has its own names for nodes.
+fn fits_a_lab(run: &Run<'_>) -> bool {
+    let is_named = |node: &String| {
+        ['"', '\''].iter().any(|quote| run.scenario.text.contains(&format!("{quote}{node}{quote}")))
+    };
+    let mut foreign = run.environment.nodes.iter().filter(|node| !LAB_NODES.contains(&node.as_str()));
+    run.setup.standby_cluster.is_none() && !foreign.any(is_named)
+}
+
+/// Returns the options for a lab like the run's cluster, except for the key that is varied.
+fn lab_options(run: &Run<'_>, varied: &str, with: &[String]) -> Vec<String> {
+    let (timings, lab) = (run.environment.timings, run.environment.lab.as_ref());
+    let is_fast = timings.loop_wait < Timings::DEFAULT.loop_wait;
+    let (name, preset) = if is_fast { ("fast", Timings::FAST) } else { ("default", Timings::DEFAULT) };
+    let mut words = vec!["--lab".to_owned(), name.to_owned()];
+    if run.setup.local == Some(LocalConnection::Socket) {
+        words.extend(["--local".to_owned(), "socket".to_owned()]);
+    }
+    if run.setup.watchdog == Some(true) && varied != "watchdog" {
+        words.push("--watchdog".to_owned());
+    }
+    if let Some(lab) = lab {
+        words.extend(["--patroni".to_owned(), lab.patroni.clone()]);
+        if lab.etcd_members > 1 {
+            words.extend(["--etcd".to_owned(), lab.etcd_members.to_string()]);
+        }
+        words.extend(lab.tags.iter().flat_map(|tag| ["--tag".to_owned(), tag.clone()]));
+    }
+    let mut settings = lab.map_or_else(|| known_settings(run), |lab| lab.set.clone());
+    for (key, is, usual) in [
+        ("ttl", timings.ttl, preset.ttl),
+        ("loop_wait", timings.loop_wait, preset.loop_wait),
+        ("retry_timeout", timings.retry_timeout, preset.retry_timeout),
+    ] {
+        settings.retain(|setting| lab_setting::key(setting) != key);
+        settings.extend((is != usual).then(|| format!("{key}={is}")));
+    }
+    let is_replaced = |key: &str| key == varied || lab_setting::value(with, key).is_some();
+    let kept = settings.iter().filter(|setting| !is_replaced(lab_setting::key(setting)));
+    words.extend(kept.chain(with).flat_map(|setting| ["--set".to_owned(), setting.clone()]));
+    words
+}
+
+/// Returns the settings of a cluster that is no lab, as far as they are known and differ from a lab's.
+fn known_settings(run: &Run<'_>) -> Vec<String> {
+    let setup = &run.setup;
+    let on = [
+        ("failsafe_mode", setup.failsafe),
+        ("synchronous_mode", setup.synchronous),
+        ("synchronous_mode_strict", setup.synchronous_strict),
+    ];
+    let on = on.into_iter().filter(|(_, is)| *is == Some(true)).map(|(key, _)| format!("{key}=true"));
+    let start = setup.primary_start_timeout.map(|seconds| format!("primary_start_timeout={seconds}"));
+    let route = (setup.haproxy == Some(false)).then(|| format!("{}=hosts", lab_setting::ROUTE));
+    on.chain(start).chain(route).collect()
+}
+
+/// Returns a word as a shell reads it.
+fn quoted(word: &str) -> String {
+    if word.chars().all(|c| c.is_ascii_alphanumeric() || "-_./=,:@+".contains(c)) {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
+}

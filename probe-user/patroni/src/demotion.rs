@@ -1,0 +1,115 @@
+//! A primary that demotes itself because it cannot reach the configuration store.
+
+use std::time::Duration;
+
+use crate::{
+    Said,
+    command::{self, Varied},
+    log,
+};
+use netsplit_causes::{Advice, Cause, PhaseState, Run, Subject, later};
+use netsplit_model::{clock::BootInstant, cluster::Timings, events::Applied, policy::Action};
+use netsplit_record::{
+    View, first_action,
+    patroni::{Decision, Demotion},
+};
+
+/// The seconds by which an entry of the log and the outage that follows from it can differ.
+const SLACK: u64 = 3;
+
+/// The lowest `retry_timeout` that is proposed, in seconds.
+const PATIENT: u64 = 4 * Timings::DEFAULT.retry_timeout;
+
+pub(crate) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
+    let all = || log(run).filter(|said| said.decision() == Some(Decision::Demoted(Demotion::NoStore)));
+    let is_in_the_rto = |said: &Said<'_>| {
+        run.outage().is_some_and(|it| {
+            it.begin <= later(said.event.boot_ns, SLACK) && said.event.boot_ns <= it.seen_until
+        })
+    };
+    let demoted = all().find(is_in_the_rto).or_else(|| all().next())?;
+    let (node, at) = (demoted.node, demoted.event.boot_ns);
+    let outage = run.outage_between(at, later(at, SLACK));
+    if outage.is_none() && !run.has_failed {
+        return None;
+    }
+    let timings = run.environment.timings;
+    let mut because = format!(
+        "Patroni demoted {node}, because the configuration store did not answer within {} s (`retry_timeout`).",
+        timings.retry_timeout
+    );
+    let mut events = vec![demoted.witness(run)];
+    let mut own = log(run).filter(|said| said.node == node && said.event.boot_ns <= at).rev();
+    let unanswered = own.find(|said| {
+        at <= later(said.event.boot_ns, timings.retry_timeout + SLACK) && silent_member(*said).is_some()
+    });
+    let change = if unanswered.is_some() || run.setup.failsafe == Some(true) {
+        if let Some(member) = unanswered.and_then(silent_member) {
+            because =
+                format!("{because} Failsafe mode needs an answer from every member, and {member} gave none.");
+        }
+        events.extend(unanswered.map(|said| said.witness(run)));
+        let advice = more_patience(run, timings, at);
+        if advice.is_none()
+            && unanswered.is_some()
+            && outage.is_some_and(|it| it.length() > Duration::from_secs(PATIENT))
+        {
+            because += " No timeout helps while the store and a member are both gone.";
+        }
+        advice
+    } else {
+        let effect = "keeps the primary without the store, as long as it reaches the REST API of every member. The primary then sends \
+            them a request in each round.";
+        let advice =
+            command::advice(run, &Varied { key: "failsafe_mode", from: "false", to: "true" }, &[], effect);
+        advice.filter(|_| all_answer(&run.view(at)))
+    };
+    // If clients had lost this primary before, it would not help them to keep it.
+    let is_wanted = outage.is_none_or(|outage| at <= later(outage.begin, SLACK));
+    let near = |from: BootInstant, to: BootInstant| from <= later(at, 2 * SLACK) && at < to;
+    let is_demoted = |state| matches!(state, PhaseState::LeaderDown | PhaseState::LeaderReadOnly);
+    let first =
+        run.phases.iter().find(|it| near(it.from, it.to) && is_demoted(it.seen.state)).map(|it| it.from);
+    let part = run.longest_phase(|it| first.map_or(near(it.from, it.to), |from| it.from == from));
+    let what = format!("{node} demoted itself at {}.", run.when(at));
+    let cause = Cause::new("demoted-without-store", Subject::Outage, what, because, events);
+    Some(cause.in_part(part).advising(change.filter(|_| is_wanted)))
+}
+
+/// Returns whether the REST API of each member answers, as far as it is watched.
+fn all_answer(view: &View) -> bool {
+    view.rest.values().all(|rest| rest.status().is_some())
+}
+
+/// Returns the member that did not answer a request of failsafe mode.
+fn silent_member(said: Said<'_>) -> Option<&str> {
+    let (member, request) = said.text.strip_prefix("Request failed to ")?.split_once(": POST ")?;
+    request.contains("/failsafe").then_some(member)
+}
+
+/// Patroni divides `retry_timeout` among up to three attempts. So a request may take a third of it. More time helps only if the store was slow,
+/// or was cut off for less than that time.
+fn more_patience(run: &Run<'_>, timings: Timings, at: BootInstant) -> Option<Advice> {
+    let retry = PATIENT.max(4 * timings.retry_timeout);
+    let is_slow =
+        run.all::<Applied>().flat_map(|(_, cut)| &cut.rules).any(|rule| rule.action == Action::Delay);
+    let cuts = run.history.cuts.iter().filter(|(from, to)| (*from..=later(*to, SLACK)).contains(&at));
+    let is_short =
+        cuts.map(|(from, to)| to.since(*from)).max().is_some_and(|cut| cut < Duration::from_secs(retry));
+    let is_stopped = first_action(run.evidence.events.iter().copied()).is_some_and(|action| action < at);
+    if is_stopped || !is_slow && !is_short {
+        return None;
+    }
+    let ttl = timings.ttl.max(timings.loop_wait + 2 * retry);
+    let effect = format!(
+        "lets Patroni wait longer for the store. It needs `ttl={ttl}`, so a failover takes longer. A primary that is cut off takes writes \
+         for longer."
+    );
+    let (from, to) = (timings.retry_timeout.to_string(), retry.to_string());
+    command::advice(
+        run,
+        &Varied { key: "retry_timeout", from: &from, to: &to },
+        &[format!("ttl={ttl}")],
+        &effect,
+    )
+}

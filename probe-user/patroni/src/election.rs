@@ -1,0 +1,191 @@
+//! Why no standby took over, or only late.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use crate::{
+    command::{self, Varied},
+    log,
+};
+use netsplit_causes::{Advice, Cause, PhaseState, Run, Subject, earlier, fatal, lasted, later};
+use netsplit_model::{
+    clock::BootInstant,
+    cluster::{Server, Timings},
+    document::in_a_row,
+    events::{Event, LeaderKey, RestState, ServerProcess, Watched},
+};
+use netsplit_record::patroni::{Decision, Refusal, renews_the_key};
+
+/// The seconds that an election takes beyond one round of Patroni. Each standby waits 2 s for the old primary's answer.
+const ELECTION: u64 = 5;
+
+/// Standbys refused to take over, and no other one took over instead.
+pub(crate) fn refusals(run: &Run<'_>) -> Option<Cause> {
+    const KEY: &str = "maximum_lag_on_failover";
+    let all = log(run).filter_map(|said| match said.decision()? {
+        Decision::NotPromoted(why) if ![Refusal::NotTheBest, Refusal::Behind].contains(&why) => {
+            Some((why, said))
+        }
+        _ => None,
+    });
+    let soon = |at| later(at, run.environment.timings.loop_wait + ELECTION);
+    // An entry of the log can be seen later than the election that follows it.
+    let takeovers = run.takeovers();
+    let is_final =
+        |at| !takeovers.iter().any(|one| at <= later(one.event.boot_ns, 1) && one.event.boot_ns <= soon(at));
+    let all: Vec<_> = all.filter(|(_, said)| is_final(said.event.boot_ns)).collect();
+    let (why, first) = *all.iter().find(|(why, _)| *why == Refusal::Lag).or(all.first())?;
+    let from = first.event.boot_ns;
+    let elected = run.all::<Option<LeaderKey>>().find(|(event, key)| event.boot_ns > from && key.is_some());
+    let until = elected.map_or(run.evidence.end, |(event, _)| event.boot_ns);
+    if run.outage_between(from, until).is_none() && !run.has_failed {
+        return None;
+    }
+    let each: BTreeMap<_, _> =
+        all.iter().rev().filter(|(it, _)| *it == why).map(|(_, it)| (it.node, it)).collect();
+    let nodes = in_a_row(each.keys().copied(), "and");
+    let what = format!(
+        "No standby took over for {}{}.",
+        if elected.is_some() { "" } else { "at least " },
+        lasted(from, until)
+    );
+    let events = each.values().map(|said| said.witness(run)).collect();
+    let cause = if why == Refusal::Lag {
+        let varied = Varied { key: KEY, from: run.lab_value(KEY).unwrap_or("1048576"), to: "1073741824" };
+        let effect =
+            "lets a standby take over that lacks up to 1 GiB of WAL. The writes in that WAL are then lost.";
+        let because = format!("{nodes} lacked more WAL than `{KEY}` allows.");
+        Cause::new("lag", Subject::Outage, what, because, events).advising(command::advice(
+            run,
+            &varied,
+            &[],
+            effect,
+        ))
+    } else {
+        let because = format!("Patroni did not promote {nodes}: {}.", why.in_words());
+        Cause::new("not-promoted", Subject::Outage, what, because, events)
+    };
+    let part = run.longest_phase(|it| {
+        it.seen.state == PhaseState::NoLeader && it.from <= until && from <= later(it.to, 1)
+    });
+    Some(cause.in_part(part))
+}
+
+/// The leader when the outage began, and the event that shows the end of its key during the outage.
+fn old_leader<'r>(run: &Run<'r>) -> Option<(String, Option<&'r Event>)> {
+    let outage = run.outage()?;
+    let old = run.view(outage.begin).holder()?.to_owned();
+    let mut keys = run
+        .all::<Option<LeaderKey>>()
+        .filter(|(it, _)| (outage.begin..=outage.seen_until).contains(&it.boot_ns));
+    let gone = keys.find(|(_, key)| key.as_ref().is_none_or(|key| key.holder != old));
+    Some((old, gone.map(|(event, _)| event)))
+}
+
+/// The leader was of no use to clients for longer than its key lives, and still had the key.
+pub(crate) fn key_was_kept(run: &Run<'_>) -> Option<Cause> {
+    let (outage, (old, gone)) = run.outage().zip(old_leader(run))?;
+    let (timings, until) = (run.environment.timings, gone.map_or(outage.seen_until, |event| event.boot_ns));
+    let renewed = earlier(until, timings.ttl);
+    let is_seen = run.evidence.coverage.gaps(&[Watched::Store]).all(|gap| !gap.overlaps(outage.begin, until));
+    let last =
+        log(run).rfind(|said| said.node == old && said.event.boot_ns <= until && renews_the_key(said.text));
+    // A leader that hangs can still have renewed its key in its last round.
+    let last_round = later(outage.begin, timings.loop_wait + timings.retry_timeout + 1);
+    if !is_seen
+        || renewed <= outage.begin
+        || last.map_or(renewed, |said| said.event.boot_ns.max(renewed)) <= last_round
+    {
+        return None;
+    }
+    let part = run.longest_phase(|it| {
+        it.seen.node.as_ref() == Some(&old)
+            && it.from < renewed
+            && it.seen.state != PhaseState::WaitsForStandby
+    })?;
+    let (held, _) = run.all::<Option<LeaderKey>>().rfind(|(event, _)| event.boot_ns <= outage.begin)?;
+    let witness =
+        last.map_or_else(|| run.witness(held, format!("{old} has the leader key")), |said| said.witness(run));
+    let what = format!("{old} kept the leader key for {} of the outage.", lasted(outage.begin, until));
+    let kept =
+        if last.is_some_and(|said| said.event.boot_ns > last_round) { "kept renewing" } else { "kept" };
+    let because = format!("Patroni on {old} {kept} its leader key, so no standby could take over.");
+    Some(Cause::new("leader-kept-key", Subject::Outage, what, because, vec![witness]).in_part(Some(part)))
+}
+
+/// Clients waited for the leader key of a primary that they had lost.
+pub(crate) fn key_had_to_expire(run: &Run<'_>) -> Option<Cause> {
+    let (outage, (old, gone)) = run.outage().zip(old_leader(run))?;
+    let (gone, timings) = (gone?, run.environment.timings);
+    let takeover =
+        run.takeovers().into_iter().find(|one| one.old == old && one.event.boot_ns >= gone.boot_ns)?;
+    if !has_expired(run, &old, gone.boot_ns) {
+        return None;
+    }
+    let last_life = earlier(gone.boot_ns, timings.ttl);
+    let part = run.longest_phase(|it| {
+        it.seen.node.as_ref() == Some(&old) && it.from < gone.boot_ns && last_life < it.to
+    });
+    let what = format!(
+        "Clients waited {} for the leader key of {old} to go.",
+        lasted(outage.begin.max(last_life), gone.boot_ns)
+    );
+    let because = format!(
+        "No standby may take over until the leader key expires, {} s (`ttl`) after its last renewal.",
+        timings.ttl
+    );
+    let events = vec![
+        run.witness(gone, format!("{old} no longer has the leader key")),
+        run.witness(takeover.event, format!("{} takes the leader key", takeover.new)),
+    ];
+    // If the server has said why it failed, that is the thing to change.
+    let helps = fatal::of(run, &old, earlier(outage.begin, 1), gone.boot_ns).is_none()
+        && gone.boot_ns.since(outage.begin) > Duration::from_secs(ELECTION);
+    let change = shorter_ttl(run, timings).filter(|_| helps);
+    Some(Cause::new("leader-key", Subject::Outage, what, because, events).in_part(part).advising(change))
+}
+
+/// Returns whether a key that was gone at this moment had expired. Otherwise its Patroni has given it up, or may have.
+fn has_expired(run: &Run<'_>, old: &str, gone: BootInstant) -> bool {
+    let timings = run.environment.timings;
+    // The last renewal was one `ttl` ago. Patroni has done nothing since then, except for ending that round.
+    let silent_since = later(earlier(gone, timings.ttl), timings.loop_wait + 2);
+    let is_recent = |at: BootInstant| silent_since < at && at <= later(gone, 1);
+    let worked = log(run).any(|said| {
+        said.node == old
+            && is_recent(said.event.boot_ns)
+            && (renews_the_key(said.text) || said.text == "Leader key released")
+    });
+    // A Patroni that is stopped deletes its key, and ends.
+    let has_ended = run.of::<ServerProcess>(old).any(|(event, process)| {
+        process.server == Server::Patroni
+            && process.pid.is_none()
+            && event.boot_ns.since(gone).max(gone.since(event.boot_ns)).as_secs() < 3
+    });
+    let fault = run.history.fault.map_or(run.zero.at, |(begin, _)| begin);
+    // A Patroni that answers may have worked, unless its log shows the opposite.
+    let has_log = log(run).any(|said| said.node == old)
+        && run.evidence.coverage.hiding(&[Watched::Log(old.to_owned())], silent_since, gone).is_none();
+    let is_silent =
+        run.last::<RestState>(old, earlier(gone, ELECTION)).is_some_and(|(_, rest)| rest.status().is_none());
+    fault <= silent_since && !worked && !has_ended && (has_log || is_silent)
+}
+
+/// Patroni requires `ttl` ≥ 20 and `loop_wait` + 2 × `retry_timeout` ≤ `ttl`.
+fn shorter_ttl(run: &Run<'_>, timings: Timings) -> Option<Advice> {
+    let ttl = Timings::FAST.ttl;
+    if timings.ttl <= ttl {
+        return None;
+    }
+    let (mut with, mut effect) = (Vec::new(), "is the shortest that Patroni accepts.".to_owned());
+    if timings.loop_wait + 2 * timings.retry_timeout > ttl {
+        with.extend(["loop_wait=5".to_owned(), "retry_timeout=7".to_owned()]);
+        effect += " It needs `loop_wait=5` and `retry_timeout=7`, or less.";
+    }
+    effect += " Shorter faults then cause a failover, too.";
+    command::advice(
+        run,
+        &Varied { key: "ttl", from: &timings.ttl.to_string(), to: &ttl.to_string() },
+        &with,
+        &effect,
+    )
+}

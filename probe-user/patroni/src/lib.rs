@@ -1,0 +1,78 @@
+//! PostgreSQL and Patroni on the judge's side: the causes of an outage, of lost writes and of a split brain, with the settings that would
+//! change them.
+
+mod command;
+mod demotion;
+mod election;
+mod old_primary;
+mod recovery;
+mod replication;
+mod route;
+
+use netsplit_causes::{Cause, Explained, Finder, Lost, Run, Witness};
+use netsplit_model::{
+    events::{Event, LogEntry},
+    visible::in_short,
+};
+use netsplit_record::patroni::{Decision, decision};
+
+/// The account of a cluster under Patroni.
+pub const PATRONI: &dyn Explained = &Patroni;
+
+struct Patroni;
+
+impl Explained for Patroni {
+    fn causes(&self) -> &'static [Finder] {
+        &CAUSES
+    }
+
+    fn lost(&self, run: &Run<'_>, lost: &Lost<'_>) -> Option<Cause> {
+        replication::lost(run, lost)
+    }
+
+    /// A node keeps the leader key for a while without doing anything.
+    fn led(&self, node: &str) -> String {
+        format!("{node} had the leader key")
+    }
+}
+
+const CAUSES: [Finder; 9] = [
+    demotion::without_the_store,
+    election::key_was_kept,
+    election::key_had_to_expire,
+    election::refusals,
+    replication::wait_for_a_standby,
+    old_primary::stayed_writable,
+    recovery::not_back,
+    route::proxy_keeps_sessions,
+    route::no_connect_timeout,
+];
+
+/// The longest part of an entry that is quoted, in characters.
+const LONGEST: usize = 110;
+
+/// An entry of a node's log.
+#[derive(Clone, Copy)]
+struct Said<'r> {
+    event: &'r Event,
+    node: &'r str,
+    text: &'r str,
+}
+
+/// Returns the entries of all nodes from the zero on.
+fn log<'r>(run: &Run<'r>) -> impl DoubleEndedIterator<Item = Said<'r>> + use<'r> {
+    let zero = run.zero.at;
+    let entries = run.all::<LogEntry>().filter(move |(event, _)| event.boot_ns >= zero);
+    entries.filter_map(|(event, entry)| Some(Said { event, node: event.node.as_deref()?, text: &entry.text }))
+}
+
+impl Said<'_> {
+    fn decision(self) -> Option<Decision> {
+        decision(self.event.after()?)
+    }
+
+    fn witness(self, run: &Run<'_>) -> Witness {
+        let line = self.text.lines().next().unwrap_or_default().trim();
+        run.witness(self.event, format!("{} logs: {}", self.node, in_short(line, LONGEST)))
+    }
+}

@@ -1,0 +1,52 @@
+//! Why the old primary stayed writable after a failover.
+
+use crate::{
+    Said,
+    command::{self, Varied},
+    log,
+};
+use netsplit_causes::{Cause, Run, Subject, Takeover, lasted, later};
+use netsplit_model::{
+    cluster::Server,
+    events::{RestState, ServerProcess},
+};
+use netsplit_record::two_primaries;
+
+/// The old primary's Patroni hung or was gone, and no watchdog stopped its PostgreSQL.
+pub(crate) fn stayed_writable(run: &Run<'_>) -> Option<Cause> {
+    if run.setup.watchdog == Some(true) {
+        return None;
+    }
+    let takeovers = run.takeovers();
+    two_primaries(&run.evidence.events)?.iter().find_map(|window| {
+        let has = |node: &str| window.nodes.iter().any(|one| one == node);
+        let Takeover { old, new, event } = takeovers.iter().rfind(|one| has(one.old) && has(one.new) && one.event.boot_ns <= later(window.begin, 2))?;
+        // A Patroni that only netsplit cannot reach still writes its log.
+        let round = run.environment.timings.loop_wait + 1;
+        let is_recent = |said: &Said<'_>| said.event.boot_ns <= window.begin && window.begin <= later(said.event.boot_ns, round);
+        let works = |said: Said<'_>| said.decision().is_some() || said.text.contains("DCS is not accessible") || said.text.contains("continue to run as");
+        if log(run).filter(|said| said.node == *old).filter(is_recent).any(works) {
+            return None;
+        }
+        let mut processes = run.of::<ServerProcess>(old).filter(|(event, _)| event.boot_ns <= window.begin);
+        let ended = processes.rfind(|(_, it)| it.server == Server::Patroni).filter(|(_, it)| it.pid.is_none());
+        let silent = run.last::<RestState>(old, window.begin).filter(|(_, rest)| rest.status().is_none());
+        let (state, shown) = match (ended, silent) {
+            (Some((event, _)), _) => ("did not run", event),
+            (None, Some((event, _))) => ("did not answer", event),
+            (None, None) => return None,
+        };
+        let effect = "lets a watchdog device reset the host of a leader whose Patroni stops working. The host also reboots if Patroni is only slow.";
+        let advice = command::advice(run, &Varied { key: "watchdog", from: "false", to: "true" }, &[], effect);
+        // A container has no watchdog of its own.
+        let change = advice.filter(|_| !run.is_in_containers()).map(|advice| advice.called("watchdog.mode=required"));
+        let what = format!("{old} stayed writable for {} beside the new primary {new}.", lasted(window.begin, window.seen_until));
+        let instead = if change.is_some() { " No watchdog stopped it either." } else { "" };
+        let because = format!("Patroni on {old} {state}, and did not stop its PostgreSQL when {new} took over.{instead}");
+        let events = vec![
+            run.witness(shown, format!("Patroni on {old} {state}")),
+            run.witness(event, format!("{new} takes the leader key")),
+        ];
+        Some(Cause::new("no-watchdog", Subject::SplitBrain, what, because, events).advising(change))
+    })
+}

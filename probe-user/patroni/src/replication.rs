@@ -1,0 +1,148 @@
+//! What follows from waiting for a standby, and from not waiting.
+
+use crate::{
+    Said,
+    command::{self, Varied},
+    log,
+};
+use netsplit_causes::{Cause, Lost, PhaseState, Run, Subject, lasted, later, synchronous};
+use netsplit_model::{
+    document::in_a_row,
+    events::{InsideState, Standbys},
+};
+use netsplit_record::patroni::Decision;
+
+/// The seconds within which commits go on after their standby was replaced.
+const SLACK: u64 = 4;
+
+/// The proposed `wal_sender_timeout`, in seconds.
+const SENDER_TIMEOUT: u64 = 10;
+
+/// Commits waited for a synchronous standby that was silent, or for any standby in strict mode.
+pub(crate) fn wait_for_a_standby(run: &Run<'_>) -> Option<Cause> {
+    const KEY: &str = "postgresql.parameters.wal_sender_timeout";
+    let part = run.longest_phase(|phase| phase.seen.state == PhaseState::WaitsForStandby)?;
+    let (phase, timings) = (&run.phases[part], run.environment.timings);
+    let primary = phase.seen.node.as_deref()?;
+    let what = format!(
+        "Commits waited for {}, although {primary} stayed the primary.",
+        lasted(phase.from, phase.to)
+    );
+    let cause = |name, because, events| {
+        Cause::new(name, Subject::Outage, what.clone(), because, events).in_part(Some(part))
+    };
+    let (middle, standbys) = run.last::<Option<Standbys>>(primary, phase.from + phase.length() / 2)?;
+    let is_assigned =
+        |said: &Said<'_>| said.node == primary && matches!(said.decision(), Some(Decision::Synchronous(_)));
+    let any = Decision::Synchronous(vec!["*".to_owned()]);
+    let wants_any = log(run)
+        .filter(is_assigned)
+        .any(|said| said.event.boot_ns <= phase.to && said.decision() == Some(any.clone()));
+    if (run.setup.synchronous_strict == Some(true) || wants_any) && standbys.iter().flatten().next().is_none()
+    {
+        let effect =
+            "lets the primary commit alone when it has no standby. Those writes are lost if it fails, too.";
+        let change = command::advice(
+            run,
+            &Varied { key: "synchronous_mode_strict", from: "true", to: "false" },
+            &[],
+            effect,
+        );
+        let because =
+            "No standby streamed, and `synchronous_mode_strict` forbids a commit without one.".to_owned();
+        let events = vec![run.witness(middle, format!("no standby streams from {primary}"))];
+        return Some(cause("synchronous-strict", because, events).advising(change));
+    }
+    let (before, standbys) = run.last::<Option<Standbys>>(primary, phase.from)?;
+    let names = synchronous(standbys.as_ref());
+    let is_at_the_end = |at| {
+        phase.from < at && at <= later(phase.to, SLACK) && phase.to <= later(at, timings.loop_wait + SLACK)
+    };
+    let given_up = names.iter().find_map(|name| {
+        let mut changes = run.of::<Option<Standbys>>(primary).filter(|(event, _)| event.boot_ns > phase.from);
+        let (event, now) =
+            changes.find(|(_, now)| now.is_some() && !synchronous(now.as_ref()).contains(name))?;
+        is_at_the_end(event.boot_ns).then(|| (*name, event, now.iter().any(|now| now.contains_key(*name))))
+    });
+    let all = Some(in_a_row(names.iter().copied(), "or")).filter(|_| !names.is_empty())?;
+    let mut events = vec![run.witness(before, format!("a commit on {primary} needs {all}"))];
+    events.extend(
+        given_up.map(|(name, event, _)| run.witness(event, format!("{name} is no longer synchronous"))),
+    );
+    events.extend(
+        log(run)
+            .filter(is_assigned)
+            .find(|said| is_at_the_end(said.event.boot_ns))
+            .map(|said| said.witness(run)),
+    );
+    let because = match given_up {
+        Some((name, _, true)) => format!("That was {name}, until Patroni gave it up."),
+        Some((name, _, false)) => format!(
+            "That was {name}, until its stream ended. A silent stream lasts for `wal_sender_timeout`."
+        ),
+        None => format!("That was {all}, and Patroni chose no other one."),
+    };
+    let effect = "ends a silent stream sooner, so that Patroni chooses another standby. A standby that stalls for that long must connect again.";
+    let varied =
+        Varied { key: KEY, from: run.lab_value(KEY).unwrap_or("60s"), to: &format!("{SENDER_TIMEOUT}s") };
+    let helps = phase.to > later(phase.from, SENDER_TIMEOUT + SLACK)
+        && (run.setup.synchronous_strict != Some(true) || standbys.iter().flatten().count() > names.len());
+    Some(
+        cause("synchronous-standby", because, events)
+            .advising(command::advice(run, &varied, &[], effect).filter(|_| helps)),
+    )
+}
+
+/// Acknowledged writes were lost in a failover to a node that was on an older timeline, or for which commits had not waited.
+pub(crate) fn lost(run: &Run<'_>, lost: &Lost<'_>) -> Option<Cause> {
+    let (old, new) = lost.node.as_deref().zip(lost.successor.as_deref()).filter(|(old, new)| old != new)?;
+    let takeovers = run.takeovers();
+    let takeover =
+        takeovers.iter().find(|one| lost.takeover.is_some_and(|it| it.at == one.event.boot_ns))?.event;
+    let mut events = lost.witnesses(run);
+    events.push(run.witness(takeover, format!("{new} takes the leader key")));
+    let cause = |name, because, events| Cause::new(name, Subject::LostWrites, lost.what(), because, events);
+    let timeline = |node| {
+        let mut states =
+            run.of::<InsideState>(node).rev().filter(|(event, _)| event.boot_ns < takeover.boot_ns);
+        states.find_map(
+            |(_, state)| if let InsideState::Answers(inside) = state { Some(inside.timeline) } else { None },
+        )
+    };
+    let mut states = run.of::<Option<Standbys>>(old).filter(|(event, _)| event.boot_ns < takeover.boot_ns);
+    let streamed = states.rfind(|(_, standbys)| standbys.iter().any(|standbys| standbys.contains_key(new)));
+    let promoted = takeovers.iter().rfind(|one| one.new == old && one.event.boot_ns < takeover.boot_ns);
+    let has_followed =
+        streamed.is_some_and(|(event, _)| promoted.is_none_or(|it| it.event.boot_ns <= event.boot_ns));
+    let is_older = timeline(new).zip(timeline(old)).is_some_and(|(of_new, of_old)| of_new < of_old);
+    // A node that was down reports no timeline. An earlier leader that never followed its successor is still on the older one.
+    if !has_followed && (is_older || promoted.is_some_and(|it| it.old == new)) {
+        let effect = "keeps a node on an older timeline from taking over. Clients then cannot write until a newer node is back.";
+        let change = command::advice(
+            run,
+            &Varied {
+                key: "check_timeline",
+                from: run.lab_value("check_timeline").unwrap_or("false"),
+                to: "true",
+            },
+            &[],
+            effect,
+        );
+        let because = format!("{new} had never followed {old}, so it was on an older WAL timeline.");
+        return Some(cause("older-timeline", because, events).advising(change));
+    }
+    let was_asynchronous = streamed.map(|(_, standbys)| synchronous(standbys.as_ref()).is_empty());
+    if run.setup.synchronous == Some(true)
+        || !was_asynchronous.unwrap_or(run.setup.synchronous == Some(false))
+    {
+        return None;
+    }
+    events.extend(
+        streamed.map(|(event, _)| run.witness(event, format!("{new} is an asynchronous standby of {old}"))),
+    );
+    let effect = "makes each commit wait for the standby that may take over. Commits are slower, and hang while it does not answer.";
+    let change =
+        command::advice(run, &Varied { key: "synchronous_mode", from: "false", to: "true" }, &[], effect);
+    let because = format!("Replication is asynchronous, so {old} did not wait for a standby.");
+    Some(cause("asynchronous-replication", because, events).advising(change))
+}

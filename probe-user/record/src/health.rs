@@ -1,0 +1,118 @@
+//! When the cluster became healthy after all was put back. The runner waits by this, and the verdict says it.
+
+use std::time::Duration;
+
+use crate::{Coverage, Unseen, View, app, lacks_now, stops, watched_by, writing};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{Checkpoint, ClientWrite, Event, GapCause, NodeRole, Reverted, StepMark, Watched, WriteOutcome},
+};
+
+/// A cluster has recovered when it has stayed healthy for this long. It may react to the end of a fault only a moment later.
+const SETTLE: Duration = Duration::from_secs(2);
+
+/// The state of the cluster at one moment after all was put back.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Health {
+    /// It has been healthy since this moment. If a gap came before that, it may have been so since `earliest`.
+    Since { at: BootInstant, earliest: BootInstant },
+    /// It looks healthy, but has not stayed so yet.
+    Unsettled,
+    /// It lacks these things.
+    Lacks(Vec<String>),
+    /// netsplit does not see this part of it.
+    Unseen(Unseen),
+}
+
+/// Returns when the last cut was reverted, or the last action done or undone.
+pub fn put_back(ordered: &[&Event]) -> Option<BootInstant> {
+    let changes = |event: &&&Event| {
+        event.after::<Reverted>().is_some()
+            || event.after::<StepMark>().is_some_and(|mark| mark.action.is_some())
+    };
+    ordered.iter().rfind(changes).map(|event| event.boot_ns)
+}
+
+/// Returns when the run has checked something.
+pub fn checkpoint(ordered: &[&Event], which: Checkpoint) -> Option<BootInstant> {
+    ordered.iter().find(|event| event.after() == Some(&which)).map(|event| event.boot_ns)
+}
+
+/// Returns the health of the cluster of these nodes at `now`, counted from the moment `from`.
+pub fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootInstant) -> Health {
+    let coverage = Coverage::of(ordered);
+    // A role that is unknown for a moment is no change of the cluster.
+    let is_blink = |event: &Event| {
+        matches!(event.after(), Some(NodeRole::Unknown(_)))
+            && !coverage.is_blind(watched_by(event).as_slice(), event.boot_ns + Duration::from_nanos(1))
+    };
+    let so_far = ordered.iter().copied().take_while(|event| event.boot_ns <= now);
+    let ordered = &so_far.filter(|event| !is_blink(event)).collect::<Vec<_>>();
+    let of_nodes =
+        nodes.iter().flat_map(|node| [Watched::State((*node).to_owned()), Watched::Role((*node).to_owned())]);
+    let sources: Vec<_> = of_nodes.chain([Watched::Store, Watched::Proxy]).collect();
+    // What was not watched before the first fault either is no part of this cluster's health.
+    let baseline = checkpoint(ordered, Checkpoint::Baseline).unwrap_or_default();
+    let gaps =
+        || coverage.gaps(&sources).filter(|gap| gap.since > baseline && gap.since <= now && gap.hides());
+    if let Some(gap) = gaps().find(|gap| gap.end() >= now && gap.of != Watched::Store) {
+        return Health::Unseen(gap.clone());
+    }
+    let view = View::after(ordered.iter().copied());
+    let mut unknown = view.roles.iter().filter(|(_, role)| matches!(role, NodeRole::Unknown(_)));
+    if let Some(gap) = unknown
+        .find_map(|(node, _)| gaps().filter(|gap| gap.of.covers(&Watched::Role(node.to_owned()))).last())
+    {
+        return Health::Unseen(gap.clone());
+    }
+    // A client that does not work shows nothing of the cluster. One that went with its agent is no part of the cluster's health.
+    let is_present =
+        |gap: &&Unseen| gap.cause != GapCause::Connection && gap.since <= now && gap.end() + SETTLE >= now;
+    let idle = coverage.gaps(&app()).find(is_present).filter(|_| writing(ordered).is_none()).cloned();
+    let lacks = if idle.is_some() { view.lacks(nodes) } else { lacks_now(ordered, nodes) };
+    let last_write = ordered.iter().rev().find_map(|event| event.after::<ClientWrite>());
+    let is_acknowledged = last_write.is_some_and(|write| write.outcome == WriteOutcome::Acknowledged);
+    // No write has ended since the last step began, and none has failed.
+    if idle.is_none()
+        && !lacks.is_empty()
+        && is_acknowledged
+        && View::after(ordered.iter().copied()).healthy(nodes)
+    {
+        return Health::Unsettled;
+    }
+    if !lacks.is_empty() {
+        return Health::Lacks(lacks);
+    }
+    if let Some(gap) = idle {
+        return Health::Unseen(gap);
+    }
+    let (mut view, mut since, mut was_healthy) = (View::default(), from, false);
+    for event in ordered.iter().filter(|event| View::holds(event.kind())) {
+        // The end of its gap counts below.
+        if event.after().is_some_and(|role| matches!(role, NodeRole::Unknown(_))) {
+            continue;
+        }
+        if event.boot_ns > from && since == from && !was_healthy {
+            was_healthy = view.healthy(nodes);
+        }
+        view.take(event);
+        if event.boot_ns > from {
+            let is_healthy = view.healthy(nodes);
+            if !was_healthy || !is_healthy {
+                since = event.boot_ns;
+            }
+            was_healthy = is_healthy;
+        }
+    }
+    let written = stops(ordered, &coverage).last().and_then(|stop| stop.end);
+    let of_app = coverage.gaps(&app()).filter(|gap| gap.hides()).collect::<Vec<_>>();
+    let seen = gaps().chain(of_app).filter_map(|gap| gap.until).filter(|until| *until <= now);
+    let at = seen.chain(written).fold(since, BootInstant::max);
+    if now.since(at) < SETTLE {
+        return Health::Unsettled;
+    }
+    // A gap after the last change delays the proof, and not the recovery.
+    let all = [&sources[..], &app()].concat();
+    let earliest = written.into_iter().chain([since]).map(|at| coverage.earliest(&all, at));
+    Health::Since { at, earliest: earliest.fold(from, BootInstant::max) }
+}

@@ -1,0 +1,193 @@
+//! What the clients did and met, and which node had which role: all that the figures rest on.
+//!
+//! Only `read` knows the events of a product. The types here, and the code that uses them, are the same for every system.
+
+mod read;
+mod unseen;
+
+pub(crate) use read::writable_now;
+pub use read::{as_app, blind_spots, unseen};
+
+use std::{collections::BTreeMap, net::IpAddr};
+
+use crate::{MarkedTwice, TwoPrimaries, Unseen};
+use netsplit_model::{
+    clients::{ClientPlan, Counts, Session},
+    clock::BootInstant,
+    events::{GapCause, Rows, WriteOutcome},
+};
+
+/// The operations of all clients of a run, and the roles of its nodes.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct History {
+    /// The clients, `app` first.
+    pub clients: Vec<ClientHistory>,
+    /// Why there are no clients, if there are none.
+    pub no_client: &'static str,
+    /// The rows that each store had after the run. A store that was not read is missing.
+    pub kept: BTreeMap<String, Rows>,
+    /// Why the rows were not read back, if a system's own description or commands are the reason.
+    pub unread: Option<String>,
+    pub roles: RoleHistory,
+    /// The times in which a cut was in force.
+    pub cuts: Vec<(BootInstant, BootInstant)>,
+    /// When the first cut or action began, and when the fault was over. `None` if nothing was done to the cluster.
+    pub fault: Option<(BootInstant, BootInstant)>,
+    /// When cuts were ended by the run or by their leases.
+    pub reverts: Vec<BootInstant>,
+    /// When the lead last went to another node, if it did after the zero.
+    pub last_takeover: Option<BootInstant>,
+    /// Whether the rows were read from a leader that may have lost them later, because the clients had ended in an outage.
+    pub was_read_too_early: bool,
+    /// The gaps of the pods' labels, and of the Service for writes.
+    pub kubernetes_gaps: Vec<Unseen>,
+}
+
+/// The operations of one client.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ClientHistory {
+    pub name: String,
+    /// Where it ran, and how it behaved. A record of a single client may not say that.
+    pub plan: Option<ClientPlan>,
+    /// The store that it used, such as a database. Clients see each other's rows only in the same store.
+    pub store: Option<String>,
+    /// Its writes, by their ends.
+    pub writes: Vec<Write>,
+    /// Its reads, by their ends.
+    pub reads: Vec<Read>,
+    /// The acknowledged rows that were lost, if the client has counted them itself.
+    pub found_lost: Option<Vec<u64>>,
+    /// Why netsplit did not see the client all the time, if it did not.
+    pub unseen: Option<String>,
+    /// The times in which it did not work, or was not seen.
+    pub gaps: Vec<Unseen>,
+}
+
+/// One attempt to write a numbered row.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Write {
+    pub id: u64,
+    pub session: Session,
+    pub begin: BootInstant,
+    pub end: BootInstant,
+    pub outcome: WriteOutcome,
+    /// The node that executed it, if that is known.
+    pub node: Option<String>,
+    /// The line of its event.
+    pub line: Option<usize>,
+}
+
+/// One read that had an answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Read {
+    pub begin: BootInstant,
+    pub end: BootInstant,
+    /// The rows that it saw.
+    pub rows: Rows,
+    /// The node that answered, if that is known.
+    pub node: Option<String>,
+    /// The line of its event.
+    pub line: Option<usize>,
+}
+
+/// Which nodes were writable, and which machines held an address that leads to the writable one.
+#[derive(Clone, Debug, Default)]
+pub struct RoleHistory {
+    /// How many members the cluster has.
+    pub members: usize,
+    /// Whether a client beside each member showed which were writable. Otherwise the members said it themselves.
+    pub by_clients: bool,
+    /// The members whose role was not seen all the time, each with the reason.
+    pub unseen: Vec<String>,
+    /// The times in which several nodes were writable.
+    pub two_writable: Vec<TwoPrimaries>,
+    /// A node that does not lead, and was writable when netsplit last saw it.
+    pub last_seen_writable: Option<String>,
+    /// A node that was writable, although the cluster only replays another one.
+    pub writable_in_a_copy: Option<String>,
+    /// The times in which several machines held a virtual address. `None` if no machine was seen to hold one.
+    pub two_holders: Option<Vec<(IpAddr, TwoPrimaries)>>,
+    /// The machines whose addresses were not seen all the time.
+    pub unseen_holders: Vec<String>,
+    /// The times in which several pods had the primary's label.
+    pub two_labelled: MarkedTwice,
+    /// The times in which the Service for writes led to several pods.
+    pub two_endpoints: MarkedTwice,
+}
+
+impl History {
+    pub fn client(&self, name: &str) -> Option<&ClientHistory> {
+        self.clients.iter().find(|client| client.name == name)
+    }
+
+    /// Returns the rows that the client's store had after the run.
+    fn kept_for(&self, client: &ClientHistory) -> Option<&Rows> {
+        self.kept.get(client.store.as_ref()?)
+    }
+
+    /// Returns the client's acknowledged rows that were lost. `None` if that is unknown.
+    pub fn lost_by(&self, client: &ClientHistory) -> Option<Vec<u64>> {
+        client.found_lost.clone().or_else(|| {
+            let kept = self.kept_for(client)?;
+            Some(
+                client
+                    .acknowledged()
+                    .map(|write| write.id)
+                    .filter(|id| !kept.has(&client.name, *id))
+                    .collect(),
+            )
+        })
+    }
+
+    /// Returns why the client may have lost more writes than the record shows, or would have if it had worked: its acknowledgements were not
+    /// recorded, it did not write for a time before a takeover, or a takeover may still have been to come.
+    pub fn hides_losses(&self, client: &ClientHistory, zero: BootInstant) -> Option<String> {
+        let before_takeover =
+            |gap: &Unseen| self.last_takeover.is_some_and(|at| gap.is_long() && gap.overlaps(zero, at));
+        let gap = client.gaps.iter().find(|gap| gap.cause == GapCause::Connection || before_takeover(gap));
+        let early =
+            "the rows were read back before writes were seen again, and another node may still take over";
+        gap.map(|gap| format!("{} was not seen all the time: {}", client.name, gap.why))
+            .or_else(|| self.was_read_too_early.then(|| early.to_owned()))
+    }
+
+    /// Returns whether a time without an acknowledgement is an outage of this client. It is none for a client beside a node if only the
+    /// leader takes writes, and the lead has moved.
+    pub fn has_outages(&self, client: &ClientHistory, zero: BootInstant) -> bool {
+        let wrote_before =
+            |it: &ClientHistory| it.is_beside() && it.acknowledged().any(|write| write.end <= zero);
+        let all_take_writes = || self.clients.iter().filter(|it| wrote_before(it)).count() > 1;
+        !client.is_beside() || wrote_before(client) && (self.last_takeover.is_none() || all_take_writes())
+    }
+
+    /// Returns how many of these rows, which the client saw, were gone after the run. `None` if that is unknown.
+    pub fn gone_of(&self, client: &ClientHistory, seen: &Rows) -> Option<usize> {
+        let kept = self.kept_for(client)?;
+        let gone = |(writer, [first, last]): (&str, [u64; 2])| {
+            (first..=last).filter(|id| !kept.has(writer, *id)).count()
+        };
+        Some(seen.ranges().map(gone).sum())
+    }
+}
+
+impl ClientHistory {
+    pub fn counts(&self) -> Counts {
+        self.plan.as_ref().map_or(Counts::Always, |plan| plan.counts)
+    }
+
+    /// Returns whether it wrote to one node alone, on a way that no cut touches.
+    pub fn is_beside(&self) -> bool {
+        self.counts() == Counts::WithLostWritesAnywhere
+    }
+
+    pub fn acknowledged(&self) -> impl Iterator<Item = &Write> {
+        self.writes.iter().filter(|write| write.outcome == WriteOutcome::Acknowledged)
+    }
+
+    /// Returns the writes of one of its sessions.
+    pub fn writes_of(&self, session: Session) -> impl Iterator<Item = &Write> {
+        self.writes.iter().filter(move |write| write.session == session)
+    }
+}

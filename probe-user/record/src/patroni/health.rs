@@ -1,0 +1,117 @@
+//! Decides whether a cluster under Patroni is healthy, and lists what it lacks.
+
+use crate::{View, system::Said};
+use netsplit_model::events::{PortState, Streaming, WalReceiver};
+
+/// How Patroni lists a PostgreSQL that replays another one. Before version 3.0.4, it lists it as `running`.
+const REPLAYING: [&str; 2] = ["streaming", "in archive recovery"];
+
+impl View {
+    /// Returns whether the node itself says that it receives no WAL.
+    pub fn denies_streaming(&self, node: &str) -> bool {
+        self.inside_now(node).is_some() && self.receivers.get(node) == Some(&Some(WalReceiver::NotStreaming))
+    }
+
+    /// Returns, in words, what this cluster lacks as a whole. In a healthy cluster one node holds the leader key and is the
+    /// only writable one, a standby is synchronous if Patroni is set up for it,
+    /// and etcd answers. In a healthy standby cluster no node is writable, and the leader replays the other cluster.
+    /// Conditions that are not watched are ignored, but the leader key and every node must have been seen.
+    /// Maintenance mode is ignored, too, because a scenario can switch it on and then wait for a healthy cluster.
+    pub(crate) fn lacks_under_patroni(&self, nodes: &[&str], said: Said) -> Vec<String> {
+        let mut lacks = Vec::new();
+        let leader = self.holder();
+        match leader {
+            None if said == Said::Live && self.leader.is_none() => {}
+            None => lacks.push("no node holds the leader key".to_owned()),
+            Some(leader) if !nodes.contains(&leader) => {
+                lacks.push(format!("{leader} holds the leader key, but is not a node of the inventory"));
+            }
+            Some(_) => {}
+        }
+        if self.etcd == Some(false) {
+            lacks.push("etcd does not answer".to_owned());
+        }
+        lacks.extend(self.lacks_of_proxy());
+        // Only a synchronous standby can take over. After a restart of its PostgreSQL, the leader needs some rounds to choose one.
+        // In a standby cluster, Patroni ignores that setting.
+        if self.synchronous_mode && !self.standby_cluster && self.synchronous().is_empty() {
+            lacks.push("no standby is synchronous".to_owned());
+        }
+        let writable = self.writable();
+        match (writable.as_slice(), leader) {
+            ([_, _, ..], _) if said == Said::Live => {}
+            ([_, _, ..], _) => lacks.push(format!("{} are writable", writable.join(" and "))),
+            ([node], _) if self.standby_cluster => {
+                lacks.push(format!("{node} is writable, although this is a standby cluster"));
+            }
+            ([node], Some(leader)) if node != leader => {
+                lacks.push(format!("{node} is writable, but {leader} holds the leader key"));
+            }
+            ([], Some(leader)) if !self.standby_cluster && self.inside_now(leader).is_some() => {
+                lacks.push(format!("{leader} is not writable"));
+            }
+            _ => {}
+        }
+        lacks
+    }
+
+    /// Returns all that one node lacks, in one line.
+    pub(crate) fn member_lacks(&self, node: &str) -> Option<String> {
+        let lacking = self.node_lacks(node, self.holder());
+        (!lacking.is_empty()).then(|| format!("{node}: {}", lacking.join(", ")))
+    }
+
+    pub(crate) fn node_lacks(&self, node: &str, leader: Option<&str>) -> Vec<String> {
+        let (key, rest) = (self.members.get(node), self.rest.get(node));
+        if key.is_none() && rest.is_none() && !self.inside.contains_key(node) {
+            return vec!["not seen yet".to_owned()];
+        }
+        let mut lacks = Vec::new();
+        match key {
+            Some(None) => lacks.push("its member key is gone".to_owned()),
+            Some(Some(key)) if key.state != "running" && !REPLAYING.contains(&&*key.state) => {
+                lacks.push(format!("its member key says {}", key.state));
+            }
+            _ => {}
+        }
+        if let Some(rest) = rest.filter(|rest| rest.status() != Some(200)) {
+            lacks.push(format!("its REST API: {rest}"));
+        }
+        if let Some(port) = self.ports.get(node).filter(|port| **port != PortState::Accepts) {
+            lacks.push(format!("its PostgreSQL port: {port}"));
+        }
+        if !self.up_somewhere(node) {
+            lacks.push("HAProxy has it DOWN".to_owned());
+        }
+        // A standby that runs and does not stream yet would lose writes if it were promoted now. PostgreSQL shows the state only to some logins.
+        let mut standbys = self.replication.values().flatten();
+        let may_stream = |state: &str| ["streaming", Streaming::HIDDEN].contains(&state);
+        // A primary can list a standby for a minute after its end, so the standby must say so, too.
+        let says_so = !self.denies_streaming(node) && self.inside_now(node) != Some(&None);
+        let streams = self.nostream.contains(node)
+            || says_so && standbys.any(|from| from.get(node).is_some_and(|it| may_stream(&it.state)));
+        if !self.replication.is_empty() && leader.is_some_and(|leader| leader != node) && !streams {
+            lacks.push("it does not stream".to_owned());
+        }
+        // An old primary that was not rewound can stream the rest of its own timeline for a moment.
+        let timeline = |node| Some(self.inside_now(node)?.as_ref()?.timeline);
+        let is_visible = self.receivers.get(node) == Some(&Some(WalReceiver::Streaming));
+        if let Some((own, _)) = timeline(node)
+            .zip(leader.and_then(timeline))
+            .filter(|(own, of_leader)| is_visible && own < of_leader)
+        {
+            lacks.push(format!("it is still on WAL timeline {own}"));
+        }
+        if self.standby_cluster && leader == Some(node) && !self.replays(node) {
+            lacks.push("it does not replay the other cluster".to_owned());
+        }
+        lacks
+    }
+
+    /// Returns whether the leader of a standby cluster replays the other cluster, as far as this version of Patroni lists it.
+    fn replays(&self, leader: &str) -> bool {
+        let listed = self.list.iter().flat_map(|list| &list.members);
+        let mut replaying = listed.filter(|(_, member)| REPLAYING.contains(&&*member.state)).peekable();
+        replaying.peek().is_none() || replaying.any(|(name, _)| name == leader)
+    }
+}

@@ -1,0 +1,85 @@
+//! Finds the times in which more than one node would have accepted a write.
+
+use std::collections::BTreeSet;
+
+use crate::{Coverage, checkpoint, history::writable_now};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{Checkpoint, Event, EventKind, Watched},
+};
+
+/// A time in which the same two or more nodes were writable, or held an address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TwoPrimaries {
+    pub nodes: Vec<String>,
+    /// When the last of them became writable.
+    pub begin: BootInstant,
+    /// When one of them became read-only, or netsplit no longer saw it; `None` if neither happened.
+    pub end: Option<BootInstant>,
+    /// `end`, the beginning of a gap before it, or the last event of the run.
+    pub seen_until: BootInstant,
+}
+
+impl TwoPrimaries {
+    /// Returns the part of this time that was seen, if the event ends it. After a gap, a node reports late that it is no longer writable.
+    pub(crate) fn seen_part(self, event: &Event, coverage: &Coverage) -> Option<Self> {
+        let nodes: Vec<_> = self.nodes.iter().cloned().map(Watched::Node).collect();
+        // A gap that begins with the event, such as that of a lost agent, hides nothing before it.
+        let earliest = coverage.earliest(&nodes, event.boot_ns);
+        (earliest > self.begin).then_some(Self { seen_until: earliest, ..self })
+    }
+}
+
+/// Returns every such time, in order. `None` means unknown: no node was seen from inside.
+///
+/// The source is [`Inside`](netsplit_model::events::Inside), PostgreSQL's own answer over its Unix socket. Whether clients can
+/// reach the node does not matter.
+/// `events` must be in order.
+pub fn two_primaries(events: &[&Event]) -> Option<Vec<TwoPrimaries>> {
+    let (mut writable, coverage) = (Holders::default(), Coverage::of(events));
+    let mut windows: Vec<TwoPrimaries> =
+        events.iter().filter_map(|event| writable.take_role(event)?.seen_part(event, &coverage)).collect();
+    events.iter().find(|event| writable_now(event).is_some())?;
+    // If clients show which nodes are writable, that is unknown after their end.
+    let by_clients = events.iter().any(|event| event.kind() == EventKind::Writable);
+    let end =
+        checkpoint(events, Checkpoint::End).filter(|_| by_clients).or(events.last().map(|last| last.boot_ns));
+    windows.extend(
+        writable
+            .together
+            .map(|window| TwoPrimaries { seen_until: end.unwrap_or_default().max(window.begin), ..window }),
+    );
+    Some(windows)
+}
+
+/// The nodes that have what only one may have, such as the right to write.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Holders {
+    pub(crate) now: BTreeSet<String>,
+    /// The current time with two or more of them.
+    pub(crate) together: Option<TwoPrimaries>,
+}
+
+impl Holders {
+    /// Follows the writable nodes. Returns the time that the event ends.
+    pub(crate) fn take_role(&mut self, event: &Event) -> Option<TwoPrimaries> {
+        let (node, is_writable) = writable_now(event)?;
+        self.set(event.boot_ns, node, is_writable)
+    }
+
+    /// Notes whether a node has it from now on. Returns the time that this ends.
+    pub(crate) fn set(&mut self, at: BootInstant, node: &str, holds: bool) -> Option<TwoPrimaries> {
+        if holds {
+            self.now.insert(node.to_owned());
+        } else {
+            self.now.remove(node);
+        }
+        let nodes: Vec<String> = self.now.iter().cloned().collect();
+        if self.together.as_ref().is_some_and(|window| window.nodes == nodes) {
+            return None;
+        }
+        let begun = (nodes.len() > 1).then_some(TwoPrimaries { nodes, begin: at, end: None, seen_until: at });
+        let ended = std::mem::replace(&mut self.together, begun)?;
+        Some(TwoPrimaries { end: Some(at), seen_until: at, ..ended })
+    }
+}

@@ -1,0 +1,71 @@
+//! Compares the view of the cluster before and after an event, and finds the changes.
+
+use std::mem::discriminant;
+
+use super::Follower;
+use crate::{TransitionKind, View};
+use netsplit_model::{
+    clock::BootInstant,
+    events::{Event, NodeRole, Observation, Watched, Writable},
+};
+
+impl Follower {
+    /// Adds the transitions that one event causes. Only something that was seen before can change.
+    pub(super) fn changed(&mut self, event: &Event, before: &View, view: &View) {
+        let at = event.boot_ns;
+        let node = event.node.as_deref().unwrap_or_default();
+        match &event.observation {
+            Observation::LeaderKey(_) => self.leader(at, before, view),
+            Observation::Role(role) => {
+                // A role that is unknown is no reaction of the cluster.
+                let is_known = |role: &&NodeRole| !matches!(role, NodeRole::Unknown(_));
+                if let Some(is) = Some(&role.after).filter(is_known)
+                    && let Some(was) = self.known_roles.insert(node.to_owned(), is.clone())
+                    && discriminant(&was) != discriminant(is)
+                {
+                    self.push(
+                        at,
+                        node,
+                        TransitionKind::RoleChanged,
+                        Some(was.to_string()),
+                        Some(is.to_string()),
+                    );
+                }
+                self.leader(at, before, view);
+            }
+            Observation::Writable(is) => match (before.accepts.get(node), &is.after) {
+                (Some(Writable::No), Writable::Yes) => {
+                    self.push(at, node, TransitionKind::NodeWritable, None, None);
+                }
+                (Some(Writable::Yes), Writable::No) => {
+                    self.push(at, node, TransitionKind::NodeNotWritable, None, None);
+                }
+                _ => {}
+            },
+            _ => {}
+        }
+        self.patroni_changed(event, before, view);
+        self.postgres_changed(event, before, view);
+    }
+
+    fn leader(&mut self, at: BootInstant, before: &View, after: &View) {
+        let (Some(was), Some(is)) = (&before.leader, &after.leader) else { return };
+        let what = match (was, is) {
+            (Some(_), None) => TransitionKind::LeaderLost,
+            (Some(was), Some(is)) if was != is => TransitionKind::LeaderMoved,
+            (None, Some(_)) => TransitionKind::LeaderElected,
+            _ => return,
+        };
+        // After a time without a leader, the previous leader is the node that lost the key.
+        let from = was.clone().or_else(|| self.lost_leader.clone());
+        if what == TransitionKind::LeaderLost {
+            self.lost_leader.clone_from(was);
+            // A node that is not seen may have taken over before.
+            self.source.extend(after.roles.iter().map(|(node, _)| Watched::Role(node.to_owned())));
+        }
+        self.push(at, "cluster", what, from, is.clone());
+        if what == TransitionKind::LeaderLost && self.coverage.is_blind(&self.source, at) {
+            self.not_before(self.coverage.earliest(&self.source, at));
+        }
+    }
+}

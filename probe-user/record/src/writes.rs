@@ -1,0 +1,167 @@
+//! Finds the times in which clients could not write.
+
+use std::time::Duration;
+
+use crate::{ClientHistory, Coverage, Unseen, Write, app, milliseconds};
+use netsplit_model::{
+    clients::Session,
+    clock::BootInstant,
+    events::{ClientWrite, Event, StepMark, WriteOutcome},
+};
+
+/// Writes have stopped when none was acknowledged for this long. Shorter pauses (a slow disk, a reconnect) are normal, and are
+/// only in `events.jsonl`.
+pub const WRITE_PAUSE: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Outage {
+    /// The beginning of the first attempt that was not acknowledged, or not in time. After a gap of the client, the end of that gap.
+    pub begin: BootInstant,
+    /// The next acknowledgement; `None` if there was none.
+    pub end: Option<BootInstant>,
+    /// `end`, the client's last event, or the beginning of a gap of the client.
+    pub seen_until: BootInstant,
+}
+
+impl Outage {
+    /// Returns the length of the outage, as far as it was seen.
+    pub fn length(&self) -> Duration {
+        self.seen_until.since(self.begin)
+    }
+
+    /// Returns the length in seconds, to the millisecond.
+    pub(crate) fn seconds(&self) -> f64 {
+        milliseconds(self.seen_until.seconds_after(self.begin))
+    }
+
+    /// Returns whether writes had stopped, and not just paused.
+    pub fn is_stop(&self) -> bool {
+        self.length() >= WRITE_PAUSE
+    }
+
+    /// Returns the parts of a wait in which the client worked, and was seen. There is at least one, which can be empty.
+    ///
+    /// A short gap does not divide a stop that was seen on both sides of it.
+    pub(crate) fn without<'g>(self, gaps: impl IntoIterator<Item = &'g Unseen>) -> Vec<Self> {
+        let mut gaps: Vec<_> =
+            gaps.into_iter().filter(|gap| gap.overlaps(self.begin, self.seen_until)).collect();
+        gaps.sort_by_key(|gap| gap.since);
+        let (mut pieces, mut begin) = (Vec::new(), self.begin);
+        for gap in gaps {
+            pieces.extend((begin < gap.since).then_some(Self { begin, seen_until: gap.since, ..self }));
+            begin = begin.max(gap.end());
+        }
+        pieces.extend((begin < self.seen_until).then_some(Self { begin, ..self }));
+        let near = pieces.chunk_by(|one, next| next.begin.since(one.seen_until) < WRITE_PAUSE);
+        let parts: Vec<_> = near.filter_map(joined).collect();
+        if parts.is_empty() { vec![Self { seen_until: self.begin, ..self }] } else { parts }
+    }
+}
+
+/// Joins pieces of a wait with only short gaps between them, if they are a stop. Otherwise returns the longest piece.
+fn joined(pieces: &[Outage]) -> Option<Outage> {
+    // A client needs a moment after a gap to find that writes are back.
+    let is_sure = |piece: &Outage| piece.length() >= WRITE_PAUSE / 2;
+    let sure = pieces.iter().position(is_sure).zip(pieces.iter().rposition(is_sure));
+    match sure.map(|(first, last)| &pieces[first..=last]) {
+        Some(sure @ [first, .., last])
+            if sure.iter().map(Outage::length).sum::<Duration>() >= WRITE_PAUSE =>
+        {
+            Some(Outage { seen_until: last.seen_until, ..*first })
+        }
+        _ => pieces.iter().copied().max_by_key(Outage::length),
+    }
+}
+
+/// Returns every outage of the client `app` of at least [`WRITE_PAUSE`], in order, as far as it was seen.
+pub fn outages(events: &[&Event]) -> Vec<Outage> {
+    stops(events, &Coverage::of(events))
+}
+
+/// Does the same with the record's coverage.
+pub fn stops(events: &[&Event], coverage: &Coverage) -> Vec<Outage> {
+    waits(events, coverage).into_iter().filter(Outage::is_stop).collect()
+}
+
+/// Returns every time that the client waited for an acknowledgement, in order, however short.
+///
+/// Counts from the first acknowledgement on. At the end of the record, a wait ends with the client's last event.
+/// `events` must be in order.
+fn waits(events: &[&Event], coverage: &Coverage) -> Vec<Outage> {
+    let writes = events.iter().filter_map(|event| Some(Write::of(event, event.after()?, Session::Kept)));
+    let gaps: Vec<_> = coverage.gaps(&app()).collect();
+    let whole = whole_waits(&writes.collect::<Vec<_>>());
+    whole.into_iter().flat_map(|wait| wait.without(gaps.iter().copied())).collect()
+}
+
+/// Returns the waits of one session, with the client's gaps in them.
+pub(crate) fn whole_waits<'w>(writes: impl IntoIterator<Item = &'w Write>) -> Vec<Outage> {
+    let mut pace = Pace::default();
+    let mut waits: Vec<Outage> = writes.into_iter().filter_map(|write| pace.add(write)).collect();
+    waits.extend(pace.wait());
+    waits
+}
+
+impl ClientHistory {
+    /// Returns every time that a session of the client waited for an acknowledgement, however short. A gap of the client is no wait.
+    pub fn waits(&self) -> Vec<(Session, Outage)> {
+        let of = |session| {
+            let seen =
+                whole_waits(self.writes_of(session)).into_iter().flat_map(|wait| wait.without(&self.gaps));
+            seen.map(move |wait| (session, wait))
+        };
+        of(Session::Kept).chain(of(Session::New)).collect()
+    }
+}
+
+/// Returns the last write of the client `app`, if it shows that clients can write now: it was acknowledged a moment ago, and sent after
+/// the last step began. `events` must be in order.
+pub fn writing(events: &[&Event]) -> Option<Write> {
+    let last = events.iter().rev().find_map(|event| Some(Write::of(event, event.after()?, Session::Kept)))?;
+    let step =
+        events.iter().rfind(|event| event.after::<StepMark>().is_some_and(|mark| mark.phase == "begin"));
+    let is_fresh = step.is_none_or(|step| last.begin > step.boot_ns)
+        && events.last()?.boot_ns.since(last.end) < WRITE_PAUSE;
+    (is_fresh && last.outcome == WriteOutcome::Acknowledged).then_some(last)
+}
+
+/// Returns the longest wait for an acknowledgement that was over at this moment.
+pub fn longest_wait_before(events: &[&Event], at: BootInstant) -> Duration {
+    let waits = waits(events, &Coverage::of(events)).into_iter().filter(|wait| wait.seen_until <= at);
+    waits.map(|wait| wait.length()).max().unwrap_or_default()
+}
+
+/// The client's writes, followed one by one.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Pace {
+    acknowledged: bool,
+    /// The beginning of the first attempt since the last acknowledgement.
+    begin: Option<BootInstant>,
+    last: Option<BootInstant>,
+}
+
+impl Pace {
+    /// Processes a write, and returns the wait that it ends. Other kinds of event change nothing.
+    pub(crate) fn take(&mut self, event: &Event) -> Option<Outage> {
+        self.add(&Write::of(event, event.after::<ClientWrite>()?, Session::Kept))
+    }
+
+    fn add(&mut self, write: &Write) -> Option<Outage> {
+        let (attempt, end) = (write.begin, write.end);
+        self.last = Some(end);
+        if write.outcome == WriteOutcome::Acknowledged {
+            let begin = self.begin.take().unwrap_or(attempt);
+            let known = std::mem::replace(&mut self.acknowledged, true);
+            return known.then_some(Outage { begin, end: Some(end), seen_until: end });
+        }
+        if self.acknowledged {
+            self.begin.get_or_insert(attempt);
+        }
+        None
+    }
+
+    /// Returns the current wait, as far as it was seen.
+    pub(crate) fn wait(&self) -> Option<Outage> {
+        Some(Outage { begin: self.begin?, end: None, seen_until: self.last? })
+    }
+}

@@ -1,0 +1,119 @@
+//! The run's zero: the moment that every `at_s` counts from.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use netsplit_model::{
+    clock::BootInstant,
+    events::{EdgeProbe, Event, EventKind, HitSummary, Observation, Reverted, StepMark},
+};
+
+/// The moment that a run counts its seconds from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Zero {
+    pub at: BootInstant,
+    pub from: ZeroFrom,
+}
+
+/// The event that a run counts its seconds from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ZeroFrom {
+    /// The first packet that a cut hit. It is a packet of netsplit's own probes only if the cuts hit no other packet.
+    Hit,
+    /// The first cut came into force. No cut hit a packet.
+    Applied,
+    /// The first action on the cluster began. The run applied no cut.
+    Action,
+    /// The first event of the run. The run applied no cut and did no action.
+    Start,
+}
+
+impl Zero {
+    /// Returns the seconds from the zero to `at`, to the millisecond; negative before the zero.
+    pub fn seconds(self, at: BootInstant) -> f64 {
+        milliseconds(at.seconds_after(self.at))
+    }
+}
+
+/// Rounds seconds to the millisecond.
+pub fn milliseconds(seconds: f64) -> f64 {
+    (seconds * 1e3).round() / 1e3
+}
+
+/// Returns the run's zero: the first packet hit, else the first cut in force, else the first action on the cluster, else the
+/// first event.
+///
+/// `None` only if there are no events at all. The order of `events` does not matter.
+pub fn zero(events: &[Event]) -> Option<Zero> {
+    let hit =
+        first_of_others(events).or_else(|| events.iter().flat_map(hits).filter_map(|hit| hit.first).min());
+    let applied =
+        || events.iter().filter(|event| event.kind() == EventKind::Applied).map(|event| event.boot_ns).min();
+    let start = || events.iter().map(|event| event.boot_ns).min();
+    hit.map(|at| Zero { at, from: ZeroFrom::Hit })
+        .or_else(|| applied().map(|at| Zero { at, from: ZeroFrom::Applied }))
+        .or_else(|| first_action(events).map(|at| Zero { at, from: ZeroFrom::Action }))
+        .or_else(|| start().map(|at| Zero { at, from: ZeroFrom::Start }))
+}
+
+/// Returns the first hit that cannot come from netsplit's own probes.
+///
+/// A rule's counters keep its first hit. If that came before any probe of the cut, other traffic caused it. Otherwise other
+/// traffic is certain only once there are more hits than the probes can have caused; then the last hit counts, at most a second
+/// after the first.
+fn first_of_others(events: &[Event]) -> Option<BootInstant> {
+    let probes = own_probes(&in_order(events));
+    let mut counted: Vec<_> = events.iter().flat_map(hits).collect();
+    counted.sort_by_key(|hit| hit.last);
+    let of_others = counted.iter().filter_map(|hit| {
+        let of_cut = || probes.iter().filter(|probe| probe.cut == hit.cut);
+        let own: u64 = of_cut().map(|probe| probe.own_hits).sum();
+        let before = of_cut().all(|probe| hit.first.is_some_and(|first| first < probe.began));
+        if before { hit.first } else { hit.last.filter(|_| hit.packets > own) }
+    });
+    of_others.min()
+}
+
+/// Returns the results of netsplit's own probes, in order.
+pub fn own_probes<'run>(ordered: &[&'run Event]) -> Vec<&'run EdgeProbe> {
+    ordered.iter().filter_map(|event| event.after()).collect()
+}
+
+/// Returns when the first action on the cluster began.
+pub fn first_action<'e>(events: impl IntoIterator<Item = &'e Event>) -> Option<BootInstant> {
+    let actions = events.into_iter().filter_map(|event| event.after::<StepMark>()?.action.as_ref());
+    actions.map(|action| action.began).min()
+}
+
+/// Returns the ends of cuts, each with the earliest moment at which packets can have passed again.
+///
+/// A node reports a revert when it has removed its programs. Packets pass before that, and other nodes may be quicker. So the moment of a
+/// revert is that at which the run began it.
+pub fn cut_ends<'run>(ordered: &[&'run Event]) -> impl Iterator<Item = (BootInstant, &'run Reverted)> {
+    let mut began = None;
+    ordered.iter().filter_map(move |event| {
+        if let Some(mark) = event.after::<StepMark>() {
+            began = mark.may_begin_a_revert().then_some(event.boot_ns);
+        }
+        let end = event.after::<Reverted>()?;
+        Some((began.filter(|_| end.why == Reverted::REVERT).unwrap_or(event.boot_ns), end))
+    })
+}
+
+/// Returns the counters in an event: those of a hit, or the last ones of a reverted cut.
+pub fn hits(event: &Event) -> impl Iterator<Item = &HitSummary> {
+    let summaries = match &event.observation {
+        Observation::Hit(hit) => std::slice::from_ref(&hit.after),
+        Observation::Reverted(reverted) => &reverted.after.rules,
+        _ => &[],
+    };
+    summaries.iter().filter(|summary| summary.packets > 0)
+}
+
+/// Sorts events by the boot clock. Observers run in parallel, so the recorder's order is only nearly that.
+pub fn in_order(events: &[Event]) -> Vec<&Event> {
+    let mut ordered: Vec<&Event> = events.iter().collect();
+    ordered.sort_by_key(|event| event.boot_ns);
+    ordered
+}

@@ -1,0 +1,188 @@
+//! `kill`, `pause`, `resume`, `stop` and `start`: actions on one server.
+
+use serde_json::{Value as Json, json};
+
+use super::{
+    ClusterAction, StepContext,
+    spec::{ActionSpec, NodeField},
+};
+use crate::Needs;
+use netsplit_model::{
+    agent::{Operation, Signal},
+    cluster::{Inventory, Server},
+    document::{Reported, Table, Value, nearest},
+    policy::Role,
+    schema::{Key, one_of},
+    system::{SystemKind, Word},
+};
+
+/// The word for PostgreSQL's first process. Only `pause` tells it from the whole server.
+const POSTMASTER: &str = "postmaster";
+
+const SIGNALS: [(&str, Signal); 6] = [
+    ("TERM", Signal::Term),
+    ("INT", Signal::Int),
+    ("QUIT", Signal::Quit),
+    ("HUP", Signal::Hup),
+    ("ABRT", Signal::Abrt),
+    ("KILL", Signal::Kill),
+];
+
+const fn spec(key: &'static str, example: &'static str, timeout: &'static str) -> ActionSpec {
+    ActionSpec { key, example, node: NodeField::OfServer, timeout, read: read_kill, keys: kill_keys }
+}
+
+pub(super) const KILL: ActionSpec = spec("kill", "kill = \"postgres\"", "10s");
+
+pub(super) const PAUSE: ActionSpec = ActionSpec {
+    read: read_pause,
+    keys: || {
+        vec![key(
+            "pause",
+            "The server that netsplit pauses, with its child processes (SIGSTOP). `postmaster` is only the first process of PostgreSQL.",
+        )]
+    },
+    ..spec("pause", "pause = \"postgres\"", "10s")
+};
+
+pub(super) const RESUME: ActionSpec = ActionSpec {
+    read: |table| simple(table, "resume", Operation::Resume),
+    keys: || vec![key("resume", "The paused server that netsplit resumes (SIGCONT).")],
+    ..spec("resume", "resume = \"postgres\"", "10s")
+};
+
+pub(super) const STOP: ActionSpec = ActionSpec {
+    read: |table| simple(table, "stop", Operation::Stop),
+    keys: || vec![key("stop", "The server that netsplit shuts down cleanly.")],
+    ..spec("stop", "stop = \"patroni\"", "60s")
+};
+
+pub(super) const START: ActionSpec = ActionSpec {
+    read: |table| simple(table, "start", Operation::Start),
+    keys: || {
+        vec![key("start", "The server that netsplit starts. Under Patroni, only Patroni starts PostgreSQL.")]
+    },
+    ..spec("start", "start = \"patroni\"", "30s")
+};
+
+/// A step that names one server.
+#[derive(Debug)]
+struct ToServer {
+    verb: &'static str,
+    server: Server,
+    operation: Operation,
+    /// The name of the signal, for `kill`.
+    signal: Option<&'static str>,
+}
+
+fn server(table: &Table<'_>, key: &'static str) -> Result<Server, Reported> {
+    let help = format!(
+        "name the server: {key} = \"postgres\", \"patroni\", \"etcd\", \"haproxy\", or a name of [system.server]"
+    );
+    read_server(&table.required(key, &help)?)
+}
+
+/// Reads the name of a server. One that is nearly a known name is a typing error.
+pub(crate) fn read_server(value: &Value<'_>) -> Result<Server, Reported> {
+    let is_own = |text: &&str| nearest(text, Server::WORDS.map(|(word, _)| word)).is_none();
+    let own = value.as_text().filter(is_own).and_then(|text| text.parse().ok());
+    own.map_or_else(|| value.keyword(&Server::WORDS), |name| Ok(Server::Named(name)))
+}
+
+/// Returns the schema of what [`read_server`] reads.
+pub(crate) fn server_schema(description: &str) -> Json {
+    let own =
+        json!({"type": "string", "pattern": Word::PATTERN, "description": "A name of `[system.server]`."});
+    json!({"anyOf": [one_of("A server that needs no description.", &Server::WORDS), own], "description": description})
+}
+
+/// Returns the key that [`server`] reads.
+fn key(key: &'static str, description: &str) -> Key {
+    Key::required(key, server_schema(description))
+}
+
+fn simple(
+    table: &Table<'_>,
+    verb: &'static str,
+    operation: fn(Server) -> Operation,
+) -> Result<Box<dyn ClusterAction>, Reported> {
+    let server = server(table, verb)?;
+    Ok(Box::new(ToServer { verb, server, operation: operation(server), signal: None }))
+}
+
+fn read_pause(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
+    let server = server(table, "pause")?;
+    let alone = table.optional("pause").is_some_and(|value| value.says(POSTMASTER));
+    let operation = if alone { Operation::PausePostmaster } else { Operation::Pause(server) };
+    Ok(Box::new(ToServer { verb: "pause", server, operation, signal: None }))
+}
+
+fn read_kill(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
+    let server = server(table, "kill");
+    let words = SIGNALS.map(|(word, signal)| (word, (word, signal)));
+    let signal = table.optional("signal").map(|value| value.keyword(&words)).transpose();
+    let (server, (word, signal)) = (server?, signal?.unwrap_or(("TERM", Signal::Term)));
+    let operation = Operation::Kill { server, signal };
+    Ok(Box::new(ToServer { verb: "kill", server, operation, signal: Some(word) }))
+}
+
+fn kill_keys() -> Vec<Key> {
+    let signal = one_of("The signal that netsplit sends. The default is `TERM`.", &SIGNALS);
+    vec![key("kill", "The server whose first process gets the signal."), Key::optional("signal", signal)]
+}
+
+/// Lists the servers that have their own machine in a lab with one etcd. Their steps need no `node`.
+pub(super) fn with_own_machine() -> Vec<&'static str> {
+    Server::WORDS.iter().filter(|(_, server)| server.own_machine().is_some()).map(|(word, _)| *word).collect()
+}
+
+/// Returns the lab's machine that belongs only to this step's server.
+pub(super) fn own_machine(table: &Table<'_>, key: &'static str) -> Option<Role> {
+    let value = table.optional(key)?;
+    let (_, server) = Server::WORDS.iter().find(|(known, _)| value.says(known))?;
+    server.own_machine().map(|name| Role::Name(name.to_owned()))
+}
+
+impl ClusterAction for ToServer {
+    fn in_words(&self, place: &str) -> String {
+        if self.operation == Operation::PausePostmaster {
+            return format!("pause only the postmaster{place}");
+        }
+        let with = self.signal.map(|signal| format!(" with SIG{signal}")).unwrap_or_default();
+        format!("{} {}{place}{with}", self.verb, self.server)
+    }
+
+    fn operation(&self, _: &StepContext<'_>) -> Result<Operation, String> {
+        Ok(self.operation.clone())
+    }
+
+    fn server(&self) -> Option<Server> {
+        Some(self.server)
+    }
+
+    fn needs(&self) -> Needs {
+        match self.operation {
+            Operation::Start(Server::Postgres) => Needs::OwnStart,
+            _ => Needs::Server(self.server),
+        }
+    }
+
+    fn not_in_pod(&self, cluster: &Inventory, machine: &str) -> Option<String> {
+        let server = self.server;
+        if server.own_machine().is_some() && !cluster.servers_on(machine).contains(&server) {
+            return Some(format!("the inventory has no {server} in the pod of {machine}"));
+        }
+        match self.operation {
+            Operation::Stop(Server::Postgres) if cluster.kind() == SystemKind::Patroni => None,
+            Operation::Stop(_) | Operation::Start(_) => Some(format!(
+                "in a pod, netsplit can neither keep {server} stopped nor start it, because the pod restarts it; use `kill`, `pause` or \
+                 `delete_pod = true`"
+            )),
+            _ => None,
+        }
+    }
+
+    fn restores(&self) -> bool {
+        matches!(self.operation, Operation::Start(_) | Operation::Resume(_))
+    }
+}

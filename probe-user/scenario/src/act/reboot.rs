@@ -1,0 +1,100 @@
+//! `reboot` and `power_failure`: a node goes down and comes back after a while. Only `reboot` stops its services first.
+
+use super::{
+    ClusterAction, StepContext,
+    spec::{ActionSpec, NodeField, wanted},
+};
+use crate::{Expression, Scope};
+use netsplit_model::{
+    agent::Operation,
+    cluster::Inventory,
+    document::{Reported, Table},
+    schema::{Key, expression, one_of, only_true},
+};
+
+const REBOOT: &str = "reboot";
+const POWER_FAILURE: &str = "power_failure";
+
+/// The only word for `power`: the reboot is a power failure.
+const OFF: [(&str, ()); 1] = [("off", ())];
+
+pub(super) const CLEAN: ActionSpec = ActionSpec {
+    key: REBOOT,
+    example: "reboot = true",
+    node: NodeField::Required,
+    timeout: "60s",
+    read: |table| {
+        let power = table.optional("power").map(|value| value.keyword(&OFF));
+        let reboot = read(table, REBOOT, power.is_none());
+        power.transpose().and(reboot)
+    },
+    keys: || {
+        let power = one_of("The node loses its power instead, as with `power_failure`.", &OFF);
+        let mut keys = keys(REBOOT, "The node stops its services, shuts down, and starts again.");
+        keys.push(Key::optional("power", power));
+        keys
+    },
+};
+
+pub(super) const POWER: ActionSpec = ActionSpec {
+    key: POWER_FAILURE,
+    example: "power_failure = true",
+    node: NodeField::Required,
+    timeout: "60s",
+    read: |table| read(table, POWER_FAILURE, false),
+    keys: || keys(POWER_FAILURE, "The node loses its power without a shutdown, and starts again."),
+};
+
+/// The default time that the machine is off.
+const AFTER: &str = "5s";
+
+#[derive(Debug)]
+struct Reboot {
+    /// Whether its services are stopped first, as systemd does.
+    clean: bool,
+    /// How long the machine is off.
+    off: Expression,
+}
+
+fn read(table: &Table<'_>, key: &'static str, clean: bool) -> Result<Box<dyn ClusterAction>, Reported> {
+    let wanted = wanted(table, key);
+    let after = table.optional("after").map(Expression::read).transpose();
+    wanted?;
+    Ok(Box::new(Reboot { clean, off: after?.unwrap_or_else(|| Expression::built_in(AFTER)) }))
+}
+
+fn keys(key: &'static str, description: &str) -> Vec<Key> {
+    let after = "How long a lab's machine or a container is off. The default is 5s. A host is off for as long as its \
+         boot takes. The default `timeout` is longer by the time that is written here.";
+    vec![Key::required(key, only_true(description)), Key::optional("after", expression(after))]
+}
+
+impl ClusterAction for Reboot {
+    fn span(&self) -> Option<&Expression> {
+        Some(&self.off)
+    }
+
+    fn lasts(&self) -> Option<&Expression> {
+        Some(&self.off)
+    }
+
+    fn not_in_pod(&self, _: &Inventory, _: &str) -> Option<String> {
+        let why = if self.clean {
+            "a pod cannot be rebooted; `delete_pod = true` ends it cleanly"
+        } else {
+            "a pod has no power to lose; `link = \"down\"` silences it, and `delete_pod = true` with `grace = \"0s\"` removes it at once"
+        };
+        Some(why.to_owned())
+    }
+
+    fn in_words(&self, place: &str) -> String {
+        let what = if self.clean { "reboot" } else { "power failure" };
+        format!("{what}{place}, off for {}", self.off)
+    }
+
+    fn operation(&self, context: &StepContext<'_>) -> Result<Operation, String> {
+        let scope = Scope::of(context.inventory);
+        let off = self.off.evaluate(&scope).map_err(|error| error.to_string())?;
+        Ok(Operation::Reboot { clean: self.clean, off })
+    }
+}

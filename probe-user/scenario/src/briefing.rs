@@ -1,0 +1,284 @@
+//! What a scenario would do to a cluster, step by step and host by host. Pure: nothing is done.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::{
+    ExpectedState, PreparedScenario, Scope, StepContext, StepKind,
+    outage::{latest_moments, longest_outage},
+};
+use netsplit_model::{
+    causes::in_a_line,
+    cluster::{Inventory, Node, PatroniSetup, Target},
+    events::HostSeen,
+    policy::{Role, Roles, Targets, resolve},
+};
+
+/// What a scenario would do to the cluster if the roles of the nodes do not change before each step begins.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize)]
+pub struct Briefing {
+    /// The scenario's id.
+    pub id: String,
+    /// The question that the scenario answers, in one line.
+    pub title: String,
+    /// The longest time in seconds in which clients may be unable to write, if the cluster does what the scenario expects.
+    pub outage_s: f64,
+    /// The longest time in seconds from the first step of the scenario to its last step.
+    pub at_most_s: f64,
+    /// The steps that cut packets or act on this cluster. Steps that only wait or revert are left out.
+    pub steps: Vec<BriefStep>,
+    /// The commands of the scenario's conditions. Each runs on its nodes again and again during the run. Missing if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub commands: Vec<BriefAction>,
+}
+
+/// A step that cuts packets, or acts on servers and hosts.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize)]
+pub struct BriefStep {
+    /// The step in words.
+    pub step: String,
+    /// Whether the step cuts packets. Other steps act on servers and hosts.
+    pub cuts: bool,
+    /// What the step does on each host. Empty if netsplit knows this only when the step begins.
+    pub on: Vec<BriefAction>,
+}
+
+/// What a step does on one host.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize)]
+pub struct BriefAction {
+    /// The name of the node. Missing if this happens where netsplit runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
+    /// The target where this happens, such as `ssh:pg1`.
+    #[schemars(with = "String")]
+    pub target: Target,
+    /// The rule or the action on this host, in words.
+    pub what: String,
+}
+
+impl Briefing {
+    /// Goes through the steps with today's roles.
+    pub fn of(prepared: &PreparedScenario, cluster: &Inventory, roles: &Roles) -> Self {
+        let scenario = prepared.scenario();
+        // At the first step that does something, today's leader becomes the old one.
+        let roles = &Roles {
+            old_leader: roles.old_leader.clone().or(roles.leader.clone()),
+            old_sync: roles.sync.clone(),
+            ..roles.clone()
+        };
+        let setup = cluster.setup();
+        // Only a run shows whether clients go through a pooler, and what the kubelet probes.
+        let has_pods = !cluster.pods().is_empty();
+        let outages =
+            [(false, false), (true, false), (false, has_pods), (true, has_pods)].map(|(pooled, probed)| {
+                longest_outage(
+                    scenario,
+                    Scope::of(cluster),
+                    &PatroniSetup { pooled, probed, ..setup.clone() },
+                )
+            });
+        let machines = cluster.with_lab_machines();
+        let mut steps = Vec::new();
+        for (step, policy) in scenario.steps.iter().zip(&prepared.policies) {
+            if !step.is_for(&setup) {
+                continue;
+            }
+            let on = match (&step.kind, policy) {
+                (StepKind::Apply(_), Some(policy)) => {
+                    let targets = Targets { cluster: Some(cluster), local: Target::Local };
+                    resolve(policy, &targets, roles)
+                        .map(|plan| {
+                            let actions = plan.nodes.into_iter().flat_map(|node| {
+                                let (name, target) = (node.node, node.target);
+                                node.rules.into_iter().map(move |rule| BriefAction {
+                                    node: Some(name.clone()),
+                                    target: target.clone(),
+                                    what: rule.to_string(),
+                                })
+                            });
+                            actions.collect()
+                        })
+                        .map_err(|error| in_a_line(&error))
+                }
+                (StepKind::Act(act), _) => {
+                    let on = |node: Option<String>| {
+                        let target = node.as_ref().and_then(|name| machines.machine(name));
+                        let target = target.map_or(Target::Local, |node| node.transport.clone());
+                        BriefAction { node, target, what: act.in_words() }
+                    };
+                    act.node.as_ref().map_or_else(
+                        || Ok(vec![on(None)]),
+                        |role| {
+                            Ok(StepContext::new(cluster, roles)
+                                .names_of(role)?
+                                .into_iter()
+                                .map(Some)
+                                .map(on)
+                                .collect())
+                        },
+                    )
+                }
+                _ => continue,
+            };
+            // A role such as the new leader has no node yet.
+            let on = on.unwrap_or_default();
+            steps.push(BriefStep {
+                step: step.in_words(),
+                cuts: matches!(step.kind, StepKind::Apply(_)),
+                on,
+            });
+        }
+        let all = scenario.steps.iter().filter(|step| step.is_for(&setup));
+        let at_most = latest_moments(all, Scope::of(cluster)).into_iter().max().unwrap_or_default();
+        Self {
+            id: scenario.id.clone(),
+            title: scenario.title.clone(),
+            outage_s: outages.into_iter().max().unwrap_or_default().as_secs_f64(),
+            at_most_s: at_most.as_secs_f64(),
+            steps,
+            commands: commands(prepared, cluster, roles),
+        }
+    }
+
+    /// Returns the nodes that steps cut, or those that they act on.
+    pub fn nodes(&self, cuts: bool) -> BTreeSet<&str> {
+        let steps = self.steps.iter().filter(|step| step.cuts == cuts);
+        steps.flat_map(|step| &step.on).filter_map(|action| action.node.as_deref()).collect()
+    }
+
+    /// Returns the node from which the rest of the cluster is best watched: the last one that the scenario does not touch.
+    pub fn observer_host<'n>(
+        &self,
+        cluster: &'n Inventory,
+        hosts: &BTreeMap<String, HostSeen>,
+    ) -> Option<&'n Target> {
+        let (cut, acted) = (self.nodes(true), self.nodes(false));
+        let mut acted_on = cluster.machines();
+        acted_on.retain(|machine| acted.contains(machine.name.as_str()));
+        // What is done to a jump host may end the connections through it.
+        let is_behind = |node: &Node, jump_host: &Node| {
+            let through = hosts.get(&node.transport.to_string()).and_then(|host| host.through.as_ref());
+            through.is_some_and(|through| *through == jump_host.transport.to_string())
+        };
+        let stays =
+            |node: &Node| !acted_on.iter().any(|acted| acted.name == node.name || is_behind(node, acted));
+        let free = cluster.nodes.iter().rfind(|node| stays(node) && !cut.contains(node.name.as_str()));
+        // A node that is cut still runs.
+        let runs = || cluster.nodes.iter().rfind(|node| stays(node));
+        free.or_else(runs).or(cluster.nodes.last()).map(|node| &node.transport)
+    }
+}
+
+/// Returns the commands of the scenario's conditions, each once for each node that runs it.
+fn commands(prepared: &PreparedScenario, cluster: &Inventory, roles: &Roles) -> Vec<BriefAction> {
+    let mut all = Vec::new();
+    for condition in prepared.commands(cluster) {
+        let ExpectedState::Command(command) = &condition.state else { continue };
+        // Each follower can become the new leader.
+        let role = if condition.node == Role::NewLeader { &Role::Replica } else { &condition.node };
+        for node in roles.nodes(role, &cluster.names()).into_iter().filter_map(|name| cluster.machine(name)) {
+            let what = format!("run `{}` again and again", command.text.trim());
+            let action = BriefAction { node: Some(node.name.clone()), target: node.transport.clone(), what };
+            if !all.contains(&action) {
+                all.push(action);
+            }
+        }
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::Scenario;
+    use netsplit_model::{
+        cluster::{HaproxyEndpoints, Timings},
+        events::ClockOffset,
+    };
+
+    const SCENARIO: &str = r#"
+title = "The leader is cut, and a standby stops"
+[[step]]
+wait = "2 * ttl"
+[[step]]
+as = "first"
+[[step.rule]]
+node = "@leader"
+ports = [5432]
+action = "drop"
+[[step]]
+when = { local = "tcp" }
+reboot = true
+node = "pg3"
+[[step]]
+stop = "patroni"
+node = "@any-replica"
+timeout = "10s"
+[[step]]
+kill = "postgres"
+node = "@new-leader"
+timeout = "10s"
+[[expect]]
+that = "leader-unchanged"
+"#;
+
+    fn briefing(scenario: &str, leader: &str) -> (Briefing, Inventory) {
+        let scenario = Scenario::parse("s.toml", "s", scenario).expect("a good scenario");
+        let prepared = PreparedScenario::new(scenario, Path::new(".")).expect("nothing to read");
+        let node = |name: &str, last| {
+            Node::new(name, format!("ssh:{name}").parse().expect("a target"), [10, 0, 0, last].into())
+        };
+        let nodes = vec![node("pg1", 1), node("pg2", 2), node("pg3", 3)];
+        let haproxy = HaproxyEndpoints {
+            on: vec![node("lb", 9)],
+            ..HaproxyEndpoints::at(([10, 0, 0, 9], 5000).into())
+        };
+        let cluster = Inventory { haproxy: Some(haproxy), ..Inventory::new("main", Timings::DEFAULT, nodes) };
+        let roles = Roles { leader: Some(leader.to_owned()), ..Roles::default() };
+        (Briefing::of(&prepared, &cluster, &roles), cluster)
+    }
+
+    #[test]
+    fn every_step_names_its_hosts() {
+        let (briefing, cluster) = briefing(SCENARIO, "pg1");
+        let in_short = |step: &BriefStep| {
+            let on = step.on.iter().map(|action| format!("{}: {}", action.target, action.what));
+            format!("{} [{}]", step.step, on.collect::<Vec<_>>().join("; "))
+        };
+        insta::assert_snapshot!(briefing.steps.iter().map(in_short).collect::<Vec<_>>().join("\n"));
+        assert!((briefing.at_most_s - 80.0).abs() < 0.1, "{}", briefing.at_most_s);
+        assert!((briefing.outage_s - 20.0).abs() < 0.1, "{}", briefing.outage_s);
+        assert_eq!(briefing.nodes(true), ["pg1"].into());
+        assert_eq!(briefing.observer_host(&cluster, &BTreeMap::new()), Some(&cluster.nodes[2].transport));
+    }
+
+    #[test]
+    fn a_server_with_one_machine_of_its_own_needs_no_node() {
+        let stop = "title = 'x'\n[[step]]\nstop = 'haproxy'\n[[expect]]\nthat = 'leader-unchanged'\n";
+        let (briefing, _) = briefing(stop, "pg1");
+        let [action] = briefing.steps[0].on.as_slice() else { panic!("{briefing:?}") };
+        assert_eq!((action.node.as_deref(), action.target.to_string().as_str()), (Some("lb"), "ssh:lb"));
+    }
+
+    #[test]
+    fn a_cluster_is_not_watched_through_a_host_that_reboots() {
+        let reboot =
+            "title = 'x'\n[[step]]\nreboot = true\nnode = 'pg1'\n[[expect]]\nthat = 'leader-unchanged'\n";
+        let (briefing, cluster) = briefing(reboot, "pg2");
+        let through = |jump_host: Option<&str>| {
+            let seen = HostSeen {
+                kernel: String::new(),
+                clock: ClockOffset::default(),
+                through: jump_host.map(str::to_owned),
+            };
+            briefing.observer_host(&cluster, &[("ssh:pg3".to_owned(), seen)].into()).map(ToString::to_string)
+        };
+        assert_eq!(through(None).as_deref(), Some("ssh:pg3"));
+        assert_eq!(through(Some("ssh:pg2")).as_deref(), Some("ssh:pg3"));
+        assert_eq!(through(Some("ssh:pg1")).as_deref(), Some("ssh:pg2"));
+    }
+}

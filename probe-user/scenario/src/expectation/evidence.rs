@@ -1,0 +1,325 @@
+//! The record in the form that expectations need, and their evaluations.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{Expression, Scope};
+use netsplit_model::{
+    clock::{BootInstant, in_seconds},
+    cluster::Timings,
+    events::{Environment, Event, EventKind, Watched},
+    policy::{Role, Roles},
+    system::SystemKind,
+};
+use netsplit_record::{
+    Coverage, Metrics, Transition, View, Zero, before, cut_ends, first_action, in_order, member_back,
+    metrics, new_leader, setup, sources_of_lead, touched, transitions, zero,
+};
+
+/// The record of one run, prepared once for all its expectations.
+#[derive(Debug)]
+pub struct Evidence<'run> {
+    /// The events, sorted by the boot clock.
+    pub events: Vec<&'run Event>,
+    pub transitions: Vec<Transition>,
+    pub metrics: Metrics,
+    /// The run's zero; `None` if nothing was recorded.
+    pub zero: Option<Zero>,
+    /// When the first cut came into force.
+    pub first_cut: Option<BootInstant>,
+    /// When the last cut was reverted.
+    pub revert: Option<BootInstant>,
+    /// When that revert began.
+    revert_began: Option<BootInstant>,
+    pub end: BootInstant,
+    /// The last known state of everything before the first cut came into force.
+    pub start: View,
+    /// The last known state of everything at the end.
+    pub last: View,
+    /// The node of each role when the first cut or action began.
+    pub roles: Roles,
+    /// Every node of the inventory, and every other one with a member key or a REST API, by name.
+    pub nodes: Vec<String>,
+    pub scope: Scope,
+    /// The times in which something was not seen.
+    pub coverage: Coverage,
+    /// Why more writes may have been lost than the metrics say, if the evidence is that of several clients.
+    pub(super) hidden_losses: Option<String>,
+}
+
+impl<'run> Evidence<'run> {
+    pub fn new(events: &'run [Event], timings: Timings) -> Self {
+        let ordered = in_order(events);
+        let zero = zero(events);
+        let transitions = transitions(events);
+        let first_cut = ordered.iter().find(|it| it.kind() == EventKind::Applied).map(|it| it.boot_ns);
+        let revert = ordered.iter().rfind(|it| it.kind() == EventKind::Reverted).map(|it| it.boot_ns);
+        // The first cut or action, whichever came first, fixes the roles.
+        let settled = first_cut.into_iter().chain(first_action(events)).min();
+        let from = settled.or(zero.map(|zero| zero.at)).unwrap_or_default();
+        let start = View::after(before(&ordered, from));
+        let leader = start.holder().map(str::to_owned);
+        let new_leader = new_leader(&ordered, from, leader.as_deref());
+        let last = View::after(ordered.iter().copied());
+        let environment = ordered.iter().filter_map(|event| event.after::<Environment>());
+        let named = environment.flat_map(|on| &on.nodes).cloned();
+        let seen = last.members.keys().chain(last.rest.keys()).cloned();
+        let mut nodes: Vec<String> = named.chain(seen).collect();
+        nodes.sort_unstable();
+        nodes.dedup();
+        let environment = ordered.iter().find_map(|event| event.after::<Environment>());
+        let failover =
+            environment.filter(|it| it.system.is_some()).map_or(timings.failover(), Environment::failover);
+        let coverage = Coverage::of(&ordered);
+        let mut metrics = metrics(events);
+        // The time of a change that was seen late is unknown.
+        let Metrics { detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s, .. } =
+            &mut metrics;
+        for at_s in [detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s] {
+            at_s.take_if(|at_s| was_seen_late(&transitions, *at_s));
+        }
+        // A successor shows only that the old leader, which was not seen, has lost the lead by now.
+        let ended = transitions.iter().find(|it| Some(it.at_s) == metrics.leader_lost_s);
+        if ended.is_some_and(|it| {
+            coverage.late_since(&sources_of_lead(last.kind, leader.as_slice()), it.at).is_some()
+        }) {
+            metrics.leader_lost_s = None;
+        }
+        if member_back(&ordered)
+            .is_some_and(|(_, at)| coverage.late_since(&member_sources(&ordered), at).is_some())
+        {
+            (metrics.member_back_s, metrics.member_back_after_revert_s) = (None, None);
+        }
+        Self {
+            metrics,
+            coverage,
+            hidden_losses: None,
+            transitions,
+            zero,
+            first_cut,
+            revert,
+            revert_began: cut_ends(&ordered).map(|(at, _)| at).max(),
+            end: ordered.last().map(|event| event.boot_ns).unwrap_or_default(),
+            roles: Roles {
+                old_leader: leader.clone(),
+                leader,
+                new_leader,
+                sync: start.synchronous(),
+                old_sync: start.synchronous(),
+                nofailover: last.nofailover.clone(),
+            },
+            start,
+            last,
+            nodes,
+            scope: Scope {
+                timings,
+                failover,
+                cut: first_cut.zip(revert).map(|(begin, end)| end.since(begin)),
+            },
+            events: ordered,
+        }
+    }
+
+    /// Returns the metrics for a result. They lack the times of an outage if a gap hides its beginning or its end.
+    pub fn exact_metrics(&self) -> Metrics {
+        let mut metrics = self.metrics.clone();
+        let mut times = metrics.writes_stopped_s.into_iter().chain(metrics.writes_back_s);
+        if times.any(|at_s| was_seen_late(&self.transitions, at_s)) {
+            (metrics.writes_stopped_s, metrics.writes_back_s) = (None, None);
+        }
+        metrics
+    }
+
+    /// Evaluates a time span for this run, from the cluster's timings and the length of the cut.
+    pub fn span(&self, expression: &Expression) -> Result<Duration, String> {
+        expression.evaluate(&self.scope).map_err(|error| error.to_string())
+    }
+
+    /// Returns what a leader has, in the words of the system.
+    pub(super) fn lead(&self) -> &'static str {
+        if self.last.kind == SystemKind::Patroni { "the leader key" } else { "the lead" }
+    }
+
+    /// Returns the seconds from the run's zero.
+    pub fn seconds(&self, at: BootInstant) -> Option<f64> {
+        self.zero.map(|zero| zero.seconds(at))
+    }
+
+    /// Returns the nodes that have the role in this run; empty if no node had it.
+    pub(crate) fn nodes_of(&self, role: &Role) -> Vec<String> {
+        // Without a leader it is unknown which nodes are replicas.
+        if self.roles.leader.is_none() && matches!(role, Role::AnyReplica | Role::OtherReplica) {
+            return Vec::new();
+        }
+        let nodes: Vec<_> = self.nodes.iter().map(String::as_str).collect();
+        self.roles.nodes(role, &nodes).into_iter().map(str::to_owned).collect()
+    }
+
+    /// Returns the evaluation for something that was seen at this moment, such as `pg1 after 2.0 s`.
+    pub(super) fn seen_at(&self, met: bool, expected: String, what: &str, at: BootInstant) -> Evaluation {
+        let at_s = self.seconds(at);
+        Evaluation::met(met, expected, format!("{what} after {}", in_seconds(at_s.unwrap_or_default())))
+            .at(at_s)
+    }
+
+    /// Returns the earliest time at which the cluster can react to what happened at this moment. For the revert, that is its beginning.
+    pub(super) fn first_effect(&self, moment: BootInstant) -> BootInstant {
+        self.revert_began.filter(|_| self.revert == Some(moment)).unwrap_or(moment)
+    }
+
+    /// Returns the first such transition at or after `from`.
+    pub(super) fn first_change(
+        &self,
+        from: BootInstant,
+        wanted: impl Fn(&Transition) -> bool,
+    ) -> Option<&Transition> {
+        self.transitions.iter().find(|change| change.at >= from && wanted(change))
+    }
+
+    /// Returns when a condition on these things was first seen to be true at or after `from`: `from` itself if it was true then.
+    pub(super) fn first_time(
+        &self,
+        of: &[Watched],
+        from: BootInstant,
+        sees: impl Fn(&View) -> Option<bool>,
+    ) -> FirstTime {
+        let mut view = View::default();
+        let (mut now, mut was_seen, mut is_first) = (None, false, true);
+        for event in &self.events {
+            if event.boot_ns >= from
+                && std::mem::take(&mut is_first)
+                && now == Some(true)
+                && !self.coverage.is_blind(of, from)
+            {
+                return FirstTime::At(from);
+            }
+            view.take(event);
+            now = sees(&view);
+            was_seen |= now.is_some();
+            if event.boot_ns >= from && now == Some(true) && !self.coverage.is_blind(of, event.boot_ns) {
+                return FirstTime::At(event.boot_ns);
+            }
+        }
+        if was_seen { FirstTime::Never } else { FirstTime::NotSeen }
+    }
+}
+
+/// Returns whether a change at this time was seen after a gap. Several changes have the time at which a gap ends.
+fn was_seen_late(transitions: &[Transition], at_s: f64) -> bool {
+    transitions.iter().any(|change| change.at_s.total_cmp(&at_s).is_eq() && change.earliest_s.is_some())
+}
+
+/// Returns what shows whether the nodes serve that had a cut or an action.
+pub(super) fn member_sources(ordered: &[&Event]) -> Vec<Watched> {
+    let of_nodes =
+        touched(ordered).into_iter().flat_map(|node| [Watched::State(node.clone()), Watched::Role(node)]);
+    // The leader lists the standbys that stream.
+    let leader =
+        View::after(ordered.iter().copied()).holder().map(|leader| Watched::State(leader.to_owned()));
+    of_nodes.chain(leader).chain([Watched::Store, Watched::Proxy]).collect()
+}
+
+/// Returns whether no outage was seen of clients that may notice none. If they find the leader themselves, an outage begins at once, and a
+/// quick failover is too short to be one. A pooler lets them write to a primary whose port is cut.
+pub fn uninterrupted(events: &[&Event], metrics: &Metrics) -> bool {
+    let setup = setup(events);
+    (setup.haproxy == Some(false) || setup.pooled)
+        && metrics.writes_acknowledged.is_some()
+        && metrics.writes_stopped_s.is_none()
+}
+
+/// When a condition was first true.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum FirstTime {
+    At(BootInstant),
+    /// Never, as far as it was watched.
+    Never,
+    /// Unknown, because it was not watched.
+    NotSeen,
+}
+
+/// Whether an expectation was met.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ExpectationVerdict {
+    /// The expectation was met.
+    Pass,
+    /// The expectation was not met.
+    Fail,
+    /// The record does not show whether the expectation was met. For example, netsplit did not watch it, or the moment from which it
+    /// counts never came.
+    Error,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Evaluation {
+    pub verdict: ExpectationVerdict,
+    pub expected: String,
+    pub observed: String,
+    /// The moment that decided, in seconds on the run's clock.
+    pub at_s: Option<f64>,
+    /// The latest moment until which more watching can decide the expectation. `None` if more watching does not help.
+    pub open_until: Option<BootInstant>,
+}
+
+impl Evaluation {
+    pub(super) fn met(met: bool, expected: impl Into<String>, observed: impl Into<String>) -> Self {
+        let verdict = if met { ExpectationVerdict::Pass } else { ExpectationVerdict::Fail };
+        Self { verdict, expected: expected.into(), observed: observed.into(), at_s: None, open_until: None }
+    }
+
+    /// Returns the evaluation for a record that does not show whether the expectation was met.
+    pub(super) fn unknown(expected: impl Into<String>, why: impl Into<String>) -> Self {
+        Self { verdict: ExpectationVerdict::Error, ..Self::met(false, expected, why) }
+    }
+
+    /// Returns the evaluation for a run that ended before the time that the expectation is about.
+    pub(super) fn too_early(evidence: &Evidence<'_>, expected: String, to: BootInstant) -> Self {
+        let missing = to.since(evidence.end).as_secs_f64();
+        Self::unknown(expected, format!("the run ended {missing:.1} s too early to tell")).open(evidence, to)
+    }
+
+    /// Adds that watching until this moment can decide the expectation, unless the record reaches that far.
+    pub(super) fn open(self, evidence: &Evidence<'_>, until: BootInstant) -> Self {
+        Self { open_until: Some(until).filter(|until| *until > evidence.end), ..self }
+    }
+
+    pub(super) fn at(self, at_s: Option<f64>) -> Self {
+        Self { at_s, ..self }
+    }
+}
+
+/// An expectation and its result, as `result.json` has them.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Judgement {
+    /// The expectation's name.
+    pub name: String,
+    /// Whether the expectation was met.
+    pub verdict: ExpectationVerdict,
+    /// What the expectation requires, in words.
+    pub expected: String,
+    /// What netsplit observed, in words.
+    pub observed: String,
+    /// The time of the event that decided the verdict, in seconds on the run's clock.
+    pub at_s: Option<f64>,
+    /// Whether the suite's table shows this expectation. Missing if it does.
+    #[serde(default = "yes", skip_serializing_if = "Clone::clone")]
+    pub in_table: bool,
+    /// Whether it only limits the outage, the lost writes or the split brain, so that a figure says what was observed. Missing if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub limits_a_figure: bool,
+}
+
+impl Judgement {
+    /// Makes a judgement without a time, which stands in a suite's table.
+    pub fn new(name: String, verdict: ExpectationVerdict, expected: String, observed: String) -> Self {
+        Self { name, verdict, expected, observed, at_s: None, in_table: true, limits_a_figure: false }
+    }
+}
+
+fn yes() -> bool {
+    true
+}

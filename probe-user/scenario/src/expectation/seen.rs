@@ -1,0 +1,194 @@
+//! Expectations about nodes: that a condition comes true or stays true, and that they take part again.
+
+use super::{
+    Evaluation, Evidence, ExpectationVerdict, FirstTime, Stretch, Timing, Window, evidence::member_sources,
+    timing::Extent,
+};
+use crate::{ExpectedState, NodeCondition};
+use netsplit_model::{clock::BootInstant, events::Watched, policy::Role};
+use netsplit_record::{RESOLUTION, View, member_back};
+
+pub(super) fn seen(evidence: &Evidence<'_>, condition: &NodeCondition, timing: &Timing) -> Evaluation {
+    let nodes = evidence.nodes_of(&condition.node);
+    if nodes.is_empty() {
+        let observed = format!("no node was {} in this run", condition.node);
+        let unknown = Evaluation::unknown(condition.to_string(), observed);
+        // A node can still become the new leader.
+        return match (timing, &condition.node) {
+            (Timing::Within(window), Role::NewLeader) if let Ok(bounds) = window.bounds("", evidence) => {
+                unknown.open(evidence, bounds.to())
+            }
+            _ => unknown,
+        };
+    }
+    match timing {
+        Timing::Within(window) => within(evidence, condition, &nodes, window),
+        Timing::Throughout(stretch) => throughout(evidence, condition, &nodes, stretch),
+    }
+}
+
+/// Checks that every node that was cut took part again after the last revert.
+pub(super) fn members_back(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
+    let what = "the nodes that were cut take part again";
+    let back = member_back(&evidence.events).map(|(_, back)| back);
+    let mut evaluation = window.judge_first(what, evidence, &member_sources(&evidence.events), |_| back);
+    if evaluation.verdict == ExpectationVerdict::Fail
+        && back.is_none()
+        && evidence.metrics.member_lost_s.is_none()
+    {
+        evaluation.observed += " (or they had never stopped taking part)";
+    }
+    evaluation
+}
+
+/// Checks that the condition was true of all selected nodes at one moment in the window.
+fn within(
+    evidence: &Evidence<'_>,
+    condition: &NodeCondition,
+    nodes: &[String],
+    window: &Window,
+) -> Evaluation {
+    let what = condition.in_words(&nodes.join(" and "));
+    let bounds = match window.bounds(&what, evidence) {
+        Ok(bounds) => bounds,
+        Err(evaluation) => return evaluation,
+    };
+    let sources = sources(evidence, condition, nodes);
+    let moment = match evidence
+        .first_time(&sources, bounds.from, |view| condition.all(&evidence.start, view, nodes))
+    {
+        FirstTime::At(moment) => Some(moment),
+        FirstTime::Never => None,
+        FirstTime::NotSeen => return not_seen(evidence, condition, nodes, what, "was never seen"),
+    };
+    if moment.is_none_or(|moment| moment > bounds.to()) {
+        let in_window = evidence.events.iter().copied().take_while(|event| event.boot_ns <= bounds.to());
+        if condition.all(&evidence.start, &View::after(in_window), nodes).is_none() {
+            // A host that boots can still be seen in time.
+            return not_seen(evidence, condition, nodes, what, "was not seen to the end")
+                .open(evidence, bounds.to());
+        }
+    }
+    // What was true when the window began is no change.
+    let seen = moment.map(|at| evidence.sighting(if at == bounds.from { &[] } else { &sources }, at));
+    let mut evaluation = window.judge(&what, evidence, bounds, &sources, seen);
+    if moment.is_none() {
+        let last = condition.shown_of(&evidence.last, nodes);
+        evaluation.observed = format!("{} ({last} at the end)", evaluation.observed);
+    }
+    evaluation
+}
+
+/// Returns what shows the condition on these nodes.
+fn sources(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String]) -> Vec<Watched> {
+    let each = |of: fn(String) -> Watched| nodes.iter().cloned().map(of);
+    match condition.state {
+        ExpectedState::Server { .. } => vec![Watched::Proxy],
+        ExpectedState::Rest(_) | ExpectedState::Port(_) => vec![Watched::Outside],
+        ExpectedState::MemberKey { .. } | ExpectedState::Listed(_) => vec![Watched::Store],
+        ExpectedState::Command(_) | ExpectedState::Process { .. } => each(Watched::Node).collect(),
+        ExpectedState::Role(_) | ExpectedState::Inside { .. } => {
+            each(Watched::State).chain(each(Watched::Role)).collect()
+        }
+        ExpectedState::Replication { .. } => each(Watched::State)
+            .chain(evidence.last.holder().map(|leader| Watched::State(leader.to_owned())))
+            .collect(),
+    }
+}
+
+/// Checks that the condition was true of all selected nodes all the time.
+fn throughout(
+    evidence: &Evidence<'_>,
+    condition: &NodeCondition,
+    nodes: &[String],
+    stretch: &Stretch,
+) -> Evaluation {
+    let what = condition.in_words(&nodes.join(" and "));
+    let extent = match stretch.extent(evidence) {
+        Ok(extent) => extent,
+        Err(why) => return Evaluation::unknown(format!("{what} throughout"), why),
+    };
+    let expected = format!("{what} {}", stretch.in_words(extent));
+    let to = evidence.first_effect(extent.to).max(extent.from);
+    let sources = sources(evidence, condition, nodes);
+    match stay(evidence, condition, nodes, Extent { to, ..extent }) {
+        Stay::NotSeen => not_seen(evidence, condition, nodes, expected, "was never seen"),
+        Stay::SeenInPart => not_seen(evidence, condition, nodes, expected, "was not seen all the time"),
+        Stay::Whole if let Some(unknown) = evidence.hidden(&sources, &expected, extent.from, to) => unknown,
+        Stay::Whole if extent.to > evidence.end => Evaluation::too_early(evidence, expected, extent.to),
+        Stay::Whole => Evaluation::met(true, expected, "true the whole time").at(evidence.seconds(extent.to)),
+        Stay::Broken { at, shown } => evidence.seen_at(false, expected, &shown, at),
+    }
+}
+
+enum Stay {
+    Whole,
+    Broken { at: BootInstant, shown: String },
+    SeenInPart,
+    NotSeen,
+}
+
+fn stay(evidence: &Evidence<'_>, condition: &NodeCondition, nodes: &[String], extent: Extent) -> Stay {
+    let mut view = View::default();
+    let of_node = |node: &String| (node.clone(), sources(evidence, condition, std::slice::from_ref(node)));
+    let watched: Vec<_> = nodes.iter().map(of_node).collect();
+    let mut broken: Option<(BootInstant, String)> = None;
+    let (mut seen, mut unseen, mut unseen_since) = (false, false, None);
+    let mut events = evidence.events.iter().peekable();
+    while let Some(event) = events.next_if(|event| event.boot_ns <= extent.from) {
+        view.take(event);
+    }
+    let mut at = extent.from;
+    loop {
+        let known = condition.all(&evidence.start, &view, nodes);
+        seen |= known.is_some();
+        unseen_since = unseen_since.or(Some(at)).filter(|_| known.is_none());
+        // What was last seen before a gap may be out of date in it.
+        let in_sight = watched.iter().filter(|(_, sources)| !evidence.coverage.is_blind(sources, at));
+        let in_sight: Vec<_> = in_sight.map(|(node, _)| node.clone()).collect();
+        let so = if in_sight.len() == nodes.len() {
+            known
+        } else {
+            condition.all(&evidence.start, &view, &in_sight).filter(|so| !so)
+        };
+        match so {
+            Some(false) => {
+                broken.get_or_insert_with(|| (at, condition.shown_of(&view, nodes)));
+            }
+            Some(true) => broken = None,
+            None => {}
+        }
+        // The state at `at` holds until the next event.
+        let next = events.next_if(|event| event.boot_ns <= extent.to);
+        let until = next.map_or(extent.to, |next| next.boot_ns);
+        unseen |= unseen_since.is_some_and(|since| until.since(since) >= RESOLUTION);
+        let flicker = condition.flicker(&view, nodes);
+        match broken {
+            Some((at, shown)) if flicker.is_zero() || until.since(at) > flicker => {
+                return Stay::Broken { at, shown };
+            }
+            still => broken = still,
+        }
+        let Some(next) = next else { break };
+        view.take(next);
+        at = next.boot_ns;
+    }
+    match (seen, unseen) {
+        (true, false) => Stay::Whole,
+        (true, true) => Stay::SeenInPart,
+        (false, _) => Stay::NotSeen,
+    }
+}
+
+/// Returns the evaluation for a record that does not show the condition. `why` says what was not seen of the nodes.
+fn not_seen(
+    evidence: &Evidence<'_>,
+    condition: &NodeCondition,
+    nodes: &[String],
+    expected: String,
+    why: &str,
+) -> Evaluation {
+    let cause = condition.why_unknown(evidence, nodes).map(|cause| format!(": {cause}")).unwrap_or_default();
+    let observed = format!("{} of {} {why}{cause}", condition.watched(), nodes.join(" and "));
+    Evaluation::unknown(expected, observed)
+}

@@ -1,0 +1,272 @@
+//! Expectations about a client's writes.
+
+use std::time::Duration;
+
+use super::{Evaluation, Evidence, ExpectationVerdict, Window, uninterrupted};
+use crate::Expression;
+use netsplit_model::{
+    clients::{APP, BESIDE, client_in_words},
+    clock::BootInstant,
+    events::EventKind,
+    policy::{Namer, Role},
+};
+use netsplit_record::{
+    ClientHistory, History, TransitionKind, WRITE_PAUSE, app, as_app, at_most as hidden_outage, stops,
+};
+
+/// Evaluates an expectation about writes for another client than `app`. In the name of a client beside a node, a role can stand for the node.
+/// `*` stands for each client that has outages, and for the lost writes of all.
+pub(super) fn of_client(
+    evidence: &Evidence<'_>,
+    name: &str,
+    is_about_losses: bool,
+    evaluate: impl Fn(&Evidence<'_>) -> Evaluation,
+) -> Evaluation {
+    let role = name.strip_prefix(BESIDE).and_then(|word| Role::known(word, Namer::Action));
+    let node = role.and_then(|role| evidence.nodes_of(&role).pop());
+    let name = node.map_or_else(|| name.to_owned(), |node| format!("{BESIDE}{node}"));
+    let zero = evidence.zero.map(|zero| zero.at).unwrap_or_default();
+    let history = evidence.zero.map(|zero| History::of(&evidence.events, zero)).unwrap_or_default();
+    let writers: Vec<_> = history
+        .clients
+        .iter()
+        .filter(|it| !it.writes.is_empty() && (name == "*" || it.name == name))
+        .collect();
+    let of = |client: &ClientHistory| {
+        let mut events = as_app(&evidence.events, client);
+        // The history knows which gaps can hide losses.
+        events.retain(|event| !is_about_losses || event.kind() != EventKind::Gap);
+        let mut own = Evidence::new(&events, evidence.scope.timings);
+        if is_about_losses {
+            own.metrics.writes_acknowledged =
+                Some(writers.iter().map(|it| it.acknowledged().count() as u64).sum());
+            own.metrics.writes_lost = writers.iter().map(|it| Some(history.lost_by(it)?.len() as u64)).sum();
+            own.hidden_losses = writers.iter().find_map(|it| history.hides_losses(it, zero));
+        }
+        evaluate(&own)
+    };
+    let with_outages = writers.iter().copied().filter(|it| name != "*" || history.has_outages(it, zero));
+    let longest = with_outages.clone().max_by_key(|client| {
+        client.waits().iter().filter(|(_, wait)| wait.seen_until > zero).map(|(_, wait)| wait.length()).max()
+    });
+    let found = match longest.or(writers.first().copied()) {
+        None => Evaluation::unknown(evaluate(evidence).expected, "this client did not write"),
+        Some(client) => {
+            let mut found = (client, of(client));
+            // A gap or a pause of another client can hide a longer outage.
+            for other in with_outages.filter(|it| (it.unseen.is_some() || it.is_beside()) && !is_about_losses)
+            {
+                if found.1.verdict == ExpectationVerdict::Pass {
+                    let evaluation = of(other);
+                    found = if evaluation.verdict == ExpectationVerdict::Error {
+                        (other, evaluation)
+                    } else {
+                        found
+                    };
+                }
+            }
+            let (client, found) = found;
+            let is_named = name == "*" && !is_about_losses && found.verdict != ExpectationVerdict::Pass;
+            let observed = if is_named {
+                format!("for {}, {}", client_in_words(&client.name), found.observed)
+            } else {
+                found.observed
+            };
+            Evaluation { observed, ..found }
+        }
+    };
+    let name = if name == "*" { "all clients" } else { &name };
+    Evaluation { expected: format!("{name}: {}", found.expected), ..found }
+}
+
+/// How long the client can take to give up a write, if it tries several hosts.
+const LAST_ATTEMPT: Duration = Duration::from_secs(10);
+
+/// Checks that writes stopped within the window, and for at most this long. Each of the two conditions is optional.
+pub(super) fn stop(
+    evidence: &Evidence<'_>,
+    window: Option<&Window>,
+    at_most: Option<&Expression>,
+) -> Evaluation {
+    let stopped = window.map(|window| timed(evidence, window, "writes stop", TransitionKind::WritesStopped));
+    let lasted = at_most.map(|at_most| at_most_for(evidence, at_most));
+    match (stopped, lasted) {
+        (Some(stopped), Some(lasted)) if stopped.verdict == ExpectationVerdict::Pass => Evaluation {
+            expected: format!("{}, and {}", stopped.expected, lasted.expected),
+            observed: format!("{}, {}", stopped.observed, lasted.observed),
+            ..lasted
+        },
+        (Some(stopped), _) => stopped,
+        (None, Some(lasted)) => lasted,
+        (None, None) => Evaluation::unknown("writes stop", "the expectation has no bound"),
+    }
+}
+
+/// Checks that the longest outage is no longer than this.
+fn at_most_for(evidence: &Evidence<'_>, at_most: &Expression) -> Evaluation {
+    let what = "writes stop for at most";
+    let limit = match evidence.span(at_most) {
+        Ok(span) => span,
+        Err(why) => return Evaluation::unknown(format!("{what} {at_most}"), why),
+    };
+    let at_most = limit.as_secs_f64();
+    let expected = format!("{what} {at_most:.1} s");
+    if let Some(unknown) = no_writes(evidence, &expected) {
+        return unknown;
+    }
+    let is_open = stops(&evidence.events, &evidence.coverage).last().is_some_and(|stop| stop.end.is_none());
+    let found = match evidence.metrics.write_outage_longest_s {
+        None => Evaluation::met(true, expected, never_stopped()),
+        Some(longest) => {
+            let observed = format!("longest outage: {longest:.1} s");
+            let open = format!("{observed}, and clients still could not write when the run ended");
+            match (is_open, longest <= at_most) {
+                (false, is_short) => Evaluation::met(is_short, expected, observed),
+                (true, false) => Evaluation::met(false, expected, open),
+                (true, true) => {
+                    let stop =
+                        evidence.transitions.iter().rfind(|it| it.what == TransitionKind::WritesStopped);
+                    let began = stop.map(|stop| stop.at).unwrap_or_default();
+                    Evaluation::unknown(expected, open).open(evidence, began + limit + LAST_ATTEMPT)
+                }
+            }
+            .at(evidence.metrics.writes_back_s.or(evidence.metrics.writes_stopped_s))
+        }
+    };
+    unless_longer_hidden(evidence, limit, found)
+}
+
+/// Takes back that no outage was longer than the limit, if a gap of the client can hide one.
+fn unless_longer_hidden(evidence: &Evidence<'_>, limit: Duration, found: Evaluation) -> Evaluation {
+    let has_gaps = evidence.coverage.gaps(&app()).next().is_some();
+    let Some(zero) = evidence.zero.filter(|_| has_gaps && found.verdict == ExpectationVerdict::Pass) else {
+        return found;
+    };
+    let history = History::of(&evidence.events, zero);
+    match history.client(APP).and_then(|client| hidden_outage(client, zero.at)) {
+        Some((most, gap)) if most.is_none_or(|most| most > limit.max(WRITE_PAUSE)) => {
+            let short = || {
+                Evaluation::unknown(
+                    &found.expected,
+                    format!("unknown: the client was not seen all the time: {}", gap.why),
+                )
+            };
+            evidence
+                .hidden(&app(), &found.expected, gap.since, gap.end().min(evidence.end))
+                .unwrap_or_else(short)
+        }
+        _ => found,
+    }
+}
+
+/// Checks that writes came back after they had stopped, or were never away.
+pub(super) fn back(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
+    let found = timed(evidence, window, "writes are back", TransitionKind::WritesBack);
+    if (found.verdict == ExpectationVerdict::Fail || found.open_until.is_some())
+        && window.not_before.is_none()
+        && uninterrupted(&evidence.events, &evidence.metrics)
+    {
+        // A cut that was not reverted can still stop them.
+        let open_until = found.open_until.filter(|_| evidence.first_cut > evidence.revert);
+        let never =
+            Evaluation { verdict: ExpectationVerdict::Pass, observed: never_stopped(), open_until, ..found };
+        return evidence.unless_hidden(&app(), never);
+    }
+    found
+}
+
+/// Checks that writes never stopped.
+pub(super) fn go_on(evidence: &Evidence<'_>) -> Evaluation {
+    let expected = "writes go on throughout";
+    if let Some(unknown) = no_writes(evidence, expected) {
+        return unknown;
+    }
+    match evidence.metrics.writes_stopped_s {
+        None => unless_longer_hidden(evidence, WRITE_PAUSE, Evaluation::met(true, expected, never_stopped())),
+        Some(at_s) => {
+            let longest = evidence.metrics.write_outage_longest_s.unwrap_or_default();
+            Evaluation::met(false, expected, format!("none was acknowledged for {longest:.1} s"))
+                .at(Some(at_s))
+        }
+    }
+}
+
+/// Checks how many acknowledged writes were lost.
+pub(super) fn lost(evidence: &Evidence<'_>, at_least: u64, at_most: Option<u64>) -> Evaluation {
+    let expected = match (at_least, at_most) {
+        (_, Some(0)) => "no acknowledged write is lost".to_owned(),
+        (0, Some(most)) => format!("at most {most} acknowledged writes are lost"),
+        (least, None) => format!("at least {least} acknowledged writes are lost"),
+        (least, Some(most)) => format!("{least} to {most} acknowledged writes are lost"),
+    };
+    match evidence.metrics.writes_lost {
+        None => Evaluation::unknown(expected, "the rows were not read back after the run"),
+        // The real number can only be larger.
+        Some(lost)
+            if at_most.map_or(lost < at_least, |most| lost <= most)
+                && let Some(why) = hidden_losses(evidence) =>
+        {
+            Evaluation::unknown(expected, format!("unknown: at least {lost} lost; {why}"))
+        }
+        Some(lost) => {
+            let written = evidence.metrics.writes_acknowledged.unwrap_or_default();
+            let read_back = evidence.events.iter().rev().find(|event| event.kind() == EventKind::RowsFound);
+            Evaluation::met(
+                (at_least..=at_most.unwrap_or(u64::MAX)).contains(&lost),
+                expected,
+                format!("{lost} of {written} lost"),
+            )
+            .at(read_back.and_then(|event| evidence.seconds(event.boot_ns)))
+        }
+    }
+}
+
+fn hidden_losses(evidence: &Evidence<'_>) -> Option<String> {
+    evidence.hidden_losses.clone().or_else(|| {
+        let zero = evidence.zero?;
+        let history = History::of(&evidence.events, zero);
+        history.hides_losses(history.client(APP)?, zero.at)
+    })
+}
+
+fn timed(evidence: &Evidence<'_>, window: &Window, expected: &str, what: TransitionKind) -> Evaluation {
+    if let Some(unknown) = no_writes(evidence, expected) {
+        return unknown;
+    }
+    window.judge_first(expected, evidence, &app(), |from| {
+        // An attempt that meets the cut began a moment before its packet did. So an outage that lasts beyond the window's
+        // beginning belongs to the window.
+        let stopped = |at_s: Option<f64>| {
+            let zero = evidence.zero?;
+            let found = evidence.transitions.iter().find(|t| t.what == what && Some(t.at_s) == at_s)?;
+            (from <= zero.at || found.at >= from).then_some(found.at.max(from))
+        };
+        let later = || evidence.first_change(from, |change| change.what == what).map(|found| found.at);
+        if what != TransitionKind::WritesStopped {
+            return later();
+        }
+        let begun = || under_way(evidence, from).then_some(from);
+        stopped(evidence.metrics.writes_stopped_s).or_else(begun).or_else(later)
+    })
+}
+
+/// Returns whether an outage was in progress at this moment that had begun with an attempt shortly before.
+fn under_way(evidence: &Evidence<'_>, at: BootInstant) -> bool {
+    let mut before = evidence.transitions.iter().filter(|t| t.at < at);
+    let last = before.rfind(|t| matches!(t.what, TransitionKind::WritesStopped | TransitionKind::WritesBack));
+    last.is_some_and(|last| last.what == TransitionKind::WritesStopped && at.since(last.at) < WRITE_PAUSE)
+}
+
+/// Describes writes without an outage. It names the shortest outage, because the RTO also counts shorter pauses.
+fn never_stopped() -> String {
+    format!("no pause of writes reached {} s", WRITE_PAUSE.as_secs())
+}
+
+/// Returns the evaluation for a client that never had an acknowledgement. Its writes can neither stop nor go on.
+fn no_writes(evidence: &Evidence<'_>, expected: &str) -> Option<Evaluation> {
+    match evidence.metrics.writes_acknowledged {
+        None => Some(Evaluation::unknown(expected, "no client wrote")),
+        Some(0) => Some(Evaluation::unknown(expected, "no write of the client was acknowledged")),
+        Some(_) => None,
+    }
+}

@@ -1,0 +1,48 @@
+//! Scenarios: steps and expectations.
+
+mod act;
+mod briefing;
+mod expectation;
+mod expression;
+// Shared by path, because a crate does not export its test code.
+#[cfg(test)]
+#[path = "../../host/src/fakes.rs"]
+#[allow(dead_code, reason = "each crate uses its own part")]
+mod fakes;
+mod lexer;
+mod mistakes;
+mod model;
+mod node_condition;
+mod outage;
+mod patroni;
+mod pods;
+mod prepared;
+mod read;
+mod step;
+mod system;
+#[cfg(test)]
+mod tests;
+mod when;
+
+pub use act::{ActionStep, ClusterAction, StepContext};
+pub use briefing::{BriefAction, BriefStep, Briefing};
+pub use expectation::{
+    Amount, Benign, Check, Evaluation, Evidence, Expectation, ExpectationVerdict, Judgement, Stretch,
+    StretchEnd, TimeOrigin, Timing, Window, uninterrupted,
+};
+pub use expression::{Expression, NotYetKnown, Scope};
+pub use lexer::ExpressionError;
+pub use mistakes::Impossible;
+pub use model::{Deviation, Row, Scenario};
+pub use node_condition::{
+    ExpectedCommand, ExpectedRole, ExpectedState, Listed, Logged, Meets, NodeCondition, ProcessState, Rest,
+};
+pub use patroni::LabNeeds;
+pub use prepared::{PreparedScenario, UnusablePolicy};
+pub use read::schema;
+pub use step::{ApplyStep, Condition, CutSource, Step, StepKind, UntilStep};
+pub use system::Needs;
+pub use when::When;
+
+/// The file in a run's directory with the scenario's text at the time of the run.
+pub const SCENARIO: &str = "scenario.toml";

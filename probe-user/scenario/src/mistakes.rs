@@ -1,0 +1,325 @@
+//! Finds the mistakes that would end a run after its first step: names that the cluster does not have, cuts that do not fit, and time
+//! spans that cannot work.
+
+use std::time::Duration;
+
+use crate::{ActionStep, Expression, PreparedScenario, Scope, Step, StepKind, When};
+use netsplit_model::{
+    cluster::{Inventory, Server, Timings},
+    document::{did_you_mean, list_of},
+    policy::{Policy, Role, too_large},
+    system::SystemKind,
+};
+
+/// The machines of every lab, besides its nodes.
+const OF_A_LAB: [&str; 3] = ["dcs", "ha", "mon"];
+
+/// A part of a scenario that cannot be done, with the fix.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, miette::Diagnostic)]
+#[error("{why}")]
+#[diagnostic(help("{fix}"))]
+pub struct Impossible {
+    pub why: String,
+    pub fix: String,
+}
+
+impl PreparedScenario {
+    /// Returns the mistakes that show when the scenario is compared with a cluster. Without one, it returns those that every cluster would
+    /// show. What only needs another kind of cluster is [unmet](Self::unmet), and no mistake.
+    pub fn mistakes(&self, cluster: Option<&Inventory>) -> Vec<Impossible> {
+        let mut all = cluster.map(|cluster| self.unknown_names(cluster)).unwrap_or_default();
+        all.dedup();
+        all.extend(cluster.iter().flat_map(|cluster| self.foreign_parts(cluster)));
+        all.extend(cluster.iter().flat_map(|cluster| self.without_pod(cluster)));
+        let refused = self.scenario().clients.iter().filter_map(|client| client.refused_connect(cluster?));
+        all.extend(refused.map(|mistake| Impossible { why: mistake.why, fix: mistake.fix }));
+        all.extend(self.overflow(cluster));
+        all.extend(self.wrong_spans(cluster));
+        all
+    }
+
+    /// Returns the steps for this cluster, each with its number and its policy.
+    pub(crate) fn steps_for(
+        &self,
+        cluster: Option<&Inventory>,
+    ) -> impl Iterator<Item = (usize, &Step, Option<&Policy>)> {
+        let setup = cluster.map(Inventory::setup);
+        let steps = (1..).zip(&self.scenario().steps).zip(&self.policies);
+        let steps = steps.map(|((number, step), policy)| (number, step, policy.as_ref()));
+        steps.filter(move |(_, step, _)| setup.as_ref().is_none_or(|setup| step.is_for(setup)))
+    }
+
+    fn unknown_names(&self, cluster: &Inventory) -> Vec<Impossible> {
+        let nodes = cluster.names();
+        let machines = cluster.with_lab_machines();
+        let machines: Vec<_> = machines.machines().into_iter().map(|it| it.name.as_str()).collect();
+        let mut all = Vec::new();
+        let (of_a_lab, a_node): (&[&str], _) = match (&cluster.lab, cluster.kind()) {
+            (Some(_), SystemKind::Patroni) => (&OF_A_LAB, "a node with PostgreSQL"),
+            (None, SystemKind::Patroni) => (&[], "a node with PostgreSQL"),
+            (lab, _) => (if lab.is_some() { &["mon"] } else { &[] }, "a node"),
+        };
+        let mut check = |part: &str, name: &str, known: &[&str]| {
+            if !known.contains(&name) {
+                let there = format!("write {}", list_of(known.iter().copied(), "or"));
+                let lower = known.iter().find(|known| known.eq_ignore_ascii_case(name));
+                let similar = lower.map(|it| format!("did you mean `{it}`?"));
+                let similar =
+                    similar.or_else(|| did_you_mean(name, known.iter().copied()).filter(|_| known.len() > 8));
+                let why = if machines.contains(&name) || of_a_lab.contains(&name) {
+                    format!("{part} cannot name `{name}`, which is not {a_node}")
+                } else {
+                    format!("{part} names `{name}`, but the inventory has no node `{name}`")
+                };
+                all.push(Impossible { why, fix: similar.unwrap_or(there) });
+            }
+        };
+        // A cluster without a machine of its own for etcd or `HAProxy` is another kind of cluster.
+        let is_of_server = |name: &str| {
+            cluster.kind().has_sql() && Server::ALL.iter().any(|server| server.own_machine() == Some(name))
+        };
+        for (number, step, policy) in self.steps_for(Some(cluster)) {
+            let part = format!("step {number} (`{}`)", step.in_words());
+            for name in policy.iter().flat_map(|policy| policy.names()).filter(|name| !is_of_server(name)) {
+                check(&part, name, &machines);
+            }
+            let StepKind::Act(act) = &step.kind else {
+                names(step.roles()).for_each(|name| check(&part, name, &nodes));
+                continue;
+            };
+            let needs_a_node =
+                matches!(act.action.server(), Some(Server::Postgres | Server::Patroni | Server::Named(_)));
+            for name in names(act.node.iter().flat_map(Role::entries)) {
+                if needs_a_node {
+                    check(&part, name, &nodes);
+                } else if !(is_of_server(name) || of_a_lab.contains(&name)) {
+                    check(&part, name, &machines);
+                }
+            }
+            if !act.action.expects_an_answer() {
+                names(act.action.roles()).for_each(|name| check(&part, name, &nodes));
+            }
+        }
+        let setup = cluster.setup();
+        for expectation in self.scenario().expectations.iter().filter(|it| it.when.holds(&setup)) {
+            let part = format!("the expectation `{}`", expectation.name);
+            names(expectation.check.node()).for_each(|name| check(&part, name, &machines));
+        }
+        for client in self.scenario().clients.iter().filter(|client| client.target().is_none()) {
+            if let Some(name) = client.from.as_deref().filter(|it| !it.starts_with('@') && !is_of_server(it))
+            {
+                check(&format!("the client `{}`", client.name), name, &machines);
+            }
+        }
+        all
+    }
+
+    /// Finds the time spans that have no value at their step, and the timeouts that end before their action can.
+    fn wrong_spans(&self, cluster: Option<&Inventory>) -> Vec<Impossible> {
+        let scope = cluster.map_or(Scope::with(Timings::DEFAULT), Scope::of);
+        let kind = cluster.map_or(SystemKind::Nodes, Inventory::kind);
+        let value =
+            |span: &Expression| span.evaluate(&scope).ok().filter(|_| span.unknown_on(kind).is_none());
+        let (mut all, mut reverted) = (Vec::new(), false);
+        for (number, step, _) in self.steps_for(cluster) {
+            let mut refuse = |what: &str, fix: &str| {
+                let why = format!("step {number} (`{}`) {what}", step.in_words());
+                all.push(Impossible { why, fix: fix.to_owned() });
+            };
+            let lease = if let StepKind::Apply(apply) = &step.kind { apply.lease.as_ref() } else { None };
+            if !reverted && step.bound().or(lease).is_some_and(Expression::needs_cut) {
+                refuse(
+                    "uses `cut`, but no step before it reverts a cut",
+                    "use it after the revert, or write a time span",
+                );
+            }
+            reverted |= matches!(step.kind, StepKind::Revert(_));
+            let StepKind::Act(act) = &step.kind else { continue };
+            if act.action.span().is_some_and(Expression::needs_cut) {
+                refuse(
+                    "uses `cut`, which an action has only in `timeout`",
+                    "write a time span such as \"10s\"",
+                );
+            }
+            if let Some((lasts, timeout)) = act.action.lasts().and_then(value).zip(value(&act.timeout))
+                && lasts >= timeout
+            {
+                let (lasts, timeout) = (lasts.as_secs_f64(), timeout.as_secs_f64());
+                let what = format!("takes more than {lasts} s, but its `timeout` is {timeout} s");
+                refuse(&what, "write a longer `timeout`, or leave it out");
+            }
+        }
+        all
+    }
+
+    /// Finds the first cut that does not fit beside those that are in force then.
+    fn overflow(&self, cluster: Option<&Inventory>) -> Option<Impossible> {
+        let scope = cluster.map_or(Scope::with(Timings::DEFAULT), Scope::of);
+        // Each cut with its name, its step's condition, and what is left of its lease.
+        let mut in_force: Vec<(&str, &When, &Policy, Duration)> = Vec::new();
+        for (number, step, policy) in self.steps_for(cluster) {
+            match (&step.kind, policy) {
+                (StepKind::Revert(name), _) => {
+                    in_force.retain(|(cut, ..)| name.as_ref().is_some_and(|it| it != cut));
+                }
+                (StepKind::Wait(span), _) => in_force.retain_mut(|(.., left)| {
+                    *left = left.saturating_sub(span.evaluate(&scope).unwrap_or_default());
+                    !left.is_zero()
+                }),
+                (StepKind::Apply(apply), Some(policy)) => {
+                    let lease = apply.lease.as_ref().and_then(|lease| lease.evaluate(&scope).ok());
+                    in_force.push((&apply.name, &step.when, policy, lease.unwrap_or(Duration::MAX)));
+                    let meets =
+                        |when: &When| cluster.is_some() || *when == step.when || *when == When::default();
+                    let together: Vec<_> =
+                        in_force.iter().filter(|cut| meets(cut.1)).map(|cut| cut.2).collect();
+                    let Some((why, fix)) = too_large(&together, cluster) else { continue };
+                    let (beside, or) = match together.len() {
+                        1 => ("", ""),
+                        _ => {
+                            (" beside the cuts that are in force then", "; or revert a cut before this step")
+                        }
+                    };
+                    let why = format!("step {number} (`{}`) does not fit{beside}: {why}", step.in_words());
+                    return Some(Impossible { why, fix: format!("{fix}{or}") });
+                }
+                _ => {}
+            }
+        }
+        None
+    }
+}
+
+impl ActionStep {
+    /// Returns why this cluster has no machine for the action, with the fix.
+    pub(crate) fn unmet(&self, cluster: &Inventory) -> Option<String> {
+        let machines = cluster.with_lab_machines();
+        self.node.iter().flat_map(Role::entries).find_map(|role| match role {
+            _ if role.is_outside() => cluster.machines_of(role).err(),
+            Role::Sync if cluster.setup().synchronous == Some(false) => Some(
+                "it names `@sync`, but the cluster has no synchronous standby; turn synchronous_mode on"
+                    .to_owned(),
+            ),
+            Role::Name(name) if cluster.lab.is_none() => {
+                cluster.machine(name).is_none().then(|| cluster.unknown_machine(name))
+            }
+            // In a lab, a server runs on its own machine, or else on the nodes.
+            Role::Name(name) => {
+                let server = self.action.server()?;
+                let own = server.own_machine().filter(|own| machines.machine(own).is_some());
+                let homes = own.map_or_else(|| cluster.names(), |own| vec![own]);
+                let fix = || format!("write node = \"{}\"", homes.join("\", \""));
+                (!homes.contains(&name.as_str()))
+                    .then(|| format!("{server} does not run on {name} in this lab: {}", fix()))
+            }
+            _ => None,
+        })
+    }
+}
+
+fn names<'r>(roles: impl IntoIterator<Item = &'r Role>) -> impl Iterator<Item = &'r str> {
+    roles.into_iter().filter_map(|role| if let Role::Name(name) = role { Some(name.as_str()) } else { None })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::tests::{cluster, parsed};
+
+    fn mistakes(tables: &str, cluster: Option<&Inventory>) -> String {
+        let scenario = parsed(&format!(
+            "title = 'x'\n[[expect]]\nthat = 'writes-continue'\n[[step]]\nwait = '1s'\n{tables}"
+        ));
+        let prepared = PreparedScenario::new(scenario, Path::new(".")).expect("nothing to read");
+        prepared
+            .mistakes(cluster)
+            .iter()
+            .map(|it| format!("{}; {}", it.why, it.fix))
+            .collect::<Vec<_>>()
+            .join("\n")
+    }
+
+    #[test]
+    fn a_name_with_a_typo_is_found_wherever_it_stands() {
+        for table in [
+            "[[step]]\nrun = ['true']\nnode = 'NAME'",
+            "[[step]]\nkill = 'postgres'\nnode = ['@leader', 'NAME']",
+            "[[step]]\nlink = 'down'\nnode = 'NAME'",
+            "[[step]]\nswitchover = 'NAME'",
+            "[[step]]\nswitchover = true\nleader = 'NAME'",
+            "[[step]]\nuntil = 'log'\nnode = 'NAME'\ncontains = 'x'\nwithin = '5s'",
+            "[[step]]\nrule = [{ node = ['pg2', 'NAME'], action = 'drop' }]",
+            "[[step]]\nrule = [{ node = 'pg2', peers = ['NAME'], action = 'drop' }]",
+            "[[step]]\ntopology = [{ kind = 'isolate', node = 'NAME', action = 'drop' }]",
+            "[[expect]]\nthat = 'leader-is'\nnode = 'NAME'",
+            "[[clients]]\nname = 'batch'\nfrom = 'NAME'",
+        ] {
+            let with = |name| mistakes(&table.replace("NAME", name), Some(&cluster(3)));
+            assert_eq!(with("pg1"), "", "{table}");
+            assert!(with("PG1").ends_with("has no node `PG1`; did you mean `pg1`?"), "{table}");
+            assert!(with("pg9").ends_with("has no node `pg9`; write `pg1`, `pg2` or `pg3`"), "{table}");
+        }
+        assert_eq!(mistakes("[[step]]\nswitchover = 'pg9'\nstatus = 412", Some(&cluster(3))), "");
+    }
+
+    #[test]
+    fn a_connection_string_that_netsplit_refuses_is_a_mistake() {
+        let client = "[[clients]]\nname = 'batch'\nconnect = 'host=a tcp_user_timeout=5s'";
+        let said = mistakes(client, Some(&cluster(3)));
+        assert!(said.contains("`batch` cannot be used: `tcp_user_timeout`"), "{said}");
+        assert_eq!(mistakes(client, None), "", "another system may read the string in its own way");
+    }
+
+    #[test]
+    fn cuts_that_are_in_force_together_must_fit_together() {
+        let rule = |port| {
+            format!("[[step.rule]]\nnode = 'pg1'\nports = [{port}]\nprobability = 0.5\naction = 'drop'\n")
+        };
+        let rules: String = (1..=17).map(rule).collect();
+        for (between, fits) in [
+            ("wait = '9s'", false),
+            ("wait = '10s'", true),
+            ("revert = true", true),
+            ("revert = 'one'", true),
+        ] {
+            let steps =
+                format!("[[step]]\nas = 'one'\nfor = '10s'\n{rules}[[step]]\n{between}\n[[step]]\n{rules}");
+            for said in [mistakes(&steps, None), mistakes(&steps, Some(&cluster(3)))] {
+                assert_eq!(said.is_empty(), fits, "{between}: {said}");
+                assert!(
+                    fits || said.starts_with("step 4 (`apply cut`) does not fit beside")
+                        && said.contains("34 rules")
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn a_machine_has_the_time_to_come_back() {
+        let off = |keys: &str| format!("[[step]]\npower_failure = true\nnode = 'pg1'\n{keys}");
+        for (keys, seconds) in [("", 60), ("after = '70s'", 130), ("after = '70s'\ntimeout = '71s'", 71)] {
+            let scenario = parsed(&format!("title = 'x'\nexpect = []\n{}", off(keys)));
+            let timeout = scenario.steps[0].bound().map(|it| it.evaluate(&Scope::of(&cluster(3))));
+            assert_eq!(timeout, Some(Ok(Duration::from_secs(seconds))), "{keys}");
+            assert_eq!(mistakes(&off(keys), Some(&cluster(3))), "");
+        }
+        let short = mistakes(&off("after = '70s'\ntimeout = '60s'"), None);
+        assert!(short.contains("takes more than 70 s, but its `timeout` is 60 s"), "{short}");
+        // Only a cluster says how long this is.
+        let by_ttl = off("after = '3 * ttl'\ntimeout = '60s'");
+        assert_eq!(mistakes(&by_ttl, None), "");
+        assert!(mistakes(&by_ttl, Some(&cluster(3))).contains("more than 90 s"));
+    }
+
+    #[test]
+    fn the_length_of_a_cut_is_refused_where_it_has_no_value() {
+        let cut = |keys: &str| format!("[[step]]\n{keys}\nrule = [{{ node = 'pg1', action = 'drop' }}]\n");
+        let reverted = cut("as = 'first'") + "[[step]]\nrevert = true\n";
+        assert!(mistakes(&cut("for = 'cut'"), None).contains("no step before it reverts"));
+        assert_eq!(mistakes(&(reverted.clone() + &cut("for = 'cut'")), None), "");
+        let link = reverted + "[[step]]\nlink = 'down'\nnode = 'pg1'\nfor = 'cut'";
+        assert!(mistakes(&link, None).contains("only in `timeout`"));
+    }
+}

@@ -1,0 +1,147 @@
+//! How long clients may be unable to write while a scenario runs.
+
+use std::time::Duration;
+
+use crate::{Check, Scenario, Scope, Step, StepKind, TimeOrigin};
+use netsplit_model::cluster::PatroniSetup;
+use netsplit_record::WRITE_PAUSE;
+
+/// Returns the latest moments at which each of these steps begins, and at which the last one ends, counted from the first step.
+pub(crate) fn latest_moments<'s>(steps: impl IntoIterator<Item = &'s Step>, on: Scope) -> Vec<Duration> {
+    let mut moments = vec![Duration::ZERO];
+    let mut now = Duration::ZERO;
+    for step in steps {
+        // A cut cannot have lasted longer than all steps before.
+        let scope = Scope { cut: Some(now), ..on };
+        let bound = step.bound().and_then(|bound| bound.evaluate(&scope).ok());
+        now = now.saturating_add(bound.unwrap_or_default());
+        moments.push(now);
+    }
+    moments
+}
+
+/// Returns how long clients may be unable to write, if the cluster does what the scenario expects.
+///
+/// Each of these expectations limits every outage, so the strictest one counts:
+///
+/// - `writes-continue`, and `writes-stop` with `at_most`.
+/// - `writes-back`, if no step disturbs the cluster after the moment from which it counts. The outage may have begun with the first step
+///   that disturbs the cluster. Reverts and restarted servers are not expected to stop writes.
+///
+/// Without such an expectation, clients may be unable to write until the last step ends. If no step reverts a cut, they may be unable to
+/// write until the last expectation is decided.
+pub(crate) fn longest_outage(scenario: &Scenario, on: Scope, setup: &PatroniSetup) -> Duration {
+    let steps = scenario.steps.iter().filter(|step| step.is_for(setup));
+    let steps: Vec<&Step> = steps.skip_while(|step| !step.disturbs()).collect();
+    let moments = latest_moments(steps.iter().copied(), on);
+    let last_fault = steps.iter().rposition(|step| step.disturbs()).unwrap_or_default();
+    // Without such a step, cuts last until the end.
+    let revert =
+        steps.iter().rposition(|step| matches!(step.kind, StepKind::Revert(None))).unwrap_or(steps.len());
+    let scope = Scope { cut: Some(moments[revert]), ..on };
+    let moment = |origin: &TimeOrigin| match origin {
+        TimeOrigin::Hit => Some(0),
+        TimeOrigin::Revert => Some(revert),
+        TimeOrigin::Step { name, end } => {
+            let step = steps.iter().position(|step| step.name.as_ref() == Some(name))?;
+            Some(step + usize::from(*end))
+        }
+    };
+    let expectations = scenario.expectations.iter().filter(|expectation| expectation.when.holds(setup));
+    let last_cut = steps.iter().rposition(|step| matches!(step.kind, StepKind::Apply(_)));
+    let last_revert = steps.iter().rposition(|step| matches!(step.kind, StepKind::Revert(_)));
+    let checks = expectations.clone().map(|expectation| &expectation.check);
+    let while_cut = checks.filter(|check| last_cut > last_revert && !check.follows_the_revert());
+    let decided = while_cut.filter_map(|check| {
+        let (origin, span) = check.watched_for()?;
+        Some(moments[moment(origin)?].saturating_add(span.evaluate(&scope).ok()?))
+    });
+    let end = decided.fold(moments[steps.len()], Duration::max);
+    let limits = expectations.filter_map(|expectation| {
+        let (from, span) = match &expectation.check {
+            Check::WritesContinue => return Some(WRITE_PAUSE),
+            Check::WritesStop { at_most, .. } => (0, at_most.as_ref()?),
+            Check::WritesBack(window) => {
+                (moment(&window.after).filter(|from| *from >= last_fault)?, &window.within)
+            }
+            _ => return None,
+        };
+        Some(moments[from].saturating_add(span.evaluate(&scope).ok()?))
+    });
+    limits.min().unwrap_or(end)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{fs, path::Path};
+
+    use super::*;
+    use netsplit_model::cluster::{LocalConnection, Timings};
+
+    const CUT: &str = "[[step]]
+wait = '10s'
+[[step]]
+[[step.rule]]
+node = '@leader'
+action = 'drop'
+[[step]]
+wait = '2 * ttl'
+[[step]]
+revert = true
+";
+    const STOP: &str = "[[step]]
+stop = 'patroni'
+as = 'stop'
+node = '@leader'
+timeout = '20s'
+[[step]]
+start = 'patroni'
+node = '@old-leader'
+timeout = '30s'
+";
+
+    #[test]
+    fn the_strictest_expectation_limits_the_outage() {
+        for (steps, expected, seconds) in [
+            ([CUT, ""], "that = 'writes-continue'", 2),
+            ([CUT, STOP], "that = 'writes-stop'\nat_most = '40s'", 40),
+            ([CUT, ""], "that = 'writes-back'\nwithin = 'ttl + 20s'", 50),
+            ([CUT, ""], "that = 'writes-back'\nafter = 'revert'\nwithin = 'cut + 5s'", 60 + 65),
+            ([STOP, ""], "that = 'writes-back'\nwithin = '15s'", 15),
+            // The stop may stop writes again.
+            ([CUT, STOP], "that = 'writes-back'\nwithin = 'ttl + 20s'", 60 + 20 + 30),
+            ([CUT, STOP], "that = 'writes-back'\nafter = 'stop'\nwithin = '15s'", 60 + 15),
+            ([CUT, ""], "that = 'leader-unchanged'", 60),
+            ([CUT, ""], "that = 'new-leader'\nwithin = '90s'", 60),
+            // The cut stays in force until the expectation is decided.
+            ([&CUT.replace("revert = true", "wait = '1s'"), ""], "that = 'new-leader'\nwithin = '90s'", 90),
+        ] {
+            let text = format!("title = 'x'\n{}[[expect]]\n{expected}\n", steps.concat());
+            let scenario = Scenario::parse("s.toml", "s", &text).expect("a good scenario");
+            let outage = longest_outage(&scenario, Scope::with(Timings::DEFAULT), &PatroniSetup::default());
+            assert_eq!(outage, Duration::from_secs(seconds), "{text}");
+        }
+    }
+
+    #[test]
+    fn no_row_of_the_procedure_is_expected_to_stop_writes_for_more_than_three_minutes() {
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../policies/patroni-ha");
+        for (local, haproxy) in [(LocalConnection::Tcp, true), (LocalConnection::Socket, false)] {
+            let setup = PatroniSetup {
+                version: Some("4.1.5".to_owned()),
+                local: Some(local),
+                haproxy: Some(haproxy),
+                failsafe: Some(false),
+                synchronous: Some(false),
+                ..PatroniSetup::default()
+            };
+            let files = fs::read_dir(&folder).expect("the folder is there");
+            let paths = files.map(|file| file.expect("a file").path());
+            for path in paths.filter(|path| !path.ends_with("suite.toml")) {
+                let scenario = Scenario::load(&path).unwrap_or_else(|error| panic!("{error:?}"));
+                let outage = longest_outage(&scenario, Scope::with(Timings::DEFAULT), &setup);
+                assert!(outage <= Duration::from_mins(3), "{}: {outage:?}", scenario.id);
+            }
+        }
+    }
+}

@@ -1,0 +1,212 @@
+//! What a scenario needs of Patroni's setup: the table `[lab]`, and the settings that its steps depend on.
+
+use std::{collections::BTreeSet, ops::RangeInclusive};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{Scenario, StepKind, When};
+use netsplit_model::{
+    cluster::{Inventory, LocalConnection, PatroniSetup, Server, Store, lab_setting},
+    system::SystemKind,
+};
+
+/// The allowed number of etcd members.
+pub(crate) const MEMBERS: RangeInclusive<i64> = 1..=9;
+
+/// The allowed range of each of Patroni's timings, in seconds.
+pub(crate) const SECONDS: RangeInclusive<i64> = 1..=86_400;
+
+impl Scenario {
+    /// Returns the settings that the inventory does not name and on which the scenario depends, by their keys in `[patroni]`. Without them,
+    /// netsplit would leave out steps and expectations that are for the cluster.
+    pub fn undecided(&self, inventory: &Inventory) -> BTreeSet<&'static str> {
+        if inventory.kind() != SystemKind::Patroni {
+            return BTreeSet::new();
+        }
+        let setup = inventory.setup();
+        let patroni = self.lab.patroni.as_ref().and_then(|version| format!("={version}").parse().ok());
+        let needs = When { local: self.lab.local, patroni, ..When::default() };
+        let steps = self.steps.iter().map(|step| &step.when);
+        let expectations = self.expectations.iter().map(|expectation| &expectation.when);
+        steps.chain(expectations).chain([&needs]).flat_map(|when| when.undecided(&setup)).collect()
+    }
+
+    /// Returns what the scenario needs and the cluster's configuration store does not have.
+    pub(crate) fn unmet_by_store(&self, setup: &PatroniSetup) -> Vec<String> {
+        let mut unmet = Vec::new();
+        // If PostgreSQL's port is cut, a Patroni that uses TCP hangs, and does not renew its keys.
+        let tcp = Some(LocalConnection::Tcp);
+        let is_about_hanging =
+            || self.lab.local == tcp || self.steps.iter().any(|step| step.when.local == tcp);
+        if setup.store == Some(Store::Zookeeper) && setup.local == tcp && is_about_hanging() {
+            let why = "the keys of a Patroni that hangs must expire, but ZooKeeper keeps them while its process runs";
+            unmet.push(why.to_owned());
+        }
+        if let Some(store) = setup.store.filter(|store| !store.is_etcd()) {
+            let steps = self.steps.iter().filter(|step| step.is_for(setup));
+            let mut acts =
+                steps.filter_map(|step| if let StepKind::Act(act) = &step.kind { Some(act) } else { None });
+            if let Some(act) = acts.find(|act| act.action.server() == Some(Server::Etcd)) {
+                unmet.push(format!(
+                    "the step `{}` needs etcd, but the configuration store is {store}",
+                    act.in_words()
+                ));
+            }
+        }
+        unmet
+    }
+}
+
+/// The `[lab]` table: the properties that the cluster must have for this scenario.
+#[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct LabNeeds {
+    /// How Patroni reaches its own PostgreSQL.
+    pub local: Option<LocalConnection>,
+    /// Patroni's version, such as `4.1.5`.
+    pub patroni: Option<String>,
+    /// Whether a watchdog resets the host of a leader that hangs.
+    pub watchdog: Option<bool>,
+    /// The number of etcd members.
+    #[schemars(range(min = *MEMBERS.start(), max = *MEMBERS.end()))]
+    pub etcd_members: Option<u8>,
+    /// Whether a machine without power must stay off for as long as the step says. The machines of a lab can do that. A host starts
+    /// again at once.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(default)]
+    pub stays_off: bool,
+    /// Whether clients must reach the leader and the replicas through `HAProxy`. Every lab has `HAProxy`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(default)]
+    pub haproxy: bool,
+    /// Whether it must be a standby cluster, which only replays another cluster. The default is `false`: clients must be able to write to
+    /// the cluster.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(default)]
+    pub standby_cluster: bool,
+    /// The time in seconds after which the leader key expires if Patroni does not renew it.
+    #[schemars(range(min = *SECONDS.start(), max = *SECONDS.end()))]
+    pub ttl: Option<u64>,
+    /// The time in seconds that Patroni sleeps between two rounds of its main loop.
+    #[schemars(range(min = *SECONDS.start(), max = *SECONDS.end()))]
+    pub loop_wait: Option<u64>,
+    /// The time in seconds for which Patroni retries failed requests to the DCS and PostgreSQL.
+    #[schemars(range(min = *SECONDS.start(), max = *SECONDS.end()))]
+    pub retry_timeout: Option<u64>,
+    /// Settings as `netsplit lab up --set` takes them, such as `synchronous_mode=true`. Only a lab can have them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(default)]
+    pub set: Vec<String>,
+}
+
+impl LabNeeds {
+    /// Returns the needs that the cluster does not meet, each with the fix; empty if it meets all. For settings that the inventory does not
+    /// name, see [`Scenario::undecided`].
+    pub fn unmet(&self, inventory: &Inventory) -> Vec<String> {
+        let mut unmet = Vec::new();
+        let of_any_system = Self {
+            stays_off: self.stays_off,
+            haproxy: self.haproxy,
+            set: self.set.clone(),
+            ..Self::default()
+        };
+        if inventory.kind() != SystemKind::Patroni && *self != of_any_system {
+            return vec![
+                "its [lab] describes a cluster under Patroni, but this cluster has no Patroni".to_owned(),
+            ];
+        }
+        let setup = inventory.setup();
+        match (self.standby_cluster, setup.standby_cluster.is_some()) {
+            (true, false) => unmet.push(
+                "it must be a standby cluster, as `netsplit lab hosts --standby` makes one, but clients can write \
+                 to it"
+                    .to_owned(),
+            ),
+            (false, true) => unmet.push(
+                "clients must be able to write to it, but it is a standby cluster, which only replays another one"
+                    .to_owned(),
+            ),
+            _ => {}
+        }
+        // Only a lab can be made again in another way.
+        let fix = |option: String| {
+            if inventory.lab.is_some() { format!(": `netsplit lab up {option}`") } else { String::new() }
+        };
+        if let Some((local, is)) = self.local.zip(setup.local).filter(|(local, is)| local != is) {
+            unmet.push(format!(
+                "Patroni must reach its PostgreSQL by {local}, but uses {is}{}",
+                fix(format!("--local {local}"))
+            ));
+        }
+        let versions = self.patroni.as_ref().zip(setup.version.as_ref());
+        if let Some((wanted, is)) = versions.filter(|(wanted, is)| wanted != is) {
+            unmet
+                .push(format!("Patroni must be {wanted}, but is {is}{}", fix(format!("--patroni {wanted}"))));
+        }
+        match (self.watchdog, setup.watchdog == Some(true)) {
+            (Some(true), false) => unmet.push(format!(
+                "a watchdog must reset the host of a leader that hangs, but there is none{}",
+                fix("--watchdog".to_owned())
+            )),
+            (Some(false), true) => {
+                unmet.push(
+                    "no watchdog may reset the host of a leader that hangs, but there is one".to_owned(),
+                );
+            }
+            _ => {}
+        }
+        let members = match &inventory.lab {
+            Some(lab) => usize::from(lab.etcd_members),
+            None => inventory.etcd.endpoints.len(),
+        };
+        if let Some(wanted) = self.etcd_members.filter(|wanted| usize::from(*wanted) != members) {
+            unmet.push(match setup.store.filter(|store| !store.is_etcd()) {
+                Some(store) => {
+                    format!("etcd must have {wanted} members, but the configuration store is {store}")
+                }
+                None => format!(
+                    "etcd must have {wanted} members, but has {members}{}",
+                    fix(format!("--etcd {wanted}"))
+                ),
+            });
+        }
+        if self.stays_off && inventory.lab.is_none() {
+            unmet.push(
+                "a machine must stay off for as long as the scenario says, but hosts start again at once"
+                    .to_owned(),
+            );
+        }
+        if self.haproxy && setup.haproxy != Some(true) {
+            unmet.push("HAProxy must lead clients to the leader, but there is none".to_owned());
+        } else if self.haproxy && !setup.proxies.is_empty() && !setup.proxies.contains("replica") {
+            unmet.push("HAProxy must lead clients to replicas, too, but has no port for them".to_owned());
+        }
+        let timings = inventory.timings;
+        for (name, wanted, is) in [
+            ("ttl", self.ttl, timings.ttl),
+            ("loop_wait", self.loop_wait, timings.loop_wait),
+            ("retry_timeout", self.retry_timeout, timings.retry_timeout),
+        ] {
+            if let Some(wanted) = wanted.filter(|wanted| *wanted != is) {
+                unmet.push(format!(
+                    "{name} must be {wanted} s, but is {is} s{}",
+                    fix("--timings …".to_owned())
+                ));
+            }
+        }
+        unmet
+            .extend(self.not_set(inventory).map(|setting| {
+                format!("it must be a lab with {setting}{}", fix(format!("--set {setting}")))
+            }));
+        unmet
+    }
+
+    /// Returns the settings that the cluster was not made with.
+    fn not_set(&self, inventory: &Inventory) -> impl Iterator<Item = &String> {
+        self.set.iter().filter(|setting| {
+            let key = lab_setting::key(setting);
+            let is = inventory.lab.as_ref().and_then(|lab| lab_setting::value(&lab.set, key));
+            is != lab_setting::value(&self.set, key)
+        })
+    }
+}

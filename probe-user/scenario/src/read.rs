@@ -1,0 +1,307 @@
+//! Reads a [`Scenario`] from a file's text, and describes such files in a JSON schema.
+
+use std::{collections::HashSet, path::Path};
+
+use serde_json::{Value as Json, json};
+
+use crate::{
+    Deviation, Expectation, LabNeeds, Row, Scenario, Step, StepKind, When,
+    patroni::{MEMBERS, SECONDS},
+};
+use netsplit_model::{
+    accept::Accept,
+    clients::DeclaredClient,
+    cluster::lab_setting,
+    document::{
+        self, LoadError, Problem, Rejected, Reported, Table, Value, list_of, nearest, not_a_file_name,
+    },
+    policy,
+    schema::{Key, inline, some_of, some_text, table, text},
+};
+
+impl Scenario {
+    /// Reads a scenario's file. Its id is the file's name without `.toml`.
+    pub fn load(path: &Path) -> Result<Self, LoadError> {
+        let text = document::load(path)?;
+        let id = path.file_stem().unwrap_or_default().to_string_lossy();
+        let file = std::path::absolute(path).ok().and_then(|path| path.to_str().map(str::to_owned));
+        Ok(Self { file, ..Self::parse(&path.display().to_string(), &id, &text)? })
+    }
+
+    /// Reads a scenario. `name` is the text's name in messages, usually its path. Files that the text names are not opened.
+    pub fn parse(name: &str, id: &str, text: &str) -> Result<Self, Rejected> {
+        document::read(name, text, |file| scenario(id, text, file.named("a scenario")))
+    }
+}
+
+/// Returns the JSON schema of scenario files. It describes keys, types, limits and words. Only the reader checks that a named
+/// step exists, that names are unique, and that a time span can be computed.
+pub fn schema() -> Json {
+    let mut schema = table(
+        "A scenario: the steps that netsplit runs on a cluster, and the conditions that the run must meet.",
+        &[
+            Key::optional(
+                "id",
+                some_text("The stable name of the scenario. The default is the file's name without `.toml`."),
+            ),
+            Key::required("title", text("The question that the scenario answers, in one line.")),
+            Key::optional("description", text("A longer explanation of the scenario, for reports.")),
+            Key::optional(
+                "document",
+                text("What a written procedure claims will happen. Reports show it beside the measurements."),
+            ),
+            Key::optional("lab", inline::<LabNeeds>()),
+            Key::optional("row", inline::<Row>()),
+            Key::optional("accept", inline::<Accept>()),
+            Key::optional(
+                "clients",
+                list("More clients, beside those of every run and of the inventory.", "client"),
+            ),
+            Key::required(
+                "step",
+                some_of(
+                    "The steps, in the order in which netsplit runs them.",
+                    &json!({"$ref": "#/$defs/step"}),
+                ),
+            ),
+            Key::required(
+                "expect",
+                list("The conditions that the record of the run must meet.", "expectation"),
+            ),
+            Key::optional(
+                "deviation",
+                list("The differences between a real cluster and the written procedure.", "deviation"),
+            ),
+        ],
+    );
+    let mut definitions = policy::schema::definitions();
+    for (name, definition) in [
+        ("step", Step::schema()),
+        ("expectation", Expectation::schema()),
+        ("client", inline::<DeclaredClient>()),
+        ("deviation", inline::<Deviation>()),
+        ("when", inline::<When>()),
+    ] {
+        definitions[name] = definition;
+    }
+    schema["$defs"] = definitions;
+    schema
+}
+
+fn list(description: &str, of: &str) -> Json {
+    json!({"type": "array", "items": {"$ref": format!("#/$defs/{of}")}, "description": description})
+}
+
+fn scenario(id: &str, text: &str, file: Table<'_>) -> Result<Scenario, Reported> {
+    let id = match file.optional("id") {
+        Some(value) => value.name(not_a_file_name),
+        None => not_a_file_name(id).map_or(Ok(id), |flaw| {
+            let problem = Problem::new(format!("the scenario cannot be called `{id}`, as its file is"));
+            Err(file
+                .problems()
+                .report(problem.at(file.span(), flaw).help("rename the file, or write an `id`")))
+        }),
+    };
+    let title =
+        file.required("title", "say in one line what the scenario tests").and_then(|value| value.text());
+    let description = file.optional("description").map(|value| value.text()).transpose();
+    let document = file.optional("document").map(|value| value.text()).transpose();
+    let lab = file.optional("lab").map_or(Ok(LabNeeds::default()), |value| lab(value.table("`[lab]`")?));
+    let row = file.optional("row").map(|value| row(value.table("`[row]`")?)).transpose();
+    let accept = file.optional("accept").map_or(Ok(Accept::default()), |value| Accept::read(&value));
+    let clients = file.optional("clients").map_or(Ok(Vec::new()), |value| DeclaredClient::read_all(&value));
+    let steps = steps(&file);
+    // The names of the steps are known only after all steps were read.
+    let named: Option<Vec<&Step>> =
+        steps.as_ref().ok().map(|steps| steps.iter().filter(|step| step.name.is_some()).collect());
+    let expectations = expectations(&file, named.as_deref());
+    let deviations = deviations(&file, expectations.as_deref().ok());
+    file.finish();
+    Ok(Scenario {
+        id: id?.to_owned(),
+        title: title?.to_owned(),
+        description: description?.map(|text| text.trim().to_owned()),
+        document: document?.map(|text| text.trim().to_owned()),
+        row: row?,
+        deviations: deviations?,
+        lab: lab?,
+        accept: accept?,
+        clients: clients?,
+        steps: steps?,
+        expectations: expectations?,
+        file: None,
+        text: text.to_owned(),
+    })
+}
+
+fn lab(table: Table<'_>) -> Result<LabNeeds, Reported> {
+    let local = table.optional("local").map(|value| value.keyword(&When::LOCAL)).transpose();
+    let patroni = table.optional("patroni").map(|value| value.text()).transpose();
+    let etcd_members = table.optional("etcd_members").map(|value| value.integer(MEMBERS)).transpose();
+    let seconds = |key| table.optional(key).map(|value| value.integer(SECONDS)).transpose();
+    let stays_off = table.optional("stays_off").map_or(Ok(false), |value| value.boolean());
+    let watchdog = table.optional("watchdog").map(|value| value.boolean()).transpose();
+    let haproxy = table.optional("haproxy").map_or(Ok(false), |value| value.boolean());
+    let standby_cluster = table.optional("standby_cluster").map_or(Ok(false), |value| value.boolean());
+    let (ttl, loop_wait, retry_timeout) = (seconds("ttl"), seconds("loop_wait"), seconds("retry_timeout"));
+    let set =
+        table.optional("set").map_or(Ok(Vec::new()), |value| value.list()?.iter().map(setting).collect());
+    table.finish();
+    Ok(LabNeeds {
+        local: local?,
+        patroni: patroni?.map(str::to_owned),
+        watchdog: watchdog?,
+        etcd_members: etcd_members?,
+        stays_off: stays_off?,
+        haproxy: haproxy?,
+        standby_cluster: standby_cluster?,
+        ttl: ttl?,
+        loop_wait: loop_wait?,
+        retry_timeout: retry_timeout?,
+        set: set?,
+    })
+}
+
+fn setting(value: &Value<'_>) -> Result<String, Reported> {
+    let text = value.text()?;
+    let help = "write it as for `netsplit lab up --set`";
+    lab_setting::check(text).map_err(|why| value.refuse(why, "no setting", help))?;
+    Ok(text.to_owned())
+}
+
+fn row(table: Table<'_>) -> Result<Row, Reported> {
+    let text = |key, help| table.required(key, help).and_then(|value| value.text());
+    let id = text("id", "the row's number in the procedure, as in id = \"1B\"");
+    let tested = text("test", "what the procedure tests, in its words");
+    let commands = text("commands", "what a person types, in the procedure's words");
+    table.finish();
+    let owned = |text: &str| text.trim().to_owned();
+    Ok(Row { id: owned(id?), test: owned(tested?), commands: owned(commands?) })
+}
+
+/// Reads the deviations. A deviation may name one of the `expectations`; `None` if these could not be read.
+fn deviations(file: &Table<'_>, expectations: Option<&[Expectation]>) -> Result<Vec<Deviation>, Reported> {
+    let Some(value) = file.optional("deviation") else { return Ok(Vec::new()) };
+    let tables = value.tables("a deviation")?;
+    let read: Vec<_> = tables.into_iter().map(|table| deviation(table, expectations)).collect();
+    read.into_iter().collect()
+}
+
+fn deviation(table: Table<'_>, expectations: Option<&[Expectation]>) -> Result<Deviation, Reported> {
+    let when = When::read(&table);
+    let claim = table.optional("claim").map(|value| value.text()).transpose();
+    let instead = table
+        .required("instead", "say what a real cluster does instead of what `document` claims")
+        .and_then(|value| value.text());
+    let because = table.required("because", "give the reason").and_then(|value| value.text());
+    let shown_by = table.optional("shown_by").map_or(Ok(Vec::new()), |value| {
+        let named = |value: &Value<'_>| expectation_named(value, expectations);
+        value.list()?.iter().map(named).collect()
+    });
+    table.finish();
+    let owned = |text: &str| text.trim().to_owned();
+    Ok(Deviation {
+        shown_by: shown_by?,
+        when: when?,
+        claim: claim?.map(owned),
+        instead: owned(instead?),
+        because: owned(because?),
+    })
+}
+
+fn expectation_named(value: &Value<'_>, expectations: Option<&[Expectation]>) -> Result<String, Reported> {
+    let name = value.text()?;
+    let Some(expectations) = expectations else { return Ok(name.to_owned()) };
+    let known = || expectations.iter().map(|expectation| expectation.name.as_str());
+    if known().any(|known| known == name) {
+        return Ok(name.to_owned());
+    }
+    let help = match nearest(name, known()) {
+        Some(meant) => format!("did you mean `{meant}`?"),
+        None => format!("the expectations are {}", list_of(known(), "and")),
+    };
+    Err(value.refuse(format!("there is no expectation `{name}`"), "unknown", help))
+}
+
+fn steps(file: &Table<'_>) -> Result<Vec<Step>, Reported> {
+    let value = file.required("step", "begin each step with [[step]] on its own line")?;
+    let tables = value.tables("a step")?;
+    if tables.is_empty() {
+        return Err(value.refuse("a scenario without steps", "does nothing", "write at least one [[step]]"));
+    }
+    // Read all steps first, so that every error is reported.
+    let places: Vec<_> = tables.iter().map(|table| (table.span(), table.problems())).collect();
+    let read: Vec<_> = tables.into_iter().map(Step::read).collect();
+    let mut applied: Vec<(&str, &When)> = Vec::new();
+    let mut named: Vec<(&str, &When)> = Vec::new();
+    let mut reverted = false;
+    for (step, (span, problems)) in read.iter().zip(places) {
+        let Ok(step) = step else { continue };
+        // Steps for different clusters never run together.
+        let taken = |names: &[(&str, &When)], name: &str| {
+            names.iter().any(|(other, when)| *other == name && when.overlaps(&step.when))
+        };
+        let refuse = |message: &str, label: &str, help: &str| {
+            problems.report(Problem::new(message).at(span, label).help(help));
+        };
+        let rename = "give one of them another name with `as`";
+        match (&step.kind, &step.name) {
+            (StepKind::Apply(apply), _) if taken(&applied, &apply.name) => {
+                refuse(&format!("two cuts are called `{}`", apply.name), "the second", rename);
+            }
+            (_, Some(name)) if taken(&named, name) => {
+                refuse(&format!("two steps are called `{name}`"), "the second", rename);
+            }
+            (StepKind::Revert(Some(name)), _) if !taken(&applied, name) => refuse(
+                &format!("no step before this one applies `{name}`"),
+                "nothing to revert",
+                "write revert = true for all cuts, or the `as` of an apply step",
+            ),
+            (StepKind::Revert(None), _) if applied.is_empty() => {
+                refuse(
+                    "nothing was applied before this step",
+                    "nothing to revert",
+                    "put the apply step before it",
+                );
+            }
+            _ if !reverted && step.bound().is_some_and(crate::Expression::needs_cut) => refuse(
+                "`cut` is how long the cut lasted, but no step before this one reverts it",
+                "not known yet",
+                "use it after the revert, or write a time span",
+            ),
+            _ => {}
+        }
+        if let Some(name) = &step.name {
+            named.push((name, &step.when));
+        }
+        match &step.kind {
+            StepKind::Apply(apply) => applied.push((&apply.name, &step.when)),
+            StepKind::Revert(_) => reverted |= !applied.is_empty(),
+            _ => {}
+        }
+    }
+    read.into_iter().collect()
+}
+
+/// Reads the expectations. `steps` are the steps with a name, or `None` if some steps could not be read.
+fn expectations(file: &Table<'_>, steps: Option<&[&Step]>) -> Result<Vec<Expectation>, Reported> {
+    let value = file.required("expect", "begin each expectation with [[expect]] on its own line")?;
+    let tables = value.tables("an expectation")?;
+    let read: Vec<_> = tables.into_iter().map(|table| Expectation::read(table, steps)).collect();
+    let mut expectations = read.into_iter().collect::<Result<Vec<_>, _>>()?;
+    // Names are stable keys in reports: the second expectation with the same name becomes `name-2`, unless they are for different
+    // clusters.
+    for index in 1..expectations.len() {
+        let (earlier, rest) = expectations.split_at_mut(index);
+        let when = rest[0].when.clone();
+        let rivals = earlier.iter().filter(|other| when.overlaps(&other.when));
+        let taken: HashSet<&str> = rivals.map(|other| other.name.as_str()).collect();
+        let base = rest[0].name.clone();
+        let mut count = 1;
+        while taken.contains(rest[0].name.as_str()) {
+            count += 1;
+            rest[0].name = format!("{base}-{count}");
+        }
+    }
+    Ok(expectations)
+}

@@ -1,0 +1,241 @@
+//! `until`: waits until a condition is true of the cluster.
+
+use std::{fmt, time::Duration};
+
+use crate::{
+    Evidence, Expression, Logged, NodeCondition,
+    node_condition::{ConditionSpec, words},
+    uninterrupted,
+};
+use netsplit_model::{
+    cluster::Timings,
+    document::{Reported, Table},
+    events::{Environment, Event, EventKind, StepMark},
+    policy::Role,
+};
+use netsplit_record::{Metrics, View, in_order, lacks_now, member_back, metrics, writing};
+
+/// How long writes must continue on a healthy cluster without a cut before the step no longer waits for an outage.
+const UNDISTURBED: Duration = Duration::from_secs(10);
+
+/// A condition to wait for, with a time limit.
+#[derive(Clone, Debug, PartialEq)]
+pub struct UntilStep {
+    pub condition: Condition,
+    pub within: Expression,
+    /// Whether the scenario ends if the condition does not come true in time. Otherwise it goes on, and an expectation decides.
+    pub required: bool,
+}
+
+/// A condition on the record so far.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Condition {
+    /// The leader key is gone, or another node holds it.
+    LeaderLost,
+    /// Another node than before the cut holds the leader key.
+    NewLeader,
+    /// A node leads at this moment, so that `@leader` means one.
+    HasLeader,
+    /// Clients' writes have stopped.
+    WritesStopped,
+    /// Clients can write again after an outage.
+    WritesBack,
+    /// Clients can write at this moment.
+    Writing,
+    /// The nodes that were cut or acted on take part again, after the last revert or action.
+    MemberBack,
+    /// The cluster is [healthy](View::healthy), and acknowledges writes.
+    Healthy,
+    /// A condition is true at this moment.
+    Node(NodeCondition),
+    /// An entry was logged, since the run's zero.
+    Logged(Logged),
+}
+
+pub(super) const WORDS: [(&str, Condition); 8] = [
+    ("leader-lost", Condition::LeaderLost),
+    ("new-leader", Condition::NewLeader),
+    ("has-leader", Condition::HasLeader),
+    ("writes-stopped", Condition::WritesStopped),
+    ("writes-back", Condition::WritesBack),
+    ("writing", Condition::Writing),
+    ("member-back", Condition::MemberBack),
+    ("healthy", Condition::Healthy),
+];
+
+/// The kind of an `until`, as named in scenario files.
+#[derive(Clone, Copy)]
+enum Word {
+    Plain(usize),
+    Node(&'static ConditionSpec),
+    Log,
+}
+
+impl Condition {
+    /// Returns whether only netsplit's client can see the condition.
+    pub fn needs_client(&self) -> bool {
+        matches!(self, Self::WritesStopped | Self::WritesBack | Self::Writing)
+    }
+
+    /// Returns the role of the nodes that the condition is about, if it names one.
+    pub(super) fn node(&self) -> Option<&Role> {
+        match self {
+            Self::Node(condition) => Some(&condition.node),
+            Self::Logged(logged) => Some(&logged.node),
+            _ => None,
+        }
+    }
+
+    fn read(table: &Table<'_>) -> Result<Self, Reported> {
+        let help = "say what to wait for, as in until = \"new-leader\"";
+        let plain = WORDS.iter().enumerate().map(|(index, (text, _))| (*text, Word::Plain(index)));
+        let plain: Vec<_> = plain.chain([("log", Word::Log)]).collect();
+        match table.required("until", help)?.keyword(&words(&plain, Word::Node))? {
+            Word::Plain(index) => Ok(WORDS[index].1.clone()),
+            Word::Node(spec) => NodeCondition::read(spec, table).map(Self::Node),
+            Word::Log => Logged::read(table, "contains").map(Self::Logged),
+        }
+    }
+
+    /// Returns whether the condition is true after these events, in a cluster with these nodes and timings.
+    pub fn holds(&self, events: &[Event], nodes: &[&str], timings: Timings) -> bool {
+        match self {
+            Self::LeaderLost => metrics(events).leader_lost_s.is_some(),
+            Self::NewLeader => metrics(events).new_leader_s.is_some(),
+            Self::HasLeader => View::after(in_order(events)).holder().is_some(),
+            Self::WritesStopped => metrics(events).writes_stopped_s.is_some(),
+            Self::WritesBack => writes_back(&in_order(events), &metrics(events), nodes, timings),
+            Self::Writing => writing(&in_order(events)).is_some(),
+            Self::MemberBack => member_back(&in_order(events)).is_some(),
+            Self::Healthy => lacks_now(&in_order(events), nodes).is_empty(),
+            Self::Node(condition) => condition.now(&Evidence::new(events, timings)),
+            Self::Logged(logged) => {
+                let evidence = Evidence::new(events, timings);
+                evidence.zero.is_some_and(|zero| logged.first(&evidence, zero.at).is_some())
+            }
+        }
+    }
+}
+
+fn last_step<'e>(events: &[&'e Event]) -> Option<&'e Event> {
+    let begins = |event: &&&Event| event.after::<StepMark>().is_some_and(|mark| mark.phase == "begin");
+    events.iter().rfind(begins).copied()
+}
+
+/// Returns whether clients write again after an outage, or the step has waited long enough for an outage that did not come. Writes to a
+/// node that has lost the leader key do not count.
+fn writes_back(events: &[&Event], metrics: &Metrics, nodes: &[&str], timings: Timings) -> bool {
+    let view = View::after(events.iter().copied());
+    let by = events.iter().rfind(|event| event.kind() == EventKind::Write).and_then(|it| it.node.as_deref());
+    if view.holder().zip(by).is_some_and(|(leader, by)| leader != by) {
+        return false;
+    }
+    if metrics.writes_back_s.is_some() {
+        return true;
+    }
+    let goes_on = uninterrupted(events, metrics) && view.holder().is_some() && view.writable().len() < 2;
+    let count = |kind| events.iter().filter(|event| event.kind() == kind).count();
+    let is_calm = count(EventKind::Applied) <= count(EventKind::Reverted) && view.healthy(nodes);
+    // A primary that cannot renew its key accepts writes until it notices that, or until the key expires.
+    let of_system =
+        events.iter().find_map(|event| event.after::<Environment>()).filter(|it| it.system.is_some());
+    let failover =
+        of_system.map_or(timings.ttl() + Duration::from_secs(timings.loop_wait + 2), Environment::failover);
+    let patience = if is_calm || metrics.new_leader_s.is_some() { UNDISTURBED } else { failover };
+    let waited = last_step(events).zip(events.last()).map(|(step, last)| last.boot_ns.since(step.boot_ns));
+    goes_on && writing(events).is_some() && waited.is_some_and(|waited| waited >= patience)
+}
+
+impl fmt::Display for Condition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Node(condition) => condition.fmt(f),
+            Self::Logged(logged) => logged.fmt(f),
+            plain => {
+                f.pad(WORDS.iter().find(|(_, condition)| condition == plain).map_or("", |(word, _)| word))
+            }
+        }
+    }
+}
+
+impl UntilStep {
+    pub(super) fn read(table: &Table<'_>) -> Result<Self, Reported> {
+        let condition = Condition::read(table);
+        let within = table
+            .required("within", "say how long to wait at most, as in within = \"2 * ttl\"")
+            .and_then(Expression::read);
+        let required = table.optional("required").map_or(Ok(false), |value| value.boolean());
+        Ok(Self { condition: condition?, within: within?, required: required? })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_model::events::{Source, WalReceiver};
+    use netsplit_record::story::{NODES, Story};
+
+    #[test]
+    fn a_healthy_cluster_has_standbys_that_say_so_and_a_fresh_write() {
+        let says = |story: Story, own| story.tell(0.5, "pg2", Source::Postgres, Some(own));
+        let begun = || {
+            Story::healthy()
+                .streaming(-9.0, "pg1", &["pg2", "pg3"])
+                .writing(-5.0, 0.0)
+                .step(0.0, 1, "until", "begin")
+        };
+        let written = || begun().writing(0.2, 1.0);
+        for (said, expected, story) in [
+            ("all is well", true, says(written(), WalReceiver::Streaming)),
+            ("commits hang", false, begun()),
+            ("commits fail", false, written().write(3.0, 2.0, "unknown")),
+            ("only the primary lists it", false, says(written(), WalReceiver::NotStreaming)),
+            ("it is down", false, written().stopped(0.5, "pg2")),
+            (
+                "it was not rewound",
+                false,
+                says(written(), WalReceiver::Streaming).inside(0.6, "pg1", true, 2),
+            ),
+        ] {
+            assert_eq!(Condition::Healthy.holds(&story.events, &NODES, Timings::FAST), expected, "{said}");
+        }
+    }
+
+    #[test]
+    fn writes_are_not_back_while_a_failover_can_still_come() {
+        let cut = |until: f64| {
+            let story = Story::healthy().set_up(|it| it.haproxy = Some(false)).applied(0.0, "pg1");
+            story.step(0.1, 1, "until writes-back", "begin").writing(-5.0, until)
+        };
+        let by = |mut story: Story, node: &str| {
+            let last = story.events.iter_mut().rfind(|event| event.kind() == EventKind::Write).unwrap();
+            last.node = Some(node.to_owned());
+            story
+        };
+        for (said, expected, story) in [
+            ("the key can still expire", false, cut(12.0)),
+            ("it has not expired", true, cut(25.0)),
+            ("the old primary acknowledges", false, by(cut(25.0).leader(21.0, Some("pg2")), "pg1")),
+            ("the new one does", true, by(cut(12.0).leader(5.0, Some("pg2")), "pg2")),
+        ] {
+            assert_eq!(Condition::WritesBack.holds(&story.events, &NODES, Timings::FAST), expected, "{said}");
+        }
+    }
+
+    #[test]
+    fn clients_write_if_the_last_write_of_this_step_was_acknowledged() {
+        let story =
+            || Story::healthy().write(0.5, 0.1, "acknowledged").step(1.0, 1, "until writing", "begin");
+        let holds = |story: Story| Condition::Writing.holds(&story.events, &["pg1"], Timings::FAST);
+        for (said, expected, story) in [
+            ("nothing since the step began", false, story()),
+            ("sent before the step", false, story().write(1.5, 0.6, "acknowledged")),
+            ("sent after it began", true, story().write(1.5, 0.4, "acknowledged")),
+            ("failed later", false, story().write(1.5, 0.4, "acknowledged").write(2.0, 0.1, "failed")),
+            ("back", true, story().write(1.5, 0.4, "failed").write(2.0, 0.1, "acknowledged")),
+        ] {
+            assert_eq!(holds(story), expected, "{said}");
+        }
+    }
+}

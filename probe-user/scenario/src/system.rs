@@ -1,0 +1,234 @@
+//! The seam between scenarios and the kinds of system: what each step and expectation needs of a cluster.
+
+use crate::{
+    Amount, Check, Condition, ExpectedState, Expression, Impossible, NodeCondition, PreparedScenario, Step,
+    StepKind, Stretch, StretchEnd, Timing, Window,
+};
+use netsplit_model::{
+    cluster::{Inventory, Server},
+    document::list_of,
+    policy::{Policy, Role},
+    system::SystemKind,
+};
+
+/// What a part of a scenario needs of a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Needs {
+    Nothing,
+    /// netsplit must know which node leads.
+    Roles,
+    Postgres,
+    Patroni,
+    /// netsplit must be able to signal this server.
+    Server(Server),
+    /// netsplit must watch this server's process on the nodes.
+    Process(Server),
+    /// netsplit must be able to start PostgreSQL itself.
+    OwnStart,
+    /// The cluster must have a configuration store: that of Patroni, or the API server of Kubernetes.
+    Store,
+    /// The step's nodes must be pods.
+    Pod,
+}
+
+const ELSEWHERE: &str = "leave it out, or use `run` or `that = \"command\"` with your system's own tools";
+
+impl Needs {
+    /// Returns what this cluster lacks, and the fix.
+    fn lacking(self, cluster: &Inventory) -> Option<(String, String)> {
+        let kind = cluster.kind();
+        let described = || cluster.nodes.iter().flat_map(|node| cluster.described_servers(node));
+        let lacks = |what: &str, fix: &str| Some((what.to_owned(), fix.to_owned()));
+        match (self, kind) {
+            (Self::Roles, _) => {
+                let fix = "add [system] with `role` to the inventory, or name nodes instead of roles";
+                lacks(&format!("needs to know which node leads, but {}", cluster.why_no_roles()?), fix)
+            }
+            (Self::Store, _) if cluster.api_server().is_some() => None,
+            (Self::Store, _) => Self::Patroni.lacking(cluster),
+            (Self::Nothing | Self::Pod, _)
+            | (Self::Postgres | Self::Patroni, SystemKind::Patroni)
+            | (Self::Postgres, SystemKind::Postgres) => None,
+            (Self::Patroni, _) => lacks("needs Patroni, which this cluster does not have", ELSEWHERE),
+            (Self::Postgres, _) => {
+                lacks("needs PostgreSQL, which netsplit does not watch in this cluster", ELSEWHERE)
+            }
+            (Self::OwnStart, SystemKind::Patroni) => lacks(
+                "cannot be done, because PostgreSQL is started by Patroni",
+                "leave the step out, or write start = \"patroni\" if Patroni was stopped",
+            ),
+            (Self::OwnStart, _) => Self::Server(Server::Postgres).lacking(cluster),
+            (Self::Server(server) | Self::Process(server), _) if described().any(|it| it == server) => None,
+            (Self::Server(server), SystemKind::Patroni) if Server::ALL.contains(&server) => None,
+            (Self::Process(Server::Postgres | Server::Patroni), SystemKind::Patroni) => None,
+            (Self::Server(Server::Haproxy), SystemKind::Postgres) if cluster.haproxy.is_some() => None,
+            (Self::Server(server) | Self::Process(server), _) => {
+                let usual =
+                    if matches!(self, Self::Server(_)) { &Server::ALL[..] } else { &Server::ALL[..2] };
+                let mut known: Vec<_> = usual
+                    .iter()
+                    .copied()
+                    .filter(|_| kind == SystemKind::Patroni)
+                    .chain(described())
+                    .collect();
+                known.sort_unstable();
+                known.dedup();
+                let fix = match known[..] {
+                    [] => format!("add [system.server.{}] to the inventory", server.word()),
+                    _ => format!("write {}", list_of(known.iter().map(Server::word), "or")),
+                };
+                lacks(&format!("names the server `{}`, which the nodes do not have", server.word()), &fix)
+            }
+        }
+    }
+}
+
+fn of_roles<'r>(roles: impl IntoIterator<Item = &'r Role>) -> Needs {
+    let need = |role: &Role| match role {
+        Role::Local | Role::Any | Role::All | Role::Name(_) | Role::Several(_) | Role::Haproxy => None,
+        Role::Sync | Role::Source => Some(Needs::Patroni),
+        Role::Dcs => Some(Needs::Store),
+        _ => Some(Needs::Roles),
+    };
+    roles.into_iter().flat_map(Role::entries).find_map(need).unwrap_or(Needs::Nothing)
+}
+
+impl Step {
+    fn needs(&self) -> [Needs; 2] {
+        let own = match &self.kind {
+            StepKind::Act(act) => act.action.needs(),
+            StepKind::Until(until) => match &until.condition {
+                Condition::LeaderLost
+                | Condition::NewLeader
+                | Condition::HasLeader
+                | Condition::MemberBack => Needs::Roles,
+                Condition::Node(condition) => condition.needs(),
+                Condition::Logged(_) => Needs::Patroni,
+                _ => Needs::Nothing,
+            },
+            _ => Needs::Nothing,
+        };
+        [own, of_roles(self.roles())]
+    }
+
+    fn spans(&self) -> impl Iterator<Item = &Expression> {
+        let more = match &self.kind {
+            StepKind::Apply(apply) => apply.lease.as_ref(),
+            StepKind::Act(act) => act.action.span(),
+            _ => None,
+        };
+        self.bound().into_iter().chain(more)
+    }
+}
+
+impl Check {
+    fn needs(&self) -> [Needs; 2] {
+        let own = match self {
+            Self::LeaderLost(_)
+            | Self::NewLeader(_)
+            | Self::LeaderUnchanged { .. }
+            | Self::LeaderIs(_)
+            | Self::MemberBack(_) => Needs::Roles,
+            Self::Seen(condition, _) => condition.needs(),
+            Self::Lag { .. } | Self::Timeline { .. } => Needs::Postgres,
+            Self::LogContains(..) | Self::LogLacks(_) | Self::Tracebacks { .. } => Needs::Patroni,
+            _ => Needs::Nothing,
+        };
+        [own, of_roles(self.node())]
+    }
+
+    fn spans(&self) -> Vec<&Expression> {
+        fn of_window(window: &Window) -> Vec<&Expression> {
+            [&window.within].into_iter().chain(&window.not_before).collect()
+        }
+        match self {
+            Self::LeaderLost(window)
+            | Self::NewLeader(window)
+            | Self::MemberBack(window)
+            | Self::WritesBack(window)
+            | Self::Seen(_, Timing::Within(window)) => of_window(window),
+            Self::LogContains(_, window) | Self::Tracebacks { window, .. } => {
+                window.iter().flat_map(of_window).collect()
+            }
+            Self::WritesStop { window, at_most } => {
+                window.iter().flat_map(of_window).chain(at_most).collect()
+            }
+            Self::Seen(_, Timing::Throughout(Stretch { not_before, end, .. })) => {
+                let length = if let Some(StretchEnd::For(span)) = end { Some(span) } else { None };
+                not_before.iter().chain(length).collect()
+            }
+            Self::LeaderUnchanged { length, .. } => length.iter().collect(),
+            Self::StaleReads { at_least, at_most } | Self::TwoWritablePrimaries { at_least, at_most } => {
+                at_least.iter().chain(at_most).collect()
+            }
+            Self::Lag { at_least, at_most, .. } => at_least
+                .iter()
+                .chain(at_most)
+                .filter_map(|it| if let Amount::Time(span) = it { Some(span) } else { None })
+                .collect(),
+            Self::LeaderIs(_)
+            | Self::WritesContinue
+            | Self::WritesLost { .. }
+            | Self::Timeline { .. }
+            | Self::LogLacks(_) => Vec::new(),
+        }
+    }
+}
+
+impl PreparedScenario {
+    /// Returns the steps and expectations that this kind of cluster does not have.
+    pub(crate) fn foreign_parts(&self, cluster: &Inventory) -> Vec<Impossible> {
+        let mut all = Vec::new();
+        let mut check = |part: String, needs: &[Needs], spans: Vec<&Expression>| {
+            let of_span = |name| {
+                let fix = match cluster.kind() {
+                    SystemKind::Nodes => "write a time span such as \"10s\"",
+                    _ => "write `failover`, or a time span such as \"10s\"",
+                };
+                (format!("uses `{name}`, which has no value on this cluster"), fix.to_owned())
+            };
+            let lacking = needs.iter().find_map(|needs| needs.lacking(cluster));
+            let lacking = lacking
+                .or_else(|| spans.iter().find_map(|span| span.unknown_on(cluster.kind())).map(of_span));
+            all.extend(lacking.map(|(what, fix)| Impossible { why: format!("{part} {what}"), fix }));
+        };
+        for (number, step, policy) in self.steps_for(Some(cluster)) {
+            // Under Patroni, a role without a node makes another kind of cluster necessary, and is no mistake.
+            let of_policy = policy
+                .filter(|_| cluster.kind() != SystemKind::Patroni)
+                .map(|policy| of_roles(Policy::roles(policy)));
+            let needs: Vec<_> = step.needs().into_iter().chain(of_policy).collect();
+            check(format!("step {number} (`{}`)", step.in_words()), &needs, step.spans().collect());
+        }
+        let setup = cluster.setup();
+        for one in self.scenario().expectations.iter().filter(|one| one.when.holds(&setup)) {
+            check(format!("the expectation `{}`", one.name), &one.check.needs(), one.check.spans());
+        }
+        for (number, step, policy) in self.steps_for(Some(cluster)) {
+            let unknown = policy.and_then(|policy| policy.unknown_port(cluster));
+            all.extend(unknown.map(|(why, fix)| Impossible {
+                why: format!("step {number} (`{}`): {why}", step.in_words()),
+                fix,
+            }));
+        }
+        all
+    }
+
+    /// Returns the conditions `command` of the steps and expectations for this cluster.
+    pub fn commands(&self, cluster: &Inventory) -> Vec<&NodeCondition> {
+        let of_steps = self.steps_for(Some(cluster)).filter_map(|(_, step, _)| match &step.kind {
+            StepKind::Until(until) if let Condition::Node(condition) = &until.condition => Some(condition),
+            _ => None,
+        });
+        let setup = cluster.setup();
+        let meant = self.scenario().expectations.iter().filter(|one| one.when.holds(&setup));
+        let of_expectations =
+            meant.filter_map(
+                |one| if let Check::Seen(condition, _) = &one.check { Some(condition) } else { None },
+            );
+        of_steps
+            .chain(of_expectations)
+            .filter(|condition| matches!(condition.state, ExpectedState::Command(_)))
+            .collect()
+    }
+}

@@ -13,7 +13,7 @@ use netsplit_model::{
 pub use netsplit_observe::ObserveError;
 use netsplit_observe::{Identity, Watcher};
 pub use netsplit_postgres::LogEntries;
-use netsplit_postgres::only_host;
+use netsplit_postgres::look_inside;
 
 /// The running observers of a cluster. They end with [`Watch::stop`], or when this is dropped.
 #[derive(Debug)]
@@ -32,8 +32,9 @@ impl Watch {
         identity: Identity<'_>,
     ) -> Result<Self, ObserveError> {
         let inventory = &inventory.clone().spelled_out();
-        let mut watcher = Watcher::new(inventory, sink, only_host(&inventory.written_to()));
-        observed(inventory).start(&mut watcher, watching, identity)?;
+        let mut watcher = Watcher::new(inventory, sink);
+        let inside = observed(inventory).start(&mut watcher, watching, identity)?;
+        look_inside(&mut watcher, inventory, inside)?;
         Ok(Self(watcher))
     }
 

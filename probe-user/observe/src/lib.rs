@@ -61,4 +61,4 @@ pub use observers::{ObserveError, Observers, StopSignal};
 pub use stall::timeout;
 pub use subject::{Reporter, Subject, poll};
 pub use system::{Examined, Identity, Observed};
-pub use watch::{Inside, Watcher};
+pub use watch::{InsideObservers, Watcher};

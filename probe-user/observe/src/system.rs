@@ -1,6 +1,6 @@
 //! What the agent has to know of a kind of system.
 
-use crate::{ObserveError, Watcher};
+use crate::{InsideObservers, ObserveError, Watcher};
 use netsplit_model::{
     agent::{CheckResult, Watching},
     clients::{ClientsOrder, ClusterIdentity},
@@ -26,13 +26,13 @@ pub trait Observed {
         false
     }
 
-    /// Starts its observers, among them [those inside the nodes](Watcher::look_inside), and the client `app` if that is to write.
+    /// Starts its observers that use the network, and the client `app` if that is to write. Returns its observers for [`Watcher::look_inside`].
     fn start(
         &self,
         watcher: &mut Watcher,
         watching: Watching,
         identity: Identity<'_>,
-    ) -> Result<(), ObserveError>;
+    ) -> Result<InsideObservers, ObserveError>;
 
     /// Starts the clients that join `app`.
     fn start_clients(&self, watcher: &mut Watcher, order: &ClientsOrder) -> Result<(), ObserveError>;

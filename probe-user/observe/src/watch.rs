@@ -29,7 +29,7 @@ use netsplit_model::{
 /// What a kind of system watches inside the nodes, beside their roles and their processes.
 #[derive(Default)]
 #[non_exhaustive]
-pub struct Inside {
+pub struct InsideObservers {
     pub observers: Observers,
     /// What these observers see beside the nodes themselves.
     pub watched: Vec<Watched>,
@@ -55,12 +55,11 @@ pub struct Watcher {
     roles: SharedRoles,
     threads: Vec<JoinHandle<()>>,
     begun: Instant,
-    route: Option<String>,
 }
 
 impl Watcher {
-    /// Begins a watch without observers. `route` is the only host of the applications' route, whose address may move between the machines.
-    pub fn new(inventory: &Inventory, sink: EventSink, route: Option<String>) -> Self {
+    /// Begins a watch without observers.
+    pub fn new(inventory: &Inventory, sink: EventSink) -> Self {
         let reporter = Reporter::new(sink);
         Self {
             stopper: Sender::new(None),
@@ -72,7 +71,6 @@ impl Watcher {
             roles: SharedRoles::default(),
             threads: Vec::new(),
             begun: Instant::now(),
-            route,
         }
     }
 
@@ -153,11 +151,12 @@ impl Watcher {
     }
 
     /// Starts the observers of the nodes that this process can enter. They run until `work` ends, which it must do when it is stopped. Cuts do
-    /// not affect Unix sockets and processes.
+    /// not affect Unix sockets and processes. `route` is the only host of the applications' route, whose address may move between the machines.
     pub fn look_inside<W: Future<Output = ()>>(
         &mut self,
         inventory: &Inventory,
-        Inside { mut observers, watched }: Inside,
+        InsideObservers { mut observers, watched }: InsideObservers,
+        route: Option<&str>,
         work: impl FnOnce(StopSignal) -> W + Send + 'static,
     ) -> Result<(), ObserveError> {
         let reporter = self.reporter.clone();
@@ -172,7 +171,7 @@ impl Watcher {
                 observers.add(process, Processes::run);
             }
         }
-        for addresses in Addresses::all(&reporter, inventory, self.route.as_deref()) {
+        for addresses in Addresses::all(&reporter, inventory, route) {
             observers.add(addresses, Addresses::run);
         }
         let here = inventory.machines().into_iter().filter(|machine| is_here(&machine.transport));

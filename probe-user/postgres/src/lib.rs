@@ -20,11 +20,10 @@ mod system;
 #[cfg(test)]
 mod tests_of_moves;
 
-pub use access::only_host;
 pub use act::PATRONI;
 pub use discover::{discover, discover_chosen};
 pub use examine::judge_log;
 #[cfg(test)]
 use netsplit_observe::Reporter;
 pub use observe::{patroni::log::LogEntries, postgres::clients::identity_now};
-pub use system::Postgres;
+pub use system::{Postgres, look_inside};

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 
 use crate::{
-    access::Access,
+    access::{Access, only_host},
     examine,
     observe::{
         observers::{inside, outside_of},
@@ -23,7 +23,7 @@ use netsplit_model::{
     policy::Roles,
     system::SystemKind,
 };
-use netsplit_observe::{Examined, Identity, ObserveError, Observed, Watcher};
+use netsplit_observe::{Examined, Identity, InsideObservers, ObserveError, Observed, Watcher};
 
 /// A cluster that netsplit watches, and writes to, by SQL.
 pub struct Postgres<'c> {
@@ -43,20 +43,25 @@ impl<'c> Postgres<'c> {
     fn access(&self) -> &Access {
         self.access.get_or_init(|| Access::of(self.cluster))
     }
+}
 
-    fn look_inside(&self, watcher: &mut Watcher) -> Result<(), ObserveError> {
-        let mut inside = inside(watcher.reporter(), self.cluster, self.access());
-        let here = self.cluster.nodes.iter().filter(|node| is_here(&node.transport));
-        let mut logs: Vec<_> = here.filter_map(|node| NodeLog::new(watcher.reporter(), node)).collect();
-        inside.watched.extend(logs.iter().map(NodeLog::watched));
-        watcher.look_inside(self.cluster, inside, async move |mut stop| {
-            tokio::select! {
-                () = follow(&mut logs) => {}
-                () = stop.asked() => {}
-            }
-            logs.into_iter().for_each(NodeLog::end);
-        })
-    }
+/// Starts the observers inside the nodes. Under any kind of system, a node can name a `patroni_log`, and `[client]` a route in libpq's format.
+pub fn look_inside(
+    watcher: &mut Watcher,
+    cluster: &Inventory,
+    mut inside: InsideObservers,
+) -> Result<(), ObserveError> {
+    let here = cluster.nodes.iter().filter(|node| is_here(&node.transport));
+    let mut logs: Vec<_> = here.filter_map(|node| NodeLog::new(watcher.reporter(), node)).collect();
+    inside.watched.extend(logs.iter().map(NodeLog::watched));
+    let route = only_host(&cluster.written_to());
+    watcher.look_inside(cluster, inside, route.as_deref(), async move |mut stop| {
+        tokio::select! {
+            () = follow(&mut logs) => {}
+            () = stop.asked() => {}
+        }
+        logs.into_iter().for_each(NodeLog::end);
+    })
 }
 
 impl Observed for Postgres<'_> {
@@ -77,7 +82,7 @@ impl Observed for Postgres<'_> {
         watcher: &mut Watcher,
         watching: Watching,
         identity: Identity<'_>,
-    ) -> Result<(), ObserveError> {
+    ) -> Result<InsideObservers, ObserveError> {
         let (cluster, access, reporter) = (self.cluster, self.access(), watcher.reporter().clone());
         let own = Watcher::runs_app(cluster, watching).then(|| OwnCluster::new(cluster, access, identity()));
         let app = own.map(|own| App::new(&reporter, cluster, access, &own, watching)).transpose()?;
@@ -93,7 +98,7 @@ impl Observed for Postgres<'_> {
         if let Some(app) = app {
             watcher.start_app(cluster, |stop| app.run(stop))?;
         }
-        self.look_inside(watcher)
+        Ok(inside(&reporter, cluster, access))
     }
 
     fn start_clients(&self, watcher: &mut Watcher, order: &ClientsOrder) -> Result<(), ObserveError> {
@@ -115,15 +120,39 @@ impl Observed for Postgres<'_> {
 
 #[cfg(test)]
 mod tests {
-    use std::{sync::mpsc, thread, time::Duration};
+    use std::{fs, sync::mpsc, thread, time::Duration};
 
     use super::*;
-    use crate::observe::fakes;
+    use crate::observe::{fakes, postgres::members::Members};
+    use netsplit_agent::observe::Watch;
     use netsplit_model::{
         clients::APP,
         cluster::{LogLocation, Target, Timings},
-        events::{EventSink, GapCause, Watched},
+        events::{EventSink, GapCause, LogEntry, Watched},
     };
+
+    #[test]
+    fn a_system_of_commands_gets_no_login_and_is_not_asked_by_sql() {
+        let cluster = crate::fake_reporter::system("role = 'true'");
+        let access = Access::of(&cluster);
+        assert_eq!(access.postgres().get_user(), None);
+        assert!(Members::of(&cluster, &access).is_none());
+    }
+
+    #[test]
+    fn the_log_of_a_node_is_followed_under_any_system() {
+        let (mut cluster, log) = (crate::fake_reporter::system(""), tempfile::NamedTempFile::new().unwrap());
+        cluster.nodes[0].patroni_log = Some(LogLocation::File(log.path().to_owned()));
+        let (sender, events) = mpsc::channel();
+        let watch = Watch::start(&cluster, EventSink::new(sender), Watching::Run).unwrap();
+        fs::write(log.path(), "2026-01-02 03:04:05,678 ERROR: no space left\n").unwrap();
+        watch.stop(Duration::ZERO);
+        assert!(
+            events
+                .try_iter()
+                .any(|event| event.after::<LogEntry>().is_some_and(|it| it.text == "no space left"))
+        );
+    }
 
     #[test]
     fn a_stall_of_any_thread_hides_all_that_the_watch_sees() {
@@ -137,8 +166,9 @@ mod tests {
         let (sender, events) = mpsc::channel();
         let inventory = Inventory::new("main", Timings::DEFAULT, vec![node]);
         let inventory = inventory.spelled_out();
-        let mut watch = Watcher::new(&inventory, EventSink::new(sender), None);
-        Postgres::of(&inventory).start(&mut watch, Watching::Run, &|| None).unwrap();
+        let mut watch = Watcher::new(&inventory, EventSink::new(sender));
+        let inside = Postgres::of(&inventory).start(&mut watch, Watching::Run, &|| None).unwrap();
+        look_inside(&mut watch, &inventory, inside).unwrap();
         watch.spawn(&Target::Local, async |_| thread::sleep(Duration::from_secs(1))).unwrap();
         drop(watch);
         let (_, gap) =

@@ -6,14 +6,14 @@ use std::{
     time::Duration,
 };
 
-use crate::{Postgres, access::Access, observe::fakes};
-use netsplit_host::{Following, Shell, address_in_inventory};
+use crate::{access::Access, observe::fakes};
+use netsplit_agent::Local;
+use netsplit_host::{Shell, address_in_inventory};
 use netsplit_model::{
-    agent::Watching,
+    agent::{Agent, Request, TO_THE_END, Watching},
     cluster::{Inventory, Node, Observer, PodAddresses, Target, Timings},
     events::{Event, EventSink, PortState, RestState},
 };
-use netsplit_observe::{Observed, Watcher};
 
 /// Waits until the observers say this of a node's REST API.
 #[track_caller]
@@ -41,20 +41,19 @@ fn observers_clients_and_commands_follow_a_pod() {
     let mut cluster = Inventory::new("main", Timings::DEFAULT, vec![node("a", of_a), node("b", of_b)]);
     cluster.observer = Some(Observer { transport: Target::Local });
     let (sender, events) = mpsc::channel();
-    let (cluster, following) = (cluster.spelled_out(), Following);
-    let mut watcher = Watcher::new(&cluster, EventSink::new(sender), None);
-    Postgres::of(&cluster).start(&mut watcher, Watching::Live { writes: false }, &|| None).unwrap();
+    let agent = Local::of(cluster.clone(), None, EventSink::new(sender));
+    agent.ask(Request::Watch(Watching::Live { writes: false }), TO_THE_END).unwrap();
     wait_for(&events, "a", |state| *state == RestState::Silent(PortState::Refused));
 
     // The pod `b` takes the old address of `a`, which has none for the moment.
     let mut today = PodAddresses::of(&cluster);
     today.set("b", Some(of_a), false);
-    following.note(&cluster, &today);
+    agent.ask(Request::Moved(today.clone()), TO_THE_END).unwrap();
     wait_for(&events, "a", |state| *state == RestState::Silent(PortState::Unreachable));
     assert_eq!(address_in_inventory(of_a), of_b);
 
     today.set("a", Some(patroni.address.ip()), false);
-    following.note(&cluster, &today);
+    agent.ask(Request::Moved(today), TO_THE_END).unwrap();
     wait_for(&events, "a", |state| matches!(state, RestState::Answers { .. }));
     let hosts = Access::default().client(&cluster.written_to()).unwrap().0.each_host();
     let hosts: Vec<_> = hosts.into_iter().map(|(host, _)| host.name).collect();
@@ -64,6 +63,6 @@ fn observers_clients_and_commands_follow_a_pod() {
         shell.succeed("echo $NETSPLIT_ADDRESS $NETSPLIT_MEMBERS", Duration::from_secs(20), &|| false);
     assert_eq!(printed.unwrap(), "127.35.0.1 a=127.0.0.1 b=127.35.0.1\n");
 
-    drop((watcher, following));
+    drop(agent);
     assert_eq!(address_in_inventory(of_a), of_a);
 }

@@ -2,8 +2,8 @@ use super::*;
 use crate::{
     cluster::Inventory,
     events::{
-        ClientWrite, CommandResult, Event, InsideState, LogEntry, NodeRole, OfKind, PortState, Source,
-        Trouble, WalPosition, WriteOutcome,
+        CONTAINER_STARTS, ClientWrite, CommandResult, Event, InsideState, LogEntry, NodeRole, OfKind,
+        PortState, Source, Trouble, WalPosition, WriteOutcome,
     },
 };
 use netsplit_text::visible::in_short;
@@ -152,10 +152,14 @@ fn a_secret_changes_no_word_by_which_a_run_is_judged() {
         error: None,
     };
     let entry = LogEntry::foreign("promoted self to leader, postgres has timeline=1");
-    for secret in ["acknowledged", "times-out", "promoted", "postgres", "pg1", "1", "3000148", "system"] {
+    let unseen = InsideState::Unseen { unseen: CONTAINER_STARTS.to_owned() };
+    for secret in
+        ["acknowledged", "times-out", "promoted", "postgres", "pg1", "1", "3000148", "container", "system"]
+    {
         let secrets = knowing(secret);
         assert_eq!(masked(&secrets, write.clone()), write);
         assert_eq!(masked(&secrets, entry.clone()), entry);
+        assert_eq!(masked(&secrets, unseen.clone()), unseen);
         assert_eq!(masked(&secrets, PortState::TimesOut), PortState::TimesOut);
         assert_eq!(masked(&secrets, WalPosition("0/3000148".to_owned())).0, "0/3000148");
     }

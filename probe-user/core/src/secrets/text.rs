@@ -5,11 +5,17 @@ use std::{borrow::Cow, net::IpAddr, ops::Range};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{MASK, Secrets, names_a_secret};
+use crate::events::{CONTAINER_STARTS, UNREAD_LOG, UNSEEN_LEADER};
 use netsplit_text::visible::visible;
 
 /// Words that messages have anyway. To mask one would tell the reader which word the password is.
-const USUAL: &str = "admin database default down error etcd false follower haproxy interrupted leader master netsplit none password patroni \
-    postgres postgresql primary ready redis replica replication replicator root server standby true unreachable user";
+const USUAL: [&str; 4] = [
+    "admin database default down error etcd false follower haproxy interrupted leader master none password patroni postgres postgresql \
+     primary ready redis replica replication replicator root server standby true unreachable user",
+    CONTAINER_STARTS,
+    UNREAD_LOG,
+    UNSEEN_LEADER,
+];
 
 /// The options of common programs that a password follows.
 const OPTIONS: [&str; 5] = ["-a", "-p", "-P", "-w", "-W"];
@@ -78,7 +84,7 @@ impl Secrets {
 
     fn look(&self, secret: &str) -> Look {
         let length = secret.chars().count();
-        let mut usual = USUAL.split(' ');
+        let mut usual = USUAL.iter().flat_map(|words| words.split(|c: char| !c.is_alphabetic()));
         // A port, a process id, or a time span such as `300s`.
         let is_quantity = length < 6 && secret.starts_with(|c: char| c.is_ascii_digit());
         let is_name = self.names.contains(secret) || secret.parse::<IpAddr>().is_ok();

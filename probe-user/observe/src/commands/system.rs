@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 
 use super::{CommandClient, node_roles, run_app};
-use crate::{Identity, Inside, ObserveError, Observed, Operations, Watcher};
+use crate::{Identity, InsideObservers, ObserveError, Observed, Operations, Watcher};
 use netsplit_model::{
     agent::Watching,
     clients::{APP, ClientsOrder},
@@ -40,11 +40,16 @@ impl Observed for Commands<'_> {
         Ok(Roles::said_by(&node_roles(self.0)))
     }
 
-    fn start(&self, watcher: &mut Watcher, watching: Watching, _: Identity<'_>) -> Result<(), ObserveError> {
+    fn start(
+        &self,
+        watcher: &mut Watcher,
+        watching: Watching,
+        _: Identity<'_>,
+    ) -> Result<InsideObservers, ObserveError> {
         if Watcher::runs_app(self.0, watching) {
             self.start_app(watcher)?;
         }
-        watcher.look_inside(self.0, Inside::default(), async |mut stop| stop.asked().await)
+        Ok(InsideObservers::default())
     }
 
     fn start_clients(&self, watcher: &mut Watcher, order: &ClientsOrder) -> Result<(), ObserveError> {

@@ -121,7 +121,7 @@ pub(crate) fn names_user(text: &str) -> bool {
 }
 
 /// Returns the address or name of the host in an application's connection string, if it has exactly one.
-pub fn only_host(text: &str) -> Option<String> {
+pub(crate) fn only_host(text: &str) -> Option<String> {
     let [host] = read(text).ok()?.hosts().try_into().ok()?;
     (!Host::is_socket(&host)).then(|| host.address.map_or(host.name, |address| address.to_string()))
 }

@@ -12,10 +12,9 @@ use std::{
 
 use tokio_postgres::{Config, config::SslMode};
 
-pub use connect::only_host;
 pub(crate) use connect::{
     CONNECT, ConnectError, Connected, Connector, Destination, Reconnect, Server, connect, connector,
-    names_user,
+    names_user, only_host,
 };
 pub(crate) use haproxy::{HaproxyFiles, haproxy_files};
 use netsplit_host::{ConfigError, PatroniConfig};
@@ -54,6 +53,9 @@ pub(crate) struct Access {
 impl Access {
     /// Reads what the inventory does not say from the configuration of this host's Patroni.
     pub(crate) fn of(cluster: &Inventory) -> Self {
+        if !cluster.kind().has_sql() {
+            return Self::default();
+        }
         let with_tls = cluster.etcd.endpoints.iter().any(|url| url.starts_with("https:"));
         let needed = cluster.postgres.is_none() || with_tls || cluster.patroni.https;
         // A host that has only etcd or `HAProxy` needs no login.

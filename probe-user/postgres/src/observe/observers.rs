@@ -13,7 +13,7 @@ use netsplit_model::{
     cluster::{Inventory, Node},
     events::Watched,
 };
-use netsplit_observe::{Inside, ObserveError, Observers, Reporter};
+use netsplit_observe::{InsideObservers, ObserveError, Observers, Reporter};
 
 /// Returns the observers that use the network, with or without that of the leader key's lease.
 pub(crate) fn outside_of(
@@ -55,8 +55,8 @@ fn of_patroni(
 }
 
 /// Returns the observers of the nodes that this process can enter, and of the load balancer.
-pub(crate) fn inside(reporter: &Reporter, inventory: &Inventory, access: &Access) -> Inside {
-    let mut inside = Inside::default();
+pub(crate) fn inside(reporter: &Reporter, inventory: &Inventory, access: &Access) -> InsideObservers {
+    let mut inside = InsideObservers::default();
     for node in inventory.nodes.iter().filter(|node| is_here(&node.transport)) {
         of_postgres(&mut inside.observers, reporter, inventory, node, access);
     }

@@ -6,11 +6,8 @@ use futures_util::future::join_all;
 use tokio_postgres::Config;
 
 use super::session::PostgresSession;
-use crate::{
-    access::{Access, Connector},
-    system::has_patroni,
-};
-use netsplit_model::{clients::ClusterIdentity, cluster::Inventory};
+use crate::access::{Access, Connector};
+use netsplit_model::{clients::ClusterIdentity, cluster::Inventory, system::SystemKind};
 
 const PATIENCE: Duration = Duration::from_secs(2);
 
@@ -38,7 +35,7 @@ type Answers = Vec<(String, Result<Member, String>)>;
 impl Members {
     /// Returns `None` under Patroni.
     pub(crate) fn of(cluster: &Inventory, access: &Access) -> Option<Self> {
-        (!has_patroni(cluster)).then(|| Self {
+        (cluster.kind() == SystemKind::Postgres).then(|| Self {
             login: (access.postgres(), access.connector()),
             nodes: cluster
                 .nodes

@@ -66,7 +66,8 @@ impl App {
         let way = Way::by_string(&inventory.written_to(), access, reporter).map_err(ObserveError::Client)?;
         let table = Table::new();
         let read_back = ReadBack::new(reporter, inventory, access, own, &way, &table)?;
-        let mut writer = Writer::new(APP, reporter, own, way, table);
+        let mut writer =
+            Writer::new(Operations::new(reporter, APP, Session::Kept, Arc::default()), own, way, table);
         // A live view can write for days, and does not search for the rows at its end.
         writer.acknowledged = (watching == Watching::Run).then(Default::default);
         Operations::await_app(reporter);
@@ -191,10 +192,8 @@ impl Setting<'_> {
                     ReadBack::new(self.reporter, self.inventory, self.access, &self.own, &way, &table)
                 });
                 let own_table = own_table.transpose().map_err(|error| error.to_string())?;
-                let mut writer =
-                    Writer::new(&plan.name, self.reporter, &self.own, way.clone(), table.clone());
-                writer.operations = Operations::new(self.reporter, &plan.name, session, Arc::clone(&last_id));
-                writer.period = period(&plan.name, plan.does, session);
+                let operations = Operations::new(self.reporter, &plan.name, session, Arc::clone(&last_id));
+                let mut writer = Writer::new(operations, &self.own, way.clone(), table.clone());
                 writer.patience = plan.timeout;
                 writer.waits_for_its_node = is_beside;
                 writer.late = match plan.on_timeout {

@@ -9,7 +9,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use tokio::time::sleep;
 use tokio_postgres::error::SqlState;
@@ -27,9 +27,7 @@ use netsplit_model::{
     clock::BootInstant,
     events::{ClientReady, ClientWrite, Source, WriteOutcome},
 };
-use netsplit_observe::{
-    Client, Operations, Reporter, StopSignal, limit, milliseconds, timeout, unless_stopped, work,
-};
+use netsplit_observe::{Client, Operations, StopSignal, limit, milliseconds, timeout, unless_stopped, work};
 
 const BACK_OFF: Duration = Duration::from_millis(200);
 
@@ -42,12 +40,12 @@ pub(super) struct Writer {
     way: Way,
     table: Table,
     own: OwnCluster,
-    pub(super) operations: Operations,
+    operations: Operations,
     /// Whether this client has made the table. Only it makes the table again, because the owner has to remove it.
     owns_table: bool,
     /// The open session, and whether its server has said that it is writable.
     session: Option<(PostgresSession, bool)>,
-    pub(super) period: Duration,
+    period: Duration,
     pub(super) patience: Patience,
     pub(super) late: Late,
     /// Whether it writes only while its node is writable. Otherwise, a server that is not writable is a failed write.
@@ -58,15 +56,15 @@ pub(super) struct Writer {
 
 impl Writer {
     /// Returns a writer that behaves as `app` does.
-    pub(super) fn new(name: &str, reporter: &Reporter, own: &OwnCluster, way: Way, table: Table) -> Self {
+    pub(super) fn new(operations: Operations, own: &OwnCluster, way: Way, table: Table) -> Self {
         Self {
             way,
             table,
             own: own.clone(),
-            operations: Operations::new(reporter, name, Session::Kept, Arc::default()),
             owns_table: false,
             session: None,
-            period: period(name, Does::Write, Session::Kept),
+            period: period(operations.client(), Does::Write, operations.session()),
+            operations,
             patience: Patience::default(),
             late: Late::Close,
             waits_for_its_node: false,

@@ -1,7 +1,7 @@
 use std::{
     io::{self, Read, Write},
     net::{TcpListener, TcpStream},
-    sync::{Mutex, mpsc},
+    sync::{Arc, Mutex, mpsc},
     thread,
 };
 
@@ -89,7 +89,12 @@ impl Bench {
             address.port()
         );
         let way = Way::by_string(&connect, &access, &reporter).unwrap();
-        let mut writer = Writer::new(APP, &reporter, &own, way, Table::named("t"));
+        let mut writer = Writer::new(
+            Operations::new(&reporter, APP, Session::Kept, Arc::default()),
+            &own,
+            way,
+            Table::named("t"),
+        );
         writer.patience = Patience(None);
         Self { writer, events, stopper: Sender::new(None) }
     }

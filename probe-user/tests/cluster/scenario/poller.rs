@@ -5,7 +5,7 @@ use std::{
     io::{self, Read, Write},
     net::{SocketAddr, TcpStream},
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
-    process::{Command, Stdio},
+    process::{Command, Output, Stdio},
     sync::atomic::{AtomicBool, Ordering},
     thread,
     time::{Duration, Instant},
@@ -55,7 +55,7 @@ pub(crate) fn seen_during<T>(cluster: &TestLab, work: impl FnOnce() -> T) -> (T,
             let write = "INSERT INTO polled DEFAULT VALUES";
             every(BEAT, &over, || psql(cluster, LabMachine::Mon, write).map(drop))
         });
-        let writable = scope.spawn(|| every(LOOKS, &over, || Some(writable(cluster))));
+        let writable = scope.spawn(|| every(LOOKS, &over, || writable(cluster)));
         let done = then_over(&over, work);
         let seen = PolledStates {
             first_hit: first_hit.join().unwrap().into_iter().map(|(_, hit)| hit).min(),
@@ -123,23 +123,32 @@ fn first_hit(cluster: &TestLab) -> Option<BootInstant> {
     cluster.cuts().iter().flat_map(|cut| &cut.rules).filter_map(|rule| rule.first).min()
 }
 
-fn writable(cluster: &TestLab) -> usize {
-    let query = "SELECT NOT pg_is_in_recovery()";
-    LabMachine::POSTGRES
-        .iter()
-        .filter(|host| psql(cluster, **host, query).is_some_and(|said| said == "t"))
-        .count()
+/// Returns how many nodes are writable. That is unknown if a busy machine lets a question run into its time limit.
+fn writable(cluster: &TestLab) -> Option<usize> {
+    let ask = |host| in_time(psql_on(cluster, host, "SELECT NOT pg_is_in_recovery()"));
+    let answers: Option<Vec<_>> = LabMachine::POSTGRES.into_iter().map(ask).collect();
+    Some(answers?.iter().filter(|said| said.stdout.trim_ascii() == b"t").count())
 }
 
 fn psql(cluster: &TestLab, host: LabMachine, query: &str) -> Option<String> {
+    answer(psql_on(cluster, host, query))
+}
+
+fn psql_on(cluster: &TestLab, host: LabMachine, query: &str) -> Command {
     // `lab exec` becomes psql, so psql itself is killed if it takes too long.
     let mut psql = cluster.name.netsplit("exec");
     psql.args([host.name(), "--", "psql", "-XAtqc", query]).stderr(Stdio::null());
-    answer(psql)
+    psql
 }
 
 /// Returns what a command prints, if it ends soon and without an error.
-pub(crate) fn answer(mut command: Command) -> Option<String> {
+pub(crate) fn answer(command: Command) -> Option<String> {
+    let output = in_time(command)?;
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}
+
+/// Returns how a command has ended, unless it took too long, and was killed.
+fn in_time(mut command: Command) -> Option<Output> {
     let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
     let deadline = Instant::now() + PATIENCE;
     while child.try_wait().unwrap().is_none() {
@@ -148,8 +157,7 @@ pub(crate) fn answer(mut command: Command) -> Option<String> {
         }
         thread::sleep(Duration::from_millis(5));
     }
-    let output = child.wait_with_output().unwrap();
-    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    Some(child.wait_with_output().unwrap()).filter(|output| output.status.code().is_some())
 }
 
 /// The leader key, read through etcd's JSON gateway.

@@ -1,9 +1,6 @@
 //! Switches a machine off, with or without a clean shutdown of its services, and on again after a while.
 
-use std::{
-    thread,
-    time::{Duration, Instant},
-};
+use std::time::Duration;
 
 use crate::{
     context::ActionContext,
@@ -15,6 +12,7 @@ use netsplit_cut::cut;
 use netsplit_host::{Process, ProcessError, is_own, reboot_soon};
 use netsplit_model::{
     agent::ActionOutcome,
+    clock::wait_until,
     cluster::{Server, Target},
     cut::CutStatus,
     events::LeftBehind,
@@ -111,10 +109,7 @@ pub(crate) fn reboot(
         }
         return Err(error.into());
     }
-    let end = Instant::now() + span;
-    while Instant::now() < end && !(context.stop)() {
-        thread::sleep(GLANCE);
-    }
+    wait_until(span, GLANCE, context.stop);
     manager.switch(node, true)?;
     let Some(first) = first else { return Ok(said(format!("{} is on again", node.name))) };
     let pid = started(first, node, context.timeout, context.stop)?;

@@ -1,9 +1,6 @@
 //! Signals, stops and starts a server, and starts it again at the end of a run.
 
-use std::{
-    thread,
-    time::{Duration, Instant},
-};
+use std::time::Duration;
 
 use rustix::process::Signal as Number;
 
@@ -18,12 +15,13 @@ use netsplit_host::{Process, ProcessError, Program, ServiceManager, revert_comma
 use netsplit_model::{
     agent::{ActionOutcome, Signal},
     causes::in_a_line,
+    clock::wait_for,
     cluster::{Node, Server},
     events::LeftBehind,
 };
 
 /// How long the end of a run waits for a server to end, and for one to start.
-const PATIENCE: Duration = Duration::from_secs(20);
+const SERVER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Sends a signal. After SIGKILL it waits until the process has ended; after other signals it does not wait. If the
 /// server is not running at the end of the run, it is started again.
@@ -166,18 +164,12 @@ pub(crate) fn started(
     timeout: Duration,
     stop: &dyn Fn() -> bool,
 ) -> Result<u32, ActError> {
-    let deadline = Instant::now() + timeout;
-    loop {
-        match Process::of(server, node) {
-            Ok(process) => return Ok(process.pid()),
-            Err(ProcessError::NotRunning { .. }) if Instant::now() < deadline => {}
-            Err(error) => return Err(error.into()),
-        }
-        if stop() {
-            return Err(ActError::Interrupted);
-        }
-        thread::sleep(Duration::from_millis(20));
-    }
+    let look = || match Process::of(server, node) {
+        Err(ProcessError::NotRunning { .. }) => stop().then_some(Err(ActError::Interrupted)),
+        found => Some(found.map_err(ActError::from)),
+    };
+    let found = wait_for(timeout, Duration::from_millis(20), look);
+    Ok(found.unwrap_or_else(|| Ok(Process::of(server, node)?))?.pid())
 }
 
 /// Registers that a server is started again at the end of the run, unless it is running then. Call it before the server
@@ -236,7 +228,7 @@ fn start_again(
     if let Some(process) = before {
         // A paused process reacts to no signal but SIGKILL until it is resumed.
         process.signal(Number::CONT).map_err(|error| left(in_a_line(&error)))?;
-        if !process.ended_within(PATIENCE, &|| false) {
+        if !process.ended_within(SERVER_TIMEOUT, &|| false) {
             return Err(left(format!("netsplit asked {server} to end, and it has not ended yet")));
         }
     }
@@ -248,6 +240,6 @@ fn start_again(
     let Some(manager) = manager else { return Err(left(format!("{server} is stopped"))) };
     let failed = |why: String| left(format!("{server} is stopped and cannot be started: {why}"));
     manager.start(server, node).map_err(|error| failed(in_a_line(&*error)))?;
-    let pid = started(server, node, PATIENCE, &|| false).map_err(|error| failed(in_a_line(&error)))?;
+    let pid = started(server, node, SERVER_TIMEOUT, &|| false).map_err(|error| failed(in_a_line(&error)))?;
     Ok(Some(format!("{server} on {} (pid {pid}) is started again", node.name)))
 }

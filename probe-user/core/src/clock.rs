@@ -89,6 +89,23 @@ pub fn sleep(span: Duration) {
     virtual_time().map_or_else(|| thread::sleep(span), |time| time.sleep(span));
 }
 
+/// Calls `look` after each `pause`, until it returns something. Returns `None` if `limit` passes first. It looks at least once.
+pub fn wait_for<T>(limit: Duration, pause: Duration, mut look: impl FnMut() -> Option<T>) -> Option<T> {
+    let deadline = BootInstant::now() + limit;
+    loop {
+        let found = look();
+        if found.is_some() || BootInstant::now() >= deadline {
+            return found;
+        }
+        sleep(pause);
+    }
+}
+
+/// Does the same as [`wait_for`] for a condition. Returns whether it held in time.
+pub fn wait_until(limit: Duration, pause: Duration, mut holds: impl FnMut() -> bool) -> bool {
+    wait_for(limit, pause, || holds().then_some(())).is_some()
+}
+
 /// Runs `work`, which writes or reads messages of another host. That host's boot clock is ahead of this one by `ahead`
 /// nanoseconds. Every instant is converted on the way: each host sees only its own clock.
 pub fn on_clock_ahead<T>(ahead: i64, work: impl FnOnce() -> T) -> T {
@@ -148,6 +165,19 @@ mod tests {
         let later = BootInstant::now();
         assert!(later >= earlier);
         assert_eq!(earlier.since(later + Duration::from_secs(1)), Duration::ZERO);
+    }
+
+    #[test]
+    fn a_wait_ends_with_its_answer_or_with_its_limit() {
+        let (mut looks, pause) = (0, Duration::from_millis(1));
+        let mut third = || {
+            looks += 1;
+            (looks == 3).then_some(looks)
+        };
+        assert_eq!(wait_for(Duration::ZERO, pause, &mut third), None);
+        assert_eq!(wait_for(Duration::MAX, pause, &mut third), Some(3));
+        assert!(wait_until(Duration::ZERO, pause, || true));
+        assert!(!wait_until(5 * pause, pause, || false));
     }
 
     #[test]

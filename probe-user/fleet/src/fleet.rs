@@ -36,7 +36,7 @@ use super::{
 };
 
 /// How long a host may take to switch maintenance mode off.
-const PATIENCE: Duration = Duration::from_secs(10);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The agents of several hosts.
 pub struct Fleet {
@@ -51,8 +51,8 @@ pub struct Fleet {
     machines: BTreeMap<String, Target>,
     /// The names of the nodes, which have Patroni.
     patronis: Vec<String>,
-    /// Whether netsplit watches the nodes by SQL. Otherwise each host runs the commands of its own nodes.
-    has_sql: bool,
+    /// Whether netsplit has observers of its own for the nodes. Otherwise each host runs the commands of its own nodes.
+    is_built_in: bool,
     cuts: Cuts,
     /// Maintenance mode that no host could switch off yet.
     maintenance: Mutex<Option<LeftBehind>>,
@@ -88,7 +88,7 @@ impl Fleet {
             client: written.map(|cluster| cluster.written_from().clone()),
             machines: machines.map(|machine| (machine.name.clone(), machine.transport.clone())).collect(),
             patronis: cluster.iter().flat_map(|cluster| cluster.names()).map(str::to_owned).collect(),
-            has_sql: cluster.is_none_or(|cluster| cluster.kind().has_sql()),
+            is_built_in: cluster.is_none_or(|cluster| cluster.profile().is_built_in),
             api_watch: Mutex::default(),
             cuts: Cuts::new(Arc::clone(&members), events),
             maintenance: Mutex::default(),
@@ -148,7 +148,7 @@ impl Fleet {
         let places =
             self.client.as_ref().map(|client| [&self.observer, client].map(|it| self.members.of(it)));
         if let Some([Ok(observer), Ok(client)]) = places
-            && self.has_sql
+            && self.is_built_in
             && observer.host != client.host
             && let Ok(identity) = observer.ask(Request::ClusterIdentity, stop)
         {
@@ -340,7 +340,7 @@ impl Fleet {
                 exit: None,
             };
             let operation = Operation::Patroni(Box::new(request));
-            let act = ActionRequest { node: None, timeout: PATIENCE, operation };
+            let act = ActionRequest { node: None, timeout: ANSWER_TIMEOUT, operation };
             match member.ask::<ActionOutcome>(Request::Act(act), TO_THE_END) {
                 Ok(ActionOutcome { request: Some(answer), .. }) if answer.status == Some(200) => {
                     return Ok("maintenance mode is off again".to_owned());
@@ -362,7 +362,7 @@ impl Agent for Fleet {
         match request {
             Request::Describe => self.describe().map(Answer::Host),
             Request::NodeRoles => self.node_roles(stop).map(Answer::NodeRoles),
-            Request::Roles if !self.has_sql => Ok(Answer::Roles(Roles::said_by(&self.node_roles(stop)?))),
+            Request::Roles if !self.is_built_in => Ok(Answer::Roles(Roles::said_by(&self.node_roles(stop)?))),
             Request::ReadIds { ref node, .. } => {
                 self.members.of(self.machines.get(node).unwrap_or(&Target::Local))?.agent.ask(request, stop)
             }

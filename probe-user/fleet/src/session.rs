@@ -28,7 +28,7 @@ use link::Link;
 use netsplit_agent::backend::PRIVILEGE_FIX;
 use netsplit_model::{
     agent::{Agent, Answer, RefusalReason, Refused, Request, Reservation, StopCheck},
-    clock::BootInstant,
+    clock::{BootInstant, wait_until},
     cluster::{Inventory, SshHost, Target},
     cut::CutId,
     events::{ClockOffset, EventSink, Watched},
@@ -248,20 +248,14 @@ impl Session {
 
     /// Waits until an agent that ends has sent its last line, or is silent.
     pub(crate) fn wait_for_end(&self) {
-        let end = Instant::now() + LAST_WORDS;
-        while self.listens() && Instant::now() < end && !self.link.is_silent() {
-            thread::sleep(GLANCE);
-        }
+        wait_until(LAST_WORDS, GLANCE, || !self.listens() || self.link.is_silent());
     }
 
     /// Ends the connections to an agent that does not answer, because another one has taken its place.
     pub(crate) fn give_up(&self) {
         self.link.given_up.store(true, Ordering::Relaxed);
         lock(&self.carriers).kill();
-        let end = Instant::now() + SOON;
-        while self.listens() && Instant::now() < end {
-            thread::sleep(GLANCE);
-        }
+        wait_until(SOON, GLANCE, || !self.listens());
         // Another process may keep the pipes open, such as the master of a shared SSH connection.
         self.link.has_ended(self.connections());
     }

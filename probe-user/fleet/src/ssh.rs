@@ -25,7 +25,7 @@ use netsplit_model::{
 pub(crate) use said::Said;
 
 /// How long a connection may take, including questions that ssh asks the operator and the copy of the program.
-const PATIENCE: Duration = Duration::from_mins(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// What ssh says if the server has closed the connection at once. sshd does so while many others log in (`MaxStartups`).
 const BUSY: &str = "kex_exchange_identification";
@@ -245,7 +245,7 @@ fn begin(mut command: Command, host: &str, version: &str) -> Result<Option<Start
             return Err(failure(&if status.code() == Some(255) {
                 format!("ssh cannot connect: {words}; `ssh {host} true` has to work without a question")
             } else if status.signal().is_some() {
-                format!("no agent answered within {} s: {words}", PATIENCE.as_secs())
+                format!("no agent answered within {} s: {words}", CONNECT_TIMEOUT.as_secs())
             } else {
                 format!("the agent cannot be started: {words}")
             }));

@@ -10,7 +10,7 @@ use crate::{Container, Program, command_of};
 use netsplit_model::cluster::Target;
 
 /// How long a container or a name server may take to answer.
-const PATIENCE: Duration = Duration::from_secs(5);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the address of `NAME:PORT`, as the processes at `place` find it. Other hosts cannot use a loopback address, so it is only
 /// taken if there is no other.
@@ -56,7 +56,7 @@ fn resolve_inside(container: &str, host: &str) -> Option<Vec<SocketAddr>> {
     let port = port.parse().ok()?;
     let mut ask = command_of(Container::named(container).ok()?.engine);
     ask.args(["exec", container, "getent", "ahosts", name]);
-    let answer = Program::new(ask).succeed(PATIENCE, &|| false).ok()?.stdout;
+    let answer = Program::new(ask).succeed(ANSWER_TIMEOUT, &|| false).ok()?.stdout;
     let addresses = answer.lines().filter_map(|line| line.split_whitespace().next()?.parse::<IpAddr>().ok());
     Some(addresses.map(|address| SocketAddr::new(address, port)).collect())
 }
@@ -65,7 +65,8 @@ fn resolve_inside(container: &str, host: &str) -> Option<Vec<SocketAddr>> {
 pub fn names_of(address: IpAddr) -> Vec<String> {
     let mut ask = Command::new("getent");
     ask.args(["hosts", &address.to_string()]);
-    let answer = Program::new(ask).succeed(PATIENCE, &|| false).map(|ended| ended.stdout).unwrap_or_default();
+    let answer =
+        Program::new(ask).succeed(ANSWER_TIMEOUT, &|| false).map(|ended| ended.stdout).unwrap_or_default();
     answer.split_whitespace().skip(1).map(str::to_owned).collect()
 }
 

@@ -17,7 +17,7 @@ use crate::{
 use netsplit_model::{causes::in_a_line, cluster::Target, lock};
 
 /// How long docker and podman may take to answer.
-const PATIENCE: Duration = Duration::from_secs(10);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long netsplit relies on an answer that a container does not run. Observers ask several times a second, and each question starts a
 /// program.
@@ -96,7 +96,7 @@ fn ask(name: &str) -> Result<Container, ContainerError> {
     for engine in ["docker", "podman"] {
         let mut inspect = command_of(engine);
         inspect.args(["inspect", "--type", "container", "--format", "{{.State.Pid}}", name]);
-        match Program::new(inspect).succeed(PATIENCE, &|| false) {
+        match Program::new(inspect).succeed(ANSWER_TIMEOUT, &|| false) {
             Ok(ended) => {
                 let first = ended.stdout.trim().parse().ok();
                 let running = first.and_then(|pid| Some(Container { engine, pid, begin: begin_of(pid)? }));
@@ -120,7 +120,7 @@ pub fn names_of_containers() -> Vec<String> {
     let names = |engine| {
         let mut list = command_of(engine);
         list.args(["ps", "--format", "{{.Names}}"]);
-        Program::new(list).succeed(PATIENCE, &|| false).map(|ended| ended.stdout).unwrap_or_default()
+        Program::new(list).succeed(ANSWER_TIMEOUT, &|| false).map(|ended| ended.stdout).unwrap_or_default()
     };
     let all = ["docker", "podman"].map(names).concat();
     all.lines().map(str::to_owned).collect()

@@ -3,11 +3,14 @@
 //! It knows how a Patroni was started and configured, because that says which process belongs to a node.
 
 mod address;
+mod config_of_node;
 mod container;
 mod described;
+mod ended;
 #[cfg(test)]
 #[path = "fakes.rs"]
 mod fake_host;
+mod in_pod;
 mod moved;
 mod namespace;
 pub mod netlink;
@@ -32,10 +35,11 @@ pub use address::{address_towards, names_of, resolve, resolve_beside};
 pub(crate) use container::{Container, command_of};
 pub use container::{ContainerError, names_of_containers, path_on};
 pub use described::note_process;
+pub use ended::{Ended, NoResult, last_line};
 pub use moved::{Following, address_in_inventory, address_now, socket_address_now, with_addresses_now};
 pub use namespace::{
     NamespaceError, check_whereabouts, has_address, identify, namespace_file, namespace_files, namespace_id,
-    namespace_of, namespace_of_process, pids, target_of, within, within_file, within_mounts, within_new,
+    namespace_of, namespace_of_process, target_of, within, within_file, within_mounts, within_new,
 };
 pub use own::{call_this_host, is_here, is_own, observer, own_name, revert_command};
 pub use patroni::PATRONICTL_CONFIG;
@@ -45,12 +49,15 @@ pub use privilege::{
     POD_PRIVILEGE_FIX, PRIVILEGE_FIX, drop_unneeded_capabilities, missing_capabilities, missing_for_ebpf,
     privilege_fix,
 };
-pub use process::{Paused, Process, ProcessError, arguments, file_name};
+pub use process::{Paused, Process, ProcessError};
 pub use program::{Program, ProgramError, helper};
 pub use scope::give_scope;
 pub use services::{Kubelet, ServiceManager, Systemd, manager_of, reboot_soon};
-pub use shell::{Ended, NoResult, Shell, last_line};
-pub use stat::{begin_of, environment_of, ids_of, is_runnable, is_stopped, parent_of, pids_since};
+pub use shell::Shell;
+pub use stat::{
+    arguments, begin_of, environment_of, file_name, ids_of, is_runnable, is_stopped, parent_of, pids,
+    pids_since,
+};
 pub use threads::{block_on, on_own_thread};
 pub use unit::unit_of;
 pub use versions::installed_servers;

@@ -22,7 +22,7 @@ use crate::{
     container::{Container, ContainerError},
     is_own,
     netlink::ask,
-    on_own_thread,
+    on_own_thread, pids,
 };
 use netsplit_model::{
     agent::NamespaceId,
@@ -145,12 +145,6 @@ pub fn namespace_of_process(pid: u32) -> Option<NamespaceId> {
     namespace_id(Path::new(&format!("/proc/{pid}/ns/net")))
 }
 
-/// Returns the ids of all processes of this machine.
-pub fn pids() -> impl Iterator<Item = u32> {
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
-}
-
 /// Returns one file for each network namespace of this machine that can be entered: the caller's own, those with a
 /// name, and those that have a process.
 pub fn namespace_files() -> Vec<PathBuf> {
@@ -159,7 +153,7 @@ pub fn namespace_files() -> Vec<PathBuf> {
     let mut seen = HashSet::new();
     let own = Target::Local.namespace_path();
     // A pod with `hostPID` sees the processes of other pods.
-    let all = iter::once(own).chain(named.chain(lived_in).filter(|_| !crate::pod::is_in_pod()));
+    let all = iter::once(own).chain(named.chain(lived_in).filter(|_| !crate::in_pod::is_in_pod()));
     all.filter(|file| namespace_id(file).is_some_and(|id| seen.insert(id))).collect()
 }
 

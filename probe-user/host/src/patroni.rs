@@ -84,7 +84,7 @@ impl PatroniProcess {
     pub(crate) fn own_patronictl(&self, arguments: &[String]) -> Command {
         let mut command = Command::new(&self.program);
         command.args(arguments).current_dir(&self.folder);
-        command.envs(crate::pod::entered().iter().flat_map(|container| container.variables.clone()));
+        command.envs(crate::in_pod::entered().iter().flat_map(|container| container.variables.clone()));
         command.envs(self.environment.iter().chain(&self.for_the_store).cloned());
         command
     }

@@ -1,6 +1,5 @@
 //! Reads Patroni's configuration as Patroni does: its file or folder of files, and the variables that it was started with.
 
-mod of_node;
 mod variables;
 
 use std::{
@@ -70,7 +69,7 @@ impl PatroniConfig {
         by_data().or_else(|| is_same(file.as_deref()?, node.patroni_config.as_deref()?))
     }
 
-    fn read(
+    pub(crate) fn read(
         target: &Target,
         path: Option<PathBuf>,
         folder: PathBuf,

@@ -10,11 +10,9 @@ use std::{
     io,
     iter::successors,
     os::{fd::AsRawFd, unix::fs::PermissionsExt},
-    path::{Path, PathBuf},
-    process::Command,
-    sync::OnceLock,
+    path::Path,
     thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use rustix::{
@@ -22,10 +20,13 @@ use rustix::{
     thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid},
 };
 
+pub use crate::in_pod::{Entered, entered, is_in_pod};
 use crate::{
-    Process, arguments, call_this_host, environment_of, ids_of, parent_of, pids, process::is_server,
+    Process, arguments, call_this_host, environment_of, ids_of, in_pod::IN_POD, parent_of, pids,
+    process::is_server,
 };
 use netsplit_model::{
+    clock::wait_for,
     cluster::Server,
     wire::{EnteredContainer, PodOrder},
 };
@@ -34,41 +35,7 @@ use netsplit_model::{
 const OWN_FOLDER: &str = "/run/netsplit-watch";
 
 /// How long a container that runs as root may take to start its server.
-const PATIENCE: Duration = Duration::from_secs(15);
-
-/// The variable that tells a helper that it is in a pod.
-const OF_HELPERS: &str = "NETSPLIT_HELPS_IN_POD";
-
-/// `Some(None)` for the agent that cuts.
-static IN_POD: OnceLock<Option<Entered>> = OnceLock::new();
-
-/// What the agent keeps when it has entered the database's container.
-pub struct Entered {
-    /// The variables of the container.
-    pub(crate) variables: Vec<(OsString, OsString)>,
-    /// The folder of the notes. It is in the ephemeral container, so nothing is written into the database's.
-    pub notes: PathBuf,
-    /// The way to that folder.
-    _outside: File,
-}
-
-/// Returns whether this process is an agent in a pod, or a helper of one.
-pub fn is_in_pod() -> bool {
-    IN_POD.get().is_some() || env::var_os(OF_HELPERS).is_some()
-}
-
-/// Returns the command that starts this agent's program again. The running program may be a loader that the controller has brought, so
-/// `PATH` has a script that uses it.
-pub(crate) fn own_program() -> Command {
-    let mut command = Command::new("netsplit-agent");
-    command.env(OF_HELPERS, "1");
-    command
-}
-
-/// Returns what the agent has of the database's container, if it has entered one.
-pub fn entered() -> Option<&'static Entered> {
-    IN_POD.get()?.as_ref()
-}
+const START_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Makes this process an agent of a pod. Call it before any thread starts.
 pub fn settle(order: PodOrder) -> io::Result<()> {
@@ -135,15 +102,7 @@ fn model_process(first: u32, has_postgres: bool) -> u32 {
             && !is_root(*pid)
             && successors(Some(*pid), |pid| parent_of(*pid)).any(|ancestor| ancestor == first)
     };
-    let end = Instant::now() + PATIENCE;
-    while is_root(first) {
-        if let Some(server) = pids().find(is_wanted) {
-            return server;
-        }
-        if !has_postgres || Instant::now() > end {
-            break;
-        }
-        thread::sleep(Duration::from_millis(100));
-    }
-    first
+    let limit = if has_postgres { START_TIMEOUT } else { Duration::ZERO };
+    let look = || if is_root(first) { pids().find(is_wanted) } else { Some(first) };
+    wait_for(limit, Duration::from_millis(100), look).unwrap_or(first)
 }

@@ -16,11 +16,12 @@ use rustix::{
 use crate::{
     NamespaceError,
     container::ContainerError,
-    described, namespace_file, namespace_id, namespace_of_process, path_on,
+    described,
+    in_pod::is_in_pod,
+    namespace_file, namespace_id, namespace_of_process, path_on,
     patroni_config::PatroniConfig,
     pids,
-    pod::is_in_pod,
-    stat::{begin_of, ids_of, is_stopped, parent_of},
+    stat::{arguments, begin_of, file_name, ids_of, is_stopped, parent_of},
 };
 use netsplit_model::{
     agent::NamespaceId,
@@ -31,7 +32,7 @@ use netsplit_model::{
 const GLANCE: Duration = Duration::from_millis(50);
 
 /// How long the kernel may take to end a killed process.
-const PATIENCE: Duration = Duration::from_secs(5);
+const END_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, thiserror::Error)]
 pub enum ProcessError {
@@ -174,7 +175,7 @@ impl Process {
     pub fn kill(&self) -> bool {
         let ancestors = successors(parent_of(self.pid), |pid| parent_of(*pid)).filter_map(Self::open);
         let stopped: Vec<Self> = ancestors.filter(Self::is_paused).collect();
-        let has_ended = self.signal(Signal::KILL).is_ok() && self.ended_within(PATIENCE, &|| false);
+        let has_ended = self.signal(Signal::KILL).is_ok() && self.ended_within(END_TIMEOUT, &|| false);
         if has_ended {
             for ancestor in stopped {
                 let _ = ancestor.signal(Signal::CONT);
@@ -366,16 +367,6 @@ fn is_patroni(arguments: &[String]) -> bool {
 
 fn is_program(arguments: &[String], names: &[&str]) -> bool {
     arguments.first().is_some_and(|program| names.contains(&file_name(program)))
-}
-
-pub fn file_name(path: &str) -> &str {
-    path.rsplit('/').next().unwrap_or(path)
-}
-
-/// Returns a process's command line. The last word is empty, because the kernel ends each word with a NUL.
-pub fn arguments(pid: u32) -> Vec<String> {
-    let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-    line.split(|byte| *byte == 0).map(|word| String::from_utf8_lossy(word).into_owned()).collect()
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::pod;
+use crate::in_pod;
 
 /// How many bytes of each output stream are kept.
 const KEPT: u64 = 64 * 1024;
@@ -125,7 +125,8 @@ fn end(child: &mut Child) {
 /// Returns the command that starts the running program again as a helper, even if its file has been replaced. The helper talks through its
 /// stdin and stdout. It has a process group of its own, so that Ctrl-C does not end it.
 pub fn helper(title: &str, verb: &str) -> Command {
-    let mut command = if pod::is_in_pod() { pod::own_program() } else { Command::new("/proc/self/exe") };
+    let mut command =
+        if in_pod::is_in_pod() { in_pod::own_program() } else { Command::new("/proc/self/exe") };
     command.arg0(title).arg(verb).current_dir("/").process_group(0);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     command

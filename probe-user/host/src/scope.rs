@@ -5,7 +5,7 @@ use std::{fs, process::Command, time::Duration};
 use crate::Program;
 
 /// How long systemd may take to answer.
-const PATIENCE: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Asks systemd for a scope of a helper process's own. Otherwise, systemd may end the helper together with the SSH session or the service that
 /// started it (`KillUserProcesses=` in logind.conf(5), `KillMode=` in systemd.kill(5)).
@@ -18,7 +18,7 @@ pub fn give_scope(purpose: &str, helper: u32) {
             .args(["--allow-interactive-authorization=no", "call", "org.freedesktop.systemd1"])
             .args(["/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager", "StartTransientUnit"])
             .args(["ssa(sv)a(sa(sv))", &scope, "fail", "1", "PIDs", "au", "1", &pid, "0"]);
-        if let Err(error) = Program::new(busctl).succeed(PATIENCE, &|| false) {
+        if let Err(error) = Program::new(busctl).succeed(ANSWER_TIMEOUT, &|| false) {
             tracing::debug!(%error, purpose, "systemd may end a helper process too early");
         }
     }

@@ -18,12 +18,11 @@ use rustix::{
     process::{Pid, Signal, kill_process_group},
 };
 
-use crate::{Process, on_own_thread, user::Identity, with_addresses_now, within};
+use crate::{Ended, NoResult, Process, last_line, on_own_thread, user::Identity, with_addresses_now, within};
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Node, Target},
     system::RunNumber,
-    visible::{in_short, visible},
 };
 
 /// Runs its first argument, and kills its whole process group when its input closes. The kernel closes that pipe if the agent is killed.
@@ -43,9 +42,6 @@ const WITH_ADDRESSES: [&str; 5] =
 /// The most output that a command may have, in bytes. That is four million ids.
 const MOST_OUTPUT: u64 = 64 << 20;
 
-/// The longest line of a command that a message quotes, in characters.
-const LONGEST_LINE: usize = 200;
-
 /// The place, the user and the variables of a command.
 #[derive(Clone, Debug)]
 pub struct Shell {
@@ -53,52 +49,6 @@ pub struct Shell {
     user: Option<String>,
     folder: Option<PathBuf>,
     variables: BTreeMap<String, String>,
-}
-
-/// A command that has ended by itself.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ended {
-    pub code: i32,
-    pub stdout: String,
-    /// The last line on stderr.
-    pub said: String,
-}
-
-impl Ended {
-    /// Returns the output of a command that has succeeded, or else what happened to it.
-    pub fn output(result: Result<Self, NoResult>) -> Result<String, String> {
-        match result {
-            Ok(Self { code: 0, stdout, .. }) => Ok(stdout),
-            Ok(failed) => Err(format!("failed: {}", failed.why())),
-            Err(why) => Err(why.to_string()),
-        }
-    }
-
-    /// Describes a failure in a few words.
-    pub fn why(&self) -> String {
-        let said = Some(self.said.clone())
-            .filter(|said| !said.is_empty())
-            .unwrap_or_else(|| last_line(&self.stdout));
-        if said.is_empty() {
-            format!("exit code {}", self.code)
-        } else {
-            format!("{said} (exit code {})", self.code)
-        }
-    }
-}
-
-/// Why a command has no result.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NoResult {
-    #[error("did not end within {} s", .0.as_secs_f64())]
-    Late(Duration),
-    #[error("cannot run: {0}")]
-    Unusable(String),
-    /// Its container does not run, or its namespace is gone.
-    #[error("cannot run: {0}")]
-    NoPlace(String),
-    #[error("was ended by netsplit")]
-    Stopped,
 }
 
 impl Shell {
@@ -256,12 +206,6 @@ fn text_of(mut file: File) -> String {
     let mut bytes = Vec::new();
     let _ = file.rewind().and_then(|()| file.take(MOST_OUTPUT).read_to_end(&mut bytes));
     String::from_utf8_lossy(&bytes).into_owned()
-}
-
-/// Returns the last line with text, short and without control characters.
-pub fn last_line(text: &str) -> String {
-    let line = text.lines().map(str::trim).rfind(|line| !line.is_empty()).unwrap_or_default();
-    visible(&in_short(line, LONGEST_LINE)).into()
 }
 
 #[cfg(test)]

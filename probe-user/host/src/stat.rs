@@ -1,4 +1,4 @@
-//! Reads the state, the ids and the environment of a process from `/proc`.
+//! Reads the command line, the state, the ids and the environment of a process from `/proc`.
 
 use std::{
     ffi::{OsStr, OsString},
@@ -6,6 +6,22 @@ use std::{
     fs, io,
     os::unix::ffi::OsStrExt,
 };
+
+/// Returns the ids of all processes of this machine.
+pub fn pids() -> impl Iterator<Item = u32> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
+pub fn file_name(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or(path)
+}
+
+/// Returns a process's command line. The last word is empty, because the kernel ends each word with a NUL.
+pub fn arguments(pid: u32) -> Vec<String> {
+    let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+    line.split(|byte| *byte == 0).map(|word| String::from_utf8_lossy(word).into_owned()).collect()
+}
 
 /// Returns the parent's id, the fourth field of `/proc/PID/stat` (`proc_pid_stat(5)`). `process` is an id, or `self`.
 pub fn parent_of(process: impl Display) -> Option<u32> {
@@ -31,7 +47,7 @@ pub fn pids_since(first: u32) -> impl Iterator<Item = u32> {
     let load = fs::read_to_string("/proc/loadavg").unwrap_or_default();
     let newest = load.split_whitespace().next_back().and_then(|id| id.parse::<u32>().ok());
     let lowest = if newest.is_some_and(|newest| newest >= first) { first } else { 0 };
-    crate::pids().filter(move |pid| *pid >= lowest)
+    pids().filter(move |pid| *pid >= lowest)
 }
 
 /// Returns whether a thread of the process runs, or waits for a CPU (`proc_pid_stat(5)`: `R`).

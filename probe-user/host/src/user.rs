@@ -19,7 +19,7 @@ use rustix::{
     },
 };
 
-use crate::{Container, ContainerError, environment_of, ids_of, shell::NoResult};
+use crate::{Container, ContainerError, NoResult, environment_of, ids_of};
 use netsplit_model::{causes::in_a_line, cluster::Target, lock};
 
 /// The capabilities with which netsplit cuts, enters namespaces, and looks into other processes.
@@ -90,7 +90,7 @@ impl Identity {
                 environment_of(pid).unwrap_or_default().into_iter().filter(|(name, _)| !name.is_empty());
             command.env_clear().env("PATH", USUAL_PATH).envs(own);
         }
-        if let Some(container) = crate::pod::entered() {
+        if let Some(container) = crate::in_pod::entered() {
             command.envs(container.variables.iter().cloned());
         }
         if let Some((name, home)) = self.account.as_ref().and_then(|account| account.login.as_ref()) {

@@ -12,9 +12,11 @@ pub mod crew;
 mod fakes;
 pub mod hunt;
 pub mod journal;
+mod patroni;
 pub mod recorder;
 pub mod runner;
 pub mod suite;
+mod system;
 pub mod verdict;
 
 pub use netsplit_record as record;

@@ -4,13 +4,13 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::Command,
-    thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use rustix::process::Signal;
 
 use super::{Layout, layout::Machine, processes};
+use netsplit_model::clock::wait_until;
 
 pub(crate) fn data_dir(layout: &Layout, machine: &Machine) -> PathBuf {
     layout.folder(&machine.name).join("data")
@@ -36,10 +36,8 @@ pub(crate) fn stop(layout: &Layout, machines: &[Machine]) {
             waiting.push((postmaster, target));
         }
     }
-    let deadline = Instant::now() + Duration::from_secs(3);
-    while waiting.iter().any(|(pid, target)| processes::is_in(*pid, target)) && Instant::now() < deadline {
-        thread::sleep(Duration::from_millis(10));
-    }
+    let have_ended = || !waiting.iter().any(|(pid, target)| processes::is_in(*pid, target));
+    wait_until(Duration::from_secs(3), Duration::from_millis(10), have_ended);
 }
 
 /// Removes the System V segment of a PostgreSQL that was killed, if no process uses it.

@@ -47,7 +47,7 @@ use setup::{can_write, namespace, setup, watchdog};
 use virtual_address::{HostAddresses, virtual_addresses};
 
 /// How long Patroni may take to answer.
-const PATIENCE: Duration = Duration::from_secs(5);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Describes the cluster as the only Patroni at this target knows it, and the target's `HAProxy`.
 pub fn discover(target: &Target) -> Result<Discovered, Refused> {
@@ -265,7 +265,7 @@ impl Discovery {
         let api = access.rest(&cluster.nodes[0]);
         let mut refusals = Vec::new();
         let mut answer = async |path| {
-            let why = match get_within(PATIENCE, &api, path).await {
+            let why = match get_within(ANSWER_TIMEOUT, &api, path).await {
                 Ok((status, body)) => match serde_json::from_slice::<Map<String, Value>>(&body) {
                     Ok(answer) => return Some(answer),
                     Err(_) => format!("status {status}"),

@@ -18,10 +18,9 @@ use netsplit_host::is_here;
 use netsplit_model::{
     agent::{CheckResult, Watching},
     clients::{ClientsOrder, ClusterIdentity},
-    cluster::{Inventory, Node},
+    cluster::{Inventory, Node, Server},
     events::{Source, Trouble},
     policy::Roles,
-    system::SystemKind,
 };
 use netsplit_observe::{Examined, Identity, InsideObservers, ObserveError, Observed, Watcher};
 
@@ -32,7 +31,7 @@ pub struct Postgres<'c> {
 }
 
 pub(crate) fn has_patroni(cluster: &Inventory) -> bool {
-    cluster.kind() == SystemKind::Patroni
+    cluster.profile().knows(Server::Patroni)
 }
 
 impl<'c> Postgres<'c> {

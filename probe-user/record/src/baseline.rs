@@ -36,11 +36,7 @@ pub fn lacks_for_a_fault(ordered: &[&Event], nodes: &[&str], now: BootInstant) -
         let words = last_error(ordered, &client.name)
             .map(|error| format!(" (its last error: {error})"))
             .unwrap_or_default();
-        let fix = if view.kind.has_sql() {
-            "Check its route with `netsplit doctor --cluster`, and the load of its machine"
-        } else {
-            "Use a `write` that starts faster, raise `timeout` in [system], or use a machine with less load"
-        };
+        let fix = view.kind.profile().slow_client;
         lacks.push(format!("the client `{}` does not write steadily: {why}{words}. {fix}", client.name));
     }
     lacks

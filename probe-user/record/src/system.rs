@@ -1,8 +1,12 @@
-//! The seam between the record and the kinds of system: when a cluster is healthy.
+//! When a cluster is healthy. Runs, labs and the live view all ask this.
 
-use crate::{Coverage, View, app, writing};
+use crate::{
+    Coverage, View, app,
+    patroni::{Patroni, Postgres},
+    writing,
+};
 use netsplit_model::{
-    events::{ClientWrite, CommandResult, Event, EventKind, GapCause, Inside, NodeRole, PortState},
+    events::{ClientWrite, CommandResult, Event, EventKind, GapCause, NodeRole},
     system::SystemKind,
 };
 
@@ -21,7 +25,7 @@ pub fn lacks_now(ordered: &[&Event], nodes: &[&str]) -> Vec<String> {
             .iter()
             .rev()
             .find_map(|event| event.after::<ClientWrite>())
-            .filter(|_| !view.kind.has_sql());
+            .filter(|_| !view.kind.profile().is_built_in);
         let why = last
             .and_then(|write| write.error.as_ref())
             .map(|error| format!(" ({error})"))
@@ -37,6 +41,40 @@ pub(crate) enum Said {
     All,
     /// See [`View::lacks_for_a_live_view`].
     Live,
+}
+
+/// When a kind of system is healthy. The defaults need only the nodes' roles.
+pub(crate) trait Healthy {
+    /// Returns what the cluster lacks that is no matter of a single node.
+    fn cluster_lacks(&self, view: &View, _nodes: &[&str], _said: Said) -> Vec<String> {
+        let of_roles = match view.roles.leaders()[..] {
+            [] if !view.roles.is_empty() => Some("no node leads".to_owned()),
+            [] | [_] => None,
+            ref several => Some(format!("{} say that they lead", several.join(" and "))),
+        };
+        of_roles.into_iter().chain(view.lacks_of_proxy()).collect()
+    }
+
+    fn node_lacks(&self, view: &View, node: &str) -> Vec<String> {
+        view.lacks_of_role(node)
+    }
+
+    /// Returns whether the node leads or replicates.
+    fn is_well(&self, view: &View, node: &str) -> bool {
+        self.node_lacks(view, node).is_empty()
+    }
+}
+
+struct ByRoles;
+
+impl Healthy for ByRoles {}
+
+fn rules(kind: SystemKind) -> &'static dyn Healthy {
+    match kind {
+        SystemKind::Patroni => &Patroni,
+        SystemKind::Postgres => &Postgres,
+        SystemKind::Commands | SystemKind::Nodes => &ByRoles,
+    }
 }
 
 impl View {
@@ -56,62 +94,28 @@ impl View {
     }
 
     fn lacking(&self, nodes: &[&str], said: Said) -> Vec<String> {
-        let of_node = |node: &&str| match self.kind {
-            SystemKind::Patroni => Vec::from_iter(self.member_lacks(node)),
-            SystemKind::Postgres => [self.lacks_of_role(node), self.lacks_of_server(node)].concat(),
-            SystemKind::Commands | SystemKind::Nodes => self.lacks_of_role(node),
-        };
-        self.kubernetes
-            .lacks()
-            .chain(self.lacking_as_a_whole(nodes, said))
-            .chain(nodes.iter().flat_map(of_node))
-            .collect()
+        let rules = rules(self.kind);
+        let of_nodes = nodes.iter().flat_map(|node| rules.node_lacks(self, node));
+        self.kubernetes.lacks().chain(rules.cluster_lacks(self, nodes, said)).chain(of_nodes).collect()
     }
 
     /// Returns what the cluster lacks that is no matter of a single node.
     pub fn lacks_as_a_whole(&self, nodes: &[&str]) -> Vec<String> {
-        self.lacking_as_a_whole(nodes, Said::All)
-    }
-
-    fn lacking_as_a_whole(&self, nodes: &[&str], said: Said) -> Vec<String> {
-        if self.kind == SystemKind::Patroni {
-            return self.lacks_under_patroni(nodes, said);
-        }
-        let of_roles = match self.roles.leaders()[..] {
-            [] if !self.roles.is_empty() => Some("no node leads".to_owned()),
-            [] | [_] => None,
-            ref several => Some(format!("{} say that they lead", several.join(" and "))),
-        };
-        of_roles.into_iter().chain(self.lacks_of_proxy()).collect()
+        rules(self.kind).cluster_lacks(self, nodes, Said::All)
     }
 
     pub(crate) fn lacks_of_proxy(&self) -> Option<String> {
-        // A node keeps the leader key for a while, also without power.
-        let leads = if self.kind == SystemKind::Patroni { "has the leader key" } else { "leads" };
+        let leads = self.kind.profile().lead.does;
         self.unserved_leader().map(|leader| format!("{leader} {leads}, but HAProxy has no primary"))
     }
 
     /// Returns whether the node serves as it does in a healthy cluster: it [takes part](Self::takes_part), and leads or replicates.
     pub fn serves(&self, node: &str) -> bool {
-        let is_well = match self.kind {
-            SystemKind::Patroni => self.holder().is_some_and(|leader| {
-                // A leader that was started again has its key before it takes writes.
-                let is_read_only = |inside: &Option<Inside>| !inside.as_ref().is_some_and(Inside::writable);
-                let waits = leader == node
-                    && !self.standby_cluster
-                    && self.inside_now(node).is_some_and(is_read_only);
-                !waits && self.node_lacks(node, Some(leader)).is_empty()
-            }),
-            SystemKind::Postgres => {
-                self.lacks_of_role(node).is_empty() && self.lacks_of_server(node).is_empty()
-            }
-            SystemKind::Commands | SystemKind::Nodes => self.lacks_of_role(node).is_empty(),
-        };
-        is_well && self.takes_part(node) && !self.unseen.contains(node)
+        rules(self.kind).is_well(self, node) && self.takes_part(node) && !self.unseen.contains(node)
     }
 
     /// In a healthy cluster, each node leads or follows, and `ready` succeeds on it.
-    fn lacks_of_role(&self, node: &str) -> Vec<String> {
+    pub(crate) fn lacks_of_role(&self, node: &str) -> Vec<String> {
         let role = match self.roles.of(node) {
             Some(NodeRole::Leader | NodeRole::Follower) => None,
             Some(other) => Some(format!("{node} is {other}")),
@@ -121,13 +125,5 @@ impl View {
         let ready =
             ready.filter(|it| it.exit != Some(0)).map(|it| format!("{node} is not ready: {}", it.outcome()));
         role.into_iter().chain(ready).collect()
-    }
-
-    /// Each PostgreSQL accepts clients, and each standby streams. A standby has its manager's name on the primary, so only its own word counts.
-    fn lacks_of_server(&self, node: &str) -> Vec<String> {
-        let port = self.ports.get(node).filter(|port| **port != PortState::Accepts);
-        let is_cut_off = self.roles.of(node) == Some(&NodeRole::Follower) && self.denies_streaming(node);
-        let port = port.map(|port| format!("{node}: its PostgreSQL port: {port}"));
-        port.into_iter().chain(is_cut_off.then(|| format!("{node}: it does not stream"))).collect()
     }
 }

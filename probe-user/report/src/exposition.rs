@@ -8,9 +8,8 @@ use crate::{
     prometheus::{Exposition, Labels},
     system,
 };
-use netsplit_judge::record::ClientResult;
 use netsplit_judge::{
-    record::Metrics,
+    record::{ClientResult, Metrics},
     scenario::{ExpectationVerdict, Judgement},
     verdict::{RuleResult, RunResult, RunVerdict},
 };
@@ -139,7 +138,7 @@ const SECONDS: [RunNumber; 11] = [
 fn seconds(out: &mut Exposition, runs: &Runs<'_>) {
     let kind = runs.first().map(|(_, run)| system::kind_of(run)).unwrap_or_default();
     for (name, help, number) in SECONDS {
-        let help = system::help(kind, name).unwrap_or(help);
+        let help = system::of(kind).help(name).unwrap_or(help);
         let samples = runs.iter().filter_map(|(labels, run)| Some((labels.clone(), number(&run.metrics)?)));
         out.gauge(name, Some(Unit::Seconds), help, samples);
     }

@@ -99,7 +99,7 @@ pub(crate) fn rows(result: &RunResult) -> Vec<Row> {
         None => Some((name, value, behind)),
         Some(why) => OF_FIGURES.contains(&name).then(|| (name, format!("unknown: {why}"), behind)),
     };
-    let (of_servers, at_the_end) = system::numbers(result);
+    let (of_servers, at_the_end) = system::of(system::kind_of(result)).numbers(result);
     of_nodes
         .into_iter()
         .filter_map(shown)

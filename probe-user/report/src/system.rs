@@ -31,29 +31,71 @@ pub(crate) fn kind_of(result: &RunResult) -> SystemKind {
     result.environment.as_ref().map(Environment::kind).unwrap_or_default()
 }
 
-/// Returns a kind's name in reports.
-pub(crate) fn word(kind: SystemKind) -> &'static str {
-    match kind {
-        SystemKind::Patroni => "patroni",
-        SystemKind::Postgres => "postgres",
-        SystemKind::Commands => "commands",
-        SystemKind::Nodes => "only nodes",
+/// What a kind of system adds to reports. The defaults are those of a system that commands describe.
+pub(crate) trait Reported {
+    /// Returns its own words for a change.
+    fn words(&self, what: TransitionKind, from: &str, to: &str) -> Option<(Tone, String)> {
+        postgres::changes::words(what, from, to)
+    }
+
+    /// Returns its own lane for the mark of a change.
+    fn place(&self, what: TransitionKind) -> Option<MarkPlace> {
+        postgres::changes::place(what)
+    }
+
+    /// Returns what is known to follow from two writable nodes.
+    fn after_split_brain(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// Returns what an event changes in a node's lanes. `view` has taken the event.
+    fn node_lane(&self, view: &View, event: &Event, node: &str) -> Option<DerivedState> {
+        process(event, node).or_else(|| postgres::lanes::of_node(view, event, node))
+    }
+
+    /// Returns whether the picture has a lane for the lost writes of `app`. Without a load balancer that asks the cluster's manager, an
+    /// application can stay with a leader that is cut off.
+    fn shows_lost_of_app(&self) -> bool {
+        true
+    }
+
+    /// Returns its own numbers: those that follow the numbers of the nodes, and the one at the end.
+    fn numbers(&self, _result: &RunResult) -> (Vec<Row>, Option<Row>) {
+        (Vec::new(), None)
+    }
+
+    /// Returns its own help text of a metric for Prometheus.
+    fn help(&self, _metric: &str) -> Option<&'static str> {
+        None
+    }
+
+    /// Returns the programs whose versions are labels for Prometheus.
+    fn programs(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    /// Returns whether a live view has seen everything once.
+    fn is_seen(&self, cluster: &Inventory, view: &View) -> bool {
+        cluster.why_no_roles().is_some()
+            || cluster.nodes.iter().all(|node| view.roles.of(&node.name).is_some())
+    }
+
+    /// Returns the columns after a node's name.
+    fn columns(&self, cluster: &Inventory, _is_wide: bool) -> Vec<Column> {
+        roles::columns(cluster, Vec::new())
     }
 }
 
-fn under_patroni<T>(kind: SystemKind, own: impl FnOnce() -> Option<T>) -> Option<T> {
-    (kind == SystemKind::Patroni).then(own)?
-}
+struct Described;
 
-/// Returns the system's own words for a change.
-pub(crate) fn words(kind: SystemKind, what: TransitionKind, from: &str, to: &str) -> Option<(Tone, String)> {
-    under_patroni(kind, || patroni::changes::words(what, from, to))
-        .or_else(|| postgres::changes::words(what, from, to))
-}
+impl Reported for Described {}
 
-/// Returns the system's own lane for the mark of a change.
-pub(crate) fn place(kind: SystemKind, what: TransitionKind) -> Option<MarkPlace> {
-    under_patroni(kind, || patroni::changes::place(what)).or_else(|| postgres::changes::place(what))
+pub(crate) fn of(kind: SystemKind) -> &'static dyn Reported {
+    match kind {
+        SystemKind::Patroni => &patroni::Patroni,
+        SystemKind::Postgres => &postgres::Postgres,
+        SystemKind::Commands | SystemKind::Nodes => &Described,
+    }
 }
 
 /// Returns whether a system's own kind of event can cause this change.
@@ -61,40 +103,9 @@ pub(crate) fn can_cause(event: EventKind, what: TransitionKind) -> bool {
     patroni::changes::causes(what).contains(&event) || postgres::changes::causes(what).contains(&event)
 }
 
-/// Returns what is known to follow from two writable nodes.
-pub(crate) fn after_split_brain(kind: SystemKind) -> Option<&'static str> {
-    kind.has_sql().then_some(postgres::changes::AFTER_SPLIT_BRAIN)
-}
-
 /// Returns what an event changes in the cluster's lanes. `view` has taken the event.
 pub(crate) fn cluster_lane(view: &View, event: &Event) -> Option<DerivedState> {
     postgres::lanes::of_cluster(view, event)
-}
-
-/// Returns what an event changes in a node's lanes. `view` has taken the event.
-pub(crate) fn node_lane(kind: SystemKind, view: &View, event: &Event, node: &str) -> Option<DerivedState> {
-    let own = match kind {
-        SystemKind::Patroni => patroni::lanes::of_node(view, event, node),
-        SystemKind::Postgres | SystemKind::Commands | SystemKind::Nodes => process(event, node),
-    };
-    own.or_else(|| postgres::lanes::of_node(view, event, node))
-}
-
-/// Returns whether the picture has a lane for the lost writes of `app`. Without a load balancer that asks Patroni, an application can stay
-/// with a leader that is cut off.
-pub(crate) fn shows_lost_of_app(kind: SystemKind) -> bool {
-    kind != SystemKind::Patroni
-}
-
-/// Returns the system's own numbers: those that follow the numbers of the nodes, and the one at the end.
-pub(crate) fn numbers(result: &RunResult) -> (Vec<Row>, Option<Row>) {
-    let kind = kind_of(result);
-    if !kind.has_sql() {
-        return (Vec::new(), None);
-    }
-    let mut rows = postgres::numbers::rows(result);
-    rows.extend(under_patroni(kind, || Some(patroni::numbers::row(result))));
-    (rows, Some(postgres::numbers::timeline(&result.metrics)))
 }
 
 /// Returns how long the clients of each service met each failure.
@@ -102,23 +113,17 @@ pub(crate) fn failures(metrics: &Metrics) -> [Met; 2] {
     [postgres::numbers::failures(metrics), patroni::numbers::failures(metrics)]
 }
 
-/// Returns the system's own help text of a metric for Prometheus.
-pub(crate) fn help(kind: SystemKind, metric: &str) -> Option<&'static str> {
-    under_patroni(kind, || patroni::numbers::help(metric))
-}
-
 /// Returns the labels that tell Prometheus which system a run has tested.
 pub(crate) fn labels(environment: Option<&Environment>) -> Labels {
     let version = |program: &'static str| {
         (program, environment.and_then(|on| on.versions.get(program)).cloned().unwrap_or_default())
     };
-    let Some(system) = environment.and_then(|on| on.system.as_ref()) else {
-        return vec![version("patroni"), version("postgresql")];
-    };
-    let mut labels =
-        vec![("system", system.name.clone().unwrap_or_default()), ("kind", word(system.kind).to_owned())];
-    labels.extend(system.kind.has_sql().then(|| version("postgresql")));
-    labels
+    let system = environment.and_then(|on| on.system.as_ref());
+    let named = system.into_iter().flat_map(|system| {
+        [("system", system.name.clone().unwrap_or_default()), ("kind", system.kind.profile().word.to_owned())]
+    });
+    let programs = of(environment.map(Environment::kind).unwrap_or_default()).programs();
+    named.chain(programs.iter().copied().map(version)).collect()
 }
 
 /// Returns the system's rows in the table of the environment.
@@ -189,17 +194,6 @@ pub(crate) fn is_ill(view: &View, event: &Event) -> Option<bool> {
     patroni::screen::is_ill(event).or_else(|| postgres::screen::is_ill(view, event))
 }
 
-/// Returns whether a live view has seen everything once.
-pub(crate) fn is_seen(cluster: &Inventory, view: &View) -> bool {
-    match cluster.kind() {
-        SystemKind::Patroni => patroni::screen::is_seen(cluster, view),
-        _ => {
-            cluster.why_no_roles().is_some()
-                || cluster.nodes.iter().all(|node| view.roles.of(&node.name).is_some())
-        }
-    }
-}
-
 /// Returns whether the service that says who leads does not answer.
 pub(crate) fn is_leader_hidden(data: &ScreenData<'_>) -> bool {
     patroni::screen::silence(data).is_some()
@@ -208,19 +202,6 @@ pub(crate) fn is_leader_hidden(data: &ScreenData<'_>) -> bool {
 /// Returns what stands beside the leader's name on the screen, the most important part first.
 pub(crate) fn beside_leader(data: &ScreenData<'_>) -> Vec<Span<'static>> {
     patroni::screen::beside_leader(data)
-}
-
-/// Returns the columns after a node's name.
-pub(crate) fn columns(cluster: &Inventory, is_wide: bool) -> Vec<Column> {
-    match cluster.kind() {
-        SystemKind::Patroni => patroni::screen::columns(is_wide),
-        SystemKind::Postgres => {
-            let mut own = postgres::screen::columns();
-            own.extend(cluster.haproxy.is_some().then(postgres::screen::haproxy_column));
-            roles::columns(cluster, own)
-        }
-        SystemKind::Commands | SystemKind::Nodes => roles::columns(cluster, Vec::new()),
-    }
 }
 
 /// Returns the name of the service whose observer has a problem.

@@ -130,7 +130,7 @@ pub fn line_on(kind: SystemKind, transition: &Transition) -> Line {
     let from = transition.from.as_deref().unwrap_or_default();
     let to = transition.to.as_deref().unwrap_or_default();
     let what = transition.what;
-    let words = system::words(kind, what, from, to).or_else(|| words(what, from, to));
+    let words = system::of(kind).words(what, from, to).or_else(|| words(what, from, to));
     let (tone, text) = words.unwrap_or_else(|| (Tone::Change, format!("{what:?}: {to}, was {from}")));
     let text = if transition.times > 1 { format!("{text} ({} times)", transition.times) } else { text };
     let late = transition
@@ -197,7 +197,10 @@ pub(super) fn together(result: &RunResult) -> Vec<String> {
     let mut lines: Vec<_> =
         windows.iter().map(|it| format!("Two nodes were writable: {}.", lasting(it, in_seconds))).collect();
     lines.extend(
-        system::after_split_brain(system::kind_of(result)).filter(|_| !windows.is_empty()).map(str::to_owned),
+        system::of(system::kind_of(result))
+            .after_split_brain()
+            .filter(|_| !windows.is_empty())
+            .map(str::to_owned),
     );
     for TwoHolders { address, held } in &result.metrics.two_holders {
         lines

@@ -17,7 +17,6 @@ use crate::lexer::{ExpressionError, Lexer, Symbol, Token, UNITS};
 use netsplit_model::{
     cluster::{Inventory, Timings},
     document::{LONGEST_SPAN, NoSpan, Problem, Reported, Span, Value, nearest, time_span},
-    system::SystemKind,
 };
 
 /// A time span as it is written in the file.
@@ -150,14 +149,10 @@ impl Expression {
         Ok(Duration::try_from_secs_f64(seconds.max(0.0)).unwrap_or(LONGEST_SPAN).min(LONGEST_SPAN))
     }
 
-    /// Returns a name in it that has no value on this kind of cluster.
-    pub(crate) fn unknown_on(&self, kind: SystemKind) -> Option<&'static str> {
-        let has_value = |name: Name| match name {
-            Name::Ttl | Name::LoopWait | Name::RetryTimeout => kind == SystemKind::Patroni,
-            Name::Failover => kind != SystemKind::Nodes,
-            Name::Cut => true,
-        };
-        NAMES.iter().find(|(_, name)| !has_value(*name) && self.tree.names(*name)).map(|(word, _)| *word)
+    /// Returns a name in it that has no value on a cluster with these time spans.
+    pub(crate) fn unknown_among(&self, spans: &[&str]) -> Option<&'static str> {
+        let lacks = |(word, name): &&(&str, Name)| !matches!(name, Name::Cut) && !spans.contains(word);
+        NAMES.iter().filter(lacks).find(|(_, name)| self.tree.names(*name)).map(|(word, _)| *word)
     }
 
     pub fn needs_cut(&self) -> bool {

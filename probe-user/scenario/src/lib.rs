@@ -12,6 +12,7 @@ mod fakes;
 mod lexer;
 mod mistakes;
 mod model;
+mod needs;
 mod node_condition;
 mod outage;
 mod patroni;
@@ -19,7 +20,6 @@ mod pods;
 mod prepared;
 mod read;
 mod step;
-mod system;
 #[cfg(test)]
 mod tests;
 mod when;
@@ -34,6 +34,7 @@ pub use expression::{Expression, NotYetKnown, Scope};
 pub use lexer::ExpressionError;
 pub use mistakes::Impossible;
 pub use model::{Deviation, Row, Scenario};
+pub use needs::Needs;
 pub use node_condition::{
     ExpectedCommand, ExpectedRole, ExpectedState, Listed, Logged, Meets, NodeCondition, ProcessState, Rest,
 };
@@ -41,7 +42,6 @@ pub use patroni::LabNeeds;
 pub use prepared::{PreparedScenario, UnusablePolicy};
 pub use read::schema;
 pub use step::{ApplyStep, Condition, CutSource, Step, StepKind, UntilStep};
-pub use system::Needs;
 pub use when::When;
 
 /// The file in a run's directory with the scenario's text at the time of the run.

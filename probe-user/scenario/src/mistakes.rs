@@ -8,11 +8,7 @@ use netsplit_model::{
     cluster::{Inventory, Server, Timings},
     document::{did_you_mean, list_of},
     policy::{Policy, Role, too_large},
-    system::SystemKind,
 };
-
-/// The machines of every lab, besides its nodes.
-const OF_A_LAB: [&str; 3] = ["dcs", "ha", "mon"];
 
 /// A part of a scenario that cannot be done, with the fix.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, miette::Diagnostic)]
@@ -54,11 +50,9 @@ impl PreparedScenario {
         let machines = cluster.with_lab_machines();
         let machines: Vec<_> = machines.machines().into_iter().map(|it| it.name.as_str()).collect();
         let mut all = Vec::new();
-        let (of_a_lab, a_node): (&[&str], _) = match (&cluster.lab, cluster.kind()) {
-            (Some(_), SystemKind::Patroni) => (&OF_A_LAB, "a node with PostgreSQL"),
-            (None, SystemKind::Patroni) => (&[], "a node with PostgreSQL"),
-            (lab, _) => (if lab.is_some() { &["mon"] } else { &[] }, "a node"),
-        };
+        let profile = cluster.profile();
+        let (of_a_lab, a_node) =
+            (if cluster.lab.is_some() { profile.lab_machines } else { &[] }, profile.a_node);
         let mut check = |part: &str, name: &str, known: &[&str]| {
             if !known.contains(&name) {
                 let there = format!("write {}", list_of(known.iter().copied(), "or"));
@@ -76,7 +70,7 @@ impl PreparedScenario {
         };
         // A cluster without a machine of its own for etcd or `HAProxy` is another kind of cluster.
         let is_of_server = |name: &str| {
-            cluster.kind().has_sql() && Server::ALL.iter().any(|server| server.own_machine() == Some(name))
+            profile.is_built_in && Server::ALL.iter().any(|server| server.own_machine() == Some(name))
         };
         for (number, step, policy) in self.steps_for(Some(cluster)) {
             let part = format!("step {number} (`{}`)", step.in_words());
@@ -117,9 +111,9 @@ impl PreparedScenario {
     /// Finds the time spans that have no value at their step, and the timeouts that end before their action can.
     fn wrong_spans(&self, cluster: Option<&Inventory>) -> Vec<Impossible> {
         let scope = cluster.map_or(Scope::with(Timings::DEFAULT), Scope::of);
-        let kind = cluster.map_or(SystemKind::Nodes, Inventory::kind);
+        let known = cluster.map(|cluster| cluster.profile().spans).unwrap_or_default();
         let value =
-            |span: &Expression| span.evaluate(&scope).ok().filter(|_| span.unknown_on(kind).is_none());
+            |span: &Expression| span.evaluate(&scope).ok().filter(|_| span.unknown_among(known).is_none());
         let (mut all, mut reverted) = (Vec::new(), false);
         for (number, step, _) in self.steps_for(cluster) {
             let mut refuse = |what: &str, fix: &str| {

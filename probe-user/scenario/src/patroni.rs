@@ -6,10 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{Scenario, StepKind, When};
-use netsplit_model::{
-    cluster::{Inventory, LocalConnection, PatroniSetup, Server, Store, lab_setting},
-    system::SystemKind,
-};
+use netsplit_model::cluster::{Inventory, LocalConnection, PatroniSetup, Server, Store, lab_setting};
 
 /// The allowed number of etcd members.
 pub(crate) const MEMBERS: RangeInclusive<i64> = 1..=9;
@@ -21,7 +18,7 @@ impl Scenario {
     /// Returns the settings that the inventory does not name and on which the scenario depends, by their keys in `[patroni]`. Without them,
     /// netsplit would leave out steps and expectations that are for the cluster.
     pub fn undecided(&self, inventory: &Inventory) -> BTreeSet<&'static str> {
-        if inventory.kind() != SystemKind::Patroni {
+        if !inventory.profile().knows(Server::Patroni) {
             return BTreeSet::new();
         }
         let setup = inventory.setup();
@@ -110,7 +107,7 @@ impl LabNeeds {
             set: self.set.clone(),
             ..Self::default()
         };
-        if inventory.kind() != SystemKind::Patroni && *self != of_any_system {
+        if !inventory.profile().knows(Server::Patroni) && *self != of_any_system {
             return vec![
                 "its [lab] describes a cluster under Patroni, but this cluster has no Patroni".to_owned(),
             ];

@@ -23,7 +23,6 @@ use netsplit_model::{
     events::NodeRole,
     policy::{Direction, NodePlan, PlannedRule},
     secrets::KNOWN,
-    system::SystemKind,
 };
 use netsplit_report::table::ruled;
 
@@ -106,7 +105,8 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
             Target::Ssh(_) | Target::Pod(_) => Vec::new(),
         });
     }
-    let has_commands = cluster.as_ref().is_some_and(|cluster| cluster.kind() == SystemKind::Commands);
+    let has_commands =
+        cluster.as_ref().is_some_and(|cluster| cluster.system.is_some() && !cluster.profile().is_built_in);
     let failed = joined(findings.iter().filter(|one| has_commands && is_failed_command(one)));
     let findings = KNOWN.now().in_data(findings);
     match args.format {
@@ -134,7 +134,7 @@ fn is_failed_command(finding: &CheckResult) -> bool {
 
 /// Returns a finding if every node says that it follows. Each host knows only the roles of its own nodes.
 fn without_leader(cluster: &Inventory, agent: &dyn Agent) -> Option<CheckResult> {
-    if cluster.kind() != SystemKind::Commands || cluster.why_no_roles().is_some() {
+    if cluster.profile().is_built_in || cluster.why_no_roles().is_some() {
         return None;
     }
     let roles: BTreeMap<String, NodeRole> = agent.call(Request::NodeRoles, TO_THE_END).ok()?;

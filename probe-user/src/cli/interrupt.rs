@@ -7,9 +7,10 @@ use std::{
         atomic::{AtomicBool, Ordering},
     },
     thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
+use netsplit_model::clock::wait_until;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// A flag that is set once the process receives a signal to end.
@@ -42,11 +43,7 @@ impl Interrupt {
 
     /// Waits for a signal. Returns whether one came in time.
     pub(super) fn comes_within(&self, patience: Duration) -> bool {
-        let ends = Instant::now() + patience;
-        while !self.came() && Instant::now() < ends {
-            thread::sleep(Duration::from_millis(10));
-        }
-        self.came()
+        wait_until(patience, Duration::from_millis(10), || self.came())
     }
 
     pub(super) fn came(&self) -> bool {

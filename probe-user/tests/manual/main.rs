@@ -10,4 +10,3 @@ mod blocks;
 mod faults;
 mod links;
 mod plain;
-mod seams;

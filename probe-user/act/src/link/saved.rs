@@ -31,7 +31,7 @@ use netsplit_model::{
 };
 
 /// How long the kernel may refuse a route. It takes one with an IPv6 source only when it has found that address to be unique.
-const PATIENCE: Duration = Duration::from_secs(5);
+const ROUTE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The length of `ifaddrmsg`, and that of `rtmsg` and `ndmsg`.
 const ADDRESS_HEADER: usize = 8;
@@ -98,7 +98,7 @@ impl SavedLink {
     /// Brings the link up, and gives the kernel back what it has forgotten.
     pub(super) fn bring_up(&self) -> io::Result<()> {
         switch(self.index, true)?;
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + ROUTE_TIMEOUT;
         let mut missing: Vec<&Message> = self.messages.iter().collect();
         loop {
             // A route may need another one that comes later in the list.

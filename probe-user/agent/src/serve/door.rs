@@ -21,7 +21,7 @@ use netsplit_host::Process;
 use netsplit_model::{lock, wire::Joined};
 
 /// How long an agent on a busy machine may take to answer.
-const PATIENCE: Duration = Duration::from_secs(5);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 fn address((pid, begin): (u32, u64)) -> io::Result<SocketAddr> {
     SocketAddr::from_abstract_name(format!("netsplit-agent-{pid}-{begin}"))
@@ -102,7 +102,7 @@ impl Passage {
             return Err(io::Error::other("another user has its socket"));
         }
         let (mut from, mut greeting) = (BufReader::new(to.try_clone()?), String::new());
-        to.set_read_timeout(Some(PATIENCE))?;
+        to.set_read_timeout(Some(ANSWER_TIMEOUT))?;
         from.read_line(&mut greeting)?;
         to.set_read_timeout(None)?;
         Ok((Self { from, to }, serde_json::from_str(&greeting)?))

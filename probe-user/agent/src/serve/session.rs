@@ -30,7 +30,7 @@ use netsplit_model::{
 };
 
 /// How long the end of a session waits for requests that are under way, and for the controller to read.
-const PATIENCE: Duration = Duration::from_secs(10);
+const END_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How many numbers of requests the agent remembers. A controller repeats only requests for which it still waits.
 const MOST_NUMBERS: usize = 10_000;
@@ -237,7 +237,8 @@ impl Session {
         self.ends.store(true, Ordering::Relaxed);
         let under_way = lock(&self.under_way);
         under_way.values().for_each(|stop| stop.store(true, Ordering::Relaxed));
-        let waited = self.one_done.wait_timeout_while(under_way, PATIENCE, |under_way| !under_way.is_empty());
+        let waited =
+            self.one_done.wait_timeout_while(under_way, END_TIMEOUT, |under_way| !under_way.is_empty());
         drop(waited);
         if let Some(agent) = self.agent.get() {
             agent.end();
@@ -246,7 +247,7 @@ impl Session {
             presence.end();
         }
         // If the controller no longer reads, the last lines are lost.
-        self.outbox.close(PATIENCE);
+        self.outbox.close(END_TIMEOUT);
     }
 }
 

@@ -19,7 +19,7 @@ impl Inventory {
 
     fn refusal(&self, of: &str, connect: &str, does: Does) -> Option<Mistake> {
         // The commands of another system read the string as they like. A run's copy of the inventory may have only a remark.
-        if !self.kind().has_sql() || self.why_no_client().is_some() || connect == NOT_KEPT {
+        if !self.profile().is_built_in || self.why_no_client().is_some() || connect == NOT_KEPT {
             return None;
         }
         let Mistake { why, fix } = libpq::check(connect, does).err()?;

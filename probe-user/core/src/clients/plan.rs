@@ -119,7 +119,7 @@ impl Inventory {
         if self.why_no_client().is_some() {
             return Ok(Vec::new());
         }
-        if !self.kind().has_sql() {
+        if !self.profile().is_built_in {
             return self.clients_by_commands(roles);
         }
         let on_route = |name, sessions: &[Session], timeout, counts| {

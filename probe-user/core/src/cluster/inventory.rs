@@ -19,8 +19,9 @@ use super::{
 use crate::{
     accept::Accept,
     clients::DeclaredClient,
+    cluster::Server,
     secrets::{KNOWN, Secrets},
-    system::{System, SystemKind},
+    system::System,
 };
 use netsplit_text::{
     document::{self, Problem, Problems, Rejected, not_a_file_name},
@@ -164,7 +165,7 @@ impl Inventory {
 
     /// Returns the file's text. It has no default value of a key that the cluster's kind does not use.
     fn to_toml(&self) -> Result<String, toml::ser::Error> {
-        if self.kind() == SystemKind::Patroni {
+        if self.profile().knows(Server::Patroni) {
             return toml::to_string_pretty(self);
         }
         let mut file = toml::Table::try_from(self)?;

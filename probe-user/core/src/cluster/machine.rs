@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 
 use super::{Inventory, Node, Server, Target, endpoint_address, node::Machine};
-use crate::system::SystemKind;
 
 impl Inventory {
     /// Returns the nodes, then the other machines that the inventory names. A machine with several servers comes once.
@@ -69,7 +68,7 @@ impl Inventory {
 
     /// Returns the servers that the inventory has on a machine.
     pub fn servers_on(&self, machine: &str) -> Vec<Server> {
-        if let Some(node) = self.node(machine).filter(|_| self.kind() != SystemKind::Patroni) {
+        if let Some(node) = self.node(machine).filter(|_| !self.profile().knows(Server::Patroni)) {
             return self.described_servers(node);
         }
         let machines_by_server = self.machines_by_server().into_iter();

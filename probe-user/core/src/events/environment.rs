@@ -9,7 +9,7 @@ use super::Payload;
 use crate::{
     accept::Accept,
     cluster::{LabFacts, PatroniSetup, Timings},
-    system::{SystemFacts, SystemKind},
+    system::SystemFacts,
 };
 
 /// The environment of a run: its versions, timings, nodes and limits. `result.json` has it, too.
@@ -54,10 +54,6 @@ pub struct Environment {
 impl Payload for Environment {}
 
 impl Environment {
-    pub fn kind(&self) -> SystemKind {
-        self.system.as_ref().map_or(SystemKind::Patroni, |system| system.kind)
-    }
-
     /// Returns how long a failover may take.
     pub fn failover(&self) -> Duration {
         let of_system = self.system.as_ref().and_then(|system| system.failover);

@@ -43,11 +43,11 @@ impl State {
 
     /// Returns the words of the legend for this kind of cluster.
     pub fn meaning_on(self, kind: SystemKind) -> &'static str {
-        match (kind, self) {
-            (SystemKind::Patroni, _) => self.meaning(),
-            (_, Self::Lead) => "leads, or is writable",
-            (_, Self::Well) => "well: follows, runs, succeeds",
-            (_, Self::Gone) => "not there, or unknown",
+        match self {
+            _ if kind.profile().lead.is_in_store => self.meaning(),
+            Self::Lead => "leads, or is writable",
+            Self::Well => "well: follows, runs, succeeds",
+            Self::Gone => "not there, or unknown",
             _ => self.meaning(),
         }
     }

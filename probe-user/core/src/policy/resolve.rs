@@ -23,7 +23,7 @@ use std::{
 use ipnet::IpNet;
 
 use super::{LOOPBACK, NodePlan, Peer, Plan, PlannedRule, Policy, Port, PortRange, Role, Roles, Rule, Terms};
-use crate::cluster::{Inventory, Node, Store, Target};
+use crate::cluster::{Inventory, Node, Server, Store, Target};
 use targets::RuleTarget;
 
 /// Resolves a policy.
@@ -196,10 +196,10 @@ fn of_system(port: Port, targets: &Targets<'_>) -> Result<Port, Why> {
     if let Some((_, &number)) = known.find(|(name, _)| name.as_str() == port.to_string()) {
         return Ok(Port::Range(PortRange { first: number, last: number }));
     }
-    let has_sql = targets.cluster.is_some_and(|cluster| cluster.kind().has_sql());
+    let knows = |server| targets.cluster.is_some_and(|cluster| cluster.profile().knows(server));
     match port {
         Port::Range(_) => Ok(port),
-        Port::Postgres if has_sql => Ok(port),
+        Port::Postgres if knows(Server::Postgres) => Ok(port),
         Port::Store if targets.api_server().is_some() => Ok(port),
         Port::Postgres | Port::Patroni | Port::Store if system.is_none() => Ok(port),
         _ => {

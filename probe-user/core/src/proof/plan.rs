@@ -34,7 +34,7 @@ pub fn planned_edges(plan: &Plan, cluster: Option<&Inventory>, earlier: &[NodePl
     let rules = Rules::of(plan, earlier);
     let lowest = |cluster: &Inventory| cluster.system.as_ref()?.ports.values().min().copied();
     let port = cluster
-        .filter(|cluster| !cluster.kind().has_sql())
+        .filter(|cluster| !cluster.profile().is_built_in)
         .map(|cluster| lowest(cluster).unwrap_or(ANY_PORT));
     let mut edges = Vec::new();
     for node in &plan.nodes {

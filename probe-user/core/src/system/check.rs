@@ -1,6 +1,6 @@
 //! The values that no `[system]` may have.
 
-use super::{DeclaredKind, System};
+use super::System;
 use crate::{cluster::Server, policy::Port};
 use netsplit_text::{document::nearest, visible::is_hidden};
 
@@ -47,7 +47,7 @@ impl System {
     fn check_commands(&self, report: Report<'_>) {
         for (key, command) in self.commands().into_iter().filter_map(|(key, command)| Some((key, command?))) {
             let place = format!("\n{key}");
-            if self.kind == DeclaredKind::Postgres {
+            if self.profile().is_built_in {
                 let help =
                     "netsplit asks PostgreSQL by SQL: leave the command out, or write kind = \"commands\"";
                 report(format!("kind = \"postgres\" has no `{key}`"), help, &place);

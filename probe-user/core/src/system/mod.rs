@@ -3,6 +3,7 @@
 mod check;
 mod file;
 mod ids;
+mod kind;
 mod server;
 mod table;
 #[cfg(test)]
@@ -12,6 +13,7 @@ mod word;
 
 pub use file::SystemFile;
 pub use ids::{RunNumber, ids_in};
+pub use kind::{DeclaredKind, Lead, Profile, SystemKind};
 pub use server::ServerSpec;
-pub use table::{DeclaredKind, Period, System, SystemFacts, SystemKind};
+pub use table::{Period, System, SystemFacts};
 pub use word::Word;

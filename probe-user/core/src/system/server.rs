@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{DeclaredKind, System, Word};
+use super::{System, Word};
 use crate::cluster::{Inventory, Node, Server};
 
 /// Where Debian, Red Hat and most images have PostgreSQL's Unix socket.
@@ -72,7 +72,7 @@ impl System {
             let own = all.remove(name).unwrap_or_default();
             all.insert(*name, own.or(usual));
         }
-        if let (DeclaredKind::Postgres, Ok(name)) = (self.kind, Server::Postgres.word().parse()) {
+        if let (true, Ok(name)) = (self.profile().knows(Server::Postgres), Server::Postgres.word().parse()) {
             all.entry(name).or_default();
         }
         all
@@ -86,7 +86,7 @@ impl Inventory {
         let Some(system) = &self.system else { return self };
         for node in &mut self.nodes {
             node.server = system.servers_of(node);
-            if system.kind == DeclaredKind::Postgres {
+            if system.profile().knows(Server::Postgres) {
                 node.socket_dir.get_or_insert_with(|| SOCKET_DIR.into());
             }
         }

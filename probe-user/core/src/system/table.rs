@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt, time::Duration};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{ServerSpec, Word};
+use super::{DeclaredKind, ServerSpec, SystemKind, Word};
 use crate::{
     accept::{Accept, Any, CountLimit, TimeLimit},
     clients::Patience,
@@ -74,38 +74,6 @@ pub struct System {
     pub server: BTreeMap<Word, ServerSpec>,
 }
 
-/// How netsplit watches a cluster, and writes to it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum DeclaredKind {
-    /// By the commands in the table.
-    Commands,
-    /// By SQL. The cluster is PostgreSQL under another manager than Patroni.
-    Postgres,
-}
-
-/// The kind of a cluster. It selects the observers, the clients and the rules of health.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum SystemKind {
-    /// PostgreSQL under Patroni.
-    #[default]
-    Patroni,
-    /// PostgreSQL under another manager.
-    Postgres,
-    /// A system that commands describe.
-    Commands,
-    /// The inventory has only nodes.
-    Nodes,
-}
-
-impl SystemKind {
-    /// Returns whether netsplit watches the nodes, and writes to them, by SQL.
-    pub fn has_sql(self) -> bool {
-        matches!(self, Self::Patroni | Self::Postgres)
-    }
-}
-
 /// What a record says of a system that Patroni does not manage. It has no commands, because they can contain passwords.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -151,7 +119,7 @@ impl SystemFacts {
     }
 
     fn lacks(&self, has: bool, why: &'static str) -> Option<&'static str> {
-        (!has).then_some(if self.kind == SystemKind::Nodes { "the inventory has only nodes" } else { why })
+        (!has).then_some(self.kind.profile().unwatched.unwrap_or(why))
     }
 }
 
@@ -236,15 +204,6 @@ impl System {
 }
 
 impl Inventory {
-    pub fn kind(&self) -> SystemKind {
-        match self.system.as_ref().map(|system| system.kind) {
-            Some(DeclaredKind::Commands) => SystemKind::Commands,
-            Some(DeclaredKind::Postgres) => SystemKind::Postgres,
-            None if self.timings.is_none() => SystemKind::Nodes,
-            None => SystemKind::Patroni,
-        }
-    }
-
     /// Returns the cluster's name.
     pub fn name(&self) -> &str {
         let of_system = || self.system.as_ref()?.name.as_deref();
@@ -259,24 +218,6 @@ impl Inventory {
     /// Returns how long the cluster may take to notice that its leader is gone.
     pub fn detection(&self) -> Duration {
         self.system.as_ref().map_or_else(|| self.timings.ttl(), |system| system.failover.0)
-    }
-
-    /// Returns what a record says of the system. It says nothing there of Patroni.
-    pub fn system_facts(&self) -> Option<SystemFacts> {
-        let kind = Some(self.kind()).filter(|kind| *kind != SystemKind::Patroni)?;
-        let system = self.system.as_ref();
-        let has = |command: fn(&System) -> &Option<String>| {
-            kind.has_sql() || system.is_some_and(|it| command(it).is_some())
-        };
-        Some(SystemFacts {
-            every: system.and_then(|it| it.every),
-            kind,
-            name: system.and_then(|system| system.name.clone()),
-            failover: system.map(|system| system.failover),
-            roles: has(|system| &system.role),
-            writes: has(|system| &system.write),
-            reads: has(|system| &system.read),
-        })
     }
 
     /// Returns why the nodes' roles cannot be known, or `None` if they can.

@@ -24,7 +24,7 @@ use netsplit_model::{
 };
 
 /// Long enough for a refusal on `lo`, which takes microseconds.
-const PATIENCE: Duration = Duration::from_millis(300);
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// One cut, with a rule for each of its actions and for each direction that the backend sees.
 #[derive(Clone, Copy, Debug)]
@@ -149,14 +149,14 @@ impl Server {
         let socket = UdpSocket::bind(any_port)?;
         let address = socket.local_addr()?;
         socket.connect(address)?;
-        socket.set_read_timeout(Some(PATIENCE))?;
+        socket.set_read_timeout(Some(ANSWER_TIMEOUT))?;
         Ok(Self { address, socket: Socket::Udp(socket) })
     }
 
     /// Sends the server a packet, and returns what a client meets.
     fn reach(&self) -> io::Result<()> {
         match &self.socket {
-            Socket::Tcp { .. } => TcpStream::connect_timeout(&self.address, PATIENCE).map(drop),
+            Socket::Tcp { .. } => TcpStream::connect_timeout(&self.address, ANSWER_TIMEOUT).map(drop),
             Socket::Udp(socket) => match socket.send(b"x") {
                 // nft also tells a local sender at once that it has stopped the packet.
                 Err(error) if error.kind() != ErrorKind::PermissionDenied => Err(error),
@@ -186,9 +186,9 @@ pub(super) fn close_socket() -> Result<String, String> {
         let no_connection = with_cause("`lo` carries nothing");
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).map_err(&no_connection)?;
         let address = listener.local_addr().map_err(&no_connection)?;
-        let mut client = TcpStream::connect_timeout(&address, PATIENCE).map_err(&no_connection)?;
+        let mut client = TcpStream::connect_timeout(&address, ANSWER_TIMEOUT).map_err(&no_connection)?;
         let (_server, _) = listener.accept().map_err(&no_connection)?;
-        client.set_read_timeout(Some(PATIENCE)).map_err(&no_connection)?;
+        client.set_read_timeout(Some(ANSWER_TIMEOUT)).map_err(&no_connection)?;
         let asked = request(rules(address.port()), choice, attempt.flavour);
         let cut = cut::apply(&asked).map_err(|error| in_a_line(&error))?;
         let met = client.read(&mut [0]);

@@ -7,7 +7,7 @@
 //! | an empty datagram | silence, ICMP, an answer | the same as for a SYN |
 //!
 //! **Invariant: probes do not disturb the cluster.** Each edge gets one probe when a cut begins, and few afterwards.
-//! They are sent at the same time. Each ends within `socket::PATIENCE`, before the kernel would repeat a SYN. They send no
+//! They are sent at the same time. Each ends within `socket::ANSWER_TIMEOUT`, before the kernel would repeat a SYN. They send no
 //! data. If the cut drops them, the service never receives them.
 
 mod prover;

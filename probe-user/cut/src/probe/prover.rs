@@ -11,6 +11,7 @@ use std::{
 
 use super::round::{ProbeHosts, probe_edges};
 use netsplit_model::{
+    clock::wait_until,
     cut::CutId,
     events::{EdgeProbe, Event, EventSink, Source},
     proof::{PlannedEdge, RuleHits},
@@ -59,10 +60,7 @@ impl Prover {
     /// Asks the thread to end after the running round, and waits for that, but no longer than `patience`.
     pub fn stop(&mut self, patience: Duration) {
         drop(self.stop.take());
-        let end = Instant::now() + patience;
-        while self.thread.as_ref().is_some_and(|thread| !thread.is_finished()) && Instant::now() < end {
-            thread::sleep(GLANCE);
-        }
+        wait_until(patience, GLANCE, || self.thread.as_ref().is_none_or(JoinHandle::is_finished));
     }
 }
 

@@ -25,7 +25,7 @@ use netsplit_model::{
 
 /// How long a probe waits. The kernel repeats a SYN after a second (RFC 6298 2.1). The wait is shorter, so that one
 /// probe is one packet.
-const PATIENCE: Duration = Duration::from_millis(600);
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(600);
 
 /// How often the state of a closing connection is checked.
 const GLANCE: Duration = Duration::from_millis(10);
@@ -73,7 +73,7 @@ fn met(planned: &PlannedProbe) -> Result<ProbeMet, Errno> {
         ProbeMet::Late { least_ns } => 4 * Duration::from_nanos(least_ns),
         _ => Duration::ZERO,
     };
-    let deadline = Instant::now() + PATIENCE + late;
+    let deadline = Instant::now() + ANSWER_TIMEOUT + late;
     let kind = match planned.kind {
         ProbeKind::Datagram => SocketType::DGRAM,
         ProbeKind::Connect | ProbeKind::Farewell => SocketType::STREAM,

@@ -2,8 +2,7 @@
 
 use std::{
     sync::{Arc, Mutex},
-    thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use super::{
@@ -19,13 +18,14 @@ use netsplit_model::{
         ActionOutcome, ActionRequest, Agent, Answer, CheckResult, HostFacts, Operation, OtherHosts, PutBack,
         RefusalReason, Refused, Removed, Request, StopCheck,
     },
+    clock::wait_for,
     cluster::Pod,
     events::ClockOffset,
     lock,
 };
 
 /// How long the API server may take to say that a container has ended.
-const PATIENCE: Duration = Duration::from_secs(10);
+const END_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) struct PodAgents {
     // It is dropped first, so the cuts end before the observers do.
@@ -148,16 +148,12 @@ impl PodAgents {
 
     /// Waits until the API server says that the container has ended in which an agent with this `boot` watched.
     fn container_ends(&self, boot: &str) -> bool {
-        let end = Instant::now() + PATIENCE;
-        while Instant::now() < end {
-            let Ok(Some(pod)) = Kubectl::of(&self.pod).pod(&self.pod.name) else { return false };
+        let look = || {
+            let Ok(Some(pod)) = Kubectl::of(&self.pod).pod(&self.pod.name) else { return Some(false) };
             let mut running = pod.status.container_statuses.iter().filter(|status| status.is_running());
-            if !running.any(|status| boot.ends_with(id_of(&pod, &status.name))) {
-                return true;
-            }
-            thread::sleep(Duration::from_millis(300));
-        }
-        false
+            (!running.any(|status| boot.ends_with(id_of(&pod, &status.name)))).then_some(true)
+        };
+        wait_for(END_TIMEOUT, Duration::from_millis(300), look).unwrap_or(false)
     }
 
     /// Answers a question for cuts in a pod in which netsplit has never cut, so that the question leaves no container there.

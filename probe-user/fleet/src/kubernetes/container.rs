@@ -14,7 +14,7 @@ use netsplit_model::{
 };
 
 /// How long the kubelet may take to start a container, and to pull its image.
-const PATIENCE: Duration = Duration::from_mins(2);
+const START_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// How often a wait asks the API server.
 const GLANCE: Duration = Duration::from_millis(200);
@@ -193,14 +193,15 @@ impl Wanted<'_> {
             Some(found) => found.name.clone(),
             None => self.make(kubectl, &pod)?,
         };
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + START_TIMEOUT;
         loop {
             let status = pod.status_of(&name);
             if status.is_some_and(ContainerStatus::is_running) {
                 return Ok((name, pod));
             }
             let late = || {
-                (Instant::now() > end).then(|| format!("it has not started within {} s", PATIENCE.as_secs()))
+                (Instant::now() > end)
+                    .then(|| format!("it has not started within {} s", START_TIMEOUT.as_secs()))
             };
             if let Some(why) = status.and_then(failure).or_else(late) {
                 return Err(self.not_started(&name, &why));

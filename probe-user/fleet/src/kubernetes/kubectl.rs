@@ -4,7 +4,7 @@ use std::{
     io::{self, Read, Write},
     process::{Child, Command, Stdio},
     thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use serde::{Deserialize, de::DeserializeOwned};
@@ -12,11 +12,12 @@ use serde::{Deserialize, de::DeserializeOwned};
 use super::PodObject;
 use netsplit_model::{
     agent::{RefusalReason, Refused},
+    clock::wait_for,
     cluster::Pod,
 };
 
 /// How long a request may take, with the user's login plugin.
-const PATIENCE: Duration = Duration::from_secs(30);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How often a wait looks whether kubectl has ended.
 const GLANCE: Duration = Duration::from_millis(10);
@@ -63,7 +64,7 @@ impl Kubectl {
                 "netsplit reaches pods through kubectl, and there is none in PATH: install kubectl 1.31 or newer".to_owned(),
             )),
             Some(_) => Err(self.refusal(&errors.join().unwrap_or_default())),
-            None => Err(self.refusal(&format!("no answer within {} s", PATIENCE.as_secs()))),
+            None => Err(self.refusal(&format!("no answer within {} s", ANSWER_TIMEOUT.as_secs()))),
         }
     }
 
@@ -155,12 +156,8 @@ fn text_of(stream: Option<impl Read + Send + 'static>) -> thread::JoinHandle<Str
 
 /// Waits for kubectl's exit code. Kills kubectl, and returns `None`, if that takes too long.
 fn code_of(child: &mut Child) -> io::Result<Option<i32>> {
-    let end = Instant::now() + PATIENCE;
-    while Instant::now() < end {
-        if let Some(status) = child.try_wait()? {
-            return Ok(Some(status.code().unwrap_or(1)));
-        }
-        thread::sleep(GLANCE);
+    if let Some(status) = wait_for(ANSWER_TIMEOUT, GLANCE, || child.try_wait().transpose()) {
+        return Ok(Some(status?.code().unwrap_or(1)));
     }
     child.kill()?;
     child.wait().map(|_| None)

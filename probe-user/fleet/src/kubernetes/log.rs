@@ -26,7 +26,7 @@ use netsplit_agent::judge_log;
 use netsplit_model::{
     agent::{CheckResult, RefusalReason, Refused},
     at_once,
-    clock::BootInstant,
+    clock::{BootInstant, wait_until},
     cluster::{Inventory, LogLocation, Pod},
     events::{Event, EventSink, LogEntry, LogUnread, OfKind, Source},
 };
@@ -252,16 +252,13 @@ impl<O: Output> Follower<O> {
             let has_begun = self.last.is_some();
             self.attempt(stop);
             drop(begins.take());
-            let mut pause = match &self.trouble {
+            let pause = match &self.trouble {
                 Some(why) if is_forbidden(why) => LONG_PAUSE,
                 // The first attempt only finds the end.
                 _ if !has_begun && self.last.is_some() => Duration::ZERO,
                 _ => PAUSE,
             };
-            while !pause.is_zero() && !stop() {
-                thread::sleep(GLANCE);
-                pause = pause.saturating_sub(GLANCE);
-            }
+            wait_until(pause, GLANCE, stop);
         }
     }
 

@@ -10,7 +10,7 @@ use super::{Duty, Kubectl, PodObject, PodOptions, container::Wanted, programs::B
 use crate::ssh::{Started, limit, lines, spawn};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
-    cluster::{Inventory, Pod, Target},
+    cluster::{Inventory, Pod, Server, Target},
     wire::{EnteredContainer, Hello, PROTOCOL, PodOrder},
 };
 
@@ -72,7 +72,8 @@ fn begin(pod: &Pod, duty: Duty, cluster: Option<&Inventory>) -> Result<Started, 
     let id = id_of(&object, &database.name);
     let enters = (duty == Duty::Watch).then(|| EnteredContainer {
         id: (object.spec.share_process_namespace || object.spec.host_pid).then(|| id.to_owned()),
-        has_postgres: cluster.is_some_and(|cluster| cluster.kind().has_sql() && is_node(cluster)),
+        has_postgres: cluster
+            .is_some_and(|cluster| cluster.profile().knows(Server::Postgres) && is_node(cluster)),
     });
     let mut started = exec(&kubectl, pod, &container, &PodOrder { own, enters })?;
     let boot = if duty == Duty::Watch { id } else { &started.hello.boot };

@@ -24,7 +24,7 @@ use serde_json::Value;
 use super::kubectl::is_forbidden;
 use netsplit_model::{
     agent::{RefusalReason, Refused},
-    clock::BootInstant,
+    clock::{BootInstant, wait_until},
     cluster::Inventory,
     events::{Event, EventSink},
     lock,
@@ -32,7 +32,7 @@ use netsplit_model::{
 use subject::Subject;
 
 /// How long the API server may take to answer a question.
-const PATIENCE: &str = "--request-timeout=8s";
+const REQUEST_TIMEOUT: &str = "--request-timeout=8s";
 
 /// How long one watch lasts. It also ends a kubectl that a wrapper script has started, and that netsplit cannot kill.
 const LIFETIME: &str = "--request-timeout=10m";
@@ -104,9 +104,7 @@ impl Watcher {
                 let events = self.subject.lose(&refused.said);
                 self.send(events, self.answered);
             }
-            while self.is_wanted() && began.elapsed() < pause {
-                thread::sleep(GLANCE);
-            }
+            wait_until(pause.saturating_sub(began.elapsed()), GLANCE, || !self.is_wanted());
         }
     }
 
@@ -124,11 +122,11 @@ impl Watcher {
 
     fn list(&mut self) -> Result<(), Refused> {
         let Subject { kubectl, resource, selector, .. } = &self.subject;
-        let list: Option<Value> = kubectl.get(&[resource, selector, PATIENCE])?;
+        let list: Option<Value> = kubectl.get(&[resource, selector, REQUEST_TIMEOUT])?;
         let objects = list.and_then(|list| list["items"].as_array().cloned()).unwrap_or_default();
         // A wrong name must not look like a Service that leads nowhere.
         if let Some(name) = self.subject.service().filter(|_| objects.is_empty()) {
-            kubectl.run(&["get", PATIENCE, "--output=name", "--", "service", name], "")?;
+            kubectl.run(&["get", REQUEST_TIMEOUT, "--output=name", "--", "service", name], "")?;
         }
         self.answered = BootInstant::now();
         let events = self.subject.replace(objects);
@@ -191,7 +189,7 @@ impl Watcher {
                 Err(RecvTimeoutError::Timeout) if BootInstant::now().since(self.answered) > SILENCE => {
                     // The answer is an empty list.
                     let question =
-                        ["get", self.subject.resource, "--field-selector=metadata.name=-", PATIENCE];
+                        ["get", self.subject.resource, "--field-selector=metadata.name=-", REQUEST_TIMEOUT];
                     self.subject.kubectl.run(&question, "")?;
                     self.answered = BootInstant::now();
                 }

@@ -12,7 +12,7 @@ use rustix::{
     process::{Pid, Signal, kill_process},
 };
 
-use super::{ASK, FOREIGN, MARK, NEED, NONE, NOT_INSTALLED, PATIENCE, SUDO, Said, lines};
+use super::{ASK, CONNECT_TIMEOUT, FOREIGN, MARK, NEED, NONE, NOT_INSTALLED, SUDO, Said, lines};
 use crate::binary::Binary;
 use netsplit_model::{
     agent::{RefusalReason, Refused},
@@ -141,7 +141,7 @@ pub(crate) fn limit(child: &Child) -> mpsc::Sender<()> {
     let (done, waited) = mpsc::channel::<()>();
     let pid = Pid::from_child(child);
     thread::spawn(move || {
-        if waited.recv_timeout(PATIENCE) == Err(mpsc::RecvTimeoutError::Timeout) {
+        if waited.recv_timeout(CONNECT_TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout) {
             let _ = kill_process(pid, Signal::TERM);
         }
     });

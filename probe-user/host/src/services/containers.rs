@@ -10,7 +10,7 @@ use netsplit_model::{
 };
 
 /// How long docker and podman may take to start or kill a container.
-const PATIENCE: Duration = Duration::from_secs(30);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How many seconds a container has to end before docker and podman kill it: longer than any step waits.
 const GRACE: &str = "3600";
@@ -35,7 +35,7 @@ fn command(node: &Node, verb: impl IntoIterator<Item: AsRef<OsStr>>) -> Result<C
 }
 
 fn succeed(command: Command) -> Result<(), Failure> {
-    Program::new(command).succeed(PATIENCE, &|| false)?;
+    Program::new(command).succeed(COMMAND_TIMEOUT, &|| false)?;
     Ok(())
 }
 

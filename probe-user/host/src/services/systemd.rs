@@ -21,7 +21,7 @@ use netsplit_model::{
 
 /// How long `systemctl start` may take. It waits until a server says that it is ready, which a member of etcd does only
 /// when it reaches the others.
-const PATIENCE: Duration = Duration::from_secs(10);
+const START_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a reboot waits, so that the agent's answer can leave the host before.
 const HEAD_START: Duration = Duration::from_millis(500);
@@ -93,7 +93,7 @@ impl ServiceManager for Systemd {
     fn start(&self, server: Server, node: &Node) -> Result<(), Failure> {
         let program = Program::new(systemctl(&["start", &self.unit(server, node)]));
         let words = program.words.clone();
-        match program.run(PATIENCE, &|| false) {
+        match program.run(START_TIMEOUT, &|| false) {
             Ok(ended) if !ended.status.success() => {
                 let said = ended.stderr.split_whitespace().collect::<Vec<_>>().join(" ");
                 Err(format!("`{words}` failed: {said}").into())
@@ -128,7 +128,7 @@ pub fn reboot_soon(clean: bool) -> JoinHandle<Result<(), String>> {
     thread::spawn(move || {
         thread::sleep(HEAD_START);
         if clean {
-            let reboot = Program::new(systemctl(&["reboot"])).succeed(PATIENCE, &|| false);
+            let reboot = Program::new(systemctl(&["reboot"])).succeed(START_TIMEOUT, &|| false);
             reboot.map(drop).map_err(|error| in_a_line(&error))
         } else {
             reboot(RebootCommand::Restart).map_err(|errno| errno.to_string())

@@ -28,8 +28,10 @@ pub use journal::{ComparisonJournalEntry, ComparisonSettings, JOURNAL, read_jour
 #[cfg(any(test, feature = "made-up"))]
 pub use made_up::{sample, sample_of_a_system};
 pub use measure::{Measure, Reading, Unit};
+pub(crate) use postgres::MEASURES as OF_POSTGRES;
 pub use result::{Combination, Comparison, Difference, Given, Named, Run, SCHEMA, Strength};
 pub use runner::run;
 pub use statistics::{SIGNIFICANCE, Spread};
+pub(crate) use system::check_described_factor;
 pub use system::{MEASURES, check_factors};
 pub use variant::{Variant, VariantError, variants};

@@ -6,7 +6,7 @@ use super::measure::{
     known, known_count, measure, until,
 };
 
-pub(super) const MEASURES: &[Measure] = &[
+pub(crate) const MEASURES: &[Measure] = &[
     measure("streaming_lost", "a standby's stream broke", SecondsUntil, |of| until(of.streaming_lost_s)),
     measure("session_hung", "an open session hung", Seconds, |of| known(of.clients.session_hung_s)),
     measure("sessions_ended", "open sessions ended", Count, |of| known_count(of.clients.sessions_ended)),

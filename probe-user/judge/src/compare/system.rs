@@ -1,4 +1,4 @@
-//! The seam between a comparison and the system that it runs on.
+//! What a comparison can vary and measure on the system that it runs on.
 
 pub(super) use super::patroni::{LAB, SETTINGS, is_version, mistyped_setting, timings};
 
@@ -7,7 +7,8 @@ use super::{
     measure::{COURSE, FIGURES, Measure, NEED_ROLES, OF_ALL_CLIENTS, SPEED, joined},
     patroni, postgres,
 };
-use netsplit_model::{cluster::Inventory, events::Environment, system::SystemKind};
+use crate::system::judged;
+use netsplit_model::{cluster::Inventory, events::Environment};
 
 /// All measures, in the order of the reports: RTO, RPO and split brain come first.
 pub const MEASURES: &[Measure] =
@@ -16,29 +17,25 @@ pub const MEASURES: &[Measure] =
 /// Returns the measures that runs in this environment can have.
 pub(super) fn measures(on: Option<&Environment>) -> Vec<Measure> {
     let Some(system) = on.and_then(|on| on.system.as_ref()) else { return MEASURES.to_vec() };
-    let of_sql = if system.kind.has_sql() { postgres::MEASURES } else { &[] };
+    let own = judged(system.kind).measures();
     // A system can do all its harm on the side that was cut off, so the numbers of all clients stand beside the figures.
-    let mut all = [FIGURES, OF_ALL_CLIENTS, COURSE, of_sql, SPEED].concat();
+    let mut all = [FIGURES, OF_ALL_CLIENTS, COURSE, own, SPEED].concat();
     all.retain(|measure| system.roles || !NEED_ROLES.contains(&measure.name));
     all
 }
 
 /// Refuses the factors that this cluster does not have.
 pub fn check_factors(factors: &[Factor], cluster: &Inventory) -> Result<(), VariantError> {
-    if cluster.kind() == SystemKind::Patroni {
-        return Ok(());
+    factors.iter().try_for_each(|factor| judged(cluster.kind()).check_factor(factor, cluster))
+}
+
+/// Refuses a factor that a cluster without Patroni does not have.
+pub(crate) fn check_described_factor(factor: &Factor, cluster: &Inventory) -> Result<(), VariantError> {
+    described::check(factor, cluster)?;
+    if patroni::is_factor(&factor.key) {
+        return Err(VariantError::nowhere(&factor.key, "only Patroni has it", &described::factors(cluster)));
     }
-    factors.iter().try_for_each(|factor| {
-        described::check(factor, cluster)?;
-        if patroni::is_factor(&factor.key) {
-            return Err(VariantError::nowhere(
-                &factor.key,
-                "only Patroni has it",
-                &described::factors(cluster),
-            ));
-        }
-        Ok(())
-    })
+    Ok(())
 }
 
 impl Measure {

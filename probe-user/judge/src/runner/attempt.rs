@@ -3,22 +3,21 @@
 use std::time::Duration;
 
 use super::{
-    PAUSE,
+    Waits,
     actions::{Disturbed, joined, rehearse},
     clients,
     cluster::Cluster,
     cuts::Cuts,
     live::{LiveEvents, RunListener, RunNotice},
     roles::{RolesAtStart, roles_now},
-    system,
     undecided::{Undecided, cuts_have_ended, undecided},
 };
-use crate::{recorder::Recorder, verdict::INTERRUPTED};
+use crate::{recorder::Recorder, system::judged, verdict::INTERRUPTED};
 use netsplit_model::{
     agent::{self, ActionOutcome, Agent, PutBack, RefusalReason, Refused, Request, TO_THE_END, Watching},
     at_once,
     causes::in_a_line,
-    clock::{BootInstant, sleep},
+    clock::{BootInstant, sleep, wait_until},
     cluster::{Inventory, Setup},
     cut::DEFAULT_LEASE,
     events::{
@@ -37,12 +36,6 @@ pub(super) const GLANCE: Duration = Duration::from_millis(250);
 
 /// The time limit for the observers to see everything once.
 const READY: Duration = Duration::from_secs(30);
-
-/// The time limit for a cluster to become healthy, in addition to the time in which it notices a failure. The clusters of unit tests need none.
-const HEALTHY: Duration = if cfg!(test) { Duration::ZERO } else { Duration::from_mins(1) };
-
-/// How long a cut may stay in force while a step waits for writes, if no client writes.
-const WITHOUT_CLIENT: Duration = if cfg!(test) { Duration::ZERO } else { Duration::from_secs(10) };
 
 /// How long a host may take to boot after its watchdog has reset it. The firmware of a server may need ten minutes.
 const LONGEST_BOOT: Duration = Duration::from_mins(15);
@@ -78,6 +71,7 @@ pub(super) struct Attempt<'run> {
     pub(super) progress: &'run mut dyn RunListener,
     pub(super) live: LiveEvents<'run>,
     pub(super) sink: EventSink,
+    pub(super) waits: Waits,
     /// The result of the current step's action.
     acted: Option<Acted>,
     /// The roles when something was first done to the cluster.
@@ -98,6 +92,7 @@ impl<'run> Attempt<'run> {
         agent: &'run dyn Agent,
         stop: &'run (dyn Fn() -> bool + Sync),
         progress: &'run mut dyn RunListener,
+        waits: Waits,
     ) -> Self {
         Self {
             prepared,
@@ -107,6 +102,7 @@ impl<'run> Attempt<'run> {
             progress,
             live: LiveEvents::new(recorder),
             sink: recorder.sink(),
+            waits,
             acted: None,
             at_start: None,
             disturbed: Disturbed::default(),
@@ -279,7 +275,11 @@ impl<'run> Attempt<'run> {
         if self.inventory.why_no_client().is_none() {
             self.wait(READY, |events| events.iter().any(|event| event.kind() == EventKind::Write))?;
         }
-        self.check_system()?;
+        let (system, cluster) = (judged(self.inventory.kind()), self.inventory);
+        self.wait_for_arrival(|events| system.is_seen(cluster, &View::after(in_order(events))));
+        if let Some(why) = system.refusal(cluster, &View::after(in_order(&self.live.events))) {
+            return Err(EarlyEnd::Failed(why));
+        }
         self.progress.notice(RunNotice::Waiting("waiting for a healthy cluster"));
         if self.wait_for(&Condition::Healthy, until.since(BootInstant::now()))? {
             return Ok(());
@@ -291,7 +291,7 @@ impl<'run> Attempt<'run> {
         };
         Err(EarlyEnd::Failed(format!(
             "the cluster was not healthy within {} s, so the run did not start: {lacks}. {fix}",
-            patience(self.inventory).as_secs()
+            self.waits.for_health(self.inventory).as_secs()
         )))
     }
 
@@ -305,9 +305,9 @@ impl<'run> Attempt<'run> {
         }
         self.agent.call::<()>(Request::StartClients(order), self.stop)?;
         self.wait_for_arrival(|events| events.iter().any(|event| event.kind() == EventKind::Client));
-        let writable = system::must_be_writable(&View::after(in_order(&self.live.events)));
+        let writable = clients::must_be_writable(&View::after(in_order(&self.live.events)));
         let all_work = |events: &[Event]| {
-            clients::not_working(events, &writable).is_empty() && system::knows_who_is_writable(events)
+            clients::not_working(events, &writable).is_empty() && clients::show_who_is_writable(events)
         };
         self.wait(clients::FIRST_OPERATION, all_work)?;
         let missing = clients::not_working(&self.live.events, &writable);
@@ -395,7 +395,7 @@ impl<'run> Attempt<'run> {
                 self.progress.notice(RunNotice::Waiting(&format!("waiting until all hosts answer: {why}")));
                 said = why;
             }
-            self.nap(PAUSE)?;
+            self.nap(self.waits.pause)?;
             self.live.look(self.progress);
         }
     }
@@ -404,7 +404,7 @@ impl<'run> Attempt<'run> {
         let mut within = self.span(&step.within)?;
         let no_client = step.condition.needs_client() && self.inventory.why_no_client().is_some();
         if no_client && !self.cuts.in_force().is_empty() {
-            within = within.min(WITHOUT_CLIENT);
+            within = within.min(self.waits.without_client);
         }
         if self.wait_for(&step.condition, within)? {
             if matches!(step.condition, Condition::WritesBack | Condition::Writing | Condition::Healthy) {
@@ -486,14 +486,10 @@ impl<'run> Attempt<'run> {
 
     /// Waits until an event that was already sent has reached the record. An interrupt does not end this.
     pub(super) fn wait_for_arrival(&mut self, has_arrived: impl Fn(&[Event]) -> bool) {
-        let deadline = BootInstant::now() + ARRIVAL;
-        loop {
+        wait_until(ARRIVAL, Duration::from_millis(5), || {
             self.live.look(self.progress);
-            if has_arrived(&self.live.events) || BootInstant::now() >= deadline {
-                return;
-            }
-            sleep(Duration::from_millis(5));
-        }
+            has_arrived(&self.live.events)
+        });
     }
 
     fn nap(&self, span: Duration) -> Result<(), EarlyEnd> {
@@ -531,11 +527,6 @@ impl From<Refused> for EarlyEnd {
             _ => Self::Failed(in_a_line(&refused)),
         }
     }
-}
-
-/// Returns how long a run waits until all hosts answer, a node leads, and the cluster is healthy.
-pub(super) fn patience(inventory: &Inventory) -> Duration {
-    inventory.detection() + HEALTHY
 }
 
 fn mark_of(index: usize, step: &Step, phase: &str, error: Option<String>) -> StepMark {

@@ -7,7 +7,7 @@ use netsplit_model::{
     cluster::Inventory,
     events::{ClientRead, ClientReady, Event, NamedWrite, Trouble, WriteOutcome},
 };
-use netsplit_record::{ClientHistory, History, in_order, zero};
+use netsplit_record::{ClientHistory, History, View, in_order, zero};
 
 /// How long the clients may take for their first operations. A client of `[[clients]]` may have to make a table first.
 pub(super) const FIRST_OPERATION: Duration = Duration::from_secs(10);
@@ -84,4 +84,19 @@ pub(super) fn have_caught_up(events: &[Event]) -> bool {
             events.iter().rev().filter_map(Event::after::<NamedWrite>).find(|it| it.client == plan.name);
         last.is_none_or(|last| last.write.outcome == WriteOutcome::Acknowledged)
     })
+}
+
+/// Returns the nodes beside which a client has to write before the first step.
+pub(super) fn must_be_writable(view: &View) -> Vec<String> {
+    if view.kind.profile().is_built_in {
+        view.writable()
+    } else {
+        Vec::from_iter(view.holder().map(str::to_owned))
+    }
+}
+
+/// Returns whether the clients beside the nodes have shown which nodes are writable, if only they can.
+pub(super) fn show_who_is_writable(events: &[Event]) -> bool {
+    let view = View::after(in_order(events));
+    view.kind.profile().is_built_in || view.accepts.len() == view.roles.iter().count()
 }

@@ -66,7 +66,7 @@ impl Attempt<'_> {
         let is_wanted = self
             .inventory
             .system_facts()
-            .is_some_and(|system| !system.kind.has_sql() && system.why_unread().is_none());
+            .is_some_and(|system| !system.kind.profile().is_built_in && system.why_unread().is_none());
         if !is_wanted || self.inventory.why_no_client().is_some() {
             return false;
         }

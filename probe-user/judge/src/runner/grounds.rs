@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{
-    attempt::{Attempt, EarlyEnd, event, patience},
+    attempt::{Attempt, EarlyEnd, event},
     live::RunNotice,
 };
 use netsplit_model::{
@@ -24,7 +24,7 @@ const REPORTED: Duration = Duration::from_millis(750);
 impl Attempt<'_> {
     /// Waits until a fault may begin: the cluster is healthy, every node has what the clients need, and the clients write steadily.
     pub(super) fn check_baseline(&mut self) -> Result<(), EarlyEnd> {
-        let (nodes, patience) = (self.inventory.names(), patience(self.inventory));
+        let (nodes, patience) = (self.inventory.names(), self.waits.for_health(self.inventory));
         let lacks = |events: &[Event]| lacks_for_a_fault(&in_order(events), &nodes, BootInstant::now());
         let mut holds = self.wait(QUIET.min(patience), |events| lacks(events).is_empty())?;
         if !holds {

@@ -16,14 +16,13 @@ mod clients;
 mod cluster;
 mod commands;
 mod cuts;
+mod environment;
 mod grounds;
 mod kept;
 mod live;
 mod moves;
-mod patroni;
 mod rehearsal;
 mod roles;
-mod system;
 #[cfg(test)]
 mod tests;
 mod undecided;
@@ -36,7 +35,7 @@ use std::{
 };
 
 pub use actions::{needs_rehearsal, rehearse};
-use attempt::{Attempt, EarlyEnd, event, patience};
+use attempt::{Attempt, EarlyEnd, event};
 pub use cluster::{Cluster, Connect, Cutting};
 use live::Unheard;
 pub use live::{RunListener, RunNotice};
@@ -58,8 +57,29 @@ use netsplit_model::{
 use netsplit_record::{in_order, outdated_cuts};
 use netsplit_scenario::{Briefing, PreparedScenario};
 
-/// The pause between two attempts to reach a host, or to find a leader.
-const PAUSE: Duration = if cfg!(test) { Duration::ZERO } else { Duration::from_secs(2) };
+/// How long a run waits.
+#[derive(Clone, Copy)]
+struct Waits {
+    /// For a cluster to become healthy, in addition to the time in which it notices a failure.
+    health: Duration,
+    /// With a cut in force, in a step that waits for writes although no client writes.
+    without_client: Duration,
+    /// Between two attempts to reach a host, or to find a leader.
+    pause: Duration,
+}
+
+impl Waits {
+    const USUAL: Self = Self {
+        health: Duration::from_mins(1),
+        without_client: Duration::from_secs(10),
+        pause: Duration::from_secs(2),
+    };
+
+    /// Returns how long a run waits until all hosts answer, a node leads, and the cluster is healthy.
+    fn for_health(self, inventory: &Inventory) -> Duration {
+        inventory.detection() + self.health
+    }
+}
 
 /// Why a run could not begin, or why its reports could not be written.
 #[derive(Debug, thiserror::Error, miette::Diagnostic)]
@@ -101,13 +121,25 @@ pub fn run(
     stop: &(dyn Fn() -> bool + Sync),
     progress: &mut dyn RunListener,
 ) -> Result<RunResult, RunError> {
+    run_with(Waits::USUAL, prepared, cluster, directory, write_reports, stop, progress)
+}
+
+fn run_with(
+    waits: Waits,
+    prepared: &PreparedScenario,
+    cluster: &Cluster<'_>,
+    directory: &Path,
+    write_reports: WriteReports,
+    stop: &(dyn Fn() -> bool + Sync),
+    progress: &mut dyn RunListener,
+) -> Result<RunResult, RunError> {
     let mut masked = None;
     let begin = |inventory: &Inventory| {
         let (recorder, scenario) = kept::begin(directory, prepared.scenario(), inventory)?;
         masked = Some(scenario);
         Ok::<_, RunError>(recorder)
     };
-    let recorder = record(prepared, cluster, begin, stop, progress)?;
+    let recorder = record(waits, prepared, cluster, begin, stop, progress)?;
     let scenario = masked.as_ref().unwrap_or(prepared.scenario());
     let kept = recorder.masked_events();
     let (events, lost) = match recorder.finish() {
@@ -123,12 +155,13 @@ pub fn run(
 /// Runs a scenario as [`run`] does, and writes no file. Returns the record, in the order of arrival.
 pub fn run_in_memory(prepared: &PreparedScenario, cluster: &Cluster<'_>) -> Vec<Event> {
     let begin = |_: &Inventory| Ok::<_, Infallible>(Recorder::in_memory());
-    let Ok(recorder) = record(prepared, cluster, begin, &|| false, &mut Unheard);
+    let Ok(recorder) = record(Waits::USUAL, prepared, cluster, begin, &|| false, &mut Unheard);
     recorder.events()
 }
 
 /// Runs a scenario into the recorder that `begin` makes. `begin` gets the inventory of the run.
 fn record<E>(
+    waits: Waits,
     prepared: &PreparedScenario,
     cluster: &Cluster<'_>,
     begin: impl FnOnce(&Inventory) -> Result<Recorder, E>,
@@ -136,8 +169,8 @@ fn record<E>(
     progress: &mut dyn RunListener,
 ) -> Result<Recorder, E> {
     let scenario = prepared.scenario();
-    let until = BootInstant::now() + patience(cluster.inventory);
-    let mut connector = Connector { until, stop, progress, said: String::new() };
+    let until = BootInstant::now() + waits.for_health(cluster.inventory);
+    let mut connector = Connector { until, pause: waits.pause, stop, progress, said: String::new() };
     let locate = || cluster.connect.locate(cluster.inventory);
     let located = locate().or_else(|_| connector.retry(locate));
     let cluster = &Cluster { inventory: located.as_ref().unwrap_or(cluster.inventory), ..*cluster };
@@ -148,13 +181,13 @@ fn record<E>(
     let sink = recorder.sink();
     let agent = located.as_ref().map_err(Clone::clone).and_then(|_| connector.connect(cluster, &sink));
     let facts = agent.as_ref().ok().and_then(|agent| agent.call(Request::Describe, TO_THE_END).ok());
-    let environment = system::environment(scenario, cluster.inventory, facts.unwrap_or_default());
+    let environment = environment::environment(scenario, cluster.inventory, facts.unwrap_or_default());
     sink.send(event(environment));
 
     let outcome = agent.map_err(EarlyEnd::from).and_then(|agent| {
         // Nothing is done to a cluster that the record would not show.
         let stop = || stop() || recorder.has_failed();
-        let mut attempt = Attempt::new(prepared, cluster, &recorder, &*agent, &stop, progress);
+        let mut attempt = Attempt::new(prepared, cluster, &recorder, &*agent, &stop, progress, waits);
         let outcome = attempt.go(until);
         let ended = attempt.end(outcome.is_ok());
         outcome.and(ended)
@@ -178,6 +211,7 @@ fn record<E>(
 /// which the cluster must be healthy.
 struct Connector<'run> {
     until: BootInstant,
+    pause: Duration,
     stop: &'run StopCheck<'run>,
     progress: &'run mut dyn RunListener,
     /// What the operator was told last.
@@ -218,7 +252,7 @@ impl Connector<'_> {
             self.progress.notice(RunNotice::Waiting(&what));
             self.said = what;
         }
-        sleep(PAUSE);
+        sleep(self.pause);
         true
     }
 }

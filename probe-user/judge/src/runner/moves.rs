@@ -1,6 +1,6 @@
 //! Cuts among pods, whose addresses can change during a run.
 
-use super::attempt::{Attempt, EarlyEnd, patience};
+use super::attempt::{Attempt, EarlyEnd};
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, PodAddresses, Target},
@@ -44,7 +44,7 @@ impl Attempt<'_> {
         let inventory = self.inventory;
         let mut located = Located::new(policy, roles, inventory, &self.live.events)?;
         if located.lacks().is_some() {
-            self.wait(patience(inventory), |events| {
+            self.wait(self.waits.for_health(inventory), |events| {
                 !Located::new(policy, roles, inventory, events).is_ok_and(|now| now.lacks().is_some())
             })?;
             located = Located::new(policy, roles, inventory, &self.live.events)?;

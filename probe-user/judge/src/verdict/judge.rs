@@ -1,10 +1,12 @@
 //! Judges a run from its record.
 
 use super::{
-    Grounds, NOT_AS_EXPECTED, RunResult, RunVerdict, SCHEMA, deviation, figures, proof,
+    Grounds, NOT_AS_EXPECTED, RunResult, RunVerdict, SCHEMA, deviation, figures,
+    patroni::answers,
+    proof,
     result::INTERRUPTED,
     steps::{EndMark, StepsAndCuts, steps_and_cuts},
-    system, troubles,
+    troubles,
 };
 use netsplit_causes::{Account, Run, Subject};
 use netsplit_model::{
@@ -31,7 +33,7 @@ impl RunResult {
         let failed =
             meant.zip(&expectations).filter(|(_, judged)| judged.verdict == ExpectationVerdict::Fail);
         let failed: Vec<_> = failed.map(|(expectation, _)| expectation).collect();
-        expectations.extend(system::judged(scenario, &record.steps));
+        expectations.extend(answers::judged(scenario, &record.steps));
         let recorded = environment.and_then(|environment| environment.accept.as_ref());
         let accept = &recorded.unwrap_or(&scenario.accept).on(environment.and_then(|it| it.system.as_ref()));
         let history = evidence.zero.map(|zero| (History::of(&ordered, zero), zero));
@@ -61,7 +63,9 @@ impl RunResult {
         let failures = Subject::of_failures(grounds.recovery.holds, &failed, &figures);
         let Account { phases, losses, causes, explained_first } = history
             .and_then(|(history, _)| Run::new(scenario, &evidence, history, figures.outage.value, has_failed))
-            .map(|run| Account::of(&run, system::explained(run.environment), &failures))
+            .map(|run| {
+                Account::of(&run, crate::system::judged(run.environment.kind()).explained(), &failures)
+            })
             .unwrap_or_default();
         let of_app = clients.iter().find(|client| client.name == APP);
         (metrics.all_clients, metrics.under_the_fault) =

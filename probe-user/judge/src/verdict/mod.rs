@@ -11,18 +11,17 @@ pub mod proof;
 mod rebuild;
 mod result;
 mod steps;
-mod system;
 mod troubles;
 
 pub use deviation::deviations;
 pub(crate) use deviation::measured;
 pub use grounds::{GapRecord, Ground, Grounds};
 pub use netsplit_scenario::SCENARIO;
+pub(crate) use patroni::answers::is_as_expected;
 pub use rebuild::{INVENTORY, RebuildError, name, rebuild};
 pub(crate) use result::INTERRUPTED;
 pub use result::{
     DeviationRecord, NOT_AS_EXPECTED, RuleResult, RunResult, RunVerdict, SCHEMA, StepDoes, StepRecord,
 };
-pub(crate) use system::is_as_expected;
 #[cfg(test)]
 mod tests;

@@ -95,7 +95,7 @@ impl Startup<'_, '_> {
         self.wait(StartupStage::Replicas, async || {
             let view = probe.cluster().await.unwrap_or_default();
             streams(&view)?;
-            if let Some(seen) = view.without_sync_standby().filter(|_| synchronous) {
+            if let Some(seen) = view.problems(synchronous).pop() {
                 return Err(Pending { seen, blame: ("patroni", LabMachine::Pg1) });
             }
             probe.configure(LabMachine::Pg1, &settled).await.then_some(()).ok_or_else(|| Pending {

@@ -126,9 +126,8 @@ impl Lab {
             None => problems.push("no Patroni answers".to_owned()),
             Some(view) => {
                 problems.extend(view.paused.then(|| "Patroni is in maintenance mode".to_owned()));
-                problems.extend(view.problems());
                 let synchronous = self.inventory().patroni.synchronous == Some(true);
-                problems.extend(view.without_sync_standby().filter(|_| synchronous));
+                problems.extend(view.problems(synchronous));
                 let leader = view.leader().map_or("no node", |leader| &leader.name);
                 let servers = haproxy::servers(&self.layout().haproxy_socket()).unwrap_or_default();
                 problems.extend(haproxy::problems(&servers, leader));
@@ -187,7 +186,7 @@ async fn takes_logins(host: LabMachine) -> bool {
     let mut config = tokio_postgres::Config::new();
     config.user(SUPERUSER.username).password(SUPERUSER.password).dbname("postgres");
     config.host(host.address().to_string()).application_name("netsplit");
-    let session = tokio::time::timeout(Probe::PATIENCE, config.connect(tokio_postgres::NoTls)).await;
+    let session = tokio::time::timeout(Probe::ANSWER_TIMEOUT, config.connect(tokio_postgres::NoTls)).await;
     // The session is dropped at once. PostgreSQL sees that the client has closed it.
     session.is_ok_and(|session| session.is_ok())
 }

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::haproxy;
 use crate::{HostStatus, Lab, LabError, LabMachine, LabStatus, network::runtime};
 use netsplit_agent::host::within;
-use netsplit_model::cluster::is_synchronous;
+use netsplit_model::events::{MemberKey, Streaming};
+use netsplit_record::View;
 
 /// A member as Patroni lists it (`GET /cluster`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,40 +44,34 @@ impl LabView {
 
     /// Returns whether a leader runs and every other node streams from it on its timeline.
     pub fn is_healthy(&self) -> bool {
-        self.problems().is_empty()
+        self.problems(false).is_empty()
     }
 
-    /// Returns what is missing for that, in words.
-    pub(crate) fn problems(&self) -> Vec<String> {
-        let Some(leader) = self.leader() else { return vec!["no node is the leader".to_owned()] };
-        let mut problems = Vec::new();
-        if leader.state != "running" || leader.timeline.is_none() {
-            problems.push(format!("{}, the leader, is {}", leader.name, leader.state));
-        }
-        for host in LabMachine::POSTGRES {
-            let name = host.name();
-            match self.members.iter().find(|member| member.name == name) {
-                None => problems.push(format!("Patroni does not list {name}")),
-                Some(member) if member.role == "leader" => {}
-                Some(member) if !["streaming", "running"].contains(&member.state.as_str()) => {
-                    problems.push(format!("{name} is {}", member.state));
-                }
-                Some(_) if !self.streaming.iter().any(|streaming| streaming == name) => {
-                    problems.push(format!("{name} does not stream from {}", leader.name));
-                }
-                Some(member) if member.timeline != leader.timeline => {
-                    problems.push(format!("{name} is not on the timeline of {}", leader.name));
-                }
-                Some(_) => {}
-            }
+    /// Returns what is missing for that, in words. With `synchronous`, a standby must also be synchronous.
+    pub(crate) fn problems(&self, synchronous: bool) -> Vec<String> {
+        let key = |name: &str| {
+            let MemberView { role, state, .. } = self.members.iter().find(|it| it.name == name)?.clone();
+            Some(MemberKey { role, state, timeline: None, replication_state: None })
+        };
+        let streams = Streaming { state: "streaming".to_owned(), sync_state: String::new() };
+        let standbys = self.streaming.iter().map(|name| (name.clone(), streams.clone())).collect();
+        let (nodes, leader) = (LabMachine::POSTGRES.map(LabMachine::name), self.leader());
+        let view = View {
+            leader: Some(leader.map(|leader| leader.name.clone())),
+            members: nodes.iter().map(|name| ((*name).to_owned(), key(name))).collect(),
+            replication: leader.map(|leader| (leader.name.clone(), Some(standbys))).into_iter().collect(),
+            synchronous_mode: synchronous,
+            ..View::default()
+        };
+        let mut problems = view.lacks(&nodes);
+        // A run reads the timelines from the servers. A lab has only Patroni's list, which follows them late.
+        let timeline = leader.and_then(|leader| leader.timeline);
+        if problems.is_empty()
+            && self.members.iter().any(|it| it.timeline.is_none() || it.timeline != timeline)
+        {
+            problems.push("Patroni does not list all nodes on one timeline".to_owned());
         }
         problems
-    }
-
-    /// Returns what is missing for writes that wait for a standby, in words.
-    pub(crate) fn without_sync_standby(&self) -> Option<String> {
-        let has_one = self.members.iter().any(|member| is_synchronous(&member.role));
-        (!has_one).then(|| "no standby is synchronous".to_owned())
     }
 
     pub(crate) fn words(&self) -> String {
@@ -97,12 +92,12 @@ pub(crate) struct Probe {
 
 impl Probe {
     /// Later answers count as none, because a hanging API is normal under a cut.
-    pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
+    pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
     pub(crate) fn new() -> Self {
         let http = reqwest::Client::builder()
             .no_proxy()
-            .timeout(Self::PATIENCE)
+            .timeout(Self::ANSWER_TIMEOUT)
             .pool_max_idle_per_host(0)
             .build()
             .unwrap_or_default();
@@ -307,9 +302,14 @@ mod tests {
             replica("pg3", "running", Some(2)),
         ];
         let seen = LabView { streaming: Vec::new(), ..view(&members) };
-        assert_eq!(seen.problems(), ["pg2 is stopped", "pg3 does not stream from pg1"]);
-        assert_eq!(view(&members[1..]).problems(), ["no node is the leader"]);
+        assert_eq!(
+            seen.problems(false),
+            ["pg2: its member key says stopped, it does not stream", "pg3: it does not stream"]
+        );
+        assert_eq!(view(&members[1..]).problems(false)[0], "no node holds the leader key");
         let old = [members[0], replica("pg3", "streaming", Some(1))];
-        assert_eq!(view(&old).problems(), ["Patroni does not list pg2", "pg3 is not on the timeline of pg1"]);
+        assert_eq!(view(&old).problems(true), ["no standby is synchronous", "pg2: its member key is gone"]);
+        let old = [old[0], old[1], replica("pg2", "streaming", Some(2))];
+        assert_eq!(view(&old).problems(false), ["Patroni does not list all nodes on one timeline"]);
     }
 }

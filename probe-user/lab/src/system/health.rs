@@ -14,15 +14,16 @@ use super::{
 use crate::{HostStatus, LabError, LabMachine, LabStatus, create::BEAT};
 use netsplit_agent::{
     Local,
-    host::{Process, Shell},
+    host::{Ended, Process, Shell},
 };
 use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
     at_once,
-    cluster::{Healed, Node},
-    events::{EventSink, NodeRole},
+    cluster::{Healed, Node, Server},
+    events::{CommandResult, Event, EventSink, NodeRole, OfKind, Source},
     policy::Roles,
 };
+use netsplit_record::View;
 
 /// For how many times `failover` a repair waits. A cluster that is not healthy by then needs an operator, such as one with two primaries.
 const FAILOVERS: u32 = 3;
@@ -40,17 +41,24 @@ pub(super) struct Health {
 
 impl SystemLab<'_> {
     pub(super) fn health(&self) -> Health {
-        let (roles, of_replication) = if self.cluster.kind().has_sql() {
-            sql::ask(&self.cluster, &self.layout.target(LabMachine::Mon))
-        } else {
-            (self.roles(), Vec::new())
-        };
-        let of_nodes = at_once(&self.cluster.nodes, |node| self.problems_of(node)).concat();
-        Health { problems: [problems_in(&roles), of_replication, of_nodes].concat(), roles }
+        let mut seen = Vec::new();
+        if self.cluster.profile().knows(Server::Postgres) {
+            seen.extend(sql::ask(&self.cluster, &self.layout.target(LabMachine::Mon)));
+        }
+        seen.extend(self.roles().into_iter().map(|(node, role)| seen_on(&node, role)));
+        seen.extend(at_once(&self.cluster.nodes, |node| self.ready(node)).into_iter().flatten());
+        let mut view = View::after(&seen);
+        view.kind = self.cluster.kind();
+        let mut problems = view.lacks(&self.cluster.names());
+        problems.extend(self.cluster.nodes.iter().flat_map(|node| self.idle_servers(node)));
+        Health {
+            problems,
+            roles: view.roles.iter().map(|(node, role)| (node.to_owned(), role.clone())).collect(),
+        }
     }
 
     fn roles(&self) -> BTreeMap<String, NodeRole> {
-        if self.cluster.why_no_roles().is_some() {
+        if self.cluster.system.as_ref().is_none_or(|system| system.role.is_none()) {
             return BTreeMap::new();
         }
         let agent: &dyn Agent = &Local::of(self.cluster.clone(), None, EventSink::discard());
@@ -60,18 +68,19 @@ impl SystemLab<'_> {
         })
     }
 
-    /// Names the servers of a node that do not run or are paused, and a `ready` that fails.
-    fn problems_of(&self, node: &Node) -> Vec<String> {
+    fn ready(&self, node: &Node) -> Option<Event> {
+        let system = self.cluster.system.as_ref()?;
+        let ended = Shell::on(&self.cluster, node).run(system.ready.as_ref()?, system.patience(), &|| false);
+        Some(seen_on(&node.name, Ended::result(CommandResult::READY, ended)))
+    }
+
+    /// Names the servers of a node that do not run or are paused. A lab has to restore them, even if the cluster does not miss them.
+    fn idle_servers(&self, node: &Node) -> Vec<String> {
         let of_server = |server| match Process::of(server, node) {
             Ok(process) => process.is_paused().then(|| format!("{} is paused", named(server, node))),
             Err(_) => (!runs(server, node)).then(|| format!("{} does not run", named(server, node))),
         };
-        let of_ready = self.cluster.system.as_ref().and_then(|system| {
-            let ended =
-                Shell::on(&self.cluster, node).succeed(system.ready.as_ref()?, system.patience(), &|| false);
-            Some(format!("`ready` on {} {}", node.name, ended.err()?))
-        });
-        self.servers(node).into_iter().filter_map(of_server).chain(of_ready).collect()
+        self.servers(node).into_iter().filter_map(of_server).collect()
     }
 
     /// Starts the servers that do not run, and waits until the cluster is healthy.
@@ -138,40 +147,6 @@ fn word(role: &NodeRole) -> &'static str {
     }
 }
 
-/// Returns what differs from one leader and only followers, in words.
-fn problems_in(roles: &BTreeMap<String, NodeRole>) -> Vec<String> {
-    let leaders: Vec<_> =
-        roles.iter().filter(|(_, role)| **role == NodeRole::Leader).map(|(name, _)| name.as_str()).collect();
-    let of_leaders = match leaders[..] {
-        [] if !roles.is_empty() => Some("no node says that it leads".to_owned()),
-        [] | [_] => None,
-        _ => Some(format!("several nodes say that they lead: {}", leaders.join(", "))),
-    };
-    let of_nodes = roles.iter().filter_map(|(name, role)| match role {
-        NodeRole::Leader | NodeRole::Follower => None,
-        NodeRole::Down(why) => Some(format!("{name} is down: {why}")),
-        NodeRole::Unknown(why) => Some(format!("the role of {name} is unknown: {why}")),
-    });
-    of_leaders.into_iter().chain(of_nodes).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_healthy_cluster_has_one_leader_and_only_followers() {
-        use NodeRole::{Down, Follower, Leader, Unknown};
-        for (roles, problems) in [
-            (vec![], ""),
-            (vec![Follower, Leader], ""),
-            (vec![Follower, Follower], "no node says that it leads"),
-            (vec![Leader, Leader], "several nodes say that they lead: a, b"),
-            (vec![Leader, Down("refused".to_owned())], "b is down: refused"),
-            (vec![Unknown("late".to_owned()), Leader], "the role of a is unknown: late"),
-        ] {
-            let roles = ["a", "b"].map(str::to_owned).into_iter().zip(roles).collect();
-            assert_eq!(problems_in(&roles).join("; "), problems);
-        }
-    }
+pub(super) fn seen_on(node: &str, what: impl OfKind) -> Event {
+    Event::now(Some(node), Source::System, None, what)
 }

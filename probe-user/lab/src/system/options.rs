@@ -3,7 +3,7 @@
 use crate::{LabError, LabMachine, Layout, layout::Machine, postgres};
 use netsplit_model::{
     cluster::{Inventory, LabFacts, Node, Observer, Postgres, Server, Timings},
-    system::{DeclaredKind, System},
+    system::System,
 };
 
 /// The system of a lab.
@@ -41,15 +41,15 @@ impl SystemOptions {
             // `check` reports an unknown name before a lab is made.
             let _ = system.set(setting);
         }
-        let has_sql = system.kind == DeclaredKind::Postgres;
+        let has_postgres = system.profile().knows(Server::Postgres);
         let port = system.ports.iter().find(|(name, _)| name.as_str() == Server::Postgres.word());
         let nodes = self.nodes().map(|machine| {
             let dir = layout.folder(&machine.name);
             let plain = Node::new(&machine.name, layout.namespace(&machine.name), machine.address.into());
             Node {
-                data_dir: has_sql.then(|| postgres::data_dir(layout, &machine)),
-                socket_dir: has_sql.then(|| dir.clone()),
-                postgres_port: port.filter(|_| has_sql).map_or(plain.postgres_port, |(_, port)| *port),
+                data_dir: has_postgres.then(|| postgres::data_dir(layout, &machine)),
+                socket_dir: has_postgres.then(|| dir.clone()),
+                postgres_port: port.filter(|_| has_postgres).map_or(plain.postgres_port, |(_, port)| *port),
                 dir: Some(dir),
                 ..plain
             }
@@ -57,7 +57,7 @@ impl SystemOptions {
         let nodes = nodes.collect();
         Inventory {
             observer: Some(Observer { transport: layout.target(LabMachine::Mon) }),
-            postgres: has_sql.then(|| Postgres {
+            postgres: has_postgres.then(|| Postgres {
                 user: "postgres".to_owned(),
                 password: "netsplit".to_owned(),
                 database: "postgres".to_owned(),

@@ -1,41 +1,40 @@
 //! Asks the nodes of a lab with `kind = "postgres"` for their roles, and whether they stream.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio_postgres::{Config, NoTls};
 
+use super::health::seen_on;
 use crate::{LabError, network::runtime};
 use netsplit_agent::host::within;
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Node, Target},
-    events::NodeRole,
+    events::{Event, NodeRole, WalReceiver},
 };
 
-const PATIENCE: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 const ASK: &str =
     "SELECT pg_is_in_recovery(), EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')";
 
-/// Returns the role of each node, and names the standbys that do not stream. It asks over the network from `place`, as a run does.
-pub(super) fn ask(cluster: &Inventory, place: &Target) -> (BTreeMap<String, NodeRole>, Vec<String>) {
+/// Returns the role of each node, and whether it streams. It asks over the network from `place`, as a run does.
+pub(super) fn ask(cluster: &Inventory, place: &Target) -> Vec<Event> {
     let all = || join_all(cluster.nodes.iter().map(|node| ask_node(cluster, node)));
     let answers = within(place, || Ok(runtime()?.block_on(all()))).unwrap_or_else(|error| Err(error.into()));
     let answers = answers.unwrap_or_else(|error: LabError| vec![Err(in_a_line(&error)); cluster.nodes.len()]);
-    let (mut roles, mut problems) = (BTreeMap::new(), Vec::new());
-    for (node, answer) in cluster.nodes.iter().zip(answers) {
-        if answer == Ok((true, false)) {
-            problems.push(format!("{} is a standby and does not stream", node.name));
-        }
+    let mut seen = Vec::new();
+    for (Node { name, .. }, answer) in cluster.nodes.iter().zip(answers) {
+        seen.extend((answer == Ok((true, false))).then(|| seen_on(name, Some(WalReceiver::NotStreaming))));
         let role = match answer {
             Ok((true, _)) => NodeRole::Follower,
             Ok((false, _)) => NodeRole::Leader,
             Err(why) => NodeRole::Unknown(why),
         };
-        roles.insert(node.name.clone(), role);
+        seen.push(seen_on(name, role));
     }
-    (roles, problems)
+    seen
 }
 
 /// Returns whether a node is a standby, and whether it streams.
@@ -51,7 +50,8 @@ async fn ask_node(cluster: &Inventory, node: &Node) -> Result<(bool, bool), Stri
         let row = client.query_one(ASK, &[]).await?;
         Ok((row.try_get(0)?, row.try_get(1)?))
     };
-    let answer = tokio::time::timeout(PATIENCE, query).await;
-    let answer = answer.map_err(|_| format!("PostgreSQL did not answer within {} s", PATIENCE.as_secs()))?;
+    let answer = tokio::time::timeout(ANSWER_TIMEOUT, query).await;
+    let answer =
+        answer.map_err(|_| format!("PostgreSQL did not answer within {} s", ANSWER_TIMEOUT.as_secs()))?;
     answer.map_err(|error: tokio_postgres::Error| in_a_line(&error))
 }

@@ -15,7 +15,7 @@ use netsplit_model::{
 };
 
 /// The time limit for `prepare`, `read` and `clean`.
-const PATIENCE: Duration = Duration::from_secs(10);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Tries the commands on the nodes that this process can enter, and from the place of the client `app`.
 pub fn commands(cluster: &Inventory) -> Vec<CheckResult> {
@@ -84,7 +84,7 @@ fn write_and_read(cluster: &Inventory, system: &System, leader: &Node) -> Vec<Ch
     };
     let mut found = Vec::new();
     found.extend(
-        attempt(&shell, &system.prepare, PATIENCE)
+        attempt(&shell, &system.prepare, COMMAND_TIMEOUT)
             .map(|it| judged("prepare", it, "no client writes without it")),
     );
     let written =
@@ -98,7 +98,7 @@ fn write_and_read(cluster: &Inventory, system: &System, leader: &Node) -> Vec<Ch
         }
     }));
     if system.read.is_some() {
-        let read = read_ids(cluster, leader, &run.to_string(), PATIENCE, &|| false);
+        let read = read_ids(cluster, leader, &run.to_string(), COMMAND_TIMEOUT, &|| false);
         let read = read.map_err(|why| why.trim_start_matches("`read` ").to_owned()).and_then(|ids| {
             match (is_written, ids.contains(&id)) {
                 (true, false) => Err(format!("does not print the id {id}, which `write` has written")),
@@ -109,7 +109,7 @@ fn write_and_read(cluster: &Inventory, system: &System, leader: &Node) -> Vec<Ch
         found.push(judged("read", read, "without it, lost writes are unknown"));
     }
     found.extend(
-        attempt(&shell, &system.clean, PATIENCE)
+        attempt(&shell, &system.clean, COMMAND_TIMEOUT)
             .map(|it| judged("clean", it, "without it, a run's ids stay in the cluster")),
     );
     found

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::observe;
 use crate::subject::{Reporter, Subject, poll};
-use netsplit_host::Shell;
+use netsplit_host::{Ended, Shell};
 use netsplit_model::{
     agent::RepeatedCommand,
     clock::BootInstant,
@@ -16,9 +16,6 @@ const PERIOD: Duration = Duration::from_millis(500);
 
 /// A run needs `ready` only before its first step, and when a step waits for a healthy cluster.
 const PERIOD_OF_READY: Duration = Duration::from_secs(1);
-
-/// How many bytes at the end of a command's output the record keeps.
-const KEPT: usize = 4096;
 
 pub(crate) struct Repeated {
     shell: Shell,
@@ -63,16 +60,8 @@ impl Repeated {
     pub(crate) async fn run(mut self) {
         poll(self.period, async || {
             let began = BootInstant::now();
-            let (exit, output, said) = match observe(&self.shell, &self.command, self.timeout).await {
-                Ok(ended) => {
-                    let all = ended.stdout.trim_end();
-                    let kept = &all[all.ceil_char_boundary(all.len().saturating_sub(KEPT))..];
-                    (Some(ended.code), kept.to_owned(), ended.said)
-                }
-                Err(why) => (None, String::new(), format!("the command {why}")),
-            };
-            let at = if exit.is_some() { BootInstant::now() } else { began };
-            self.state.saw_at(at, CommandResult { command: self.shown.clone(), exit, output, said });
+            let result = Ended::result(&self.shown, observe(&self.shell, &self.command, self.timeout).await);
+            self.state.saw_at(if result.exit.is_some() { BootInstant::now() } else { began }, result);
         })
         .await;
     }

@@ -53,7 +53,7 @@ pub(crate) struct Access {
 impl Access {
     /// Reads what the inventory does not say from the configuration of this host's Patroni.
     pub(crate) fn of(cluster: &Inventory) -> Self {
-        if !cluster.kind().has_sql() {
+        if !cluster.profile().is_built_in {
             return Self::default();
         }
         let with_tls = cluster.etcd.endpoints.iter().any(|url| url.starts_with("https:"));

@@ -21,11 +21,13 @@ use netsplit_model::{
 const GRACE: Duration = Duration::from_secs(1);
 
 /// How long one member may take to say whether maintenance mode is on, or to switch it off at the end of a run.
-const PATIENCE: Duration = Duration::from_secs(10);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Registers that maintenance mode is switched off at the end of the run, unless it is on already.
 pub(super) fn ends_with_the_run(nodes: &[&Node], context: &ActionContext<'_>) -> Result<(), ActError> {
-    if rest::run_until_stopped(context, is_on(&Access::of(context.cluster), nodes, PATIENCE))? != Some(true) {
+    if rest::run_until_stopped(context, is_on(&Access::of(context.cluster), nodes, ANSWER_TIMEOUT))?
+        != Some(true)
+    {
         let cluster = context.cluster.clone();
         let note = Note::of(&NotedChange::of_maintenance(&cluster), &cluster);
         context.until_end.push(note, move || end_maintenance(&cluster, true));
@@ -84,7 +86,7 @@ pub(crate) fn end_maintenance(cluster: &Inventory, undo: bool) -> Undone {
     let access = &Access::of(cluster);
     let left = |what: String| LeftBehind::in_maintenance(what, &cluster.scope);
     let work = async {
-        let Some(was_on) = is_on(access, &nodes, PATIENCE).await else {
+        let Some(was_on) = is_on(access, &nodes, ANSWER_TIMEOUT).await else {
             return Err(left("maintenance mode may still be on: no Patroni answers".to_owned()));
         };
         if !undo {
@@ -99,9 +101,15 @@ pub(crate) fn end_maintenance(cluster: &Inventory, undo: bool) -> Undone {
             };
         }
         // The request is sent even if no node has noticed yet that maintenance mode is on.
-        let answer =
-            rest::ask_each(access, &nodes, &Method::PATCH, "/config", &json!({"pause": null}), PATIENCE)
-                .await;
+        let answer = rest::ask_each(
+            access,
+            &nodes,
+            &Method::PATCH,
+            "/config",
+            &json!({"pause": null}),
+            ANSWER_TIMEOUT,
+        )
+        .await;
         if answer.status != Some(200) {
             return Err(left(format!("maintenance mode is still on: {}", answer.body)));
         }
@@ -176,7 +184,7 @@ mod tests {
                 cluster: &cluster,
                 services: None,
                 node: None,
-                timeout: PATIENCE,
+                timeout: ANSWER_TIMEOUT,
                 stop: &|| false,
                 until_end: &until_end,
             };

@@ -9,7 +9,7 @@ use std::{
     path::Path,
 };
 
-use super::{PATIENCE, address_of};
+use super::{ANSWER_TIMEOUT, address_of};
 use crate::access::{HaproxyFiles, haproxy_files};
 use netsplit_host::{address_towards, path_on, within};
 use netsplit_model::{
@@ -82,7 +82,7 @@ fn ask(place: &Target, pid: u32, config: &mut HaproxyConfig) {
 
 fn servers_state(place: &Target, socket: &Path) -> io::Result<String> {
     let mut stream = UnixStream::connect(path_on(place, socket).map_err(io::Error::other)?)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(ANSWER_TIMEOUT))?;
     stream.write_all(b"show servers state\n")?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;

@@ -10,7 +10,7 @@ use std::{
 use serde_json::Value;
 
 use super::{
-    Discovery, PATIENCE, endpoints::port_of, haproxy::haproxies, postmaster_line, socket_dir,
+    ANSWER_TIMEOUT, Discovery, endpoints::port_of, haproxy::haproxies, postmaster_line, socket_dir,
     virtual_address::HostAddresses,
 };
 use crate::{
@@ -140,7 +140,10 @@ async fn refused_login(node: &Node, access: &Access) -> Option<String> {
         return Some(why);
     }
     let socket = node.socket_dir.as_ref()?.join(format!(".s.PGSQL.{}", node.postgres_port));
-    refusal("at its Unix socket", PostgresSession::open_inside(&access.postgres(), &socket, PATIENCE).await)
+    refusal(
+        "at its Unix socket",
+        PostgresSession::open_inside(&access.postgres(), &socket, ANSWER_TIMEOUT).await,
+    )
 }
 
 /// Returns the address of the API server's Service. The kubelet gives it to each container, unless the pod names another one.
@@ -163,7 +166,8 @@ async fn api_servers(service: SocketAddr) -> Result<Vec<SocketAddr>, String> {
     let files = Certificates { cacert: Some(account.join("ca.crt")), ..Certificates::default() };
     let tls = Tls::with(&files, None, Vec::new()).map_err(|error| in_a_line(&error))?;
     let failed = |error: reqwest::Error| in_a_line(&error);
-    let client = reqwest::Client::builder().no_proxy().use_preconfigured_tls(tls.config()).timeout(PATIENCE);
+    let client =
+        reqwest::Client::builder().no_proxy().use_preconfigured_tls(tls.config()).timeout(ANSWER_TIMEOUT);
     let url = format!("https://{service}/api/v1/namespaces/default/endpoints/kubernetes");
     let answer =
         client.build().map_err(failed)?.get(url).bearer_auth(token.trim()).send().await.map_err(failed)?;

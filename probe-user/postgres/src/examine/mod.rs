@@ -22,7 +22,7 @@ pub use patroni::log::judge_log;
 use patroni::{log::log, rest::from_outside, rewind::rewind};
 use postgres::{client, from_inside, roles_by_sql};
 
-const PATIENCE: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Tries a session with the node's PostgreSQL, and what Patroni needs there.
 pub(crate) fn node(cluster: &Inventory, node: &Node, access: &Access) -> Result<Examined, ObserveError> {

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use super::patroni::rest::NO_REST;
 use crate::{
     access::{Access, Destination},
-    examine::PATIENCE,
+    examine::ANSWER_TIMEOUT,
     observe::{
         patroni::roles::Roster,
         postgres::{
@@ -47,7 +47,7 @@ pub(super) async fn session_inside(node: &Node, access: &Access) -> Result<Postg
     let folder = node.socket_dir.as_ref().ok_or("the inventory names no `socket_dir`")?;
     let socket = folder.join(format!(".s.PGSQL.{}", node.postgres_port));
     let socket = path_on(&node.transport, &socket).map_err(|error| error.to_string())?;
-    let session = PostgresSession::open_inside(&access.postgres(), &socket, PATIENCE).await;
+    let session = PostgresSession::open_inside(&access.postgres(), &socket, ANSWER_TIMEOUT).await;
     session.map_err(|why| format!("{}: {}", socket.display(), String::from(why)))
 }
 
@@ -56,7 +56,7 @@ async fn recovery(session: &PostgresSession) -> Result<bool, String> {
 }
 
 async fn first_value(session: &PostgresSession, sql: &str) -> Result<String, String> {
-    let rows = session.run_within(PATIENCE, sql).await?;
+    let rows = session.run_within(ANSWER_TIMEOUT, sql).await?;
     Ok(rows.first().and_then(|row| row.get(0)).unwrap_or_default().to_owned())
 }
 
@@ -118,7 +118,7 @@ async fn reach(to: &Destination, own: &OwnCluster) -> Result<String, (CheckResul
         OpenError::NoLoginYet(why) => (fails(Ability::Lacking, why), true),
         OpenError::Down(why) | OpenError::Refused(why) | OpenError::Own(why) => missing(why),
     })?;
-    let reached = own.prove(&session, PATIENCE).await.map_err(|why| {
+    let reached = own.prove(&session, ANSWER_TIMEOUT).await.map_err(|why| {
         let (verdict, fix) = match why {
             Unproven::Lost(why) => return missing(why),
             Unproven::Unknown(_) => (Ability::Missing, NO_REST),

@@ -39,7 +39,7 @@ pub fn watched_by(event: &Event) -> Option<Watched> {
 
 /// Returns what shows which of these nodes leads.
 pub fn sources_of_lead(kind: SystemKind, nodes: &[String]) -> Vec<Watched> {
-    if kind == SystemKind::Patroni {
+    if kind.profile().lead.is_in_store {
         vec![Watched::Store]
     } else {
         nodes.iter().cloned().map(Watched::Role).collect()

@@ -230,7 +230,7 @@ fn roles(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> RoleHistory {
     };
     RoleHistory {
         members: members(ordered).len(),
-        by_clients: !view.kind.has_sql(),
+        by_clients: !view.kind.profile().is_built_in,
         unseen: unseen(ordered, coverage, zero),
         two_writable: two_primaries(ordered).unwrap_or_default(),
         last_seen_writable: view
@@ -326,12 +326,8 @@ pub fn blind_spots(ordered: &[&Event]) -> Vec<String> {
     let unseen = unseen(ordered, &Coverage::of(ordered), Zero { at: now, from: ZeroFrom::Start });
     if !unseen.is_empty() {
         let why = unseen.join("; ");
-        let has_sql = system(ordered).is_none_or(|system| system.kind.has_sql());
-        let fix = if has_sql {
-            "; the inventory needs a [[node]] with its `socket_dir` for each member"
-        } else {
-            ""
-        };
+        let kind = system(ordered).map(|system| system.kind).unwrap_or_default();
+        let fix = kind.profile().unseen_member.map(|fix| format!("; {fix}")).unwrap_or_default();
         spots.push(format!("whether two nodes are writable at the same time (split brain): {why}{fix}"));
     }
     spots
@@ -355,7 +351,7 @@ fn members(ordered: &[&Event]) -> BTreeSet<String> {
 /// Returns the members of which it is not known since the zero whether they were writable beside another node, each with the reason. If
 /// nothing was done to the cluster, it is enough that they were watched at some time.
 pub fn unseen(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Vec<String> {
-    let by_clients = system(ordered).filter(|system| !system.kind.has_sql());
+    let by_clients = system(ordered).filter(|system| !system.kind.profile().is_built_in);
     if let Some(why) = by_clients.and_then(SystemFacts::why_not_seen_writable) {
         return vec![why.to_owned()];
     }

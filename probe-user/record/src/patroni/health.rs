@@ -1,15 +1,56 @@
-//! Decides whether a cluster under Patroni is healthy, and lists what it lacks.
+//! When PostgreSQL is healthy, under Patroni and under another manager.
 
-use crate::{View, system::Said};
-use netsplit_model::events::{PortState, Streaming, WalReceiver};
+use crate::{
+    View,
+    system::{Healthy, Said},
+};
+use netsplit_model::events::{Inside, NodeRole, PortState, Streaming, WalReceiver};
 
 /// How Patroni lists a PostgreSQL that replays another one. Before version 3.0.4, it lists it as `running`.
 const REPLAYING: [&str; 2] = ["streaming", "in archive recovery"];
 
+pub(crate) struct Patroni;
+
+impl Healthy for Patroni {
+    fn cluster_lacks(&self, view: &View, nodes: &[&str], said: Said) -> Vec<String> {
+        view.lacks_under_patroni(nodes, said)
+    }
+
+    /// Returns all that one node lacks, in one line.
+    fn node_lacks(&self, view: &View, node: &str) -> Vec<String> {
+        let lacking = view.node_lacks(node, view.holder());
+        Vec::from_iter((!lacking.is_empty()).then(|| format!("{node}: {}", lacking.join(", "))))
+    }
+
+    fn is_well(&self, view: &View, node: &str) -> bool {
+        view.holder().is_some_and(|leader| {
+            // A leader that was started again has its key before it takes writes.
+            let is_read_only = |inside: &Option<Inside>| !inside.as_ref().is_some_and(Inside::writable);
+            let waits =
+                leader == node && !view.standby_cluster && view.inside_now(node).is_some_and(is_read_only);
+            !waits && view.node_lacks(node, Some(leader)).is_empty()
+        })
+    }
+}
+
+/// PostgreSQL under another manager.
+pub(crate) struct Postgres;
+
+impl Healthy for Postgres {
+    /// Each PostgreSQL accepts clients, and each standby streams. A standby has its manager's name on the primary, so only its own word counts.
+    fn node_lacks(&self, view: &View, node: &str) -> Vec<String> {
+        let port = view.ports.get(node).filter(|port| **port != PortState::Accepts);
+        let port = port.map(|port| format!("{node}: its PostgreSQL port: {port}"));
+        let is_cut_off = view.roles.of(node) == Some(&NodeRole::Follower) && view.denies_streaming(node);
+        let stream = is_cut_off.then(|| format!("{node}: it does not stream"));
+        view.lacks_of_role(node).into_iter().chain(port).chain(stream).collect()
+    }
+}
+
 impl View {
     /// Returns whether the node itself says that it receives no WAL.
     pub fn denies_streaming(&self, node: &str) -> bool {
-        self.inside_now(node).is_some() && self.receivers.get(node) == Some(&Some(WalReceiver::NotStreaming))
+        !self.unseen.contains(node) && self.receivers.get(node) == Some(&Some(WalReceiver::NotStreaming))
     }
 
     /// Returns, in words, what this cluster lacks as a whole. In a healthy cluster one node holds the leader key and is the
@@ -17,7 +58,7 @@ impl View {
     /// and etcd answers. In a healthy standby cluster no node is writable, and the leader replays the other cluster.
     /// Conditions that are not watched are ignored, but the leader key and every node must have been seen.
     /// Maintenance mode is ignored, too, because a scenario can switch it on and then wait for a healthy cluster.
-    pub(crate) fn lacks_under_patroni(&self, nodes: &[&str], said: Said) -> Vec<String> {
+    fn lacks_under_patroni(&self, nodes: &[&str], said: Said) -> Vec<String> {
         let mut lacks = Vec::new();
         let leader = self.holder();
         match leader {
@@ -55,13 +96,7 @@ impl View {
         lacks
     }
 
-    /// Returns all that one node lacks, in one line.
-    pub(crate) fn member_lacks(&self, node: &str) -> Option<String> {
-        let lacking = self.node_lacks(node, self.holder());
-        (!lacking.is_empty()).then(|| format!("{node}: {}", lacking.join(", ")))
-    }
-
-    pub(crate) fn node_lacks(&self, node: &str, leader: Option<&str>) -> Vec<String> {
+    fn node_lacks(&self, node: &str, leader: Option<&str>) -> Vec<String> {
         let (key, rest) = (self.members.get(node), self.rest.get(node));
         if key.is_none() && rest.is_none() && !self.inside.contains_key(node) {
             return vec!["not seen yet".to_owned()];

@@ -6,3 +6,4 @@ pub(crate) mod traceback;
 
 pub(crate) use decision::is_settled;
 pub use decision::{Decision, Demotion, Refusal, decision, renews_the_key};
+pub(crate) use health::{Patroni, Postgres};

@@ -46,7 +46,7 @@ pub(crate) fn facts_of(environment: &Environment) -> Vec<(String, String)> {
 /// Returns the facts of a system that `[system]` describes, or of an inventory with only nodes.
 pub(crate) fn described(system: &SystemFacts, lab: Option<&LabFacts>) -> Vec<(&'static str, String)> {
     let mut rows = Vec::from_iter(system.name.clone().map(|name| ("system", name)));
-    rows.push(("kind", system::word(system.kind).to_owned()));
+    rows.push(("kind", system.kind.profile().word.to_owned()));
     rows.extend(system.failover.map(|span| ("failover", span.to_string())));
     rows.extend(lab.map(|lab| {
         ("lab", if lab.set.is_empty() { "as in the system's file".to_owned() } else { lab.set.join(", ") })

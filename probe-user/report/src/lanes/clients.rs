@@ -15,7 +15,7 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
     let mut lanes = Vec::new();
     let has_lost = |client: &ClientHistory| history.lost_by(client).is_some_and(|lost| !lost.is_empty());
     let is_shown = |client: &&ClientHistory| {
-        client.name != APP || system::shows_lost_of_app(record.system) && has_lost(client)
+        client.name != APP || system::of(record.system).shows_lost_of_app() && has_lost(client)
     };
     for client in history.clients.iter().filter(is_shown) {
         let sessions = client.plan.as_ref().map_or(&[][..], |plan| &plan.sessions);

@@ -53,7 +53,7 @@ pub(super) fn place(lanes: &mut [Lane], record: &Record<'_>, transitions: &[Tran
 /// Returns the group and the name of the lane for a change.
 pub(crate) fn lane_of(kind: SystemKind, transition: &Transition) -> Option<(String, String)> {
     let Transition { what, subject, .. } = transition;
-    Some(match system::place(kind, *what).or_else(|| general_place(*what))? {
+    Some(match system::of(kind).place(*what).or_else(|| general_place(*what))? {
         MarkPlace::Cluster(WRITABLE) => (CLIENTS.to_owned(), WRITABLE.to_owned()),
         MarkPlace::Cluster(name) => (CLUSTER.to_owned(), name.to_owned()),
         MarkPlace::Clients(name) => (CLIENTS.to_owned(), name.to_owned()),

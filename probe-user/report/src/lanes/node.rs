@@ -22,7 +22,7 @@ pub(super) fn lanes(record: &Record<'_>, node: &str) -> Vec<Lane> {
             tracks.derive(event, command(event));
             tracks.derive(event, kubernetes::unseen_pod(event));
         }
-        tracks.derive(event, system::node_lane(record.system, &view, event, node));
+        tracks.derive(event, system::of(record.system).node_lane(&view, event, node));
     }
     tracks.lanes().collect()
 }

@@ -152,7 +152,7 @@ impl ClusterState {
 
     /// Returns whether the watch has just begun, and has not seen everything once.
     pub fn is_first_look(&self, now: BootInstant) -> bool {
-        let complete = system::is_seen(&self.cluster, self.view());
+        let complete = system::of(self.cluster.kind()).is_seen(&self.cluster, self.view());
         !complete && now.since(self.start) < FIRST_LOOK
     }
 

@@ -13,7 +13,7 @@ use netsplit_model::{
     document::{Reported, Table, Value, nearest},
     policy::Role,
     schema::{Key, one_of},
-    system::{SystemKind, Word},
+    system::Word,
 };
 
 /// The word for PostgreSQL's first process. Only `pause` tells it from the whole server.
@@ -173,7 +173,7 @@ impl ClusterAction for ToServer {
             return Some(format!("the inventory has no {server} in the pod of {machine}"));
         }
         match self.operation {
-            Operation::Stop(Server::Postgres) if cluster.kind() == SystemKind::Patroni => None,
+            Operation::Stop(Server::Postgres) if cluster.profile().knows(Server::Patroni) => None,
             Operation::Stop(_) | Operation::Start(_) => Some(format!(
                 "in a pod, netsplit can neither keep {server} stopped nor start it, because the pod restarts it; use `kill`, `pause` or \
                  `delete_pod = true`"

@@ -9,7 +9,6 @@ use netsplit_model::{
     document::{Reported, Table},
     policy::{Role, Roles},
     schema::Key,
-    system::SystemKind,
 };
 
 /// An action on the cluster.
@@ -148,7 +147,9 @@ impl<'a> StepContext<'a> {
             Role::Replica => {
                 // While the leader key is not held, the node that had it is still not meant.
                 let leader = [leader, new_leader, old_leader].into_iter().flatten().next();
-                let leader = leader.ok_or_else(|| format!("@replica means no node: {}", self.no_leader()))?;
+                let leader = leader.ok_or_else(|| {
+                    format!("@replica means no node: {}", self.inventory.profile().lead.no_leader)
+                })?;
                 nodes.retain(|node| node != leader);
             }
             _ => nodes.clear(),
@@ -159,14 +160,6 @@ impl<'a> StepContext<'a> {
         Ok(nodes.into_iter().map(str::to_owned).collect())
     }
 
-    fn no_leader(&self) -> &'static str {
-        if self.inventory.kind() == SystemKind::Patroni {
-            "the leader key is not held"
-        } else {
-            "no node leads"
-        }
-    }
-
     /// Returns the name of the node with this role, or why there is none. A literal name is returned even if it is not in the
     /// inventory, because a lab has machines that only its agent knows.
     pub fn name_of(&self, role: &Role) -> Result<String, String> {
@@ -175,13 +168,11 @@ impl<'a> StepContext<'a> {
         }
         let nodes = self.roles.nodes(role, &self.inventory.names());
         nodes.first().map(|name| (*name).to_owned()).ok_or_else(|| {
-            let has_key = self.inventory.kind() == SystemKind::Patroni;
+            let lead = &self.inventory.profile().lead;
             let why = match role {
-                Role::Leader => self.no_leader(),
-                Role::OldLeader if !has_key => "no node led before",
-                Role::NewLeader if !has_key => "no other node has led since",
-                Role::OldLeader => "no node held the leader key before",
-                Role::NewLeader => "no other node has held the leader key since",
+                Role::Leader => lead.no_leader,
+                Role::OldLeader => lead.no_old_leader,
+                Role::NewLeader => lead.no_new_leader,
                 Role::Sync => "the cluster has no synchronous standby",
                 Role::OtherReplica => "there is only one other node than the leader",
                 _ => "there is no other node than the leader",

@@ -11,7 +11,6 @@ use netsplit_model::{
     cluster::Timings,
     events::{Environment, Event, EventKind, Watched},
     policy::{Role, Roles},
-    system::SystemKind,
 };
 use netsplit_record::{
     Coverage, Metrics, Transition, View, Zero, before, cut_ends, first_action, in_order, member_back,
@@ -139,7 +138,7 @@ impl<'run> Evidence<'run> {
 
     /// Returns what a leader has, in the words of the system.
     pub(super) fn lead(&self) -> &'static str {
-        if self.last.kind == SystemKind::Patroni { "the leader key" } else { "the lead" }
+        self.last.kind.profile().lead.name
     }
 
     /// Returns the seconds from the run's zero.

@@ -117,7 +117,7 @@ mod tests {
             schema: 1,
             name: "x".to_owned(),
             system: Some("store".to_owned()),
-            problems: vec!["no node says that it leads".to_owned()],
+            problems: vec!["no node leads".to_owned()],
             hosts: vec![node],
             ..LabStatus::default()
         };

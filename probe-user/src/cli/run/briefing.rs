@@ -102,7 +102,7 @@ impl DryRun {
 
     /// Says what the clients write, and whether the run `removes` it.
     fn written(&self, removes: &str) -> String {
-        if self.system.as_ref().is_none_or(|system| system.kind.has_sql()) {
+        if self.system.as_ref().is_none_or(|system| system.kind.profile().is_built_in) {
             format!("{WRITES}, and {removes} it")
         } else if self.commands.contains(&"clean") {
             format!("ids from each client by `write`, and {removes} them by `clean`")

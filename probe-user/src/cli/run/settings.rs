@@ -13,7 +13,6 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Node, PatroniSetup},
     document::list_of,
-    system::SystemKind,
 };
 
 /// Takes the settings that the inventory lacks from Patroni, if the scenarios depend on any of them. Fails if no node's Patroni tells them.
@@ -25,7 +24,7 @@ pub(in crate::cli) fn complete<'p>(
 ) -> miette::Result<()> {
     let missing: BTreeSet<_> =
         scenarios.flat_map(|prepared| prepared.scenario().undecided(cluster)).collect();
-    if missing.is_empty() || cluster.kind() != SystemKind::Patroni {
+    if missing.is_empty() {
         return Ok(());
     }
     let mut refusals = Vec::new();

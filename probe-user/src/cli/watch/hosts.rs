@@ -26,7 +26,7 @@ use netsplit_model::{
 pub(super) const PERIOD: Duration = Duration::from_secs(1);
 
 /// How long a host may take to accept a connection. After that, the live view continues without it.
-const PATIENCE: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The longest pause between two attempts to connect to a host, in periods. Some hosts ban an address after many refused logins.
 const LONGEST_PAUSE: u32 = 8;
@@ -155,7 +155,8 @@ impl Watcher {
         let Shared { cluster, writes, events, identity, .. } = &*self.shared;
         let cluster = Inventory { observer: Some(Observer { transport }), ..cluster.clone() };
         let cluster = cluster.as_seen_elsewhere();
-        let agent = FleetMember::connect(&self.host, Some(cluster), true, events.clone(), Some(PATIENCE));
+        let agent =
+            FleetMember::connect(&self.host, Some(cluster), true, events.clone(), Some(CONNECT_TIMEOUT));
         if let Some(agent) = agent.as_ref().ok().filter(|_| observes && *writes)
             && let Ok(seen) = agent.agent().call(Request::ClusterIdentity, TO_THE_END)
         {

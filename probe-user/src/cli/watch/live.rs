@@ -23,7 +23,7 @@ const TICK: Duration = Duration::from_millis(100);
 const FRAME: Duration = Duration::from_millis(500);
 
 /// How long to wait for the signal after the terminal is gone.
-const PATIENCE: Duration = Duration::from_secs(1);
+const SIGNAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Shows the screen until a key or a signal ends it.
 pub(super) fn show(
@@ -34,7 +34,7 @@ pub(super) fn show(
 ) -> miette::Result<ExitCode> {
     match follow(feed, look, interrupt, suspend) {
         // The terminal is gone, and its signal is on the way.
-        Err(_) if interrupt.comes_within(PATIENCE) => Ok(ExitCode::Interrupted),
+        Err(_) if interrupt.comes_within(SIGNAL_TIMEOUT) => Ok(ExitCode::Interrupted),
         ended => ended,
     }
 }

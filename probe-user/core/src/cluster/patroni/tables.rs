@@ -1,9 +1,6 @@
 //! Patroni's tables in an inventory: what follows from them, and the values that they cannot have.
 
-use crate::{
-    cluster::{Inventory, PatroniSetup, Store, Timings},
-    system::SystemKind,
-};
+use crate::cluster::{Inventory, PatroniSetup, Store, Timings};
 use netsplit_text::document::{self, LONGEST_SPAN};
 
 impl Inventory {
@@ -17,7 +14,7 @@ impl Inventory {
 
     /// Returns the configuration store in words, and how netsplit watches it if it cannot watch it itself.
     pub fn store_in_words(&self) -> String {
-        if self.kind() != SystemKind::Patroni {
+        if !self.profile().lead.is_in_store {
             return String::new();
         }
         let store = self.setup().store;
@@ -52,7 +49,7 @@ impl Inventory {
             for table in of_patroni {
                 report(format!("only Patroni has {table}"), "leave it out, or leave [system] out", table);
             }
-            for table in of_sql.filter(|_| !self.kind().has_sql()) {
+            for table in of_sql.filter(|_| !self.profile().is_built_in) {
                 report(
                     format!("kind = \"commands\" has no {table}"),
                     "leave it out, or write kind = \"postgres\"",

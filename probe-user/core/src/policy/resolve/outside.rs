@@ -3,10 +3,7 @@
 use std::net::IpAddr;
 
 use super::{super::Role, Targets, error::Why};
-use crate::{
-    cluster::{Inventory, Node, Store, Target, endpoint_address},
-    system::SystemKind,
-};
+use crate::cluster::{Inventory, Node, Store, Target, endpoint_address};
 
 impl<'a> Targets<'a> {
     /// Returns the addresses of the hosts that such a role means. Nodes are never among them, so there may be none.
@@ -69,7 +66,7 @@ impl Inventory {
     /// Returns the addresses of Kubernetes' API server if `@dcs` and `store` mean it: Patroni keeps its keys there, or the pods have no
     /// Patroni. The list is empty if the inventory does not name them.
     pub fn api_server(&self) -> Option<&[IpAddr]> {
-        let is_store = self.kind() != SystemKind::Patroni || self.patroni.store == Some(Store::Kubernetes);
+        let is_store = !self.profile().lead.is_in_store || self.patroni.store == Some(Store::Kubernetes);
         let named = self.kubernetes.as_ref().map(|kubernetes| kubernetes.api.as_slice());
         named.or_else(|| (!self.pods().is_empty()).then_some(&[])).filter(|_| is_store)
     }

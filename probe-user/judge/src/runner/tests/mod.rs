@@ -18,7 +18,7 @@ use std::{
 
 use world::MadeUp;
 
-use super::{Cluster, Cutting, PreparedScenario, RunNotice, kept, run};
+use super::{Cluster, Cutting, PreparedScenario, RunNotice, Waits, kept, run_with};
 use crate::{
     fakes::{INVENTORY, Postmaster},
     recorder::EVENTS_FILE,
@@ -77,8 +77,10 @@ fn go_into(directory: &Path, inventory: &Inventory, world: &MadeUp, text: &str) 
     let (asked, patience) = (AtomicUsize::new(0), world.patience);
     let stop = || asked.fetch_add(1, Ordering::Relaxed) >= patience;
     let cluster = Cluster { inventory, connect: world, cutting: &Cutting::default() };
-    let result = run(&prepared, &cluster, directory, write_result, &stop, &mut |_: RunNotice<'_>| {})
-        .expect("a report");
+    let waits = Waits { health: Duration::ZERO, without_client: Duration::ZERO, pause: Duration::ZERO };
+    let result =
+        run_with(waits, &prepared, &cluster, directory, write_result, &stop, &mut |_: RunNotice<'_>| {})
+            .expect("a report");
     assert!(lock(&world.in_force).is_empty(), "a cut is still in force");
     assert_eq!(rebuild(directory).expect("a whole record").0, result, "a rebuilt result differs");
     let reported = fs::read_to_string(directory.join(REPORT)).expect("a report");

@@ -12,7 +12,7 @@ use std::{
 use netsplit_host::{Program, environment_of, parent_of};
 
 /// How long the host may take to look a user up.
-const PATIENCE: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The user, as before `sudo`.
 pub(in crate::access) struct Operator {
@@ -68,6 +68,6 @@ pub(super) fn id_of_peer(name: &str) -> Result<u32, String> {
 fn field_of_user(name: &OsStr, field: usize) -> Option<String> {
     let mut ask = Command::new("getent");
     ask.args(["passwd", "--"]).arg(name);
-    let entry = Program::new(ask).succeed(PATIENCE, &|| false).ok()?.stdout;
+    let entry = Program::new(ask).succeed(ANSWER_TIMEOUT, &|| false).ok()?.stdout;
     entry.split(':').nth(field).map(str::to_owned)
 }

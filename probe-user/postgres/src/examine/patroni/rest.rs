@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use super::{settings::settings, streaming::streaming};
 use crate::{
     access::{Access, RestApi},
-    examine::PATIENCE,
+    examine::ANSWER_TIMEOUT,
     observe::{
         patroni::{
             etcd::{KeySpace, gateways},
@@ -66,7 +66,7 @@ pub(crate) async fn from_outside(
 
 /// Returns what a Patroni answers, or `None` if it refuses or is silent.
 async fn answer(api: &RestApi, path: &str) -> Option<Map<String, Value>> {
-    let (status, body) = get_within(PATIENCE, api, path).await.ok()?;
+    let (status, body) = get_within(ANSWER_TIMEOUT, api, path).await.ok()?;
     if status == 200 { serde_json::from_slice(&body).ok() } else { None }
 }
 

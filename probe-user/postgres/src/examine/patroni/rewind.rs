@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::{
     access::Access,
-    examine::{PATIENCE, postgres::session_inside},
+    examine::{ANSWER_TIMEOUT, postgres::session_inside},
 };
 use netsplit_host::{PatroniConfig, path_on};
 use netsplit_model::{
@@ -61,7 +61,7 @@ pub(crate) async fn rewind(cluster: &Inventory, node: &Node, access: &Access) ->
 }
 
 async fn lines(node: &Node, access: &Access) -> Option<Vec<Line>> {
-    let rows = session_inside(node, access).await.ok()?.run_within(PATIENCE, LINES).await.ok()?;
+    let rows = session_inside(node, access).await.ok()?.run_within(ANSWER_TIMEOUT, LINES).await.ok()?;
     rows.iter().map(|row| serde_json::from_str(row.get(0)?).ok()).collect()
 }
 

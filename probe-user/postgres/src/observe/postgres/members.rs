@@ -7,9 +7,9 @@ use tokio_postgres::Config;
 
 use super::session::PostgresSession;
 use crate::access::{Access, Connector};
-use netsplit_model::{clients::ClusterIdentity, cluster::Inventory, system::SystemKind};
+use netsplit_model::{clients::ClusterIdentity, cluster::Inventory};
 
-const PATIENCE: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The name of a WAL file begins with its timeline.
 const ASK: &str = "SELECT system_identifier, current_setting('cluster_name'), \
@@ -35,7 +35,7 @@ type Answers = Vec<(String, Result<Member, String>)>;
 impl Members {
     /// Returns `None` under Patroni.
     pub(crate) fn of(cluster: &Inventory, access: &Access) -> Option<Self> {
-        (cluster.kind() == SystemKind::Postgres).then(|| Self {
+        (cluster.profile().is_built_in && !cluster.profile().lead.is_in_store).then(|| Self {
             login: (access.postgres(), access.connector()),
             nodes: cluster
                 .nodes
@@ -58,7 +58,7 @@ impl Members {
     async fn ask_one(&self, address: IpAddr, port: u16) -> Result<Member, String> {
         let (mut config, tls) = self.login.clone();
         let session = PostgresSession::open(config.host(address.to_string()).port(port), &tls).await?;
-        let rows = session.run_within(PATIENCE, ASK).await?;
+        let rows = session.run_within(ANSWER_TIMEOUT, ASK).await?;
         session.close();
         let column = |index: usize| rows.first().and_then(|row| row.try_get(index).ok().flatten());
         let (number, name) = column(0).zip(column(1)).ok_or("its answer is incomplete")?;

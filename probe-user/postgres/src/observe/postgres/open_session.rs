@@ -28,7 +28,7 @@ use netsplit_observe::{Reporter, Subject, timeout};
 const PERIOD: Duration = Duration::from_secs(1);
 
 /// If an answer takes longer, the session hangs.
-const PATIENCE: Duration = Duration::from_secs(1);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long opening a session may take.
 const OPENING: Duration = Duration::from_secs(2);
@@ -110,7 +110,7 @@ async fn keep_asking(client: &Client, state: &mut Subject<OpenSession>) -> tokio
         let asked = BootInstant::now();
         let answer = client.simple_query("SELECT 1");
         tokio::pin!(answer);
-        let answered = if let Ok(answered) = timeout(PATIENCE, &mut answer).await {
+        let answered = if let Ok(answered) = timeout(ANSWER_TIMEOUT, &mut answer).await {
             answered
         } else {
             state.saw(OpenSession::Hangs { since: asked });
@@ -153,7 +153,7 @@ mod tests {
             state: reporter.subject(Some("pg1"), Source::Postgres),
             trouble: reporter.trouble(Some("pg1"), Source::Postgres),
         };
-        let ran = timeout(PATIENCE + PERIOD / 2, kept.run()).await;
+        let ran = timeout(ANSWER_TIMEOUT + PERIOD / 2, kept.run()).await;
         assert!(ran.is_err(), "it goes on forever");
         events.try_iter().filter_map(|event| event.after().cloned()).collect()
     }

@@ -16,7 +16,7 @@ use netsplit_observe::{Reporter, Subject, poll, timeout};
 
 const PERIOD: Duration = Duration::from_secs(1);
 
-const PATIENCE: Duration = Duration::from_secs(1);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The observer of one port of a peer.
 pub(crate) struct PeerObserver {
@@ -55,7 +55,7 @@ impl PeerObserver {
 
     pub(crate) async fn run(mut self) {
         poll(PERIOD, async || {
-            let state = match timeout(PATIENCE, self.reached.answers()).await {
+            let state = match timeout(ANSWER_TIMEOUT, self.reached.answers()).await {
                 Ok(Ok(())) => Some(PortState::Accepts),
                 Ok(Err(error)) => port_state(&error),
                 Err(_) => Some(PortState::TimesOut),

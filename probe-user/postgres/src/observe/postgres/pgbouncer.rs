@@ -24,7 +24,7 @@ use netsplit_model::{
 use netsplit_observe::{Reporter, Subject, poll, timeout};
 
 const PERIOD: Duration = Duration::from_secs(1);
-const PATIENCE: Duration = Duration::from_secs(1);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) struct Pooler {
     /// Its socket, as the node's own processes see it.
@@ -51,7 +51,7 @@ impl Pooler {
     /// Without an answer in time, the last state stays, and a trouble says that it is unknown.
     async fn look(&mut self) {
         let late = |_| Err(OpenError::Own("no answer in time".to_owned()));
-        let waiting = match timeout(PATIENCE, self.waiting()).await.unwrap_or_else(late) {
+        let waiting = match timeout(ANSWER_TIMEOUT, self.waiting()).await.unwrap_or_else(late) {
             Err(OpenError::Own(why)) => {
                 self.session = None;
                 self.state.stop_awaiting();
@@ -71,7 +71,7 @@ impl Pooler {
     async fn waiting(&mut self) -> Result<Option<u32>, OpenError> {
         let session = match self.session.take() {
             Some(session) => session,
-            None => open(&self.socket.0, &self.socket.1, 2 * PATIENCE).await?,
+            None => open(&self.socket.0, &self.socket.1, 2 * ANSWER_TIMEOUT).await?,
         };
         let pools = self
             .session
@@ -97,7 +97,7 @@ pub(crate) async fn find(node: &Node, process: u32) -> Option<PathBuf> {
     candidates.sort_unstable();
     candidates.dedup();
     for path in candidates {
-        if open(&node.transport, Path::new(path), PATIENCE).await.is_ok() {
+        if open(&node.transport, Path::new(path), ANSWER_TIMEOUT).await.is_ok() {
             return Some(path.into());
         }
     }
@@ -110,7 +110,7 @@ pub(crate) async fn pgbouncer_of(node: &Node) -> Option<FoundPgbouncer> {
     // pgbouncer has the same port by TCP.
     let port = socket.extension()?.to_str()?.parse().ok()?;
     timeout(PERIOD, TcpStream::connect((node.address, port))).await.ok()?.ok()?;
-    let session = open(&node.transport, socket, PATIENCE).await.ok()?;
+    let session = open(&node.transport, socket, ANSWER_TIMEOUT).await.ok()?;
     let databases = session.run_within(PERIOD, "SHOW DATABASES").await.ok()?;
     let databases = databases.iter().filter_map(|row| row.get(0)).filter(|name| *name != "pgbouncer");
     Some(FoundPgbouncer { node: node.name.clone(), port, databases: databases.map(str::to_owned).collect() })

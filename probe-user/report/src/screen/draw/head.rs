@@ -8,14 +8,13 @@ use super::{
 };
 use crate::{Tone, kubernetes, system};
 use netsplit_judge::record::PrimaryMark;
-use netsplit_model::system::SystemKind;
 
 /// Returns the line with the cluster, the time and the keys.
 pub(super) fn title(data: &ScreenData<'_>, scroll: &ScrollState, room: u16) -> Line<'static> {
     let (seen, look) = (data.seen, data.look);
     let room = usize::from(room);
     let lab = seen.cluster.lab.as_ref().map(|lab| format!(" of lab {}", lab.name)).unwrap_or_default();
-    let is_unnamed = seen.cluster.kind() == SystemKind::Nodes;
+    let is_unnamed = seen.cluster.profile().unwatched.is_some();
     let name = if is_unnamed { "without a name" } else { seen.cluster.name() };
     let left = look.words(&format!(" netsplit watch: cluster {name}{lab}")).into_owned();
     let hides = [Pane::Nodes, Pane::Cuts, Pane::Changes].into_iter().any(|pane| scroll.hides(pane));

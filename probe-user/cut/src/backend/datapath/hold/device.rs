@@ -9,8 +9,7 @@ use std::{
         unix::fs::OpenOptionsExt,
     },
     path::Path,
-    thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use probe_ebpf::decode::{ETHERTYPE_VLAN, VLAN_IDENTIFIER};
@@ -31,6 +30,7 @@ use crate::backend::{
     interfaces,
 };
 use netsplit_host::{namespace_files, netlink::ask, within_file};
+use netsplit_model::clock::wait_until;
 
 /// The size of `struct virtio_net_hdr` of `linux/virtio_net.h`, which comes before each frame. It says what the kernel
 /// leaves to the device: segmentation and a checksum. The holder sends it back unchanged.
@@ -162,10 +162,7 @@ pub(in crate::backend::datapath) fn end(pins: &Pins, devices: &Ending) -> Result
             let left = ours()?.into_iter().map(|device| device.index).filter(|index| devices.contains(index));
             Ok::<_, InterfaceError>(left.collect::<Vec<_>>())
         };
-        let deadline = Instant::now() + FLUSHED_WITHIN;
-        while !there()?.is_empty() && Instant::now() < deadline {
-            thread::sleep(Duration::from_millis(10));
-        }
+        wait_until(FLUSHED_WITHIN, Duration::from_millis(10), || !there().is_ok_and(|left| !left.is_empty()));
         Ok(there()?.into_iter().try_for_each(remove)?)
     })
     .unwrap_or(Ok(()))

@@ -3,12 +3,7 @@
 
 mod layers;
 
-use std::{
-    collections::BTreeSet,
-    io::ErrorKind,
-    thread,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeSet, io::ErrorKind, time::Duration};
 
 use aya::{
     maps::{MapData, MapInfo, loaded_maps},
@@ -18,6 +13,7 @@ use aya::{
 use super::{DatapathError, Pins, banks, bpffs, clsact, hold, link::detach, object};
 use crate::backend::{Cleared, HostId, RevertScope};
 use netsplit_host::{namespace_files, within_file};
+use netsplit_model::clock::wait_for;
 
 /// Detaches every link of these programs, and returns the names of the programs that had one.
 fn detach_all(programs: &[OurProgram]) -> Result<Vec<&str>, DatapathError> {
@@ -236,14 +232,8 @@ fn all_freed(scope: RevertScope) -> Result<bool, DatapathError> {
 
 /// Waits until `there` returns false. Returns whether it did so within the time that the kernel may take.
 fn gone_soon(mut there: impl FnMut() -> Result<bool, DatapathError>) -> Result<bool, DatapathError> {
-    let deadline = Instant::now() + FREED_WITHIN;
-    while there()? {
-        if Instant::now() > deadline {
-            return Ok(false);
-        }
-        thread::sleep(Duration::from_millis(10));
-    }
-    Ok(true)
+    let look = || there().map(|is_there| (!is_there).then_some(true)).transpose();
+    wait_for(FREED_WITHIN, Duration::from_millis(10), look).unwrap_or(Ok(false))
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ use netsplit_observe::{Reporter, timeout};
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// How long a request may take. A Patroni without etcd answers slowly, and gets no other request meanwhile.
-const PATIENCE: Duration = Duration::from_secs(10);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// If no Patroni has answered for this long, it is unknown who leads.
 const SILENCE: Duration = Duration::from_secs(2);
@@ -46,7 +46,7 @@ impl Fallback {
     pub(super) async fn run(&mut self, mut known: ClusterView) -> Infallible {
         let ask = async |place: usize, pause: Duration| {
             sleep(pause).await;
-            let answer = get_within(PATIENCE, &self.apis[place], "/cluster").await.ok();
+            let answer = get_within(ANSWER_TIMEOUT, &self.apis[place], "/cluster").await.ok();
             let body = answer.filter(|(status, _)| *status == 200);
             (place, body.and_then(|(_, body)| cluster_view(&body).ok()))
         };

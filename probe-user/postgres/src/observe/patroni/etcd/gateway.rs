@@ -28,8 +28,7 @@ use netsplit_model::{
 };
 use netsplit_observe::timeout;
 
-/// Longer in tests, because other tests use the processor at the same time.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 1 });
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// etcd hashes the password for each login, which takes a busy machine longer than any other answer.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -45,6 +44,8 @@ pub(crate) struct Gateway {
     /// Whether its paths begin with `/v3beta`, as in etcd 3.3, and not with `/v3`.
     is_beta: Arc<AtomicBool>,
     login: Option<Login>,
+    /// How long an answer may take.
+    limit: Duration,
     /// Shared with the other endpoints. It expires after some minutes without a request.
     token: Arc<Mutex<Option<String>>>,
     /// Locked during a login at this endpoint, so that requests side by side wait for one token.
@@ -94,7 +95,12 @@ impl Gateway {
         let urls = unknown.filter_map(|member| member.urls.iter().find(|url| is_beside(&self.endpoint, url)));
         let (login, token) = (&self.login, &self.token);
         Ok(urls
-            .map(|url| Self { login: login.clone(), token: token.clone(), ..Self::new(&self.http, url) })
+            .map(|url| Self {
+                login: login.clone(),
+                token: token.clone(),
+                limit: self.limit,
+                ..Self::new(&self.http, url)
+            })
             .collect())
     }
 
@@ -110,9 +116,16 @@ impl Gateway {
             endpoint: endpoint.trim_end_matches('/').to_owned(),
             is_beta: Arc::default(),
             login: None,
+            limit: ANSWER_TIMEOUT,
             token: Arc::default(),
             logging_in: Arc::default(),
         }
+    }
+
+    /// Doubles the time limit, because other tests use the processor at the same time.
+    #[cfg(test)]
+    pub(super) fn patient(self) -> Self {
+        Self { limit: 2 * self.limit, ..self }
     }
 
     /// Returns the keys from `first` up to `end`, without `end`, as the quorum has them.
@@ -142,7 +155,7 @@ impl Gateway {
     }
 
     async fn in_time<T>(&self, work: impl Future<Output = T>) -> Result<T, Unanswered> {
-        timeout(ANSWER_TIMEOUT, work).await.map_err(|_| self.unanswered("no answer in time"))
+        timeout(self.limit, work).await.map_err(|_| self.unanswered("no answer in time"))
     }
 
     /// Watches the keys from `first` up to `end` for every change since `revision`, including that one. Does not log in, so
@@ -154,7 +167,7 @@ impl Gateway {
             "start_revision": revision.to_string(),
         } });
         let request = self.post("/watch", &request, self.token());
-        let response = timeout(ANSWER_TIMEOUT, async { self.accepted(request.send().await).await })
+        let response = timeout(self.limit, async { self.accepted(request.send().await).await })
             .await
             .map_err(|_| self.unanswered("no watch in time"))??;
         Ok(Changes { gateway: self.clone(), response, frames: Frames::default() })
@@ -549,15 +562,15 @@ mod tests {
 
     fn gateway_with_login(endpoint: &str) -> Gateway {
         let (inventory, access) = with_login(&[endpoint]);
-        gateways(&inventory, &access).unwrap().remove(0)
+        gateways(&inventory, &access).unwrap().remove(0).patient()
     }
 
     #[tokio::test]
     async fn one_slow_login_is_enough_for_all_requests() {
         let logins = Arc::default();
-        let slow = ANSWER_TIMEOUT + Duration::from_millis(200);
+        let slow = 2 * ANSWER_TIMEOUT + Duration::from_millis(200);
         let (inventory, access) = with_login(&[&etcd_with_users("/v3/", &logins, slow, 400)]);
-        let gateway = || gateways(&inventory, &access).unwrap().remove(0);
+        let gateway = || gateways(&inventory, &access).unwrap().remove(0).patient();
         let (observer, client) = (gateway(), gateway());
         assert_eq!(tokio::join!(observer.value("a"), observer.value("b")), (Ok(None), Ok(None)));
         assert_eq!(client.value("c").await, Ok(None));
@@ -594,7 +607,8 @@ mod tests {
         // It counts its logins from another number, so each endpoint refuses the tokens of the other.
         let healthy = etcd_with_users("/v3/", &Arc::new(AtomicU64::new(6)), Duration::ZERO, 401);
         let (inventory, access) = with_login(&[&hangs, &healthy]);
-        let gateways = gateways(&inventory, &access).unwrap();
+        let gateways: Vec<_> =
+            gateways(&inventory, &access).unwrap().into_iter().map(Gateway::patient).collect();
         let roster = Roster::new(&inventory, &access).unwrap();
         let during_login = async {
             while hanging.load(SeqCst) == 0 {

@@ -84,7 +84,7 @@ mod tests {
             (&[NO_LEADER, NO_LEADER], None),
         ] {
             let etcd = fakes::etcd(answers, &[""]);
-            let gateway = Gateway::new(&http, &etcd.endpoint);
+            let gateway = Gateway::new(&http, &etcd.endpoint).patient();
             assert_eq!(ask(&gateway, "/service/lab/leader").await, Ok(expected));
         }
     }
@@ -96,7 +96,10 @@ mod tests {
         let http = Client::builder().no_proxy().pool_max_idle_per_host(0).build().unwrap();
         let refuses = format!("http://{}", fakes::refuses().address);
         let lease = Lease {
-            gateways: [refuses, etcd.endpoint].iter().map(|endpoint| Gateway::new(&http, endpoint)).collect(),
+            gateways: [refuses, etcd.endpoint]
+                .iter()
+                .map(|endpoint| Gateway::new(&http, endpoint).patient())
+                .collect(),
             key: "/service/lab/leader".to_owned(),
             left: reporter.optional(None, Source::Etcd),
         };

@@ -297,7 +297,12 @@ mod tests {
         let nodes = (1..).zip(apis).map(node).collect();
         let inventory = Inventory { etcd, ..Inventory::new("lab", Timings::DEFAULT, nodes) };
         let access = Access::default();
-        let keys = Keys::new(&sender, &inventory, &access, gateways(&inventory, &access).unwrap());
+        let keys = Keys::new(
+            &sender,
+            &inventory,
+            &access,
+            gateways(&inventory, &access).unwrap().into_iter().map(Gateway::patient).collect(),
+        );
         let mut reported = Vec::<String>::new();
         let listening = async {
             while reported.last().is_none_or(|last| !until(last)) {

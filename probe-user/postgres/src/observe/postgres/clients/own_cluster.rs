@@ -28,7 +28,7 @@ use netsplit_model::{clients::ClusterIdentity, cluster::Inventory};
 use netsplit_observe::ObserveError;
 
 /// How long a Patroni may take to answer.
-const PATIENCE: Duration = Duration::from_secs(5);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 const WHO_ARE_YOU: &str = "SELECT system_identifier, current_setting('cluster_name'), current_database(), \
     host(inet_server_addr()), current_setting('transaction_read_only') FROM pg_catalog.pg_control_system()";
@@ -140,7 +140,7 @@ impl OwnCluster {
             return Ok(self.identity.get_or_init(|| found));
         }
         let asking = self.patronis.iter().map(async |api| {
-            let answer = get_within(PATIENCE, api, "/patroni").await;
+            let answer = get_within(ANSWER_TIMEOUT, api, "/patroni").await;
             let found =
                 answer.and_then(|(_, body)| identity_in(&body).ok_or("its answer has none".to_owned()));
             found.map_err(|why| format!("{}: {why}", api.url("/patroni")))

@@ -2,8 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::{ConfigError, PatroniConfig};
-use crate::{PatroniProcess, Process, ProcessError};
+use crate::{ConfigError, PatroniConfig, PatroniProcess, Process, ProcessError};
 use netsplit_model::cluster::{Node, Server};
 
 impl PatroniConfig {

@@ -1,4 +1,4 @@
-//! The seam between scenarios and the kinds of system: what each step and expectation needs of a cluster.
+//! What each step and expectation needs of a cluster.
 
 use crate::{
     Amount, Check, Condition, ExpectedState, Expression, Impossible, NodeCondition, PreparedScenario, Step,
@@ -8,7 +8,6 @@ use netsplit_model::{
     cluster::{Inventory, Server},
     document::list_of,
     policy::{Policy, Role},
-    system::SystemKind,
 };
 
 /// What a part of a scenario needs of a cluster.
@@ -36,41 +35,40 @@ const ELSEWHERE: &str = "leave it out, or use `run` or `that = \"command\"` with
 impl Needs {
     /// Returns what this cluster lacks, and the fix.
     fn lacking(self, cluster: &Inventory) -> Option<(String, String)> {
-        let kind = cluster.kind();
+        let profile = cluster.profile();
+        let has_patroni = profile.knows(Server::Patroni);
         let described = || cluster.nodes.iter().flat_map(|node| cluster.described_servers(node));
         let lacks = |what: &str, fix: &str| Some((what.to_owned(), fix.to_owned()));
-        match (self, kind) {
-            (Self::Roles, _) => {
+        match self {
+            Self::Roles => {
                 let fix = "add [system] with `role` to the inventory, or name nodes instead of roles";
                 lacks(&format!("needs to know which node leads, but {}", cluster.why_no_roles()?), fix)
             }
-            (Self::Store, _) if cluster.api_server().is_some() => None,
-            (Self::Store, _) => Self::Patroni.lacking(cluster),
-            (Self::Nothing | Self::Pod, _)
-            | (Self::Postgres | Self::Patroni, SystemKind::Patroni)
-            | (Self::Postgres, SystemKind::Postgres) => None,
-            (Self::Patroni, _) => lacks("needs Patroni, which this cluster does not have", ELSEWHERE),
-            (Self::Postgres, _) => {
+            Self::Store if cluster.api_server().is_some() => None,
+            Self::Store => Self::Patroni.lacking(cluster),
+            Self::Nothing | Self::Pod => None,
+            Self::Patroni if has_patroni => None,
+            Self::Patroni => lacks("needs Patroni, which this cluster does not have", ELSEWHERE),
+            Self::Postgres if profile.knows(Server::Postgres) => None,
+            Self::Postgres => {
                 lacks("needs PostgreSQL, which netsplit does not watch in this cluster", ELSEWHERE)
             }
-            (Self::OwnStart, SystemKind::Patroni) => lacks(
+            Self::OwnStart if has_patroni => lacks(
                 "cannot be done, because PostgreSQL is started by Patroni",
                 "leave the step out, or write start = \"patroni\" if Patroni was stopped",
             ),
-            (Self::OwnStart, _) => Self::Server(Server::Postgres).lacking(cluster),
-            (Self::Server(server) | Self::Process(server), _) if described().any(|it| it == server) => None,
-            (Self::Server(server), SystemKind::Patroni) if Server::ALL.contains(&server) => None,
-            (Self::Process(Server::Postgres | Server::Patroni), SystemKind::Patroni) => None,
-            (Self::Server(Server::Haproxy), SystemKind::Postgres) if cluster.haproxy.is_some() => None,
-            (Self::Server(server) | Self::Process(server), _) => {
+            Self::OwnStart => Self::Server(Server::Postgres).lacking(cluster),
+            Self::Server(server) | Self::Process(server) if described().any(|it| it == server) => None,
+            Self::Server(server) if has_patroni && profile.knows(server) => None,
+            Self::Process(Server::Postgres | Server::Patroni) if has_patroni => None,
+            Self::Server(Server::Haproxy) if profile.knows(Server::Haproxy) && cluster.haproxy.is_some() => {
+                None
+            }
+            Self::Server(server) | Self::Process(server) => {
                 let usual =
                     if matches!(self, Self::Server(_)) { &Server::ALL[..] } else { &Server::ALL[..2] };
-                let mut known: Vec<_> = usual
-                    .iter()
-                    .copied()
-                    .filter(|_| kind == SystemKind::Patroni)
-                    .chain(described())
-                    .collect();
+                let mut known: Vec<_> =
+                    usual.iter().copied().filter(|_| has_patroni).chain(described()).collect();
                 known.sort_unstable();
                 known.dedup();
                 let fix = match known[..] {
@@ -181,21 +179,22 @@ impl PreparedScenario {
         let mut all = Vec::new();
         let mut check = |part: String, needs: &[Needs], spans: Vec<&Expression>| {
             let of_span = |name| {
-                let fix = match cluster.kind() {
-                    SystemKind::Nodes => "write a time span such as \"10s\"",
+                let fix = match cluster.profile().spans {
+                    [] => "write a time span such as \"10s\"",
                     _ => "write `failover`, or a time span such as \"10s\"",
                 };
                 (format!("uses `{name}`, which has no value on this cluster"), fix.to_owned())
             };
             let lacking = needs.iter().find_map(|needs| needs.lacking(cluster));
-            let lacking = lacking
-                .or_else(|| spans.iter().find_map(|span| span.unknown_on(cluster.kind())).map(of_span));
+            let lacking = lacking.or_else(|| {
+                spans.iter().find_map(|span| span.unknown_among(cluster.profile().spans)).map(of_span)
+            });
             all.extend(lacking.map(|(what, fix)| Impossible { why: format!("{part} {what}"), fix }));
         };
         for (number, step, policy) in self.steps_for(Some(cluster)) {
             // Under Patroni, a role without a node makes another kind of cluster necessary, and is no mistake.
             let of_policy = policy
-                .filter(|_| cluster.kind() != SystemKind::Patroni)
+                .filter(|_| !cluster.profile().knows(Server::Patroni))
                 .map(|policy| of_roles(Policy::roles(policy)));
             let needs: Vec<_> = step.needs().into_iter().chain(of_policy).collect();
             check(format!("step {number} (`{}`)", step.in_words()), &needs, step.spans().collect());

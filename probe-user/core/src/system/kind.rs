@@ -1,0 +1,207 @@
+//! The kinds of system, and in what they differ.
+//!
+//! Code that serves every system reads a kind's [`Profile`], and does not ask which kind it is.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{System, SystemFacts};
+use crate::{
+    cluster::{Inventory, Server},
+    events::Environment,
+};
+
+/// How netsplit watches a cluster, and writes to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DeclaredKind {
+    /// By the commands in the table.
+    Commands,
+    /// By SQL. The cluster is PostgreSQL under another manager than Patroni.
+    Postgres,
+}
+
+/// The kind of a cluster. It selects the observers, the clients and the rules of health.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SystemKind {
+    /// PostgreSQL under Patroni.
+    #[default]
+    Patroni,
+    /// PostgreSQL under another manager.
+    Postgres,
+    /// A system that commands describe.
+    Commands,
+    /// The inventory has only nodes.
+    Nodes,
+}
+
+/// What a kind of system has.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Profile {
+    /// The kind's name in reports.
+    pub word: &'static str,
+    /// What shows which node leads.
+    pub lead: Lead,
+    /// The servers that netsplit knows without `[system.server]`.
+    pub servers: &'static [Server],
+    /// Whether netsplit has observers and clients of its own for it. Otherwise the commands of `[system]` are both, and only the clients
+    /// beside the nodes show which nodes are writable.
+    pub is_built_in: bool,
+    /// The names of the time spans that scenarios can compute with.
+    pub spans: &'static [&'static str],
+    /// Why netsplit can see nothing of it, if that is so.
+    pub unwatched: Option<&'static str>,
+    /// What a message calls a node, to tell it from other machines.
+    pub a_node: &'static str,
+    /// The machines of its lab, besides the nodes.
+    pub lab_machines: &'static [&'static str],
+    /// The fix for a client that does not write steadily.
+    pub slow_client: &'static str,
+    /// The fix for a member of which it is unknown whether it is writable.
+    pub unseen_member: Option<&'static str>,
+}
+
+/// What shows which node leads, with the words for it.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Lead {
+    /// Whether a key in a configuration store shows it. Otherwise each node says its own role.
+    pub is_in_store: bool,
+    /// What a leader has.
+    pub name: &'static str,
+    /// What a leader does. A node keeps a key for a while, also without power.
+    pub does: &'static str,
+    /// Why `@leader` means no node.
+    pub no_leader: &'static str,
+    /// Why `@old-leader` means no node.
+    pub no_old_leader: &'static str,
+    /// Why `@new-leader` means no node.
+    pub no_new_leader: &'static str,
+}
+
+const COMMANDS: Profile = Profile {
+    word: "commands",
+    lead: Lead {
+        is_in_store: false,
+        name: "the lead",
+        does: "leads",
+        no_leader: "no node leads",
+        no_old_leader: "no node led before",
+        no_new_leader: "no other node has led since",
+    },
+    servers: &[],
+    is_built_in: false,
+    spans: &["failover"],
+    unwatched: None,
+    a_node: "a node",
+    lab_machines: &["mon"],
+    slow_client: "Use a `write` that starts faster, raise `timeout` in [system], or use a machine with less load",
+    unseen_member: None,
+};
+
+const NODES: Profile =
+    Profile { word: "only nodes", spans: &[], unwatched: Some("the inventory has only nodes"), ..COMMANDS };
+
+const POSTGRES: Profile = Profile {
+    word: "postgres",
+    servers: &[Server::Postgres, Server::Haproxy],
+    is_built_in: true,
+    slow_client: "Check its route with `netsplit doctor --cluster`, and the load of its machine",
+    unseen_member: Some("the inventory needs a [[node]] with its `socket_dir` for each member"),
+    ..COMMANDS
+};
+
+const PATRONI: Profile = Profile {
+    word: "patroni",
+    lead: Lead {
+        is_in_store: true,
+        name: "the leader key",
+        does: "has the leader key",
+        no_leader: "the leader key is not held",
+        no_old_leader: "no node held the leader key before",
+        no_new_leader: "no other node has held the leader key since",
+    },
+    servers: &Server::ALL,
+    spans: &["ttl", "loop_wait", "retry_timeout", "failover"],
+    a_node: "a node with PostgreSQL",
+    lab_machines: &["dcs", "ha", "mon"],
+    ..POSTGRES
+};
+
+impl Profile {
+    /// Returns whether netsplit knows this server without `[system.server]`.
+    pub fn knows(&self, server: Server) -> bool {
+        self.servers.contains(&server)
+    }
+}
+
+impl SystemKind {
+    pub fn profile(self) -> &'static Profile {
+        match self {
+            Self::Patroni => &PATRONI,
+            Self::Postgres => &POSTGRES,
+            Self::Commands => &COMMANDS,
+            Self::Nodes => &NODES,
+        }
+    }
+
+    /// Returns whether netsplit watches the nodes, and writes to them, by SQL.
+    pub fn has_sql(self) -> bool {
+        self.profile().knows(Server::Postgres)
+    }
+}
+
+impl From<DeclaredKind> for SystemKind {
+    fn from(kind: DeclaredKind) -> Self {
+        match kind {
+            DeclaredKind::Commands => Self::Commands,
+            DeclaredKind::Postgres => Self::Postgres,
+        }
+    }
+}
+
+impl System {
+    pub fn profile(&self) -> &'static Profile {
+        SystemKind::from(self.kind).profile()
+    }
+}
+
+impl Environment {
+    pub fn kind(&self) -> SystemKind {
+        self.system.as_ref().map_or(SystemKind::Patroni, |system| system.kind)
+    }
+}
+
+impl Inventory {
+    pub fn kind(&self) -> SystemKind {
+        match &self.system {
+            Some(system) => system.kind.into(),
+            None if self.timings.is_none() => SystemKind::Nodes,
+            None => SystemKind::Patroni,
+        }
+    }
+
+    pub fn profile(&self) -> &'static Profile {
+        self.kind().profile()
+    }
+
+    /// Returns what a record says of the system. It says nothing there of Patroni.
+    pub fn system_facts(&self) -> Option<SystemFacts> {
+        let kind = Some(self.kind()).filter(|kind| *kind != SystemKind::Patroni)?;
+        let system = self.system.as_ref();
+        let has = |command: fn(&System) -> &Option<String>| {
+            kind.profile().is_built_in || system.is_some_and(|it| command(it).is_some())
+        };
+        Some(SystemFacts {
+            every: system.and_then(|it| it.every),
+            kind,
+            name: system.and_then(|system| system.name.clone()),
+            failover: system.map(|system| system.failover),
+            roles: has(|system| &system.role),
+            writes: has(|system| &system.write),
+            reads: has(|system| &system.read),
+        })
+    }
+}

@@ -1,0 +1,26 @@
+//! The environment of a run, as its record has it.
+
+use crate::system::judged;
+use netsplit_model::{agent::HostFacts, cluster::Inventory, events::Environment};
+use netsplit_scenario::Scenario;
+
+pub(super) fn environment(scenario: &Scenario, inventory: &Inventory, host: HostFacts) -> Environment {
+    let system = judged(inventory.kind());
+    let mut versions = system.versions(inventory, host.servers);
+    versions.insert("netsplit".to_owned(), env!("CARGO_PKG_VERSION").to_owned());
+    Environment {
+        scenario: scenario.id.clone(),
+        file: scenario.file.clone(),
+        kernel: host.kernel,
+        versions,
+        cluster: inventory.name().to_owned(),
+        system: inventory.system_facts(),
+        timings: inventory.timings,
+        patroni: system.setup(inventory),
+        store: inventory.store_in_words(),
+        lab: inventory.lab.clone(),
+        nodes: inventory.nodes.iter().map(|node| node.name.clone()).collect(),
+        hosts: host.hosts,
+        accept: Some(scenario.accept.or(&inventory.accept)),
+    }
+}

@@ -196,10 +196,10 @@ fn of_system(port: Port, targets: &Targets<'_>) -> Result<Port, Why> {
     if let Some((_, &number)) = known.find(|(name, _)| name.as_str() == port.to_string()) {
         return Ok(Port::Range(PortRange { first: number, last: number }));
     }
-    let knows = |server| targets.cluster.is_some_and(|cluster| cluster.profile().knows(server));
+    let has = |server| targets.cluster.is_some_and(|cluster| cluster.profile().knows(server));
     match port {
         Port::Range(_) => Ok(port),
-        Port::Postgres if knows(Server::Postgres) => Ok(port),
+        Port::Postgres if has(Server::Postgres) => Ok(port),
         Port::Store if targets.api_server().is_some() => Ok(port),
         Port::Postgres | Port::Patroni | Port::Store if system.is_none() => Ok(port),
         _ => {

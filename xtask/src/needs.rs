@@ -156,6 +156,8 @@ fn tests(needs: &mut Needs) {
         needs.venv(&what, packages, tools());
     }
     needs.program("shellcheck", &["shellcheck"]);
+    // The tests of `netsplit-tls` compare with it.
+    needs.program("openssl", &["openssl"]);
     packers(needs);
 }
 

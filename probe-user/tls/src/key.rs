@@ -4,8 +4,14 @@ use aes::{Aes128, Aes192, Aes256};
 use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, KeyInit, KeyIvInit, block_padding::Pkcs7};
 use des::TdesEde3;
 use md5::{Digest, Md5};
-use pkcs8::{EncryptedPrivateKeyInfoRef, pkcs5};
+use pkcs8::{
+    EncryptedPrivateKeyInfoRef,
+    pkcs5::{self, pbes2::Kdf},
+};
 use rustls::pki_types::PrivateKeyDer;
+
+/// The highest [`cost`] of a key. It allows some seconds, and 160 MB for scrypt. OpenSSL's default is 2048, or about a million with scrypt.
+const HIGHEST_COST: u64 = 10_000_000;
 
 /// Why a file gives no key. No message has a part of the key or of the password.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -23,10 +29,24 @@ pub(crate) enum KeyError {
         "netsplit does not know the cipher of the key; `openssl pkcs8 -topk8 -v2 aes256 -in OLD -out NEW` encrypts it with another one"
     )]
     Cipher,
+    #[error(
+        "the key is damaged, or its decryption would take too much time or memory; `openssl pkcs8 -topk8 -v2 aes256 -in OLD -out NEW` \
+         encrypts it with the usual costs"
+    )]
+    Cost,
 }
 
 /// Returns the first key in a file's content.
 pub(crate) fn read(content: &[u8], password: Option<&str>) -> Result<PrivateKeyDer<'static>, KeyError> {
+    read_within(content, password, HIGHEST_COST)
+}
+
+/// Does the same with another limit for the [`cost`].
+pub(crate) fn read_within(
+    content: &[u8],
+    password: Option<&str>,
+    highest_cost: u64,
+) -> Result<PrivateKeyDer<'static>, KeyError> {
     let sections = pem::parse_many(content).map_err(|_| KeyError::NoKey)?;
     let section = sections.iter().find(|section| section.tag().ends_with("PRIVATE KEY"));
     let der = section.map_or(content, pem::Pem::contents);
@@ -35,6 +55,10 @@ pub(crate) fn read(content: &[u8], password: Option<&str>) -> Result<PrivateKeyD
         traditional(der, cipher, password?)?
     } else if let Ok(encrypted) = EncryptedPrivateKeyInfoRef::try_from(der) {
         let scheme = encrypted.encryption_algorithm;
+        // The library takes any cost from the file. It panics at zero, and ends the process if the memory does not suffice.
+        if scheme.pbes2().is_some_and(|scheme| !(1..=highest_cost).contains(&cost(&scheme.kdf))) {
+            return Err(KeyError::Cost);
+        }
         scheme.decrypt(password?, encrypted.encrypted_data.as_bytes()).map_err(|error| match error {
             pkcs5::Error::DecryptFailed => KeyError::WrongPassword,
             _ => KeyError::Cipher,
@@ -46,6 +70,17 @@ pub(crate) fn read(content: &[u8], password: Option<&str>) -> Result<PrivateKeyD
     };
     // One of 256 wrong passwords gives a valid padding.
     PrivateKeyDer::try_from(decrypted).map_err(|_| KeyError::WrongPassword)
+}
+
+/// Estimates the work of deriving the cipher's key from the password, in rounds of PBKDF2.
+fn cost(derivation: &Kdf) -> u64 {
+    match derivation {
+        Kdf::Pbkdf2(it) => it.iteration_count.into(),
+        Kdf::Scrypt(it) => {
+            it.cost_parameter.saturating_mul(8 * u64::from(it.block_size) * u64::from(it.parallelization))
+        }
+        _ => u64::MAX,
+    }
 }
 
 /// Decrypts a key in OpenSSL's traditional format. `header` names the cipher and the initialisation vector, as in `AES-256-CBC,0F3A…`.

@@ -1,4 +1,8 @@
-//! `samples/make.sh` has made the files.
+//! `samples/make.sh` has made the files. The tests of the submodules make their own with the program `openssl`.
+
+mod chains;
+mod keys;
+mod openssl;
 
 use std::{path::PathBuf, time::Duration};
 

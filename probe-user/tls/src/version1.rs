@@ -121,7 +121,9 @@ impl Search<'_> {
         let Certificate { signature, signature_algorithm, tbs_certificate } = &child.certificate;
         let is_named = |algorithm: &&Algorithm| is(signature_algorithm, &algorithm.signature_alg_id());
         let mut named = self.algorithms.iter().filter(is_named);
-        let verifies = |one| issuer.has_signed(&child.content, signature.raw_bytes(), slice::from_ref(one));
+        // A signature consists of whole bytes. Nothing signs the count of its unused bits.
+        let signature = signature.as_bytes().ok_or(CertificateError::BadSignature)?;
+        let verifies = |one| issuer.has_signed(&child.content, signature, slice::from_ref(one));
         if tbs_certificate.signature != *signature_algorithm || !named.any(verifies) {
             return Err(CertificateError::BadSignature);
         }
@@ -144,14 +146,20 @@ impl Search<'_> {
     }
 }
 
-/// Returns whether a certificate is that of an authority for servers. A root does not have to say so: one of version 1 cannot.
+/// Returns whether a certificate is that of an authority for servers. A root needs no basic constraints if it is of version 1, or if
+/// its key usage allows it to sign certificates.
 fn may_sign(issuer: &TbsCertificate, is_trusted: bool, below: usize) -> x509_cert::der::Result<bool> {
+    let usage = issuer.get::<KeyUsage>()?;
     let is_authority = match issuer.get::<BasicConstraints>()? {
         Some((_, limits)) => limits.ca && limits.path_len_constraint.is_none_or(|most| below <= most.into()),
-        None => is_trusted && issuer.subject == issuer.issuer,
+        None => {
+            is_trusted
+                && issuer.subject == issuer.issuer
+                && (issuer.version == Version::V1 || usage.is_some())
+        }
     };
     Ok(is_authority
-        && issuer.get::<KeyUsage>()?.is_none_or(|(_, usage)| usage.key_cert_sign())
+        && usage.is_none_or(|(_, usage)| usage.key_cert_sign())
         && issuer.get::<ExtendedKeyUsage>()?.is_none_or(|(_, usage)| usage.0.contains(&ID_KP_SERVER_AUTH)))
 }
 
@@ -176,9 +184,10 @@ impl Signed {
 
     fn has_signed(&self, message: &[u8], signature: &[u8], algorithms: &[Algorithm]) -> bool {
         let key = &self.fields().subject_public_key_info;
+        let Some(bytes) = key.subject_public_key.as_bytes() else { return false };
         algorithms.iter().any(|algorithm| {
             is(&key.algorithm, &algorithm.public_key_alg_id())
-                && algorithm.verify_signature(key.subject_public_key.raw_bytes(), message, signature).is_ok()
+                && algorithm.verify_signature(bytes, message, signature).is_ok()
         })
     }
 }

@@ -9,7 +9,8 @@ use std::{
 
 use crate::{command, failure::Failure, needs::Group, setup};
 
-/// Search for inputs that break the decoder, the replies, the policy parser, the resolver or the tables.
+/// Search for inputs that break the decoder, the replies, the policy parser, the resolver, the tables, or the
+/// code for certificate chains and keys.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// What to test. If omitted, all of them are tested, one after the other.
@@ -30,10 +31,13 @@ enum Target {
     Policy,
     Resolver,
     Tables,
+    Chains,
+    Keys,
 }
 
 impl Target {
-    const ALL: [Self; 5] = [Self::Decoder, Self::Replies, Self::Policy, Self::Resolver, Self::Tables];
+    const ALL: [Self; 7] =
+        [Self::Decoder, Self::Replies, Self::Policy, Self::Resolver, Self::Tables, Self::Chains, Self::Keys];
 
     const fn name(self) -> &'static str {
         match self {
@@ -42,15 +46,19 @@ impl Target {
             Self::Policy => "policy",
             Self::Resolver => "resolver",
             Self::Tables => "tables",
+            Self::Chains => "chains",
+            Self::Keys => "keys",
         }
     }
 
-    /// Returns the maximum length of an input: a frame, a page of a policy, or the bytes for a few choices.
+    /// Returns the maximum length of an input: a frame, a page of a policy, the bytes for a few choices, or some
+    /// certificates or keys.
     const fn longest(self) -> usize {
         match self {
             Self::Decoder | Self::Replies => 1600,
             Self::Policy => 2048,
             Self::Resolver | Self::Tables => 512,
+            Self::Chains | Self::Keys => 4096,
         }
     }
 }
@@ -109,7 +117,7 @@ fn campaign(target: Target, args: &Args, folder: &Path) -> Result<(), Failure> {
     }
     command::run(search.arg(&found).arg(&committed)).map_err(|failure| match failure {
         Failure::Ended { .. } | Failure::Failed(_) => Failure::Failed(format!(
-            "the {name} failed on the input in {}; fix it, then move this input to {}",
+            "the target {name} failed on the input in {}; fix it, then move this input to {}",
             broken.display(),
             committed.display()
         )),

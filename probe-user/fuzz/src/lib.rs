@@ -4,7 +4,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a check that fails ends what runs it")]
 
+pub mod chains;
 pub mod decoder;
+pub mod keys;
 #[path = "../../tests/kernel/datapath/model.rs"]
 mod model;
 pub mod policy;
@@ -17,10 +19,12 @@ mod written;
 pub type Check = fn(&[u8]);
 
 /// Every subject by its name, which is also the name of its folder in the corpus.
-pub const SUBJECTS: [(&str, Check); 5] = [
+pub const SUBJECTS: [(&str, Check); 7] = [
     ("decoder", decoder::check),
     ("replies", replies::check),
     ("policy", policy::check),
     ("resolver", resolver::check),
     ("tables", tables::check),
+    ("chains", chains::check),
+    ("keys", keys::check),
 ];

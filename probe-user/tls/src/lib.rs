@@ -1,5 +1,7 @@
 //! Connections by TLS, with the files that this host's Patroni or an application uses.
 
+#[cfg(feature = "fuzz")]
+pub mod fuzz;
 mod key;
 mod name;
 mod revoked;

@@ -3,8 +3,10 @@
 //! To add a backend, implement these traits and add it to [`ENFORCERS`].
 
 use std::{
+    any::type_name,
+    cell::Cell,
     collections::{BTreeSet, HashMap},
-    fmt,
+    fmt, ptr,
     time::Duration,
 };
 
@@ -44,6 +46,9 @@ pub fn why_nft() -> Option<String> {
 }
 
 /// A backend that can enforce cuts in the network namespaces of this machine.
+///
+/// An implementation must have [`lock_within`](Self::lock_within) or [`lock`](Self::lock). The default of each calls the other. If it
+/// has neither, both panic.
 pub trait Enforcer: fmt::Debug + Sync {
     /// Returns the hooks that would enforce a rule on these interfaces, or why none can. Changes nothing.
     fn hooks_for(
@@ -74,12 +79,16 @@ pub trait Enforcer: fmt::Debug + Sync {
         self.lock_within(targets, PATIENCE)
     }
 
-    /// Does the same, but waits only for `patience`.
+    /// Does the same, but waits only for `patience`. The default cannot shorten the wait: it calls [`lock`](Self::lock).
     fn lock_within(
         &self,
         targets: &[&Target],
         patience: Duration,
-    ) -> Result<Box<dyn NamespaceLock>, CutError>;
+    ) -> Result<Box<dyn NamespaceLock>, CutError> {
+        let _ = patience;
+        let _guard = RecursionGuard::enter(self);
+        self.lock(targets)
+    }
 
     /// Returns every cut that it enforces on this machine.
     fn status(&self) -> Result<Vec<CutStatus>, CutError>;
@@ -96,6 +105,34 @@ pub trait Enforcer: fmt::Debug + Sync {
 
     /// Returns the counters of a cut, one entry for each of its nodes.
     fn meters(&self, cut: &CutId) -> Result<Vec<Box<dyn Meter>>, CutError>;
+}
+
+/// An enforcer's type and address. Both are needed, because a wrapper can have the address of the enforcer that it wraps.
+type Identity = (&'static str, usize);
+
+thread_local! {
+    /// The enforcer for which this thread runs the default of [`Enforcer::lock_within`].
+    static IN_DEFAULT: Cell<Option<Identity>> = const { Cell::new(None) };
+}
+
+/// A guard that keeps the defaults of [`Enforcer::lock`] and [`Enforcer::lock_within`] from calling each other without end.
+struct RecursionGuard {
+    outer: Option<Identity>,
+}
+
+impl RecursionGuard {
+    fn enter<E: ?Sized>(enforcer: &E) -> Self {
+        let name = type_name::<E>();
+        let identity = Some((name, ptr::from_ref(enforcer).addr()));
+        assert!(IN_DEFAULT.get() != identity, "`{name}` must implement `lock_within` or `lock`");
+        Self { outer: IN_DEFAULT.replace(identity) }
+    }
+}
+
+impl Drop for RecursionGuard {
+    fn drop(&mut self) {
+        IN_DEFAULT.set(self.outer);
+    }
 }
 
 /// Prepares and stages a node's rules in the calling thread's network namespace, and undoes that.

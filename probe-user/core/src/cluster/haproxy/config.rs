@@ -28,6 +28,9 @@ pub struct HaproxySection {
     pub binds: Vec<SocketAddr>,
     /// The servers, by their names.
     pub servers: BTreeMap<String, HaproxyServer>,
+    /// The sections that clients are passed on to, by `use_backend` or `default_backend`, in the order of the lines.
+    #[serde(default)]
+    pub backends: Vec<String>,
     /// The path that health checks ask for, such as `/primary`.
     pub check: Option<String>,
     /// The path of the statistics.
@@ -79,13 +82,28 @@ pub(super) enum Condition {
     Unknown,
 }
 
+impl HaproxySection {
+    pub(super) fn add_switch(&mut self, switch: Switch) {
+        self.backends.push(switch.backend.clone());
+        self.switches.push(switch);
+    }
+
+    /// Sets the default backend. It replaces an earlier one, such as that of `defaults`.
+    pub(super) fn set_default_backend(&mut self, name: &str) {
+        if let Some(earlier) = self.default_backend.replace(name.to_owned())
+            && let Some(place) = self.backends.iter().position(|backend| *backend == earlier)
+        {
+            self.backends.remove(place);
+        }
+        self.backends.push(name.to_owned());
+    }
+}
+
 impl HaproxyConfig {
     /// Returns the address at which `HAProxy`'s machine itself reaches the statistics, and their section.
     pub fn page(&self) -> Option<(SocketAddr, &HaproxySection)> {
         // If `defaults` has the statistics, every section has them, also those for PostgreSQL.
-        let is_alone = |one: &&HaproxySection| {
-            one.servers.is_empty() && one.switches.is_empty() && one.default_backend.is_none()
-        };
+        let is_alone = |one: &&HaproxySection| one.servers.is_empty() && one.backends.is_empty();
         let mut pages = self.sections.iter().filter(|one| one.page.is_some()).filter(is_alone);
         pages.find_map(|section| {
             let mut address = *section.binds.first()?;

@@ -208,7 +208,7 @@ impl Reader<'_> {
                     ["if", name] => acls.get(name).cloned().unwrap_or(Condition::Unknown),
                     _ => Condition::Unknown,
                 };
-                section.switches.push(Switch { backend: backend.to_owned(), condition });
+                section.add_switch(Switch { backend: backend.to_owned(), condition });
             }
             _ => section.read(words),
         }
@@ -266,7 +266,7 @@ impl HaproxySection {
         match *words {
             ["mode", mode] => self.is_http = mode == "http",
             [state @ ("disabled" | "enabled")] => self.is_disabled = state == "disabled",
-            ["default_backend", name, ..] => self.default_backend = Some(name.to_owned()),
+            ["default_backend", name, ..] => self.set_default_backend(name),
             ["option", "httpchk"] => {
                 self.check.get_or_insert_with(|| "/".to_owned());
             }

@@ -33,6 +33,20 @@ fn a_line_has_the_words_that_haproxy_sees() {
 }
 
 #[test]
+fn a_section_lists_the_backends_that_get_its_clients() {
+    for (text, expected) in [
+        ("listen pg\nserver db1 10.0.0.1:5432", &[][..]),
+        ("frontend pg\nuse_backend ro if { dst_port 5001 }\ndefault_backend rw", &["ro", "rw"]),
+        ("frontend pg\ndefault_backend rw\nuse_backend ro unless office", &["rw", "ro"]),
+        ("defaults\ndefault_backend rw\nfrontend pg", &["rw"]),
+        ("defaults\ndefault_backend old\nfrontend pg\ndefault_backend rw", &["rw"]),
+        ("defaults\ndefault_backend ro\nfrontend pg\nuse_backend ro if a\ndefault_backend rw", &["ro", "rw"]),
+    ] {
+        assert_eq!(HaproxyConfig::parse(text).sections[0].backends, expected, "{text}");
+    }
+}
+
+#[test]
 fn addresses_for_clients() {
     for (text, expected) in [
         ("*:5000", Some("0.0.0.0:5000")),

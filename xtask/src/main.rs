@@ -1,6 +1,7 @@
-//! The commands for contributors: `cargo xtask setup`, `bench`, `build-ebpf`, `demo`, `dist`, `fuzz`,
-//! `kernels`, `simulate`, `test`, `torture`.
+//! The commands for contributors: `cargo xtask setup`, `api`, `bench`, `build-ebpf`, `demo`, `dist`,
+//! `fuzz`, `kernels`, `simulate`, `test`, `torture`.
 
+mod api;
 mod bench;
 mod build_ebpf;
 mod command;
@@ -38,6 +39,7 @@ struct Cli {
 #[derive(Debug, Subcommand)]
 enum Verb {
     Setup(setup::Args),
+    Api(api::Args),
     BuildEbpf(build_ebpf::Args),
     Demo(demo::Args),
     Dist(dist::Args),
@@ -53,6 +55,7 @@ fn main() -> ExitCode {
     let cli = Cli::parse();
     let done = command::catch_signals().and_then(|()| match &cli.verb {
         Verb::Setup(args) => setup::run(args),
+        Verb::Api(args) => api::run(args),
         Verb::BuildEbpf(args) => build_ebpf::run(args),
         Verb::Demo(args) => demo::run(args),
         Verb::Dist(args) => dist::run(args),

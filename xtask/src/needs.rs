@@ -21,6 +21,9 @@ use crate::{
 /// The newest version that can use the LLVM of rustc. Later ones need a separate LLVM (563 MB).
 pub(crate) const BPF_LINKER: &str = "0.10.3";
 
+/// The program that compares two versions of a crate's public interface.
+pub(crate) const SEMVER_CHECKS: &str = "cargo-semver-checks";
+
 /// The programs that check the project and run its tests. They are installed from `PyPI`, which has compiled
 /// ones. Building them would take ten minutes.
 const TOOLS: [(&str, &str); 4] = [
@@ -67,6 +70,8 @@ pub(crate) enum Group {
     Bill,
     /// To build netsplit for arm64 on another machine.
     Arm64,
+    /// To compare the public interface with `cargo xtask api`. The build takes about 15 minutes.
+    Api,
 }
 
 /// What is missing of some groups.
@@ -111,6 +116,7 @@ pub(crate) fn missing(groups: &[Group], patroni: Option<&str>) -> Missing {
             Group::Dist => dist(needs),
             Group::Bill => of_cargo(&mut all, "cargo-cyclonedx", "0.5.10"),
             Group::Arm64 => arm64(needs),
+            Group::Api => of_cargo(&mut all, SEMVER_CHECKS, "0.51.0"),
         }
     }
     all

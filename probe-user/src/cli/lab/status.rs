@@ -124,7 +124,7 @@ mod tests {
         let shown = in_words(&status, 120);
         assert!(shown.starts_with("lab x: not healthy, leader none, store\n"), "{shown}");
         assert!(
-            ["a 7", "b does not run", "\nno node says"].iter().all(|part| shown.contains(part)),
+            ["a 7", "b does not run", "\nno node leads"].iter().all(|part| shown.contains(part)),
             "{shown}"
         );
     }

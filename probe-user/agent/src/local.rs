@@ -31,7 +31,7 @@ use netsplit_model::{
     proof::PlannedEdge,
 };
 use netsplit_observe::{ObserveError, node_roles, read_ids};
-use netsplit_postgres::{PATRONI, discover, discover_chosen, identity_now};
+use netsplit_postgres::{PATRONI, discover, discover_chosen, discover_machine, identity_now};
 
 /// The agent of this machine.
 ///
@@ -242,6 +242,9 @@ impl Local {
                 return Ok(Answer::Decisions(explain::decide(&node, &packets, choice)?));
             }
             Request::Locate(nodes) => return Ok(Answer::Misplaced(check_whereabouts(&nodes).err())),
+            Request::Discover(target) if self.cluster().is_ok_and(|cluster| cluster.system.is_some()) => {
+                return Ok(Answer::Discovered(Box::new(discover_machine(&target))));
+            }
             Request::Discover(target) => return Ok(Answer::Discovered(Box::new(discover(&target)?))),
             Request::DiscoverChosen(target, choice) => {
                 return Ok(Answer::Discovered(Box::new(discover_chosen(&target, &choice)?)));

@@ -53,6 +53,7 @@ pub struct Fleet {
     patronis: Vec<String>,
     /// Whether netsplit has observers of its own for the nodes. Otherwise each host runs the commands of its own nodes.
     is_built_in: bool,
+    has_groups: bool,
     cuts: Cuts,
     /// Maintenance mode that no host could switch off yet.
     maintenance: Mutex<Option<LeftBehind>>,
@@ -89,6 +90,7 @@ impl Fleet {
             machines: machines.map(|machine| (machine.name.clone(), machine.transport.clone())).collect(),
             patronis: cluster.iter().flat_map(|cluster| cluster.names()).map(str::to_owned).collect(),
             is_built_in: cluster.is_none_or(|cluster| cluster.profile().is_built_in),
+            has_groups: cluster.is_some_and(|cluster| !cluster.groups().is_empty()),
             api_watch: Mutex::default(),
             cuts: Cuts::new(Arc::clone(&members), events),
             maintenance: Mutex::default(),
@@ -135,6 +137,23 @@ impl Fleet {
         let all: Result<Vec<_>, _> =
             self.members.these(&self.members.with_machines(), ask).into_iter().collect();
         Ok(all?.into_iter().flatten().collect())
+    }
+
+    /// Joins the roles that each host sees of its own nodes.
+    fn roles_by_commands(&self, stop: &StopCheck<'_>) -> Result<Roles, Refused> {
+        let mut roles = Roles::said_by(&self.node_roles(stop)?);
+        if self.has_groups {
+            let ask = |_, member: &FleetMember| member.ask::<Roles>(Request::Roles, stop);
+            let mut leaders = BTreeMap::<_, Vec<_>>::new();
+            for own in self.members.these(&self.members.with_machines(), ask) {
+                own?.of_groups
+                    .into_iter()
+                    .for_each(|(group, node)| leaders.entry(group).or_default().push(node));
+            }
+            let only = leaders.into_iter().filter(|(_, nodes)| nodes.len() == 1);
+            roles.of_groups = only.map(|(group, nodes)| (group, nodes.concat())).collect();
+        }
+        Ok(roles)
     }
 
     /// Sends a request without an answer to all hosts.
@@ -362,7 +381,7 @@ impl Agent for Fleet {
         match request {
             Request::Describe => self.describe().map(Answer::Host),
             Request::NodeRoles => self.node_roles(stop).map(Answer::NodeRoles),
-            Request::Roles if !self.is_built_in => Ok(Answer::Roles(Roles::said_by(&self.node_roles(stop)?))),
+            Request::Roles if !self.is_built_in => self.roles_by_commands(stop).map(Answer::Roles),
             Request::ReadIds { ref node, .. } => {
                 self.members.of(self.machines.get(node).unwrap_or(&Target::Local))?.agent.ask(request, stop)
             }

@@ -42,7 +42,9 @@ fn roles(bytes: &mut Unstructured<'_>) -> Result<Roles> {
     let how_many = bytes.int_in_range(0..=3)?;
     let sync = (0..how_many).map(|_| written::name(bytes)).collect::<Result<_>>()?;
     let old_leader = if bytes.arbitrary()? { Some(written::name(bytes)?) } else { None };
-    Ok(Roles { leader, old_leader, sync, ..Roles::default() })
+    let mut roles = Roles::led_by(leader).with_sync(sync);
+    roles.old_leader = old_leader;
+    Ok(roles)
 }
 
 fn holds(policy: &Policy, place: &Targets<'_>, plan: &Plan) {

@@ -117,9 +117,20 @@ fn ask(name: &str) -> Result<Container, ContainerError> {
 
 /// Returns the names of all running containers.
 pub fn names_of_containers() -> Vec<String> {
+    listed(&[])
+}
+
+/// Returns the names of the containers of a project of Compose, in order, each with whether it runs.
+pub fn containers_of_project(project: &str) -> BTreeMap<String, bool> {
+    let label = format!("--filter=label=com.docker.compose.project={project}");
+    let running = listed(&[&label]);
+    listed(&[&label, "--all"]).into_iter().map(|name| (name.clone(), running.contains(&name))).collect()
+}
+
+fn listed(options: &[&str]) -> Vec<String> {
     let names = |engine| {
         let mut list = command_of(engine);
-        list.args(["ps", "--format", "{{.Names}}"]);
+        list.args(["ps", "--format", "{{.Names}}"]).args(options);
         Program::new(list).succeed(ANSWER_TIMEOUT, &|| false).map(|ended| ended.stdout).unwrap_or_default()
     };
     let all = ["docker", "podman"].map(names).concat();

@@ -33,7 +33,7 @@ mod versions;
 
 pub use address::{address_towards, names_of, resolve, resolve_beside};
 pub(crate) use container::{Container, command_of};
-pub use container::{ContainerError, names_of_containers, path_on};
+pub use container::{ContainerError, containers_of_project, names_of_containers, path_on};
 pub use described::note_process;
 pub use ended::{Ended, NoResult, last_line};
 pub use moved::{Following, address_in_inventory, address_now, socket_address_now, with_addresses_now};
@@ -53,7 +53,7 @@ pub use process::{Paused, Process, ProcessError};
 pub use program::{Program, ProgramError, helper};
 pub use scope::give_scope;
 pub use services::{Kubelet, ServiceManager, Systemd, manager_of, reboot_soon};
-pub use shell::Shell;
+pub use shell::{EXIT, Shell};
 pub use stat::{
     arguments, begin_of, environment_of, file_name, ids_of, is_runnable, is_stopped, parent_of, pids,
     pids_since,

@@ -8,7 +8,7 @@ use std::{
     fs::File,
     io::{self, Read, Seek},
     os::unix::process::{CommandExt, ExitStatusExt},
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     time::Duration,
 };
@@ -34,6 +34,14 @@ code=$?
 kill "$guard"
 wait "$guard" 2>/dev/null
 exit "$code""#;
+
+/// Does the same for a command that reads the input itself. The last line on stderr is its exit code, after [`EXIT`].
+const RELAY: &str = r#"[ -z "$2" ] || cd "$2" 2>/dev/null
+{ trap '' PIPE; while IFS= read -r line; do printf '%s\n' "$line"; done 2>/dev/null; kill -9 0; } |
+{ /bin/sh -c "$1"; printf '\n%s%s\n' "$3" "$?" >&2; kill -9 0; }"#;
+
+/// What stands before the exit code of a command that was [kept running](Shell::keep_running).
+pub const EXIT: &str = "netsplit: exit code ";
 
 /// The variables that have addresses of nodes.
 const WITH_ADDRESSES: [&str; 5] =
@@ -66,6 +74,15 @@ impl Shell {
     #[must_use]
     pub fn with(mut self, name: &str, value: String) -> Self {
         self.variables.insert(name.to_owned(), value);
+        self
+    }
+
+    /// Removes the variables that name one node.
+    #[must_use]
+    pub fn about_no_node(mut self) -> Self {
+        for name in ["NETSPLIT_NODE", "NETSPLIT_ADDRESS", "NETSPLIT_INDEX", "NETSPLIT_DIR"] {
+            self.variables.remove(name);
+        }
         self
     }
 
@@ -137,6 +154,15 @@ impl Shell {
     /// Runs a command that has to succeed, and returns its output.
     pub fn succeed(&self, text: &str, limit: Duration, stop: &dyn Fn() -> bool) -> Result<String, String> {
         Ended::output(self.run(text, limit, stop))
+    }
+
+    /// Starts a command that reads lines, with pipes for its input and both outputs. It starts in `folder` if it can enter that. It is killed
+    /// with its children when its input closes.
+    pub fn keep_running(&self, text: &str, folder: Option<&Path>) -> Result<Child, NoResult> {
+        let mut command = Command::new("/bin/sh");
+        command.args(["-c", RELAY, "sh", text]).arg(folder.unwrap_or("".as_ref())).arg(EXIT).process_group(0);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        self.spawn(command, false)
     }
 
     /// Starts a server of a lab, in a session of its own and with its output in `log`. It keeps running when this process ends. It has all of

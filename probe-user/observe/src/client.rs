@@ -77,7 +77,7 @@ impl Operations {
 
     /// Lets the watch wait for the first write of `app`.
     pub fn await_app(reporter: &Reporter) {
-        reporter.awaited().expect(WRITES);
+        reporter.awaited().expect(&reporter.own(WRITES));
     }
 
     pub fn client(&self) -> &str {
@@ -101,7 +101,7 @@ impl Operations {
     pub fn wrote(&self, node: Option<&str>, write: ClientWrite) {
         if self.client == APP {
             self.reporter.send(node, Source::Client, write);
-            self.reporter.awaited().seen(WRITES);
+            self.reporter.awaited().seen(&self.reporter.own(WRITES));
         } else {
             let write = NamedWrite { client: self.client.clone(), session: self.session, write };
             self.reporter.send(node, Source::Client, write);

@@ -10,8 +10,9 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use netsplit_model::{
     clock::BootInstant,
-    events::{Event, EventSink, Gap, GapCause, OfKind, Source, Trouble, Watched},
+    events::{Event, EventSink, Gap, GapCause, Observation, OfKind, Source, Trouble, Watched},
     lock,
+    system::Word,
 };
 
 /// The receiver of the observers' reports. Knows which subjects have not been seen yet.
@@ -19,17 +20,37 @@ use netsplit_model::{
 pub struct Reporter {
     sink: EventSink,
     awaited: Awaited,
+    /// The group that it reports on, unless that is the first.
+    group: Option<Word>,
 }
 
 impl Reporter {
     pub fn new(sink: EventSink) -> Self {
-        Self { sink, awaited: Awaited::default() }
+        Self { sink, awaited: Awaited::default(), group: None }
+    }
+
+    /// Returns the reporter for the observers and clients of another group than the first.
+    pub(crate) fn of_group(&self, group: Word) -> Self {
+        let all = self.sink.clone();
+        let sink = EventSink::to(move |mut event| {
+            if let Observation::Trouble(trouble) = &mut event.observation {
+                trouble.after.0.insert_str(0, &format!("group {group}: "));
+            }
+            all.send(if event.is_of_one_group() { event.in_group(group) } else { event });
+        });
+        Self { sink, awaited: self.awaited.clone(), group: Some(group) }
+    }
+
+    /// Returns the name under which the watch waits for something of this reporter.
+    pub(crate) fn own(&self, name: &str) -> String {
+        self.group.map_or_else(|| name.to_owned(), |group| format!("{name} in the group {group}"))
     }
 
     /// Returns a subject that must be seen before the watch is ready.
     pub fn subject<T: OfKind>(&self, node: Option<&str>, source: Source) -> Subject<T> {
         let name = format!("{source} {}", T::KIND);
         let name = node.map_or_else(|| name.clone(), |node| format!("{name} of {node}"));
+        let name = self.own(&name);
         self.awaited.expect(&name);
         Subject { awaited_as: Some(name), ..self.optional(node, source) }
     }

@@ -11,7 +11,7 @@ use tokio::{sync::watch::Sender, task::LocalSet};
 
 use crate::{
     address::Addresses,
-    commands::{Repeated, RoleObserver, SharedRoles},
+    commands::{Group, Repeated, RoleObserver},
     observers::{ObserveError, Observers, StopSignal},
     process::Processes,
     stall::Stalls,
@@ -52,7 +52,7 @@ pub struct Watcher {
     joined: Vec<Watched>,
     stalls: Stalls,
     reporter: Reporter,
-    roles: SharedRoles,
+    groups: Vec<Group>,
     threads: Vec<JoinHandle<()>>,
     begun: Instant,
 }
@@ -67,8 +67,8 @@ impl Watcher {
             clients: Vec::new(),
             joined: Vec::new(),
             stalls: Stalls::new(&reporter, &own_name(inventory)),
+            groups: Group::all(inventory, &reporter),
             reporter,
-            roles: SharedRoles::default(),
             threads: Vec::new(),
             begun: Instant::now(),
         }
@@ -78,8 +78,8 @@ impl Watcher {
         &self.reporter
     }
 
-    pub(crate) fn roles(&self) -> &SharedRoles {
-        &self.roles
+    pub(crate) fn groups(&self) -> &[Group] {
+        &self.groups
     }
 
     /// Returns whether this process has to run the client `app`.
@@ -161,8 +161,10 @@ impl Watcher {
     ) -> Result<(), ObserveError> {
         let reporter = self.reporter.clone();
         for node in inventory.nodes.iter().filter(|node| is_here(&node.transport)) {
-            if let Some(role) = RoleObserver::new(&reporter, inventory, node, &self.roles) {
-                observers.add(role, RoleObserver::run);
+            for Group { cluster, reporter, roles } in &self.groups {
+                if let Some(role) = RoleObserver::new(reporter, cluster, node, roles) {
+                    observers.add(role, RoleObserver::run);
+                }
             }
             if let Some(ready) = Repeated::ready(&reporter, inventory, node) {
                 observers.add(ready, Repeated::run);

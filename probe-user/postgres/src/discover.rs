@@ -106,6 +106,11 @@ pub fn discover_chosen(target: &Target, choice: &PatroniChoice) -> Result<Discov
     Ok(found.described(target, cluster, haproxies))
 }
 
+/// Describes only the addresses of a target, and the way to it.
+pub fn discover_machine(target: &Target) -> Discovered {
+    Discovery::default().described(target, Inventory::new("", Timings::none(), Vec::new()), Vec::new())
+}
+
 fn patroni_of(config: &PatroniConfig, host: &str) -> FoundPatroni {
     FoundPatroni {
         scope: config.text("scope").unwrap_or_default(),

@@ -21,7 +21,7 @@ mod system;
 mod tests_of_moves;
 
 pub use act::PATRONI;
-pub use discover::{discover, discover_chosen};
+pub use discover::{discover, discover_chosen, discover_machine};
 pub use examine::judge_log;
 #[cfg(test)]
 use netsplit_observe::Reporter;

@@ -18,15 +18,17 @@ use netsplit_host::is_here;
 use netsplit_model::{
     agent::{CheckResult, Watching},
     clients::{ClientsOrder, ClusterIdentity},
-    cluster::{Inventory, Node, Server},
-    events::{Source, Trouble},
+    cluster::{Inventory, Node, Observer, Server},
+    events::{NodeRole, Source, Trouble},
     policy::Roles,
 };
 use netsplit_observe::{Examined, Identity, InsideObservers, ObserveError, Observed, Watcher};
 
 /// A cluster that netsplit watches, and writes to, by SQL.
 pub struct Postgres<'c> {
-    cluster: &'c Inventory,
+    /// The cluster without its witnesses.
+    cluster: Inventory,
+    whole: &'c Inventory,
     access: OnceCell<Access>,
 }
 
@@ -36,11 +38,17 @@ pub(crate) fn has_patroni(cluster: &Inventory) -> bool {
 
 impl<'c> Postgres<'c> {
     pub fn of(cluster: &'c Inventory) -> Self {
-        Self { cluster, access: OnceCell::new() }
+        let mut with_data =
+            Inventory { nodes: cluster.nodes_with_data().cloned().collect(), ..cluster.clone() };
+        // The places of the observer and of `app` can follow from the order of the nodes.
+        if !cluster.witnesses().is_empty() {
+            with_data.observer = Some(Observer { transport: cluster.observed_from().clone() });
+        }
+        Self { cluster: with_data, whole: cluster, access: OnceCell::new() }
     }
 
     fn access(&self) -> &Access {
-        self.access.get_or_init(|| Access::of(self.cluster))
+        self.access.get_or_init(|| Access::of(self.whole))
     }
 }
 
@@ -65,11 +73,13 @@ pub fn look_inside(
 
 impl Observed for Postgres<'_> {
     fn roles(&self) -> Result<Roles, ObserveError> {
-        roles_now(self.cluster)
+        let mut roles = roles_now(self.whole)?;
+        roles.without_data.extend(self.whole.witnesses().iter().cloned());
+        Ok(roles)
     }
 
     fn identity(&self) -> Option<ClusterIdentity> {
-        is_here(self.cluster.observed_from()).then(|| identity_now(self.cluster).ok())?
+        is_here(self.whole.observed_from()).then(|| identity_now(self.whole).ok())?
     }
 
     fn has_known_servers(&self) -> bool {
@@ -82,9 +92,14 @@ impl Observed for Postgres<'_> {
         watching: Watching,
         identity: Identity<'_>,
     ) -> Result<InsideObservers, ObserveError> {
-        let (cluster, access, reporter) = (self.cluster, self.access(), watcher.reporter().clone());
+        let (cluster, access, reporter) = (&self.cluster, self.access(), watcher.reporter().clone());
         let own = Watcher::runs_app(cluster, watching).then(|| OwnCluster::new(cluster, access, identity()));
         let app = own.map(|own| App::new(&reporter, cluster, access, &own, watching)).transpose()?;
+        let is_witness =
+            |node: &&Node| self.whole.witnesses().contains(&node.name) && is_here(&node.transport);
+        for node in self.whole.nodes.iter().filter(is_witness) {
+            reporter.send(Some(&node.name), Source::System, NodeRole::WithoutData);
+        }
         for trouble in &access.troubles {
             reporter.send(None, Source::Agent, Trouble(trouble.clone()));
         }
@@ -101,7 +116,7 @@ impl Observed for Postgres<'_> {
     }
 
     fn start_clients(&self, watcher: &mut Watcher, order: &ClientsOrder) -> Result<(), ObserveError> {
-        for (place, neighbours) in Neighbours::of(order, watcher.reporter(), self.cluster, self.access())? {
+        for (place, neighbours) in Neighbours::of(order, watcher.reporter(), &self.cluster, self.access())? {
             let (stop, runs) = watcher.client_thread();
             watcher.spawn(&place, |end| neighbours.run(stop, || drop(runs), end))?;
         }
@@ -109,11 +124,14 @@ impl Observed for Postgres<'_> {
     }
 
     fn examine_node(&self, node: &Node) -> Result<Examined, ObserveError> {
-        examine::node(self.cluster, node, self.access())
+        if self.whole.witnesses().contains(&node.name) {
+            return Ok(Examined::default());
+        }
+        examine::node(&self.cluster, node, self.access())
     }
 
     fn examine(&self, findings: &mut Vec<CheckResult>, identity: Identity<'_>) -> Result<(), ObserveError> {
-        examine::cluster(self.cluster, self.access(), findings, identity)
+        examine::cluster(&self.cluster, self.access(), findings, identity)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Which node leads, if only the nodes themselves say so.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use netsplit_model::events::NodeRole;
 
@@ -10,6 +10,12 @@ pub struct Claims {
     roles: BTreeMap<String, NodeRole>,
     /// The nodes that have said `leader` and not `follower` since, the newest last. Each with whether it was not seen down after that.
     promoted: Vec<(String, bool)>,
+    /// What each node said when it was last up.
+    last_said: BTreeMap<String, NodeRole>,
+    /// The node that `app` writes to.
+    written_to: Option<String>,
+    /// The peer that counts as the leader.
+    first_peer: Option<String>,
 }
 
 impl Claims {
@@ -21,15 +27,55 @@ impl Claims {
                 self.promoted[place].1 = *role == NodeRole::Leader;
             }
             (NodeRole::Leader, None) => self.promoted.push((node.to_owned(), true)),
-            (NodeRole::Follower, Some(place)) => drop(self.promoted.remove(place)),
+            (_, Some(place)) if role.is_up() => drop(self.promoted.remove(place)),
             _ => {}
         }
-        self.roles.insert(node.to_owned(), role.clone());
+        let is_new = self.roles.insert(node.to_owned(), role.clone()).is_none();
+        if role.is_up() {
+            self.last_said.insert(node.to_owned(), role.clone());
+        }
+        // At first, the order in which the nodes speak must not decide. Later, a peer that returns does not take the lead back.
+        if is_new || !self.first_peer.as_ref().is_some_and(|peer| self.is_peer_now(peer)) {
+            let mut nodes = self.written_to.iter().chain(self.roles.keys());
+            self.first_peer = nodes.find(|node| self.is_peer_now(node)).cloned();
+        }
     }
 
-    /// Returns the leader: of the nodes that say so, the one that began last. A leader whose role is unknown keeps its place.
+    pub(crate) fn take_writes_to(&mut self, node: &str) {
+        self.written_to = Some(node.to_owned());
+        if self.is_peer_now(node) {
+            self.first_peer = Some(node.to_owned());
+        }
+    }
+
+    /// A peer whose role is unknown stays one.
+    fn is_peer_now(&self, node: &str) -> bool {
+        self.is_peer(node) && !matches!(self.of(node), Some(NodeRole::Down(_)))
+    }
+
+    /// Returns whether the node was a peer when it was last up.
+    pub fn is_peer(&self, node: &str) -> bool {
+        self.last_said.get(node) == Some(&NodeRole::Peer)
+    }
+
+    pub fn has_peers(&self) -> bool {
+        self.last_said.values().any(|role| *role == NodeRole::Peer)
+    }
+
+    /// Returns the nodes that had no data when they were last up.
+    pub fn without_data(&self) -> BTreeSet<String> {
+        let all = self.last_said.iter().filter(|(_, role)| **role == NodeRole::WithoutData);
+        all.map(|(node, _)| node.clone()).collect()
+    }
+
+    /// Returns the leader: of the nodes that say so, the one that began last. A leader whose role is unknown keeps its place. Among peers, it is
+    /// the one that `app` writes to.
     pub fn leader(&self) -> Option<&str> {
-        self.promoted.iter().rfind(|(_, leads)| *leads).map(|(name, _)| name.as_str())
+        self.promoted
+            .iter()
+            .rfind(|(_, leads)| *leads)
+            .map(|(name, _)| name.as_str())
+            .or(self.first_peer.as_deref())
     }
 
     /// Returns all nodes that say that they lead.

@@ -3,8 +3,10 @@
 mod baseline;
 mod claims;
 mod clients;
+mod copies;
 mod coverage;
 mod figures;
+mod groups;
 mod health;
 mod history;
 mod holders;
@@ -34,6 +36,9 @@ pub use figures::{
     Accepted, ClientResult, CutOff, Figure, Figures, Speed, Speeds, Uncounted, at_most, longest_wait,
     stale_reads,
 };
+pub use groups::{
+    Group, by_group, in_any_group, leaders_of_groups, named_by_group, role_in_groups, transitions_of_all,
+};
 pub use health::{Health, checkpoint, health, put_back};
 pub use history::{ClientHistory, History, Read, RoleHistory, Write, as_app, blind_spots, unseen};
 pub use holders::{AddressHolders, HANDOVER, two_holders};
@@ -44,7 +49,7 @@ pub use metrics::{
 pub use moves::outdated_cuts;
 pub use patroni::traceback::{Traceback, traceback};
 pub use primaries::{TwoPrimaries, two_primaries};
-pub use system::lacks_now;
+pub use system::{Hopeless, lacks_now};
 pub use transition::{Transition, TransitionKind};
 pub use transitions::{FLAP, Follower, transitions};
 pub use view::{View, new_leader, setup};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::{Coverage, checkpoint, history::writable_now};
+use crate::{Coverage, checkpoint, copies::times_apart, history::writable_now};
 use netsplit_model::{
     clock::BootInstant,
-    events::{Checkpoint, Event, EventKind, Watched},
+    events::{Checkpoint, Event, EventKind, NodeRole, Watched},
 };
 
 /// A time in which the same two or more nodes were writable, or held an address.
@@ -33,9 +33,27 @@ impl TwoPrimaries {
 /// Returns every such time, in order. `None` means unknown: no node was seen from inside.
 ///
 /// The source is [`Inside`](netsplit_model::events::Inside), PostgreSQL's own answer over its Unix socket. Whether clients can
-/// reach the node does not matter.
+/// reach the node does not matter. Peers count only for the times in which they acknowledged writes that never reached each other.
 /// `events` must be in order.
 pub fn two_primaries(events: &[&Event]) -> Option<Vec<TwoPrimaries>> {
+    let mut all = by_roles(events)?;
+    all.extend(only_by_rows(events));
+    all.sort_by_key(|window| window.begin);
+    Some(all)
+}
+
+/// Returns the times that the rows of the nodes show, and their roles do not. A server that says itself whether it is writable has none.
+pub(crate) fn only_by_rows(events: &[&Event]) -> Vec<TwoPrimaries> {
+    if !events.iter().any(|event| event.kind() == EventKind::Writable) {
+        return Vec::new();
+    }
+    let mut apart = times_apart(events);
+    let known = if apart.is_empty() { Vec::new() } else { by_roles(events).unwrap_or_default() };
+    apart.retain(|one| known.iter().all(|it| it.seen_until < one.begin || one.seen_until < it.begin));
+    apart
+}
+
+fn by_roles(events: &[&Event]) -> Option<Vec<TwoPrimaries>> {
     let (mut writable, coverage) = (Holders::default(), Coverage::of(events));
     let mut windows: Vec<TwoPrimaries> =
         events.iter().filter_map(|event| writable.take_role(event)?.seen_part(event, &coverage)).collect();
@@ -58,13 +76,23 @@ pub(crate) struct Holders {
     pub(crate) now: BTreeSet<String>,
     /// The current time with two or more of them.
     pub(crate) together: Option<TwoPrimaries>,
+    /// The nodes that may have it beside others.
+    peers: BTreeSet<String>,
 }
 
 impl Holders {
     /// Follows the writable nodes. Returns the time that the event ends.
     pub(crate) fn take_role(&mut self, event: &Event) -> Option<TwoPrimaries> {
+        match event.node.as_ref().zip(event.after()) {
+            Some((node, NodeRole::Peer)) => {
+                self.peers.insert(node.clone());
+                return self.set(event.boot_ns, node, false);
+            }
+            Some((node, NodeRole::Leader)) => drop(self.peers.remove(node)),
+            _ => {}
+        }
         let (node, is_writable) = writable_now(event)?;
-        self.set(event.boot_ns, node, is_writable)
+        self.set(event.boot_ns, node, is_writable && !self.peers.contains(node))
     }
 
     /// Notes whether a node has it from now on. Returns the time that this ends.

@@ -1,11 +1,14 @@
 //! When a cluster is healthy. Runs, labs and the live view all ask this.
 
+use std::time::Duration;
+
 use crate::{
     Coverage, View, app,
     patroni::{Patroni, Postgres},
     writing,
 };
 use netsplit_model::{
+    clock::BootInstant,
     events::{ClientWrite, CommandResult, Event, EventKind, GapCause, NodeRole},
     system::SystemKind,
 };
@@ -48,7 +51,9 @@ pub(crate) trait Healthy {
     /// Returns what the cluster lacks that is no matter of a single node.
     fn cluster_lacks(&self, view: &View, _nodes: &[&str], _said: Said) -> Vec<String> {
         let of_roles = match view.roles.leaders()[..] {
-            [] if !view.roles.is_empty() => Some("no node leads".to_owned()),
+            [] if !view.roles.is_empty() && !view.roles.iter().any(|(_, role)| role.takes_writes()) => {
+                Some("no node leads".to_owned())
+            }
             [] | [_] => None,
             ref several => Some(format!("{} say that they lead", several.join(" and "))),
         };
@@ -114,10 +119,10 @@ impl View {
         rules(self.kind).is_well(self, node) && self.takes_part(node) && !self.unseen.contains(node)
     }
 
-    /// In a healthy cluster, each node leads or follows, and `ready` succeeds on it.
+    /// In a healthy cluster, each node says a role, and `ready` succeeds on it.
     pub(crate) fn lacks_of_role(&self, node: &str) -> Vec<String> {
         let role = match self.roles.of(node) {
-            Some(NodeRole::Leader | NodeRole::Follower) => None,
+            Some(role) if role.is_up() => None,
             Some(other) => Some(format!("{node} is {other}")),
             None => (!self.roles.is_empty()).then(|| format!("{node}: not seen yet")),
         };
@@ -125,5 +130,41 @@ impl View {
         let ready =
             ready.filter(|it| it.exit != Some(0)).map(|it| format!("{node} is not ready: {}", it.outcome()));
         role.into_iter().chain(ready).collect()
+    }
+}
+
+/// What is wrong with a cluster in a way that waiting does not mend.
+#[derive(Debug, Default)]
+pub struct Hopeless {
+    /// Since when it has been so without a change, and what it is.
+    since: Option<(BootInstant, Vec<String>)>,
+}
+
+impl Hopeless {
+    /// For how long a command must have had no result, for the same reason.
+    const STEADY: Duration = Duration::from_secs(10);
+
+    /// Takes a look at a cluster that is not healthy. Returns the fix, if the description of its system is most likely wrong.
+    pub fn after(&mut self, view: &View, failover: Duration, now: BootInstant) -> Option<&'static str> {
+        let is_described = !view.kind.profile().is_built_in;
+        let roles =
+            view.roles.iter().filter(|(_, role)| is_described && matches!(role, NodeRole::Unknown(_)));
+        let mut broken: Vec<_> = roles.map(|(node, role)| format!("{node} {role}")).collect();
+        broken.extend(view.commands.values().filter(|it| it.exit.is_none()).map(CommandResult::outcome));
+        let (wrong, limit, fix) = match view.roles.leaders() {
+            _ if !broken.is_empty() => (broken, Self::STEADY, "correct the command in [system]"),
+            leaders if leaders.len() > 1 => {
+                let fix = if is_described {
+                    "name the shards in `groups`, or let `role` print `peer` for equals and `none` for a node without data"
+                } else {
+                    "repair it, or name a node without data in `witnesses`"
+                };
+                (leaders.into_iter().map(str::to_owned).collect(), failover.max(Self::STEADY), fix)
+            }
+            _ => (Vec::new(), Duration::MAX, ""),
+        };
+        self.since.take_if(|(_, known)| *known != wrong);
+        let (since, _) = self.since.get_or_insert((now, wrong));
+        (now.since(*since) >= limit).then_some(fix)
     }
 }

@@ -231,6 +231,9 @@ fn a_standby_whose_state_is_hidden_is_not_unhealthy() {
 fn a_standby_that_replays_only_the_archive_need_not_stream() {
     let story = Story::healthy().streaming(0.0, "pg1", &["pg2"]);
     assert_eq!(story.view().lacks(&NODES), ["pg3: it does not stream"]);
+    let in_leader = |it: &Event| it.source == Source::Postgres && it.node.as_deref() == Some("pg1");
+    let unseen = story.clone().without(in_leader).streaming(5.0, "pg2", &[]);
+    assert_eq!(unseen.view().lacks(&NODES), [""; 0], "only the leader lists its standbys");
     let tagged = story.set_up(|it| it.nostream = ["pg3".to_owned()].into());
     assert_eq!(tagged.view().lacks(&NODES), [""; 0]);
 }

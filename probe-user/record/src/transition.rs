@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use netsplit_model::clock::BootInstant;
+use netsplit_model::{clock::BootInstant, system::Word};
 
 /// A change that matters, such as a lost leader key.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -20,6 +20,9 @@ pub struct Transition {
     pub earliest_s: Option<f64>,
     /// What the change happened to: a node's name, `cluster`, `clients` or `etcd`.
     pub subject: String,
+    /// The group in which it happened. Missing if the system has no groups, or if the change concerns all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<Word>,
     /// The kind of change.
     pub what: TransitionKind,
     /// The state before the change, in a few words. For some kinds of change, it is another detail.
@@ -50,7 +53,17 @@ impl Transition {
         from: Option<String>,
         to: Option<String>,
     ) -> Self {
-        Self { at, at_s, earliest_s: None, subject: subject.to_owned(), what, from, to, times: 1 }
+        Self {
+            at,
+            at_s,
+            earliest_s: None,
+            subject: subject.to_owned(),
+            group: None,
+            what,
+            from,
+            to,
+            times: 1,
+        }
     }
 
     /// Returns whether a node other than this one took the leader key.
@@ -80,11 +93,11 @@ pub enum TransitionKind {
     LeaderElected,
     /// The lead went directly from one node to another.
     LeaderMoved,
-    /// The node says another role: `leader` or `follower`, or it is `down` or `unknown`, with the reason.
+    /// The node says another role: `leader`, `follower`, `peer` or `none`, or it is `down` or `unknown`, with the reason.
     RoleChanged,
-    /// The node says that it leads, and the client beside it gets acknowledgements.
+    /// The node says that it leads, and the client beside it gets acknowledgements. `to` is `peer` for a peer.
     NodeWritable,
-    /// The node no longer leads, or acknowledges no write.
+    /// The node no longer leads, or acknowledges no write. `to` is `peer` for a peer.
     NodeNotWritable,
     /// The node's member key is gone.
     MemberLost,

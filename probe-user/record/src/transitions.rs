@@ -30,7 +30,7 @@ use std::{
 use crate::{
     AddressHolders, Coverage, MarkedTwice, Outage, PrimaryMark, RESOLUTION, Transition, TransitionKind,
     Unseen, View, app,
-    primaries::Holders,
+    primaries::{Holders, only_by_rows},
     watched_by,
     writes::Pace,
     zero::{hits, in_order, milliseconds, zero},
@@ -56,6 +56,7 @@ pub fn transitions(events: &[Event]) -> Vec<Transition> {
         follower.take(event);
     }
     follower.date_after_stalls();
+    follower.add_times_apart(&in_order(events));
     follower.transitions.sort_by_key(|transition| transition.at);
     follower.transitions
 }
@@ -196,7 +197,8 @@ impl Follower {
             if matches!(end.what, TransitionKind::NodeNotWritable | TransitionKind::TwoPrimariesEnd)
                 && let Some(&until) = stalled.get(&end.at)
             {
-                if let Some(lasted) = &mut end.to {
+                if let Some(lasted) = end.to.as_mut().filter(|_| end.what == TransitionKind::TwoPrimariesEnd)
+                {
                     if !self.bounded.contains(&end.at) {
                         lasted.insert_str(0, "at least ");
                     }
@@ -204,6 +206,19 @@ impl Follower {
                 }
                 end.earliest_s.get_or_insert(end.at_s);
                 (end.at, end.at_s) = (until, milliseconds(until.seconds_after(self.zero)));
+            }
+        }
+    }
+
+    /// Adds the split brains that only the rows of the nodes show.
+    fn add_times_apart(&mut self, ordered: &[&Event]) {
+        self.source.clear();
+        for window in only_by_rows(ordered) {
+            let (nodes, lasted) = (window.nodes.join(" and "), window.seen_until.since(window.begin));
+            self.push(window.begin, "cluster", TransitionKind::TwoPrimariesBegin, None, Some(nodes.clone()));
+            if let Some(end) = window.end {
+                let lasted = format!("{:.1} s", lasted.as_secs_f64());
+                self.push(end, "cluster", TransitionKind::TwoPrimariesEnd, Some(nodes), Some(lasted));
             }
         }
     }

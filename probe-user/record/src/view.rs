@@ -11,6 +11,7 @@ use netsplit_model::{
         InsideState, MemberKey, NodeRole, Observation, PodState, PortState, RestState, ServerState, Standbys,
         WalReceiver, Writable,
     },
+    policy::Roles,
     system::SystemKind,
 };
 
@@ -72,6 +73,7 @@ impl View {
                 | EventKind::LeaderKey
                 | EventKind::Role
                 | EventKind::Writable
+                | EventKind::WritesTo
                 | EventKind::Command
                 | EventKind::EtcdReachable
                 | EventKind::List
@@ -129,14 +131,27 @@ impl View {
         self.standby_cluster = patroni.standby_cluster.is_some();
     }
 
+    /// The followers may speak first. That is no time without a leader.
+    fn follow_claims(&mut self) {
+        if self.leader.is_some() || self.roles.leader().is_some() {
+            self.leader = Some(self.roles.leader().map(str::to_owned));
+        }
+    }
+
+    /// Returns whether events of this kind can change the leader.
+    pub fn moves_the_lead(kind: EventKind) -> bool {
+        matches!(kind, EventKind::LeaderKey | EventKind::Role | EventKind::WritesTo)
+    }
+
     fn take_of(&mut self, node: String, observation: &Observation) {
         match observation {
             Observation::Role(role) => {
                 self.roles.take(&node, &role.after);
-                // The followers may speak first. That is no time without a leader.
-                if self.leader.is_some() || self.roles.leader().is_some() {
-                    self.leader = Some(self.roles.leader().map(str::to_owned));
-                }
+                self.follow_claims();
+            }
+            Observation::WritesTo(_) => {
+                self.roles.take_writes_to(&node);
+                self.follow_claims();
             }
             Observation::Writable(state) => drop(self.accepts.insert(node, state.after.clone())),
             Observation::Command(result) => {
@@ -184,6 +199,14 @@ impl View {
         self.leader.as_ref()?.as_deref()
     }
 
+    /// Returns the roles at this moment, without those of other groups.
+    pub fn roles_now(&self) -> Roles {
+        let mut roles = Roles::led_by(self.holder()).with_sync(self.synchronous());
+        roles.nofailover.clone_from(&self.nofailover);
+        roles.without_data = self.roles.without_data();
+        roles
+    }
+
     /// Returns the synchronous standbys.
     pub fn synchronous(&self) -> BTreeSet<String> {
         let is_sync = |role: &str| role.contains("sync") || role.contains("quorum");
@@ -199,14 +222,22 @@ impl View {
         self.inside.get(node).filter(|_| !self.unseen.contains(node))
     }
 
-    /// Returns the nodes that would accept a write, as far as netsplit sees them, sorted by name.
+    /// Returns the nodes that would accept a write, as far as netsplit sees them, sorted by name. Peers are left out.
     pub fn writable(&self) -> Vec<String> {
         let writable = |node: &&String| {
             self.inside_now(node).is_some_and(|inside| inside.as_ref().is_some_and(Inside::writable))
         };
-        let by_commands =
-            self.accepts.iter().filter(|(_, state)| **state == Writable::Yes).map(|(node, _)| node);
+        let by_commands = self.accepting().filter(|node| !self.roles.is_peer(node));
         self.inside.keys().filter(writable).chain(by_commands).cloned().collect()
+    }
+
+    /// Returns the peers that acknowledge writes.
+    pub fn writable_peers(&self) -> Vec<String> {
+        self.accepting().filter(|node| self.roles.is_peer(node)).cloned().collect()
+    }
+
+    fn accepting(&self) -> impl Iterator<Item = &String> {
+        self.accepts.iter().filter(|(_, state)| **state == Writable::Yes).map(|(node, _)| node)
     }
 
     /// Returns the nodes that `HAProxy` sends writes to: those that are UP in its proxy `primary`. `None` if that proxy is not
@@ -229,8 +260,7 @@ impl View {
     pub fn takes_part(&self, node: &str) -> bool {
         let key = self.members.get(node).is_none_or(Option::is_some);
         let rest = self.rest.get(node).is_none_or(|rest| rest.status() == Some(200));
-        let has_role =
-            self.roles.of(node).is_none_or(|role| matches!(role, NodeRole::Leader | NodeRole::Follower));
+        let has_role = self.roles.of(node).is_none_or(NodeRole::is_up);
         key && rest && has_role && self.up_somewhere(node)
     }
 
@@ -271,8 +301,7 @@ pub fn setup(events: &[&Event]) -> PatroniSetup {
 /// Returns the first node other than `old` that began to lead at or after `from`.
 pub fn new_leader(ordered: &[&Event], from: BootInstant, old: Option<&str>) -> Option<String> {
     let mut view = View::default();
-    let mut changes =
-        ordered.iter().filter(|event| matches!(event.kind(), EventKind::LeaderKey | EventKind::Role));
+    let mut changes = ordered.iter().filter(|event| View::moves_the_lead(event.kind()));
     changes.find_map(|event| {
         view.take(event);
         view.holder().filter(|holder| event.boot_ns >= from && Some(*holder) != old).map(str::to_owned)

@@ -135,8 +135,8 @@ pub(super) fn in_markdown(result: &RunResult) -> Vec<String> {
 pub(super) fn in_html(result: &RunResult) -> Markup {
     // Users know the clients that they have named themselves.
     let own = |client: &ClientResult| {
-        let is_built_in =
-            client.beside || [APP, NEW_CONNECTIONS, PATIENT, READER].contains(&client.name.as_str());
+        let name = client.name.split(':').next().unwrap_or_default();
+        let is_built_in = client.beside || [APP, NEW_CONNECTIONS, PATIENT, READER].contains(&name);
         is_built_in.then(|| client_in_words(&client.name))
     };
     let rows = html! {

@@ -80,7 +80,7 @@ pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
     let did_harm = !harms(&result.figures).is_empty();
     let each = all_rows(&result.figures).map(|row| {
         let Figure { value, at_least, rests_on, accepted, .. } = row.figure;
-        let is_open = *at_least || value.is_none() || row.is_about_latency();
+        let is_open = *at_least || value.is_none() || row.is_about_latency() || row.is_about_copies();
         let limit =
             row.limit().filter(|_| value.is_some_and(|value| value > 0.0 || *accepted != Accepted::Yes));
         let limit = limit.map(|limit| format!("the limit is {limit}"));
@@ -89,6 +89,7 @@ pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
             ReportFigure::of(&row, note.join("; "), !note.is_empty(), links.next().unwrap_or_default());
         // The outage comes first.
         let figure = figure.with(waited.take());
+        let figure = ReportFigure { tone: figure.tone, ..figure.with(by_groups(result, &row)) };
         let mut figure = if row.is_about_lost_writes() { by_clients(figure, result) } else { figure };
         // Green says that all is well. Nothing says that of an outage without a limit, or of a run that did harm.
         let is_unjudged = row.figure.limit.is_none() && *value >= Some(WRITE_PAUSE.as_secs_f64());
@@ -98,6 +99,16 @@ pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
         figure
     });
     each.collect()
+}
+
+/// Returns one of the three figures for each group, unless all are 0.
+fn by_groups(result: &RunResult, row: &InWords<'_>) -> Option<String> {
+    let place = rows(&result.figures).iter().position(|one| one.term == row.term)?;
+    let each =
+        result.groups.iter().map(|group| format!("{} {}", group.name, rows(&group.figures)[place].value()));
+    let each =
+        each.reduce(|one, other| format!("{one}, {other}")).filter(|_| row.figure.value != Some(0.0))?;
+    Some(format!("by group: {each}"))
 }
 
 /// Returns the figures of a run whose result is not at hand. Each links to its page.
@@ -122,7 +133,9 @@ fn by_clients(figure: ReportFigure, result: &RunResult) -> ReportFigure {
             .reduce(|one, other| one + other)
     };
     let losers = || result.clients.iter().filter(|client| client.lost_writes > Some(0));
-    let nodes: Vec<_> = losers().filter(|it| it.beside).filter_map(|it| it.machine.as_deref()).collect();
+    let mut nodes: Vec<_> = losers().filter(|it| it.beside).filter_map(|it| it.machine.as_deref()).collect();
+    nodes.sort_unstable();
+    nodes.dedup();
     let others: Vec<_> =
         losers().filter(|it| !it.beside && !it.counts).map(|it| client_in_words(&it.name)).collect();
     let was_seen = result.clients.iter().any(|client| client.seen_then_lost > Some(0));
@@ -202,16 +215,16 @@ pub(super) fn worst<'r>(
         }
         Some(figure)
     });
-    three.chain(worst_of_pods(runs.clone())).collect()
+    three.chain(worst_of_others(runs.clone())).collect()
 }
 
-/// Returns the longest times in which Kubernetes took two pods for the primary, if it did in any run.
-fn worst_of_pods<'r>(
+/// Returns the worst runs in which nodes diverged, or Kubernetes took two pods for the primary, if there are any.
+fn worst_of_others<'r>(
     runs: impl Iterator<Item = (&'r str, Option<&'r str>, &'r Figures)>,
 ) -> Vec<ReportFigure> {
     let rows =
         runs.flat_map(|(name, directory, figures)| all_rows(figures).map(move |row| (row, name, directory)));
-    let mut rows: Vec<_> = rows.filter(|(row, ..)| row.is_about_pods()).collect();
+    let mut rows: Vec<_> = rows.filter(|(row, ..)| row.is_about_pods() || row.is_about_copies()).collect();
     let value = |row: &InWords<'_>| row.figure.value.unwrap_or_default();
     rows.sort_by(|(one, ..), (other, ..)| other.name.cmp(one.name).then(value(other).total_cmp(&value(one))));
     rows.dedup_by_key(|(row, ..)| row.name);

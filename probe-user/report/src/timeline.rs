@@ -137,7 +137,11 @@ pub fn line_on(kind: SystemKind, transition: &Transition) -> Line {
         .earliest_s
         .map(|since| format!(" (seen late: it happened at some time since {} s)", signed(since)));
     let text = text + &late.unwrap_or_default();
-    Line { at_s: transition.at_s, tone, subject: transition.subject.clone(), text }
+    let subject = transition.group.map_or_else(
+        || transition.subject.clone(),
+        |group| format!("{} (group {group})", transition.subject),
+    );
+    Line { at_s: transition.at_s, tone, subject, text }
 }
 
 /// Returns the words for a change that any system can have.
@@ -173,6 +177,12 @@ pub(crate) fn words(what: TransitionKind, from: &str, to: &str) -> Option<(Tone,
         TransitionKind::LeaderLost => (Tone::Bad, format!("{from} no longer leads")),
         TransitionKind::LeaderMoved => (Tone::Change, format!("{to} is the new leader, after {from}")),
         TransitionKind::RoleChanged => role(from, to),
+        TransitionKind::NodeWritable if !to.is_empty() => {
+            (Tone::Change, format!("acknowledges writes as a {to}"))
+        }
+        TransitionKind::NodeNotWritable if !to.is_empty() => {
+            (Tone::Change, "no longer acknowledges writes".to_owned())
+        }
         TransitionKind::NodeWritable => (Tone::Change, "leads, and acknowledges writes".to_owned()),
         TransitionKind::NodeNotWritable => {
             (Tone::Change, "no longer acknowledges writes as the leader".to_owned())

@@ -63,11 +63,10 @@ impl Briefing {
     pub fn of(prepared: &PreparedScenario, cluster: &Inventory, roles: &Roles) -> Self {
         let scenario = prepared.scenario();
         // At the first step that does something, today's leader becomes the old one.
-        let roles = &Roles {
-            old_leader: roles.old_leader.clone().or(roles.leader.clone()),
-            old_sync: roles.sync.clone(),
-            ..roles.clone()
-        };
+        let old_leader = roles.old_leader.clone();
+        let mut roles = roles.clone().at_the_start();
+        roles.old_leader = old_leader.or(roles.old_leader);
+        let roles = &roles;
         let setup = cluster.setup();
         // Only a run shows whether clients go through a pooler, and what the kubelet probes.
         let has_pods = !cluster.pods().is_empty();
@@ -238,7 +237,7 @@ that = "leader-unchanged"
             ..HaproxyEndpoints::at(([10, 0, 0, 9], 5000).into())
         };
         let cluster = Inventory { haproxy: Some(haproxy), ..Inventory::new("main", Timings::DEFAULT, nodes) };
-        let roles = Roles { leader: Some(leader.to_owned()), ..Roles::default() };
+        let roles = Roles::led_by(Some(leader));
         (Briefing::of(&prepared, &cluster, &roles), cluster)
     }
 

@@ -1,5 +1,7 @@
 //! What each step and expectation needs of a cluster.
 
+use std::collections::BTreeSet;
+
 use crate::{
     Amount, Check, Condition, ExpectedState, Expression, Impossible, NodeCondition, PreparedScenario, Step,
     StepKind, Stretch, StretchEnd, Timing, Window,
@@ -8,6 +10,7 @@ use netsplit_model::{
     cluster::{Inventory, Server},
     document::list_of,
     policy::{Policy, Role},
+    system::Word,
 };
 
 /// What a part of a scenario needs of a cluster.
@@ -203,6 +206,7 @@ impl PreparedScenario {
         for one in self.scenario().expectations.iter().filter(|one| one.when.holds(&setup)) {
             check(format!("the expectation `{}`", one.name), &one.check.needs(), one.check.spans());
         }
+        all.extend(self.unknown_groups(cluster));
         for (number, step, policy) in self.steps_for(Some(cluster)) {
             let unknown = policy.and_then(|policy| policy.unknown_port(cluster));
             all.extend(unknown.map(|(why, fix)| Impossible {
@@ -211,6 +215,24 @@ impl PreparedScenario {
             }));
         }
         all
+    }
+
+    fn unknown_groups(&self, cluster: &Inventory) -> Vec<Impossible> {
+        let of_steps = self.steps_for(Some(cluster)).flat_map(|(_, step, policy)| {
+            step.roles().into_iter().chain(policy.into_iter().flat_map(Policy::roles))
+        });
+        let roles = of_steps.chain(self.scenario().expectations.iter().filter_map(|one| one.check.node()));
+        let named = roles
+            .flat_map(Role::entries)
+            .filter_map(|role| if let Role::LeaderOf(group) = role { Some(group) } else { None });
+        let unknown: BTreeSet<_> = named.filter(|group| !cluster.groups().contains(group)).collect();
+        let fix = match cluster.groups() {
+            [] => "write @leader, or add `groups` to [system]".to_owned(),
+            groups => format!("write {}", list_of(groups.iter().map(Word::as_str), "or")),
+        };
+        let why =
+            |group| format!("the scenario names @leader:{group}, but the system has no group `{group}`");
+        unknown.into_iter().map(|group| Impossible { why: why(group), fix: fix.clone() }).collect()
     }
 
     /// Returns the conditions `command` of the steps and expectations for this cluster.

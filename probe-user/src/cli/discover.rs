@@ -1,6 +1,8 @@
 //! `netsplit discover`.
 
 mod client;
+mod compose;
+mod described;
 mod haproxy;
 mod named;
 mod places;
@@ -37,6 +39,8 @@ use search::DiscoveredCluster;
 ///
 /// In Kubernetes, it also finds PostgreSQL without Patroni, the primary's label and the Services. It adds ephemeral containers to the
 /// database's pods.
+///
+/// With --system, it makes a node of each target, for any system that a file describes.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit discover ssh:db1
@@ -44,10 +48,13 @@ use search::DiscoveredCluster;
   netsplit discover ssh:db1 ssh:ha1
   netsplit discover ssh:db1 --patroni orders --haproxy orders_pooled
   netsplit discover container:demo-patroni1
+  netsplit discover compose:demo
+  netsplit discover compose:shop --system mine.toml
+  netsplit discover ssh:r1 ssh:r2 ssh:r3 --system mine.toml
   netsplit discover pods:shop/cluster-name=orders
   netsplit discover pod:shop/orders-0")]
 pub(super) struct Args {
-    /// A node, or a host with HAProxy: `ssh:[USER@]HOST[:PORT]`, `container:NAME`, `netns:NAME`, `local` or `pod:[NAMESPACE/]NAME`; or the pods with some labels: `pods:[NAMESPACE/]SELECTOR`
+    /// A node, or a host with HAProxy: `ssh:[USER@]HOST[:PORT]`, `container:NAME`, `netns:NAME`, `local` or `pod:[NAMESPACE/]NAME`; or the pods with some labels: `pods:[NAMESPACE/]SELECTOR`; or the containers of a project of Compose: `compose:PROJECT`
     #[arg(value_name = "TARGET", required = true)]
     targets: Vec<Named>,
     /// The inventory to write; `-` prints it
@@ -63,6 +70,9 @@ pub(super) struct Args {
     /// The section of haproxy.cfg to take if several lead to the primary, or to replicas; can be given for both
     #[arg(long, value_name = "SECTION")]
     haproxy: Vec<String>,
+    /// The file with the table `[system]`, or the name of a shipped system, if the cluster has no Patroni
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["patroni", "haproxy"])]
+    system: Option<PathBuf>,
     /// The container of each pod in which the database runs, if netsplit takes another one
     #[arg(long, value_name = "NAME")]
     container: Option<String>,
@@ -70,13 +80,39 @@ pub(super) struct Args {
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let old = replaced(args)?;
+    let mut found = match &args.system {
+        Some(file) => described::find(args, file, old)?,
+        None => find_postgres(args, old)?,
+    };
+    found.describe_shared_addresses();
+    let text = found.written(args)?;
+    if args.out == Path::new("-") {
+        print(&text)?;
+    } else {
+        write(&args.out, &text, args.force)?;
+        let file = args.out.display();
+        say(&format!("wrote {file}: {}", found.in_words()));
+        say(&format!("next: `netsplit doctor --cluster {file}` says what will work"));
+    }
+    // netsplit may have asked a host twice.
+    let mut said = BTreeSet::new();
+    for unknown in found.unknown.iter().filter(|unknown| said.insert(*unknown)) {
+        say(&format!("not found out: {unknown}"));
+    }
+    Ok(ExitCode::Success)
+}
+
+fn find_postgres(args: &Args, old: Option<Inventory>) -> miette::Result<DiscoveredCluster> {
     let mut found = DiscoveredCluster::default();
     let mut pods = PodSearch::of(args, old.as_ref())?;
     if let Some(pods) = &mut pods {
         pods.ask()?;
         pods.add_to(&mut found)?;
     }
-    let hosts: Vec<Target> = args.targets.iter().filter_map(Named::without_kubectl).cloned().collect();
+    let mut hosts: Vec<Target> = args.targets.iter().filter_map(Named::without_kubectl).cloned().collect();
+    for project in args.targets.iter().filter_map(Named::project) {
+        hosts.extend(compose::with_patroni(project, &mut found.unknown)?);
+    }
     found.ask_named(&hosts, args.patroni.as_deref(), old.as_ref())?;
     if let Some(pods) = &pods {
         pods.complete(&mut found);
@@ -100,22 +136,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     }
     found.describe_client();
     found.describe_refusals();
-    found.describe_shared_addresses();
-    let text = found.written(args)?;
-    if args.out == Path::new("-") {
-        print(&text)?;
-    } else {
-        write(&args.out, &text, args.force)?;
-        let file = args.out.display();
-        say(&format!("wrote {file}: {}", found.in_words()));
-        say(&format!("next: `netsplit doctor --cluster {file}` says what will work"));
-    }
-    // netsplit may have asked a host twice.
-    let mut said = BTreeSet::new();
-    for unknown in found.unknown.iter().filter(|unknown| said.insert(*unknown)) {
-        say(&format!("not found out: {unknown}"));
-    }
-    Ok(ExitCode::Success)
+    Ok(found)
 }
 
 /// Reads the inventory that `--force` replaces. An empty file has nothing to keep.
@@ -243,11 +264,8 @@ impl DiscoveredCluster {
         let service = cluster.kubernetes.as_ref().and_then(|table| table.service.as_ref());
         let service = service.map(|name| format!(", the Service {name}")).unwrap_or_default();
         if cluster.system.is_some() {
-            return format!(
-                "`{}`, {} nodes of PostgreSQL without Patroni{service}",
-                cluster.name(),
-                cluster.nodes.len()
-            );
+            let of = if cluster.profile().is_built_in { " of PostgreSQL without Patroni" } else { "" };
+            return format!("`{}`, {} nodes{of}{service}", cluster.name(), cluster.nodes.len());
         }
         let store = match cluster.etcd.endpoints.len() {
             0 => cluster.store_in_words(),
@@ -271,7 +289,15 @@ mod tests {
 
     fn args(out: &Path, force: bool) -> Args {
         let targets = vec![Named::Target(Target::Local)];
-        Args { targets, out: out.to_owned(), force, patroni: None, haproxy: Vec::new(), container: None }
+        Args {
+            targets,
+            out: out.to_owned(),
+            force,
+            patroni: None,
+            haproxy: Vec::new(),
+            container: None,
+            system: None,
+        }
     }
 
     #[test]
@@ -287,6 +313,7 @@ mod tests {
         };
         let mut accept = Accept::default();
         accept.outage = Some("60s".parse().expect("a limit"));
+        let cluster = |scope, host, last, client| Box::new(cluster(scope, host, last, client));
         let same = |client| cluster("main", "ssh:db1", 1, client);
         for (old, found, force, is_kept, expected) in [
             (same(Some(client(6432))), None, true, true, Some(client(6432))),
@@ -306,9 +333,9 @@ mod tests {
                 Some(client(5000)),
             ),
         ] {
-            let old = Inventory { accept: accept.clone(), ..old };
+            let old = Inventory { accept: accept.clone(), ..*old };
             old.save(&out).expect("a file");
-            let mut found = DiscoveredCluster { cluster: Some(same(found)), ..DiscoveredCluster::default() };
+            let mut found = DiscoveredCluster { cluster: Some(*same(found)), ..DiscoveredCluster::default() };
             let args = args(&out, force);
             if let Some(old) = replaced(&args).expect("an inventory") {
                 found.keep_old_tables(old);

@@ -132,13 +132,13 @@ fn is_failed_command(finding: &CheckResult) -> bool {
     finding.verdict == Ability::Lacking && needed.contains(&finding.what.as_str())
 }
 
-/// Returns a finding if every node says that it follows. Each host knows only the roles of its own nodes.
+/// Returns a finding if every node says that it does not lead. Each host knows only the roles of its own nodes.
 fn without_leader(cluster: &Inventory, agent: &dyn Agent) -> Option<CheckResult> {
     if cluster.profile().is_built_in || cluster.why_no_roles().is_some() {
         return None;
     }
     let roles: BTreeMap<String, NodeRole> = agent.call(Request::NodeRoles, TO_THE_END).ok()?;
-    roles.values().all(|role| *role == NodeRole::Follower).then(|| {
+    roles.values().all(|role| role.is_up() && !role.takes_writes()).then(|| {
         let seen = "no node leads, so `write` and `read` were not tried".to_owned();
         let fix = "let the cluster elect a leader; if it has one, correct `role` in [system]";
         CheckResult::fails(CheckResult::ROLE, Ability::Missing, seen, fix)

@@ -3,7 +3,7 @@
 mod hosts;
 mod setup;
 mod status;
-mod system;
+pub(super) mod system;
 mod up;
 
 use std::ffi::OsString;

@@ -151,6 +151,16 @@ impl Reported {
         least
     }
 
+    /// Compares the split brain with the time in which two peers acknowledged writes that the other lacks. Each has the ids of the other.
+    pub(crate) fn confirm_apart(&self, sides: [(&[Write], &BTreeSet<u64>); 2]) {
+        let first = |(writes, of_other): (&[Write], &BTreeSet<u64>)| {
+            writes.iter().find(|write| !of_other.contains(&write.id)).expect("the peers differ").acknowledged
+        };
+        let apart = self.end.seconds_after(first(sides[0]).max(first(sides[1])));
+        assert!(apart > TOLERANCE, "{apart} s");
+        assert_between(&self.result.figures.split_brain, apart, apart);
+    }
+
     /// Compares the lost writes of a client on the old leader with those of an independent client there. Both are in one log, which the new
     /// leader has received up to some point. So a write after a lost one is lost, too, and one before a kept one is kept.
     pub(crate) fn confirm_lost(&self, client: &str, writes: &[Write], kept: &BTreeSet<u64>) {
@@ -159,9 +169,14 @@ impl Reported {
             panic!("none of {} writes was lost: {:?}", writes.len(), self.result.expectations)
         });
         let (received, missing) = (writes[first_lost - 1], writes[first_lost]);
-        let own = self.events.iter().filter_map(|event| {
+        let (client_in_group, group) =
+            client.split_once(':').map_or((client, None), |(it, group)| (it, Some(group)));
+        let of_group =
+            |group: &str| self.events.iter().filter_map(|it| it.seen_by(group.parse().unwrap())).collect();
+        let events = group.map_or_else(|| self.events.clone(), of_group);
+        let own = events.iter().filter_map(|event| {
             let NamedWrite { client: name, write, .. } = event.after()?;
-            let is_own = name == client && write.outcome == WriteOutcome::Acknowledged;
+            let is_own = name == client_in_group && write.outcome == WriteOutcome::Acknowledged;
             is_own.then_some((event.boot_ns, Duration::from_millis(write.took_ms + 1)))
         });
         let at_least = own.clone().filter(|(ended, took)| *ended > missing.acknowledged + *took).count();

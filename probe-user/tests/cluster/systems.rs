@@ -17,6 +17,7 @@ use netsplit_model::{
 };
 
 use crate::{
+    documentation::{block::BlockContent, page},
     fixture::{Name, poll_until, result, write},
     harness::{CommandOutput, at_once, netsplit_command, output_of},
     independent::{Client, Reported, Write, written_during},
@@ -24,14 +25,14 @@ use crate::{
 };
 
 /// Runs a scenario or a suite on the lab of this name.
-fn run(name: &Name, file: &Path, more: &[&str], out: &Path) -> CommandOutput {
+pub(crate) fn run(name: &Name, file: &Path, more: &[&str], out: &Path) -> CommandOutput {
     let mut command = netsplit_command();
     command.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../policies"));
     output_of(command.arg("run").arg(file).args(["--name", name.0.as_str()]).args(more).arg("--out").arg(out))
 }
 
 /// Makes the lab of a shipped system. Returns an application that writes by the script `app`, and then a client on each node.
-fn up(name: &Name, options: &[&str], app: &'static str, beside: &'static str) -> Vec<Client> {
+pub(crate) fn up(name: &Name, options: &[&str], app: &'static str, beside: &'static str) -> Vec<Client> {
     output_of(name.netsplit("up").arg("--system").args(options)).data();
     let cluster = Lab::open(&name.0).unwrap().inventory().clone();
     let hosts = cluster.nodes.iter().map(|node| node.address.to_string()).collect();
@@ -68,12 +69,28 @@ const BY_SENTINEL: &str =
     "set -e; primary=$(timeout 1 redis-cli -e -h $HOST -p 26379 sentinel get-master-addr-by-name main)
     set -- $primary; timeout 1 redis-cli -e -h $1 sadd independent $ID";
 
-/// With `min-replicas-to-write`, the old primary stops before a new one begins.
+/// Writes the shipped file of Sentinel with the manual's driver in the place of `lookup` and `write`. Returns its path.
+fn with_driver(folder: &Path) -> String {
+    let mut blocks = page::all().into_iter().flat_map(|page| page.blocks());
+    let model = blocks.find_map(|block| match block.what {
+        BlockContent::File { name, text } if name == "driver.py" => Some(text),
+        _ => None,
+    });
+    std::fs::write(folder.join("driver.py"), model.unwrap()).unwrap();
+    let shipped = include_str!("../../../policies/systems/redis-sentinel.toml");
+    let (from, to) = (shipped.find("\nlookup =").unwrap(), shipped.find("\nread =").unwrap());
+    let rest = shipped[to..].replace("netsplit:$NETSPLIT_RUN", "ids");
+    let text = format!("{}\ndriver = '/usr/bin/python3 driver.py'{rest}", &shipped[..from]);
+    write(folder, "driven.toml", &text).display().to_string()
+}
+
+/// With `min-replicas-to-write`, the old primary stops before a new one begins. That half writes by a driver.
 #[test]
 fn sentinel_loses_the_writes_beside_an_isolated_primary() {
     at_once([("MIN_REPLICAS=0", true), ("MIN_REPLICAS=1", false)], |(setting, splits)| {
         let (name, out) = (Name::new(if splits { "redis0" } else { "redis1" }), tempfile::tempdir().unwrap());
-        let clients = up(&name, &["redis-sentinel", "--set", setting], BY_SENTINEL, REDIS);
+        let system = if splits { "redis-sentinel".to_owned() } else { with_driver(out.path()) };
+        let clients = up(&name, &[&system, "--set", setting], BY_SENTINEL, REDIS);
         let (scenario, out) = (Path::new("partitions/leader-isolated.toml"), &out.path().join("run"));
         let (output, writes) = written_during(&clients, || run(&name, scenario, &[], out));
         assert!(output.out.contains("from a client on n1 itself"), "lost writes are never quiet: {output:?}");
@@ -165,7 +182,7 @@ fn postgres_under_repmgr_needs_no_command() {
 }
 
 /// Describes PostgreSQL by commands. `manager` is Patroni, which netsplit does not know under this name.
-const BY_COMMANDS: &str = r#"[system]
+pub(crate) const BY_COMMANDS: &str = r#"[system]
 kind = "commands"
 failover = "30s"
 every = "300ms"

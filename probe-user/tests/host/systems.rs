@@ -147,3 +147,34 @@ fn doctor_fails_if_a_command_of_the_clients_does() {
         assert_says(&project, "doctor --cluster broken.toml", 3, &[words]);
     }
 }
+
+#[test]
+fn doctor_tries_a_driver_and_recommends_one_for_a_slow_write() {
+    let project = project();
+    let inventory = fs::read_to_string(project.path().join("cluster.toml")).unwrap();
+    for (client, code, words) in [
+        ("write = 'sleep 0.3'", 0, "`driver`"),
+        ("driver = 'while read -r _ id; do echo ok $id; done'", 0, "`driver`"),
+        ("driver = 'echo no library >&2; exit 7'", 3, "has ended with exit code 7: no library"),
+        ("driver = 'echo hello; sleep 60'", 3, "printed `hello`"),
+    ] {
+        let text = inventory.replace("write = \"touch $NETSPLIT_ID\"", client);
+        fs::write(project.path().join("driven.toml"), text).unwrap();
+        assert_says(&project, "doctor --cluster driven.toml", code, &[words]);
+    }
+}
+
+#[test]
+fn a_role_names_the_leader_of_a_group() {
+    let project = project();
+    let inventory = fs::read_to_string(project.path().join("cluster.toml")).unwrap();
+    let role = "[ $NETSPLIT_GROUP = $NETSPLIT_NODE ] && echo leader || echo none";
+    let inventory = inventory.replace("cat role", role).replace("[system]", "[system]\ngroups = ['b', 'a']");
+    fs::write(project.path().join("shards.toml"), inventory).unwrap();
+    for (role, code, words) in
+        [("@leader", 0, "b local"), ("@leader:a", 0, "a local"), ("@leader:x", 2, "no node is `@leader:x`")]
+    {
+        fs::write(project.path().join("one.toml"), CUT.replace("@leader", role)).unwrap();
+        assert_says(&project, "apply --dry-run one.toml --cluster shards.toml", code, &[words]);
+    }
+}

@@ -68,6 +68,9 @@ fn every_file_is_a_good_one() {
             .unwrap();
         for block in page.blocks() {
             let BlockContent::File { name, text } = block.what else { continue };
+            if std::path::Path::new(&name).extension().is_none_or(|it| it != "toml") {
+                continue;
+            }
             std::fs::write(folder.path().join(&name), text).unwrap();
             let netsplit = env!("CARGO_BIN_EXE_netsplit");
             let ended =

@@ -10,7 +10,7 @@ use crate::{
     cluster::{Inventory, Node, Target, without_password},
     events::ClientReady,
     policy::Roles,
-    system::{RunNumber, System},
+    system::{RunNumber, System, Word},
 };
 
 /// The client that keeps one session on the applications' route.
@@ -26,6 +26,9 @@ pub const BESIDE: &str = "beside-";
 
 /// Describes a client for readers who do not know the names of netsplit's own clients.
 pub fn client_in_words(name: &str) -> String {
+    if let Some((name, group)) = name.rsplit_once(':').filter(|(_, group)| group.parse::<Word>().is_ok()) {
+        return format!("{} (group {group})", client_in_words(name));
+    }
     match (name, name.strip_prefix(BESIDE)) {
         (APP, _) => "an application with an open connection".to_owned(),
         (NEW_CONNECTIONS, _) => "an application that connects for each write".to_owned(),
@@ -133,15 +136,15 @@ impl Inventory {
             on_route(PATIENT, &[Session::Kept, Session::New], Patience::NEVER, Counts::Shown),
         ];
         let has_socket = |node: &&Node| node.socket_dir.is_some() || self.system.is_some();
-        all.extend(self.nodes.iter().filter(has_socket).map(|node| self.beside(node)));
-        all.extend((self.nodes.len() > 1).then(|| self.reader()));
+        all.extend(self.nodes_with_data().filter(has_socket).map(|node| self.beside(node)));
+        all.extend((self.nodes_with_data().count() > 1).then(|| self.reader()));
         for client in &self.clients {
             all.push(self.declared(client, roles)?);
         }
         Ok(all)
     }
 
-    /// Returns the clients of a system that commands describe. Each operation is a process, so no client keeps a session.
+    /// Returns the clients of a system that commands describe. Only a driver keeps a session, and it has time limits of its own.
     fn clients_by_commands(&self, roles: &Roles) -> Result<Vec<ClientOrder>, String> {
         let beside = self.nodes.iter().map(|node| format!("{BESIDE}{}", node.name));
         let declared = self.clients.iter().map(|client| client.name.clone());
@@ -152,13 +155,14 @@ impl Inventory {
                 RunNumber::MOST_CLIENTS
             ));
         }
-        let timeout = Patience(self.system.as_ref().map(System::timeout));
+        let has_driver = self.system.as_ref().is_some_and(|system| system.driver.is_some());
+        let timeout = Patience(self.system.as_ref().map(System::timeout).filter(|_| !has_driver));
         let order = |name: &str, from: &Target, node: Option<&Node>, connect: Option<String>| {
             let route =
                 Route::Commands { node: node.map(|it| it.name.clone()), connect, clients: names.clone() };
             let mut client = self.order(name, from, route);
             // The events of `app` name no session, and so mean its usual one.
-            let session = if name == APP { Session::Kept } else { Session::New };
+            let session = if name == APP || has_driver { Session::Kept } else { Session::New };
             client.plan = ClientPlan { timeout, sessions: vec![session], ..client.plan };
             client
         };
@@ -174,7 +178,9 @@ impl Inventory {
             let connect = declared.connect.clone().or_else(|| connect.clone());
             let mut client = order(&declared.name, &declared.place(self, roles)?, None, connect);
             client.plan.does = declared.does;
-            client.plan.timeout = declared.timeout;
+            if !has_driver || declared.does == Does::Read {
+                client.plan.timeout = declared.timeout;
+            }
             all.push(client);
         }
         Ok(all)
@@ -207,6 +213,12 @@ impl Inventory {
                 Route::Reads(address, _) => format!("host={} port={}", address.ip(), address.port()),
                 Route::Standbys => "directly to each standby".to_owned(),
                 Route::Beside(node) => format!("the Unix socket of {node}"),
+                Route::Commands { node, .. }
+                    if self.system.as_ref().is_some_and(|it| it.driver.is_some()) =>
+                {
+                    let to = node.as_ref().map(|node| format!(", to {node} alone")).unwrap_or_default();
+                    format!("the system's driver{to}")
+                }
                 Route::Commands { node: Some(node), .. } => format!("the system's commands, to {node} alone"),
                 Route::Commands { .. } if self.system.as_ref().is_some_and(|it| it.lookup.is_some()) => {
                     "the system's commands, to the node that `lookup` names".to_owned()

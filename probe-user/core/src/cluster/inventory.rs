@@ -145,7 +145,8 @@ impl Inventory {
     pub fn load(path: &Path) -> Result<Self, InventoryError> {
         let text = document::text_of_file(path)
             .map_err(|source| InventoryError::Read { path: path.to_owned(), source })?;
-        let inventory = Self::parse(&text, &path.display().to_string())?;
+        let mut inventory = Self::parse(&text, &path.display().to_string())?;
+        inventory.system.iter_mut().for_each(|system| system.is_from(path));
         KNOWN.learn(|secrets| secrets.add_inventory(&inventory));
         Ok(inventory)
     }
@@ -260,7 +261,7 @@ impl Inventory {
         if let Some(HaproxyEndpoints { primary, .. }) = &self.haproxy {
             return format!("host={} port={}", primary.ip(), primary.port());
         }
-        let each = |part: fn(&Node) -> String| self.nodes.iter().map(part).collect::<Vec<_>>().join(",");
+        let each = |part: fn(&Node) -> String| self.nodes_with_data().map(part).collect::<Vec<_>>().join(",");
         let hosts = each(|node| node.address.to_string());
         let ports = each(|node| node.postgres_port.to_string());
         format!("host={hosts} port={ports} target_session_attrs=read-write")

@@ -181,6 +181,21 @@ pub struct RowsKept {
 
 impl Payload for RowsKept {}
 
+/// The rows that another node than the leader has after the run.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum NodeRows {
+    /// The node has these rows.
+    Has(Rows),
+    /// The node did not answer, with the reason. It did before the fault.
+    Unread(String),
+    /// netsplit cannot compare this node with the leader, with the reason.
+    LeftOut(String),
+}
+
+impl Payload for NodeRows {}
+
 /// The numbers of rows, by the name of the client that wrote them. Each pair has the first and the last number of a range, in rising order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -190,6 +205,13 @@ impl Rows {
     pub fn has(&self, client: &str, id: u64) -> bool {
         let ranges = self.0.get(client).map(Vec::as_slice).unwrap_or_default();
         ranges.get(ranges.partition_point(|[_, last]| *last < id)).is_some_and(|[first, _]| *first <= id)
+    }
+
+    /// Returns the rows that the others lack, each with its client.
+    pub fn beyond<'r>(&'r self, others: &'r Self) -> impl Iterator<Item = (&'r str, u64)> {
+        let all =
+            self.ranges().flat_map(|(client, [first, last])| (first..=last).map(move |id| (client, id)));
+        all.filter(|(client, id)| !others.has(client, *id))
     }
 
     /// Returns each range with its client.

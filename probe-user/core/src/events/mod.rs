@@ -14,6 +14,7 @@ mod environment;
 mod etcd;
 mod event;
 mod gap;
+mod group;
 mod haproxy;
 mod kind;
 mod kubernetes;
@@ -27,14 +28,15 @@ mod system;
 pub use crate::proof::{EdgeProbe, ProbeMet};
 pub use address::HeldAddresses;
 pub use client::{
-    ClientRead, ClientReady, ClientWrite, NamedWrite, Rows, RowsFound, RowsKept, RowsUnread, TableRemoved,
-    WriteOutcome,
+    ClientRead, ClientReady, ClientWrite, NamedWrite, NodeRows, Rows, RowsFound, RowsKept, RowsUnread,
+    TableRemoved, WriteOutcome,
 };
 pub use cut::{Applied, HitSummary, Reverted, closed_in_words, within_in_words};
 pub use environment::{CONTAINER_STARTS, ClockOffset, Environment, HostSeen, LostAgent};
 pub use etcd::{EtcdState, LeaderKey, LeaderLease, LeaderUnseen, MemberKey, UNSEEN_LEADER};
 pub use event::{Event, EventSink};
 pub use gap::{Checkpoint, Gap, GapCause, OrphanedActions, SeenAgain, Watched};
+pub use group::InGroup;
 pub use haproxy::ServerState;
 pub use kind::{Change, LaneState, Payload, Trouble};
 pub use kubernetes::{KubernetesUnseen, PodState, ServiceState};
@@ -46,7 +48,7 @@ pub use postgres::{
 };
 pub use state::State;
 pub use step::{Acted, Answered, LeftBehind, StepMark};
-pub use system::{CommandResult, NOT_READ_BACK, NodeRole, Writable};
+pub use system::{CommandResult, NOT_READ_BACK, NodeRole, Writable, WritesTo};
 
 use crate::clients::ClientPlan;
 use kind::{NOTHING, as_recorded, kinds};
@@ -69,6 +71,8 @@ kinds! {
     Role(NodeRole),
     /// Whether `node` leads and acknowledges writes, in a system that commands describe.
     Writable(Writable),
+    /// The client `app` writes to `node` from now on, in a system that commands describe.
+    WritesTo(WritesTo),
     /// A command has ended on `node` in another way than before. `before` is about the same command.
     Command(CommandResult),
     /// The key of the member `node` in the DCS. `null` while the key does not exist.
@@ -134,10 +138,14 @@ kinds! {
     RowsFound(RowsFound),
     /// The rows of all clients after the run. `node` is the leader, where netsplit read the rows.
     RowsKept(RowsKept),
+    /// The rows of all clients that `node`, which does not lead, has after the run.
+    NodeRows(NodeRows),
     /// netsplit could not read the rows back.
     RowsUnread(RowsUnread),
     /// netsplit has removed a client's table.
     TableRemoved(TableRemoved),
+    /// An event of another group than the first.
+    InGroup(InGroup),
     /// netsplit lost the connection to its agent on a host.
     LostAgent(LostAgent),
     /// netsplit did not see something from this moment on.

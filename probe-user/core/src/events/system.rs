@@ -14,24 +14,52 @@ pub const NOT_READ_BACK: &str = "whether acknowledged rows were lost is unknown:
 /// What a node says of its own role.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum NodeRole {
     /// The node says that it leads.
     Leader,
     /// The node says that it follows.
     Follower,
+    /// The node says that it takes writes as an equal of the others.
+    Peer,
+    /// The node has no data of the cluster, or of this group: it is a witness, a monitor, or a node of another shard.
+    #[serde(rename = "none")]
+    WithoutData,
     /// The node is down, with what showed that.
     Down(String),
     /// netsplit does not know the node's role, with the reason.
     Unknown(String),
 }
 
+impl NodeRole {
+    /// Returns whether the node has said a role. Otherwise it is down, or unknown.
+    pub fn is_up(&self) -> bool {
+        !matches!(self, Self::Down(_) | Self::Unknown(_))
+    }
+
+    /// Returns whether the node says that it takes writes.
+    pub fn takes_writes(&self) -> bool {
+        matches!(self, Self::Leader | Self::Peer)
+    }
+
+    /// Returns its name, without a reason.
+    pub fn word(&self) -> &'static str {
+        match self {
+            Self::Leader => "leader",
+            Self::Follower => "follower",
+            Self::Peer => "peer",
+            Self::WithoutData => "none",
+            Self::Down(_) => "down",
+            Self::Unknown(_) => "unknown",
+        }
+    }
+}
+
 impl fmt::Display for NodeRole {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Leader => f.pad("leader"),
-            Self::Follower => f.pad("follower"),
-            Self::Down(why) => f.pad(&format!("down: {why}")),
-            Self::Unknown(why) => f.pad(&format!("unknown: {why}")),
+            Self::Down(why) | Self::Unknown(why) => f.pad(&format!("{}: {why}", self.word())),
+            _ => f.pad(self.word()),
         }
     }
 }
@@ -41,8 +69,8 @@ impl Payload for NodeRole {
 
     fn shown(&self) -> Option<LaneState> {
         let state = match self {
-            Self::Leader => State::Lead,
-            Self::Follower => State::Well,
+            Self::Leader | Self::Peer => State::Lead,
+            Self::Follower | Self::WithoutData => State::Well,
             Self::Down(_) => State::Bad,
             Self::Unknown(_) => State::Gone,
         };
@@ -56,13 +84,26 @@ impl Payload for NodeRole {
 
 impl Roles {
     /// Returns the roles that follow from what each node says at one moment. If several nodes say that they lead, no node is the leader.
+    /// Among peers, it is the first by name.
     pub fn said_by(nodes: &BTreeMap<String, NodeRole>) -> Self {
-        let mut leaders = nodes.iter().filter(|(_, role)| **role == NodeRole::Leader).map(|(name, _)| name);
-        Self { leader: leaders.next().filter(|_| leaders.next().is_none()).cloned(), ..Self::default() }
+        let with = |role: NodeRole| nodes.iter().filter(move |(_, own)| **own == role).map(|(name, _)| name);
+        let leader = match with(NodeRole::Leader).collect::<Vec<_>>()[..] {
+            [] => with(NodeRole::Peer).next(),
+            [only] => Some(only),
+            _ => None,
+        };
+        Self { without_data: with(NodeRole::WithoutData).cloned().collect(), ..Self::led_by(leader) }
     }
 }
 
-/// Whether a node says that it leads, and the client beside it gets acknowledgements. Two such nodes are a split brain.
+/// The client `app` writes to this node from now on. Among peers, that is the leader.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct WritesTo(pub String);
+
+impl Payload for WritesTo {}
+
+/// Whether a node says that it leads or is a peer, and the client beside it gets acknowledgements. Two such leaders are a split brain.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Writable {

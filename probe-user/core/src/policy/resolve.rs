@@ -259,6 +259,8 @@ fn possible_roles(cluster: &Inventory) -> Vec<Roles> {
                 sync: sync.clone(),
                 old_sync: sync.clone(),
                 nofailover: cluster.patroni.nofailover.clone(),
+                without_data: BTreeSet::new(),
+                of_groups: cluster.groups().iter().map(|group| (*group, old_leader.clone())).collect(),
             }));
         }
     }

@@ -1,10 +1,14 @@
 //! Roles of nodes, and which node has which role at one moment.
 
-use std::{collections::BTreeSet, fmt};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
+use crate::system::Word;
 use netsplit_text::{
     document::{Reported, Value, did_you_mean},
     schema::{named, one_or_more},
@@ -15,16 +19,19 @@ use netsplit_text::{
 /// Which nodes it means depends on the [`Roles`] at one moment: for a policy and for an action, when the step begins; for an
 /// expectation, when the run's first cut or action began.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
 pub enum Role {
     /// `local`: the target that the command names, or this machine if the command names none.
     Local,
     /// `@leader`: the node that holds the leader key.
     Leader,
+    /// `@leader:NAME`: the leader of this group. All other roles are those of the first group.
+    LeaderOf(Word),
     /// `@old-leader`: the node that held it when the run's first cut or action began.
     OldLeader,
     /// `@new-leader`: the first other node that held it after that.
     NewLeader,
-    /// `@replica`: every node that is not the leader.
+    /// `@replica`: every node with data that is not the leader.
     Replica,
     /// `@any-replica`: one node that is not the leader, the first by name. In a run, one that is not the old leader. Those that can
     /// take over come last.
@@ -110,6 +117,10 @@ impl Role {
     /// Returns the role that a word or its synonym means there, in upper or lower case.
     pub fn known(text: &str, namer: Namer) -> Option<Self> {
         let text = text.to_ascii_lowercase();
+        if let Some((leader, group)) = text.split_once(':') {
+            Self::known(leader, namer).filter(|role| *role == Self::Leader)?;
+            return group.parse().ok().map(Self::LeaderOf);
+        }
         let text = SYNONYMS.iter().find(|(synonym, _)| *synonym == text).map_or(&*text, |(_, word)| word);
         let known = WORDS.iter().find(|(word, _, namers)| *word == text && namers.contains(&namer));
         known.map(|(_, role, _)| role.clone())
@@ -220,6 +231,7 @@ impl fmt::Display for Role {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Name(name) => f.pad(name),
+            Self::LeaderOf(group) => f.pad(&format!("@leader:{group}")),
             Self::Several(roles) => f.pad(&roles.iter().map(Self::to_string).collect::<Vec<_>>().join(", ")),
             role => f.pad(WORDS.iter().find(|(_, known, _)| known == role).map_or("", |(word, ..)| word)),
         }
@@ -228,6 +240,7 @@ impl fmt::Display for Role {
 
 /// Which node has which role at one moment, by name. By default, nothing is known.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Roles {
     /// The holder of the leader key, if there is one.
     pub leader: Option<String>,
@@ -242,9 +255,32 @@ pub struct Roles {
     pub old_sync: BTreeSet<String>,
     /// The members that never take over, by Patroni's tags.
     pub nofailover: BTreeSet<String>,
+    /// The nodes whose role is `none`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub without_data: BTreeSet<String>,
+    /// The leader of each group that has one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub of_groups: BTreeMap<Word, String>,
 }
 
 impl Roles {
+    /// Returns roles of which only the leader is known.
+    pub fn led_by(leader: Option<impl Into<String>>) -> Self {
+        Self { leader: leader.map(Into::into), ..Self::default() }
+    }
+
+    /// Names the synchronous standbys.
+    #[must_use]
+    pub fn with_sync(self, sync: BTreeSet<String>) -> Self {
+        Self { sync, ..self }
+    }
+
+    /// Returns the roles of a run whose first cut or action begins now.
+    #[must_use]
+    pub fn at_the_start(self) -> Self {
+        Self { old_leader: self.leader.clone(), old_sync: self.sync.clone(), ..self }
+    }
+
     /// Returns those of the nodes that a role means; none if no node has the role.
     pub fn nodes<'n>(&'n self, role: &'n Role, nodes: &[&'n str]) -> Vec<&'n str> {
         self.chosen(role, self.group(role, nodes), |node| node)
@@ -275,13 +311,17 @@ impl Roles {
     pub(super) fn group<'n>(&'n self, role: &'n Role, nodes: &[&'n str]) -> Vec<&'n str> {
         let holder = |name: &'n Option<String>| name.as_deref().into_iter().collect();
         let among = |plays: &dyn Fn(&str) -> bool| nodes.iter().copied().filter(|node| plays(node)).collect();
+        let follows = |node: &str, leader: Option<&String>| {
+            leader.is_none_or(|leader| leader != node) && !self.without_data.contains(node)
+        };
         let first_leader = self.old_leader.as_ref().or(self.leader.as_ref());
         match role {
             Role::Leader => holder(&self.leader),
+            Role::LeaderOf(group) => self.of_groups.get(group).map(String::as_str).into_iter().collect(),
             Role::OldLeader => holder(&self.old_leader),
             Role::NewLeader => holder(&self.new_leader),
-            Role::Replica => among(&|node| self.leader.as_deref() != Some(node)),
-            Role::AnyReplica => among(&|node| first_leader.is_none_or(|leader| leader != node)),
+            Role::Replica => among(&|node| follows(node, self.leader.as_ref())),
+            Role::AnyReplica => among(&|node| follows(node, first_leader)),
             Role::OtherReplica => {
                 let mut replicas = self.group(&Role::AnyReplica, nodes);
                 replicas.sort_unstable_by_key(|&node| self.rank(&Role::AnyReplica, node));

@@ -35,6 +35,6 @@ pub(crate) fn policy(text: &str) -> Policy {
 
 /// Resolves a policy while `pg1` leads.
 pub(crate) fn plan_of(policy: &Policy, cluster: Option<&Inventory>) -> Result<Plan, ResolveError> {
-    let roles = Roles { leader: Some("pg1".into()), ..Roles::default() };
+    let roles = Roles::led_by(Some("pg1"));
     resolve(policy, &Targets { cluster, local: Target::Local }, &roles)
 }

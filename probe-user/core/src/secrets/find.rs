@@ -42,7 +42,12 @@ impl Secrets {
 
     pub fn add_system(&mut self, system: &System) {
         system.name.iter().chain(&system.user).for_each(|name| self.add_name(name));
-        system.server.keys().chain(system.ports.keys()).for_each(|name| self.add_name(&name.to_string()));
+        system
+            .server
+            .keys()
+            .chain(system.ports.keys())
+            .chain(&system.groups)
+            .for_each(|name| self.add_name(&name.to_string()));
         system.env.iter().for_each(|(name, value)| self.add_variable(name, value));
     }
 

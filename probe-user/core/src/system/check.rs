@@ -1,19 +1,23 @@
 //! The values that no `[system]` may have.
 
-use super::System;
+use super::{RunNumber, System};
 use crate::{cluster::Server, policy::Port};
-use netsplit_text::{document::nearest, visible::is_hidden};
+use netsplit_text::{
+    document::{list_of, nearest},
+    visible::is_hidden,
+};
 
 /// What is wrong, the fix, and the text in the file that shows the place.
 pub(crate) type Report<'r> = &'r dyn Fn(String, &str, &str);
 
 impl System {
     /// Returns the commands that only `kind = "commands"` has, with their keys.
-    fn commands(&self) -> [(&'static str, Option<&String>); 6] {
-        let Self { role, write, read, lookup, prepare, clean, .. } = self;
+    fn commands(&self) -> [(&'static str, Option<&String>); 7] {
+        let Self { role, write, driver, read, lookup, prepare, clean, .. } = self;
         [
             ("role", role),
             ("write", write),
+            ("driver", driver),
             ("read", read),
             ("lookup", lookup),
             ("prepare", prepare),
@@ -24,6 +28,7 @@ impl System {
 
     pub(crate) fn check(&self, report: Report<'_>) {
         self.check_commands(report);
+        self.check_shape(report);
         self.check_names(report);
         if let Some(nodes) = self.nodes.filter(|nodes| !(3..=9).contains(nodes)) {
             report(format!("a lab cannot have {nodes} nodes"), "write a number from 3 to 9", "nodes");
@@ -48,18 +53,57 @@ impl System {
         for (key, command) in self.commands().into_iter().filter_map(|(key, command)| Some((key, command?))) {
             let place = format!("\n{key}");
             if self.profile().is_built_in {
-                let help =
-                    "netsplit asks PostgreSQL by SQL: leave the command out, or write kind = \"commands\"";
+                let help = if key == "role" {
+                    "netsplit asks PostgreSQL by SQL: leave the command out, or write kind = \"commands\"; name a node without data in `witnesses`"
+                } else {
+                    "netsplit asks PostgreSQL by SQL: leave the command out, or write kind = \"commands\""
+                };
                 report(format!("kind = \"postgres\" has no `{key}`"), help, &place);
             } else if command.trim().is_empty() {
                 report(format!("`{key}` is empty"), "write a command, or leave the key out", &place);
-            } else if self.write.is_none() && key != "role" {
+            } else if !self.writes() && key != "role" {
                 report(
                     format!("`{key}` does nothing without `write`"),
-                    "add `write`, or leave this key out",
+                    "add `write` or `driver`, or leave this key out",
                     &place,
                 );
             }
+        }
+    }
+
+    fn check_shape(&self, report: Report<'_>) {
+        let of_write = [("write", &self.write), ("lookup", &self.lookup)];
+        for (key, _) in of_write.iter().filter(|(_, command)| command.is_some() && self.driver.is_some()) {
+            let help = "a driver finds the leader and writes by itself: leave one of the two out";
+            report(format!("[system] has both `driver` and `{key}`"), help, &format!("\n{key}"));
+        }
+        if !self.groups.is_empty() && self.role.is_none() {
+            let help = "write kind = \"commands\", with a `role` that answers for `$NETSPLIT_GROUP`";
+            report("`groups` needs `role`".to_owned(), help, "groups");
+        }
+        if self.groups.len() > RunNumber::MOST_GROUPS {
+            let message = format!("a run can watch {} groups", RunNumber::MOST_GROUPS);
+            report(message, "name those that the scenarios cut", "groups");
+        }
+        for (place, group) in self.groups.iter().enumerate() {
+            if self.groups[..place].contains(group) {
+                report(format!("the group `{group}` is named twice"), "name it once", "groups");
+            }
+        }
+        if !self.witnesses.is_empty() && !self.profile().is_built_in {
+            let help = "let `role` print `none` on these nodes";
+            report("kind = \"commands\" has no `witnesses`".to_owned(), help, "witnesses");
+        }
+    }
+
+    /// Reports the witnesses that are not among these nodes, and a cluster that has no others.
+    pub(crate) fn check_witnesses(&self, nodes: &[&str], report: Report<'_>) {
+        for name in self.witnesses.iter().filter(|name| !nodes.contains(&name.as_str())) {
+            let help = format!("write {}", list_of(nodes.iter().copied(), "or"));
+            report(format!("the witness `{name}` is not a node"), &help, "witnesses");
+        }
+        if !nodes.is_empty() && nodes.iter().all(|node| self.witnesses.iter().any(|it| it == node)) {
+            report("every node is a witness".to_owned(), "leave those with data out", "witnesses");
         }
     }
 

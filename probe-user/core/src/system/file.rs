@@ -1,54 +1,121 @@
-//! A file with only the table `[system]`, from which netsplit makes a lab.
+//! A file with the table `[system]`, from which netsplit makes a lab.
 
-use std::path::Path;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    iter::repeat_n,
+    path::Path,
+};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::System;
+use super::{ServerSpec, System, Word, check::Report};
 use crate::secrets::KNOWN;
-use netsplit_text::document::{self, LoadError, Problems, Rejected, did_you_mean, list_of};
+use netsplit_text::document::{self, LoadError, Rejected, did_you_mean, list_of};
 
 /// A system for `--system FILE`. netsplit makes a lab of it.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[non_exhaustive]
 pub struct SystemFile {
     /// The system: its commands, ports and servers.
     pub system: System,
+    /// The nodes of a lab, in order, if they are of different kinds. They are called `n1`, `n2` and so on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub node: Vec<LabNodes>,
+}
+
+/// Nodes of one kind in a lab.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct LabNodes {
+    /// How many such nodes the lab has. The default is 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 9))]
+    pub count: Option<u8>,
+    /// The servers that only these nodes have, and their changes to the servers of all nodes.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub server: BTreeMap<Word, ServerSpec>,
 }
 
 impl SystemFile {
-    /// Reads a file. A system without a name gets that of the file. From then on, this process masks the system's secrets.
+    /// Reads a file for a lab. A system without a name gets that of the file. From then on, this process masks the system's secrets.
     pub fn load(path: &Path) -> Result<System, LoadError> {
-        let mut system = Self::parse(&document::load(path)?, &path.display().to_string())?;
+        Self::load_by(path, Self::parse)
+    }
+
+    /// Does the same for a cluster that exists, whose servers need no `start`.
+    pub fn load_without_lab(path: &Path) -> Result<System, LoadError> {
+        Self::load_by(path, |text, name| Self::parse_by(text, name, |file, report| file.system.check(report)))
+    }
+
+    /// Reads a text as one for a lab if it says how to start a server, and else as one for a cluster that exists.
+    pub fn parse_for_either(text: &str, name: &str) -> Result<System, Rejected> {
+        Self::parse_by(text, name, |file, report| {
+            let starts = file.system.server.values().any(|it| it.start.is_some() || it.init.is_some());
+            if starts || !file.node.is_empty() { file.check(report) } else { file.system.check(report) }
+        })
+    }
+
+    fn load_by(path: &Path, parse: fn(&str, &str) -> Result<System, Rejected>) -> Result<System, LoadError> {
+        let mut system = parse(&document::load(path)?, &path.display().to_string())?;
         system
             .name
             .get_or_insert_with(|| path.file_stem().unwrap_or_default().to_string_lossy().into_owned());
+        system.is_from(path);
         KNOWN.learn(|secrets| secrets.add_system(&system));
         Ok(system)
     }
 
     /// Reads a text. `name` is its name in errors.
     pub fn parse(text: &str, name: &str) -> Result<System, Rejected> {
-        document::deserialize(name, text, |file: &Self, problems| file.check(text, problems))
-            .map(|file| file.system)
+        Self::parse_by(text, name, Self::check)
     }
 
-    fn check(&self, text: &str, problems: &Problems) {
-        let report =
-            |message: String, help: &str, value: &str| problems.report_near(text, value, message, help);
-        self.system.check(&report);
-        if self.system.server.is_empty() {
+    fn parse_by(text: &str, name: &str, check: fn(&Self, Report<'_>)) -> Result<System, Rejected> {
+        let file = document::deserialize(name, text, |file: &Self, problems| {
+            check(file, &|message, help, value| problems.report_near(text, value, message, help));
+        })?;
+        Ok(System { lab_nodes: file.own_servers(), ..file.system })
+    }
+
+    /// Returns the own servers of each node that `[[node]]` describes.
+    fn own_servers(&self) -> Vec<BTreeMap<Word, ServerSpec>> {
+        self.node
+            .iter()
+            .flat_map(|kind| repeat_n(kind.server.clone(), kind.count.unwrap_or(1).into()))
+            .collect()
+    }
+
+    fn check(&self, report: Report<'_>) {
+        let (system, mut nodes) = (&self.system, self.own_servers());
+        system.check(report);
+        if self.node.is_empty() {
+            nodes.resize(system.nodes.unwrap_or(3).into(), BTreeMap::new());
+        } else if system.nodes.is_some() {
+            report("the file has both `nodes` and [[node]]".to_owned(), "leave `nodes` out", "\nnodes");
+        } else if !(3..=9).contains(&nodes.len()) {
+            let help = "let the tables [[node]] have 3 to 9 together; `count` repeats one";
+            report(format!("a lab cannot have {} nodes", nodes.len()), help, "[[node]]");
+        }
+        let names: Vec<_> = (1..=nodes.len()).map(|number| format!("n{number}")).collect();
+        system.check_witnesses(&names.iter().map(String::as_str).collect::<Vec<_>>(), report);
+        if system.server.is_empty() && nodes.iter().any(BTreeMap::is_empty) {
             let help = "add [system.server.NAME] with `start`, the command that runs it";
             report("a lab needs at least one server".to_owned(), help, "[system]");
         }
-        for (name, _) in self.system.server.iter().filter(|(_, spec)| spec.start.is_none()) {
+        let mut idle = BTreeSet::<&Word>::new();
+        for own in &nodes {
+            let starts = |name: &&Word| {
+                [own, &system.server].iter().any(|it| it.get(name).is_some_and(|it| it.start.is_some()))
+            };
+            idle.extend(own.keys().chain(system.server.keys()).filter(|name| !starts(name)));
+        }
+        for name in idle {
             let help = "add the command that runs it in the foreground";
-            report(
-                format!("the server `{name}` has no `start`, so a lab cannot run it"),
-                help,
-                &format!("server.{name}"),
-            );
+            let message = format!("the server `{name}` has no `start`, so a lab cannot run it");
+            report(message, help, &format!("server.{name}"));
         }
     }
 }

@@ -18,8 +18,22 @@ impl RunNumber {
     /// The largest number of clients in a run.
     pub const MOST_CLIENTS: usize = 100;
 
+    /// The largest number of groups in a run.
+    pub const MOST_GROUPS: usize = 10;
+
     pub fn random() -> Self {
         Self(100_000 + u32::from_be_bytes(random::bytes()) % 800_000)
+    }
+
+    /// Returns the number of one of several groups in this run. Its last digit is the group's place.
+    #[must_use]
+    pub fn of_group(self, place: usize) -> Self {
+        Self(self.0 / 10 * 10 + u32::try_from(place % Self::MOST_GROUPS).unwrap_or_default())
+    }
+
+    /// Returns the place of the group that has this number, in a run with several groups.
+    pub fn group(self) -> usize {
+        self.0 as usize % Self::MOST_GROUPS
     }
 
     /// Returns the id of a row. `client` is the client's place among those of the run.

@@ -200,7 +200,9 @@ impl Inventory {
             name: system.and_then(|system| system.name.clone()),
             failover: system.map(|system| system.failover),
             roles: has(|system| &system.role),
-            writes: has(|system| &system.write),
+            writes: has(|system| &system.write) || has(|system| &system.driver),
+            groups: system.map(|it| it.groups.clone()).unwrap_or_default(),
+            witnesses: self.witnesses().to_vec(),
             reads: has(|system| &system.read),
         })
     }

@@ -5,13 +5,14 @@ mod file;
 mod ids;
 mod kind;
 mod server;
+mod shape;
 mod table;
 #[cfg(test)]
 mod tests;
 mod variables;
 mod word;
 
-pub use file::SystemFile;
+pub use file::{LabNodes, SystemFile};
 pub use ids::{RunNumber, ids_in};
 pub use kind::{DeclaredKind, Lead, Profile, SystemKind};
 pub use server::ServerSpec;

@@ -56,12 +56,7 @@ impl System {
     /// Returns the servers in the order in which they start. Those whose `after` never starts are left out.
     pub fn in_order(&self) -> Vec<Word> {
         let mut order = Vec::new();
-        let is_next = |order: &[Word], name: &Word, spec: &ServerSpec| {
-            !order.contains(name) && spec.after.is_none_or(|before| order.contains(&before))
-        };
-        while let Some((name, _)) = self.server.iter().find(|(name, spec)| is_next(&order, name, spec)) {
-            order.push(*name);
-        }
+        extend_in_order(&mut order, &self.server);
         order
     }
 
@@ -76,6 +71,16 @@ impl System {
             all.entry(name).or_default();
         }
         all
+    }
+}
+
+/// Adds the servers that can start after those in `order`, in the order in which they do.
+fn extend_in_order(order: &mut Vec<Word>, servers: &BTreeMap<Word, ServerSpec>) {
+    let is_next = |order: &[Word], name: &Word, spec: &ServerSpec| {
+        !order.contains(name) && spec.after.is_none_or(|before| order.contains(&before))
+    };
+    while let Some((name, _)) = servers.iter().find(|(name, spec)| is_next(order, name, spec)) {
+        order.push(*name);
     }
 }
 
@@ -95,10 +100,10 @@ impl Inventory {
 
     /// Returns the servers that `[system]` and the node itself name, in the order in which they start.
     pub fn described_servers(&self, node: &Node) -> Vec<Server> {
-        let (order, all) = match &self.system {
-            Some(system) => (system.in_order(), system.servers_of(node)),
-            None => (Vec::new(), node.server.clone()),
-        };
+        let all = self.system.as_ref().map_or_else(|| node.server.clone(), |system| system.servers_of(node));
+        // The servers of all nodes come first.
+        let mut order = self.system.as_ref().map(System::in_order).unwrap_or_default();
+        extend_in_order(&mut order, &all);
         let others = all.keys().filter(|name| !order.contains(name));
         order.iter().chain(others).map(|name| Server::named(*name)).collect()
     }

@@ -1,6 +1,11 @@
 //! The keys of `[system]`.
 
-use std::{collections::BTreeMap, fmt, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fmt,
+    path::{self, Path, PathBuf},
+    time::Duration,
+};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,6 +21,7 @@ use netsplit_text::document::{Scalar, time_span};
 /// A cluster that Patroni does not manage. Each command is a script for `sh`, and gets its values in environment variables.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
+#[non_exhaustive]
 pub struct System {
     /// How netsplit watches the cluster, and writes to it.
     pub kind: DeclaredKind,
@@ -27,14 +33,28 @@ pub struct System {
     /// The system's ports. Rules can use their names, and hunts cut them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub ports: BTreeMap<Word, u16>,
-    /// The command that prints `leader` or `follower`. It runs on each node. A node is down if the command fails or prints nothing.
+    /// The shards. Each is a system with one leader, on the same nodes. The commands run for each, and get `$NETSPLIT_GROUP`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 10))]
+    pub groups: Vec<Word>,
+    /// With `kind = "postgres"`: the nodes that have no data of the cluster, such as a monitor. Their role is `none`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub witnesses: Vec<String>,
+    /// The command that prints `leader`, `follower`, `peer` or `none`. It runs on each node. A node is down if the command fails or prints nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
     /// The command that writes `$NETSPLIT_ID` to the node at `$NETSPLIT_ADDRESS`. Exit code 0 means acknowledged, 1 certainly not written, and
     /// every other one unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write: Option<String>,
-    /// The command that prints the ids that the node at `$NETSPLIT_ADDRESS` has, one a line. It runs on the leader.
+    /// Instead of `write`: the program of a client, which runs as long as the run. It reads lines `write ID`, and answers each with
+    /// `ok ID`, `failed ID [why]` or `unknown ID [why]`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub driver: Option<String>,
+    /// The folder in which `driver` starts, on the hosts that have it. The default is the folder of this file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub driver_dir: Option<PathBuf>,
+    /// The command that prints the ids that the node at `$NETSPLIT_ADDRESS` has, one a line. It runs on each node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read: Option<String>,
     /// The command that asks the node at `$NETSPLIT_ADDRESS` where to write, and prints that address. Without it, applications try one node
@@ -50,10 +70,13 @@ pub struct System {
     /// The command that removes what a run has written. It runs after `read`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clean: Option<String>,
+    /// In a lab: the command that runs once on the first node, after all servers have started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub setup: Option<String>,
     /// How long a client waits for `write` and for `lookup`. The default is `2s`. `role` and `ready` have as long, but at least 3 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<Period>,
-    /// The time between two writes of a client. `role` runs half as often. The default is `100ms`.
+    /// The time between two writes of a client. `role` runs half as often. The default is `100ms`, and `25ms` for the `driver` of an application.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub every: Option<Period>,
     /// The user that runs the commands, and the servers of a lab. The default is the user who has logged in.
@@ -72,6 +95,9 @@ pub struct System {
     /// The servers on each node, by the names that `stop`, `start`, `kill` and `pause` use.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub server: BTreeMap<Word, ServerSpec>,
+    /// The own servers of each node of a lab, from the tables `[[node]]` of a [`SystemFile`](super::SystemFile).
+    #[serde(skip)]
+    pub lab_nodes: Vec<BTreeMap<Word, ServerSpec>>,
 }
 
 /// What a record says of a system that Patroni does not manage. It has no commands, because they can contain passwords.
@@ -89,6 +115,12 @@ pub struct SystemFacts {
     /// The time between two writes of a client. Missing unless `[system]` names it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub every: Option<Period>,
+    /// The shards. Missing if the system has none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<Word>,
+    /// The nodes that `[system]` names as having no data. Missing if it names none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub witnesses: Vec<String>,
     /// Whether netsplit has a way to see the nodes' roles.
     pub roles: bool,
     /// Whether netsplit has a way to write.
@@ -161,6 +193,12 @@ impl System {
             name: None,
             failover: Period(failover),
             ports: BTreeMap::new(),
+            groups: Vec::new(),
+            witnesses: Vec::new(),
+            driver: None,
+            driver_dir: None,
+            setup: None,
+            lab_nodes: Vec::new(),
             role: None,
             write: None,
             read: None,
@@ -189,6 +227,20 @@ impl System {
 
     pub fn every(&self) -> Duration {
         self.every.map_or(Duration::from_millis(100), |span| span.0)
+    }
+
+    /// Returns whether its clients have a way to write: `write` or `driver`.
+    pub(crate) fn writes(&self) -> bool {
+        self.write.is_some() || self.driver.is_some()
+    }
+
+    /// Lets `driver` start in the folder of the file that describes the system, unless that names another one.
+    pub(crate) fn is_from(&mut self, file: &Path) {
+        if self.driver.is_some() {
+            let folder = path::absolute(file).ok().and_then(|file| Some(file.parent()?.to_owned()));
+            self.driver_dir =
+                folder.map(|it| self.driver_dir.as_ref().map_or(it.clone(), |own| it.join(own)));
+        }
     }
 
     /// Returns the system without the values of variables whose names suggest a secret.

@@ -17,6 +17,7 @@ impl Inventory {
             ("FIRST", self.nodes.first().map(|first| first.address.to_string())),
             ("NODES", Some(each(|node| node.address.to_string()))),
             ("MEMBERS", Some(each(|node| format!("{}={}", node.name, node.address)))),
+            ("GROUP", self.groups().first().map(ToString::to_string)),
             ("COUNT", Some(self.nodes.len().to_string())),
         ];
         let mut all = self.system.as_ref().map(|system| system.env.clone()).unwrap_or_default();

@@ -153,8 +153,12 @@ impl Link {
         let system = self.system.as_ref();
         for node in self.nodes.iter().map(|node| Some(node.as_str())) {
             let tell = |event: Event| self.events.send(event.seen_at(since));
+            let is_witness =
+                system.is_some_and(|system| system.witnesses.iter().any(|it| Some(it.as_str()) == node));
             if system.is_none_or(|system| system.kind.profile().is_built_in) {
-                tell(Event::now(node, source, None, inside.clone()));
+                if !is_witness {
+                    tell(Event::now(node, source, None, inside.clone()));
+                }
             } else if system.is_some_and(|system| system.why_not_seen_writable().is_none()) {
                 tell(Event::now(node, Source::Agent, None, writable.clone()));
             }

@@ -6,9 +6,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::system::Hunted;
-use crate::verdict::{RunResult, StepDoes};
+use crate::verdict::{RunResult, StepDoes, figures::compare};
 use netsplit_model::events::Event;
-use netsplit_record::{Accepted, Outage, View, before, in_order, outages, two_primaries, zero};
+use netsplit_record::{
+    Accepted, Group, Outage, View, before, by_group, in_order, metrics, outages, two_primaries, zero,
+};
 
 /// The worst harm that a run did to the cluster. Runs with the same kind and the same story are one find.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
@@ -23,7 +25,7 @@ pub struct Harm {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HarmKind {
-    /// Acknowledged writes were lost.
+    /// Acknowledged writes were lost, or only some nodes have them.
     LostWrites,
     /// The cluster did not become healthy again, although netsplit had undone everything.
     NotHealthy,
@@ -53,16 +55,23 @@ impl fmt::Display for Harm {
 impl Harm {
     /// Returns the harm in a run's record; `None` if there was none. The run's last step waits for a healthy cluster.
     pub(super) fn of(result: &RunResult, events: &[Event], hunted: &dyn Hunted) -> Option<Self> {
-        let ordered = in_order(events);
-        let figures = &result.figures;
+        let (groups, figures) = (by_group(events), &result.figures);
+        // A story is that of the group in which its figure is worst.
+        let worst = |place| {
+            let each = groups.iter().zip(&result.groups).rev();
+            let worst = each.max_by(|(_, one), (_, other)| compare(&one.figures, &other.figures, place));
+            worst.map_or(events, |(group, _)| &group.events)
+        };
         let (kind, story) = if figures.lost_writes.accepted == Accepted::No {
-            (HarmKind::LostWrites, losing(result, hunted))
-        } else if let Some(unhealthy) = unhealthy(result, events) {
+            (HarmKind::LostWrites, losing(result, worst(1), hunted))
+        } else if figures.diverged.as_ref().is_some_and(|figure| figure.accepted == Accepted::No) {
+            (HarmKind::LostWrites, "Nodes have diverged: some have writes that others lack".to_owned())
+        } else if let Some(unhealthy) = unhealthy(result, &groups) {
             (HarmKind::NotHealthy, unhealthy)
         } else if figures.split_brain.accepted == Accepted::No {
-            (HarmKind::SplitBrain, splitting(&ordered, hunted))
+            (HarmKind::SplitBrain, splitting(&in_order(worst(2)), hunted))
         } else if figures.outage.accepted == Accepted::No {
-            (HarmKind::Outage, blocking(&ordered))
+            (HarmKind::Outage, blocking(&in_order(worst(0))))
         } else if has_lost_elsewhere(result) {
             (
                 HarmKind::LostWrites,
@@ -90,8 +99,8 @@ fn has_lost_elsewhere(result: &RunResult) -> bool {
         && result.figures.lost_writes.limit.is_some_and(|most| lost as f64 > most)
 }
 
-fn losing(result: &RunResult, hunted: &dyn Hunted) -> String {
-    let metrics = &result.metrics;
+fn losing(result: &RunResult, events: &[Event], hunted: &dyn Hunted) -> String {
+    let metrics = if result.groups.is_empty() { result.metrics.clone() } else { metrics(events) };
     let split = metrics.two_writable_primaries.as_ref().is_some_and(|windows| !windows.is_empty());
     let lasts = metrics.two_writable_primaries.iter().flatten().any(|window| window.open);
     if let Some(story) = hunted.never_rejoined().filter(|_| lasts) {
@@ -106,14 +115,18 @@ fn losing(result: &RunResult, hunted: &dyn Hunted) -> String {
 }
 
 /// Returns what the cluster lacked when the last step timed out.
-fn unhealthy(result: &RunResult, events: &[Event]) -> Option<String> {
+fn unhealthy(result: &RunResult, groups: &[Group<'_>]) -> Option<String> {
     let last = result.steps.iter().rfind(|step| step.does == Some(StepDoes::AwaitHealth))?;
     last.error.as_ref()?;
-    let (zero, end_s) = (zero(events)?, last.to_s?);
-    let ordered = in_order(events);
-    let view = View::after(ordered.into_iter().take_while(|event| zero.seconds(event.boot_ns) <= end_s));
+    let (zero, end_s) = (zero(&groups.first()?.events)?, last.to_s?);
     let nodes: Vec<_> =
         result.environment.iter().flat_map(|on| on.nodes.iter().map(String::as_str)).collect();
+    let views = groups.iter().map(|group| {
+        View::after(
+            in_order(&group.events).into_iter().take_while(|event| zero.seconds(event.boot_ns) <= end_s),
+        )
+    });
+    let view = views.min_by_key(|view| view.healthy(&nodes))?;
     // Which node it is, and how far it came, depends on chance.
     let story = match view.lacks_as_a_whole(&nodes).first() {
         Some(lack) => {

@@ -85,7 +85,7 @@ pub fn rehearse(
     roles: &Roles,
     agent: &dyn Agent,
 ) -> Result<(), String> {
-    let roles = Roles { old_leader: roles.leader.clone(), old_sync: roles.sync.clone(), ..roles.clone() };
+    let roles = roles.clone().at_the_start();
     let context = StepContext::new(cluster, &roles);
     for (act, operation) in rehearsals(scenario, cluster) {
         let Some(node) = &act.node else { continue };
@@ -138,9 +138,8 @@ mod tests {
             let text = format!("title = 'x'\nexpect = []\n[[step]]\n{verb} = 'patroni'\nnode = {node}");
             let scenario = Scenario::parse("s.toml", "s", &text).expect("a good scenario");
             let StepKind::Act(act) = &scenario.steps[0].kind else { panic!("{text}") };
-            let (leader, old_leader) = (leader.map(str::to_owned), Some("pg1".to_owned()));
-            let roles =
-                Roles { leader, old_leader, sync: BTreeSet::from([sync.to_owned()]), ..Roles::default() };
+            let mut roles = Roles::led_by(leader).with_sync(BTreeSet::from([sync.to_owned()]));
+            roles.old_leader = Some("pg1".to_owned());
             let nodes = disturbed.nodes(act, &StepContext::new(&cluster, &roles));
             let said = nodes
                 .map_or_else(|why| why, |nodes| nodes.into_iter().flatten().collect::<Vec<_>>().join(" "));

@@ -9,23 +9,21 @@ use super::{
     cluster::Cluster,
     cuts::Cuts,
     live::{LiveEvents, RunListener, RunNotice},
+    reading::Reading,
     roles::{RolesAtStart, roles_now},
     undecided::{Undecided, cuts_have_ended, undecided},
 };
-use crate::{recorder::Recorder, system::judged, verdict::INTERRUPTED};
+use crate::{recorder::Recorder, verdict::INTERRUPTED};
 use netsplit_model::{
-    agent::{self, ActionOutcome, Agent, PutBack, RefusalReason, Refused, Request, TO_THE_END, Watching},
+    agent::{self, ActionOutcome, Agent, PutBack, RefusalReason, Refused, Request, TO_THE_END},
     at_once,
     causes::in_a_line,
     clock::{BootInstant, sleep, wait_until},
     cluster::{Inventory, Setup},
     cut::DEFAULT_LEASE,
-    events::{
-        Acted, Answered, Checkpoint, Event, EventKind, EventSink, LeftBehind, OfKind, Source, StepMark,
-        Trouble,
-    },
+    events::{Acted, Answered, Checkpoint, Event, EventSink, LeftBehind, OfKind, Source, StepMark},
 };
-use netsplit_record::{View, blind_spots, in_order, lacks_now, setup};
+use netsplit_record::{blind_spots, in_any_group, in_order, setup};
 use netsplit_scenario::{
     ActionStep, ApplyStep, Check, Condition, Evidence, Expectation, Expression, PreparedScenario, Scope,
     Step, StepContext, StepKind, UntilStep,
@@ -33,9 +31,6 @@ use netsplit_scenario::{
 
 /// How often a waiting step reads the record.
 pub(super) const GLANCE: Duration = Duration::from_millis(250);
-
-/// The time limit for the observers to see everything once.
-const READY: Duration = Duration::from_secs(30);
 
 /// How long a host may take to boot after its watchdog has reset it. The firmware of a server may need ten minutes.
 const LONGEST_BOOT: Duration = Duration::from_mins(15);
@@ -79,9 +74,9 @@ pub(super) struct Attempt<'run> {
     disturbed: Disturbed,
     /// The cuts in force. Dropping them reverts them, also in a panic. The agent restores everything else when it ends.
     pub(super) cuts: Cuts<'run>,
-    is_watched: bool,
-    /// Whether the controller reads the rows back, and has seen that work.
-    can_read_back: bool,
+    pub(super) is_watched: bool,
+    /// For each group: how the controller reads the rows back, if it has seen that work.
+    pub(super) readings: Vec<Option<Reading>>,
 }
 
 impl<'run> Attempt<'run> {
@@ -108,7 +103,7 @@ impl<'run> Attempt<'run> {
             disturbed: Disturbed::default(),
             cuts: Cuts::new(agent, cluster, recorder),
             is_watched: false,
-            can_read_back: false,
+            readings: Vec::new(),
         }
     }
 
@@ -133,7 +128,7 @@ impl<'run> Attempt<'run> {
         self.rehearse_steps(&roles)?;
         self.start_clients()?;
         self.start_commands(&roles)?;
-        self.can_read_back = self.try_reading_back();
+        self.try_reading_back();
         let setup = self.setup();
         let mut first = true;
         let steps = self.prepared.scenario().steps.iter().enumerate().filter(|(_, step)| step.is_for(&setup));
@@ -149,11 +144,11 @@ impl<'run> Attempt<'run> {
             self.mark(mark_of(index, step, "begin", None));
             // The record has everything that was seen before the mark.
             if std::mem::take(&mut first) {
-                for what in blind_spots(&in_order(&self.live.events)) {
+                for what in in_any_group(&self.live.events, |own| blind_spots(&in_order(own))) {
                     self.progress.notice(RunNotice::Unknown(&what));
                 }
             }
-            let outcome = self.step(index, step);
+            let outcome = self.step(index, step).and_then(|note| self.check_containers().map(|()| note));
             let error = outcome.as_ref().map_or_else(|end| Some(end.to_string()), Clone::clone);
             self.mark(mark_of(index, step, "end", error));
             outcome.map_err(|stop| match stop {
@@ -197,7 +192,10 @@ impl<'run> Attempt<'run> {
         let mut restored = self.restore(if is_complete { LONGEST_BOOT } else { Duration::ZERO });
         if is_complete && restored.is_ok() {
             self.sink.send(event(Checkpoint::PutBack));
-            restored = self.watch_until_decided(|_| true).and_then(|()| self.wait_for_recovery());
+            restored = self
+                .check_containers()
+                .and_then(|()| self.watch_until_decided(|_| true))
+                .and_then(|()| self.wait_for_recovery());
         }
         self.sink.send(event(Checkpoint::End));
         let last_check = if is_complete && restored.is_ok() { LAST_CHECK } else { HASTY_CHECK };
@@ -205,9 +203,7 @@ impl<'run> Attempt<'run> {
             if self.inventory.system_facts().is_none_or(|system| system.why_unread().is_none()) {
                 self.progress.notice(RunNotice::Phase("reading the rows back"));
             }
-            if self.can_read_back {
-                self.read_back(last_check);
-            }
+            self.read_back(last_check, is_complete && restored.is_ok());
             self.agent.call(Request::EndWatch { last_check }, TO_THE_END).map_err(EarlyEnd::from)
         } else {
             Ok(())
@@ -252,74 +248,6 @@ impl<'run> Attempt<'run> {
             self.mark(StepMark { phase: "end".to_owned(), error, left_behind: failed, ..mark });
         }
         restored
-    }
-
-    fn wait_for_health(&mut self, until: BootInstant) -> Result<(), EarlyEnd> {
-        self.progress.notice(RunNotice::Phase("starting the observers"));
-        self.agent.call::<()>(Request::Watch(Watching::Run), self.stop)?;
-        self.is_watched = true;
-        // Wait in short intervals, so that an interrupt is noticed.
-        let deadline = BootInstant::now() + READY;
-        while let Err(refused) = self.agent.call::<()>(Request::Seen { within: GLANCE }, self.stop) {
-            if BootInstant::now() >= deadline {
-                self.live.look(self.progress);
-                // A client that must not write has said why.
-                let of_clients = self.live.events.iter().rev().filter(|event| event.source == Source::Client);
-                let why =
-                    of_clients.filter_map(Event::after::<Trouble>).map(|Trouble(why)| why.clone()).next();
-                return Err(why.map_or_else(|| refused.into(), EarlyEnd::Failed));
-            }
-            self.check_interrupt()?;
-        }
-        // The agent's answer can overtake its events. Health and the other clients depend on those of `app`.
-        if self.inventory.why_no_client().is_none() {
-            self.wait(READY, |events| events.iter().any(|event| event.kind() == EventKind::Write))?;
-        }
-        let (system, cluster) = (judged(self.inventory.kind()), self.inventory);
-        self.wait_for_arrival(|events| system.is_seen(cluster, &View::after(in_order(events))));
-        if let Some(why) = system.refusal(cluster, &View::after(in_order(&self.live.events))) {
-            return Err(EarlyEnd::Failed(why));
-        }
-        self.progress.notice(RunNotice::Waiting("waiting for a healthy cluster"));
-        if self.wait_for(&Condition::Healthy, until.since(BootInstant::now()))? {
-            return Ok(());
-        }
-        let lacks = lacks_now(&in_order(&self.live.events), &self.inventory.names()).join("; ");
-        let fix = match self.inventory.lab {
-            Some(_) => "Repair it first; with `--only` or a folder, `netsplit run` repairs a lab itself",
-            None => "Repair it first; netsplit repairs only labs itself",
-        };
-        Err(EarlyEnd::Failed(format!(
-            "the cluster was not healthy within {} s, so the run did not start: {lacks}. {fix}",
-            self.waits.for_health(self.inventory).as_secs()
-        )))
-    }
-
-    /// Starts the clients that join `app`, and waits until each of them works.
-    fn start_clients(&mut self) -> Result<(), EarlyEnd> {
-        let roles = roles_now(&self.live.events, &mut None);
-        let all = self.inventory.clients_of_run(&roles).map_err(EarlyEnd::Failed)?;
-        let Some(order) = clients::order(&all, &self.live.events) else { return Ok(()) };
-        for client in all {
-            self.sink.send(event(client.plan));
-        }
-        self.agent.call::<()>(Request::StartClients(order), self.stop)?;
-        self.wait_for_arrival(|events| events.iter().any(|event| event.kind() == EventKind::Client));
-        let writable = clients::must_be_writable(&View::after(in_order(&self.live.events)));
-        let all_work = |events: &[Event]| {
-            clients::not_working(events, &writable).is_empty() && clients::show_who_is_writable(events)
-        };
-        self.wait(clients::FIRST_OPERATION, all_work)?;
-        let missing = clients::not_working(&self.live.events, &writable);
-        if let Some(why) = clients::refusal(&missing, self.inventory, &self.live.events) {
-            return Err(EarlyEnd::Failed(why));
-        }
-        for name in missing {
-            let what = format!("what the client `{name}` meets: it does not work on the healthy cluster");
-            self.progress.notice(RunNotice::Unknown(&what));
-            self.sink.send(event(Trouble(format!("the client `{name}` did not work before the first step"))));
-        }
-        Ok(())
     }
 
     /// Runs a step. Returns a note if the step went on without the event that it waited for.
@@ -497,7 +425,7 @@ impl<'run> Attempt<'run> {
         self.check_interrupt()
     }
 
-    fn check_interrupt(&self) -> Result<(), EarlyEnd> {
+    pub(super) fn check_interrupt(&self) -> Result<(), EarlyEnd> {
         if (self.stop)() { Err(EarlyEnd::Interrupted) } else { Ok(()) }
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use netsplit_model::{
     clients::{APP, ClientOrder, ClientPlan, ClientsOrder, Counts, Does, READER},
     cluster::Inventory,
-    events::{ClientRead, ClientReady, Event, NamedWrite, Trouble, WriteOutcome},
+    events::{ClientRead, ClientReady, Event, NamedWrite, NodeRole, Trouble, WriteOutcome},
 };
 use netsplit_record::{ClientHistory, History, View, in_order, zero};
 
@@ -91,7 +91,9 @@ pub(super) fn must_be_writable(view: &View) -> Vec<String> {
     if view.kind.profile().is_built_in {
         view.writable()
     } else {
-        Vec::from_iter(view.holder().map(str::to_owned))
+        let is_meant =
+            |node: &&str| view.holder() == Some(node) || view.roles.of(node) == Some(&NodeRole::Peer);
+        view.roles.iter().map(|(node, _)| node).filter(is_meant).map(str::to_owned).collect()
     }
 }
 

@@ -10,10 +10,10 @@ use netsplit_model::{
     clock::BootInstant,
     events::{Checkpoint, Environment, Event},
 };
-use netsplit_record::{Health, health, in_order, lacks_for_a_fault, put_back};
+use netsplit_record::{Health, by_group, health, in_any_group, in_order, lacks_for_a_fault, put_back};
 
 /// A run says what it waits for only after this time.
-const QUIET: Duration = Duration::from_secs(5);
+pub(super) const QUIET: Duration = Duration::from_secs(5);
 
 /// How long a run still watches a cluster that became healthy just before its limit.
 const LAST_LOOK: Duration = Duration::from_secs(4);
@@ -25,7 +25,9 @@ impl Attempt<'_> {
     /// Waits until a fault may begin: the cluster is healthy, every node has what the clients need, and the clients write steadily.
     pub(super) fn check_baseline(&mut self) -> Result<(), EarlyEnd> {
         let (nodes, patience) = (self.inventory.names(), self.waits.for_health(self.inventory));
-        let lacks = |events: &[Event]| lacks_for_a_fault(&in_order(events), &nodes, BootInstant::now());
+        let lacks = |events: &[Event]| {
+            in_any_group(events, |own| lacks_for_a_fault(&in_order(own), &nodes, BootInstant::now()))
+        };
         let mut holds = self.wait(QUIET.min(patience), |events| lacks(events).is_empty())?;
         if !holds {
             let what = format!("waiting for a steady cluster: {}", lacks(&self.live.events).join("; "));
@@ -50,8 +52,11 @@ impl Attempt<'_> {
         let Some(limit) = limit else { return Ok(()) };
         let from = put_back(&in_order(&self.live.events)).unwrap_or_else(BootInstant::now);
         let nodes = self.inventory.names();
-        let state = |events: &[Event], at| health(&in_order(events), &nodes, from, at);
-        let is_healthy = |events: &[Event], at| matches!(state(events, at), Health::Since { .. });
+        let states = |events: &[Event], at| -> Vec<_> {
+            by_group(events).iter().map(|group| health(&in_order(&group.events), &nodes, from, at)).collect()
+        };
+        let is_healthy =
+            |events: &[Event], at| states(events, at).iter().all(|it| matches!(it, Health::Since { .. }));
         let left = || (from + limit).since(BootInstant::now());
         if !self.wait(QUIET.min(left()), |events| is_healthy(events, BootInstant::now()))? {
             let what =
@@ -60,7 +65,9 @@ impl Attempt<'_> {
         }
         loop {
             if !self.wait(left(), |events| is_healthy(events, BootInstant::now()))? {
-                self.wait(LAST_LOOK, |events| state(events, BootInstant::now()) != Health::Unsettled)?;
+                self.wait(LAST_LOOK, |events| {
+                    !states(events, BootInstant::now()).contains(&Health::Unsettled)
+                })?;
                 return Ok(());
             }
             let seen = BootInstant::now();

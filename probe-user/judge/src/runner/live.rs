@@ -3,8 +3,8 @@
 use std::collections::{HashMap, HashSet};
 
 use crate::recorder::Recorder;
-use netsplit_model::{clock::BootInstant, events::Event};
-use netsplit_record::{FLAP, Transition, TransitionKind, ZeroFrom, transitions, zero};
+use netsplit_model::{clock::BootInstant, events::Event, system::Word};
+use netsplit_record::{FLAP, Transition, TransitionKind, ZeroFrom, transitions_of_all, zero};
 
 /// The receiver of a run's notices.
 pub trait RunListener {
@@ -56,7 +56,7 @@ pub enum RunNotice<'a> {
 pub(super) struct LiveEvents<'run> {
     recorder: &'run Recorder,
     pub(super) events: Vec<Event>,
-    reported: HashSet<(TransitionKind, String, usize)>,
+    reported: HashSet<(TransitionKind, String, Option<Word>, usize)>,
     /// When the first action began, if the scenario has no cut whose first hit would be the zero.
     pub(super) acted: Option<BootInstant>,
 }
@@ -71,19 +71,20 @@ impl<'run> LiveEvents<'run> {
         self.events.extend(self.recorder.events_since(self.events.len()));
         let now = BootInstant::now();
         // Identify a reported transition by its number, since a zero or a beginning can still move a little.
-        let mut counts: HashMap<(TransitionKind, &str), usize> = HashMap::new();
-        let transitions = if progress.shows_changes() { transitions(&self.events) } else { Vec::new() };
+        let mut counts: HashMap<(TransitionKind, &str, Option<Word>), usize> = HashMap::new();
+        let transitions =
+            if progress.shows_changes() { transitions_of_all(&self.events) } else { Vec::new() };
         let hit = || zero(&self.events).filter(|zero| zero.from == ZeroFrom::Hit).map(|zero| zero.at);
         if let Some(at) = progress.shows_changes().then(|| self.acted.or_else(hit)).flatten() {
             progress.zero(at);
         }
         for transition in &transitions {
-            let count = counts.entry((transition.what, &transition.subject)).or_insert(0);
+            let count = counts.entry((transition.what, &transition.subject, transition.group)).or_insert(0);
             *count += 1;
             if transition.what.may_flap() && now.since(transition.at) <= FLAP {
                 continue;
             }
-            if self.reported.insert((transition.what, transition.subject.clone(), *count)) {
+            if self.reported.insert((transition.what, transition.subject.clone(), transition.group, *count)) {
                 progress.notice(RunNotice::Change(transition));
             }
         }

@@ -21,8 +21,10 @@ mod grounds;
 mod kept;
 mod live;
 mod moves;
+mod reading;
 mod rehearsal;
 mod roles;
+mod start;
 #[cfg(test)]
 mod tests;
 mod undecided;

@@ -1,9 +1,10 @@
-//! Cuts among pods, whose addresses can change during a run.
+//! Pods and containers, whose addresses can change during a run.
 
 use super::attempt::{Attempt, EarlyEnd};
 use netsplit_model::{
+    agent::{Request, TO_THE_END},
     causes::in_a_line,
-    cluster::{Inventory, PodAddresses, Target},
+    cluster::{Inventory, Misplaced, PodAddresses, Target},
     events::Event,
     policy::{Plan, Policy, Roles, Targets, resolve},
 };
@@ -54,6 +55,23 @@ impl Attempt<'_> {
                 Err(EarlyEnd::Failed(format!("the cut needs the pod of {pod}, which has no address")))
             }
             None => Ok(located),
+        }
+    }
+
+    /// Fails if a container has started again with another address. Cuts, clients and observers would go on with the old one.
+    pub(super) fn check_containers(&self) -> Result<(), EarlyEnd> {
+        let machines = self.inventory.machines().into_iter();
+        let containers: Vec<_> =
+            machines.filter(|it| matches!(it.transport, Target::Container(_))).cloned().collect();
+        if containers.is_empty() {
+            return Ok(());
+        }
+        match self.agent.call(Request::Locate(containers), TO_THE_END) {
+            Ok(Some(Misplaced { node, address, .. })) => Err(EarlyEnd::Failed(format!(
+                "netsplit has lost {node}, whose container no longer has the address {address}. Give the container a fixed address, \
+                 and run `netsplit discover` again with `--force`"
+            ))),
+            _ => Ok(()),
         }
     }
 

@@ -25,7 +25,7 @@ pub fn rehearse_steps(
     roles: &Roles,
     agent: &dyn Agent,
 ) -> Result<(), Refused> {
-    let roles = Roles { old_leader: roles.leader.clone(), old_sync: roles.sync.clone(), ..roles.clone() };
+    let roles = roles.clone().at_the_start();
     let mut rehearsal =
         Rehearsal { cluster, cutting, agent, roles, stage: Stage::Calm, has_run: false, cut: Vec::new() };
     let setup = cluster.setup();
@@ -89,7 +89,10 @@ impl<'r> Rehearsal<'r> {
     /// Returns whether a role means today's nodes when the step begins.
     fn is_certain(&self, role: &Role) -> bool {
         self.stage != Stage::Changed
-            || !matches!(role, Role::Leader | Role::NewLeader | Role::Replica | Role::Sync)
+            || !matches!(
+                role,
+                Role::Leader | Role::LeaderOf(_) | Role::NewLeader | Role::Replica | Role::Sync
+            )
     }
 
     fn apply(&mut self, step: &'r ApplyStep, policy: &Policy) -> Result<(), Refused> {
@@ -122,12 +125,14 @@ impl<'r> Rehearsal<'r> {
     /// Returns the roles after each failover that can happen. If no node has a role yet, all must agree.
     fn later_roles(&self) -> impl Iterator<Item = Roles> {
         let can_lead = |node: &&str| {
-            self.roles.leader.as_deref() != Some(node) && !self.roles.nofailover.contains(*node)
+            self.roles.leader.as_deref() != Some(node)
+                && !self.roles.nofailover.contains(*node)
+                && !self.roles.without_data.contains(*node)
         };
-        self.cluster.names().into_iter().filter(can_lead).map(|node| Roles {
-            leader: Some(node.to_owned()),
-            new_leader: Some(node.to_owned()),
-            ..self.roles.clone()
+        self.cluster.names().into_iter().filter(can_lead).map(|node| {
+            let mut roles = self.roles.clone();
+            (roles.leader, roles.new_leader) = (Some(node.to_owned()), Some(node.to_owned()));
+            roles
         })
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use netsplit_model::{clock::BootInstant, events::Event, policy::Roles};
-use netsplit_record::{View, in_order, new_leader};
+use netsplit_record::{View, in_order, leaders_of_groups, new_leader};
 
 /// The moment at which something was first done to the cluster, and the roles then.
 #[derive(Clone, Debug)]
@@ -16,22 +16,16 @@ pub(super) struct RolesAtStart {
 /// Returns the roles after these events, when a step begins. The first call sets `at_start`.
 pub(super) fn roles_now(events: &[Event], at_start: &mut Option<RolesAtStart>) -> Roles {
     let ordered = in_order(events);
-    let view = View::after(ordered.iter().copied());
-    let leader = view.holder().map(str::to_owned);
-    let sync = view.synchronous();
+    let mut roles = View::after(ordered.iter().copied()).roles_now();
     let at_start = at_start.get_or_insert_with(|| RolesAtStart {
         at: BootInstant::now(),
-        leader: leader.clone(),
-        sync: sync.clone(),
+        leader: roles.leader.clone(),
+        sync: roles.sync.clone(),
     });
-    Roles {
-        new_leader: new_leader(&ordered, at_start.at, at_start.leader.as_deref()),
-        sync,
-        old_leader: at_start.leader.clone(),
-        old_sync: at_start.sync.clone(),
-        nofailover: view.nofailover,
-        leader,
-    }
+    roles.new_leader = new_leader(&ordered, at_start.at, at_start.leader.as_deref());
+    (roles.old_leader, roles.old_sync) = (at_start.leader.clone(), at_start.sync.clone());
+    roles.of_groups = leaders_of_groups(&ordered);
+    roles
 }
 
 #[cfg(test)]

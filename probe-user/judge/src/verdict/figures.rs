@@ -27,6 +27,7 @@ enum Unit {
 const RTO: &str = "RTO";
 const RPO: &str = "RPO";
 const SPLIT_BRAIN: &str = "split brain";
+const DIVERGED: &str = "diverged";
 const STALE: &str = "stale reads";
 const LATENCY: &str = "latency";
 const KUBERNETES: &str = "Kubernetes";
@@ -61,7 +62,14 @@ pub fn all_rows(figures: &Figures) -> impl Iterator<Item = InWords<'_>> {
         figure,
         unit: Unit::Milliseconds,
     });
-    rows(figures).into_iter().chain(latency).chain(more)
+    let diverged = figures.diverged.iter().filter(|it| it.accepted != Accepted::Yes || it.value > Some(0.0));
+    let diverged = diverged.map(|figure| InWords {
+        name: "writes on only some nodes",
+        term: DIVERGED,
+        figure,
+        unit: Unit::Writes,
+    });
+    rows(figures).into_iter().chain(diverged).chain(latency).chain(more)
 }
 
 /// Lists the clients that have a number, each with that number.
@@ -116,6 +124,7 @@ pub fn harms(figures: &Figures) -> Vec<&'static str> {
     let all = [
         ("lost writes", is_seen(&figures.lost_writes) || lost_elsewhere(figures).is_some()),
         ("a split brain", is_seen(&figures.split_brain)),
+        ("nodes that have diverged", figures.diverged.as_ref().is_some_and(is_seen)),
         ("two holders of an address", figures.two_holders.as_ref().is_some_and(is_seen)),
     ];
     all.into_iter().filter(|(_, was)| *was).map(|(harm, _)| harm).collect()
@@ -179,6 +188,7 @@ impl InWords<'_> {
             RTO => ("the outage", "the outage was too long"),
             RPO => ("the lost writes", "acknowledged writes were lost"),
             SPLIT_BRAIN => ("the split brain", "two nodes were writable"),
+            DIVERGED => ("whether the nodes agree", "nodes have diverged"),
             LATENCY => ("the latency", "writes were too slow"),
             STALE => ("the age of reads", "reads were too old"),
             _ => ("the virtual address", "two machines held one address"),
@@ -187,6 +197,11 @@ impl InWords<'_> {
 
     pub fn is_about_lost_writes(&self) -> bool {
         self.term == RPO
+    }
+
+    /// Returns whether it counts the writes of nodes that have diverged.
+    pub fn is_about_copies(&self) -> bool {
+        self.term == DIVERGED
     }
 
     pub fn is_about_latency(&self) -> bool {

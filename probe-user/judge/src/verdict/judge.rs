@@ -2,20 +2,21 @@
 
 use super::{
     Grounds, NOT_AS_EXPECTED, RunResult, RunVerdict, SCHEMA, deviation, figures,
+    findings::{Findings, Judging},
     patroni::answers,
     proof,
     result::INTERRUPTED,
     steps::{EndMark, StepsAndCuts, steps_and_cuts},
     troubles,
 };
-use netsplit_causes::{Account, Run, Subject};
+use netsplit_causes::Account;
 use netsplit_model::{
     clients::APP,
     cluster::{Setup, Timings},
     events::{Environment, Event, LeftBehind, StepMark},
 };
-use netsplit_record::{Accepted, AllClients, ClientResult, Figure, Figures, History, in_order, setup, zero};
-use netsplit_scenario::{Evidence, ExpectationVerdict, Judgement, Scenario, StepKind};
+use netsplit_record::{Accepted, AllClients, Figures, in_order, setup, zero};
+use netsplit_scenario::{ExpectationVerdict, Judgement, Scenario, StepKind};
 
 impl RunResult {
     /// Judges a record. `id` is the run's own name. Pure: the same record always gives the same result.
@@ -24,52 +25,27 @@ impl RunResult {
         let environment = ordered.iter().find_map(|event| event.after::<Environment>());
         // Without an environment, the timings are unknown. Every span is then zero, and the verdict is `error` anyway.
         let timings = environment.map_or(Timings::none(), |environment| environment.timings);
-        let evidence = Evidence::new(events, timings);
         let record = steps_and_cuts(scenario, &ordered, zero(events));
         let setup = setup(&ordered);
-        let meant = scenario.expectations.iter().filter(|expectation| expectation.is_for(&setup, &evidence));
-        let mut expectations: Vec<_> =
-            meant.clone().map(|expectation| expectation.judge(&evidence)).collect();
-        let failed =
-            meant.zip(&expectations).filter(|(_, judged)| judged.verdict == ExpectationVerdict::Fail);
-        let failed: Vec<_> = failed.map(|(expectation, _)| expectation).collect();
-        expectations.extend(answers::judged(scenario, &record.steps));
         let recorded = environment.and_then(|environment| environment.accept.as_ref());
         let accept = &recorded.unwrap_or(&scenario.accept).on(environment.and_then(|it| it.system.as_ref()));
-        let history = evidence.zero.map(|zero| (History::of(&ordered, zero), zero));
-        let history = history.as_ref().map(|(history, zero)| (history, *zero));
-        let mut clients =
-            history.map(|(history, zero)| ClientResult::all(history, zero, accept)).unwrap_or_default();
-        let mut figures = Figures::of(history, &clients, accept);
         let error = if let EndMark::Failed(error) = &record.end { Some(error.as_str()) } else { None };
-        let grounds = Grounds::of(scenario, &evidence, history.map(|(history, _)| history), error);
-        let mut metrics = evidence.exact_metrics();
-        if grounds.baseline.holds == Accepted::No && error.is_none() {
-            figures.outage = Figure::unknown("the outage began before the fault").judge(accept.outage_s());
-            (metrics.writes_stopped_s, metrics.write_outage_longest_s) = (None, None);
-            for client in &mut clients {
-                client.outage = None;
-            }
-        }
-        let all_clients = AllClients::of(&clients, &figures);
+        let run = Judging { scenario, record: &record, timings, accept, error };
+        let (
+            Findings { expectations, figures, clients, grounds, mut metrics, transitions, account, .. },
+            groups,
+        ) = run.all_groups(events);
+        let mut expectations: Vec<_> = expectations.into_values().collect();
+        expectations.extend(answers::judged(scenario, &record.steps));
         let judged = verdict(scenario, &record, &grounds, environment.map(|_| &setup), &expectations)
             .unwrap_or_else(|| acceptance(&figures, &grounds));
         let marks = ordered.iter().filter_map(|event| event.after::<StepMark>());
         let left_behind: Vec<_> = marks.flat_map(|mark| mark.left_behind.clone()).collect();
         let (verdict, reason) = with_left_behind(&left_behind, judged);
-        let has_failed = expectations.iter().any(|one| one.verdict == ExpectationVerdict::Fail)
-            || record.steps.iter().any(|step| step.error.as_ref().is_some_and(|error| error != INTERRUPTED));
-        let has_failed = has_failed || grounds.recovery.holds == Accepted::No;
-        let failures = Subject::of_failures(grounds.recovery.holds, &failed, &figures);
-        let Account { phases, losses, causes, explained_first } = history
-            .and_then(|(history, _)| Run::new(scenario, &evidence, history, figures.outage.value, has_failed))
-            .map(|run| {
-                Account::of(&run, crate::system::judged(run.environment.kind()).explained(), &failures)
-            })
-            .unwrap_or_default();
+        let Account { phases, losses, causes, explained_first } = account;
         let of_app = clients.iter().find(|client| client.name == APP);
         (metrics.all_clients, metrics.under_the_fault) =
-            (all_clients, of_app.and_then(|app| app.speed.under));
+            (AllClients::of(&clients, &figures), of_app.and_then(|app| app.speed.under));
         Self {
             schema: SCHEMA,
             scenario: scenario.id.clone(),
@@ -95,7 +71,8 @@ impl RunResult {
             interrupted: error == Some(INTERRUPTED),
             expectations,
             metrics,
-            transitions: evidence.transitions,
+            transitions,
+            groups,
             cuts: record.cuts,
             steps: record.steps,
             troubles: troubles::in_words(&ordered),

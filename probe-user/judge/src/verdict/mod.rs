@@ -4,6 +4,7 @@
 
 mod deviation;
 pub mod figures;
+mod findings;
 mod grounds;
 mod judge;
 mod patroni;
@@ -21,7 +22,8 @@ pub(crate) use patroni::answers::is_as_expected;
 pub use rebuild::{INVENTORY, RebuildError, name, rebuild};
 pub(crate) use result::INTERRUPTED;
 pub use result::{
-    DeviationRecord, NOT_AS_EXPECTED, RuleResult, RunResult, RunVerdict, SCHEMA, StepDoes, StepRecord,
+    DeviationRecord, GroupResult, NOT_AS_EXPECTED, RuleResult, RunResult, RunVerdict, SCHEMA, StepDoes,
+    StepRecord,
 };
 #[cfg(test)]
 mod tests;

@@ -9,6 +9,7 @@ use netsplit_causes::{Cause, Loss, Phase, Subject};
 use netsplit_model::{
     events::{Acted, Environment, LeftBehind},
     proof::Edge,
+    system::Word,
 };
 use netsplit_record::{Accepted, ClientResult, Figures, Metrics, Transition};
 use netsplit_scenario::{Judgement, Row};
@@ -47,6 +48,10 @@ pub struct RunResult {
     pub accepted: Accepted,
     /// The three figures that decide whether the run is acceptable: RTO, RPO and split brain.
     pub figures: Figures,
+    /// The figures of each group. `figures` has the worst outage and split brain, and the sum of the lost writes. Missing unless the system
+    /// has several groups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<GroupResult>,
     /// What the run rests on: its baseline, its faults, the coverage of its observers and clients, and the recovery of the cluster.
     #[serde(default)]
     pub grounds: Grounds,
@@ -77,7 +82,7 @@ pub struct RunResult {
     pub expectations: Vec<Judgement>,
     /// The changes that netsplit observed, in order of time.
     pub transitions: Vec<Transition>,
-    /// The measurements of the run.
+    /// The measurements of the run. With groups, they are those of the first.
     pub metrics: Metrics,
     /// Each rule that netsplit enforced on a node, with its counters.
     pub cuts: Vec<RuleResult>,
@@ -94,6 +99,16 @@ impl RunResult {
     pub fn has_begun(&self) -> bool {
         self.verdict != RunVerdict::Error || !self.steps.is_empty()
     }
+}
+
+/// One group of a run.
+#[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct GroupResult {
+    /// The group's name.
+    pub name: Word,
+    /// Its own figures.
+    pub figures: Figures,
 }
 
 /// A difference between this cluster and the written procedure, as the scenario describes it.

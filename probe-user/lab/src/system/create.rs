@@ -1,4 +1,4 @@
-//! Creates a system's lab: runs each server's `init` and `start`, and waits until the cluster is healthy.
+//! Creates a system's lab: runs each server's `init` and `start`, then `setup`, and waits until the cluster is healthy.
 
 use std::{
     os::unix::fs::chown,
@@ -8,6 +8,7 @@ use std::{
 
 use super::{
     SystemLab, SystemOptions,
+    health::Health,
     servers::{named, runs},
 };
 use crate::{
@@ -19,9 +20,11 @@ use crate::{
 };
 use netsplit_agent::host::Shell;
 use netsplit_model::{
+    clock::BootInstant,
     cluster::{Inventory, Node, Server},
     document::list_of,
 };
+use netsplit_record::Hopeless;
 use netsplit_setup::find;
 
 /// How long the last server must have run before the lab is up. Without `role` and `ready`, nothing else shows a server that ends at once.
@@ -88,25 +91,41 @@ impl Startup<'_, '_> {
         for node in &lab.cluster.nodes {
             for server in lab.servers(node) {
                 self.look(StartupStage::Servers)?;
-                self.init(server, node)?;
+                if let Some(init) = node.described(server).and_then(|spec| spec.init.as_ref()) {
+                    let fix = "`init` has to end, and only the servers before it run; a server belongs into `start`";
+                    self.run_to_its_end(("init", init), server.word(), node, fix)?;
+                }
                 self.started.push((server, node, lab.start(server, &node.name)?));
             }
         }
-        let began = Instant::now();
+        if let Some((setup, first)) = self.options.system.setup.as_ref().zip(lab.cluster.nodes.first()) {
+            self.run_to_its_end(
+                ("setup", setup),
+                "setup",
+                first,
+                "`setup` has to end; a server belongs into `start`",
+            )?;
+        }
+        let (began, mut hopeless) = (Instant::now(), Vec::<Hopeless>::new());
         loop {
             thread::sleep(BEAT);
             self.look(StartupStage::Health)?;
-            let problems = lab.health().problems;
+            let Health { views, problems } = lab.health();
             if problems.is_empty() && began.elapsed() >= SETTLED {
                 return self.look(StartupStage::Health);
             }
-            if began.elapsed() > self.patience {
-                let (waited, seen) = (self.patience.as_secs(), problems.join("\n    "));
+            hopeless.resize_with(views.len(), Hopeless::default);
+            let mut each = hopeless.iter_mut().zip(&views);
+            let mend =
+                each.find_map(|(own, view)| own.after(view, lab.cluster.failover(), BootInstant::now()));
+            if mend.is_some() || began.elapsed() > self.patience {
+                let (waited, seen) = (began.elapsed().min(self.patience).as_secs(), problems.join("\n    "));
                 let logs = lab.layout.failed();
-                let fix = format!(
-                    "compare `role` and `ready` with the servers' logs, which are kept in {}",
-                    logs.display()
-                );
+                let fix = mend
+                    .map_or("compare `role` and `ready` with the servers' logs, which".to_owned(), |fix| {
+                        format!("{fix}; the servers' logs")
+                    });
+                let fix = format!("{fix} are kept in {}", logs.display());
                 return Err(LabError::NoStart {
                     what: format!("the cluster is not healthy after {waited} s:\n    {seen}"),
                     fix: install(self.options).unwrap_or(fix),
@@ -115,24 +134,29 @@ impl Startup<'_, '_> {
         }
     }
 
-    /// Runs a server's `init` to its end.
-    fn init(&mut self, server: Server, node: &Node) -> Result<(), LabError> {
-        let Some(init) = node.described(server).and_then(|spec| spec.init.as_ref()) else { return Ok(()) };
-        let (began, exit) = (Instant::now(), processes::watch(self.lab.spawn(init, server, node)?));
+    /// Runs `init` of the server with this name, or `setup`. `if_late` is the fix for a command that does not end.
+    fn run_to_its_end(
+        &mut self,
+        (key, text): (&str, &str),
+        name: &str,
+        node: &Node,
+        if_late: &str,
+    ) -> Result<(), LabError> {
+        let (began, exit) = (Instant::now(), processes::watch(self.lab.spawn(text, name, node)?));
         let (what, fix) = loop {
             thread::sleep(GLANCE);
             self.look(StartupStage::Servers)?;
             match exit.get() {
                 Some(status) if status.success() => return Ok(()),
-                Some(status) => break (format!("failed ({status})"), "correct `init`"),
+                Some(status) => break (format!("failed ({status})"), format!("correct `{key}`")),
                 None if began.elapsed() > self.patience => {
-                    let fix = "`init` has to end, and only the servers before it run; a server belongs into `start`";
-                    break (format!("did not end within {} s", self.patience.as_secs()), fix);
+                    break (format!("did not end within {} s", self.patience.as_secs()), if_late.to_owned());
                 }
                 None => {}
             }
         };
-        Err(self.failed(server, node, &format!("`init` of {} {what}", named(server, node)), fix))
+        let of = if key == name { String::new() } else { format!(" of {name}") };
+        Err(self.failed(name, node, &format!("`{key}`{of} on {} {what}", node.name), &fix))
     }
 
     /// Reports the progress. Returns an error if the lab is interrupted, or if a server has ended.
@@ -146,15 +170,15 @@ impl Startup<'_, '_> {
                 } else {
                     "correct `start`, or what `init` writes for it"
                 };
-                return Err(self.failed(*server, node, &what, fix));
+                return Err(self.failed(server.word(), node, &what, fix));
             }
         }
         Ok(())
     }
 
     /// Returns the error for a server, with the end of its log.
-    fn failed(&self, server: Server, node: &Node, what: &str, fix: &str) -> LabError {
-        let log = self.lab.log(server, node);
+    fn failed(&self, name: &str, node: &Node, what: &str, fix: &str) -> LabError {
+        let log = self.lab.log(name, node);
         let fix = install(self.options).unwrap_or_else(|| fix.to_owned());
         LabError::NoStart {
             what: format!("{what}; the end of its log:\n{}", tail(&log)),

@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    iter::repeat,
     thread,
     time::{Duration, Instant},
 };
@@ -19,11 +20,11 @@ use netsplit_agent::{
 use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
     at_once,
-    cluster::{Healed, Node, Server},
+    cluster::{Healed, Inventory, Node, Server},
     events::{CommandResult, Event, EventSink, NodeRole, OfKind, Source},
     policy::Roles,
 };
-use netsplit_record::View;
+use netsplit_record::{View, named_by_group, role_in_groups};
 
 /// For how many times `failover` a repair waits. A cluster that is not healthy by then needs an operator, such as one with two primaries.
 const FAILOVERS: u32 = 3;
@@ -33,39 +34,30 @@ const SHORTEST_WAIT: Duration = Duration::from_secs(15);
 
 /// The state of the cluster at one moment.
 pub(super) struct Health {
-    /// What each node says of itself. Empty if the system has no `role`.
-    roles: BTreeMap<String, NodeRole>,
+    /// The view of each group.
+    pub views: Vec<View>,
     /// What differs from a healthy cluster, in words.
     pub problems: Vec<String>,
 }
 
 impl SystemLab<'_> {
     pub(super) fn health(&self) -> Health {
-        let mut seen = Vec::new();
+        let mut of_all: Vec<_> =
+            at_once(&self.cluster.nodes, |node| self.ready(node)).into_iter().flatten().collect();
         if self.cluster.profile().knows(Server::Postgres) {
-            seen.extend(sql::ask(&self.cluster, &self.layout.target(LabMachine::Mon)));
+            of_all.extend(sql::ask(&self.cluster, &self.layout.target(LabMachine::Mon)));
         }
-        seen.extend(self.roles().into_iter().map(|(node, role)| seen_on(&node, role)));
-        seen.extend(at_once(&self.cluster.nodes, |node| self.ready(node)).into_iter().flatten());
-        let mut view = View::after(&seen);
-        view.kind = self.cluster.kind();
-        let mut problems = view.lacks(&self.cluster.names());
+        let view = |group: &Inventory| {
+            let own: Vec<_> = roles(group).into_iter().map(|(node, role)| seen_on(&node, role)).collect();
+            View { kind: self.cluster.kind(), ..View::after(of_all.iter().chain(&own)) }
+        };
+        let views: Vec<_> = self.cluster.by_group().iter().map(view).collect();
+        let groups = self.cluster.groups().iter().copied().map(Some).chain(repeat(None));
+        let lacks: Vec<_> =
+            groups.zip(&views).map(|(name, view)| (name, view.lacks(&self.cluster.names()))).collect();
+        let mut problems = named_by_group(&lacks);
         problems.extend(self.cluster.nodes.iter().flat_map(|node| self.idle_servers(node)));
-        Health {
-            problems,
-            roles: view.roles.iter().map(|(node, role)| (node.to_owned(), role.clone())).collect(),
-        }
-    }
-
-    fn roles(&self) -> BTreeMap<String, NodeRole> {
-        if self.cluster.system.as_ref().is_none_or(|system| system.role.is_none()) {
-            return BTreeMap::new();
-        }
-        let agent: &dyn Agent = &Local::of(self.cluster.clone(), None, EventSink::discard());
-        agent.call(Request::NodeRoles, TO_THE_END).unwrap_or_else(|refused| {
-            let unknown = |node: &Node| (node.name.clone(), NodeRole::Unknown(refused.to_string()));
-            self.cluster.nodes.iter().map(unknown).collect()
-        })
+        Health { views, problems }
     }
 
     fn ready(&self, node: &Node) -> Option<Event> {
@@ -111,7 +103,9 @@ impl SystemLab<'_> {
     }
 
     pub(crate) fn status(&self) -> LabStatus {
-        let Health { roles, problems } = self.health();
+        let Health { views, problems } = self.health();
+        let roles = views.iter().take(1).flat_map(|view| view.roles.iter());
+        let roles = roles.map(|(node, role)| (node.to_owned(), role.clone())).collect();
         let machines = self.cluster.nodes.iter().cloned().chain(self.machine(LabMachine::Mon.name()));
         let hosts = machines.map(|node| {
             let pid = |server| Process::of(server, &node).ok().map(|process| process.pid());
@@ -119,7 +113,7 @@ impl SystemLab<'_> {
                 name: node.name.clone(),
                 address: node.address.to_string(),
                 namespace: node.transport.to_string(),
-                role: roles.get(&node.name).map(|role| word(role).to_owned()),
+                role: role_in_groups(&node.name, self.cluster.groups(), &views),
                 servers: self.servers(&node).into_iter().map(|it| (it.word().to_owned(), pid(it))).collect(),
                 ..HostStatus::default()
             }
@@ -138,13 +132,15 @@ impl SystemLab<'_> {
     }
 }
 
-fn word(role: &NodeRole) -> &'static str {
-    match role {
-        NodeRole::Leader => "leader",
-        NodeRole::Follower => "follower",
-        NodeRole::Down(_) => "down",
-        NodeRole::Unknown(_) => "unknown",
+fn roles(cluster: &Inventory) -> BTreeMap<String, NodeRole> {
+    if cluster.system.as_ref().is_none_or(|system| system.role.is_none()) {
+        return BTreeMap::new();
     }
+    let agent: &dyn Agent = &Local::of(cluster.clone(), None, EventSink::discard());
+    agent.call(Request::NodeRoles, TO_THE_END).unwrap_or_else(|refused| {
+        let unknown = |node: &Node| (node.name.clone(), NodeRole::Unknown(refused.to_string()));
+        cluster.nodes.iter().map(unknown).collect()
+    })
 }
 
 pub(super) fn seen_on(node: &str, what: impl OfKind) -> Event {

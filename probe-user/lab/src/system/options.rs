@@ -21,7 +21,13 @@ impl SystemOptions {
 
     /// Returns the options with which the lab of this inventory was made, unless it is Patroni's.
     pub(crate) fn of(inventory: &Inventory) -> Option<Self> {
-        let (system, set) = (inventory.system.clone()?, inventory.lab.as_ref()?.set.clone());
+        let (mut system, set) = (inventory.system.clone()?, inventory.lab.as_ref()?.set.clone());
+        if system.nodes.is_none()
+            && (inventory.nodes.len() != usize::from(Self::USUAL_NODES)
+                || inventory.nodes.iter().any(|it| !it.server.is_empty()))
+        {
+            system.lab_nodes = inventory.nodes.iter().map(|node| node.server.clone()).collect();
+        }
         Some(Self { system, set, file: "FILE".to_owned() })
     }
 
@@ -32,7 +38,8 @@ impl SystemOptions {
     }
 
     pub(super) fn nodes(&self) -> impl Iterator<Item = Machine> {
-        Machine::nodes(self.system.nodes.unwrap_or(Self::USUAL_NODES))
+        let described = u8::try_from(self.system.lab_nodes.len()).ok().filter(|count| *count > 0);
+        Machine::nodes(described.or(self.system.nodes).unwrap_or(Self::USUAL_NODES))
     }
 
     pub(crate) fn inventory(&self, layout: &Layout) -> Inventory {
@@ -41,6 +48,7 @@ impl SystemOptions {
             // `check` reports an unknown name before a lab is made.
             let _ = system.set(setting);
         }
+        let mut own_servers = std::mem::take(&mut system.lab_nodes).into_iter();
         let has_postgres = system.profile().knows(Server::Postgres);
         let port = system.ports.iter().find(|(name, _)| name.as_str() == Server::Postgres.word());
         let nodes = self.nodes().map(|machine| {
@@ -51,6 +59,7 @@ impl SystemOptions {
                 socket_dir: has_postgres.then(|| dir.clone()),
                 postgres_port: port.filter(|_| has_postgres).map_or(plain.postgres_port, |(_, port)| *port),
                 dir: Some(dir),
+                server: own_servers.next().unwrap_or_default(),
                 ..plain
             }
         });
@@ -106,6 +115,22 @@ mod tests {
         let (node, dir) = (&inventory.nodes[2], Path::new("/var/lib/netsplit/lab/default/n3"));
         assert_eq!((node.data_dir.clone(), node.socket_dir.as_deref()), (Some(dir.join("data")), Some(dir)));
         assert_eq!((inventory.nodes.len(), node.postgres_port), (3, 5433));
+    }
+
+    #[test]
+    fn nodes_of_different_kinds_have_their_own_servers() {
+        let text = "[system]\nkind = 'commands'\nfailover = '5s'\n[[node]]\nserver.judge.start = 'j'\n\
+            [[node]]\ncount = 3\nserver.a = { start = 'a', after = 'b' }\nserver.b.start = 'b'";
+        let asked = SystemOptions {
+            system: SystemFile::parse(text, "s.toml").unwrap(),
+            ..options("kind = 'commands'", &[])
+        };
+        let layout = Layout::of(&LabName::default());
+        let inventory = asked.inventory(&layout);
+        let servers =
+            |node| inventory.described_servers(node).iter().map(Server::word).collect::<Vec<_>>().join(" ");
+        assert_eq!(inventory.nodes.iter().map(servers).collect::<Vec<_>>(), ["judge", "b a", "b a", "b a"]);
+        assert_eq!(SystemOptions::of(&inventory).unwrap().inventory(&layout), inventory);
     }
 
     #[test]

@@ -47,20 +47,21 @@ impl<'l> SystemLab<'l> {
         all
     }
 
-    pub(super) fn log(&self, server: Server, node: &Node) -> PathBuf {
-        self.layout.folder(&node.name).join(format!("{}.log", server.word()))
+    pub(super) fn log(&self, name: &str, node: &Node) -> PathBuf {
+        self.layout.folder(&node.name).join(format!("{name}.log"))
     }
 
-    /// Runs a command of a server in the background, with its output in the server's log.
-    pub(super) fn spawn(&self, text: &str, server: Server, node: &Node) -> Result<Child, LabError> {
-        let path = self.log(server, node);
+    /// Runs a command in the background, with its output in the log of this name.
+    pub(super) fn spawn(&self, text: &str, name: &str, node: &Node) -> Result<Child, LabError> {
+        let path = self.log(name, node);
         // The folder belongs to the servers' user, so root follows no link there.
         let no_link = OFlags::NOFOLLOW.bits().cast_signed();
         let log = OpenOptions::new().create(true).append(true).mode(0o644).custom_flags(no_link).open(&path);
         let log = log.map_err(LabError::file("open", &path))?;
-        Shell::on(&self.cluster, node)
-            .start_server(text, log)
-            .map_err(|error| LabError::Start { daemon: named(server, node), source: io::Error::other(error) })
+        Shell::on(&self.cluster, node).start_server(text, log).map_err(|error| LabError::Start {
+            daemon: format!("{name} on {}", node.name),
+            source: io::Error::other(error),
+        })
     }
 
     /// Starts a server with its existing data. It keeps running when this process ends.
@@ -71,7 +72,7 @@ impl<'l> SystemLab<'l> {
             daemon: format!("{} on {machine}", server.word()),
             source: io::Error::other("[system.server] has no `start` for it there"),
         })?;
-        let child = self.spawn(start, server, node)?;
+        let child = self.spawn(start, server.word(), node)?;
         let noted = note_process(server, node, child.id());
         let exit = processes::watch(child);
         noted.map_err(LabError::file("write", node.process_file(server).unwrap_or_default()))?;
@@ -107,7 +108,7 @@ impl<'l> SystemLab<'l> {
         if let (Some(login), Some(first)) = (&self.cluster.postgres, self.cluster.nodes.first()) {
             command.env("PGUSER", &login.user).env("PGPASSWORD", &login.password);
             command.env("PGDATABASE", &login.database).env("PGPORT", first.postgres_port.to_string());
-            let all: Vec<_> = self.cluster.nodes.iter().map(|node| node.address.to_string()).collect();
+            let all: Vec<_> = self.cluster.nodes_with_data().map(|node| node.address.to_string()).collect();
             match &node.socket_dir {
                 Some(folder) => command.env("PGHOST", folder),
                 None => command.env("PGHOST", all.join(",")).env("PGTARGETSESSIONATTRS", "read-write"),

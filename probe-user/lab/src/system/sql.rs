@@ -21,11 +21,12 @@ const ASK: &str =
 
 /// Returns the role of each node, and whether it streams. It asks over the network from `place`, as a run does.
 pub(super) fn ask(cluster: &Inventory, place: &Target) -> Vec<Event> {
-    let all = || join_all(cluster.nodes.iter().map(|node| ask_node(cluster, node)));
+    let all = || join_all(cluster.nodes_with_data().map(|node| ask_node(cluster, node)));
     let answers = within(place, || Ok(runtime()?.block_on(all()))).unwrap_or_else(|error| Err(error.into()));
     let answers = answers.unwrap_or_else(|error: LabError| vec![Err(in_a_line(&error)); cluster.nodes.len()]);
-    let mut seen = Vec::new();
-    for (Node { name, .. }, answer) in cluster.nodes.iter().zip(answers) {
+    let mut seen: Vec<_> =
+        cluster.witnesses().iter().map(|name| seen_on(name, NodeRole::WithoutData)).collect();
+    for (Node { name, .. }, answer) in cluster.nodes_with_data().zip(answers) {
         seen.extend((answer == Ok((true, false))).then(|| seen_on(name, Some(WalReceiver::NotStreaming))));
         let role = match answer {
             Ok((true, _)) => NodeRole::Follower,

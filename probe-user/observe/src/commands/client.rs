@@ -1,27 +1,33 @@
 //! A client that writes or reads by the system's commands.
 //!
 //! It behaves as an application with a list of nodes: it stays with a node while that works, and else takes the next one. The client beside a
-//! node has only this node.
+//! node has only this node. A driver chooses its node itself.
 
 mod attempt;
 #[cfg(test)]
 mod tests;
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{cell::Cell, pin::pin, sync::Arc, time::Duration};
 
 use tokio::time::sleep;
 
-use super::{SharedRoles, read, writable::Writability};
+use super::{
+    SharedRoles,
+    driver::{Answer, Driver, NoAnswer},
+    read,
+    writable::Writability,
+};
 use crate::{
-    Client, ENDED_FIRST, Operations, Reporter, StopSignal, limit, milliseconds, timeout, unless_stopped, work,
+    Client, ENDED_FIRST, Operations, Reporter, StopSignal, Subject, limit, milliseconds, timeout,
+    unless_stopped, work,
 };
 use attempt::Attempt;
 use netsplit_host::{Ended, NoResult, Shell, address_now, last_line};
 use netsplit_model::{
-    clients::{ClientOrder, ClientPlan, Does, Patience, Route},
-    clock::BootInstant,
+    clients::{APP, ClientOrder, ClientPlan, Does, Patience, Route},
+    clock::{BootInstant, in_seconds},
     cluster::{Inventory, Node},
-    events::{ClientReady, ClientWrite, NodeRole, Source, Trouble, Writable, WriteOutcome},
+    events::{ClientReady, ClientWrite, NodeRole, Source, Trouble, Writable, WriteOutcome, WritesTo},
     lock,
     system::{RunNumber, System},
 };
@@ -31,6 +37,9 @@ const BACK_OFF: Duration = Duration::from_millis(200);
 
 /// The time between two reads, and between two writes to a node that does not lead.
 const SLOW_PACE: Duration = Duration::from_secs(1);
+
+/// The time between two writes of an application's driver. It shows a stall of 100 ms.
+const DRIVER_PACE: Duration = Duration::from_millis(25);
 
 /// A node whose write has waited this long no longer counts as writable, unless the write is acknowledged after all.
 const STALL: Duration = Duration::from_secs(1);
@@ -55,6 +64,12 @@ pub(crate) struct CommandClient {
     writable: Writability,
     /// Whether one of its writes was acknowledged.
     has_written: bool,
+    /// Whether the node that it is beside had no data when it last said its role.
+    is_idle: bool,
+    driver: Option<Driver>,
+    /// Whether the next write has to start the driver while the run measures.
+    starts_late: Cell<bool>,
+    writes_to: Subject<WritesTo>,
     operations: Operations,
 }
 
@@ -84,14 +99,19 @@ impl CommandClient {
         let nodes = cluster.nodes.iter().filter(|node| only.as_ref().is_none_or(|only| *only == node.name));
         let nodes: Vec<_> = nodes.map(|node| (node.clone(), shell(node))).collect();
         let session = plan.sessions.first().copied().unwrap_or_default();
+        let (system, (_, first)) = (cluster.system.clone()?, nodes.first()?.clone());
         Some(Self {
             plan: plan.clone(),
-            system: cluster.system.clone()?,
+            driver: Driver::of(&system, if only.is_some() { first } else { first.about_no_node() }),
+            starts_late: Cell::new(restarts > 0),
+            is_idle: false,
+            writes_to: reporter.optional(None, Source::Client),
+            system,
             run,
             clients: (clients.clone(), clients.iter().position(|name| *name == plan.name)?),
             // An application on a node begins with that node.
             current: nodes.iter().position(|(node, _)| node.transport == plan.from).unwrap_or_default(),
-            nodes: Some(nodes).filter(|nodes| !nodes.is_empty())?,
+            nodes,
             roles: only.is_some().then(|| Arc::clone(roles)),
             writable: Writability::default(),
             has_written: false,
@@ -109,12 +129,21 @@ impl CommandClient {
         let (client, database) = (self.plan.name.clone(), "the cluster".to_owned());
         let ready = ClientReady { client, database, table: self.run.to_string(), made: false, cluster: None };
         self.operations.reporter().send(None, Source::Client, ready);
-        let period = if self.plan.does == Does::Write { self.system.every() } else { SLOW_PACE };
-        work(self, period, stop).await;
+        work(self, self.period(), stop).await;
         // After a stall of this machine, the last acknowledgement can be much older than any time limit.
         let old = BootInstant::now() - (self.system.every() + 2 * STALL);
         let change = self.writable.ends(ENDED_FIRST, old);
         self.report(change);
+    }
+
+    fn period(&self) -> Duration {
+        match self.plan.does {
+            Does::Read => SLOW_PACE,
+            Does::Write if self.driver.is_some() && self.roles.is_none() && self.system.every.is_none() => {
+                DRIVER_PACE
+            }
+            Does::Write => self.system.every(),
+        }
     }
 
     fn limit(&self) -> Duration {
@@ -136,6 +165,10 @@ impl CommandClient {
 
     /// Returns the pause before the next write, if it is not the usual one.
     async fn write_next(&mut self, stop: &StopSignal) -> Option<Duration> {
+        if self.rests() {
+            self.wait_while_following(stop.clone()).await;
+            return None;
+        }
         let (attempt, row) = (self.attempt(), self.operations.next_row());
         let begin = attempt.begin;
         let mut writable = std::mem::take(&mut self.writable);
@@ -151,6 +184,12 @@ impl CommandClient {
             }
         };
         let is_finished = written.is_some();
+        let waited = BootInstant::now().since(begin);
+        if !is_finished && self.driver.is_some() && waited > self.system.timeout() {
+            // It may hang by itself.
+            attempt
+                .blame_driver(format!("has not answered a write for {}", in_seconds(waited.as_secs_f64())));
+        }
         let unfinished = || ((WriteOutcome::Unknown, None, Some(ENDED_FIRST.to_owned())), false);
         let ((outcome, node, error), is_looked_up) = written.unwrap_or_else(unfinished);
         let (end, role) = (BootInstant::now(), self.role());
@@ -170,6 +209,9 @@ impl CommandClient {
             _ => writable.wrote(&role, outcome, [begin, end]),
         }));
         self.writable = writable;
+        if let Some(node) = node.as_ref().filter(|_| self.plan.name == APP) {
+            self.writes_to.saw_by(Some(node), WritesTo(node.clone()));
+        }
         if counts {
             self.operations.wrote(
                 node.as_deref(),
@@ -182,12 +224,29 @@ impl CommandClient {
         if follows {
             self.wait_while_following(stop.clone()).await;
         }
-        (!is_acknowledged && !follows).then_some(BACK_OFF)
+        // A driver's library has pauses of its own.
+        let backs_off = self.driver.is_none() || self.starts_late.get();
+        (!is_acknowledged && !follows && backs_off).then_some(BACK_OFF)
+    }
+
+    /// Returns whether the client is beside a node without data, and so has nothing to write to. Reports that node as not writable.
+    fn rests(&mut self) -> bool {
+        let Some(role) = self.role() else { return false };
+        if role.is_up() {
+            self.is_idle = role == NodeRole::WithoutData;
+        }
+        if self.is_idle {
+            self.starts_late.set(true);
+            let now = BootInstant::now();
+            let change = self.writable.wrote(&role, WriteOutcome::Unknown, [now, now]);
+            self.report(change);
+        }
+        self.is_idle
     }
 
     async fn wait_while_following(&self, mut stop: StopSignal) {
         let leads = async {
-            while self.role() != Some(NodeRole::Leader) {
+            while !self.role().is_some_and(|role| role.takes_writes()) {
                 sleep(Duration::from_millis(50)).await;
             }
         };
@@ -205,12 +264,42 @@ impl CommandClient {
 
     /// Also returns whether the current node has said where to write. The client then stays with it, even if the write fails.
     async fn write(&self, attempt: &Attempt, row: u64) -> (Written, bool) {
+        if let Some(driver) = &self.driver {
+            return (self.write_by(driver, attempt, row).await, true);
+        }
         match self.destination(attempt).await {
             Ok((node, shell)) => {
                 (self.write_to(attempt, node, shell, row).await, self.system.lookup.is_some())
             }
             Err(why) => ((WriteOutcome::Failed, None, Some(why)), false),
         }
+    }
+
+    async fn write_by(&self, driver: &Driver, attempt: &Attempt, row: u64) -> Written {
+        let answer = driver.write(self.run.id(self.clients.1, row)).await;
+        let has_started = self.starts_late.replace(answer.is_err());
+        if has_started && answer.is_ok() && BootInstant::now().since(attempt.begin) > self.period() {
+            attempt.blame_driver("had to start");
+        }
+        match answer {
+            Ok(Answer { outcome: WriteOutcome::Acknowledged, words }) => {
+                let beside = self.roles.as_ref().map(|_| &self.nodes[0]);
+                let node = beside.or_else(|| self.node_at(&words?)).map(|(node, _)| node.name.clone());
+                (WriteOutcome::Acknowledged, node, None)
+            }
+            Ok(Answer { outcome, words }) => (outcome, None, words.or_else(|| Some("no reason".to_owned()))),
+            Err(why @ NoAnswer::Start(NoResult::NoPlace(_))) if self.roles.is_some() => {
+                (WriteOutcome::Failed, None, Some(format!("`driver` {why}")))
+            }
+            Err(why) => (WriteOutcome::Unknown, None, Some(attempt.blame_driver(why))),
+        }
+    }
+
+    /// Returns the node that has this name or address.
+    fn node_at(&self, place: &str) -> Option<&(Node, Shell)> {
+        self.nodes
+            .iter()
+            .find(|(node, _)| node.name == place || address_now(node.address).to_string() == place)
     }
 
     async fn write_to(&self, attempt: &Attempt, node: Option<String>, shell: Shell, row: u64) -> Written {
@@ -241,11 +330,7 @@ impl CommandClient {
                 last_line(&printed.replace('\n', " "))
             ));
         };
-        let found = self
-            .nodes
-            .iter()
-            .find(|(node, _)| node.name == address || address_now(node.address).to_string() == address);
-        Ok(found.map_or_else(
+        Ok(self.node_at(address).map_or_else(
             || (None, shell.with("NETSPLIT_ADDRESS", address.to_owned())),
             |(node, shell)| (Some(node.name.clone()), shell.clone()),
         ))

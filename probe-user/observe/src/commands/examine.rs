@@ -2,37 +2,59 @@
 //!
 //! `write` is tried for real, with one id, between `prepare` and `clean`. Nothing else shows that it works.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use crate::commands::{node_roles, read_ids};
-use netsplit_host::{Shell, is_here};
+use super::{
+    driver::{Answer, Driver},
+    node_roles, read_ids,
+};
+use crate::timeout;
+use netsplit_host::{Shell, block_on, is_here};
 use netsplit_model::{
     agent::{Ability, CheckResult},
     at_once,
     cluster::{Inventory, Node},
-    events::NodeRole,
+    events::{NodeRole, WriteOutcome},
+    policy::Roles,
     system::{RunNumber, System},
 };
 
-/// The time limit for `prepare`, `read` and `clean`.
+/// The time limit for `prepare`, `read`, `clean`, and the first write of a driver.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A `write` that takes longer than this hides the stalls that a driver shows.
+const SLOW_WRITE: Duration = Duration::from_millis(200);
 
 /// Tries the commands on the nodes that this process can enter, and from the place of the client `app`.
 pub fn commands(cluster: &Inventory) -> Vec<CheckResult> {
     let Some(system) = &cluster.system else { return Vec::new() };
     let mut findings = Vec::new();
+    for (place, group) in cluster.by_group().iter().enumerate() {
+        let mut own = of_group(group, system, place == 0);
+        for (finding, name) in own.iter_mut().zip(group.groups().iter().cycle()) {
+            finding.seen.insert_str(0, &format!("group {name}: "));
+        }
+        findings.extend(own);
+    }
+    findings
+}
+
+/// `ready` is about all groups, so it runs only with the first.
+fn of_group(cluster: &Inventory, system: &System, is_first: bool) -> Vec<CheckResult> {
     let roles = node_roles(cluster);
+    let (writer, has_client) = (Roles::said_by(&roles).leader, cluster.why_no_client().is_none());
     let here = cluster.nodes.iter().filter(|node| is_here(&node.transport));
     let of_nodes = at_once(here, |node| {
         let role = roles.get(&node.name);
-        let mut found: Vec<_> = role.map(of_role).into_iter().chain(ready(cluster, system, node)).collect();
-        if role == Some(&NodeRole::Leader) && cluster.why_no_client().is_none() {
+        let mut found = Vec::from_iter(role.map(of_role));
+        found.extend(is_first.then(|| ready(cluster, system, node)).flatten());
+        if has_client && (role == Some(&NodeRole::Leader) || writer.as_ref() == Some(&node.name)) {
             found.extend(write_and_read(cluster, system, node));
         }
         found.into_iter().map(|finding| finding.of(&node.name)).collect::<Vec<_>>()
     });
-    findings.extend(of_nodes.concat());
-    if cluster.why_no_client().is_none() && is_here(cluster.written_from()) {
+    let mut findings = of_nodes.concat();
+    if has_client && is_here(cluster.written_from()) {
         findings.extend(lookup(cluster, system));
     }
     findings
@@ -40,13 +62,11 @@ pub fn commands(cluster: &Inventory) -> Vec<CheckResult> {
 
 fn of_role(role: &NodeRole) -> CheckResult {
     let fix = match role {
-        NodeRole::Leader | NodeRole::Follower => {
-            return CheckResult::works(CheckResult::ROLE, role.to_string());
-        }
         NodeRole::Down(_) => "start the node's servers; if they run, correct `role` in [system]",
         NodeRole::Unknown(_) => {
-            "correct `role` in [system]: it must print `leader` or `follower` within `timeout`, or 3 s if that is longer"
+            "correct `role` in [system]: it must print `leader`, `follower`, `peer` or `none` within `timeout`, or 3 s if that is longer"
         }
+        _ => return CheckResult::works(CheckResult::ROLE, role.to_string()),
     };
     CheckResult::fails(CheckResult::ROLE, Ability::Missing, role.to_string(), fix)
 }
@@ -87,22 +107,16 @@ fn write_and_read(cluster: &Inventory, system: &System, leader: &Node) -> Vec<Ch
         attempt(&shell, &system.prepare, COMMAND_TIMEOUT)
             .map(|it| judged("prepare", it, "no client writes without it")),
     );
-    let written =
-        attempt(&shell.clone().with("NETSPLIT_ID", id.to_string()), &system.write, system.timeout());
-    let is_written = matches!(written, Some(Ok(_)));
-    found.extend(written.map(|written| match written {
-        Ok(_) => CheckResult::works(CheckResult::CLIENT, format!("`write` wrote the id {id}")),
-        Err(why) => {
-            let fix = "correct `write` in [system]; without it, RTO, RPO and split brain are unknown";
-            CheckResult::fails(CheckResult::CLIENT, Ability::Lacking, format!("`write` {why}"), fix)
-        }
-    }));
+    let written = try_write(system, &shell, id).or_else(|| try_driver(system, &shell, run));
+    let is_written = written.as_ref().is_some_and(|finding| finding.verdict == Ability::Works);
+    found.extend(written);
     if system.read.is_some() {
+        let writer = if system.driver.is_some() { "driver" } else { "write" };
         let read = read_ids(cluster, leader, &run.to_string(), COMMAND_TIMEOUT, &|| false);
         let read = read.map_err(|why| why.trim_start_matches("`read` ").to_owned()).and_then(|ids| {
             match (is_written, ids.contains(&id)) {
-                (true, false) => Err(format!("does not print the id {id}, which `write` has written")),
-                (true, true) => Ok("prints the id that `write` has written".to_owned()),
+                (true, false) => Err(format!("does not print the id {id}, which `{writer}` has written")),
+                (true, true) => Ok(format!("prints the id that `{writer}` has written")),
                 (false, _) => Ok("succeeds".to_owned()),
             }
         });
@@ -113,6 +127,53 @@ fn write_and_read(cluster: &Inventory, system: &System, leader: &Node) -> Vec<Ch
             .map(|it| judged("clean", it, "without it, a run's ids stay in the cluster")),
     );
     found
+}
+
+fn try_write(system: &System, shell: &Shell, id: u64) -> Option<CheckResult> {
+    let (shell, began) = (shell.clone().with("NETSPLIT_ID", id.to_string()), Instant::now());
+    let written = shell.succeed(system.write.as_ref()?, system.timeout(), &|| false);
+    let took = began.elapsed();
+    let slow = (took > SLOW_WRITE).then(|| {
+        let took = took.as_secs_f64();
+        format!(", but took {took:.1} s; if the tool is slow to start, a `driver` measures more exactly")
+    });
+    Some(of_writer("write", written.map(|_| format!("wrote the id {id}{}", slow.unwrap_or_default()))))
+}
+
+/// Lets a driver write beside the leader, and then as an application, which has to find the leader.
+fn try_driver(system: &System, shell: &Shell, run: RunNumber) -> Option<CheckResult> {
+    let write = |driver: Driver, id, whose: &str| {
+        let answer = block_on(async { timeout(COMMAND_TIMEOUT, driver.write(id)).await });
+        let why = match answer {
+            Ok(Ok(Ok(Answer { outcome: WriteOutcome::Acknowledged, .. }))) => return Ok(()),
+            Ok(Ok(Ok(Answer { words, .. }))) => format!("did not write: {}", words.unwrap_or_default()),
+            Ok(Ok(Err(why))) => why.to_string(),
+            Ok(Err(_)) => {
+                format!("did not answer within {} s (it has to flush each line)", COMMAND_TIMEOUT.as_secs())
+            }
+            Err(error) => format!("cannot run: {error}"),
+        };
+        Err(format!("{whose} {why}"))
+    };
+    let (beside, app) =
+        (Driver::of(system, shell.clone())?, Driver::of(system, shell.clone().about_no_node())?);
+    let written = write(beside, run.id(0, 1), "beside the node")
+        .and_then(|()| write(app, run.id(0, 2), "of an application"));
+    Some(of_writer(
+        "driver",
+        written.map(|()| format!("wrote the id {}, and one as an application", run.id(0, 1))),
+    ))
+}
+
+fn of_writer(key: &str, result: Result<String, String>) -> CheckResult {
+    match result {
+        Ok(seen) => CheckResult::works(CheckResult::CLIENT, format!("`{key}` {seen}")),
+        Err(why) => {
+            let fix =
+                format!("correct `{key}` in [system]; without it, RTO, RPO and split brain are unknown");
+            CheckResult::fails(CheckResult::CLIENT, Ability::Lacking, format!("`{key}` {why}"), &fix)
+        }
+    }
 }
 
 fn judged(key: &str, result: Result<String, String>, so: &str) -> CheckResult {

@@ -2,7 +2,9 @@
 
 mod busy;
 mod client;
+mod driver;
 mod examine;
+mod group;
 mod read;
 mod repeat;
 mod role;
@@ -11,6 +13,7 @@ mod writable;
 
 pub(crate) use client::{CommandClient, run_app};
 pub use examine::commands as examine_commands;
+pub(crate) use group::Group;
 pub use read::read_ids;
 pub(crate) use repeat::Repeated;
 pub use role::node_roles;

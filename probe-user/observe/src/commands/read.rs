@@ -6,10 +6,10 @@ use netsplit_host::{Shell, last_line};
 use netsplit_model::{
     agent::StopCheck,
     cluster::{Inventory, Node},
-    system::ids_in,
+    system::{RunNumber, ids_in},
 };
 
-/// Runs `read` on a node. `run` is the value of `NETSPLIT_RUN`.
+/// Runs `read` on a node. `run` is the value of `NETSPLIT_RUN`, and says which group is meant.
 pub fn read_ids(
     cluster: &Inventory,
     node: &Node,
@@ -19,7 +19,9 @@ pub fn read_ids(
 ) -> Result<Vec<u64>, String> {
     let command =
         cluster.system.as_ref().and_then(|system| system.read.as_ref()).ok_or("[system] has no `read`")?;
-    let shell = Shell::on(cluster, node).with("NETSPLIT_RUN", run.to_owned());
+    let groups = cluster.by_group();
+    let group = run.parse().ok().and_then(|run: RunNumber| groups.get(run.group())).unwrap_or(cluster);
+    let shell = Shell::on(group, node).with("NETSPLIT_RUN", run.to_owned());
     parse(&shell.succeed(command, limit, stop).map_err(|why| format!("`read` {why}"))?)
 }
 

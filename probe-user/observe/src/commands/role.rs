@@ -23,6 +23,9 @@ use netsplit_model::{
 /// A command that has not answered after this time may wait for a server that is paused.
 const PAUSED: Duration = Duration::from_millis(500);
 
+/// The pause after the role `none`. Most nodes have it for most groups, and it hardly ever changes.
+const WITHOUT_DATA: Duration = Duration::from_secs(1);
+
 /// The exit codes of `timeout` when its time is over, and of a command that SIGKILL or SIGTERM has ended.
 const CUT_SHORT: [i32; 3] = [124, 137, 143];
 
@@ -68,12 +71,11 @@ impl RoleObserver {
             let began = BootInstant::now();
             let mut role = self.ask().await;
             // A tool can fail once although its server is well.
-            if matches!(role, NodeRole::Down(_))
-                && matches!(before, Some(NodeRole::Leader | NodeRole::Follower))
-            {
+            if matches!(role, NodeRole::Down(_)) && before.as_ref().is_some_and(NodeRole::is_up) {
                 role = self.ask().await;
             }
             lock(&self.shared).insert(self.node.name.clone(), role.clone());
+            let has_no_data = role == NodeRole::WithoutData;
             // A message can have a time or a port in it, and so differ each time.
             if before.is_none_or(|before| discriminant(&before) != discriminant(&role)) {
                 if let NodeRole::Unknown(why) = &role {
@@ -82,6 +84,9 @@ impl RoleObserver {
                 } else {
                     self.state.saw(role);
                 }
+            }
+            if has_no_data {
+                sleep(WITHOUT_DATA).await;
             }
         })
         .await;
@@ -132,12 +137,16 @@ fn role_in(result: Result<Ended, NoResult>, node: &Node) -> NodeRole {
     match ended.stdout.trim().to_ascii_lowercase().as_str() {
         "leader" => NodeRole::Leader,
         "follower" => NodeRole::Follower,
+        "peer" => NodeRole::Peer,
+        "none" => NodeRole::WithoutData,
         _ if ended.code != 0 => NodeRole::Down(ended.why()),
         "" | "down" if ended.said.is_empty() => NodeRole::Down("`role` names no role".to_owned()),
         "" | "down" => NodeRole::Down(ended.said),
         _ => {
             let printed = last_line(&ended.stdout.split_whitespace().collect::<Vec<_>>().join(" "));
-            NodeRole::Unknown(format!("`role` printed `{printed}`, and not `leader` or `follower`"))
+            NodeRole::Unknown(format!(
+                "`role` printed `{printed}`, and not `leader`, `follower`, `peer` or `none`"
+            ))
         }
     }
 }
@@ -168,7 +177,7 @@ mod tests {
             (ended(0, "", "refused"), "down: refused"),
             (
                 ended(0, "master\n42\n", ""),
-                "unknown: `role` printed `master 42`, and not `leader` or `follower`",
+                "unknown: `role` printed `master 42`, and not `leader`, `follower`, `peer` or `none`",
             ),
             (Err(NoResult::Late(Duration::from_secs(2))), "unknown: `role` did not end within 2 s"),
             (Err(NoResult::Unusable("x: not found".to_owned())), "unknown: `role` cannot run: x: not found"),

@@ -1,12 +1,15 @@
 //! A system that commands describe, or an inventory that has only nodes.
 
+use std::iter::repeat_n;
+
 use futures_util::future::join_all;
 
-use super::{CommandClient, node_roles, run_app};
+use super::{CommandClient, Group, node_roles, run_app};
 use crate::{Identity, InsideObservers, ObserveError, Observed, Operations, Watcher};
 use netsplit_model::{
     agent::Watching,
-    clients::{APP, ClientsOrder},
+    at_once,
+    clients::{APP, ClientOrder, ClientsOrder},
     cluster::{Inventory, Target},
     policy::Roles,
     system::RunNumber,
@@ -24,20 +27,41 @@ impl<'c> Commands<'c> {
     fn start_app(&self, watcher: &mut Watcher) -> Result<(), ObserveError> {
         let alone = Inventory { clients: Vec::new(), ..self.0.clone() };
         let orders = alone.clients_of_run(&Roles::default()).map_err(ObserveError::Client)?;
-        let new = |app| {
-            CommandClient::new(app, (RunNumber::random(), 0), watcher.reporter(), self.0, watcher.roles())
-        };
-        let Some(app) = orders.first().and_then(new) else { return Ok(()) };
-        Operations::await_app(watcher.reporter());
+        let Some(order) = orders.first() else { return Ok(()) };
+        let apps = self.in_each_group(watcher, order, (RunNumber::random(), 0));
+        watcher.groups().iter().for_each(|group| Operations::await_app(&group.reporter));
         watcher.join(APP);
         let (stop, runs) = watcher.client_thread();
-        watcher.spawn(&Target::Local, |end| run_app(app, stop, || drop(runs), end))
+        watcher.spawn(&Target::Local, async move |end| {
+            let run = |(app, runs)| run_app(app, stop.clone(), || drop(runs), end.clone());
+            let count = apps.len();
+            join_all(apps.into_iter().zip(repeat_n(runs, count)).map(run)).await;
+        })
+    }
+
+    /// Returns a client once for each group.
+    fn in_each_group(
+        &self,
+        watcher: &Watcher,
+        order: &ClientOrder,
+        (run, restarts): (RunNumber, u64),
+    ) -> Vec<CommandClient> {
+        let new = |(place, Group { cluster, reporter, roles }): (usize, &Group)| {
+            let run = if self.0.groups().is_empty() { run } else { run.of_group(place) };
+            CommandClient::new(order, (run, restarts), reporter, cluster, roles)
+        };
+        watcher.groups().iter().enumerate().filter_map(new).collect()
     }
 }
 
 impl Observed for Commands<'_> {
     fn roles(&self) -> Result<Roles, ObserveError> {
-        Ok(Roles::said_by(&node_roles(self.0)))
+        let all = at_once(self.0.by_group(), |group| Roles::said_by(&node_roles(&group)));
+        let leaders =
+            self.0.groups().iter().zip(&all).filter_map(|(name, roles)| Some((*name, roles.leader.clone()?)));
+        let mut first = all.first().cloned().unwrap_or_default();
+        first.of_groups = leaders.collect();
+        Ok(first)
     }
 
     fn start(
@@ -55,10 +79,8 @@ impl Observed for Commands<'_> {
     fn start_clients(&self, watcher: &mut Watcher, order: &ClientsOrder) -> Result<(), ObserveError> {
         let no_number = |_| ObserveError::Client("`app` has no run number".to_owned());
         let run = order.app.table.parse().map_err(no_number)?;
-        let new = |client| {
-            CommandClient::new(client, (run, order.restarts), watcher.reporter(), self.0, watcher.roles())
-        };
-        let mut clients: Vec<_> = order.clients.iter().filter_map(new).collect();
+        let new = |client| self.in_each_group(watcher, client, (run, order.restarts));
+        let mut clients: Vec<_> = order.clients.iter().flat_map(new).collect();
         let (stop, runs) = watcher.client_thread();
         watcher.spawn(&Target::Local, async move |_| {
             join_all(clients.iter_mut().map(|client| client.work(stop.clone()))).await;

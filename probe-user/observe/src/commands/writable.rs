@@ -35,7 +35,7 @@ impl Writability {
     ) -> Change {
         let before = self.certain.take();
         let state = match (role, outcome) {
-            (NodeRole::Leader, WriteOutcome::Acknowledged) => {
+            (NodeRole::Leader | NodeRole::Peer, WriteOutcome::Acknowledged) => {
                 self.certain = Some(before.map_or(end, |before| before.max(begin)));
                 Writable::Yes
             }

@@ -276,6 +276,13 @@ fn cut_off(client: &ClientHistory, history: &History) -> Option<CutOff> {
         let before = &acknowledged[..acknowledged.partition_point(|write| write.end <= wait.begin)];
         let node = before.last()?.node.as_ref()?;
         let is_cut = |at: BootInstant| history.cuts.iter().any(|(from, to)| (*from..=*to).contains(&at));
+        // A write that this node acknowledged under the cut was only slow, for example because the client tried another host first.
+        let next = client.writes.get(client.writes.partition_point(|write| write.end <= wait.begin));
+        if next.is_some_and(|it| {
+            it.outcome == WriteOutcome::Acknowledged && it.node.as_ref() == Some(node) && is_cut(it.end)
+        }) {
+            return None;
+        }
         let others = history.clients.iter().filter(|other| other.is_beside()).flat_map(|other| {
             let later = &other.writes[other.writes.partition_point(|write| write.end <= wait.begin)..];
             later.iter().take_while(|write| write.end < wait.seen_until)

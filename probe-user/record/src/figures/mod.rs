@@ -5,6 +5,7 @@
 //! watched. The figures follow from a [`History`] alone, so they are the same for every system.
 
 mod client;
+mod groups;
 mod speed;
 #[cfg(test)]
 mod tests;
@@ -32,6 +33,10 @@ pub struct Figures {
     pub lost_writes: Figure,
     /// How long two nodes were writable at the same time, in seconds (split brain).
     pub split_brain: Figure,
+    /// The number of writes that only some nodes have, although the cluster has had time to recover. None is acceptable, unless every split
+    /// brain is. Missing if netsplit compared no nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub diverged: Option<Figure>,
     /// The age of the stalest read of a client, in seconds. Missing if no client read, and no limit is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale_reads: Option<Figure>,
@@ -152,6 +157,7 @@ impl Figures {
             outage,
             lost_writes: anywhere.unwrap_or(counted),
             split_brain: run.map_or_else(unknown, split_brain).judge(accept.split_brain_s()),
+            diverged: run.and_then(|(history, _)| diverged(history, accept)),
             stale_reads: stale_reads.map(|figure| figure.judge(accept.stale_reads_s())),
             latency: speed::latency(run.map(|(history, _)| history), accept.latency_s()),
             two_holders: run.and_then(two_holders).map(|figure| figure.judge(accept.split_brain_s())),
@@ -167,8 +173,13 @@ impl Figures {
     }
 
     pub fn accepted(&self) -> Accepted {
-        let all =
-            self.each().into_iter().chain(&self.stale_reads).chain(&self.latency).chain(&self.two_holders);
+        let all = self
+            .each()
+            .into_iter()
+            .chain(&self.diverged)
+            .chain(&self.stale_reads)
+            .chain(&self.latency)
+            .chain(&self.two_holders);
         all.map(|figure| figure.accepted).max().unwrap_or(Accepted::Unknown)
     }
 }
@@ -324,6 +335,17 @@ fn split_brain((history, zero): (&History, Zero)) -> Figure {
             Figure::exactly(seconds, format!("all {} members were watched from inside", roles.members))
         }
     }
+}
+
+/// Nodes that cannot be compared do not spoil a verdict.
+fn diverged(history: &History, accept: &Accept) -> Option<Figure> {
+    let (figure, limit) = (history.diverged.clone()?, accept.split_brain_s().map(|_| 0.0));
+    let accepted = match limit {
+        None => Accepted::Yes,
+        Some(_) if figure.value > limit => Accepted::No,
+        Some(_) => figure.accepted,
+    };
+    Some(Figure { limit, accepted, ..figure })
 }
 
 fn two_holders((history, zero): (&History, Zero)) -> Option<Figure> {

@@ -10,7 +10,7 @@ pub use read::{as_app, blind_spots, unseen};
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use crate::{MarkedTwice, TwoPrimaries, Unseen};
+use crate::{Figure, MarkedTwice, TwoPrimaries, Unseen};
 use netsplit_model::{
     clients::{ClientPlan, Counts, Session},
     clock::BootInstant,
@@ -30,6 +30,8 @@ pub struct History {
     /// Why the rows were not read back, if a system's own description or commands are the reason.
     pub unread: Option<String>,
     pub roles: RoleHistory,
+    /// The writes that only some nodes have. `None` if no nodes were compared.
+    pub(crate) diverged: Option<Figure>,
     /// The times in which a cut was in force.
     pub cuts: Vec<(BootInstant, BootInstant)>,
     /// When the first cut or action began, and when the fault was over. `None` if nothing was done to the cluster.

@@ -10,15 +10,18 @@ use super::{
     unseen::{hiding_two_writable, leads_after_the_clients},
 };
 use crate::{
-    Coverage, MarkedTwice, PrimaryMark, View, WRITE_PAUSE, Zero, ZeroFrom, app, checkpoint, cut_ends,
-    first_action, holders::two_holders, put_back, two_primaries,
+    Coverage, MarkedTwice, PrimaryMark, View, WRITE_PAUSE, Zero, ZeroFrom, app, checkpoint,
+    copies::{diverged, uncompared},
+    cut_ends, first_action,
+    holders::two_holders,
+    put_back, two_primaries,
 };
 use netsplit_model::{
     clients::{APP, ClientPlan, Session},
     clock::BootInstant,
     events::{
         Change, Checkpoint, ClientWrite, Environment, Event, EventKind, Gap, Inside, InsideState, NamedWrite,
-        Observation, OfKind, Reverted, RowsUnread, Source, Watched, Writable,
+        NodeRole, Observation, OfKind, Reverted, RowsUnread, Source, Watched, Writable,
     },
     system::SystemFacts,
 };
@@ -35,6 +38,7 @@ impl History {
             no_client: no_client(ordered),
             unread: unread(ordered),
             roles: roles(ordered, &coverage, zero),
+            diverged: diverged(ordered),
             cuts: cuts(ordered),
             fault: fault(ordered),
             // If a cut ends with a reset of its host, that is the cluster's own reaction.
@@ -136,8 +140,7 @@ fn began(event: &Event, took_ms: u64) -> BootInstant {
 /// Returns when the lead last went from one node to another.
 fn last_takeover(ordered: &[&Event]) -> Option<BootInstant> {
     let (mut view, mut leader, mut last) = (View::default(), None, None);
-    for event in ordered.iter().filter(|event| matches!(event.kind(), EventKind::LeaderKey | EventKind::Role))
-    {
+    for event in ordered.iter().filter(|event| View::moves_the_lead(event.kind())) {
         view.take(event);
         if let Some(now) = view.holder()
             && leader.replace(now.to_owned()).is_some_and(|before| before != now)
@@ -338,7 +341,10 @@ fn members(ordered: &[&Event]) -> BTreeSet<String> {
     let mut members = BTreeSet::new();
     for event in ordered {
         match &event.observation {
-            Observation::Environment(on) => members.extend(on.after.nodes.iter().cloned()),
+            Observation::Environment(on) => {
+                let witnesses = on.after.system.as_ref().map_or(&[][..], |system| &system.witnesses);
+                members.extend(on.after.nodes.iter().filter(|node| !witnesses.contains(node)).cloned());
+            }
             Observation::MemberKey(key) if key.after.is_some() => members.extend(event.node.clone()),
             Observation::List(list) => members.extend(list.after.0.members.keys().cloned()),
             Observation::Cluster(view) => members.extend(view.after.members.keys().cloned()),
@@ -382,5 +388,11 @@ pub fn unseen(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Vec<String
             }
         })
     };
-    members.iter().filter_map(why).collect()
+    let is_peer = |node: &&String| {
+        ordered.iter().any(|it| it.node.as_ref() == Some(node) && it.after() == Some(&NodeRole::Peer))
+    };
+    let peers: Vec<_> = members.iter().filter(is_peer).collect();
+    let has_ended = zero.from != ZeroFrom::Start || checkpoint(ordered, Checkpoint::End).is_some();
+    let of_peers = (peers.len() > 1 && has_ended).then(|| uncompared(ordered, &peers)).flatten();
+    members.iter().filter_map(why).chain(of_peers).collect()
 }

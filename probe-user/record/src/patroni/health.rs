@@ -123,8 +123,10 @@ impl View {
         let may_stream = |state: &str| ["streaming", Streaming::HIDDEN].contains(&state);
         // A primary can list a standby for a minute after its end, so the standby must say so, too.
         let says_so = !self.denies_streaming(node) && self.inside_now(node) != Some(&None);
-        let streams = self.nostream.contains(node)
-            || says_so && standbys.any(|from| from.get(node).is_some_and(|it| may_stream(&it.state)));
+        let is_listed = standbys.any(|from| from.get(node).is_some_and(|it| may_stream(&it.state)));
+        // If netsplit cannot look inside the leader, only the standby's own word is known.
+        let is_unlisted = !is_listed && leader.is_some_and(|leader| self.inside.contains_key(leader));
+        let streams = self.nostream.contains(node) || says_so && !is_unlisted;
         if !self.replication.is_empty() && leader.is_some_and(|leader| leader != node) && !streams {
             lacks.push("it does not stream".to_owned());
         }

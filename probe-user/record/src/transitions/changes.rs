@@ -14,6 +14,7 @@ impl Follower {
     pub(super) fn changed(&mut self, event: &Event, before: &View, view: &View) {
         let at = event.boot_ns;
         let node = event.node.as_deref().unwrap_or_default();
+        let peer = || view.roles.is_peer(node).then(|| NodeRole::Peer.to_string());
         match &event.observation {
             Observation::LeaderKey(_) => self.leader(at, before, view),
             Observation::Role(role) => {
@@ -31,14 +32,18 @@ impl Follower {
                         Some(is.to_string()),
                     );
                 }
-                self.leader(at, before, view);
+                // Which of the peers leads is not settled until each has spoken.
+                if role.after != NodeRole::Peer || before.roles.of(node).is_some() {
+                    self.leader(at, before, view);
+                }
             }
+            Observation::WritesTo(to) if to.before.is_some() => self.leader(at, before, view),
             Observation::Writable(is) => match (before.accepts.get(node), &is.after) {
                 (Some(Writable::No), Writable::Yes) => {
-                    self.push(at, node, TransitionKind::NodeWritable, None, None);
+                    self.push(at, node, TransitionKind::NodeWritable, None, peer());
                 }
                 (Some(Writable::Yes), Writable::No) => {
-                    self.push(at, node, TransitionKind::NodeNotWritable, None, None);
+                    self.push(at, node, TransitionKind::NodeNotWritable, None, peer());
                 }
                 _ => {}
             },

@@ -35,7 +35,9 @@ pub(super) fn section(run: &RunData<'_>) -> Markup {
 
 /// Returns the lines of the timeline, each with the event behind it.
 fn behind<'a>(run: &RunData<'a>) -> Vec<(crate::Line, &'a Event)> {
-    let transitions = run.result.transitions.iter();
+    let first = run.result.groups.first().map(|group| group.name);
+    // The events of the other groups are wrapped, so their lines have no link.
+    let transitions = run.result.transitions.iter().filter(|one| one.group.is_none() || one.group == first);
     let mut behind: Vec<_> = transitions
         .filter_map(|one| {
             Some((line_on(system::kind_of(run.result), one), trace::of_transition(run.ordered, one)?))

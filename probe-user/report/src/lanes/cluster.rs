@@ -22,7 +22,9 @@ pub(super) fn lanes(record: &Record<'_>) -> Vec<Lane> {
         tracks.derive(event, system::cluster_lane(&view, event));
         tracks.derive(event, kubernetes::cluster_lane(&view.kubernetes, event));
         match event.kind() {
-            EventKind::Role => tracks.see(event, EventKind::Role, LEADER, led_by(&view)),
+            EventKind::Role | EventKind::WritesTo => {
+                tracks.see(event, EventKind::Role, LEADER, led_by(&view));
+            }
             kind @ (EventKind::Inside | EventKind::Writable) => {
                 tracks.see(event, kind, WRITABLE, writable_by(&view));
             }
@@ -56,7 +58,9 @@ fn led_by(view: &View) -> LaneState {
 }
 
 fn writable_by(view: &View) -> LaneState {
+    let peers = view.writable_peers();
     match view.writable().as_slice() {
+        [] if !peers.is_empty() => LaneState::new(State::Lead, peers.join(", ")),
         // A node that is not seen may be writable.
         [] if !view.unseen.is_empty()
             || view.accepts.values().any(|it| matches!(it, Writable::Unknown(_))) =>

@@ -26,9 +26,9 @@ pub(crate) use model::{
 pub(crate) use marks::lane_of;
 pub(crate) use {cluster::WRITABLE, marks::MarkPlace, node::process, track::DerivedState};
 
-use netsplit_judge::record::{Coverage, View, Zero, in_order, transitions, zero};
+use netsplit_judge::record::{Coverage, View, Zero, by_group, in_order, transitions, zero};
 use netsplit_model::{
-    events::{Environment, Event, OfKind},
+    events::{Environment, Event, NodeRole, OfKind, Payload, Writable},
     system::SystemKind,
 };
 
@@ -61,6 +61,34 @@ impl<'e> Record<'e> {
 
 /// Returns the lanes of a run; none if there are no events.
 pub(crate) fn lanes(events: &[Event]) -> Lanes {
+    let (mut all, mut of_groups) = (of_group(events), Vec::new());
+    for (place, group) in by_group(events).iter().enumerate() {
+        let Some(name) = group.name else { break };
+        let mut own = if place == 0 { all.clone() } else { of_group(&group.events) };
+        let is_own = |lane: &Lane| {
+            lane.group == CLIENTS
+                || [Some(cluster::LEADER), NodeRole::LANE, Writable::LANE].contains(&Some(&lane.name))
+        };
+        if place == 0 {
+            all.rows.retain(|lane| !is_own(lane));
+        } else {
+            all.bands.extend(own.bands.into_iter().filter(|band| band.kind == BandKind::Alarm));
+        }
+        // A node has lanes only in the groups whose data it has.
+        let without_data = View::after(in_order(&group.events)).roles.without_data();
+        own.rows.retain(|lane| is_own(lane) && !without_data.contains(&lane.group));
+        let named = own.rows.into_iter().map(|lane| {
+            let is_of_node = ![CLIENTS, CLUSTER].contains(&lane.group.as_str());
+            let label = if is_of_node { format!("{} {}", lane.group, lane.name) } else { lane.name.clone() };
+            Lane { group: format!("Group {name}"), name: label, ..lane }
+        });
+        of_groups.extend(named);
+    }
+    all.rows.splice(..0, of_groups);
+    all
+}
+
+fn of_group(events: &[Event]) -> Lanes {
     let Some(zero) = zero(events) else { return Lanes::default() };
     let ordered = in_order(events);
     let system = ordered.iter().find_map(|event| event.after()).map(Environment::kind).unwrap_or_default();

@@ -9,12 +9,13 @@ use super::{
     writes::Writes,
 };
 use crate::system;
-use netsplit_judge::record::{Follower, Transition, View};
+use netsplit_judge::record::{Follower, Transition, View, named_by_group};
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Inventory, Target},
     cut::CutStatus,
     events::{Event, EventKind, NodeRole, Observation},
+    system::Word,
 };
 
 /// The time limit for the first look at everything; after that, an unseen state counts as missing.
@@ -28,6 +29,8 @@ pub struct ClusterState {
     pub(super) has_client: bool,
     pub(super) start: BootInstant,
     follower: Follower,
+    /// The groups after the first.
+    others: Vec<(Word, Follower)>,
     /// Since when something does not answer, or is down.
     ill: BTreeMap<(EventKind, String), BootInstant>,
     /// Since when no node leads.
@@ -51,6 +54,7 @@ impl ClusterState {
             has_client: writes,
             start,
             follower: Follower::new(start),
+            others: Vec::new(),
             ill: BTreeMap::new(),
             leaderless: None,
             own: system::Watched::default(),
@@ -68,6 +72,12 @@ impl ClusterState {
     pub fn begin_again(&mut self, inventory: &Inventory) {
         self.cluster = inventory.clone();
         system::set_up(&mut self.follower, inventory);
+        let follower = |group: &Word| {
+            let mut follower = Follower::new(self.start);
+            system::set_up(&mut follower, inventory);
+            (*group, follower)
+        };
+        self.others = inventory.groups().iter().skip(1).map(follower).collect();
         self.cuts.concern(inventory);
         self.gone = None;
     }
@@ -84,6 +94,9 @@ impl ClusterState {
 
     pub fn take(&mut self, event: &Event) {
         self.follower.take(event);
+        for (group, follower) in &mut self.others {
+            event.seen_by(*group).inspect(|own| follower.take(own));
+        }
         let (at, node) = (event.boot_ns, event.node.clone().unwrap_or_default());
         self.own.take(event);
         self.leaderless = (self.leader() == Some(None)).then(|| self.leaderless.unwrap_or(at));
@@ -115,7 +128,15 @@ impl ClusterState {
 
     /// Returns the new transitions that are certain.
     pub fn changed(&mut self, now: BootInstant) -> Vec<Transition> {
-        let settled = self.follower.settled(now);
+        let first = self.cluster.groups().first().copied().filter(|_| !self.others.is_empty());
+        let own = self.follower.settled(now).into_iter().filter_map(|one| one.of_group(first, true));
+        let mut settled: Vec<_> = own.collect();
+        for (group, follower) in &mut self.others {
+            settled.extend(
+                follower.settled(now).into_iter().filter_map(|one| one.of_group(Some(*group), false)),
+            );
+        }
+        settled.sort_by_key(|transition| transition.at);
         for transition in &settled {
             self.changes.push(ChangeRow::of(self.cluster.kind(), transition));
         }
@@ -147,12 +168,25 @@ impl ClusterState {
     }
 
     pub fn lacks(&self) -> Vec<String> {
-        self.view().lacks(&self.cluster.names())
+        self.in_any_group(|view| view.lacks(&self.cluster.names()))
+    }
+
+    /// Returns the view of each group, with its name if there are several.
+    pub(super) fn views(&self) -> impl Iterator<Item = (Option<Word>, &View)> {
+        let first = self.cluster.groups().first().copied().filter(|_| !self.others.is_empty());
+        [(first, self.view())]
+            .into_iter()
+            .chain(self.others.iter().map(|(name, own)| (Some(*name), own.view())))
+    }
+
+    pub(super) fn in_any_group(&self, find: impl Fn(&View) -> Vec<String>) -> Vec<String> {
+        named_by_group(&self.views().map(|(name, view)| (name, find(view))).collect::<Vec<_>>())
     }
 
     /// Returns whether the watch has just begun, and has not seen everything once.
     pub fn is_first_look(&self, now: BootInstant) -> bool {
-        let complete = system::of(self.cluster.kind()).is_seen(&self.cluster, self.view());
+        let complete =
+            self.views().all(|(_, view)| system::of(self.cluster.kind()).is_seen(&self.cluster, view));
         !complete && now.since(self.start) < FIRST_LOOK
     }
 

@@ -150,7 +150,7 @@ impl<'a> StepContext<'a> {
                 let leader = leader.ok_or_else(|| {
                     format!("@replica means no node: {}", self.inventory.profile().lead.no_leader)
                 })?;
-                nodes.retain(|node| node != leader);
+                nodes.retain(|node| node != leader && !self.roles.without_data.contains(*node));
             }
             _ => nodes.clear(),
         }
@@ -170,7 +170,7 @@ impl<'a> StepContext<'a> {
         nodes.first().map(|name| (*name).to_owned()).ok_or_else(|| {
             let lead = &self.inventory.profile().lead;
             let why = match role {
-                Role::Leader => lead.no_leader,
+                Role::Leader | Role::LeaderOf(_) => lead.no_leader,
                 Role::OldLeader => lead.no_old_leader,
                 Role::NewLeader => lead.no_new_leader,
                 Role::Sync => "the cluster has no synchronous standby",

@@ -64,7 +64,7 @@ fn actions_in_the_words_of_the_timeline() {
 #[test]
 fn requests_name_their_members_and_need_no_questions() {
     let inventory = &Inventory::parse(INVENTORY, "x.toml").expect("a good inventory");
-    let roles = &Roles { leader: Some("pg2".to_owned()), ..Roles::default() };
+    let roles = &Roles::led_by(Some("pg2"));
     for (text, expected) in [
         (
             "switchover = true",

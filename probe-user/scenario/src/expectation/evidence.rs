@@ -13,8 +13,8 @@ use netsplit_model::{
     policy::{Role, Roles},
 };
 use netsplit_record::{
-    Coverage, Metrics, Transition, View, Zero, before, cut_ends, first_action, in_order, member_back,
-    metrics, new_leader, setup, sources_of_lead, touched, transitions, zero,
+    Coverage, Metrics, Transition, View, Zero, before, cut_ends, first_action, in_order, leaders_of_groups,
+    member_back, metrics, new_leader, setup, sources_of_lead, touched, transitions, zero,
 };
 
 /// The record of one run, prepared once for all its expectations.
@@ -91,6 +91,9 @@ impl<'run> Evidence<'run> {
         {
             (metrics.member_back_s, metrics.member_back_after_revert_s) = (None, None);
         }
+        let mut roles = start.roles_now().at_the_start();
+        (roles.new_leader, roles.nofailover) = (new_leader, last.nofailover.clone());
+        roles.of_groups = leaders_of_groups(&before(&ordered, from).collect::<Vec<_>>());
         Self {
             metrics,
             coverage,
@@ -101,14 +104,7 @@ impl<'run> Evidence<'run> {
             revert,
             revert_began: cut_ends(&ordered).map(|(at, _)| at).max(),
             end: ordered.last().map(|event| event.boot_ns).unwrap_or_default(),
-            roles: Roles {
-                old_leader: leader.clone(),
-                leader,
-                new_leader,
-                sync: start.synchronous(),
-                old_sync: start.synchronous(),
-                nofailover: last.nofailover.clone(),
-            },
+            roles,
             start,
             last,
             nodes,

@@ -32,6 +32,7 @@ use netsplit_model::{
     clients::{APP, READER},
     cluster::PatroniSetup,
     policy::Role,
+    system::Word,
 };
 
 #[derive(Clone, Debug, PartialEq)]
@@ -148,11 +149,32 @@ impl Expectation {
     /// Returns whether it is judged in this run. Nothing is expected of a load balancer that is not there, or that sends no clients to the
     /// node because of a tag.
     pub fn is_for(&self, setup: &PatroniSetup, evidence: &Evidence<'_>) -> bool {
+        // The leader among peers is only the node that `app` writes to, and a client moves for any reason.
+        if matches!(self.check, Check::LeaderUnchanged { .. }) && evidence.start.roles.has_peers() {
+            return false;
+        }
         let Check::Seen(condition, _) = &self.check else { return self.when.holds(setup) };
         let reads = matches!(&condition.state, ExpectedState::Server { proxy, .. } if proxy != "primary");
         let is_tagged =
             evidence.nodes_of(&condition.node).iter().any(|node| setup.noloadbalance.contains(node));
         self.when.holds(setup) && condition.is_there(setup) && !(reads && is_tagged)
+    }
+
+    /// Returns whether the expectation is about a group. One that only limits harm is about each, one that names `@leader:NAME` about that
+    /// group, and all others about the first.
+    pub fn is_about(&self, group: Word, is_first: bool) -> bool {
+        match (&self.check, self.check.node()) {
+            (_, Some(Role::LeaderOf(named))) => *named == group,
+            (
+                Check::WritesContinue
+                | Check::WritesStop { window: None, .. }
+                | Check::WritesLost { at_least: 0, .. }
+                | Check::StaleReads { at_least: None, .. }
+                | Check::TwoWritablePrimaries { at_least: None, .. },
+                _,
+            ) => true,
+            _ => is_first,
+        }
     }
 
     pub fn judge(&self, evidence: &Evidence<'_>) -> Judgement {

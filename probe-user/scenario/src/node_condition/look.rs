@@ -37,7 +37,9 @@ impl NodeCondition {
                         NodeRole::Leader => ExpectedRole::Leader,
                         NodeRole::Follower => ExpectedRole::Follower,
                         NodeRole::Down(_) => ExpectedRole::Down,
-                        NodeRole::Unknown(_) => return None,
+                        NodeRole::Peer => ExpectedRole::Peer,
+                        NodeRole::WithoutData => ExpectedRole::WithoutData,
+                        _ => return None,
                     }
             }
             ExpectedState::Replication { streaming } => streams(view, node)? == *streaming,

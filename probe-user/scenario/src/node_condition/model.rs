@@ -51,14 +51,22 @@ pub enum ExpectedState {
 
 /// A role that a node can be expected to have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum ExpectedRole {
     Leader,
     Follower,
     Down,
+    Peer,
+    WithoutData,
 }
 
-const ROLES: [(&str, ExpectedRole); 3] =
-    [("leader", ExpectedRole::Leader), ("follower", ExpectedRole::Follower), ("down", ExpectedRole::Down)];
+const ROLES: [(&str, ExpectedRole); 5] = [
+    ("leader", ExpectedRole::Leader),
+    ("follower", ExpectedRole::Follower),
+    ("peer", ExpectedRole::Peer),
+    ("none", ExpectedRole::WithoutData),
+    ("down", ExpectedRole::Down),
+];
 
 /// The behaviour of a REST API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -147,6 +155,8 @@ impl NodeCondition {
             ExpectedState::Command(command) => command.in_words(nodes),
             ExpectedState::Role(ExpectedRole::Leader) => format!("{nodes} says that it leads"),
             ExpectedState::Role(ExpectedRole::Follower) => format!("{nodes} says that it follows"),
+            ExpectedState::Role(ExpectedRole::Peer) => format!("{nodes} says that it is a peer"),
+            ExpectedState::Role(ExpectedRole::WithoutData) => format!("{nodes} says that it has no data"),
             ExpectedState::Role(ExpectedRole::Down) => format!("{nodes} is down"),
             ExpectedState::Replication { streaming: true } => format!("{nodes} streams from the leader"),
             ExpectedState::Replication { streaming: false } => {

@@ -13,7 +13,7 @@ use netsplit_model::{
     events::{Environment, Event, EventKind, StepMark},
     policy::Role,
 };
-use netsplit_record::{Metrics, View, in_order, lacks_now, member_back, metrics, writing};
+use netsplit_record::{Metrics, View, by_group, in_order, lacks_now, member_back, metrics, writing};
 
 /// How long writes must continue on a healthy cluster without a cut before the step no longer waits for an outage.
 const UNDISTURBED: Duration = Duration::from_secs(10);
@@ -100,6 +100,21 @@ impl Condition {
 
     /// Returns whether the condition is true after these events, in a cluster with these nodes and timings.
     pub fn holds(&self, events: &[Event], nodes: &[&str], timings: Timings) -> bool {
+        by_group(events).iter().enumerate().all(|(place, group)| {
+            let condition = match (self, self.node()) {
+                (_, Some(Role::LeaderOf(named))) => {
+                    group.name.is_none_or(|name| name == *named).then_some(self)
+                }
+                (Self::Healthy | Self::Writing, _) => Some(self),
+                // The other groups may have had no outage.
+                (Self::WritesBack, _) if place > 0 => Some(&Self::Writing),
+                _ => (place == 0).then_some(self),
+            };
+            condition.is_none_or(|condition| condition.holds_in_group(&group.events, nodes, timings))
+        })
+    }
+
+    fn holds_in_group(&self, events: &[Event], nodes: &[&str], timings: Timings) -> bool {
         match self {
             Self::LeaderLost => metrics(events).leader_lost_s.is_some(),
             Self::NewLeader => metrics(events).new_leader_s.is_some(),

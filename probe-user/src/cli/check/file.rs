@@ -33,7 +33,7 @@ pub(super) enum FileKind {
     Inventory,
     /// A suite: the file has `[[section]]`.
     Suite,
-    /// A system for `--system`: the file has `[system]`, and no `[[node]]`.
+    /// A system for `--system`: the file has `[system]`, and no `[[node]]` with a name.
     System,
 }
 
@@ -92,6 +92,9 @@ pub(super) struct Good {
 /// there is no folder to load them from.
 pub(super) fn check(name: &str, file: Option<&Path>, text: &str) -> Result<Good, SuiteError> {
     let kind = document::read(name, text, |file| {
+        if file.has("system") && has_nodes_of_a_lab(&file) {
+            return Ok(FileKind::System);
+        }
         let known = FileKind::TABLES.iter().find(|(table, _)| file.has(table));
         known.map(|(_, kind)| *kind).ok_or_else(|| file.problems().report(unknown(&file)))
     });
@@ -130,7 +133,7 @@ fn good(kind: FileKind, name: &str, text: &str) -> Result<Good, Rejected> {
             }
         }
         FileKind::System => {
-            let system = SystemFile::parse(text, name)?;
+            let system = SystemFile::parse_for_either(text, name)?;
             let of_file = || Path::new(name).file_stem().unwrap_or_default().to_string_lossy().into_owned();
             Good {
                 kind,
@@ -149,6 +152,13 @@ fn good(kind: FileKind, name: &str, text: &str) -> Result<Good, Rejected> {
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks by reference")]
 fn is_zero(count: &usize) -> bool {
     *count == 0
+}
+
+/// The nodes of an inventory have names and places. Those of a lab do not.
+fn has_nodes_of_a_lab(file: &Table<'_>) -> bool {
+    let is_placed = |node: &Table<'_>| ["name", "transport", "address"].iter().any(|key| node.has(key));
+    let nodes = file.optional("node").and_then(|nodes| nodes.tables("a node").ok());
+    nodes.is_some_and(|nodes| !nodes.iter().any(is_placed))
 }
 
 fn unknown(file: &Table<'_>) -> Problem {

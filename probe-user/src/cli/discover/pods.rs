@@ -16,6 +16,7 @@ use crate::cli::{
     output::{listed, say},
 };
 use list::Around;
+pub(super) use list::nodes_in_pods;
 pub(super) use named::Named;
 use netsplit_fleet::kubernetes::PodObject;
 use netsplit_model::{
@@ -197,6 +198,7 @@ impl PodSearch {
         }
         let mut help = vec![
             "name the pods of PostgreSQL; if it runs in another container there, name that with `--container`",
+            "for another system, add `--system FILE`",
         ];
         help.extend(found.unknown.iter().map(String::as_str));
         Err(miette!(help = help.join("\n"), "neither Patroni nor PostgreSQL runs in {pods}"))

@@ -66,7 +66,7 @@ mod tests {
 
     fn plan(policy: &str, cluster: Option<&Inventory>) -> Plan {
         let policy = parse("x.toml", policy).expect("a good policy");
-        let roles = Roles { leader: Some("pg1".into()), ..Roles::default() };
+        let roles = Roles::led_by(Some("pg1"));
         resolve(&policy, &Targets { cluster, local: Target::Local }, &roles).expect("a plan")
     }
 

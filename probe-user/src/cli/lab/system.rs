@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::cli::{cluster::report, examples};
 use netsplit_lab::{Setting, SystemOptions};
 use netsplit_model::{
-    document::list_of,
+    document::{LoadError, list_of},
     system::{System, SystemFile},
 };
 
@@ -25,6 +25,13 @@ impl SystemArgs {
     pub(in crate::cli) fn options(&self, set: &[Setting]) -> miette::Result<Option<SystemOptions>> {
         let Some(file) = &self.system else { return Ok(None) };
         let mut system = load(file)?;
+        if self.nodes.is_some() && !system.lab_nodes.is_empty() {
+            miette::bail!(
+                help = "change `count` there, and leave `--nodes` out",
+                "{} names its nodes in [[node]]",
+                file.display()
+            );
+        }
         system.nodes = self.nodes.or(system.nodes);
         let set = set.iter().map(ToString::to_string).collect();
         let options = SystemOptions { system, set, file: examples::shell_word(file) };
@@ -35,9 +42,16 @@ impl SystemArgs {
 
 /// Reads the file of a system. If there is no such file, a bare name means a shipped system.
 pub(in crate::cli) fn load(file: &Path) -> miette::Result<System> {
+    load_by(file, SystemFile::load)
+}
+
+pub(in crate::cli) fn load_by(
+    file: &Path,
+    read: fn(&Path) -> Result<System, LoadError>,
+) -> miette::Result<System> {
     let is_bare = file.extension().is_none() && file.components().count() == 1;
     if !is_bare || (file.exists() && !file.is_dir()) {
-        return Ok(SystemFile::load(file)?);
+        return Ok(read(file)?);
     }
     let Some((name, text)) = examples::systems().find(|(name, _)| file == Path::new(name)) else {
         let shipped = list_of(examples::systems().map(|(name, _)| name), "or");
@@ -58,7 +72,7 @@ mod tests {
 
     #[test]
     fn each_shipped_system_is_short_and_is_found_by_its_name() {
-        assert_eq!(examples::systems().count(), 3);
+        assert_eq!(examples::systems().count(), 6);
         for (name, text) in examples::systems() {
             let system = load(Path::new(name)).expect(name);
             assert_eq!(system.name.as_deref(), Some(name));

@@ -102,13 +102,15 @@ impl DryRun {
 
     /// Says what the clients write, and whether the run `removes` it.
     fn written(&self, removes: &str) -> String {
+        let writer = if self.commands.contains(&"driver") { "driver" } else { "write" };
         if self.system.as_ref().is_none_or(|system| system.kind.profile().is_built_in) {
             format!("{WRITES}, and {removes} it")
         } else if self.commands.contains(&"clean") {
-            format!("ids from each client by `write`, and {removes} them by `clean`")
+            format!("ids from each client by `{writer}`, and {removes} them by `clean`")
         } else {
-            "ids from each client by `write`; they stay in the cluster, because [system] has no `clean`"
-                .to_owned()
+            format!(
+                "ids from each client by `{writer}`; they stay in the cluster, because [system] has no `clean`"
+            )
         }
     }
 
@@ -127,9 +129,15 @@ fn roles_now(cluster: &Inventory) -> Result<Roles, Refused> {
 /// Returns the keys of the commands in `[system]` that a run uses.
 fn commands_of(cluster: &Inventory) -> Vec<&'static str> {
     let Some(system) = &cluster.system else { return Vec::new() };
-    let System { role, ready, prepare, lookup, write, read, clean, .. } = system;
-    let of_clients =
-        [("prepare", prepare), ("lookup", lookup), ("write", write), ("read", read), ("clean", clean)];
+    let System { role, ready, prepare, lookup, write, driver, read, clean, .. } = system;
+    let of_clients = [
+        ("prepare", prepare),
+        ("lookup", lookup),
+        ("write", write),
+        ("driver", driver),
+        ("read", read),
+        ("clean", clean),
+    ];
     let of_clients = of_clients.into_iter().filter(|_| cluster.why_no_client().is_none());
     let all = [("role", role), ("ready", ready)].into_iter().chain(of_clients);
     all.filter_map(|(key, command)| command.as_ref().map(|_| key)).collect()

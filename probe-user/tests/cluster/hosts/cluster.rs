@@ -297,7 +297,15 @@ fn commands_run_on_each_host(cluster: &Cluster) {
     let hosts = &cluster.hosts;
     let own = Inventory::load(&hosts.on_laptop(cluster.inventory)).unwrap();
     let password = &own.postgres.as_ref().unwrap().password;
-    systems::by_commands(&own, password).save(&hosts.on_laptop("commands.toml")).unwrap();
+    let system = systems::BY_COMMANDS.replace("PGPASSWORD = \"", &format!("PGPASSWORD = \"{password}"));
+    fs::write(hosts.on_laptop("system.toml"), system).unwrap();
+    let targets = own.nodes.iter().map(|node| node.transport.to_string());
+    output_of(
+        hosts.netsplit(&["discover", "--system", "system.toml", "--out", "commands.toml"]).args(targets),
+    )
+    .data();
+    let addresses = |cluster: &Inventory| cluster.nodes.iter().map(|node| node.address).collect::<Vec<_>>();
+    assert_eq!(addresses(&Inventory::load(&hosts.on_laptop("commands.toml")).unwrap()), addresses(&own));
     fs::write(
         hosts.on_laptop("paused.toml"),
         systems::PAUSED.replace("pgrep", "test $(id -u) != 0 && pgrep"),

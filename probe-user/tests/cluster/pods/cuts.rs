@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use netsplit_model::cluster::Inventory;
 use serde_json::json;
 
 use crate::{
@@ -23,6 +24,17 @@ pub(super) fn check(node: &Node) {
         revert_all_ends_only_the_cuts_of_its_pod(&pods, options);
     }
     assert_eq!(pods.ephemeral_containers("one").split(' ').count(), 2, "one container for each backend");
+    each_pod_is_a_node_of_a_system(&pods);
+}
+
+fn each_pod_is_a_node_of_a_system(pods: &Namespace<'_>) {
+    pods.admin("label pods one two app=store");
+    let selector = pods.target("app=store").replace("pod:", "pods:");
+    let found = pods.netsplit(&format!("discover {selector} --system etcd --out -")).data();
+    let cluster = Inventory::parse(&found, "inventory.toml").unwrap();
+    let nodes: Vec<_> =
+        cluster.nodes.iter().map(|it| [it.transport.to_string(), it.address.to_string()]).collect();
+    assert_eq!(nodes, ["one", "two"].map(|pod| [pods.target(pod), pods.address(pod)]));
 }
 
 /// Drops the server's port on a pod, and returns the id of the cut.

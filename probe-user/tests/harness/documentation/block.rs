@@ -17,6 +17,8 @@ pub(crate) enum Class {
     Xtask,
     /// Servers that systemd runs and that are reached over SSH. The test of real hosts runs the block.
     Hosts,
+    /// `docker compose`, for which the test has podman-compose, and an image of Redis.
+    Compose,
     /// Three Patroni pods in the namespace `shop`. The test with pods runs the block without root, and with only the documented Role.
     Pods,
     /// The same pods, and all rights in Kubernetes. These blocks run before those of `Pods`.
@@ -36,18 +38,19 @@ impl FromStr for Class {
             "list" => Self::List,
             "xtask" => Self::Xtask,
             "hosts" => Self::Hosts,
+            "compose" => Self::Compose,
             "pods" => Self::Pods,
             "pods-admin" => Self::PodsAdmin,
             "bare" => Self::Bare,
             "" => {
                 return Err(
-                    "says not what it needs: plain, root, lab, list, xtask, hosts, pods, pods-admin or bare"
+                    "says not what it needs: plain, root, lab, list, xtask, hosts, compose, pods, pods-admin or bare"
                         .to_owned(),
                 );
             }
             other => {
                 return Err(format!(
-                    "`{other}` is none of plain, root, lab, list, xtask, hosts, pods, pods-admin and bare"
+                    "`{other}` is none of plain, root, lab, list, xtask, hosts, compose, pods, pods-admin and bare"
                 ));
             }
         })
@@ -112,7 +115,9 @@ fn what(info: &str, line: usize, inside: &[&str]) -> Result<BlockContent, String
     let words: Vec<_> = info.split_whitespace().collect();
     Ok(match words.as_slice() {
         ["console", rest @ ..] => console(rest, line, inside)?,
-        ["toml", name] => BlockContent::File { name: (*name).to_owned(), text: inside.join("\n") + "\n" },
+        ["toml" | "yaml" | "python", name] => {
+            BlockContent::File { name: (*name).to_owned(), text: inside.join("\n") + "\n" }
+        }
         // A script of `docs/examples`, which a console block runs.
         ["sh", "example"] => BlockContent::Other,
         ["sh" | "bash" | "shell", ..] => {

@@ -122,6 +122,9 @@ pub fn party(words: &[&str]) -> Value {
 /// A node: one of these words, or a name that is not in `never`.
 pub fn named(description: &str, words: &[&str], never: &[&str]) -> Value {
     let mut name = json!({"type": "string", "pattern": "^[^@]"});
+    if words.contains(&"@leader") {
+        name["pattern"] = json!(format!("^[^@]|^@leader:{}", &WORD[1..]));
+    }
     if !never.is_empty() {
         name["not"] = json!({"enum": never});
     }

@@ -46,6 +46,7 @@ impl Inventory {
         let timings = "copy the timings from `patronictl show-config`, in seconds";
         if let Some(system) = &self.system {
             system.check(report);
+            system.check_witnesses(&self.names(), report);
             for table in of_patroni {
                 report(format!("only Patroni has {table}"), "leave it out, or leave [system] out", table);
             }

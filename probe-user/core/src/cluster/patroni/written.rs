@@ -137,10 +137,11 @@ impl Inventory {
             add(note, "", String::new());
         }
         let client = remark_or("[client]", &CLIENT.replace(HOST, self.any_place()));
+        let has_postgres = self.profile().is_built_in;
         for (is_known, hint) in [
             (self.observer.is_some(), OBSERVER.replace(HOST, self.any_place())),
-            (self.client.is_some(), format!("\n{}", comment(&client))),
-            (self.haproxy.is_some() || self.kubernetes.is_some(), HAPROXY.to_owned()),
+            (self.client.is_some() || !has_postgres, format!("\n{}", comment(&client))),
+            (self.haproxy.is_some() || self.kubernetes.is_some() || !has_postgres, HAPROXY.to_owned()),
         ] {
             text.push_str(if is_known { "" } else { &hint });
         }
@@ -149,7 +150,11 @@ impl Inventory {
 
     /// Returns the lines of each node's table. A key means the same in all nodes, so only its first line has an explanation.
     fn lines_of_nodes(&self) -> Result<Vec<String>, toml::ser::Error> {
-        let unused: &[&str] = if self.system.is_some() { &["rest_port"] } else { &[] };
+        let unused: &[&str] = match &self.system {
+            None => &[],
+            Some(system) if system.profile().is_built_in => &["rest_port"],
+            Some(_) => &["rest_port", "postgres_port"],
+        };
         let mut explained = BTreeSet::new();
         let lines_of = |node| {
             let lines = described_without(node, unused)?;

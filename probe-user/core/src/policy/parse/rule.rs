@@ -361,5 +361,5 @@ fn surely_another(node: &Role, peer: Option<&Peer>) -> bool {
 
 /// Returns whether both always mean the same node, whatever the cluster's roles are.
 fn one_and_the_same(node: &Role, peer: &Role) -> bool {
-    node == peer && matches!(node, Role::Leader | Role::Name(_))
+    node == peer && matches!(node, Role::Leader | Role::LeaderOf(_) | Role::Name(_))
 }

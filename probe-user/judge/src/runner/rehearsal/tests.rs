@@ -41,7 +41,7 @@ fn discovered() -> Inventory {
 }
 
 fn roles() -> Roles {
-    Roles { leader: Some("pg1".to_owned()), sync: ["pg2".to_owned()].into(), ..Roles::default() }
+    Roles::led_by(Some("pg1")).with_sync(["pg2".to_owned()].into())
 }
 
 fn refusal_on(cluster: &Inventory, cutting: &Cutting, steps: &str) -> String {
@@ -77,7 +77,8 @@ fn every_shipped_scenario_is_accepted_with_the_inventory_of_discover() {
         // Also the cuts that are for other settings. A rehearsal leaves out one that it cannot resolve.
         for policy in prepared.policies.iter().flatten() {
             let targets = Targets { cluster: Some(&cluster), local: Target::Local };
-            let roles = Roles { old_leader: roles().leader, new_leader: Some("pg2".to_owned()), ..roles() };
+            let mut roles = roles();
+            (roles.old_leader, roles.new_leader) = (roles.leader.clone(), Some("pg2".to_owned()));
             let checked =
                 resolve(policy, &targets, &roles).map_err(|error| error.to_string()).and_then(|plan| {
                     let cut = CutRehearsal {

@@ -10,7 +10,10 @@ mod tests;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use netsplit_model::events::{GapCause, Watched};
+use netsplit_model::{
+    events::{GapCause, Watched},
+    system::Word,
+};
 use netsplit_record::{Accepted, Figures, History};
 use netsplit_scenario::{Evidence, Scenario};
 
@@ -94,6 +97,32 @@ impl Grounds {
             healthy_after_s: recovered.after_s,
             recovery_limit_s: recovered.limit_s,
         }
+    }
+
+    /// Adds the grounds of another group. The worse one stays.
+    pub(super) fn add(&mut self, group: Word, other: Self) {
+        let is_later =
+            other.healthy_after_s > self.healthy_after_s && other.recovery.holds == self.recovery.holds;
+        let pairs =
+            [(&mut self.baseline, other.baseline, false), (&mut self.recovery, other.recovery, is_later)];
+        for (own, Ground { holds, said }, is_worse) in pairs {
+            if holds > own.holds || is_worse {
+                *own = Ground {
+                    holds,
+                    said: if holds == Accepted::Yes { said } else { format!("in the group {group}, {said}") },
+                };
+            }
+        }
+        self.healthy_after_s =
+            self.healthy_after_s.zip(other.healthy_after_s).map(|(own, other)| own.max(other));
+        for mut gap in other.gaps {
+            if !self.gaps.contains(&gap) {
+                gap.why.insert_str(0, &format!("group {group}: "));
+                self.gaps.push(gap);
+            }
+        }
+        self.gaps.sort_by(|one, other| one.from_s.total_cmp(&other.from_s));
+        self.coverage = coverage::of(&self.gaps);
     }
 
     /// Returns the grounds that count beside the figures: the recovery if the run has waited for it, and the fault if the run has checked its

@@ -3,5 +3,6 @@
 mod causes;
 mod clients;
 mod gaps;
+mod shapes;
 mod speed;
 mod systems;

@@ -15,22 +15,22 @@ use netsplit_model::{
 use netsplit_record::{Accepted, View, story::Story};
 use netsplit_scenario::{ExpectationVerdict, PreparedScenario, Scenario};
 
-const COMMANDS: &str = "[system]\nkind = 'commands'\nfailover = '10s'\nrole = 'r'\nwrite = 'w'\nread = 'r'\nports = { data = 7 }\n\
+pub(super) const COMMANDS: &str = "[system]\nkind = 'commands'\nfailover = '10s'\nrole = 'r'\nwrite = 'w'\nread = 'r'\nports = { data = 7 }\n\
     [system.server.keeper]\n";
 
-fn cluster(system: &str) -> Inventory {
+pub(super) fn cluster(system: &str) -> Inventory {
     let node = |n| format!("[[node]]\nname = 'pg{n}'\ntransport = 'netns:{n}'\naddress = '10.0.0.{n}'\n");
     Inventory::parse(&format!("{system}{}", (1..=3).map(node).collect::<String>()), "i.toml").expect(system)
 }
 
-fn scenario(rest: &str) -> Scenario {
+pub(super) fn scenario(rest: &str) -> Scenario {
     let text =
         format!("title = 'x'\n{}{rest}", if rest.contains("[[expect]]") { "" } else { "expect = []\n" });
     let step = if rest.contains("[[step]]") { "" } else { "\n[[step]]\nwait = '1s'" };
     Scenario::parse("s.toml", "s", &(text + step)).expect(rest)
 }
 
-fn begin(cluster: &Inventory) -> Story {
+pub(super) fn begin(cluster: &Inventory) -> Story {
     let mut story = Story::default().environment(0.0);
     if let Observation::Environment(on) = &mut story.events[0].observation {
         (on.after.system, on.after.timings) = (cluster.system_facts(), Timings::none());

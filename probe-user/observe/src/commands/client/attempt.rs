@@ -1,6 +1,6 @@
 //! The commands of one write or read, and whether the client had trouble of its own with them.
 
-use std::{cell::RefCell, time::Duration};
+use std::{cell::RefCell, fmt::Display, time::Duration};
 
 use crate::{
     commands::{
@@ -19,11 +19,19 @@ pub(super) struct Attempt {
     busy: Busy,
     /// The key of the last command in `[system]`, and why that command has no result.
     last: RefCell<(&'static str, Option<NoResult>)>,
+    /// What was wrong with the driver.
+    of_driver: RefCell<Option<String>>,
 }
 
 impl Attempt {
     pub(super) fn new(is_beside: bool) -> Self {
-        Self { begin: BootInstant::now(), is_beside, busy: Busy::default(), last: RefCell::default() }
+        Self {
+            begin: BootInstant::now(),
+            is_beside,
+            busy: Busy::default(),
+            last: RefCell::default(),
+            of_driver: RefCell::default(),
+        }
     }
 
     pub(super) async fn run(
@@ -37,6 +45,11 @@ impl Attempt {
         let result = run(shell, text, limit, &self.busy).await;
         self.last.replace((key, result.as_ref().err().cloned()));
         result
+    }
+
+    /// Notes that the attempt says nothing about the cluster, because of the driver. Returns that in words.
+    pub(super) fn blame_driver(&self, why: impl Display) -> String {
+        self.of_driver.borrow_mut().insert(format!("`driver` {why}")).clone()
     }
 
     /// Returns whether the commands have so far been busy for longer than they have waited.
@@ -54,6 +67,7 @@ impl Attempt {
             Some(NoResult::Late(_)) if self.is_mostly_busy() => Some(slow.clone()),
             _ => (self.busy.is_too_slow() && self.is_mostly_busy()).then(|| slow.clone()),
         };
+        let trouble = trouble.or(self.of_driver.take());
         let words = |trouble: &String| format!("shows nothing, because {trouble}");
         gaps.attempted(self.begin, trouble.as_ref().map(words).as_deref());
         if trouble.is_none() && self.busy.is_too_slow() {

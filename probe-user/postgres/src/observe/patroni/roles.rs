@@ -63,10 +63,12 @@ impl Roster {
     /// Returns the first answer, or the reason why no server answered.
     pub(crate) async fn roles(&self) -> Result<Roles, String> {
         if let Some(members) = &self.members {
-            return Ok(Roles { leader: members.leader().await?, ..Roles::default() });
+            return Ok(Roles::led_by(members.leader().await?));
         }
         let roles = if self.gateways.is_empty() { self.by_patroni().await } else { self.by_etcd().await };
-        roles.map(|roles| Roles { nofailover: self.nofailover.clone(), ..roles })
+        let mut roles = roles?;
+        roles.nofailover.clone_from(&self.nofailover);
+        Ok(roles)
     }
 
     /// Asks all endpoints at once: at the end of a run, there is no time to wait for one that hangs.
@@ -86,17 +88,13 @@ impl Roster {
         let leader = etcd.value(&self.keys.leader()).await.map_err(|why| why.to_string())?;
         let sync = etcd.value(&self.keys.sync()).await.ok().flatten();
         let sync = sync.as_deref().map(standbys).unwrap_or_default();
-        Ok(Roles { leader, sync, ..Roles::default() })
+        Ok(Roles::led_by(leader).with_sync(sync))
     }
 
     async fn by_patroni(&self) -> Result<Roles, String> {
         let view = self.view().await.ok_or("no Patroni answers `GET /cluster`")?;
         let sync = view.members.iter().filter(|(_, member)| is_synchronous(&member.role));
-        Ok(Roles {
-            leader: leader_of(&view).map(str::to_owned),
-            sync: sync.map(|(name, _)| name.clone()).collect(),
-            ..Roles::default()
-        })
+        Ok(Roles::led_by(leader_of(&view)).with_sync(sync.map(|(name, _)| name.clone()).collect()))
     }
 
     /// Returns the cluster as the first Patroni that answers lists it.

@@ -38,8 +38,7 @@ impl Members {
         (cluster.profile().is_built_in && !cluster.profile().lead.is_in_store).then(|| Self {
             login: (access.postgres(), access.connector()),
             nodes: cluster
-                .nodes
-                .iter()
+                .nodes_with_data()
                 .map(|node| (node.name.clone(), node.address, node.postgres_port))
                 .collect(),
         })

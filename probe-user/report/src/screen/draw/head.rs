@@ -39,6 +39,12 @@ pub(super) fn leader(data: &ScreenData<'_>, room: u16) -> Line<'static> {
     if let Some(why) = seen.cluster.why_no_roles() {
         return Line::raw(format!("Leader: unknown, because {why}"));
     }
+    let of_groups = seen.views().filter_map(|(name, view)| {
+        Some(format!("{} {}", name?, view.holder().unwrap_or(look.sign("–", "-"))))
+    });
+    if let Some(all) = of_groups.reduce(|one, other| format!("{one}, {other}")) {
+        return Line::raw(cut_off(&look.words(&format!("Leaders: {all}")), room.into(), look.dots()));
+    }
     let who = match (seen.leader(), system::is_leader_hidden(data) || !seen.view().roles.is_empty()) {
         (None, false) => Span::raw("not seen yet"),
         (None, true) => Span::styled("unknown", look.tone(Tone::Bad)),
@@ -74,9 +80,10 @@ pub(super) fn state(data: &ScreenData<'_>, room: usize) -> Vec<Line<'static>> {
         return lines;
     }
     // Agents on the nodes see this, also while no host watches the cluster from outside.
-    let writable = seen.view().writable();
-    if writable.len() > 1 {
-        say(format!("TWO WRITABLE PRIMARIES: {}", writable.join(" and ")), Tone::Alarm);
+    for writable in seen.in_any_group(|view| {
+        Vec::from_iter(Some(view.writable()).filter(|it| it.len() > 1).map(|it| it.join(" and ")))
+    }) {
+        say(format!("TWO WRITABLE PRIMARIES: {writable}"), Tone::Alarm);
     }
     let of_pods = &seen.view().kubernetes;
     for mark in PrimaryMark::ALL {
@@ -104,7 +111,7 @@ pub(super) fn state(data: &ScreenData<'_>, room: usize) -> Vec<Line<'static>> {
     } else if seen.lacks().is_empty() {
         say("Healthy: every node takes part".to_owned(), Tone::Good);
     } else {
-        for lack in seen.view().lacks_for_a_live_view(&seen.cluster.names()) {
+        for lack in seen.in_any_group(|view| view.lacks_for_a_live_view(&seen.cluster.names())) {
             say(format!("Unwell: {lack}"), Tone::Bad);
         }
     }

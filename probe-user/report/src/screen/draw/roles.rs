@@ -2,6 +2,7 @@
 
 use super::{Cell, CellData, Column, words::width};
 use crate::Tone;
+use netsplit_judge::record::role_in_groups;
 use netsplit_model::{
     cluster::{Inventory, Server},
     events::{EventKind, NodeRole},
@@ -11,7 +12,9 @@ use netsplit_model::{
 /// unknown. Without roles, the node's address stands in their place.
 pub(crate) fn columns(cluster: &Inventory, own: Vec<Column>) -> Vec<Column> {
     let has_roles = cluster.why_no_roles().is_none();
-    let mut columns = vec![if has_roles { Column::new("role", 12, 8, role) } else { addresses(cluster) }];
+    let longest = cluster.groups().iter().map(|group| width(&format!("follower of {group}"))).max();
+    let room = longest.unwrap_or_default().max(12);
+    let mut columns = vec![if has_roles { Column::new("role", room, 8, role) } else { addresses(cluster) }];
     columns.extend(own);
     let mut servers = Vec::new();
     for server in cluster.nodes.iter().flat_map(|node| cluster.described_servers(node)) {
@@ -39,15 +42,20 @@ fn addresses(cluster: &Inventory) -> Column {
 
 fn role(at: &CellData<'_>) -> Cell {
     let view = at.data.seen.view();
+    let groups = at.data.seen.cluster().groups();
     match view.roles.of(at.node) {
+        Some(role) if role.is_up() && groups.len() > 1 => {
+            let views = at.data.seen.views().map(|(_, view)| view);
+            role_in_groups(at.node, groups, views).map_or_else(CellData::unknown, |roles| (roles, None))
+        }
         None => CellData::unknown(),
         Some(NodeRole::Down(_)) => at.ill(EventKind::Role, "down"),
         Some(NodeRole::Unknown(_)) => at.ill(EventKind::Role, "unknown"),
-        Some(role @ NodeRole::Follower) => (role.to_string(), None),
         Some(role @ NodeRole::Leader) => {
             let leaders = view.roles.leaders().len();
             (role.to_string(), (leaders > 1).then_some(Tone::Alarm))
         }
+        Some(role) => (role.to_string(), None),
     }
 }
 

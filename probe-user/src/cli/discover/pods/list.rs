@@ -6,7 +6,7 @@ use miette::miette;
 
 use super::{
     Named, PodSearch,
-    objects::{cluster_label, target_of, why_no_database},
+    objects::{address_of, cluster_label, target_of, why_no_database},
     services::{SERVICE_NAME, Service, Slice},
 };
 use crate::cli::{
@@ -15,7 +15,7 @@ use crate::cli::{
     output::{listed, say},
 };
 use netsplit_fleet::kubernetes::{Kubectl, PodObject, PodOptions};
-use netsplit_model::cluster::{Inventory, Kubernetes, Target};
+use netsplit_model::cluster::{Inventory, Kubernetes, Node, Target};
 
 /// The Services of the pods' namespace, and the API servers, as far as the user may read them.
 #[derive(Default)]
@@ -96,6 +96,45 @@ impl PodSearch {
 
 /// Returns the pods that one word names. If `is_chosen`, the operator has said which of several clusters is meant.
 fn pods_of(named: &Named, is_chosen: bool) -> miette::Result<Vec<PodObject>> {
+    let pods = all_pods_of(named)?;
+    if matches!(named, Named::Pods { .. }) { databases_among(&pods, named, is_chosen) } else { Ok(pods) }
+}
+
+/// Returns the nodes of a system that a file describes: each pod that these words name. It enters none.
+pub(in crate::cli::discover) fn nodes_in_pods(
+    args: &Args,
+    unknown: &mut Vec<String>,
+) -> miette::Result<(Vec<Node>, Option<Kubernetes>)> {
+    let (mut nodes, mut table) = (Vec::new(), None);
+    for named in &args.targets {
+        for pod in all_pods_of(named)? {
+            let (target, containers) = (target_of(&pod), &pod.spec.containers);
+            if let Some(name) =
+                args.container.as_ref().filter(|name| containers.iter().all(|it| it.name != **name))
+            {
+                say(&format!("leaving out {target}: it has no container `{name}`"));
+                continue;
+            }
+            let Some(address) = address_of(&pod) else {
+                unknown.push(format!(
+                    "the node in {target}, which has no address: run this again with `--force` when it is up"
+                ));
+                continue;
+            };
+            nodes.push(Node::new(&pod.metadata.name, target, address));
+            table.get_or_insert_with(|| Kubernetes {
+                server: Some(Kubectl { namespace: Some(pod.metadata.namespace.clone()) }.server())
+                    .filter(|it| !it.is_empty()),
+                container: args.container.clone(),
+                image: PodOptions::get().image.clone(),
+                ..Kubernetes::default()
+            });
+        }
+    }
+    Ok((nodes, table))
+}
+
+fn all_pods_of(named: &Named) -> miette::Result<Vec<PodObject>> {
     let (namespace, pods) = match named {
         Named::Target(Target::Pod(pod)) => {
             (&pod.namespace, Kubectl::of(pod).pod(&pod.name).map(|pod| pod.into_iter().collect()))
@@ -103,7 +142,7 @@ fn pods_of(named: &Named, is_chosen: bool) -> miette::Result<Vec<PodObject>> {
         Named::Pods { namespace, selector } => {
             (namespace, Kubectl { namespace: namespace.clone() }.list("pods", selector))
         }
-        Named::Target(_) => return Ok(Vec::new()),
+        Named::Target(_) | Named::Compose(_) => return Ok(Vec::new()),
     };
     let pods: Vec<PodObject> = pods.map_err(|refusal| {
         if refusal.said.contains("(BadRequest)") {
@@ -124,7 +163,7 @@ fn pods_of(named: &Named, is_chosen: bool) -> miette::Result<Vec<PodObject>> {
         };
         return Err(miette!(help = help, "no pod fits {named}"));
     }
-    if matches!(named, Named::Target(_)) { Ok(pods) } else { databases_among(&pods, named, is_chosen) }
+    Ok(pods)
 }
 
 /// Returns those pods of a selector that may have a database. Fails if there are none, or if their labels name several clusters.
@@ -141,7 +180,7 @@ pub(super) fn databases_among(
         }
     }
     if databases.is_empty() {
-        let help = "select the pods of PostgreSQL, or name one as `pod:NAMESPACE/NAME`: netsplit enters that in any case";
+        let help = "select the pods of PostgreSQL, or name one as `pod:NAMESPACE/NAME`: netsplit enters that in any case; for another system, add `--system FILE`";
         return Err(miette!(help = help, "no pod of {named} has a database"));
     }
     let clusters: BTreeSet<_> = databases.iter().filter_map(cluster_label).collect();

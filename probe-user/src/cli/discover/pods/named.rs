@@ -1,4 +1,4 @@
-//! What the operator names on the command line: a target, or the pods with some labels.
+//! What the operator names on the command line: a target, the pods with some labels, or a project of Compose.
 
 use std::{fmt, str::FromStr};
 
@@ -12,15 +12,21 @@ pub(in crate::cli::discover) enum Named {
         namespace: Option<String>,
         selector: String,
     },
+    /// `compose:PROJECT`.
+    Compose(String),
 }
 
 impl Named {
     /// Returns the target, unless it is in Kubernetes.
     pub(in crate::cli::discover) fn without_kubectl(&self) -> Option<&Target> {
         match self {
-            Self::Target(Target::Pod(_)) | Self::Pods { .. } => None,
+            Self::Target(Target::Pod(_)) | Self::Pods { .. } | Self::Compose(_) => None,
             Self::Target(target) => Some(target),
         }
+    }
+
+    pub(in crate::cli::discover) fn project(&self) -> Option<&str> {
+        if let Self::Compose(project) = self { Some(project) } else { None }
     }
 }
 
@@ -28,12 +34,20 @@ impl FromStr for Named {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
+        if let Some(project) = text.strip_prefix("compose:") {
+            let is_name = !project.is_empty()
+                && project.chars().all(|one| one.is_ascii_alphanumeric() || "_-.".contains(one));
+            let wrong = || {
+                format!("`{project}` is not the name of a project: write one that `docker compose ls` prints")
+            };
+            return is_name.then(|| Self::Compose(project.to_owned())).ok_or_else(wrong);
+        }
         let Some(rest) = text.strip_prefix("pods:") else {
             return text.parse().map(Self::Target).map_err(|error| match error {
                 TargetError::BadPod(pod) if pod.contains('=') => {
                     format!("`{pod}` is not a pod: write `pods:{pod}` for the pods with these labels")
                 }
-                TargetError::Unknown(_) => format!("{error}; `pods:[NAMESPACE/]SELECTOR` names several pods"),
+                TargetError::Unknown(_) => format!("{error}; `pods:[NAMESPACE/]SELECTOR` names several pods, and `compose:PROJECT` several containers"),
                 _ => error.to_string(),
             });
         };
@@ -55,6 +69,7 @@ impl fmt::Display for Named {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Target(target) => target.fmt(f),
+            Self::Compose(project) => write!(f, "compose:{project}"),
             Self::Pods { namespace: Some(namespace), selector } => write!(f, "pods:{namespace}/{selector}"),
             Self::Pods { namespace: None, selector } => write!(f, "pods:{selector}"),
         }

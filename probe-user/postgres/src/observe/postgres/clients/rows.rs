@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::join_all;
 use tokio::time::sleep;
 use tokio_postgres::Config;
 
@@ -26,12 +27,15 @@ use netsplit_host::address_now;
 use netsplit_model::{
     clients::APP,
     cluster::Inventory,
-    events::{RowsFound, RowsKept, RowsUnread, Source, TableRemoved, Trouble},
+    events::{NodeRows, Rows, RowsFound, RowsKept, RowsUnread, Source, TableRemoved, Trouble},
 };
 use netsplit_observe::{Reporter, timeout};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long another node than the leader may take to give its rows.
+const OTHER_NODE: Duration = Duration::from_secs(2);
 
 /// How long the removal of the table may take.
 const REMOVAL: Duration = Duration::from_secs(2);
@@ -86,12 +90,29 @@ impl ReadBack {
                 format!("the leader's rows could not be read back within {} s: {why}", limit.as_secs_f64());
             return self.reporter.send(None, Source::Client, RowsUnread { why });
         };
+        let kept: Rows = rows.iter().map(|(client, id)| (client.as_str(), [*id, *id])).collect();
         if let Some(acknowledged) = of_app {
             let ids: Vec<u64> = rows.iter().filter(|(client, _)| client == APP).map(|(_, id)| *id).collect();
             self.reporter.send(Some(&node), Source::Client, RowsFound::of(acknowledged, &ids));
         }
-        let rows = rows.iter().map(|(client, id)| (client.as_str(), [*id, *id])).collect();
-        self.reporter.send(Some(&node), Source::Client, RowsKept { database: self.database.clone(), rows });
+        self.reporter.send(
+            Some(&node),
+            Source::Client,
+            RowsKept { database: self.database.clone(), rows: kept },
+        );
+        if of_app.is_some() && limit > READ_TIMEOUT {
+            let others = self.leader.nodes.keys().filter(|other| **other != node);
+            join_all(others.map(|other| self.report_rows_of(other))).await;
+        }
+    }
+
+    /// Reports the rows of a node that does not lead. The judge compares them with the leader's.
+    async fn report_rows_of(&self, node: &str) {
+        let reading = async { self.table.all(&self.leader.session_with(node).await?).await };
+        let rows = in_time(OTHER_NODE, reading).await.map_or_else(NodeRows::LeftOut, |rows| {
+            NodeRows::Has(rows.iter().map(|(client, id)| (client.as_str(), [*id, *id])).collect())
+        });
+        self.reporter.send(Some(node), Source::Client, rows);
     }
 
     async fn read(&self) -> Result<(String, Vec<(String, u64)>), String> {
@@ -197,21 +218,24 @@ impl Leader {
     /// Opens a session with the node that leads.
     pub(crate) async fn session(&self) -> Result<(String, PostgresSession), String> {
         let leader = self.name().await?;
-        let address = self.nodes.get(&leader);
-        let (address, port) =
-            address.ok_or_else(|| format!("{leader} leads, and is not in the inventory"))?;
+        Ok((leader.clone(), self.session_with(&leader).await?))
+    }
+
+    async fn session_with(&self, node: &str) -> Result<PostgresSession, String> {
+        let address = self.nodes.get(node);
+        let (address, port) = address.ok_or_else(|| format!("{node} leads, and is not in the inventory"))?;
         let mut refusals = Vec::new();
         for (login, tls) in &self.logins {
             match PostgresSession::open(login.clone().host(address.to_string()).port(*port), tls).await {
                 Ok(session) => match self.own.prove(&session, READ_TIMEOUT).await {
-                    Ok(_) => return Ok((leader, session)),
+                    Ok(_) => return Ok(session),
                     Err(why) => refusals.push(why.to_string()),
                 },
                 Err(why) => refusals.push(String::from(why)),
             }
         }
         refusals.dedup();
-        Err(format!("{leader} at {}:{port}: {}", address_now(*address), refusals.join("; ")))
+        Err(format!("{node} at {}:{port}: {}", address_now(*address), refusals.join("; ")))
     }
 
     async fn name(&self) -> Result<String, String> {

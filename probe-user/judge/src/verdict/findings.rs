@@ -1,0 +1,169 @@
+//! What a record shows, before the verdict: of one group, or of all groups together.
+
+use std::collections::BTreeMap;
+
+use super::{Grounds, GroupResult, patroni::answers, result::INTERRUPTED, steps::StepsAndCuts};
+use crate::system::judged;
+use netsplit_causes::{Account, Run, Subject};
+use netsplit_model::{accept::Accept, clients::BESIDE, cluster::Timings, events::Event, system::Word};
+use netsplit_record::{
+    Accepted, ClientResult, Figure, Figures, Group, History, Metrics, Transition, View, by_group, setup, zero,
+};
+use netsplit_scenario::{Evidence, ExpectationVerdict, Judgement, Scenario};
+
+/// What the groups of a run share.
+pub(super) struct Judging<'r> {
+    pub(super) scenario: &'r Scenario,
+    pub(super) record: &'r StepsAndCuts,
+    pub(super) timings: Timings,
+    pub(super) accept: &'r Accept,
+    /// The error that ended the run, if one did.
+    pub(super) error: Option<&'r str>,
+}
+
+pub(super) struct Findings {
+    /// The expectations, by their places in the scenario.
+    pub(super) expectations: BTreeMap<usize, Judgement>,
+    pub(super) figures: Figures,
+    pub(super) clients: Vec<ClientResult>,
+    pub(super) grounds: Grounds,
+    pub(super) metrics: Metrics,
+    pub(super) transitions: Vec<Transition>,
+    pub(super) account: Account,
+    history: Option<History>,
+}
+
+impl Judging<'_> {
+    /// Returns the findings of the whole run, and the figures of each group if it has several.
+    pub(super) fn all_groups(&self, events: &[Event]) -> (Findings, Vec<GroupResult>) {
+        let groups = by_group(events);
+        let mut all = self.one_group(&groups[0], true);
+        let Some((first, zero)) = groups[0].name.zip(zero(events)) else { return (all, Vec::new()) };
+        let others = groups[1..].iter().filter_map(|group| Some((group.name?, self.one_group(group, false))));
+        let others: Vec<_> = others.collect();
+        let each = || [(first, &all)].into_iter().chain(others.iter().map(|(name, own)| (*name, own)));
+        let results = each().map(|(name, own)| GroupResult { name, figures: own.figures.clone() }).collect();
+        let histories: Vec<_> =
+            each().filter_map(|(name, own)| Some((name, own.history.as_ref()?))).collect();
+        let (figures, clients) = Figures::of_groups(&histories, zero, self.accept);
+        all.name(first, true);
+        for (name, mut own) in others {
+            own.name(name, false);
+            all.add(name, own);
+        }
+        all.transitions.sort_by_key(|transition| transition.at);
+        (all.figures, all.clients) = (figures, clients);
+        self.forget_outage_before_the_fault(&mut all);
+        (all, results)
+    }
+
+    fn one_group(&self, group: &Group<'_>, is_first: bool) -> Findings {
+        let Self { scenario, record, accept, error, .. } = *self;
+        let evidence = Evidence::new(&group.events, self.timings);
+        let setup = setup(&evidence.events);
+        let meant = scenario.expectations.iter().enumerate().filter(|(_, one)| {
+            one.is_for(&setup, &evidence) && group.name.is_none_or(|name| one.is_about(name, is_first))
+        });
+        let expectations: BTreeMap<_, _> = meant.map(|(place, one)| (place, one.judge(&evidence))).collect();
+        let history = evidence.zero.map(|zero| History::of(&evidence.events, zero));
+        let run = history.as_ref().zip(evidence.zero);
+        let clients = run.map(|(history, zero)| ClientResult::all(history, zero, accept)).unwrap_or_default();
+        let mut found = Findings {
+            expectations,
+            figures: Figures::of(run, &clients, accept),
+            clients,
+            grounds: Grounds::of(scenario, &evidence, history.as_ref(), error),
+            metrics: evidence.exact_metrics(),
+            transitions: Vec::new(),
+            account: Account::default(),
+            history: None,
+        };
+        let without_data = View::after(evidence.events.iter().copied()).roles.without_data();
+        let is_idle = |name: &str| name.strip_prefix(BESIDE).is_some_and(|node| without_data.contains(node));
+        found.clients.retain(|client| client.acknowledged > Some(0) || !is_idle(&client.name));
+        self.forget_outage_before_the_fault(&mut found);
+        let fails = |judged: &Judgement| judged.verdict == ExpectationVerdict::Fail;
+        let failed = found.expectations.iter().filter(|(_, judged)| fails(judged));
+        let failed: Vec<_> = failed.map(|(place, _)| &scenario.expectations[*place]).collect();
+        let recovery = found.grounds.recovery.holds;
+        let has_failed = !failed.is_empty()
+            || answers::judged(scenario, &record.steps).into_iter().any(|judged| fails(&judged))
+            || record.steps.iter().any(|step| step.error.as_ref().is_some_and(|error| error != INTERRUPTED))
+            || recovery == Accepted::No;
+        let failures = Subject::of_failures(recovery, &failed, &found.figures);
+        let account = (history.as_ref())
+            .and_then(|history| {
+                Run::new(scenario, &evidence, history, found.figures.outage.value, has_failed)
+            })
+            .map(|run| Account::of(&run, judged(run.environment.kind()).explained(), &failures))
+            .unwrap_or_default();
+        Findings { account, history, transitions: evidence.transitions, ..found }
+    }
+
+    fn forget_outage_before_the_fault(&self, found: &mut Findings) {
+        if found.grounds.baseline.holds == Accepted::No && self.error.is_none() {
+            found.figures.outage =
+                Figure::unknown("the outage began before the fault").judge(self.accept.outage_s());
+            (found.metrics.writes_stopped_s, found.metrics.write_outage_longest_s) = (None, None);
+            for client in &mut found.clients {
+                client.outage = None;
+            }
+        }
+    }
+}
+
+impl Findings {
+    /// Lets its sentences and transitions say which group they are about.
+    fn name(&mut self, group: Word, is_first: bool) {
+        let Account { phases, losses, causes, .. } = &mut self.account;
+        let of_phases = phases.iter_mut().map(|phase| &mut phase.because);
+        let of_losses = losses.iter_mut().map(|loss| &mut loss.because);
+        let of_causes = causes.iter_mut().map(|cause| match cause.about {
+            Subject::SplitBrain | Subject::Client => &mut cause.because,
+            _ => &mut cause.what,
+        });
+        for sentence in of_phases.chain(of_losses).chain(of_causes) {
+            sentence.insert_str(0, &format!("Group {group}: "));
+        }
+        for loss in losses.iter_mut().filter(|_| !is_first) {
+            loss.clients =
+                loss.clients.iter().map(|(client, lost)| (format!("{client}:{group}"), *lost)).collect();
+        }
+        let own = std::mem::take(&mut self.transitions).into_iter();
+        self.transitions = own.filter_map(|transition| transition.of_group(Some(group), is_first)).collect();
+    }
+
+    /// Adds another group. The worse judgement stays, and the phases and times of the longer outage.
+    fn add(&mut self, group: Word, mut other: Self) {
+        let rank = |judged: &Judgement| match judged.verdict {
+            ExpectationVerdict::Pass => 0,
+            ExpectationVerdict::Error => 1,
+            ExpectationVerdict::Fail => 2,
+        };
+        let is_longer = other.figures.outage.value > self.figures.outage.value;
+        for (place, mut judged) in other.expectations {
+            // Of two limits that hold, the reader needs the one that is nearer.
+            let is_worse = |known: &Judgement| (rank(&judged), is_longer) > (rank(known), false);
+            if self.expectations.get(&place).is_none_or(is_worse) {
+                judged.observed.insert_str(0, &format!("group {group}: "));
+                self.expectations.insert(place, judged);
+            }
+        }
+        self.grounds.add(group, other.grounds);
+        self.transitions.extend(other.transitions);
+        let (all, mut own) = (&mut self.account, other.account);
+        for cause in own.causes.iter_mut().filter(|cause| cause.about == Subject::LostWrites) {
+            cause.part = cause.part.map(|part| part + all.losses.len());
+        }
+        let shorter = if is_longer { &mut all.causes } else { &mut own.causes };
+        shorter.retain(|cause| cause.about == Subject::LostWrites || cause.part.is_none());
+        if is_longer {
+            (all.phases, self.figures.outage) = (own.phases, other.figures.outage);
+            std::mem::swap(&mut self.metrics, &mut other.metrics);
+        }
+        self.metrics.add_group(other.metrics);
+        all.losses.extend(own.losses);
+        all.causes.extend(own.causes);
+        all.explained_first = all.explained_first.or(own.explained_first);
+    }
+}

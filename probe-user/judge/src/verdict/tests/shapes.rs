@@ -1,0 +1,156 @@
+//! Judges made-up runs of systems with peers, witnesses and groups.
+
+use super::systems::{COMMANDS, begin, cluster, scenario};
+use crate::verdict::{RunResult, RunVerdict};
+use netsplit_model::{
+    accept::Accept,
+    events::{
+        Checkpoint, ClientReady, Event, NodeRole, NodeRows, Observation, Rows, RowsKept, Source, Writable,
+    },
+    policy::Roles,
+};
+use netsplit_record::{
+    Accepted, History, Hopeless, in_order,
+    story::{NODES, Story, boot},
+    zero,
+};
+
+/// Returns a run with a cut from 10 s to 20 s. The clients write until 30 s, and those beside the nodes wherever they can.
+fn run(system: &str, roles: [NodeRole; 3]) -> Story {
+    let cluster = cluster(system);
+    let mut story = begin(&cluster);
+    if let Observation::Environment(on) = &mut story.events[0].observation {
+        on.after.accept = Some(Accept::default());
+    }
+    for client in cluster.clients_of_run(&Roles::default()).expect("clients") {
+        let (name, database, table) = (client.plan.name.clone(), "d".to_owned(), "1".to_owned());
+        let ready = ClientReady { client: name, database, table, made: false, cluster: None };
+        story = story.tell(0.5, "", Source::Scenario, client.plan).tell(0.5, "", Source::Client, ready);
+    }
+    for (node, role) in NODES.into_iter().zip(roles) {
+        let writes = role.takes_writes();
+        story = story
+            .tell(0.1, node, Source::System, role)
+            .tell(1.0, node, Source::Client, if writes { Writable::Yes } else { Writable::No })
+            .others_write(&format!("beside-{node}"), node, 1.0, if writes { 30.0 } else { 0.0 });
+    }
+    let story = story.writing(1.0, 30.0).applied(10.0, "pg1").hit(10.1, "pg1", 10.0, 5).reverted(20.0, "pg1");
+    story.checked(20.0, Checkpoint::PutBack).checked(29.0, Checkpoint::Healthy).checked(30.0, Checkpoint::End)
+}
+
+/// Returns the acknowledged rows for whose client and time `has` holds.
+fn rows(story: &Story, has: impl Fn(&str, f64) -> bool) -> Rows {
+    let history = History::of(&in_order(&story.events), zero(&story.events).expect("a cut"));
+    let all = history
+        .clients
+        .iter()
+        .flat_map(|client| client.acknowledged().map(move |it| (client.name.as_str(), it)));
+    let own = all.filter(|(client, write)| has(client, write.end.seconds_after(boot(0.0))));
+    own.map(|(client, write)| (client, [write.id, write.id])).collect()
+}
+
+/// Adds the rows of pg1, which leads, and those of the other two nodes.
+fn read(story: Story, of_leader: Rows, of_others: &NodeRows) -> Story {
+    let kept = RowsKept { database: "d".to_owned(), rows: of_leader };
+    let story = story.rows(30.5, &[]).tell(30.5, "pg1", Source::Client, kept);
+    NODES[1..].iter().fold(story, |story, node| story.tell(30.5, node, Source::Client, of_others.clone()))
+}
+
+fn judged(story: Story) -> RunResult {
+    RunResult::of("1", &scenario(""), &story.over(31.0, 1, None).events)
+}
+
+fn one_leader(system: &str) -> Story {
+    run(system, [NodeRole::Leader, NodeRole::Follower, NodeRole::Follower])
+}
+
+fn peers() -> Story {
+    run(COMMANDS, [NodeRole::Peer, NodeRole::Peer, NodeRole::Peer])
+}
+
+#[test]
+fn a_node_has_diverged_if_it_has_a_hole_or_more_than_the_leader() {
+    let story = one_leader(COMMANDS);
+    let of_app = |has: fn(f64) -> bool| rows(&story, |client, at| client != "app" || has(at));
+    let (all, early, hole) =
+        (of_app(|_| true), of_app(|at| at < 25.0), of_app(|at| !(12.0..14.0).contains(&at)));
+    let early_of_all = rows(&story, |_, at| at < 25.0);
+    let unread = |rows: fn(String) -> NodeRows| rows("no answer".to_owned());
+    for (of_leader, of_others, expected, words) in [
+        (&all, NodeRows::Has(all.clone()), (0.0, Accepted::Yes), "all 3 nodes have the same ids"),
+        (&all, NodeRows::Has(hole), (4.0, Accepted::No), "pg2 lacks 4 that pg1 has"),
+        (&early, NodeRows::Has(all.clone()), (10.0, Accepted::No), "pg3 has 10 that pg1 lacks"),
+        (&all, NodeRows::Has(early_of_all), (0.0, Accepted::Unknown), "still lacked the last 20 writes"),
+        (&all, unread(NodeRows::Unread), (0.0, Accepted::Unknown), "pg2 was not read: no answer"),
+        (&all, unread(NodeRows::LeftOut), (0.0, Accepted::Yes), "pg2 was not compared"),
+    ] {
+        let result = judged(read(story.clone(), of_leader.clone(), &of_others));
+        let figure = result.figures.diverged.expect("a figure");
+        assert_eq!((figure.value, figure.accepted), (Some(expected.0), expected.1), "{figure:?}");
+        assert!(figure.rests_on.contains(words), "{figure:?}");
+        assert_eq!(result.verdict == RunVerdict::Pass, expected.1 == Accepted::Yes, "{:?}", result.reason);
+    }
+}
+
+#[test]
+fn peers_have_a_split_brain_only_while_their_writes_do_not_reach_each_other() {
+    let story = peers();
+    let all = rows(&story, |_, _| true);
+    let result = judged(read(story.clone(), all.clone(), &NodeRows::Has(all.clone())));
+    assert_eq!((result.verdict, result.figures.split_brain.value), (RunVerdict::Pass, Some(0.0)));
+
+    let lacks = |lacked: &'static str| {
+        rows(&story, move |client, at| client != lacked || !(12.0..=18.0).contains(&at))
+    };
+    let result = judged(read(story.clone(), lacks("beside-pg2"), &NodeRows::Has(lacks("beside-pg1"))));
+    assert_eq!((result.verdict, result.figures.split_brain.value), (RunVerdict::NotAcceptable, Some(6.0)));
+
+    let result = judged(read(story, all, &NodeRows::LeftOut("no answer".to_owned())));
+    assert_eq!(result.figures.split_brain.accepted, Accepted::Unknown, "{:?}", result.figures.split_brain);
+}
+
+#[test]
+fn a_run_has_the_worst_outage_of_its_groups_and_all_their_losses() {
+    let system = COMMANDS.replace("role =", "groups = ['a', 'b']\nrole =");
+    let group = |pause: f64, lost: f64| {
+        let in_pause = |event: &Event| (12.0..12.0 + pause).contains(&event.boot_ns.seconds_after(boot(0.0)));
+        let story = one_leader(&system).without(|event| event.source == Source::Client && in_pause(event));
+        let story = story.write(12.0 + pause - 0.1, pause - 0.1, "unknown");
+        let kept = rows(&story, |client, at| client != "beside-pg1" || !(10.0..10.0 + lost).contains(&at));
+        read(story, kept.clone(), &NodeRows::Has(kept))
+    };
+    let (mut first, second) = (group(2.0, 0.5), group(6.0, 1.0));
+    let own = second.events.into_iter().filter(Event::is_of_one_group);
+    first.events.extend(own.map(|event| event.in_group("b".parse().expect("a name"))));
+    let result = judged(first);
+    let outages: Vec<_> = result.groups.iter().map(|it| it.figures.outage.value).collect();
+    assert_eq!((outages, result.figures.outage.value), (vec![Some(2.0), Some(6.0)], Some(6.0)));
+    let lost = |name: &str| result.clients.iter().find(|it| it.name == name).and_then(|it| it.lost_writes);
+    assert_eq!([lost("beside-pg1"), lost("beside-pg1:b")], [Some(1), Some(2)]);
+    assert_eq!(
+        (result.metrics.writes_back_s, result.metrics.writes_acknowledged),
+        (Some(8.0), Some(2 * 58 - 16))
+    );
+}
+
+#[test]
+fn a_wrong_description_is_known_early() {
+    let (broken, failover) =
+        (NodeRole::Unknown("printed `master`".to_owned()), std::time::Duration::from_secs(20));
+    for (second, expected) in [
+        (broken, [None, Some("correct the command"), Some("correct the command")]),
+        (NodeRole::Leader, [None, None, Some("name the shards")]),
+        (NodeRole::Down("it starts".to_owned()), [None; 3]),
+    ] {
+        let (view, mut hopeless) =
+            (run(COMMANDS, [NodeRole::Leader, second, NodeRole::WithoutData]).view(), Hopeless::default());
+        for (at, words) in [0.0, 11.0, 21.0].into_iter().zip(expected) {
+            let fix = hopeless.after(&view, failover, boot(at));
+            assert_eq!(
+                fix.map(|fix| words.is_some_and(|it| fix.starts_with(it))),
+                words.map(|_| true),
+                "{fix:?}"
+            );
+        }
+    }
+}

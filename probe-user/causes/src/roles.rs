@@ -42,15 +42,20 @@ fn failover(run: &Run<'_>) -> Option<Cause> {
     let outage = run.outage()?;
     let takeover = takeovers(run, outage.begin, outage.end?).last()?;
     let (old, new) = takeover.from.as_deref().zip(takeover.to.as_deref())?;
+    let (shows, did, moved) = if run.view(takeover.at).roles.is_peer(new) {
+        ("acknowledges a write", "took the application's writes", "application")
+    } else {
+        ("says that it leads", "took over", "lead")
+    };
     let events = vec![
         witness_at(run, outage.begin, "the outage begins"),
-        witness_at(run, takeover.at, format!("{new} says that it leads")),
+        witness_at(run, takeover.at, format!("{new} {shows}")),
     ];
     let what = format!(
-        "{new} took over {} after the outage began.",
+        "{new} {did} {} after the outage began.",
         lasted(outage.begin, takeover.at.max(outage.begin))
     );
-    let because = format!("The lead had to move from {old} to {new}.");
+    let because = format!("The {moved} had to move from {old} to {new}.");
     let part = run.longest_phase(|phase| phase.from < takeover.at && !phase.seen.state.is_of_the_client());
     Some(Cause { part, ..Cause::new("failover", Subject::Outage, what, because, events) })
 }

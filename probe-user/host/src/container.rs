@@ -35,6 +35,8 @@ pub(crate) struct Container {
     pub(crate) pid: u32,
     /// When that process started. A later process may have the same id, but not the same start.
     begin: u64,
+    /// Its variables, each as `NAME=VALUE`.
+    pub(crate) variables: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -95,11 +97,21 @@ fn ask(name: &str) -> Result<Container, ContainerError> {
     let mut answers = Vec::new();
     for engine in ["docker", "podman"] {
         let mut inspect = command_of(engine);
-        inspect.args(["inspect", "--type", "container", "--format", "{{.State.Pid}}", name]);
+        inspect.args([
+            "inspect",
+            "--type",
+            "container",
+            "--format",
+            "{{.State.Pid}} {{json .Config.Env}}",
+            name,
+        ]);
         match Program::new(inspect).succeed(ANSWER_TIMEOUT, &|| false) {
             Ok(ended) => {
-                let first = ended.stdout.trim().parse().ok();
-                let running = first.and_then(|pid| Some(Container { engine, pid, begin: begin_of(pid)? }));
+                let (first, variables) = ended.stdout.split_once(' ').unwrap_or((&ended.stdout, ""));
+                let (first, variables) =
+                    (first.trim().parse().ok(), serde_json::from_str(variables).unwrap_or_default());
+                let running =
+                    first.and_then(|pid| Some(Container { engine, pid, begin: begin_of(pid)?, variables }));
                 return running.ok_or_else(|| ContainerError::Stopped { name: name.to_owned(), engine });
             }
             Err(ProgramError::Start { source, .. }) if source.kind() == io::ErrorKind::NotFound => {}

@@ -51,6 +51,8 @@ pub(crate) struct Identity {
     account: Option<Account>,
     /// The first process of the container.
     container: Option<u32>,
+    /// The variables with which the container was made.
+    variables: Vec<String>,
 }
 
 impl Identity {
@@ -60,9 +62,13 @@ impl Identity {
             let by_sudo = env::var("SUDO_UID").ok().filter(|_| getuid().is_root());
             let account =
                 user.map(str::to_owned).or(by_sudo).map(|user| Account::of_host(&user)).transpose()?;
-            return Ok(Self { account: account.filter(|it| it.uid != geteuid().as_raw()), container: None });
+            return Ok(Self {
+                account: account.filter(|it| it.uid != geteuid().as_raw()),
+                container: None,
+                variables: Vec::new(),
+            });
         };
-        let pid = Container::named(name).map(|container| container.pid).map_err(|error| match error {
+        let Container { pid, variables, .. } = Container::named(name).map_err(|error| match error {
             ContainerError::Stopped { .. } => NoResult::NoPlace(in_a_line(&error)),
             _ => NoResult::Unusable(in_a_line(&error)),
         })?;
@@ -74,7 +80,7 @@ impl Identity {
             }
             None => Account::of_process(pid).ok_or_else(|| NoResult::NoPlace(format!("{name} has ended")))?,
         };
-        Ok(Self { account: Some(account), container: Some(pid) })
+        Ok(Self { account: Some(account), container: Some(pid), variables })
     }
 
     pub(crate) fn ids(&self) -> (u32, u32) {
@@ -88,7 +94,11 @@ impl Identity {
             // A server that changes its title overwrites this memory.
             let own =
                 environment_of(pid).unwrap_or_default().into_iter().filter(|(name, _)| !name.is_empty());
-            command.env_clear().env("PATH", USUAL_PATH).envs(own);
+            command
+                .env_clear()
+                .env("PATH", USUAL_PATH)
+                .envs(self.variables.iter().filter_map(|it| it.split_once('=')))
+                .envs(own);
         }
         if let Some(container) = crate::in_pod::entered() {
             command.envs(container.variables.iter().cloned());

@@ -230,3 +230,23 @@ pub(crate) fn assert_measured(network: PathBuf, work: impl FnOnce() -> PathBuf) 
     assert_eq!([figures.lost_writes.value, figures.split_brain.value], [Some(0.0); 2], "{figures:?}");
     assert_eq!(troubles, [""; 0]);
 }
+
+/// The driver works until it finds the file `crash` in its folder.
+#[test]
+fn a_driver_that_crashes_is_named_and_makes_the_outage_a_bound() {
+    let (name, folder) = (Name::new("crash"), tempfile::tempdir().unwrap());
+    let system = with_driver(folder.path());
+    let (driver, crash) = (folder.path().join("driver.py"), folder.path().join("crash"));
+    let crashes = "    if 'NETSPLIT_ADDRESS' not in os.environ and os.path.exists('crash'):\n        os.remove('crash')\n        sys.exit('boom')\n";
+    std::fs::write(&driver, std::fs::read_to_string(&driver).unwrap() + crashes).unwrap();
+    let steps = format!("step = [{{ run = ['touch', '{}'] }}, {{ wait = '4s' }}]", crash.display());
+    let scenario = write(
+        folder.path(),
+        "crashes.toml",
+        &format!("title = 't'\nexpect = []\naccept.outage = '1s'\n{steps}"),
+    );
+    let output = run(&name, &scenario, &["--system", &system], &folder.path().join("out"));
+    let run: RunResult = result(&folder.path().join("out"));
+    assert!(run.figures.outage.at_least && run.verdict != RunVerdict::Pass, "{output:?}");
+    assert!(output.out.contains("`driver` has ended with exit code 1: boom"), "{output:?}");
+}

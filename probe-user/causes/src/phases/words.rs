@@ -42,7 +42,8 @@ pub(crate) fn in_words(run: &Run<'_>, system: &dyn Explained) -> Vec<Phase> {
 
 fn sentence(run: &Run<'_>, system: &dyn Explained, stretch: &Stretch) -> String {
     let node = stretch.seen.node.as_deref().unwrap_or_default();
-    let led = system.led(node);
+    let is_peer = run.view(stretch.from).roles.is_peer(node);
+    let led = if is_peer { format!("{node} was a peer") } else { system.led(node) };
     let leader = if matches!(stretch.seen.by, By::Gap(_)) { "the last known leader" } else { "the leader" };
     match (stretch.seen.state, &stretch.seen.by) {
         (PhaseState::NoLeader, _) => format!("There was no leader.{}", absent(run, stretch)),
@@ -54,7 +55,8 @@ fn sentence(run: &Run<'_>, system: &dyn Explained, stretch: &Stretch) -> String 
             format!("Connections to the leader {node} {}.", met(port))
         }
         (PhaseState::LeaderUnreachable, _) => {
-            format!("The leader {node} took writes on its own host, but the client got no answer.")
+            let role = if is_peer { "peer" } else { "leader" };
+            format!("The {role} {node} took writes on its own host, but the client got no answer.")
         }
         (PhaseState::LeaderStalled, _) => format!("{led}, but took no writes, not even from its own host."),
         (PhaseState::WaitsForStandby, _) => {

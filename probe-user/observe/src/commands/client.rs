@@ -41,6 +41,9 @@ const SLOW_PACE: Duration = Duration::from_secs(1);
 /// The time between two writes of an application's driver. It shows a stall of 100 ms.
 const DRIVER_PACE: Duration = Duration::from_millis(25);
 
+/// The pause before a driver starts again. A gap of this length makes the figures bounds, so no crash stays unnoticed.
+const RESTART: Duration = Duration::from_secs(2);
+
 /// A node whose write has waited this long no longer counts as writable, unless the write is acknowledged after all.
 const STALL: Duration = Duration::from_secs(1);
 
@@ -69,6 +72,8 @@ pub(crate) struct CommandClient {
     driver: Option<Driver>,
     /// Whether the next write has to start the driver while the run measures.
     starts_late: Cell<bool>,
+    /// Whether the driver has ended during the last write, or has printed nonsense.
+    has_crashed: Cell<bool>,
     writes_to: Subject<WritesTo>,
     operations: Operations,
 }
@@ -104,6 +109,7 @@ impl CommandClient {
             plan: plan.clone(),
             driver: Driver::of(&system, if only.is_some() { first } else { first.about_no_node() }),
             starts_late: Cell::new(restarts > 0),
+            has_crashed: Cell::new(false),
             is_idle: false,
             writes_to: reporter.optional(None, Source::Client),
             system,
@@ -224,6 +230,9 @@ impl CommandClient {
         if follows {
             self.wait_while_following(stop.clone()).await;
         }
+        if self.has_crashed.take() {
+            return Some(RESTART);
+        }
         // A driver's library has pauses of its own.
         let backs_off = self.driver.is_none() || self.starts_late.get();
         (!is_acknowledged && !follows && backs_off).then_some(BACK_OFF)
@@ -278,6 +287,7 @@ impl CommandClient {
     async fn write_by(&self, driver: &Driver, attempt: &Attempt, row: u64) -> Written {
         let answer = driver.write(self.run.id(self.clients.1, row)).await;
         let has_started = self.starts_late.replace(answer.is_err());
+        self.has_crashed.set(matches!(answer, Err(NoAnswer::Ended(_) | NoAnswer::Nonsense { .. })));
         if has_started && answer.is_ok() && BootInstant::now().since(attempt.begin) > self.period() {
             attempt.blame_driver("had to start");
         }

@@ -49,6 +49,16 @@ impl Kubectl {
 
     /// Runs kubectl with this input, and returns what it printed.
     pub fn run(&self, arguments: &[&str], input: &str) -> Result<String, Refused> {
+        self.run_within(ANSWER_TIMEOUT, arguments, input)
+    }
+
+    /// netsplit keeps the time itself. With `--request-timeout`, kubectl in a pod does not use the pod's login (kubernetes#93474).
+    pub(super) fn run_within(
+        &self,
+        limit: Duration,
+        arguments: &[&str],
+        input: &str,
+    ) -> Result<String, Refused> {
         let cannot =
             |error: io::Error| Refused::of(RefusalReason::Host, format!("kubectl cannot be run: {error}"));
         let mut command = self.command(arguments);
@@ -57,20 +67,32 @@ impl Kubectl {
         // If kubectl has ended already, its own words say why.
         let _ = child.stdin.take().map(|mut pipe| pipe.write_all(input.as_bytes()));
         let (output, errors) = (text_of(child.stdout.take()), text_of(child.stderr.take()));
-        match code_of(&mut child).map_err(cannot)? {
+        match code_of(&mut child, limit).map_err(cannot)? {
             Some(0) => Ok(output.join().unwrap_or_default()),
             Some(NOT_FOUND) => Err(Refused::of(
                 RefusalReason::Host,
                 "netsplit reaches pods through kubectl, and there is none in PATH: install kubectl 1.31 or newer".to_owned(),
             )),
             Some(_) => Err(self.refusal(&errors.join().unwrap_or_default())),
-            None => Err(self.refusal(&format!("no answer within {} s", ANSWER_TIMEOUT.as_secs()))),
+            None => Err(self.refusal(&format!("no answer within {} s", limit.as_secs()))),
         }
     }
 
     /// Returns what `kubectl get` prints for these arguments, or `None` if the named object does not exist.
     pub fn get<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<Option<T>, Refused> {
-        let text = self.run(&[&["get", "--output=json", "--ignore-not-found"], arguments].concat(), "")?;
+        self.get_within(ANSWER_TIMEOUT, arguments)
+    }
+
+    pub(super) fn get_within<T: DeserializeOwned>(
+        &self,
+        limit: Duration,
+        arguments: &[&str],
+    ) -> Result<Option<T>, Refused> {
+        let text = self.run_within(
+            limit,
+            &[&["get", "--output=json", "--ignore-not-found"], arguments].concat(),
+            "",
+        )?;
         if text.trim().is_empty() {
             return Ok(None);
         }
@@ -155,8 +177,8 @@ fn text_of(stream: Option<impl Read + Send + 'static>) -> thread::JoinHandle<Str
 }
 
 /// Waits for kubectl's exit code. Kills kubectl, and returns `None`, if that takes too long.
-fn code_of(child: &mut Child) -> io::Result<Option<i32>> {
-    if let Some(status) = wait_for(ANSWER_TIMEOUT, GLANCE, || child.try_wait().transpose()) {
+fn code_of(child: &mut Child, limit: Duration) -> io::Result<Option<i32>> {
+    if let Some(status) = wait_for(limit, GLANCE, || child.try_wait().transpose()) {
         return Ok(Some(status?.code().unwrap_or(1)));
     }
     child.kill()?;

@@ -17,7 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rustix::process::{Signal, set_parent_process_death_signal};
+use rustix::process::{Pid, Signal, kill_process_group, set_parent_process_death_signal};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -32,10 +32,7 @@ use netsplit_model::{
 use subject::Subject;
 
 /// How long the API server may take to answer a question.
-const REQUEST_TIMEOUT: &str = "--request-timeout=8s";
-
-/// How long one watch lasts. It also ends a kubectl that a wrapper script has started, and that netsplit cannot kill.
-const LIFETIME: &str = "--request-timeout=10m";
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// A watch is silent if nothing changes, and also if the API server hangs. After this time, a question tells the two apart.
 const SILENCE: Duration = Duration::from_secs(10);
@@ -122,11 +119,11 @@ impl Watcher {
 
     fn list(&mut self) -> Result<(), Refused> {
         let Subject { kubectl, resource, selector, .. } = &self.subject;
-        let list: Option<Value> = kubectl.get(&[resource, selector, REQUEST_TIMEOUT])?;
+        let list: Option<Value> = kubectl.get_within(REQUEST_TIMEOUT, &[resource, selector])?;
         let objects = list.and_then(|list| list["items"].as_array().cloned()).unwrap_or_default();
         // A wrong name must not look like a Service that leads nowhere.
         if let Some(name) = self.subject.service().filter(|_| objects.is_empty()) {
-            kubectl.run(&["get", REQUEST_TIMEOUT, "--output=name", "--", "service", name], "")?;
+            kubectl.run_within(REQUEST_TIMEOUT, &["get", "--output=name", "--", "service", name], "")?;
         }
         self.answered = BootInstant::now();
         let events = self.subject.replace(objects);
@@ -152,8 +149,8 @@ impl Watcher {
             sender.send(text).ok()
         });
         let followed = self.take(&notices);
-        // It may have ended already.
-        let _ = kubectl.kill();
+        // It may have ended already. A wrapper script has the real kubectl in its group.
+        let _ = kill_process_group(Pid::from_child(&kubectl), Signal::KILL);
         let _ = kubectl.wait();
         match complaint.recv_timeout(GLANCE) {
             Ok(complaint) if is_forbidden(&complaint) => Err(self.subject.kubectl.refusal(&complaint)),
@@ -164,10 +161,9 @@ impl Watcher {
     /// Starts a kubectl that ends with this thread, also if netsplit is killed.
     fn spawn(&self) -> io::Result<Child> {
         let Subject { kubectl, resource, selector, .. } = &self.subject;
-        let watch =
-            ["get", resource, selector, "--watch", "--output-watch-events", "--output=json", LIFETIME];
+        let watch = ["get", resource, selector, "--watch", "--output-watch-events", "--output=json"];
         let mut command = kubectl.command(&watch);
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.process_group(0).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         // SAFETY: between fork and exec this makes one system call, and allocates nothing.
         unsafe { command.pre_exec(|| Ok(set_parent_process_death_signal(Some(Signal::KILL))?)) };
         command.spawn()
@@ -188,9 +184,8 @@ impl Watcher {
                 }
                 Err(RecvTimeoutError::Timeout) if BootInstant::now().since(self.answered) > SILENCE => {
                     // The answer is an empty list.
-                    let question =
-                        ["get", self.subject.resource, "--field-selector=metadata.name=-", REQUEST_TIMEOUT];
-                    self.subject.kubectl.run(&question, "")?;
+                    let question = ["get", self.subject.resource, "--field-selector=metadata.name=-"];
+                    self.subject.kubectl.run_within(REQUEST_TIMEOUT, &question, "")?;
                     self.answered = BootInstant::now();
                 }
                 Err(RecvTimeoutError::Timeout) => {}

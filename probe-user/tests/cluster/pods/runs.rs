@@ -6,10 +6,11 @@ use netsplit_judge::{
     recorder::{EVENTS_FILE, read_events},
     suite::{SuiteResult, SuiteVerdict},
 };
-use netsplit_model::events::{Applied, Gap, GapCause, Reverted, SeenAgain, Watched};
+use netsplit_model::events::{Applied, Gap, GapCause, Reverted, SeenAgain, ServiceState, Watched};
 
 use crate::{
     fixture::result,
+    harness::output_of,
     kubernetes::{Namespace, Node},
 };
 
@@ -118,12 +119,15 @@ fn a_run_follows_a_pod_that_is_replaced(pods: &Namespace<'_>) {
     let standby = pods.admin("get pods --selector role=replica --output jsonpath={.items[0].metadata.name}");
     let old = pods.address(&standby);
     fs::write(pods.folder.join("replaced.toml"), REPLACED.replace("STANDBY", &standby)).unwrap();
-    let output = pods.netsplit("run replaced.toml --cluster inventory.toml --yes --out replaced");
+    // As in a pod of a CI job.
+    let line = "netsplit run replaced.toml --cluster inventory.toml --yes --out replaced";
+    let output = output_of(pods.node.command("job").args(line.split(' ')).current_dir(&pods.folder));
     assert_eq!(output.code, Some(0), "{}{}", output.err, output.out);
     let new = pods.address(&standby);
     assert_ne!(new, old);
 
     let events = read_events(&pods.folder.join("replaced").join(EVENTS_FILE)).unwrap();
+    assert!(events.iter().any(|event| event.after::<ServiceState>().is_some()), "{}", output.err);
     let cuts: Vec<_> = events.iter().filter_map(|event| event.after::<Applied>()).collect();
     let [before, after] = cuts[..] else { panic!("not two cuts: {cuts:#?}") };
     let ends = events.iter().filter_map(|event| event.after::<Reverted>());

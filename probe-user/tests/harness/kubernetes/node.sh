@@ -4,6 +4,7 @@
 #   node.sh FOLDER run                  runs the node until SIGTERM; FOLDER/ready exists once it takes pods
 #   node.sh FOLDER admin COMMAND...     runs a command as root, with all rights in Kubernetes
 #   node.sh FOLDER dba COMMAND...       runs a command without root, as the Kubernetes user `dba`, who has no rights yet
+#   node.sh FOLDER job COMMAND...       does the same without a kubeconfig, with the login that a pod of a CI job has
 #   node.sh FOLDER inside COMMAND...    runs a command in the network of the node itself, which reaches the pods
 #   node.sh FOLDER patroni NAMESPACE    makes the namespace, starts patroni.yaml in it, and waits for the pods
 #   node.sh FOLDER api stop|start       stops or starts the API server
@@ -99,6 +100,20 @@ as() {
 
 kubectl() { (as admin kubectl "$@"); }
 
+# Puts the login of `dba` where a pod has that of its service account.
+job() {
+    local login=$folder/dba/account
+    mkdir -p "$login"
+    sed -n 's/.*token: "\(.*\)".*/\1/p' "$folder/dba.conf" | tr -d '\n' >"$login/token"
+    sed -n 's/.*authority-data: \([^}]*\).*/\1/p' "$folder/dba.conf" | base64 -d >"$login/ca.crt"
+    # shellcheck disable=SC2016 # the inner shell expands them
+    as dba env -u KUBECONFIG HOME="$folder/dba" KUBERNETES_SERVICE_PORT=6443 \
+        KUBERNETES_SERVICE_HOST="$(sed -n 's|.*https://\([^:]*\):.*|\1|p' "$folder/dba.conf")" \
+        unshare --mount sh -ec 'mount -t tmpfs tmpfs /run; mkdir -p /run/secrets/kubernetes.io
+            ln -s "$0" /run/secrets/kubernetes.io/serviceaccount; exec "$@"' "$login" \
+        setpriv --reuid nobody --regid "$(id -g nobody)" --clear-groups "$@"
+}
+
 patroni() {
     local namespace=$1
     kubectl create namespace "$namespace"
@@ -138,6 +153,7 @@ case $verb in
 run) run ;;
 admin) as admin "$@" ;;
 dba) as dba HOME="$folder/dba" setpriv --reuid nobody --regid "$(id -g nobody)" --clear-groups "$@" ;;
+job) job "$@" ;;
 inside) exec nsenter --net="/proc/$(<"$folder/pid")/ns/net" "$@" ;;
 patroni) patroni "$@" ;;
 api) api "$@" ;;

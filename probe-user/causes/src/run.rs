@@ -103,12 +103,18 @@ impl<'r> Run<'r> {
 
     /// Returns whether the nodes are pods or containers.
     pub fn is_in_containers(&self) -> bool {
-        let places =
-            self.history.clients.iter().filter(|it| it.is_beside()).filter_map(|it| it.plan.as_ref());
+        self.is_in_pods() || self.places().any(|it| matches!(it, Target::Container(_)))
+    }
+
+    pub fn is_in_pods(&self) -> bool {
+        !self.evidence.last.kubernetes.pods.is_empty() || self.places().any(|it| matches!(it, Target::Pod(_)))
+    }
+
+    /// Returns where the nodes are, as far as the record says.
+    fn places(&self) -> impl Iterator<Item = Target> {
+        let plans = self.history.clients.iter().filter(|it| it.is_beside()).filter_map(|it| it.plan.as_ref());
         let hosts = self.environment.hosts.keys().filter_map(|host| host.parse().ok());
-        let mut all = places.map(|plan| plan.from.clone()).chain(hosts);
-        !self.evidence.last.kubernetes.pods.is_empty()
-            || all.any(|it| matches!(it, Target::Pod(_) | Target::Container(_)))
+        plans.map(|plan| plan.from.clone()).chain(hosts)
     }
 
     /// Returns the error with which most writes of a client have ended between two moments.

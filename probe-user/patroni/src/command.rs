@@ -7,6 +7,9 @@ use netsplit_scenario::{ApplyStep, CutSource, SCENARIO, StepKind};
 /// The names of a lab's nodes.
 const LAB_NODES: [&str; 3] = ["pg1", "pg2", "pg3"];
 
+const OF_OPERATORS: &str = " The operators of Crunchy and Percona overwrite `ttl` and `loop_wait`: there, set `leaderLeaseDurationSeconds` and \
+    `syncPeriodSeconds` in `spec.patroni`.";
+
 /// A key of `netsplit compare --vary`, with its value in the run and the proposed one.
 pub(crate) struct Varied<'v> {
     pub(crate) key: &'v str,
@@ -17,9 +20,11 @@ pub(crate) struct Varied<'v> {
 /// Returns the advice to change a setting, or `None` if it already has the proposed value. Both labs also get the settings in `with`.
 pub(crate) fn advice(run: &Run<'_>, varied: &Varied<'_>, with: &[String], effect: &str) -> Option<Advice> {
     let Varied { key, from, to } = varied;
+    let sets_ttl = *key == "ttl" || lab_setting::value(with, "ttl").is_some();
+    let of_operator = if sets_ttl && run.is_in_pods() { OF_OPERATORS } else { "" };
     (from != to).then(|| Advice {
         setting: format!("{key}={to}"),
-        effect: effect.to_owned(),
+        effect: format!("{effect}{of_operator}"),
         command: fits_a_lab(run).then(|| {
             let mut words = vec!["netsplit".to_owned(), "compare".to_owned(), scenario_file(run)];
             words.extend(["--vary".to_owned(), format!("{key}={from},{to}")]);
@@ -43,13 +48,13 @@ fn scenario_file(run: &Run<'_>) -> String {
     }
 }
 
-/// Returns whether a lab can run the scenario. It cannot be a standby cluster, and has its own names for nodes.
+/// Returns whether a lab can run the scenario. It cannot be a standby cluster or pods, and has its own names for nodes.
 fn fits_a_lab(run: &Run<'_>) -> bool {
     let is_named = |node: &String| {
         ['"', '\''].iter().any(|quote| run.scenario.text.contains(&format!("{quote}{node}{quote}")))
     };
     let mut foreign = run.environment.nodes.iter().filter(|node| !LAB_NODES.contains(&node.as_str()));
-    run.setup.standby_cluster.is_none() && !foreign.any(is_named)
+    run.setup.standby_cluster.is_none() && !run.is_in_pods() && !foreign.any(is_named)
 }
 
 /// Returns the options for a lab like the run's cluster, except for the key that is varied.

@@ -115,7 +115,9 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
 
 fn explain_reach(args: &Args, plan: &Plan, cluster: Option<&Inventory>) -> miette::Result<()> {
     let parties = parties(plan, cluster);
-    let cuts: Result<Vec<CutStatus>, _> = this_machine().call(Request::Status, TO_THE_END);
+    let is_here = parties.iter().filter_map(|party| party.target.as_ref()).any(Target::is_here);
+    let cuts: Result<Vec<CutStatus>, _> =
+        if is_here { this_machine().call(Request::Status, TO_THE_END) } else { Ok(Vec::new()) };
     print_reach(args, plan, &parties, cuts.as_deref().unwrap_or_default())?;
     // Print this below the plan, where the operator sees it.
     if let Err(error) = cuts {

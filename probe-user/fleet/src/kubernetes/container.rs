@@ -7,7 +7,7 @@ use std::{
 
 use serde_json::{Value, json};
 
-use super::{ContainerSpec, ContainerStatus, Kubectl, PodObject, PodOptions};
+use super::{ContainerSpec, ContainerStatus, Kubectl, PodObject, PodOptions, kubectl::FOR_CUTS};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     cluster::Inventory,
@@ -113,7 +113,7 @@ impl Kind {
     }
 
     /// Returns the fields that `kubectl debug --custom` adds to the container.
-    fn fields(self, capabilities: &Value) -> Value {
+    fn fields(self, capabilities: &Value, database: &ContainerSpec) -> Value {
         let mut context = json!({
             "runAsUser": 0,
             "runAsGroup": 0,
@@ -124,8 +124,28 @@ impl Kind {
             // The runtimes' profile forbids mounting a bpffs.
             context["appArmorProfile"] = json!({"type": "Unconfined"});
         }
-        json!({"securityContext": context, "workingDir": "/"})
+        let mut fields = json!({"securityContext": context, "workingDir": "/"});
+        // A server can overwrite the variables of its process. The kubelet gives this container the same, so netsplit reads no Secret.
+        if self == Self::Watch {
+            (fields["env"], fields["envFrom"]) =
+                (variables_of(database).into(), database.env_from.clone().into());
+        }
+        fields
     }
+}
+
+/// Returns a container's `env` for another one. `PATH` and those of the loader are left out, because they can name files that the other one lacks.
+fn variables_of(database: &ContainerSpec) -> Vec<Value> {
+    let mut all = database.env.clone();
+    all.retain(|variable| {
+        !variable["name"].as_str().is_some_and(|name| name == "PATH" || name.starts_with("LD_"))
+    });
+    for resource in
+        all.iter_mut().filter_map(|it| it.pointer_mut("/valueFrom/resourceFieldRef")?.as_object_mut())
+    {
+        resource.entry("containerName").or_insert_with(|| json!(database.name));
+    }
+    all
 }
 
 /// The container that an agent needs.
@@ -232,7 +252,7 @@ impl Wanted<'_> {
         arguments.extend(["--", "sh", "-c", &script]);
         let mut first_refusal = None;
         for capabilities in kind.capabilities(self.database) {
-            match kubectl.run(&arguments, &kind.fields(&capabilities).to_string()) {
+            match kubectl.run(&arguments, &kind.fields(&capabilities, self.database).to_string()) {
                 Ok(_) => return Ok(name),
                 Err(refused) => drop(first_refusal.get_or_insert(refused)),
             }
@@ -240,7 +260,12 @@ impl Wanted<'_> {
         // Another command may have made it at the same time.
         let found = kubectl.pod(&pod.metadata.name)?.and_then(|now| Some(self.find(&now)?.name.clone()));
         found.ok_or_else(|| {
-            let why = first_refusal.map(|refused| refused.said).unwrap_or_default();
+            let mut why = first_refusal.map(|refused| refused.said).unwrap_or_default();
+            // `restricted` refuses root. If `baseline` refuses this container, the database's own has too many capabilities for it.
+            if kind == Kind::Watch && why.contains("violates PodSecurity \"restricted") {
+                why = why.replace(FOR_CUTS, "a container that watches starts as root, which the level `baseline` of Pod Security allows");
+                why = why.replace("enforce=privileged`", "enforce=baseline`; cuts need `privileged`");
+            }
             Refused::of(RefusalReason::Host, format!("the ephemeral container {name} cannot be made: {why}"))
         })
     }

@@ -25,6 +25,9 @@ const GLANCE: Duration = Duration::from_millis(10);
 /// The shell's exit code for a program that it does not find.
 const NOT_FOUND: i32 = 127;
 
+/// Why Pod Security refuses a container that cuts.
+pub(super) const FOR_CUTS: &str = "only the level `privileged` of Pod Security allows NET_ADMIN";
+
 /// `kubectl` for one namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Kubectl {
@@ -149,7 +152,7 @@ impl Kubectl {
         }
         if words.contains("violates PodSecurity") {
             return Some(format!(
-                "only the level `privileged` of Pod Security allows NET_ADMIN, so the namespace needs this label during the test: \
+                "{FOR_CUTS}, so the namespace needs this label during the test: \
                  `kubectl label --overwrite namespace {namespace} pod-security.kubernetes.io/enforce=privileged`"
             ));
         }

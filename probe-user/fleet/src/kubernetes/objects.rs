@@ -44,11 +44,14 @@ pub struct PodSpec {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
+#[non_exhaustive]
 pub struct ContainerSpec {
     pub name: String,
     pub image: String,
     pub ports: Vec<ContainerPort>,
     pub security_context: Value,
+    pub env: Vec<Value>,
+    pub env_from: Vec<Value>,
     /// Only of an ephemeral container: the container whose processes it sees.
     pub target_container_name: Option<String>,
 }

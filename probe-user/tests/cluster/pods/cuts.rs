@@ -25,6 +25,29 @@ pub(super) fn check(node: &Node) {
     }
     assert_eq!(pods.ephemeral_containers("one").split(' ').count(), 2, "one container for each backend");
     each_pod_is_a_node_of_a_system(&pods);
+    a_command_gets_the_variables_of_its_container(&pods);
+}
+
+/// As with Redis, the server's process no longer has them.
+fn a_command_gets_the_variables_of_its_container(pods: &Namespace<'_>) {
+    pods.admin("create secret generic login --from-literal=ONE=lea --from-literal=two=der");
+    let line = "exec env -i /bin/sh -c 'trap exit TERM; /bin/sleep 3600 & wait'";
+    let two = json!({"name": "TWO", "valueFrom": {"secretKeyRef": {"name": "login", "key": "two"}}});
+    let container = json!({
+        "name": "server", "image": "netsplit.test/busybox:1", "command": ["sh", "-c", line],
+        "envFrom": [{"secretRef": {"name": "login"}}], "env": [two],
+    });
+    pods.server("titled", &json!({"containers": [container]}));
+    let system = "[system]\nkind = 'commands'\nfailover = '5s'\nrole = 'echo $ONE$TWO'\n";
+    std::fs::write(pods.folder.join("system.toml"), system).unwrap();
+    pods.netsplit(&format!("discover {} --system system.toml", pods.target("titled"))).data();
+    std::fs::write(
+        pods.folder.join("cut.toml"),
+        "rule = [{ node = '@leader', ports = [7], action = 'drop' }]",
+    )
+    .unwrap();
+    let explained = pods.netsplit("explain cut.toml --cluster inventory.toml");
+    assert!(explained.out.contains("titled") && !explained.err.contains("cannot be read"), "{explained:?}");
 }
 
 fn each_pod_is_a_node_of_a_system(pods: &Namespace<'_>) {

@@ -10,6 +10,7 @@ use crate::{
 pub(super) fn check(node: &Node) {
     let pods = node.namespace("refusals");
     pods.server("plain", &json!({}));
+    pods.server("watched", &json!({}));
     pods.server("on-the-node", &json!({ "hostNetwork": true }));
 
     let rules = pods.admin("get role netsplit --output jsonpath={.rules[*].resources[0]}");
@@ -21,7 +22,13 @@ pub(super) fn check(node: &Node) {
     pods.grant_role();
 
     let label = "label --overwrite namespace refusals pod-security.kubernetes.io/enforce";
+    pods.admin(&format!("{label}=restricted"));
+    let discover = || {
+        pods.netsplit(&format!("discover {} --out -", pods.target("watched"))).complaint().replace(' ', "")
+    };
+    assert!(discover().contains("enforce=baseline"), "{}", discover());
     pods.admin(&format!("{label}=baseline"));
+    assert!(discover().contains("neitherPatroninorPostgreSQL"), "{}", discover());
     assert_refused(&pods, "plain", &["pod-security.kubernetes.io/enforce=privileged"]);
     pods.admin(&format!("{label}=privileged"));
     apply(&pods, "plain", "").data();

@@ -183,13 +183,26 @@ fn pod_state(object: &Value, node: &Node, settings: &Kubernetes) -> Option<PodSt
     })
 }
 
+/// The probes of Percona's operator. They ask Patroni at `localhost:8008`, by curl.
+const OF_PERCONA: [&str; 2] = ["postgres-liveness-check.sh", "postgres-readiness-check.sh"];
+
 /// Returns whether the kubelet asks this port whether a container is ready or alive.
 fn probes(container: &Value, port: u16) -> bool {
     let is_port = |asked: &Value| {
         let is_named = |known: &Value| known["name"] == *asked && known["containerPort"] == port;
         *asked == port || asked.is_string() && entries(&container["ports"]).any(is_named)
     };
-    let asks = |probe: &Value| is_port(&probe["httpGet"]["port"]) || is_port(&probe["tcpSocket"]["port"]);
+    let names_it = |word: &str| {
+        let is_address = word
+            .split(':')
+            .skip(1)
+            .any(|rest| rest.split(|it: char| !it.is_ascii_digit()).next() == Some(&port.to_string()));
+        is_address || port == 8008 && OF_PERCONA.iter().any(|script| word.contains(script))
+    };
+    let runs = |probe: &Value| entries(&probe["exec"]["command"]).filter_map(Value::as_str).any(names_it);
+    let asks = |probe: &Value| {
+        is_port(&probe["httpGet"]["port"]) || is_port(&probe["tcpSocket"]["port"]) || runs(probe)
+    };
     asks(&container["readinessProbe"]) || asks(&container["livenessProbe"])
 }
 
@@ -282,6 +295,12 @@ mod tests {
             (json!({"tcpSocket": {"port": "api"}}), true),
             (json!({"httpGet": {"port": 8000}}), false),
             (json!({"exec": {"command": ["true"]}}), false),
+            (json!({"exec": {"command": ["sh", "-c", "curl -k https://localhost:8008/readiness"]}}), true),
+            (json!({"exec": {"command": ["curl", "localhost:80081"]}}), false),
+            (
+                json!({"exec": {"command": ["bash", "-c", "/opt/crunchy/bin/postgres-readiness-check.sh"]}}),
+                true,
+            ),
         ] {
             assert_eq!(probes(&json!({"ports": ports, "readinessProbe": probe}), 8008), expected, "{probe}");
         }

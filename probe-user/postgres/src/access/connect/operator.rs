@@ -25,7 +25,9 @@ impl Operator {
         static OPERATOR: LazyLock<Operator> = LazyLock::new(|| {
             // sudo does not pass libpq's variables on, but has them itself.
             let sudo = env::var_os("SUDO_USER").and_then(|_| environment_of(parent_of("self")?).ok());
-            let variables = env::vars_os().chain(sudo.unwrap_or_default());
+            // In a pod, they are those of the database's container.
+            let variables =
+                env::vars_os().filter(|_| !netsplit_host::pod::is_in_pod()).chain(sudo.unwrap_or_default());
             let variables =
                 variables.filter(|(name, _)| name.as_encoded_bytes().starts_with(b"PG")).collect();
             Operator { variables, home: OnceLock::new() }

@@ -125,7 +125,8 @@ impl View {
         let says_so = !self.denies_streaming(node) && self.inside_now(node) != Some(&None);
         let is_listed = standbys.any(|from| from.get(node).is_some_and(|it| may_stream(&it.state)));
         // If netsplit cannot look inside the leader, only the standby's own word is known.
-        let is_unlisted = !is_listed && leader.is_some_and(|leader| self.inside.contains_key(leader));
+        let is_watched = |leader| self.inside.contains_key(leader) || self.replication.contains_key(leader);
+        let is_unlisted = !is_listed && leader.is_some_and(is_watched);
         let streams = self.nostream.contains(node) || says_so && !is_unlisted;
         if !self.replication.is_empty() && leader.is_some_and(|leader| leader != node) && !streams {
             lacks.push("it does not stream".to_owned());

@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use crate::system::discover_for;
 use crate::{inspect::inspect, observe::Watch, system::observed};
 use netsplit_act::{self as act, UntilEnd};
 use netsplit_cut::{
@@ -31,7 +32,7 @@ use netsplit_model::{
     proof::PlannedEdge,
 };
 use netsplit_observe::{ObserveError, node_roles, read_ids};
-use netsplit_postgres::{PATRONI, discover, discover_chosen, discover_machine, identity_now};
+use netsplit_postgres::{PATRONI, discover_chosen};
 
 /// The agent of this machine.
 ///
@@ -230,7 +231,11 @@ impl Local {
         match request {
             Request::Describe => return Ok(Answer::Host(self.describe())),
             Request::Roles => return Ok(Answer::Roles(observed(self.cluster()?).roles()?)),
-            Request::ClusterIdentity => return Ok(Answer::Identity(identity_now(self.cluster()?)?)),
+            Request::ClusterIdentity => {
+                let unknown =
+                    || Refused::of(RefusalReason::Host, "the cluster's identity is unknown".to_owned());
+                return observed(self.cluster()?).identity().map(Answer::Identity).ok_or_else(unknown);
+            }
             Request::ExpectCluster(identity) => *lock(&self.expected) = Some(identity),
             Request::Moved(addresses) => {
                 self.following.get_or_init(|| Following).note(self.cluster()?, &addresses);
@@ -242,10 +247,9 @@ impl Local {
                 return Ok(Answer::Decisions(explain::decide(&node, &packets, choice)?));
             }
             Request::Locate(nodes) => return Ok(Answer::Misplaced(check_whereabouts(&nodes).err())),
-            Request::Discover(target) if self.cluster().is_ok_and(|cluster| cluster.system.is_some()) => {
-                return Ok(Answer::Discovered(Box::new(discover_machine(&target))));
+            Request::Discover(target) => {
+                return Ok(Answer::Discovered(Box::new(discover_for(self.cluster().ok(), &target)?)));
             }
-            Request::Discover(target) => return Ok(Answer::Discovered(Box::new(discover(&target)?))),
             Request::DiscoverChosen(target, choice) => {
                 return Ok(Answer::Discovered(Box::new(discover_chosen(&target, &choice)?)));
             }

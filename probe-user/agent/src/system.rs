@@ -1,12 +1,24 @@
 //! Chooses the code for a cluster's kind of system.
 
-use netsplit_model::{cluster::Inventory, system::SystemKind};
+use netsplit_model::{
+    agent::{Discovered, Refused},
+    cluster::{Inventory, Target},
+    system::SystemKind,
+};
 use netsplit_observe::{Commands, Observed};
-use netsplit_postgres::Postgres;
+use netsplit_postgres::{Postgres, discover, discover_machine};
 
 pub(crate) fn observed(cluster: &Inventory) -> Box<dyn Observed + '_> {
     match cluster.kind() {
         SystemKind::Patroni | SystemKind::Postgres => Box::new(Postgres::of(cluster)),
         SystemKind::Commands | SystemKind::Nodes => Box::new(Commands::of(cluster)),
+    }
+}
+
+/// Looks for PostgreSQL and Patroni on a machine. If a file describes the system, only the machine's addresses are needed.
+pub(crate) fn discover_for(cluster: Option<&Inventory>, target: &Target) -> Result<Discovered, Refused> {
+    match cluster.map(Inventory::kind) {
+        Some(SystemKind::Postgres | SystemKind::Commands) => Ok(discover_machine(target)),
+        _ => Ok(discover(target)?),
     }
 }

@@ -51,8 +51,8 @@ pub struct Fleet {
     machines: BTreeMap<String, Target>,
     /// The names of the nodes, which have Patroni.
     patronis: Vec<String>,
-    /// Whether netsplit has observers of its own for the nodes. Otherwise each host runs the commands of its own nodes.
-    is_built_in: bool,
+    /// Whether each host has to run `role` on its own nodes.
+    has_role_command: bool,
     has_groups: bool,
     cuts: Cuts,
     /// Maintenance mode that no host could switch off yet.
@@ -89,7 +89,7 @@ impl Fleet {
             client: written.map(|cluster| cluster.written_from().clone()),
             machines: machines.map(|machine| (machine.name.clone(), machine.transport.clone())).collect(),
             patronis: cluster.iter().flat_map(|cluster| cluster.names()).map(str::to_owned).collect(),
-            is_built_in: cluster.is_none_or(|cluster| cluster.profile().is_built_in),
+            has_role_command: cluster.and_then(|cluster| cluster.system.as_ref()?.role.as_ref()).is_some(),
             has_groups: cluster.is_some_and(|cluster| !cluster.groups().is_empty()),
             api_watch: Mutex::default(),
             cuts: Cuts::new(Arc::clone(&members), events),
@@ -167,7 +167,6 @@ impl Fleet {
         let places =
             self.client.as_ref().map(|client| [&self.observer, client].map(|it| self.members.of(it)));
         if let Some([Ok(observer), Ok(client)]) = places
-            && self.is_built_in
             && observer.host != client.host
             && let Ok(identity) = observer.ask(Request::ClusterIdentity, stop)
         {
@@ -381,7 +380,7 @@ impl Agent for Fleet {
         match request {
             Request::Describe => self.describe().map(Answer::Host),
             Request::NodeRoles => self.node_roles(stop).map(Answer::NodeRoles),
-            Request::Roles if !self.is_built_in => self.roles_by_commands(stop).map(Answer::Roles),
+            Request::Roles if self.has_role_command => self.roles_by_commands(stop).map(Answer::Roles),
             Request::ReadIds { ref node, .. } => {
                 self.members.of(self.machines.get(node).unwrap_or(&Target::Local))?.agent.ask(request, stop)
             }

@@ -27,6 +27,7 @@ use super::{
 };
 use absence::Absence;
 use cuts::HostCut;
+use netsplit_model::cluster::Server;
 use netsplit_model::{
     agent::{Agent, Answer, Refused, Request, Reservation, StopCheck, TO_THE_END, Watching},
     clients::ClientsOrder,
@@ -191,7 +192,7 @@ impl Connection {
     }
 
     fn has_patroni(&self) -> bool {
-        self.order.cluster.as_ref().is_none_or(|cluster| cluster.system.is_none())
+        self.order.cluster.as_ref().is_none_or(|cluster| cluster.profile().knows(Server::Patroni))
     }
 
     fn session(&self) -> Arc<Session> {

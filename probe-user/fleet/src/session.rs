@@ -339,17 +339,15 @@ impl Drop for Session {
         // The agent sees the end of its input, undoes everything, and ends. Its last events arrive before that.
         drop(lock(&self.link.input).take());
         let end = Instant::now() + LAST_WORDS;
-        while self.listens() {
-            if Instant::now() > end || self.link.is_silent() {
-                tracing::warn!(
-                    "{} does not end its session; its leases end the cuts that are left",
-                    self.link.host
-                );
-                // Its last events are missing, and the record has to say so.
-                *lock(&self.link.lost) = Some(self.link.last());
-                break;
-            }
-            thread::sleep(Duration::from_millis(10));
+        let limit = end.saturating_duration_since(Instant::now());
+        wait_until(limit, Duration::from_millis(10), || !self.listens() || self.link.is_silent());
+        if self.listens() {
+            tracing::warn!(
+                "{} does not end its session; its leases end the cuts that are left",
+                self.link.host
+            );
+            // Its last events are missing, and the record has to say so.
+            *lock(&self.link.lost) = Some(self.link.last());
         }
         self.give_up();
         self.stays_lost();

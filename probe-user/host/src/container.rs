@@ -1,5 +1,6 @@
 //! Finds the containers of docker and podman on this machine by their first processes.
 
+use std::sync::Arc;
 use std::{
     collections::BTreeMap,
     ffi::OsString,
@@ -36,7 +37,7 @@ pub(crate) struct Container {
     /// When that process started. A later process may have the same id, but not the same start.
     begin: u64,
     /// Its variables, each as `NAME=VALUE`.
-    pub(crate) variables: Vec<String>,
+    pub(crate) variables: Arc<Vec<String>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -108,8 +109,10 @@ fn ask(name: &str) -> Result<Container, ContainerError> {
         match Program::new(inspect).succeed(ANSWER_TIMEOUT, &|| false) {
             Ok(ended) => {
                 let (first, variables) = ended.stdout.split_once(' ').unwrap_or((&ended.stdout, ""));
-                let (first, variables) =
-                    (first.trim().parse().ok(), serde_json::from_str(variables).unwrap_or_default());
+                let (first, variables) = (
+                    first.trim().parse().ok(),
+                    Arc::new(serde_json::from_str(variables).unwrap_or_default()),
+                );
                 let running =
                     first.and_then(|pid| Some(Container { engine, pid, begin: begin_of(pid)?, variables }));
                 return running.ok_or_else(|| ContainerError::Stopped { name: name.to_owned(), engine });

@@ -12,7 +12,7 @@ use std::{
 use crate::in_pod;
 
 /// How many bytes of each output stream are kept.
-const KEPT: u64 = 64 * 1024;
+const KEPT: u64 = 1024 * 1024;
 
 /// A program, its arguments and its environment.
 pub struct Program {

@@ -1,5 +1,6 @@
 //! The user of an operator's command, and the container that the command runs in.
 
+use std::sync::Arc;
 use std::{
     collections::BTreeMap,
     env,
@@ -52,7 +53,7 @@ pub(crate) struct Identity {
     /// The first process of the container.
     container: Option<u32>,
     /// The variables with which the container was made.
-    variables: Vec<String>,
+    variables: Arc<Vec<String>>,
 }
 
 impl Identity {
@@ -65,7 +66,7 @@ impl Identity {
             return Ok(Self {
                 account: account.filter(|it| it.uid != geteuid().as_raw()),
                 container: None,
-                variables: Vec::new(),
+                variables: Arc::default(),
             });
         };
         let Container { pid, variables, .. } = Container::named(name).map_err(|error| match error {

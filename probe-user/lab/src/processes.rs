@@ -6,13 +6,14 @@ use std::{
     process::{Child, ExitStatus},
     sync::{Arc, OnceLock},
     thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 
 use super::LabError;
 use netsplit_agent::host::{is_stopped, namespace_id, namespace_of_process, pids};
+use netsplit_model::clock::wait_until;
 use netsplit_model::{agent::NamespaceId, cluster::Target};
 
 /// The exit status of a child, once it has ended.
@@ -92,22 +93,17 @@ pub(crate) fn signal(pid: u32, targets: &[Target], signal: Signal) -> io::Result
 
 /// Kills processes until none is left in the namespaces. A daemon may fork while it is being killed.
 pub(crate) fn kill_all(targets: &[Target]) -> Result<(), LabError> {
-    let deadline = Instant::now() + Duration::from_secs(5);
-    loop {
-        let pids = pids_in(targets);
-        if pids.is_empty() {
-            return Ok(());
-        }
-        if Instant::now() > deadline {
-            return Err(LabError::Unkillable(pids));
-        }
-        for pid in pids {
+    let mut pids = Vec::new();
+    let are_gone = wait_until(Duration::from_secs(5), Duration::from_millis(10), || {
+        pids = pids_in(targets);
+        for &pid in &pids {
             if let Err(error) = signal(pid, targets, Signal::KILL) {
                 tracing::warn!(pid, %error, "a process of the lab cannot be killed");
             }
         }
-        thread::sleep(Duration::from_millis(10));
-    }
+        pids.is_empty()
+    });
+    if are_gone { Ok(()) } else { Err(LabError::Unkillable(pids)) }
 }
 
 /// Returns the process id on the first line of a file, if that process is in the namespace.

@@ -37,7 +37,7 @@ impl LabServices {
     }
 
     fn has_system(&self) -> bool {
-        Lab::open(&self.0).is_ok_and(|lab| lab.inventory().system.is_some())
+        Lab::open(&self.0).is_ok_and(|lab| lab.of_system().is_some())
     }
 }
 

@@ -80,8 +80,7 @@ pub(crate) fn diverged(ordered: &[&Event]) -> Option<Figure> {
     let on = ordered.iter().find_map(|event| event.after::<Environment>())?;
     let copies =
         on.recovery().and(checkpoint(ordered, Checkpoint::PutBack)).and_then(|_| Copies::of(ordered))?;
-    // A standby of PostgreSQL can show a commit before its primary does, and catches up by itself.
-    let is_physical = on.kind().profile().is_built_in;
+    let is_physical = on.kind().profile().replays_a_log;
     let acknowledged: BTreeSet<_> = copies.writes.iter().map(|(client, write)| (*client, write.id)).collect();
     let counts = |row: &(&str, u64)| !is_physical || acknowledged.contains(row);
     let (mut differing, mut said, mut doubts) = (BTreeSet::new(), Vec::new(), Vec::new());

@@ -28,7 +28,7 @@ pub fn lacks_now(ordered: &[&Event], nodes: &[&str]) -> Vec<String> {
             .iter()
             .rev()
             .find_map(|event| event.after::<ClientWrite>())
-            .filter(|_| !view.kind.profile().is_built_in);
+            .filter(|_| view.kind.profile().is_probed_by_writes);
         let why = last
             .and_then(|write| write.error.as_ref())
             .map(|error| format!(" ({error})"))
@@ -146,7 +146,7 @@ impl Hopeless {
 
     /// Takes a look at a cluster that is not healthy. Returns the fix, if the description of its system is most likely wrong.
     pub fn after(&mut self, view: &View, failover: Duration, now: BootInstant) -> Option<&'static str> {
-        let is_described = !view.kind.profile().is_built_in;
+        let is_described = matches!(view.kind, SystemKind::Commands | SystemKind::Nodes);
         let roles =
             view.roles.iter().filter(|(_, role)| is_described && matches!(role, NodeRole::Unknown(_)));
         let mut broken: Vec<_> = roles.map(|(node, role)| format!("{node} {role}")).collect();

@@ -136,8 +136,8 @@ pub(super) fn in_html(result: &RunResult) -> Markup {
     // Users know the clients that they have named themselves.
     let own = |client: &ClientResult| {
         let name = client.name.split(':').next().unwrap_or_default();
-        let is_built_in = client.beside || [APP, NEW_CONNECTIONS, PATIENT, READER].contains(&name);
-        is_built_in.then(|| client_in_words(&client.name))
+        let is_usual = client.beside || [APP, NEW_CONNECTIONS, PATIENT, READER].contains(&name);
+        is_usual.then(|| client_in_words(&client.name))
     };
     let rows = html! {
         @for client in &result.clients {

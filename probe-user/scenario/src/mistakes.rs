@@ -70,7 +70,7 @@ impl PreparedScenario {
         };
         // A cluster without a machine of its own for etcd or `HAProxy` is another kind of cluster.
         let is_of_server = |name: &str| {
-            profile.is_built_in && Server::ALL.iter().any(|server| server.own_machine() == Some(name))
+            !profile.servers.is_empty() && Server::ALL.iter().any(|server| server.own_machine() == Some(name))
         };
         for (number, step, policy) in self.steps_for(Some(cluster)) {
             let part = format!("step {number} (`{}`)", step.in_words());

@@ -132,10 +132,7 @@ fn check_needs(variants: &[Variant], standing: &Inventory) -> miette::Result<()>
         let unmet = variant.prepared.unmet(standing);
         miette::ensure!(
             unmet.is_empty(),
-            help = format!(
-                "`{}` makes the lab that each combination needs",
-                if standing.system.is_some() { "--system FILE" } else { "--lab fast" }
-            ),
+            help = format!("`{}` makes the lab that each combination needs", standing.profile().lab_option),
             "`{}` needs another cluster: {}",
             variant.name,
             unmet.join("; ")

@@ -253,7 +253,7 @@ impl DiscoveredCluster {
         cluster.protect = self.way_in.iter().filter(|way| !is_node(way)).copied().collect();
         let title = format!(
             "The cluster `{}`, as `netsplit discover {}` found it. netsplit added no passwords: they stay on the hosts.",
-            if cluster.system.is_some() { cluster.name().to_owned() } else { cluster.scope_and_group() },
+            full_name(cluster),
             listed(&args.targets, " ")
         );
         cluster.written(&title, &self.notes).into_diagnostic()
@@ -263,9 +263,9 @@ impl DiscoveredCluster {
         let Some(cluster) = &self.cluster else { return "nothing".to_owned() };
         let service = cluster.kubernetes.as_ref().and_then(|table| table.service.as_ref());
         let service = service.map(|name| format!(", the Service {name}")).unwrap_or_default();
-        if cluster.system.is_some() {
-            let of = if cluster.profile().is_built_in { " of PostgreSQL without Patroni" } else { "" };
-            return format!("`{}`, {} nodes{of}{service}", cluster.name(), cluster.nodes.len());
+        let nodes = format!("`{}`, {} {}", full_name(cluster), cluster.nodes.len(), cluster.profile().nodes);
+        if !cluster.profile().has("[patroni]") {
+            return nodes + &service;
         }
         let store = match cluster.etcd.endpoints.len() {
             0 => cluster.store_in_words(),
@@ -274,12 +274,12 @@ impl DiscoveredCluster {
         };
         let version = cluster.patroni.version.as_deref().unwrap_or("of unknown version");
         let haproxy = if cluster.haproxy.is_some() { ", HAProxy" } else { "" };
-        format!(
-            "`{}`, {} nodes under Patroni {version}, {store}{haproxy}{service}",
-            cluster.scope_and_group(),
-            cluster.nodes.len()
-        )
+        format!("{nodes} {version}, {store}{haproxy}{service}")
     }
+}
+
+fn full_name(cluster: &Inventory) -> String {
+    if cluster.citus_group.is_some() { cluster.scope_and_group() } else { cluster.name().to_owned() }
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use super::{
     output::{Format, listed, print, print_json, width},
 };
 use netsplit_agent::backend::kernels::{MILESTONES, Milestone, OLDEST, Release};
+use netsplit_model::system::System;
 use netsplit_model::{
     agent::{
         Ability, Agent, CheckResult, HostFacts, NamespaceId, RefusalReason, Refused, Request, TO_THE_END,
@@ -106,7 +107,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         });
     }
     let has_commands =
-        cluster.as_ref().is_some_and(|cluster| cluster.system.is_some() && !cluster.profile().is_built_in);
+        cluster.as_ref().and_then(|cluster| cluster.system.as_ref()).is_some_and(System::has_commands);
     let failed = joined(findings.iter().filter(|one| has_commands && is_failed_command(one)));
     let findings = KNOWN.now().in_data(findings);
     match args.format {
@@ -134,9 +135,7 @@ fn is_failed_command(finding: &CheckResult) -> bool {
 
 /// Returns a finding if every node says that it does not lead. Each host knows only the roles of its own nodes.
 fn without_leader(cluster: &Inventory, agent: &dyn Agent) -> Option<CheckResult> {
-    if cluster.profile().is_built_in || cluster.why_no_roles().is_some() {
-        return None;
-    }
+    cluster.system.as_ref()?.role.as_ref()?;
     let roles: BTreeMap<String, NodeRole> = agent.call(Request::NodeRoles, TO_THE_END).ok()?;
     roles.values().all(|role| role.is_up() && !role.takes_writes()).then(|| {
         let seen = "no node leads, so `write` and `read` were not tried".to_owned();

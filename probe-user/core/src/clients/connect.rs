@@ -3,7 +3,7 @@
 use super::{DeclaredClient, Does};
 use crate::{
     cluster::{Inventory, NOT_KEPT},
-    libpq::{self, Mistake},
+    libpq::Mistake,
 };
 
 impl Inventory {
@@ -18,11 +18,11 @@ impl Inventory {
     }
 
     fn refusal(&self, of: &str, connect: &str, does: Does) -> Option<Mistake> {
-        // The commands of another system read the string as they like. A run's copy of the inventory may have only a remark.
-        if !self.profile().is_built_in || self.why_no_client().is_some() || connect == NOT_KEPT {
+        // A run's copy of the inventory may have only a remark.
+        if self.why_no_client().is_some() || connect == NOT_KEPT {
             return None;
         }
-        let Mistake { why, fix } = libpq::check(connect, does).err()?;
+        let Mistake { why, fix } = (self.profile().check_connect)(connect, does)?;
         Some(Mistake { why: format!("the connection string of {of} cannot be used: {why}"), fix })
     }
 }

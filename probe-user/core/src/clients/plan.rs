@@ -122,9 +122,10 @@ impl Inventory {
         if self.why_no_client().is_some() {
             return Ok(Vec::new());
         }
-        if !self.profile().is_built_in {
-            return self.clients_by_commands(roles);
-        }
+        (self.profile().clients)(self, roles)
+    }
+
+    pub(crate) fn clients_by_sql(&self, roles: &Roles) -> Result<Vec<ClientOrder>, String> {
         let on_route = |name, sessions: &[Session], timeout, counts| {
             let mut client = self.order(name, self.written_from(), Route::Connect(self.written_to()));
             client.plan = ClientPlan { sessions: sessions.to_vec(), timeout, counts, ..client.plan };
@@ -135,8 +136,9 @@ impl Inventory {
             on_route(NEW_CONNECTIONS, &[Session::New], Patience::default(), Counts::Always),
             on_route(PATIENT, &[Session::Kept, Session::New], Patience::NEVER, Counts::Shown),
         ];
-        let has_socket = |node: &&Node| node.socket_dir.is_some() || self.system.is_some();
-        all.extend(self.nodes_with_data().filter(has_socket).map(|node| self.beside(node)));
+        let whole = self.clone().spelled_out();
+        let with_socket = whole.nodes_with_data().filter(|node| node.socket_dir.is_some());
+        all.extend(with_socket.map(|node| self.beside(node)));
         all.extend((self.nodes_with_data().count() > 1).then(|| self.reader()));
         for client in &self.clients {
             all.push(self.declared(client, roles)?);
@@ -145,7 +147,7 @@ impl Inventory {
     }
 
     /// Returns the clients of a system that commands describe. Only a driver keeps a session, and it has time limits of its own.
-    fn clients_by_commands(&self, roles: &Roles) -> Result<Vec<ClientOrder>, String> {
+    pub(crate) fn clients_by_commands(&self, roles: &Roles) -> Result<Vec<ClientOrder>, String> {
         let beside = self.nodes.iter().map(|node| format!("{BESIDE}{}", node.name));
         let declared = self.clients.iter().map(|client| client.name.clone());
         let names: Vec<_> = [APP.to_owned()].into_iter().chain(beside).chain(declared).collect();

@@ -56,8 +56,12 @@ impl Payload for Environment {}
 impl Environment {
     /// Returns how long a failover may take.
     pub fn failover(&self) -> Duration {
-        let of_system = self.system.as_ref().and_then(|system| system.failover);
-        of_system.map_or_else(|| self.timings.failover(), |span| span.0)
+        self.described_failover().unwrap_or_else(|| self.timings.failover())
+    }
+
+    /// Returns `failover` of `[system]`.
+    pub fn described_failover(&self) -> Option<Duration> {
+        Some(self.system.as_ref()?.failover?.0)
     }
 
     /// Returns how much longer than the usual second a client may pause between two writes.

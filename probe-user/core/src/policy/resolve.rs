@@ -191,8 +191,8 @@ fn port_numbers(ports: &[Port], nodes: &[&Node], targets: &Targets<'_>) -> Resul
 
 /// Replaces a port's name by the number that `[system]` has for it. Fails if a name stays that means nothing on this cluster.
 fn of_system(port: Port, targets: &Targets<'_>) -> Result<Port, Why> {
-    let system = targets.cluster.and_then(|cluster| cluster.system.as_ref());
-    let mut known = system.iter().flat_map(|system| &system.ports);
+    let named = targets.cluster.and_then(|cluster| Some(&cluster.system.as_ref()?.ports));
+    let mut known = named.into_iter().flatten();
     if let Some((_, &number)) = known.find(|(name, _)| name.as_str() == port.to_string()) {
         return Ok(Port::Range(PortRange { first: number, last: number }));
     }
@@ -201,10 +201,10 @@ fn of_system(port: Port, targets: &Targets<'_>) -> Result<Port, Why> {
         Port::Range(_) => Ok(port),
         Port::Postgres if has(Server::Postgres) => Ok(port),
         Port::Store if targets.api_server().is_some() => Ok(port),
-        Port::Postgres | Port::Patroni | Port::Store if system.is_none() => Ok(port),
+        // Without a list of names, the usual ones hold.
+        Port::Postgres | Port::Patroni | Port::Store if named.is_none() => Ok(port),
         _ => {
-            let known =
-                system.iter().flat_map(|system| system.ports.keys()).map(ToString::to_string).collect();
+            let known = named.into_iter().flatten().map(|(name, _)| name.to_string()).collect();
             Err(Why::UnknownPort { name: port.to_string(), known })
         }
     }

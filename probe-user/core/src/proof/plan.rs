@@ -8,6 +8,7 @@ use super::{
     PlannedEdge, PlannedProbe, ProbeMet,
     path::{Decider, ExpectedResult, Path, ProbeEnd, Rules},
 };
+use crate::cluster::Server;
 use crate::{
     cluster::{Inventory, Node},
     policy::{NodePlan, Plan, PlannedRule, PortRange, Protocol, part_of},
@@ -34,7 +35,7 @@ pub fn planned_edges(plan: &Plan, cluster: Option<&Inventory>, earlier: &[NodePl
     let rules = Rules::of(plan, earlier);
     let lowest = |cluster: &Inventory| cluster.system.as_ref()?.ports.values().min().copied();
     let port = cluster
-        .filter(|cluster| !cluster.profile().is_built_in)
+        .filter(|cluster| !cluster.profile().knows(Server::Postgres))
         .map(|cluster| lowest(cluster).unwrap_or(ANY_PORT));
     let mut edges = Vec::new();
     for node in &plan.nodes {

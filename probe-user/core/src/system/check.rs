@@ -1,6 +1,6 @@
 //! The values that no `[system]` may have.
 
-use super::{RunNumber, System};
+use super::{DeclaredKind, RunNumber, System};
 use crate::{cluster::Server, policy::Port};
 use netsplit_text::{
     document::{list_of, nearest},
@@ -24,6 +24,11 @@ impl System {
             ("clean", clean),
         ]
         .map(|(key, command)| (key, command.as_ref()))
+    }
+
+    /// Returns whether it has one of these commands.
+    pub fn has_commands(&self) -> bool {
+        self.commands().iter().any(|(_, command)| command.is_some())
     }
 
     pub(crate) fn check(&self, report: Report<'_>) {
@@ -52,7 +57,7 @@ impl System {
     fn check_commands(&self, report: Report<'_>) {
         for (key, command) in self.commands().into_iter().filter_map(|(key, command)| Some((key, command?))) {
             let place = format!("\n{key}");
-            if self.profile().is_built_in {
+            if self.kind == DeclaredKind::Postgres {
                 let help = if key == "role" {
                     "netsplit asks PostgreSQL by SQL: leave the command out, or write kind = \"commands\"; name a node without data in `witnesses`"
                 } else {
@@ -90,7 +95,7 @@ impl System {
                 report(format!("the group `{group}` is named twice"), "name it once", "groups");
             }
         }
-        if !self.witnesses.is_empty() && !self.profile().is_built_in {
+        if !self.witnesses.is_empty() && self.kind == DeclaredKind::Commands {
             let help = "let `role` print `none` on these nodes";
             report("kind = \"commands\" has no `witnesses`".to_owned(), help, "witnesses");
         }

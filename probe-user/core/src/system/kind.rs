@@ -7,8 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{System, SystemFacts};
 use crate::{
+    clients::{ClientOrder, Does},
     cluster::{Inventory, Server},
     events::Environment,
+    libpq::{self, Mistake},
+    policy::Roles,
 };
 
 /// How netsplit watches a cluster, and writes to it.
@@ -36,6 +39,9 @@ pub enum SystemKind {
     Nodes,
 }
 
+/// Returns the clients of a run that begins with these roles.
+type PlanClients = fn(&Inventory, &Roles) -> Result<Vec<ClientOrder>, String>;
+
 /// What a kind of system has.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -46,9 +52,26 @@ pub struct Profile {
     pub lead: Lead,
     /// The servers that netsplit knows without `[system.server]`.
     pub servers: &'static [Server],
-    /// Whether netsplit has observers and clients of its own for it. Otherwise the commands of `[system]` are both, and only the clients
-    /// beside the nodes show which nodes are writable.
+    /// Whether netsplit has observers and clients of its own for it.
+    #[deprecated(note = "it only tells the kinds apart: read the field for what differs")]
     pub is_built_in: bool,
+    /// Whether observers watch it over the network, from the observer's place.
+    pub is_watched_from_outside: bool,
+    /// Whether only the clients beside the nodes show which nodes are writable.
+    pub is_probed_by_writes: bool,
+    /// Whether a follower replays the leader's log. It can show a commit before the leader does, and catches up by itself.
+    pub replays_a_log: bool,
+    /// The parts that its inventory can have, beside those of every kind.
+    pub tables: &'static [&'static str],
+    /// The keys of `[[node]]` that mean nothing to it.
+    pub(crate) unused_keys: &'static [&'static str],
+    pub(crate) clients: PlanClients,
+    /// Checks a client's connection string. Commands read one as they like.
+    pub(crate) check_connect: fn(&str, Does) -> Option<Mistake>,
+    /// The options that make a lab of it.
+    pub lab_option: &'static str,
+    /// What a message calls its nodes, after their number.
+    pub nodes: &'static str,
     /// The names of the time spans that scenarios can compute with.
     pub spans: &'static [&'static str],
     /// Why netsplit can see nothing of it, if that is so.
@@ -81,6 +104,7 @@ pub struct Lead {
     pub no_new_leader: &'static str,
 }
 
+#[expect(deprecated, reason = "programs may still read the field")]
 const COMMANDS: Profile = Profile {
     word: "commands",
     lead: Lead {
@@ -93,6 +117,15 @@ const COMMANDS: Profile = Profile {
     },
     servers: &[],
     is_built_in: false,
+    is_watched_from_outside: false,
+    is_probed_by_writes: true,
+    replays_a_log: false,
+    tables: &[],
+    unused_keys: &["rest_port", "postgres_port"],
+    clients: Inventory::clients_by_commands,
+    check_connect: |_, _| None,
+    lab_option: "--system FILE",
+    nodes: "nodes",
     spans: &["failover"],
     unwatched: None,
     a_node: "a node",
@@ -104,10 +137,19 @@ const COMMANDS: Profile = Profile {
 const NODES: Profile =
     Profile { word: "only nodes", spans: &[], unwatched: Some("the inventory has only nodes"), ..COMMANDS };
 
+#[expect(deprecated, reason = "programs may still read the field")]
 const POSTGRES: Profile = Profile {
     word: "postgres",
     servers: &[Server::Postgres, Server::Haproxy],
     is_built_in: true,
+    is_watched_from_outside: true,
+    is_probed_by_writes: false,
+    replays_a_log: true,
+    tables: &["[postgres]", "[haproxy]"],
+    unused_keys: &["rest_port"],
+    clients: Inventory::clients_by_sql,
+    check_connect: |connect, does| libpq::check(connect, does).err(),
+    nodes: "nodes of PostgreSQL without Patroni",
     slow_client: "Check its route with `netsplit doctor --cluster`, and the load of its machine",
     unseen_member: Some("the inventory needs a [[node]] with its `socket_dir` for each member"),
     ..COMMANDS
@@ -124,6 +166,10 @@ const PATRONI: Profile = Profile {
         no_new_leader: "no other node has held the leader key since",
     },
     servers: &Server::ALL,
+    tables: &["[postgres]", "[haproxy]", "[timings]", "[patroni]", "[etcd]", "citus_group"],
+    unused_keys: &[],
+    lab_option: "--lab fast",
+    nodes: "nodes under Patroni",
     spans: &["ttl", "loop_wait", "retry_timeout", "failover"],
     a_node: "a node with PostgreSQL",
     lab_machines: &["dcs", "ha", "mon"],
@@ -134,6 +180,11 @@ impl Profile {
     /// Returns whether netsplit knows this server without `[system.server]`.
     pub fn knows(&self, server: Server) -> bool {
         self.servers.contains(&server)
+    }
+
+    /// Returns whether its inventory can have this part, such as `[postgres]`.
+    pub fn has(&self, table: &str) -> bool {
+        self.tables.contains(&table)
     }
 }
 
@@ -192,7 +243,7 @@ impl Inventory {
         let kind = Some(self.kind()).filter(|kind| *kind != SystemKind::Patroni)?;
         let system = self.system.as_ref();
         let has = |command: fn(&System) -> &Option<String>| {
-            kind.profile().is_built_in || system.is_some_and(|it| command(it).is_some())
+            kind == SystemKind::Postgres || system.is_some_and(|it| command(it).is_some())
         };
         Some(SystemFacts {
             every: system.and_then(|it| it.every),

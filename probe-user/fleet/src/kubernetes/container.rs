@@ -1,13 +1,11 @@
 //! Finds an ephemeral container of netsplit in a pod, or makes one. It cannot be removed, so one that is still there is used again.
 
-use std::{
-    thread,
-    time::{Duration, Instant},
-};
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::{ContainerSpec, ContainerStatus, Kubectl, PodObject, PodOptions, kubectl::FOR_CUTS};
+use super::{ContainerSpec, ContainerStatus, Kubectl, PodObject, PodOptions};
+use netsplit_model::clock::wait_for;
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     cluster::Inventory,
@@ -213,23 +211,24 @@ impl Wanted<'_> {
             Some(found) => found.name.clone(),
             None => self.make(kubectl, &pod)?,
         };
-        let end = Instant::now() + START_TIMEOUT;
-        loop {
+        let mut is_fresh = true;
+        let mut has_started = || {
+            if !std::mem::take(&mut is_fresh) {
+                let same =
+                    kubectl.pod(&pod.metadata.name)?.filter(|now| now.metadata.uid == pod.metadata.uid);
+                pod =
+                    same.ok_or_else(|| Refused::of(RefusalReason::Reset, "the pod was deleted".to_owned()))?;
+            }
             let status = pod.status_of(&name);
-            if status.is_some_and(ContainerStatus::is_running) {
-                return Ok((name, pod));
+            match status.and_then(failure) {
+                Some(why) => Err(self.not_started(&name, &why)),
+                None => Ok(status.is_some_and(ContainerStatus::is_running).then_some(())),
             }
-            let late = || {
-                (Instant::now() > end)
-                    .then(|| format!("it has not started within {} s", START_TIMEOUT.as_secs()))
-            };
-            if let Some(why) = status.and_then(failure).or_else(late) {
-                return Err(self.not_started(&name, &why));
-            }
-            thread::sleep(GLANCE);
-            let same = kubectl.pod(&pod.metadata.name)?.filter(|now| now.metadata.uid == pod.metadata.uid);
-            pod = same.ok_or_else(|| Refused::of(RefusalReason::Reset, "the pod was deleted".to_owned()))?;
-        }
+        };
+        let late =
+            || self.not_started(&name, &format!("it has not started within {} s", START_TIMEOUT.as_secs()));
+        wait_for(START_TIMEOUT, GLANCE, || has_started().transpose()).ok_or_else(late)??;
+        Ok((name, pod))
     }
 
     /// Adds a container to the pod, and returns its name.
@@ -260,12 +259,7 @@ impl Wanted<'_> {
         // Another command may have made it at the same time.
         let found = kubectl.pod(&pod.metadata.name)?.and_then(|now| Some(self.find(&now)?.name.clone()));
         found.ok_or_else(|| {
-            let mut why = first_refusal.map(|refused| refused.said).unwrap_or_default();
-            // `restricted` refuses root. If `baseline` refuses this container, the database's own has too many capabilities for it.
-            if kind == Kind::Watch && why.contains("violates PodSecurity \"restricted") {
-                why = why.replace(FOR_CUTS, "a container that watches starts as root, which the level `baseline` of Pod Security allows");
-                why = why.replace("enforce=privileged`", "enforce=baseline`; cuts need `privileged`");
-            }
+            let why = first_refusal.map(|refused| refused.said).unwrap_or_default();
             Refused::of(RefusalReason::Host, format!("the ephemeral container {name} cannot be made: {why}"))
         })
     }

@@ -1,11 +1,9 @@
 //! The action that deletes a pod.
 
-use std::{
-    thread,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use super::Kubectl;
+use netsplit_model::clock::wait_for;
 use netsplit_model::{
     agent::{Ability, CheckResult, RefusalReason, Refused, StopCheck},
     cluster::Pod,
@@ -29,19 +27,19 @@ pub(super) fn delete(
     let arguments =
         ["delete", "pod", &pod.name, "--wait=false"].into_iter().chain(options.iter().map(String::as_str));
     kubectl.run(&arguments.collect::<Vec<_>>(), "")?;
-    while uid()?.as_ref() == Some(&old) {
-        if stop() {
-            return Err(Refused::of(RefusalReason::Interrupted, "interrupted".to_owned()));
+    let gone = wait_for(timeout.saturating_sub(began.elapsed()), GLANCE, || match uid() {
+        Ok(now) if now.as_ref() == Some(&old) => {
+            stop().then(|| Err(Refused::of(RefusalReason::Interrupted, "interrupted".to_owned())))
         }
-        if began.elapsed() > timeout {
-            let said = format!(
-                "the pod {pod} is still terminating after {} s: write a shorter `grace`, or a longer `timeout`",
-                timeout.as_secs()
-            );
-            return Err(Refused::of(RefusalReason::Host, said));
-        }
-        thread::sleep(GLANCE);
-    }
+        other => Some(other),
+    });
+    gone.ok_or_else(|| {
+        let said = format!(
+            "the pod {pod} is still terminating after {} s: write a shorter `grace`, or a longer `timeout`",
+            timeout.as_secs()
+        );
+        Refused::of(RefusalReason::Host, said)
+    })??;
     Ok(format!("the pod {pod} is deleted{how}"))
 }
 

@@ -25,9 +25,6 @@ const GLANCE: Duration = Duration::from_millis(10);
 /// The shell's exit code for a program that it does not find.
 const NOT_FOUND: i32 = 127;
 
-/// Why Pod Security refuses a container that cuts.
-pub(super) const FOR_CUTS: &str = "only the level `privileged` of Pod Security allows NET_ADMIN";
-
 /// `kubectl` for one namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Kubectl {
@@ -151,9 +148,18 @@ impl Kubectl {
             ));
         }
         if words.contains("violates PodSecurity") {
+            // `restricted` refuses root. If `baseline` refuses a container that watches, the database's own has too many capabilities.
+            let (why, level, more) = if words.contains("PodSecurity \"restricted")
+                && !words.contains("NET_ADMIN")
+            {
+                let why = "a container that watches starts as root, which the level `baseline` of Pod Security allows";
+                (why, "baseline", "; cuts need `privileged`")
+            } else {
+                ("only the level `privileged` of Pod Security allows NET_ADMIN", "privileged", "")
+            };
             return Some(format!(
-                "{FOR_CUTS}, so the namespace needs this label during the test: \
-                 `kubectl label --overwrite namespace {namespace} pod-security.kubernetes.io/enforce=privileged`"
+                "{why}, so the namespace needs this label during the test: \
+                 `kubectl label --overwrite namespace {namespace} pod-security.kubernetes.io/enforce={level}`{more}"
             ));
         }
         if words.contains("unknown flag") {

@@ -28,7 +28,7 @@ fn on(host: &Target, cluster: &Inventory, whom: Watching) -> Vec<Watched> {
     let has_statistics =
         cluster.haproxy.as_ref().is_some_and(|it| it.stats_socket.is_some() || it.stats_url.is_some());
     let others = [
-        (Watched::Outside, cluster.profile().is_built_in && cluster.observed_from() == host),
+        (Watched::Outside, cluster.profile().is_watched_from_outside && cluster.observed_from() == host),
         (Watched::Proxy, has_statistics && cluster.haproxy_seen_from() == host),
         (Watched::Client(APP.to_owned()), whom == Watching::Run && cluster.is_written_from(host)),
     ];

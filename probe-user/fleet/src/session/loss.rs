@@ -155,7 +155,7 @@ impl Link {
             let tell = |event: Event| self.events.send(event.seen_at(since));
             let is_witness =
                 system.is_some_and(|system| system.witnesses.iter().any(|it| Some(it.as_str()) == node));
-            if system.is_none_or(|system| system.kind.profile().is_built_in) {
+            if system.is_none_or(|system| !system.kind.profile().is_probed_by_writes) {
                 if !is_witness {
                     tell(Event::now(node, source, None, inside.clone()));
                 }

@@ -2,7 +2,10 @@
 
 use std::path::Path;
 
-use super::{HuntJournalEntry, read_journal, system::named};
+use super::{
+    HuntJournalEntry, read_journal,
+    system::{hunted, named},
+};
 use netsplit_model::{cluster::Inventory, system::SystemFacts};
 
 /// Why a hunt does not begin.
@@ -10,8 +13,8 @@ use netsplit_model::{cluster::Inventory, system::SystemFacts};
 #[error("{why}")]
 #[diagnostic(help("{fix}"))]
 pub struct Refusal {
-    why: String,
-    fix: &'static str,
+    pub(super) why: String,
+    pub(super) fix: String,
 }
 
 /// Checks that a hunt can see roles and lost writes on this cluster, and that `directory` has no hunt on another system. A lab
@@ -19,33 +22,28 @@ pub struct Refusal {
 pub fn check(cluster: &Inventory, is_lab: bool, directory: &Path) -> Result<(), Refusal> {
     const COMMANDS: &str = "a hunt needs [system] with `role`, `write` and `read`";
     let (name, system) = (cluster.name(), cluster.system_facts());
-    let blind =
-        |why, fix| Refusal { why: format!("a hunt on `{name}` would find no lost writes: {why}"), fix };
+    let blind = |why, fix: &str| Refusal {
+        why: format!("a hunt on `{name}` would find no lost writes: {why}"),
+        fix: fix.to_owned(),
+    };
     if let Some(why) = cluster.why_no_roles() {
         return Err(Refusal {
             why: format!("a hunt on `{name}` could not find the leader: {why}"),
-            fix: COMMANDS,
+            fix: COMMANDS.to_owned(),
         });
     }
     if let Some(why) = system.as_ref().and_then(SystemFacts::why_unread) {
         return Err(blind(why, COMMANDS));
     }
-    if let Some(why) = cluster.why_no_client().filter(|_| system.is_some() || !is_lab) {
-        let lab = if system.is_some() {
-            "hunt on a cluster to which netsplit's client can write, or on a lab (`--system FILE`)"
-        } else {
-            "hunt on a cluster to which netsplit's client can write, or on a lab (`--lab fast`)"
-        };
-        return Err(blind(why, lab));
+    let hunted = hunted(system.as_ref());
+    if let Some(why) = cluster.why_no_client().filter(|_| !is_lab || !hunted.has_client_in_lab()) {
+        let lab = cluster.profile().lab_option;
+        return Err(blind(
+            why,
+            &format!("hunt on a cluster to which netsplit's client can write, or on a lab (`{lab}`)"),
+        ));
     }
-    if system.is_none() && cluster.api_server().is_some_and(<[_]>::is_empty) {
-        return Err(Refusal {
-            why: format!(
-                "a hunt on `{name}` could not cut a pod off from the API server: its addresses are unknown"
-            ),
-            fix: "add `api` to [kubernetes], or run `netsplit discover` again",
-        });
-    }
+    hunted.refusal(cluster).map_or(Ok(()), Err)?;
     // The hunt itself reports a journal that it cannot read.
     let earlier = read_journal(directory).unwrap_or_default().into_iter().find_map(|entry| match entry {
         HuntJournalEntry::On(environment) => Some(environment.system),
@@ -55,7 +53,7 @@ pub fn check(cluster: &Inventory, is_lab: bool, directory: &Path) -> Result<(), 
     match earlier {
         Some(earlier) if identity(earlier.as_ref()) != identity(system.as_ref()) => Err(Refusal {
             why: format!("{} has a hunt on another system: {}", directory.display(), named(earlier.as_ref())),
-            fix: "go on with that system, or name another directory with `--out`",
+            fix: "go on with that system, or name another directory with `--out`".to_owned(),
         }),
         _ => Ok(()),
     }

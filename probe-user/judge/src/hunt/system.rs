@@ -11,6 +11,7 @@ use super::{
     Disruption, Recipe, RecipeCut,
     described::Described,
     patroni::Patroni,
+    refusal::Refusal,
     scenario::{ALL_BUT_SSH, FindFacts},
 };
 use netsplit_model::{
@@ -23,6 +24,16 @@ use netsplit_record::{Figures, View};
 /// What a hunt has to know of a kind of system.
 pub(super) trait Hunted {
     fn faults(&self, cluster: &Inventory) -> Box<dyn Faults>;
+
+    /// Returns whether each of its labs has a client, whatever the inventory says.
+    fn has_client_in_lab(&self) -> bool {
+        false
+    }
+
+    /// Returns why a hunt could not do to this cluster what it has to.
+    fn refusal(&self, _cluster: &Inventory) -> Option<Refusal> {
+        None
+    }
 
     /// Returns the limits beyond which a run is a find.
     fn tolerable(&self, cluster: &Inventory) -> Accept;

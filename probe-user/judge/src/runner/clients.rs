@@ -88,17 +88,17 @@ pub(super) fn have_caught_up(events: &[Event]) -> bool {
 
 /// Returns the nodes beside which a client has to write before the first step.
 pub(super) fn must_be_writable(view: &View) -> Vec<String> {
-    if view.kind.profile().is_built_in {
-        view.writable()
-    } else {
+    if view.kind.profile().is_probed_by_writes {
         let is_meant =
             |node: &&str| view.holder() == Some(node) || view.roles.of(node) == Some(&NodeRole::Peer);
         view.roles.iter().map(|(node, _)| node).filter(is_meant).map(str::to_owned).collect()
+    } else {
+        view.writable()
     }
 }
 
 /// Returns whether the clients beside the nodes have shown which nodes are writable, if only they can.
 pub(super) fn show_who_is_writable(events: &[Event]) -> bool {
     let view = View::after(in_order(events));
-    view.kind.profile().is_built_in || view.accepts.len() == view.roles.iter().count()
+    !view.kind.profile().is_probed_by_writes || view.accepts.len() == view.roles.iter().count()
 }

@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use super::{attempt::ARRIVAL, cluster::Cluster, moves::Located};
 use crate::recorder::Recorder;
+use netsplit_model::clock::wait_until;
 use netsplit_model::{
     agent::{Agent, RefusalReason, Refused, Request, TO_THE_END},
     at_once,
     causes::in_a_line,
-    clock::{BootInstant, sleep},
+    clock::BootInstant,
     cut::{self, Cut, CutId, CutStatus, TcFlavour},
     events::{Applied, Event, Reverted, Source},
     policy::{NodePlan, Plan},
@@ -124,15 +125,13 @@ impl<'run> Cuts<'run> {
 
     /// Returns the nodes on which another command has ended a cut: they are not in `ended`, and the record gets no end for them soon.
     fn ended_by_others<'cut>(&self, held: &'cut AppliedCut, ended: &[CutStatus]) -> Vec<&'cut str> {
-        let until = BootInstant::now() + ARRIVAL;
-        loop {
-            let mut nodes = self.without_end(held);
+        let mut nodes = Vec::new();
+        wait_until(ARRIVAL, Duration::from_millis(50), || {
+            nodes = self.without_end(held);
             nodes.retain(|node| ended.iter().all(|last| last.node != *node));
-            if nodes.is_empty() || BootInstant::now() >= until {
-                return nodes;
-            }
-            sleep(Duration::from_millis(50));
-        }
+            nodes.is_empty()
+        });
+        nodes
     }
 
     /// Returns the nodes of a cut for which the record has no end.

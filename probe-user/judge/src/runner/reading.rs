@@ -17,7 +17,7 @@ use netsplit_model::{
     },
     system::RunNumber,
 };
-use netsplit_record::{View, by_group, in_order};
+use netsplit_record::{View, in_order};
 
 /// The time limit for one `read`.
 const READ: Duration = Duration::from_secs(20);
@@ -49,10 +49,8 @@ type OfNode = (String, Result<Vec<u64>, String>);
 impl Attempt<'_> {
     /// Tries whether the system's `read` finds what was written to the healthy cluster. One that does not would count every write as lost.
     pub(super) fn try_reading_back(&mut self) {
-        let facts = self.inventory.system_facts();
-        let is_wanted =
-            facts.is_some_and(|system| !system.kind.profile().is_built_in && system.why_unread().is_none());
-        if is_wanted && self.inventory.why_no_client().is_none() {
+        let has_read = self.inventory.system.as_ref().is_some_and(|system| system.read.is_some());
+        if has_read && self.inventory.why_no_roles().or(self.inventory.why_no_client()).is_none() {
             self.readings =
                 (0..self.inventory.groups().len().max(1)).map(|group| self.try_reading(group)).collect();
         }
@@ -211,7 +209,10 @@ impl Attempt<'_> {
     }
 
     fn record_of(&self, group: usize) -> Cow<'_, [Event]> {
-        by_group(&self.live.events).into_iter().nth(group).map(|own| own.events).unwrap_or_default()
+        match self.inventory.groups().get(group).filter(|_| group > 0) {
+            Some(name) => self.live.events.iter().filter_map(|event| event.seen_by(*name)).collect(),
+            None => Cow::Borrowed(&self.live.events),
+        }
     }
 
     fn view_of(&self, group: usize) -> View {

@@ -20,6 +20,7 @@ pub(crate) use haproxy::{HaproxyFiles, haproxy_files};
 use netsplit_host::{ConfigError, PatroniConfig};
 use netsplit_tls::{Tls, TlsError};
 
+use crate::system::has_patroni;
 use netsplit_host::{is_here, is_own, socket_address_now};
 use netsplit_model::{
     causes::in_a_line,
@@ -53,7 +54,7 @@ pub(crate) struct Access {
 impl Access {
     /// Reads what the inventory does not say from the configuration of this host's Patroni.
     pub(crate) fn of(cluster: &Inventory) -> Self {
-        if !cluster.profile().is_built_in {
+        if !cluster.profile().has("[postgres]") {
             return Self::default();
         }
         let with_tls = cluster.etcd.endpoints.iter().any(|url| url.starts_with("https:"));
@@ -171,8 +172,7 @@ fn http(tls: Option<&Tls>) -> reqwest::ClientBuilder {
 /// Reads the configuration of a Patroni on this machine, preferably of the one on this host itself. If the first node's container is
 /// stopped, the next node has the same logins. The inventory of a lab has all of them.
 fn config_here(cluster: &Inventory) -> Option<Result<PatroniConfig, ConfigError>> {
-    let is_used =
-        |node: &&Node| cluster.lab.is_none() && cluster.system.is_none() && is_here(&node.transport);
+    let is_used = |node: &&Node| cluster.lab.is_none() && has_patroni(cluster) && is_here(&node.transport);
     let mut here: Vec<&Node> = cluster.nodes.iter().filter(is_used).collect();
     here.sort_by_key(|node| !is_own(&node.transport));
     let mut configs = here.into_iter().map(PatroniConfig::of);
@@ -246,7 +246,7 @@ fn postgres(cluster: &Inventory, config: &PatroniConfig) -> Config {
     }
     let part = |part| config.text(&format!("{SUPERUSER}.{part}"));
     to.dbname("postgres");
-    if config.has("postgresql") || cluster.system.is_some() {
+    if config.has("postgresql") || !has_patroni(cluster) {
         to.user(part("username").unwrap_or_else(|| "postgres".to_owned()));
     }
     if let Some(password) = part("password") {

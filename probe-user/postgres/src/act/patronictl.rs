@@ -1,16 +1,13 @@
 //! Runs `patronictl` in the observer's network namespace. Its output decides, because it exits 0 even if Patroni
 //! refuses.
 
-use std::{
-    process::Command,
-    thread,
-    time::{Duration, Instant},
-};
+use std::{process::Command, time::Duration};
 
 use super::output::{parse_answer, went_through_dcs};
 use crate::observe::patroni::roles::roles_now;
 use netsplit_act::{ActError, ActionContext};
 use netsplit_host::{PATRONICTL_CONFIG, Program, ProgramError, within};
+use netsplit_model::clock::wait_for;
 use netsplit_model::{
     agent::{PatroniChange, PatroniRequest},
     cluster::{Inventory, Node},
@@ -64,19 +61,12 @@ fn succession(
     context: &ActionContext<'_>,
 ) -> Result<Option<String>, ActError> {
     let wanted = |leader: &String| to.map_or(from != Some(leader), |to| to == leader);
-    let deadline = Instant::now() + context.timeout;
-    while Instant::now() < deadline {
+    wait_for(context.timeout, GLANCE, || {
         // While etcd does not answer, the leader is unknown.
         let leader = roles_now(context.cluster).ok().and_then(|roles| roles.leader);
-        if let Some(leader) = leader.filter(wanted) {
-            return Ok(Some(leader));
-        }
-        if (context.stop)() {
-            return Err(ActError::Interrupted);
-        }
-        thread::sleep(GLANCE);
-    }
-    Ok(None)
+        leader.filter(wanted).map(Ok).or_else(|| (context.stop)().then_some(Err(ActError::Interrupted)))
+    })
+    .transpose()
 }
 
 /// Returns the `patronictl` that belongs to the first member that has one and can be managed, or else the one in `PATH`.

@@ -233,7 +233,7 @@ fn roles(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> RoleHistory {
     };
     RoleHistory {
         members: members(ordered).len(),
-        by_clients: !view.kind.profile().is_built_in,
+        by_clients: view.kind.profile().is_probed_by_writes,
         unseen: unseen(ordered, coverage, zero),
         two_writable: two_primaries(ordered).unwrap_or_default(),
         last_seen_writable: view
@@ -301,7 +301,8 @@ fn on_standby_cluster(ordered: &[&Event]) -> bool {
 
 /// Returns why a record has no writes.
 fn no_client(ordered: &[&Event]) -> &'static str {
-    if let Some(why) = system(ordered).and_then(SystemFacts::why_no_client) {
+    let by_clients = system(ordered).filter(|system| system.kind.profile().is_probed_by_writes);
+    if let Some(why) = by_clients.and_then(SystemFacts::why_no_client) {
         return why;
     }
     if on_standby_cluster(ordered) { "clients cannot write to a standby cluster" } else { "no client wrote" }
@@ -357,7 +358,7 @@ fn members(ordered: &[&Event]) -> BTreeSet<String> {
 /// Returns the members of which it is not known since the zero whether they were writable beside another node, each with the reason. If
 /// nothing was done to the cluster, it is enough that they were watched at some time.
 pub fn unseen(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Vec<String> {
-    let by_clients = system(ordered).filter(|system| !system.kind.profile().is_built_in);
+    let by_clients = system(ordered).filter(|system| system.kind.profile().is_probed_by_writes);
     if let Some(why) = by_clients.and_then(SystemFacts::why_not_seen_writable) {
         return vec![why.to_owned()];
     }

@@ -80,7 +80,8 @@ fn table<'c>(
         all.extend(differences);
     }
     let heading = given.iter().map(|one| format!("{} {}", one.key, one.level)).collect::<Vec<_>>().join(", ");
-    let is_described = comparison.environments.iter().any(|on| on.system.is_some());
+    let is_described =
+        comparison.environments.iter().any(|on| crate::system::of(on.kind()).shows_lost_of_app());
     Section { factor, heading, cells, rows, differences: all, quiet, is_described }
 }
 

@@ -70,7 +70,7 @@ impl<'run> Evidence<'run> {
         nodes.dedup();
         let environment = ordered.iter().find_map(|event| event.after::<Environment>());
         let failover =
-            environment.filter(|it| it.system.is_some()).map_or(timings.failover(), Environment::failover);
+            environment.and_then(Environment::described_failover).unwrap_or_else(|| timings.failover());
         let coverage = Coverage::of(&ordered);
         let mut metrics = metrics(events);
         // The time of a change that was seen late is unknown.

@@ -153,10 +153,10 @@ fn writes_back(events: &[&Event], metrics: &Metrics, nodes: &[&str], timings: Ti
     let count = |kind| events.iter().filter(|event| event.kind() == kind).count();
     let is_calm = count(EventKind::Applied) <= count(EventKind::Reverted) && view.healthy(nodes);
     // A primary that cannot renew its key accepts writes until it notices that, or until the key expires.
-    let of_system =
-        events.iter().find_map(|event| event.after::<Environment>()).filter(|it| it.system.is_some());
-    let failover =
-        of_system.map_or(timings.ttl() + Duration::from_secs(timings.loop_wait + 2), Environment::failover);
+    let on = events.iter().find_map(|event| event.after::<Environment>());
+    let failover = on
+        .filter(|on| !on.kind().profile().lead.is_in_store)
+        .map_or(timings.ttl() + Duration::from_secs(timings.loop_wait + 2), Environment::failover);
     let patience = if is_calm || metrics.new_leader_s.is_some() { UNDISTURBED } else { failover };
     let waited = last_step(events).zip(events.last()).map(|(step, last)| last.boot_ns.since(step.boot_ns));
     goes_on && writing(events).is_some() && waited.is_some_and(|waited| waited >= patience)

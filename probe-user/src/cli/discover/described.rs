@@ -74,7 +74,7 @@ pub(super) fn find(args: &Args, file: &Path, old: Option<Inventory>) -> miette::
     found.unknown.extend(
         had_witnesses.then(|| "which nodes have no data: name them as `witnesses` in [system]".to_owned()),
     );
-    if system.profile().is_built_in {
+    if system.profile().has("[postgres]") {
         all.postgres = old.as_ref().and_then(|old| old.postgres.clone());
         found.notes.extend(all.postgres.is_none().then(|| ("[postgres]".to_owned(), LOGIN.to_owned())));
         found.unknown.extend(

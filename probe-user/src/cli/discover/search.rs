@@ -292,7 +292,7 @@ impl DiscoveredCluster {
         if self
             .cluster
             .as_ref()
-            .is_some_and(|cluster| cluster.system.is_none() && cluster.patroni.failsafe.is_none())
+            .is_some_and(|cluster| cluster.profile().has("[patroni]") && cluster.patroni.failsafe.is_none())
         {
             let why = format!("Patroni's REST API did not give them ({})", refusals.join("; "));
             let note = format!(

@@ -103,7 +103,7 @@ impl DryRun {
     /// Says what the clients write, and whether the run `removes` it.
     fn written(&self, removes: &str) -> String {
         let writer = if self.commands.contains(&"driver") { "driver" } else { "write" };
-        if self.system.as_ref().is_none_or(|system| system.kind.profile().is_built_in) {
+        if !self.commands.contains(&writer) {
             format!("{WRITES}, and {removes} it")
         } else if self.commands.contains(&"clean") {
             format!("ids from each client by `{writer}`, and {removes} them by `clean`")

@@ -50,7 +50,7 @@ impl Inventory {
             for table in of_patroni {
                 report(format!("only Patroni has {table}"), "leave it out, or leave [system] out", table);
             }
-            for table in of_sql.filter(|_| !self.profile().is_built_in) {
+            for table in of_sql.filter(|table| !self.profile().has(table)) {
                 report(
                     format!("kind = \"commands\" has no {table}"),
                     "leave it out, or write kind = \"postgres\"",

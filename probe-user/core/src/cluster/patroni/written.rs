@@ -58,7 +58,7 @@ impl Inventory {
             // Writing to a string cannot fail.
             let _ = writeln!(text, "{about}{heading}{part}");
         };
-        if self.system.is_none() {
+        if self.profile().has("[patroni]") {
             let lines = line("scope", &self.scope)? + &line("namespace", &self.namespace)?;
             add("Patroni's `scope` and `namespace`.", "", lines);
         }
@@ -137,7 +137,7 @@ impl Inventory {
             add(note, "", String::new());
         }
         let client = remark_or("[client]", &CLIENT.replace(HOST, self.any_place()));
-        let has_postgres = self.profile().is_built_in;
+        let has_postgres = self.profile().has("[postgres]");
         for (is_known, hint) in [
             (self.observer.is_some(), OBSERVER.replace(HOST, self.any_place())),
             (self.client.is_some() || !has_postgres, format!("\n{}", comment(&client))),
@@ -150,14 +150,9 @@ impl Inventory {
 
     /// Returns the lines of each node's table. A key means the same in all nodes, so only its first line has an explanation.
     fn lines_of_nodes(&self) -> Result<Vec<String>, toml::ser::Error> {
-        let unused: &[&str] = match &self.system {
-            None => &[],
-            Some(system) if system.profile().is_built_in => &["rest_port"],
-            Some(_) => &["rest_port", "postgres_port"],
-        };
         let mut explained = BTreeSet::new();
         let lines_of = |node| {
-            let lines = described_without(node, unused)?;
+            let lines = described_without(node, self.profile().unused_keys)?;
             let is_new = |line: &&str| !line.starts_with('#') || explained.insert((*line).to_owned());
             Ok(lines.lines().filter(is_new).map(|line| line.to_owned() + "\n").collect())
         };

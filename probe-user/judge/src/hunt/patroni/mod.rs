@@ -15,6 +15,7 @@ pub use space::Space;
 
 use super::{
     Recipe,
+    refusal::Refusal,
     scenario::FindFacts,
     system::{Faults, Hunted},
 };
@@ -30,6 +31,20 @@ impl Hunted for Patroni {
     fn faults(&self, cluster: &Inventory) -> Box<dyn Faults> {
         let space = Space::of(cluster);
         if cluster.pods().is_empty() { Box::new(space) } else { Box::new(space::InPods(space)) }
+    }
+
+    fn has_client_in_lab(&self) -> bool {
+        true
+    }
+
+    fn refusal(&self, cluster: &Inventory) -> Option<Refusal> {
+        cluster.api_server()?.is_empty().then(|| Refusal {
+            why: format!(
+                "a hunt on `{}` could not cut a pod off from the API server: its addresses are unknown",
+                cluster.name()
+            ),
+            fix: "add `api` to [kubernetes], or run `netsplit discover` again".to_owned(),
+        })
     }
 
     fn tolerable(&self, cluster: &Inventory) -> Accept {

@@ -9,6 +9,7 @@ use super::{
     etcd::{Gateway, KeySpace, gateways},
     rest::{cluster_view, leader_of},
 };
+use crate::system::has_patroni;
 use crate::{
     access::{Access, RestApi},
     observe::{postgres::members::Members, reach::get_within},
@@ -52,7 +53,7 @@ impl Roster {
             patronis: inventory
                 .nodes
                 .iter()
-                .filter(|_| inventory.system.is_none())
+                .filter(|_| has_patroni(inventory))
                 .map(|node| access.rest(node))
                 .collect(),
             members: Members::of(inventory, access),

@@ -7,6 +7,7 @@ use tokio_postgres::Config;
 
 use super::session::PostgresSession;
 use crate::access::{Access, Connector};
+use crate::system::has_patroni;
 use netsplit_model::{clients::ClusterIdentity, cluster::Inventory};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -35,7 +36,7 @@ type Answers = Vec<(String, Result<Member, String>)>;
 impl Members {
     /// Returns `None` under Patroni.
     pub(crate) fn of(cluster: &Inventory, access: &Access) -> Option<Self> {
-        (cluster.profile().is_built_in && !cluster.profile().lead.is_in_store).then(|| Self {
+        (cluster.profile().has("[postgres]") && !has_patroni(cluster)).then(|| Self {
             login: (access.postgres(), access.connector()),
             nodes: cluster
                 .nodes_with_data()

@@ -150,8 +150,8 @@ fn first_of(routes: Vec<Route>, to: &str) -> Option<Route> {
 pub(in crate::cli::discover) fn keep_old_keys(cluster: &mut Inventory, old: &Inventory) {
     let Some(table) = &mut cluster.kubernetes else { return };
     cluster.postgres.clone_from(&old.postgres);
-    if cluster.system.is_some() && old.system.is_some() {
-        cluster.system.clone_from(&old.system);
+    if let Some((system, before)) = cluster.system.as_mut().zip(old.system.as_ref()) {
+        system.clone_from(before);
     }
     let Some(before) = old.kubernetes.clone() else { return };
     // netsplit writes only a host and a port.

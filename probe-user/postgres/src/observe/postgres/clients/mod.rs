@@ -180,15 +180,15 @@ impl Setting<'_> {
         let table = Table::named(&self.order.app.table);
         let last_id = Arc::new(AtomicU64::new(self.order.restarts * ROWS_OF_AN_AGENT));
         let is_beside = plan.counts == Counts::WithLostWritesAnywhere;
-        let is_built_in = is_beside || [NEW_CONNECTIONS, PATIENT].contains(&&*plan.name);
-        if is_built_in {
+        let is_usual = is_beside || [NEW_CONNECTIONS, PATIENT].contains(&&*plan.name);
+        if is_usual {
             let ready = ClientReady { client: plan.name.clone(), made: false, ..self.order.app.clone() };
             self.reporter.send(None, Source::Client, ready);
         }
         let mut all: Vec<Work> = Vec::new();
         for way in self.ways(client)? {
             for &session in &plan.sessions {
-                let own_table = (!is_built_in).then(|| {
+                let own_table = (!is_usual).then(|| {
                     ReadBack::new(self.reporter, self.inventory, self.access, &self.own, &way, &table)
                 });
                 let own_table = own_table.transpose().map_err(|error| error.to_string())?;
@@ -199,7 +199,7 @@ impl Setting<'_> {
                 writer.late = match plan.on_timeout {
                     OnTimeout::Cancel if is_beside => Late::CancelAndDoubt,
                     OnTimeout::Cancel => Late::Cancel,
-                    OnTimeout::Close if is_built_in => Late::CloseAndCancel,
+                    OnTimeout::Close if is_usual => Late::CloseAndCancel,
                     OnTimeout::Close => Late::Close,
                 };
                 all.push(Box::new(move |stop| Box::pin(write(writer, own_table, stop))));

@@ -130,7 +130,9 @@ pub fn line_on(kind: SystemKind, transition: &Transition) -> Line {
     let from = transition.from.as_deref().unwrap_or_default();
     let to = transition.to.as_deref().unwrap_or_default();
     let what = transition.what;
-    let words = system::of(kind).words(what, from, to).or_else(|| words(what, from, to));
+    let words = among_peers(what, from, to).filter(|_| transition.subject == "clients");
+    let words =
+        words.or_else(|| system::of(kind).words(what, from, to)).or_else(|| self::words(what, from, to));
     let (tone, text) = words.unwrap_or_else(|| (Tone::Change, format!("{what:?}: {to}, was {from}")));
     let text = if transition.times > 1 { format!("{text} ({} times)", transition.times) } else { text };
     let late = transition
@@ -142,6 +144,16 @@ pub fn line_on(kind: SystemKind, transition: &Transition) -> Line {
         |group| format!("{} (group {group})", transition.subject),
     );
     Line { at_s: transition.at_s, tone, subject, text }
+}
+
+/// Peers have no leader. The node that stands for one is that to which the application writes.
+fn among_peers(what: TransitionKind, from: &str, to: &str) -> Option<(Tone, String)> {
+    Some(match what {
+        TransitionKind::LeaderLost => (Tone::Bad, format!("no peer is left after {from}")),
+        TransitionKind::LeaderElected => (Tone::Good, format!("{to} is a peer again")),
+        TransitionKind::LeaderMoved => (Tone::Change, format!("the application moves from {from} to {to}")),
+        _ => return None,
+    })
 }
 
 /// Returns the words for a change that any system can have.

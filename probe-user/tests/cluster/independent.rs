@@ -161,6 +161,31 @@ impl Reported {
         assert_between(&self.result.figures.split_brain, apart, apart);
     }
 
+    /// Compares the diverged writes with those that netsplit's clients made since the sides were apart. `writes` are those of an independent
+    /// client on one side, and `of_other` are the ids on the other.
+    pub(crate) fn confirm_diverged(&self, writes: &[Write], of_other: &BTreeSet<u64>) {
+        let first = writes.iter().position(|write| !of_other.contains(&write.id)).expect("the sides differ");
+        let own = self.events.iter().filter_map(|event| {
+            let write =
+                event.after::<NamedWrite>().map(|it| &it.write).or_else(|| event.after::<ClientWrite>())?;
+            Some((event.boot_ns, write))
+        });
+        let is_later = |(ended, write): &(BootInstant, &ClientWrite)| {
+            *ended > writes[first].acknowledged + Duration::from_millis(write.took_ms + 1)
+        };
+        let at_least =
+            own.clone().filter(is_later).filter(|(_, it)| it.outcome == WriteOutcome::Acknowledged).count();
+        let at_most = own
+            .filter(|(ended, it)| *ended > writes[first - 1].began && it.outcome != WriteOutcome::Failed)
+            .count();
+        let figure = self.result.figures.diverged.as_ref().unwrap();
+        let [least, most] = [at_least, at_most].map(|count| f64::from(u32::try_from(count).unwrap()));
+        assert!(
+            least > 10.0 && (least..=most).contains(&figure.value.unwrap()),
+            "not {least} to {most}: {figure:?}"
+        );
+    }
+
     /// Compares the lost writes of a client on the old leader with those of an independent client there. Both are in one log, which the new
     /// leader has received up to some point. So a write after a lost one is lost, too, and one before a kept one is kept.
     pub(crate) fn confirm_lost(&self, client: &str, writes: &[Write], kept: &BTreeSet<u64>) {

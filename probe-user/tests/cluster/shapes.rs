@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeSet, path::Path};
 
-use netsplit_judge::verdict::RunVerdict;
+use netsplit_judge::{compare::Comparison, hunt::HuntResult, verdict::RunVerdict};
 
 use crate::{
-    fixture::{Name, write},
-    harness::CommandOutput,
+    fixture::{Name, result, write},
+    harness::{CommandOutput, netsplit_command, output_of},
     independent::{Client, Reported, Write, written_during},
-    systems::{run, up},
+    systems::{INSERT, run, up},
 };
 
 /// Isolates a node, and runs `steps` before the revert. Returns what netsplit has said, and the acknowledged writes of the clients.
@@ -78,10 +78,8 @@ fn galera_without_a_quorum_diverges() {
     let select = "mariadb --no-defaults -u netsplit -NB -h $HOST -e 'select id from netsplit.independent'";
     let [one, other] = [0, 1].map(|host| ids(&clients[0], select, host));
     run.confirm_apart([(&writes[1], &other), (&writes[2], &one)]);
-    assert!(run.result.figures.diverged.unwrap().value > Some(10.0), "{output:?}");
+    run.confirm_diverged(&writes[1], &other);
 }
-
-const INSERT: &str = r#"PGCONNECT_TIMEOUT=2 timeout 3 /usr/lib/postgresql/15/bin/psql -XU postgres -h $HOST -c "INSERT INTO independent VALUES ($ID)""#;
 
 #[test]
 fn the_monitor_of_pg_auto_failover_is_no_leader() {
@@ -103,4 +101,47 @@ fn the_monitor_of_pg_auto_failover_is_no_leader() {
         of_monitor.count() == 0 && run.result.clients.iter().all(|it| it.name != "beside-n1"),
         "{output:?}"
     );
+}
+
+/// n1 and n2 are the primaries of two shards, and n3 is a standby of n2. Nothing manages them.
+const SHARDS: &str = r#"[system]
+kind = "postgres"
+failover = "2s"
+every = "300ms"
+user = "postgres"
+groups = ["a", "b"]
+role_query = """SELECT CASE WHEN current_setting('cluster_name') <> :'group' THEN 'none' WHEN pg_is_in_recovery() THEN 'follower' ELSE 'leader' END"""
+[system.server.database]
+program = "postgres"
+init = """
+if [ $NETSPLIT_INDEX = 3 ]; then set -- $NETSPLIT_NODES; until pg_basebackup -h $2 -R -c fast -D data; do sleep 0.2; done; exit; fi
+/usr/lib/postgresql/15/bin/initdb --no-sync --auth trust --locale C data
+printf 'host %s all samenet trust\\n' all replication >> data/pg_hba.conf
+echo "cluster_name = $(echo $NETSPLIT_INDEX | tr 12 ab)" >> data/postgresql.conf"""
+start = "/usr/lib/postgresql/15/bin/postgres -D $NETSPLIT_DIR/data -k $NETSPLIT_DIR -h '*' -F"
+"#;
+
+#[test]
+fn shards_of_postgres_are_run_compared_and_hunted() {
+    let (name, folder) = (Name::new("pgshards"), tempfile::tempdir().unwrap());
+    let system = write(folder.path(), "shards.toml", SHARDS);
+    up(&name, &[system.to_str().unwrap()], INSERT, INSERT);
+    let (output, run, _) = isolate(&name, "@leader:b", "{ wait = '5s' }", "30s", &[], folder.path());
+    let outages: Vec<_> = run.result.groups.iter().map(|it| it.figures.outage.value > Some(4.0)).collect();
+    assert_eq!(outages, [false, true], "{output:?}");
+    assert_eq!(run.result.figures.lost_writes.value, Some(0.0), "{output:?}");
+
+    let on_the_lab = |words: &[&str], out: &str| {
+        let mut command = netsplit_command();
+        command.current_dir(folder.path()).args(words).args(["--name", name.0.as_str(), "--out", out]);
+        (output_of(&mut command), folder.path().join(out))
+    };
+    let (output, out) =
+        on_the_lab(&["compare", "cut.toml", "--vary", "action=drop,reject", "--repeat", "1"], "compared");
+    let compared: Comparison = result(&out);
+    assert_eq!(compared.cells.len(), 2, "{output:?}");
+    assert!(compared.cells.iter().all(|it| it.spreads["outage_s"].happened == 1), "{output:?}");
+    let (output, out) = on_the_lab(&["hunt", "--for", "15s", "--seed", "1"], "hunted");
+    let hunted: HuntResult = result(&out);
+    assert!(hunted.runs > 0 && !hunted.finds.is_empty(), "a shard without a manager stays down: {output:?}");
 }

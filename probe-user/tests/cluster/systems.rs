@@ -150,7 +150,7 @@ fn etcd_loses_nothing_in_any_partition() {
 
 /// repmgr promotes a standby, and does not stop the old primary.
 const REPMGR: &str = r#"title = "The primary is cut off"
-accept.recovery = "any"
+accept.recovery = "3s"
 step = [
   { wait = "1s" },
   { rule = [{ node = "@leader", direction = "both", action = "drop" }] },
@@ -161,7 +161,7 @@ step = [
 expect = [{ that = "timeline-grows" }, { that = "role", node = "@leader", is = "leader", throughout = true }]
 "#;
 
-const INSERT: &str = r#"PGCONNECT_TIMEOUT=2 timeout 5 /usr/lib/postgresql/15/bin/psql -XU postgres -h $HOST -c "INSERT INTO independent VALUES ($ID)""#;
+pub(crate) const INSERT: &str = r#"PGCONNECT_TIMEOUT=2 timeout 5 /usr/lib/postgresql/15/bin/psql -XU postgres -h $HOST -c "INSERT INTO independent VALUES ($ID)""#;
 
 #[test]
 fn postgres_under_repmgr_needs_no_command() {
@@ -179,6 +179,11 @@ fn postgres_under_repmgr_needs_no_command() {
     // After the revert, new connections reach the old primary again, which is the first of their hosts.
     let (lost, on_old) = (run.lost_by("new-connections"), run.acknowledged_by("n1", "new-connections"));
     assert!(lost.abs_diff(on_old) <= 1, "{on_old} on the old primary: {:?}", run.result.clients);
+    run.confirm_diverged(
+        &writes[1],
+        &kept(&clients[0], "psql -XAtU postgres -h $HOST -c 'TABLE independent'"),
+    );
+    assert!(output.out.contains("diverged"), "it is never quiet: {output:?}");
 }
 
 /// Describes PostgreSQL by commands. `manager` is Patroni, which netsplit does not know under this name.

@@ -178,3 +178,23 @@ fn a_role_names_the_leader_of_a_group() {
         assert_says(&project, "apply --dry-run one.toml --cluster shards.toml", code, &[words]);
     }
 }
+
+#[test]
+fn watch_shows_groups_and_peers() {
+    let (project, patience) = (project(), Duration::from_secs(20));
+    let write = |name: &str, text: &str| fs::write(project.path().join(name), text).unwrap();
+    let inventory = fs::read_to_string(project.path().join("cluster.toml")).unwrap();
+    write(
+        "cluster.toml",
+        &inventory.replace("role = \"cat role\"", "groups = ['x', 'y']\nrole = 'cat $NETSPLIT_GROUP'"),
+    );
+    for (file, role) in [("a/x", "leader"), ("b/x", "follower"), ("a/y", "peer"), ("b/y", "peer")] {
+        write(file, role);
+    }
+    let terminal = Terminal::start(command(&project, "watch --cluster cluster.toml"), (120, 24));
+    terminal.wait_for("the roles", patience, |text| {
+        text.contains("leader of x, peer of y") && text.contains("follower of x, peer of y")
+    });
+    write("a/y", "");
+    terminal.wait_for("the other peer", patience, |text| text.contains("the application moves from a to b"));
+}

@@ -153,7 +153,9 @@ impl Inventory {
 
     /// Parses and validates an inventory; `name` is the file's name in errors.
     pub fn parse(text: &str, name: &str) -> Result<Self, Rejected> {
-        document::deserialize(name, text, |inventory: &Self, problems| inventory.check(text, problems))
+        let check =
+            |inventory: &Self, problems: &Problems| inventory.clone().with_psql().check(text, problems);
+        document::deserialize(name, text, check).map(Self::with_psql)
     }
 
     /// Writes the whole file, or leaves the old one unchanged.

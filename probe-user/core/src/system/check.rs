@@ -59,7 +59,7 @@ impl System {
             let place = format!("\n{key}");
             if self.kind == DeclaredKind::Postgres {
                 let help = if key == "role" {
-                    "netsplit asks PostgreSQL by SQL: leave the command out, or write kind = \"commands\"; name a node without data in `witnesses`"
+                    "netsplit asks PostgreSQL by SQL: leave the command out; name a node without data in `witnesses`, and describe shards or peers by `role_query`"
                 } else {
                     "netsplit asks PostgreSQL by SQL: leave the command out, or write kind = \"commands\""
                 };
@@ -83,7 +83,7 @@ impl System {
             report(format!("[system] has both `driver` and `{key}`"), help, &format!("\n{key}"));
         }
         if !self.groups.is_empty() && self.role.is_none() {
-            let help = "write kind = \"commands\", with a `role` that answers for `$NETSPLIT_GROUP`";
+            let help = "add a `role` that answers for `$NETSPLIT_GROUP`; with kind = \"postgres\", add a `role_query` that answers for `:'group'`";
             report("`groups` needs `role`".to_owned(), help, "groups");
         }
         if self.groups.len() > RunNumber::MOST_GROUPS {
@@ -96,8 +96,12 @@ impl System {
             }
         }
         if !self.witnesses.is_empty() && self.kind == DeclaredKind::Commands {
-            let help = "let `role` print `none` on these nodes";
-            report("kind = \"commands\" has no `witnesses`".to_owned(), help, "witnesses");
+            let help = "let `role` or `role_query` answer `none` on these nodes";
+            report("a system that says its own roles has no `witnesses`".to_owned(), help, "witnesses");
+        }
+        if self.role_query.is_some() {
+            let help = "write kind = \"postgres\", or ask in `role`";
+            report("kind = \"commands\" has no `role_query`".to_owned(), help, "role_query");
         }
     }
 

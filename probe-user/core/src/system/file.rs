@@ -75,9 +75,10 @@ impl SystemFile {
 
     fn parse_by(text: &str, name: &str, check: fn(&Self, Report<'_>)) -> Result<System, Rejected> {
         let file = document::deserialize(name, text, |file: &Self, problems| {
-            check(file, &|message, help, value| problems.report_near(text, value, message, help));
+            let file = Self { system: file.system.clone().with_psql(), ..file.clone() };
+            check(&file, &|message, help, value| problems.report_near(text, value, message, help));
         })?;
-        Ok(System { lab_nodes: file.own_servers(), ..file.system })
+        Ok(System { lab_nodes: file.own_servers(), ..file.system.with_psql() })
     }
 
     /// Returns the own servers of each node that `[[node]]` describes.

@@ -45,6 +45,7 @@ type PlanClients = fn(&Inventory, &Roles) -> Result<Vec<ClientOrder>, String>;
 /// What a kind of system has.
 #[derive(Debug)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "each is a trait of its own")]
 pub struct Profile {
     /// The kind's name in reports.
     pub word: &'static str,

@@ -4,6 +4,7 @@ mod check;
 mod file;
 mod ids;
 mod kind;
+mod psql;
 mod server;
 mod shape;
 mod table;

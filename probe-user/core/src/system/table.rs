@@ -43,6 +43,10 @@ pub struct System {
     /// The command that prints `leader`, `follower`, `peer` or `none`. It runs on each node. A node is down if the command fails or prints nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
+    /// With `kind = "postgres"`, for shards and peers: the query that answers `leader`, `follower`, `peer` or `none`. In it, `:'group'` is the
+    /// group's name. netsplit then works as with `kind = "commands"`, and runs psql for each command that the table lacks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role_query: Option<String>,
     /// The command that writes `$NETSPLIT_ID` to the node at `$NETSPLIT_ADDRESS`. Exit code 0 means acknowledged, 1 certainly not written, and
     /// every other one unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -200,6 +204,7 @@ impl System {
             setup: None,
             lab_nodes: Vec::new(),
             role: None,
+            role_query: None,
             write: None,
             read: None,
             lookup: None,

@@ -39,6 +39,8 @@ fn mistakes_are_refused_with_their_reason() {
         ("scope = 'main'\n".to_owned(), "has no [timings]"),
         ("[timings]\nttl = 30\nloop_wait = 10\nretry_timeout = 10\n".to_owned(), "has no `scope`"),
         (commands("[timings]\nttl = 30\nloop_wait = 10\nretry_timeout = 10"), "only Patroni has [timings]"),
+        (commands("role_query = 'SELECT 1'"), "has no `role_query`"),
+        ("[system]\nkind = 'postgres'\nfailover = '10s'\ngroups = ['a']\n".to_owned(), "add a `role_query`"),
         (commands("role = ' '"), "`role` is empty"),
         (commands("read = 'x'"), "does nothing without `write`"),
         (commands("nodes = 2"), "cannot have 2 nodes"),
@@ -106,4 +108,19 @@ fn ids_name_their_run_and_client_in_any_decoration() {
     let rows = run.rows(&["app".to_owned(), "b".to_owned()], &ids_in(&output).expect("ids"));
     assert_eq!(rows.ranges().collect::<Vec<_>>(), [("b", [7, 8])]);
     assert_eq!(ids_in("1\nERR no leader\n"), Err("ERR no leader"));
+}
+
+#[test]
+fn a_query_for_roles_brings_the_commands_that_are_missing_and_the_login() {
+    let login = "[postgres]\nuser = 'dba'\npassword = 'hidden'\ndatabase = 'shop'";
+    let parsed =
+        cluster(&format!("kind = 'postgres'\ngroups = ['a', 'b']\nrole_query = 'Q'\nclean = 'own'\n{login}"));
+    let (system, variables) = (parsed.system.clone().expect("a system"), parsed.variables(&parsed.nodes[0]));
+    assert_eq!((parsed.kind(), system.clean.as_deref()), (SystemKind::Commands, Some("own")));
+    assert_eq!(parsed.system_facts().and_then(|facts| facts.why_unread()), None);
+    assert_eq!(
+        ["ROLE_QUERY", "PGUSER", "PGPASSWORD"].map(|name| variables[name].as_str()),
+        ["Q", "dba", "hidden"]
+    );
+    assert!(!format!("{:?}", parsed.without_passwords()).contains("hidden"));
 }

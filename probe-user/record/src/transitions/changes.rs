@@ -68,7 +68,8 @@ impl Follower {
             // A node that is not seen may have taken over before.
             self.source.extend(after.roles.iter().map(|(node, _)| Watched::Role(node.to_owned())));
         }
-        self.push(at, "cluster", what, from, is.clone());
+        let is_peer = is.iter().chain(was).all(|node| after.roles.is_peer(node));
+        self.push(at, if is_peer { "clients" } else { "cluster" }, what, from, is.clone());
         if what == TransitionKind::LeaderLost && self.coverage.is_blind(&self.source, at) {
             self.not_before(self.coverage.earliest(&self.source, at));
         }

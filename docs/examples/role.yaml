@@ -23,6 +23,10 @@ rules:
   - apiGroups: [""]
     resources: [services]
     verbs: [get, list]
+  # With this rule, a report names the probe that has caused a restart.
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [list]
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [get, list, watch]

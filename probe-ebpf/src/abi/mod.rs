@@ -18,7 +18,7 @@ pub use crate::narrow::{Chance, FlagPattern, Flap, FlowLength, Length, Nth, Pace
 
 /// The version of these types, of the maps, and of their meaning. Raise it with every change: user space
 /// refuses a datapath of another version.
-pub const ABI_VERSION: u32 = 8;
+pub const ABI_VERSION: u32 = 9;
 
 /// The maximum number of rules in a namespace, over all its cuts.
 pub const MAX_RULES: usize = 256;
@@ -57,6 +57,9 @@ pub const LOOPBACK_IFINDEX: u32 = 1;
 
 /// The `skb->mark` of packets that TC programs send. No rule applies to these packets.
 pub const REPLY_MARK: u32 = 0x6e73_706c;
+
+/// The observers connect from this TCP port and the higher ones. Linux gives clients lower ports, unless `ip_local_port_range` was changed.
+pub const FIRST_OBSERVER_PORT: u16 = 0xF000;
 
 /// The direction of a packet at the hook.
 #[repr(u8)]
@@ -179,7 +182,10 @@ pub struct Sightings {
 /// The counter of a rule on one processor.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Counter {
+    /// The hits of TCP with a port from [`FIRST_OBSERVER_PORT`] on.
+    pub of_observers: u64,
     /// The packets that the rule hit. An `skb` with several segments counts as one.
     pub packets: u64,
     /// The bytes of these packets, including the link-layer headers.
@@ -311,7 +317,7 @@ const _: () = {
     assert!(size_of::<RuleMask>() == 32);
     assert!(size_of::<Control>() == 16);
     assert!(size_of::<Sightings>() == 16);
-    assert!(size_of::<Counter>() == 32);
+    assert!(size_of::<Counter>() == 40);
     assert!(size_of::<Hit>() == 56);
     assert!(size_of::<PeerKey>() == 20);
     assert!(size_of::<InterfaceKey>() == 8);

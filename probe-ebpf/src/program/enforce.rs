@@ -6,10 +6,10 @@ use aya_ebpf::maps::lpm_trie::Key;
 use aya_log_ebpf::debug;
 use probe_ebpf::{
     abi::{
-        Action, DatapathEvent, Entry, Hit, InterfaceKey, JOINED, MAX_RULES, NARROWED, OWN_ADDRESSES,
-        PEER_KEY_BANK_BITS, PeerKey, RuleMask, Ruleset, Way, has_started,
+        Action, DatapathEvent, Entry, FIRST_OBSERVER_PORT, Hit, InterfaceKey, JOINED, MAX_RULES, NARROWED,
+        OWN_ADDRESSES, PEER_KEY_BANK_BITS, PeerKey, RuleMask, Ruleset, Way, has_started,
     },
-    decode::{Malformed, decode},
+    decode::{Malformed, decode, protocol},
     verdict::{HookPoint, RuleMatch, Surroundings, first_look, first_that_hits, judge},
 };
 
@@ -242,6 +242,10 @@ fn record<F: Frame>(frame: &F, parked: &Parked, entry: Entry, tick_ns: u64, reco
         let counter = unsafe { &mut *counter };
         counter.packets += 1;
         counter.bytes += bytes as u64;
+        let highest = max(parked.packet.source_port, parked.packet.destination_port);
+        if highest >= FIRST_OBSERVER_PORT && parked.packet.protocol == protocol::TCP {
+            counter.of_observers += 1;
+        }
         // The first hit and reported hits get an exact time. For others, the time of the tick is enough.
         if recording || counter.first_ns == 0 {
             now_ns = clock::now_ns();

@@ -31,7 +31,7 @@ use netsplit_model::{
     lock,
     proof::PlannedEdge,
 };
-use netsplit_observe::{ObserveError, node_roles, read_ids};
+use netsplit_observe::{ObserveError, read_ids};
 use netsplit_postgres::{PATRONI, discover_chosen};
 
 /// The agent of this machine.
@@ -227,31 +227,41 @@ impl Agent for Local {
 }
 
 impl Local {
-    fn answer(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
+    /// Answers the requests that change nothing.
+    fn find_out(&self, request: Request) -> Result<Answer, Refused> {
         match request {
-            Request::Describe => return Ok(Answer::Host(self.describe())),
-            Request::Roles => return Ok(Answer::Roles(observed(self.cluster()?).roles()?)),
+            Request::LookUp(on, lookup) => netsplit_host::look_up(&on, &lookup)
+                .map(Answer::Found)
+                .map_err(|why| Refused::of(RefusalReason::Request, why)),
+            Request::Describe => Ok(Answer::Host(self.describe())),
+            Request::Roles => Ok(Answer::Roles(observed(self.cluster()?).roles()?)),
             Request::ClusterIdentity => {
                 let unknown =
                     || Refused::of(RefusalReason::Host, "the cluster's identity is unknown".to_owned());
-                return observed(self.cluster()?).identity().map(Answer::Identity).ok_or_else(unknown);
+                observed(self.cluster()?).identity().map(Answer::Identity).ok_or_else(unknown)
             }
+            Request::Preview { node, choice } => Ok(Answer::Hooks(cut::plan_enforcement(&node, choice)?)),
+            Request::Decide { node, packets, choice } => {
+                Ok(Answer::Decisions(explain::decide(&node, &packets, choice)?))
+            }
+            Request::Locate(nodes) => Ok(Answer::Misplaced(check_whereabouts(&nodes).err())),
+            Request::Discover(target) => {
+                Ok(Answer::Discovered(Box::new(discover_for(self.cluster().ok(), &target)?)))
+            }
+            Request::DiscoverChosen(target, choice) => {
+                Ok(Answer::Discovered(Box::new(discover_chosen(&target, &choice)?)))
+            }
+            _ => {
+                Err(Refused::of(RefusalReason::Request, "this version does not know the request".to_owned()))
+            }
+        }
+    }
+
+    fn answer(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
+        match request {
             Request::ExpectCluster(identity) => *lock(&self.expected) = Some(identity),
             Request::Moved(addresses) => {
                 self.following.get_or_init(|| Following).note(self.cluster()?, &addresses);
-            }
-            Request::Preview { node, choice } => {
-                return Ok(Answer::Hooks(cut::plan_enforcement(&node, choice)?));
-            }
-            Request::Decide { node, packets, choice } => {
-                return Ok(Answer::Decisions(explain::decide(&node, &packets, choice)?));
-            }
-            Request::Locate(nodes) => return Ok(Answer::Misplaced(check_whereabouts(&nodes).err())),
-            Request::Discover(target) => {
-                return Ok(Answer::Discovered(Box::new(discover_for(self.cluster().ok(), &target)?)));
-            }
-            Request::DiscoverChosen(target, choice) => {
-                return Ok(Answer::Discovered(Box::new(discover_chosen(&target, &choice)?)));
             }
             Request::Identify(target) => {
                 let found = identify(&target);
@@ -306,7 +316,7 @@ impl Local {
             Request::Repeat(commands) => {
                 self.add_to_watch(|watch, cluster| watch.repeat(cluster, &commands))?;
             }
-            Request::NodeRoles => return Ok(Answer::NodeRoles(node_roles(self.cluster()?))),
+            Request::NodeRoles => return Ok(Answer::NodeRoles(observed(self.cluster()?).node_roles())),
             Request::ReadIds { node, run, within } => return self.read_ids(&node, &run, within, stop),
             Request::EndClients => lock(&self.watch).iter_mut().for_each(Watch::end_clients),
             Request::EndWatch { last_check } => {
@@ -323,6 +333,7 @@ impl Local {
                 }
             }
             Request::LeftBehind { undo } => return Ok(Answer::PutBack(act::left_behind(undo, PATRONI))),
+            question => return self.find_out(question),
         }
         Ok(Answer::Done)
     }

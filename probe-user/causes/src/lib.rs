@@ -10,6 +10,7 @@ mod losses;
 mod phases;
 mod roles;
 mod run;
+mod shutdown;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -5,6 +5,7 @@
 //! After that, the rule's counters are reported at most once a second, and once more at the end.
 
 use std::{
+    fs,
     sync::mpsc::{self, RecvTimeoutError, Sender},
     thread::{self, JoinHandle},
     time::{Duration, Instant},
@@ -18,7 +19,7 @@ use netsplit_model::{
     cut::CutId,
     events::{Event, EventSink, HitSummary, Source},
     packet::Packet,
-    policy::part_of,
+    policy::{PlannedRule, part_of},
 };
 
 /// How often counters are read.
@@ -79,6 +80,8 @@ struct NodeView {
     meter: Box<dyn Meter>,
     /// In the order of the rules in the meter's record.
     rules: Vec<RuleView>,
+    /// Whether this host's kernel leaves the observers' ports to them.
+    has_own_ports: bool,
 }
 
 /// What was last reported of a rule.
@@ -90,7 +93,14 @@ struct RuleView {
 
 impl NodeView {
     fn new(meter: Box<dyn Meter>) -> Self {
-        Self { rules: meter.record().rules.iter().map(|_| RuleView::default()).collect(), meter }
+        let range = fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
+        let last = range.split_whitespace().last().and_then(|port| port.parse::<u16>().ok());
+        let has_own_ports = last.is_some_and(|last| last < PlannedRule::FIRST_OBSERVER_PORT);
+        Self {
+            rules: meter.record().rules.iter().map(|_| RuleView::default()).collect(),
+            meter,
+            has_own_ports,
+        }
     }
 
     fn look(&mut self, sink: &EventSink, last: bool) {
@@ -118,6 +128,8 @@ impl NodeView {
             let mut summary = HitSummary::new(cut.id.to_string(), record.rule.origin, record.rule.action);
             (summary.part, summary.example) = (part_of(&origins, place), rule.example.clone());
             (summary.packets, summary.bytes) = (sum.packets, sum.bytes);
+            let is_apart = record.rule.ignores_observers() && self.has_own_ports;
+            summary.of_others = is_apart.then(|| sum.packets.saturating_sub(sum.of_observers));
             (summary.first, summary.last) = (sum.first, sum.last);
             let before =
                 rule.reported.replace((Instant::now(), summary.clone())).map(|(_, reported)| reported);

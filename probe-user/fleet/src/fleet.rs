@@ -31,7 +31,7 @@ use netsplit_model::{
 };
 
 use super::{
-    kubernetes::{Announcer, ApiWatch, PodLogs, SeenAddresses, inspect_logs},
+    kubernetes::{Announcer, ApiWatch, PodLogs, SeenAddresses, inspect_logs, look_up},
     members::{FleetMember, FleetMembers},
 };
 
@@ -378,15 +378,22 @@ impl Agent for Fleet {
 
     fn ask(&self, request: Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         match request {
+            Request::LookUp(ref on, ref lookup) => match look_up(on, lookup) {
+                Some(found) => found.map(Answer::Found),
+                None => self.members.of(on)?.agent.ask(request, stop),
+            },
             Request::Describe => self.describe().map(Answer::Host),
             Request::NodeRoles => self.node_roles(stop).map(Answer::NodeRoles),
             Request::Roles if self.has_role_command => self.roles_by_commands(stop).map(Answer::Roles),
             Request::ReadIds { ref node, .. } => {
                 self.members.of(self.machines.get(node).unwrap_or(&Target::Local))?.agent.ask(request, stop)
             }
-            Request::Roles | Request::ClusterIdentity => {
-                self.members.of(&self.observer)?.agent.ask(request, stop)
-            }
+            // Without a login that works over the network, each node can still say its own role.
+            Request::Roles => self.members.of(&self.observer)?.agent.ask(request, stop).or_else(|refused| {
+                let said = self.node_roles(stop).ok().filter(|said| said.values().any(NodeRole::is_up));
+                said.map(|said| Answer::Roles(Roles::said_by(&said))).ok_or(refused)
+            }),
+            Request::ClusterIdentity => self.members.of(&self.observer)?.agent.ask(request, stop),
             Request::Preview { ref node, .. } | Request::Decide { ref node, .. } => {
                 self.members.of(&node.target)?.agent.ask(request, stop)
             }
@@ -469,6 +476,9 @@ impl Agent for Fleet {
             }
             Request::Act(act) => self.act(act, stop),
             Request::PutBack => Ok(Answer::PutBack(self.put_back())),
+            _ => {
+                Err(Refused::of(RefusalReason::Request, "this version does not know the request".to_owned()))
+            }
         }
     }
 }

@@ -32,7 +32,7 @@ fn nearest(first: IpAddr, addresses: Vec<SocketAddr>) -> Option<SocketAddr> {
     })
 }
 
-fn addresses_of(place: &Target, host: &str) -> Vec<SocketAddr> {
+pub(crate) fn addresses_of(place: &Target, host: &str) -> Vec<SocketAddr> {
     let mut addresses = match place {
         Target::Container(container) => resolve_inside(container, host).unwrap_or_default(),
         _ => Vec::new(),

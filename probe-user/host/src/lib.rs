@@ -11,6 +11,7 @@ mod ended;
 #[path = "fakes.rs"]
 mod fake_host;
 mod in_pod;
+mod lookup;
 mod moved;
 mod namespace;
 pub mod netlink;
@@ -36,6 +37,7 @@ pub(crate) use container::{Container, command_of};
 pub use container::{ContainerError, containers_of_project, names_of_containers, path_on};
 pub use described::note_process;
 pub use ended::{Ended, NoResult, last_line};
+pub use lookup::{addresses_held, look_up};
 pub use moved::{Following, address_in_inventory, address_now, socket_address_now, with_addresses_now};
 pub use namespace::{
     NamespaceError, check_whereabouts, has_address, identify, namespace_file, namespace_files, namespace_id,

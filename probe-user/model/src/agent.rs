@@ -26,6 +26,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::explain::Decision;
+use crate::policy::{Found, Lookup};
 use netsplit_core::{
     clients::{ClientsOrder, ClusterIdentity},
     clock::BootInstant,
@@ -71,7 +72,10 @@ impl dyn Agent + '_ {
 /// A controller's request to an agent.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum Request {
+    /// Find the addresses that a policy needs on a target. Answer: what was [`Found`].
+    LookUp(Target, Lookup),
     /// Describe the host. Answer: [`HostFacts`].
     Describe,
     /// Ask the configuration store which node has which role now. Answer: [`Roles`].
@@ -192,8 +196,10 @@ pub enum Request {
 /// What an agent answers. Each [`Request`] names the type of its answer; it is `Done` if the request names none.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, TryInto)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum Answer {
     Done,
+    Found(Vec<Found>),
     Host(HostFacts),
     Roles(Roles),
     NodeRoles(BTreeMap<String, NodeRole>),

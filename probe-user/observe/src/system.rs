@@ -1,6 +1,9 @@
 //! What the agent has to know of a kind of system.
 
+use std::collections::BTreeMap;
+
 use crate::{InsideObservers, ObserveError, Watcher};
+use netsplit_model::events::NodeRole;
 use netsplit_model::{
     agent::{CheckResult, Watching},
     clients::{ClientsOrder, ClusterIdentity},
@@ -15,6 +18,11 @@ pub type Identity<'a> = &'a dyn Fn() -> Option<ClusterIdentity>;
 pub trait Observed {
     /// Reads the roles once. A cluster without a leader is an answer, not an error.
     fn roles(&self) -> Result<Roles, ObserveError>;
+
+    /// Asks each node that this process can enter for its own role. There are none if a store says who leads.
+    fn node_roles(&self) -> BTreeMap<String, NodeRole> {
+        BTreeMap::new()
+    }
 
     /// Reads the cluster's identity, if it has one and the observer's place is on this host.
     fn identity(&self) -> Option<ClusterIdentity> {

@@ -392,7 +392,7 @@ fn socket_dir(target: &Target, data_dir: &Path) -> Option<PathBuf> {
 }
 
 /// Returns a line of `postmaster.pid`, counted from 0, unless it is empty.
-fn postmaster_line(target: &Target, data_dir: &Path, index: usize) -> Option<String> {
+pub(crate) fn postmaster_line(target: &Target, data_dir: &Path, index: usize) -> Option<String> {
     let text = fs::read_to_string(path_on(target, &data_dir.join("postmaster.pid")).ok()?).ok()?;
     text.lines().nth(index).filter(|line| !line.is_empty()).map(str::to_owned)
 }

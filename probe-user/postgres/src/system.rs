@@ -1,6 +1,6 @@
 //! PostgreSQL as a kind of system, under Patroni or under another manager.
 
-use std::cell::OnceCell;
+use std::{cell::OnceCell, collections::BTreeMap};
 
 use crate::{
     access::{Access, only_host},
@@ -11,10 +11,13 @@ use crate::{
             log::{NodeLog, follow},
             roles::roles_now,
         },
-        postgres::clients::{App, Neighbours, OwnCluster, identity_now},
+        postgres::{
+            clients::{App, Neighbours, OwnCluster, identity_now},
+            inside::role_of,
+        },
     },
 };
-use netsplit_host::is_here;
+use netsplit_host::{block_on, is_here};
 use netsplit_model::{
     agent::{CheckResult, Watching},
     clients::{ClientsOrder, ClusterIdentity},
@@ -76,6 +79,17 @@ impl Observed for Postgres<'_> {
         let mut roles = roles_now(self.whole)?;
         roles.without_data.extend(self.whole.witnesses().iter().cloned());
         Ok(roles)
+    }
+
+    fn node_roles(&self) -> BTreeMap<String, NodeRole> {
+        let here =
+            self.whole.nodes.iter().filter(|node| is_here(&node.transport) && !has_patroni(self.whole));
+        let role = |node: &Node| match self.cluster.node(&node.name) {
+            Some(_) => block_on(role_of(node, self.access()))
+                .unwrap_or_else(|error| NodeRole::Unknown(error.to_string())),
+            None => NodeRole::WithoutData,
+        };
+        here.map(|node| (node.name.clone(), role(node))).collect()
     }
 
     fn identity(&self) -> Option<ClusterIdentity> {

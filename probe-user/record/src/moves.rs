@@ -84,7 +84,7 @@ mod tests {
     use netsplit_model::events::{PodState, Source};
 
     fn pod(story: Story, at: f64, node: &str, last: u8) -> Story {
-        let state = PodState { address: Some([10, 0, 0, last].into()), ..PodState::default() };
+        let state = PodState::at(Some([10, 0, 0, last].into()));
         story.tell(at, node, Source::Kubernetes, Some(state))
     }
 

@@ -38,6 +38,9 @@ pub(crate) fn words(what: TransitionKind, from: &str, to: &str) -> Option<(Tone,
         Kind::KubernetesKnown if from.is_empty() => (Tone::Good, format!("its pod is known again: {to}")),
         Kind::KubernetesKnown => (Tone::Good, format!("the Service {from} is known again: it leads to {to}")),
         Kind::PodCreated => (Tone::Change, "has a new pod".to_owned()),
+        Kind::ContainerRestarted if !to.is_empty() => {
+            (Tone::Bad, format!("the kubelet has restarted its container, because the {to} probe failed"))
+        }
         Kind::ContainerRestarted => (Tone::Change, "the kubelet has restarted its container".to_owned()),
         Kind::PrimaryLabelled => (Tone::Change, "has the primary's label".to_owned()),
         Kind::PrimaryUnlabelled => (Tone::Change, "no longer has the primary's label".to_owned()),

@@ -71,8 +71,14 @@ pub(super) fn timeline(result: &RunResult) -> Vec<Line> {
 pub fn is_main(transition: &Transition) -> bool {
     use TransitionKind as Kind;
     let of_cut = [Kind::CutInForce, Kind::CutHit, Kind::CutReverted, Kind::CutsUnknown];
-    let of_lead =
-        [Kind::LeaderLost, Kind::LeaderElected, Kind::LeaderMoved, Kind::Demoted, Kind::RewindFailed];
+    let of_lead = [
+        Kind::LeaderLost,
+        Kind::LeaderElected,
+        Kind::LeaderMoved,
+        Kind::Demoted,
+        Kind::RewindFailed,
+        Kind::ContainerRestarted,
+    ];
     let of_writes = [Kind::WritesStopped, Kind::WritesBack, Kind::TwoPrimariesBegin, Kind::TwoPrimariesEnd];
     let alarms =
         [Kind::TwoHoldersBegin, Kind::TwoHoldersEnd, Kind::TwoLabelledBegin, Kind::TwoEndpointsBegin];

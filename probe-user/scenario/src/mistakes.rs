@@ -74,7 +74,11 @@ impl PreparedScenario {
         };
         for (number, step, policy) in self.steps_for(Some(cluster)) {
             let part = format!("step {number} (`{}`)", step.in_words());
-            for name in policy.iter().flat_map(|policy| policy.names()).filter(|name| !is_of_server(name)) {
+            for name in policy
+                .iter()
+                .flat_map(|policy| policy.names())
+                .filter(|name| !is_of_server(name) && !name.contains('.'))
+            {
                 check(&part, name, &machines);
             }
             let StepKind::Act(act) = &step.kind else {

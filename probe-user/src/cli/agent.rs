@@ -7,6 +7,7 @@ use netsplit_agent::{Local, ServiceManager, Systemd};
 use netsplit_fleet::{Fleet, FleetMember, kubernetes};
 use netsplit_judge::runner::Connect;
 use netsplit_lab::{LabName, LabServices};
+use netsplit_model::policy::{Found, Lookup};
 use netsplit_model::{
     agent::{Agent, Discovered, HostFacts, NamespaceId, RefusalReason, Refused, Request, TO_THE_END},
     at_once,
@@ -192,6 +193,12 @@ pub(super) fn namespace_of(target: &Target) -> Option<NamespaceId> {
     this_machine().call(Request::Identify(target.clone()), TO_THE_END).ok()
 }
 
+/// Asks a target, or Kubernetes, for what a policy needs.
+pub(super) fn look_up(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
+    let ask = || agent_on(&[on], None)?.call(Request::LookUp(on.clone(), lookup.clone()), TO_THE_END);
+    kubernetes::look_up(on, lookup).unwrap_or_else(ask).map_err(|refused| in_a_line(&refused))
+}
+
 /// Returns which node has which role, as it is seen from outside. If the inventory has no `[observer]`, and one node cannot say that, asks
 /// the next one.
 pub(super) fn roles_of(cluster: &Inventory) -> Result<Roles, Refused> {
@@ -206,10 +213,31 @@ pub(super) fn roles_of(cluster: &Inventory) -> Result<Roles, Refused> {
         };
         agent.call(Request::Roles, TO_THE_END)
     };
+    let hosts = other_hosts(cluster.nodes.iter().map(|node| &node.transport));
+    let ask_each = || {
+        let events = EventSink::discard();
+        let mut members: Vec<_> = connect(&hosts, Some(cluster), true, &events)
+            .into_iter()
+            .map(|(_, member)| member)
+            .collect::<Result<_, _>>()?;
+        members.push(FleetMember::here(Local::of(cluster.clone(), None, events.clone())));
+        let fleet: &dyn Agent = &Fleet::new(members, Some(cluster), events);
+        fleet.call(Request::Roles, TO_THE_END)
+    };
+    // Each host runs `role` only on its own nodes.
+    if !hosts.is_empty() && cluster.system.as_ref().is_some_and(|system| system.role.is_some()) {
+        return ask_each();
+    }
     let first = cluster.observed_from();
     let nodes = cluster.nodes.iter().map(|node| &node.transport);
     let others = nodes.filter(|place| cluster.observer.is_none() && *place != first);
-    others.fold(ask(first), |roles, place| roles.or_else(|refused| ask(place).map_err(|_| refused)))
+    let seen =
+        others.fold(ask(first), |roles, place| roles.or_else(|refused| ask(place).map_err(|_| refused)));
+    if hosts.is_empty() || cluster.profile().lead.is_in_store {
+        seen
+    } else {
+        seen.or_else(|refused| ask_each().map_err(|_| refused))
+    }
 }
 
 fn other_hosts<'t>(targets: impl IntoIterator<Item = &'t Target>) -> BTreeSet<Target> {

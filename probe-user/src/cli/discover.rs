@@ -16,6 +16,10 @@ use std::{
     io::{self, Write},
     path::{Path, PathBuf},
 };
+use std::{
+    fs::{File, Permissions},
+    os::unix::fs::PermissionsExt,
+};
 
 use miette::{IntoDiagnostic, WrapErr, miette};
 
@@ -162,7 +166,14 @@ fn is_same_machine(one: &Node, other: &Node) -> bool {
 fn write(path: &Path, text: &str, force: bool) -> miette::Result<()> {
     let mut options = OpenOptions::new();
     options.write(true).create(true).truncate(true).create_new(!force);
-    match options.open(path).and_then(|mut file| file.write_all(text.as_bytes())) {
+    let has_password = text.lines().any(|line| !line.starts_with('#') && line.contains("password="));
+    let fill = |mut file: File| {
+        if has_password {
+            file.set_permissions(Permissions::from_mode(0o600))?;
+        }
+        file.write_all(text.as_bytes())
+    };
+    match options.open(path).and_then(fill) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Err(miette!(
             help = "`--force` replaces it, and `--out FILE` writes another",
             "{} exists",
@@ -251,8 +262,13 @@ impl DiscoveredCluster {
         let is_node =
             |way: &&Protected| cluster.machines().iter().any(|node| way.addresses.contains(&node.address));
         cluster.protect = self.way_in.iter().filter(|way| !is_node(way)).copied().collect();
+        let passwords = if self.has_password {
+            "It has the applications' password."
+        } else {
+            "netsplit added no passwords: they stay on the hosts."
+        };
         let title = format!(
-            "The cluster `{}`, as `netsplit discover {}` found it. netsplit added no passwords: they stay on the hosts.",
+            "The cluster `{}`, as `netsplit discover {}` found it. {passwords}",
             full_name(cluster),
             listed(&args.targets, " ")
         );

@@ -6,7 +6,7 @@ use comfy_table::Row;
 
 use super::output::say;
 use super::{
-    agent::{refused, roles_of},
+    agent::{look_up, refused, roles_of},
     cluster::{ClusterArgs, located, report},
 };
 use netsplit_lab::LabError;
@@ -15,7 +15,7 @@ use netsplit_model::{
     cluster::{Inventory, Target},
     cut::UnsupportedRule,
     document::{self, Problem},
-    policy::{Plan, PlannedRule, Policy, Roles, RuleOptions, Targets, reject_part, resolve},
+    policy::{Plan, PlannedRule, Policy, Roles, RuleOptions, Targets, reject_part, resolve_asking},
 };
 use netsplit_report::table::columns;
 
@@ -54,6 +54,12 @@ impl PolicyArgs {
         if !policy.needs_cluster() && !self.cluster.is_named() {
             return Ok(None);
         }
+        if policy.may_name_only_hosts() && !self.cluster.is_named() {
+            let lab = self.cluster.inventory().ok().and_then(|file| Inventory::load(&file).ok());
+            let lab =
+                lab.filter(|lab| policy.names().any(|name| lab.with_lab_machines().machine(name).is_some()));
+            return lab.map(|lab| located(&lab)).transpose();
+        }
         match self.cluster.inventory() {
             Ok(file) => located(&Inventory::load(&file)?).map(Some),
             // The error of the policy itself is better: it points at the rule that needs a cluster.
@@ -71,12 +77,14 @@ impl PolicyArgs {
                 "the policy names a role, such as `@leader`, but roles are unknown: {why}"
             );
         }
-        let roles = match cluster {
+        let mut roles = match cluster {
             Some(inventory) if policy.needs_roles() => roles_of(inventory).map_err(refused)?,
             _ => Roles::default(),
         };
         let targets = Targets { cluster, local: self.on.clone() };
-        resolve(policy, &targets, &roles).map_err(|error| {
+        let plan = resolve_asking(policy, &targets, &mut roles, look_up);
+        roles.unknown_ways().iter().for_each(|doubt| say(doubt));
+        plan.map_err(|error| {
             self.at_part(error.origin, "cannot be resolved", &error.why(), &error.fix())
                 .unwrap_or_else(|| error.into())
         })

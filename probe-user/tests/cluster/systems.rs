@@ -255,3 +255,33 @@ fn a_driver_that_crashes_is_named_and_makes_the_outage_a_bound() {
     assert!(run.figures.outage.at_least && run.verdict != RunVerdict::Pass, "{output:?}");
     assert!(output.out.contains("`driver` has ended with exit code 1: boom"), "{output:?}");
 }
+
+/// The first step opens a session that lists the others after nine seconds. Some operators stop PostgreSQL as the second step does.
+const SMART: &str = r#"title = "A smart shutdown"
+accept.recovery = "any"
+expect = []
+step = [
+  { run = ["sh", "-c", "(sleep 9; echo 'SELECT query FROM pg_stat_activity;') | psql -XAtU postgres -h DIR > LIST 2>&1 & sleep 1"] },
+  { run = ["sh", "-c", "kill -TERM $(head -1 DIR/data/postmaster.pid)"] },
+  { wait = "10s" },
+]
+"#;
+
+#[test]
+fn only_the_clients_hold_a_smart_shutdown() {
+    let (name, folder) = (Name::new("smart"), tempfile::tempdir().unwrap());
+    // An operator waits for the old primary to stop.
+    up(&name, &["repmgr", "--set", "ATTEMPTS=60"], INSERT, INSERT);
+    let dir = Lab::open(&name.0).unwrap().inventory().nodes[0].dir.clone().unwrap();
+    let (list, out) = (folder.path().join("list"), folder.path().join("out"));
+    let steps = SMART.replace("DIR", dir.to_str().unwrap()).replace("LIST", list.to_str().unwrap());
+    let output = run(&name, &write(folder.path(), "smart.toml", &steps), &[], &out);
+    let sessions = std::fs::read_to_string(list).unwrap();
+    assert!(sessions.contains("INSERT"), "{sessions} {output:?}");
+    assert!(
+        !sessions.contains("netsplit_look") && !sessions.lines().any(|it| it == "SELECT 1"),
+        "{sessions}"
+    );
+    let run: RunResult = result(&out);
+    assert!(run.phases.iter().any(|it| it.because.contains("beside-n1 held it")), "{output:?}");
+}

@@ -7,6 +7,7 @@ use crate::{
     Explained, Run,
     fatal::{self, quoted},
     run::earlier,
+    shutdown::held_by_sessions,
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -69,6 +70,12 @@ fn sentence(run: &Run<'_>, system: &dyn Explained, stretch: &Stretch) -> String 
             format!("{led}, but HAProxy sent writes to {}.", in_a_row(nodes, "and"))
         }
         (PhaseState::NoRoute, _) => format!("{node} was writable, but the Service did not lead to it alone."),
+        (PhaseState::Refused, By::Port(PortState::Answers(words))) => {
+            format!(
+                "{node} refused new connections.{}",
+                held_by_sessions(run, node, words, stretch.from, stretch.to)
+            )
+        }
         (PhaseState::Refused, By::Port(_)) => format!("{node} refused new connections."),
         (PhaseState::Refused, _) => "The client's writes ended with errors.".to_owned(),
         (PhaseState::OldConnection, _) => {

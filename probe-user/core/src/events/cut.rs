@@ -103,6 +103,10 @@ pub struct HitSummary {
     pub action: Action,
     /// The number of packets that the rule has hit so far.
     pub packets: u64,
+    /// The number of these packets that did not come from netsplit's observers, or go to them. Missing if they cannot be told apart, and if
+    /// the rule's peers are not single hosts: an observer then stands for any client.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub of_others: Option<u64>,
     /// The number of bytes in these packets.
     pub bytes: u64,
     /// When the rule hit the first packet, in nanoseconds since boot. `null` if it is unknown.
@@ -117,7 +121,18 @@ pub struct HitSummary {
 impl HitSummary {
     /// Returns the counters of a rule that has hit nothing.
     pub fn new(cut: String, rule: usize, action: Action) -> Self {
-        Self { cut, rule, part: None, action, packets: 0, bytes: 0, first: None, last: None, example: None }
+        Self {
+            cut,
+            rule,
+            part: None,
+            action,
+            packets: 0,
+            of_others: None,
+            bytes: 0,
+            first: None,
+            last: None,
+            example: None,
+        }
     }
 
     /// Returns the counters of each rule in a cut's status.

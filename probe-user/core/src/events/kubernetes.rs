@@ -9,6 +9,7 @@ use super::{LaneState, Payload, State};
 
 /// A node's pod, as the API server describes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct PodState {
     /// The pod's `uid`. A pod that replaces another one has the same name, and another `uid`.
     pub uid: String,
@@ -25,9 +26,17 @@ pub struct PodState {
     /// Whether a readiness or liveness probe of the kubelet asks the port of Patroni's REST API.
     #[serde(default)]
     pub probed: bool,
+    /// The probe whose failure has caused the last restart: `liveness` or `startup`. Missing if netsplit has seen none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restarted_by: Option<String>,
 }
 
 impl PodState {
+    /// Returns a pod of which only the address is known.
+    pub fn at(address: Option<IpAddr>) -> Self {
+        Self { address, ..Self::default() }
+    }
+
     /// Returns `ready`, `not ready` or `being deleted`.
     pub fn condition(&self) -> &'static str {
         match (self.terminating, self.ready) {

@@ -29,7 +29,7 @@ pub use parse::RuleOptions;
 pub use parse::{parse, part, read_parts, reject_part, schema};
 pub use plan::{NodePlan, Plan, part_of};
 pub use reject::RejectWith;
-pub use resolve::{ResolveError, Targets, resolve, too_large};
+pub use resolve::{Found, Lookup, ResolveError, Targets, Way, resolve, resolve_asking, too_large};
 pub use role::{Namer, Role, Roles};
 pub use show::{PrintedPlan, rule_in_words};
 pub use terms::{PlannedRule, Rule, Terms};

@@ -39,6 +39,16 @@ impl Plan {
 }
 
 impl PlannedRule {
+    /// The first of the TCP ports from which netsplit's observers connect.
+    pub const FIRST_OBSERVER_PORT: u16 = probe_ebpf::abi::FIRST_OBSERVER_PORT;
+
+    /// Returns whether the packets of netsplit's observers are no traffic for the rule. It is meant for what its peers send by themselves.
+    pub fn ignores_observers(&self) -> bool {
+        let are_hosts =
+            !self.peers.is_empty() && self.peers.iter().all(|it| it.prefix_len() == it.max_prefix_len());
+        are_hosts && matches!(self.protocol, Protocol::Tcp | Protocol::Any)
+    }
+
     /// Returns an example rule, for tests and trials: it drops TCP from everyone to port 5432, also on `lo`.
     pub fn sample() -> Self {
         Self {

@@ -2,6 +2,7 @@
 
 mod error;
 mod except;
+mod lookup;
 #[cfg(test)]
 mod named;
 mod outside;
@@ -12,6 +13,8 @@ mod tests;
 
 pub use error::ResolveError;
 pub(super) use error::Why;
+pub(crate) use lookup::Answers;
+pub use lookup::{Found, Lookup, Way, resolve_asking};
 pub use room::too_large;
 pub use targets::Targets;
 
@@ -75,6 +78,7 @@ fn placed<'a>(
             let peer_ports = port_numbers(&rule.terms.peer_ports, &nodes, targets)?;
             let names = except::OnTarget { rule, target: &target, nodes: &nodes, targets, roles };
             let mut planned = rule.terms.planned(peers, ports, peer_ports);
+            planned.except = names.with_probed_ports()?;
             planned.except.0.extend(names.ways_back()?);
             let plain = planned.plain(&names)?;
             placed.extend(plain.into_iter().map(|planned| (target, planned)));
@@ -118,10 +122,14 @@ fn prefixes_of(
     if rule.peers.is_empty() {
         return Ok(Some(Vec::new()));
     }
-    let mut prefixes = Vec::new();
+    let (mut prefixes, mut reached) = (Vec::new(), Vec::new());
     for peer in &rule.peers {
         match peer {
             Peer::Prefix(prefix) => prefixes.push(*prefix),
+            Peer::Node(named) if targets.looks_up(named) => {
+                let addresses = roles.addresses_of(named, own.target).map_err(|why| targets.mistyped(why))?;
+                prefixes.extend(addresses.into_iter().map(IpNet::from));
+            }
             Peer::Node(named) if named.is_outside() => {
                 let is_own =
                     |host: &IpAddr| own.node.is_some_and(|own| own.addresses().any(|it| it == *host));
@@ -139,10 +147,18 @@ fn prefixes_of(
                         prefixes.extend(own_prefixes(node));
                     } else {
                         prefixes.extend(node.addresses().map(IpNet::from));
+                        reached.push(&node.name);
                     }
                 }
             }
         }
+    }
+    if let Some(cluster) = targets.cluster.filter(|_| !reached.is_empty()) {
+        let ways = roles
+            .ways(cluster)?
+            .into_iter()
+            .filter(|way| way.nodes.iter().all(|node| reached.contains(&node)));
+        prefixes.extend(ways.flat_map(|way| way.addresses).map(IpNet::from));
     }
     let mut seen = HashSet::new();
     prefixes.retain(|prefix| seen.insert(*prefix));
@@ -237,6 +253,10 @@ impl Policy {
         let mut first = None;
         for roles in possible_roles(cluster) {
             let Err(error) = resolve(self, &targets, &roles) else { return None };
+            // Only the hosts know whether a name has an address.
+            if error.needs_a_host() {
+                return None;
+            }
             first.get_or_insert(error);
         }
         first.map(|error| format!("{}; {}", error.why(), error.fix()))
@@ -260,6 +280,7 @@ fn possible_roles(cluster: &Inventory) -> Vec<Roles> {
                 old_sync: sync.clone(),
                 nofailover: cluster.patroni.nofailover.clone(),
                 without_data: BTreeSet::new(),
+                answers: None,
                 of_groups: cluster.groups().iter().map(|group| (*group, old_leader.clone())).collect(),
             }));
         }

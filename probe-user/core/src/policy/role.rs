@@ -8,7 +8,8 @@ use std::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-use crate::system::Word;
+use super::resolve::Answers;
+use crate::{cluster::Pod, system::Word};
 use netsplit_text::{
     document::{Reported, Value, did_you_mean},
     schema::{named, one_or_more},
@@ -52,6 +53,12 @@ pub enum Role {
     Haproxy,
     /// `@source`: the servers that a standby cluster replays.
     Source,
+    /// `@kubelet`, only as a peer: the addresses from which the kubelet probes a pod. It means nothing on other targets.
+    Kubelet,
+    /// `service:[NAMESPACE/]NAME`, only as a peer: the addresses of a Service.
+    Service(Pod),
+    /// `container:NAME`, only as a peer: the addresses of a container on the node's host.
+    Container(String),
     /// A list in `node`: all that its entries mean. It has two or more, and none of them is a list or `local`.
     Several(Vec<Self>),
 }
@@ -72,7 +79,7 @@ pub enum Namer {
 use Namer::{Action, Expectation, Policy, Step};
 
 /// The roles with their words, and the places that can name them.
-const WORDS: [(&str, Role, &[Namer]); 13] = [
+const WORDS: [(&str, Role, &[Namer]); 14] = [
     ("@leader", Role::Leader, &[Policy, Action, Step, Expectation]),
     ("@old-leader", Role::OldLeader, &[Action, Step, Expectation]),
     ("@new-leader", Role::NewLeader, &[Action, Step, Expectation]),
@@ -87,6 +94,7 @@ const WORDS: [(&str, Role, &[Namer]); 13] = [
     // Where a policy can name these two depends on the key.
     ("*", Role::All, &[Step, Expectation]),
     ("local", Role::Local, &[]),
+    ("@kubelet", Role::Kubelet, &[]),
 ];
 
 /// Other words for the same roles.
@@ -183,6 +191,11 @@ impl Role {
         matches!(self, Self::Dcs | Self::Haproxy | Self::Source)
     }
 
+    /// Returns whether it can only be a rule's peer, and needs no inventory.
+    pub(super) fn is_only_a_peer(&self) -> bool {
+        matches!(self, Self::Kubelet | Self::Service(_) | Self::Container(_))
+    }
+
     fn read_one(value: &Value<'_>, namer: Namer) -> Result<Self, Reported> {
         let text = value.text()?;
         if let Some(role) = Self::known(text, namer) {
@@ -231,6 +244,8 @@ impl fmt::Display for Role {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Name(name) => f.pad(name),
+            Self::Service(service) => f.pad(&format!("service:{service}")),
+            Self::Container(name) => f.pad(&format!("container:{name}")),
             Self::LeaderOf(group) => f.pad(&format!("@leader:{group}")),
             Self::Several(roles) => f.pad(&roles.iter().map(Self::to_string).collect::<Vec<_>>().join(", ")),
             role => f.pad(WORDS.iter().find(|(_, known, _)| known == role).map_or("", |(word, ..)| word)),
@@ -261,6 +276,9 @@ pub struct Roles {
     /// The leader of each group that has one.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub of_groups: BTreeMap<Word, String>,
+    /// What [`resolve_asking`](super::resolve_asking) has found out at that moment.
+    #[serde(skip)]
+    pub(crate) answers: Option<Answers>,
 }
 
 impl Roles {
@@ -333,7 +351,13 @@ impl Roles {
             Role::Several(roles) => {
                 among(&|node| roles.iter().any(|role| self.nodes(role, nodes).contains(&node)))
             }
-            Role::Local | Role::Dcs | Role::Haproxy | Role::Source => Vec::new(),
+            Role::Local
+            | Role::Dcs
+            | Role::Haproxy
+            | Role::Source
+            | Role::Kubelet
+            | Role::Service(_)
+            | Role::Container(_) => Vec::new(),
         }
     }
 }

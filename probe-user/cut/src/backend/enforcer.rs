@@ -322,8 +322,11 @@ pub struct CounterValues {
 
 /// A rule's counters, added up over all processors.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct CounterSum {
     pub packets: u64,
+    /// Those of the packets that have a port of netsplit's observers.
+    pub of_observers: u64,
     pub bytes: u64,
     /// The first hit, if the backend knows it.
     pub first: Option<BootInstant>,

@@ -226,7 +226,7 @@ mod tests {
         let (seen, events) = SeenAddresses::of(&cluster(), EventSink::discard());
         let announcer = Announcer::start(&cluster(), &seen, &members);
         for (node, last) in [("b", 2), ("a", 7)] {
-            let pod = PodState { address: Some(ip(last)), ..PodState::default() };
+            let pod = PodState::at(Some(ip(last)));
             events.send(Event::now(Some(node), Source::Kubernetes, None, Some(pod)));
         }
         let mut today = PodAddresses::of(&cluster());

@@ -199,7 +199,9 @@ impl Agent for PodAgents {
                 let _ = cuts.ask(request, stop);
                 return watches;
             }
-            Request::Probe(_) | Request::Identify(_) | Request::Locate(_) => self.main_duty(),
+            Request::Probe(_) | Request::Identify(_) | Request::Locate(_) | Request::LookUp(..) => {
+                self.main_duty()
+            }
             Request::Preview { .. }
             | Request::Decide { .. }
             | Request::Prepare(_)

@@ -124,3 +124,28 @@ impl PodObject {
         self.metadata.deletion_timestamp.is_some()
     }
 }
+
+pub(super) fn entries(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// Returns the ports to which the kubelet connects for a container's probes.
+pub(super) fn probed_ports(container: &Value) -> impl Iterator<Item = u16> {
+    let probes =
+        ["startupProbe", "readinessProbe", "livenessProbe"].into_iter().map(|probe| &container[probe]);
+    let asked = probes.flat_map(|probe| ["httpGet", "tcpSocket", "grpc"].map(|how| &probe[how]["port"]));
+    asked.filter_map(|port| {
+        let named = entries(&container["ports"]).find(|known| port.is_string() && known["name"] == *port);
+        named.map_or(port, |known| &known["containerPort"]).as_u64()?.try_into().ok()
+    })
+}
+
+/// Returns the endpoints to which kube-proxy sends new connections: the ready ones, or else those that are being deleted and still serve.
+pub(super) fn served_endpoints<'v>(slices: impl Iterator<Item = &'v Value>) -> Vec<&'v Value> {
+    // `ready` and `serving` are true if they are missing.
+    let (ready, mut others): (Vec<_>, Vec<_>) = slices
+        .flat_map(|slice| entries(&slice["endpoints"]))
+        .partition(|it| it["conditions"]["ready"] != false);
+    others.retain(|it| it["conditions"]["serving"] != false && it["conditions"]["terminating"] == true);
+    if ready.is_empty() { others } else { ready }
+}

@@ -173,7 +173,17 @@ impl Watcher {
         while self.is_wanted() {
             match notices.recv_timeout(GLANCE) {
                 Ok((_, Notice { kind, .. })) if kind == "ERROR" => break,
-                Ok((at, Notice { kind, object })) => {
+                Ok((at, Notice { kind, mut object })) => {
+                    self.subject.explain_restart(&mut object, |uid| {
+                        let selector = format!("--field-selector=reason=Killing,involvedObject.uid={uid}");
+                        // Without the right to list events, the restart has no known cause.
+                        let list =
+                            self.subject.kubectl.get_within::<Value>(REQUEST_TIMEOUT, &["events", &selector]);
+                        list.ok()
+                            .flatten()
+                            .and_then(|list| list["items"].as_array().cloned())
+                            .unwrap_or_default()
+                    });
                     self.answered = self.answered.max(at);
                     let events = self.subject.change(object, kind == "DELETED");
                     self.send(events, at);

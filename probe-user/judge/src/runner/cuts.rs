@@ -11,7 +11,7 @@ use netsplit_model::{
     causes::in_a_line,
     clock::BootInstant,
     cut::{self, Cut, CutId, CutStatus, TcFlavour},
-    events::{Applied, Event, Reverted, Source},
+    events::{Applied, Event, Reverted, Source, Trouble},
     policy::{NodePlan, Plan},
     proof::{PlannedEdge, planned_edges},
 };
@@ -43,7 +43,7 @@ impl<'run> Cuts<'run> {
 
     /// Applies a plan, and keeps the cut under this name.
     pub(super) fn apply(&mut self, name: &str, located: &Located, lease: Duration) -> Result<(), Refused> {
-        let (Located { plan, inventory, addresses }, cutting) = (located, self.cluster.cutting);
+        let (Located { plan, inventory, addresses, .. }, cutting) = (located, self.cluster.cutting);
         let mut edges = planned_edges(plan, Some(inventory), &self.in_force());
         // A pod that is not there can neither send nor get a probe.
         edges.retain(|edge| !addresses.missing().contains(&edge.peer.as_str()));
@@ -68,6 +68,9 @@ impl<'run> Cuts<'run> {
             nodes: plan.nodes.clone(),
         });
         self.record_applied(&cut, plan, &edges);
+        for doubt in located.doubts() {
+            self.recorder.sink().send(Event::now(None, Source::Cut, None, Trouble(doubt)));
+        }
         self.agent.call(Request::Follow { cut: cut.id, edges }, TO_THE_END)
     }
 

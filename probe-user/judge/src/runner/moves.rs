@@ -2,11 +2,11 @@
 
 use super::attempt::{Attempt, EarlyEnd};
 use netsplit_model::{
-    agent::{Request, TO_THE_END},
+    agent::{Agent, Request, TO_THE_END},
     causes::in_a_line,
     cluster::{Inventory, Misplaced, PodAddresses, Target},
     events::Event,
-    policy::{Plan, Policy, Roles, Targets, resolve},
+    policy::{Plan, Policy, ResolveError, Roles, Targets, resolve, resolve_asking},
 };
 
 /// A plan, and the addresses with which it was made.
@@ -15,16 +15,58 @@ pub(super) struct Located {
     /// The inventory with these addresses.
     pub(super) inventory: Inventory,
     pub(super) addresses: PodAddresses,
+    /// The roles, with all that the hosts have said.
+    pub(super) roles: Roles,
+}
+
+/// Resolves a policy of a run, and asks the hosts for names and ways.
+pub(super) fn resolve_by(
+    agent: &dyn Agent,
+    policy: &Policy,
+    cluster: &Inventory,
+    roles: &mut Roles,
+) -> Result<Plan, ResolveError> {
+    let targets = Targets { cluster: Some(cluster), local: Target::Local };
+    resolve_asking(policy, &targets, roles, |on, lookup| {
+        agent
+            .call(Request::LookUp(on.clone(), lookup.clone()), TO_THE_END)
+            .map_err(|refused| in_a_line(&refused))
+    })
 }
 
 impl Located {
     /// Resolves a policy with the addresses that the record shows.
-    fn new(policy: &Policy, roles: &Roles, first: &Inventory, events: &[Event]) -> Result<Self, EarlyEnd> {
+    fn new(
+        agent: Option<&dyn Agent>,
+        policy: &Policy,
+        roles: &Roles,
+        first: &Inventory,
+        events: &[Event],
+    ) -> Result<Self, EarlyEnd> {
         let addresses = addresses_after(first, events);
         let inventory = first.with_addresses(&addresses);
-        let targets = Targets { cluster: Some(&inventory), local: Target::Local };
-        let plan = resolve(policy, &targets, roles).map_err(|error| EarlyEnd::Failed(in_a_line(&error)))?;
-        Ok(Self { plan, inventory, addresses })
+        let mut roles = roles.clone();
+        let plan = match agent {
+            Some(agent) => resolve_by(agent, policy, &inventory, &mut roles),
+            None => resolve(policy, &Targets { cluster: Some(&inventory), local: Target::Local }, &roles),
+        };
+        let plan = plan.map_err(|error| EarlyEnd::Failed(in_a_line(&error)))?;
+        Ok(Self { plan, inventory, addresses, roles })
+    }
+
+    /// Returns what a reader has to know of the ways to the nodes: those that are unknown, and those that `app` loses with its node.
+    pub(super) fn doubts(&self) -> Vec<String> {
+        let cluster = &self.inventory;
+        let of_app = self.roles.ways_cut(&self.plan, cluster).into_iter().filter(|(node, _)| {
+            cluster.why_no_client().is_none()
+                && cluster.node(node).is_some_and(|it| it.transport == *cluster.written_from())
+        });
+        let of_app = of_app.map(|(node, way)| {
+            format!(
+                "netsplit's clients run on {node}, so they also lose {way} until the cut ends; `from` in [client] names a place outside the cluster"
+            )
+        });
+        self.roles.unknown_ways().into_iter().chain(of_app).collect()
     }
 
     /// Returns a pod without an address that has rules, or that rules name.
@@ -42,14 +84,15 @@ impl Located {
 impl Attempt<'_> {
     /// Resolves a policy with today's addresses. Waits for the pods that it needs.
     pub(super) fn locate(&mut self, policy: &Policy, roles: &Roles) -> Result<Located, EarlyEnd> {
-        let inventory = self.inventory;
-        let mut located = Located::new(policy, roles, inventory, &self.live.events)?;
-        if located.lacks().is_some() {
+        let (inventory, agent) = (self.inventory, self.agent);
+        // A pod that is not there cannot be asked.
+        let before = Located::new(None, policy, roles, inventory, &self.live.events);
+        if before.is_ok_and(|located| located.lacks().is_some()) {
             self.wait(self.waits.for_health(inventory), |events| {
-                !Located::new(policy, roles, inventory, events).is_ok_and(|now| now.lacks().is_some())
+                !Located::new(None, policy, roles, inventory, events).is_ok_and(|now| now.lacks().is_some())
             })?;
-            located = Located::new(policy, roles, inventory, &self.live.events)?;
         }
+        let located = Located::new(Some(agent), policy, roles, inventory, &self.live.events)?;
         match located.lacks() {
             Some(pod) => {
                 Err(EarlyEnd::Failed(format!("the cut needs the pod of {pod}, which has no address")))

@@ -8,12 +8,13 @@ use std::{env, path::Path};
 use super::{
     Cutting,
     attempt::{Attempt, EarlyEnd},
+    moves::resolve_by,
 };
 use netsplit_model::{
     agent::{Agent, Operation, RefusalReason, Refused},
     cluster::{Inventory, Node, Target},
     cut::CutRehearsal,
-    policy::{Policy, Role, Roles, Targets, resolve},
+    policy::{Policy, Role, Roles},
 };
 use netsplit_scenario::{ActionStep, ApplyStep, PreparedScenario, Step, StepContext, StepKind};
 
@@ -97,15 +98,21 @@ impl<'r> Rehearsal<'r> {
 
     fn apply(&mut self, step: &'r ApplyStep, policy: &Policy) -> Result<(), Refused> {
         let Self { cluster, cutting, .. } = *self;
-        let targets = Targets { cluster: Some(cluster), local: Target::Local };
-        let plans: Vec<_> = if let Ok(plan) = resolve(policy, &targets, &self.roles) {
+        let resolved = resolve_by(self.agent, policy, cluster, &mut self.roles);
+        // A program of the scenario may start a container, or add a name.
+        if let Some(error) = resolved.as_ref().err().filter(|error| error.needs_a_host() && !self.has_run) {
+            return Err(Refused::of(RefusalReason::Request, format!("{}; {}", error.why(), error.fix())));
+        }
+        let plans: Vec<_> = if let Ok(plan) = resolved {
             let is_certain = policy.roles().flat_map(Role::entries).all(|role| self.is_certain(role));
             if is_certain && step.lease.is_none() {
                 self.cut.extend(plan.nodes.iter().map(|node| (step.name.as_str(), node.node.clone())));
             }
             vec![plan]
         } else {
-            self.later_roles().filter_map(|roles| resolve(policy, &targets, &roles).ok()).collect()
+            self.later_roles()
+                .filter_map(|mut roles| resolve_by(self.agent, policy, cluster, &mut roles).ok())
+                .collect()
         };
         let protect = cutting.protect.iter().chain(&cluster.protect).filter(|_| !cutting.cut_protected);
         let protect: Vec<_> = protect.copied().collect();

@@ -145,7 +145,7 @@ fn verdict(
         let rules = || record.cuts.iter().filter(|cut| cut.name == apply.name);
         if apply.must_hit && rules().all(|rule| rule.packets == rule.of_probes) {
             let probed = rules().any(|rule| rule.of_probes > 0);
-            let none = if probed { "only netsplit's own probes" } else { "none" };
+            let none = if probed { "only netsplit's own probes and observers" } else { "none" };
             let reason = format!(
                 "the cut `{}` had to hit packets but hit {none}, so it caused nothing of what followed",
                 apply.name

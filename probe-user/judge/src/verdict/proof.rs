@@ -55,7 +55,7 @@ pub(super) fn prove(
             })
         };
         let own: u64 = of_cut.iter().filter(|probe| by(probe)).map(|probe| probe.own_hits).sum();
-        record.of_probes = own.min(record.packets);
+        record.of_probes = (record.of_probes + own).min(record.packets);
         let hits = [RuleHits { rule: id, packets: record.packets }];
         record.edges = edges_enforced(&here, &of_cut, &hits, record.backend == Backend::Nft.to_string());
     }

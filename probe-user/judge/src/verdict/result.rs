@@ -167,7 +167,8 @@ pub struct RuleResult {
     pub hook: String,
     /// The number of packets that the rule hit.
     pub packets: u64,
-    /// The highest number of these packets that can come from netsplit's own probes.
+    /// The highest number of these packets that can come from netsplit's own probes. If the rule's peers are single hosts, those of its
+    /// observers are among them.
     #[serde(default)]
     pub of_probes: u64,
     /// The size of all packets that the rule hit, in bytes.

@@ -75,7 +75,9 @@ pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Opti
                         backend: applied.backend.clone(),
                         hook: applied.hooks.join(", "),
                         packets: hit.map_or(0, |hit| hit.packets),
-                        of_probes: 0,
+                        of_probes: hit
+                            .and_then(|hit| Some(hit.packets.saturating_sub(hit.of_others?)))
+                            .unwrap_or(0),
                         bytes: hit.map_or(0, |hit| hit.bytes),
                         first_hit_s: hit.and_then(|hit| hit.first).map(|at| zero.seconds(at)),
                         last_hit_s: hit.and_then(|hit| hit.last).map(|at| zero.seconds(at)),
@@ -113,10 +115,12 @@ fn last_counters<'run>(ordered: &[&'run Event]) -> Counters<'run> {
             let key = (hit.cut.as_str(), event.node.as_deref().unwrap_or_default(), hit.rule, hit.part);
             let known = counters.entry(key).or_insert_with(|| hit.clone());
             let example = hit.example.clone().or(known.example.take());
+            // The last counters of a cut do not tell the observers apart.
+            let of_others = hit.of_others.max(known.of_others);
             if hit.packets >= known.packets {
                 *known = hit.clone();
             }
-            known.example = example;
+            (known.example, known.of_others) = (example, of_others);
         }
     }
     counters

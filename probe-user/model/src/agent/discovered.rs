@@ -177,3 +177,8 @@ pub struct FoundPgbouncer {
     /// The names of its databases. With a fallback for all databases (`*`), only those that clients have used are known.
     pub databases: Vec<String>,
 }
+
+impl FoundInPod {
+    /// What `no_login` begins with if the login works at the Unix socket.
+    pub const OVER_TCP: &str = "over TCP";
+}

@@ -1,11 +1,14 @@
 //! A system that commands describe, or an inventory that has only nodes.
 
+use std::collections::BTreeMap;
+
 use std::iter::repeat_n;
 
 use futures_util::future::join_all;
 
 use super::{CommandClient, Group, node_roles, run_app};
 use crate::{Identity, InsideObservers, ObserveError, Observed, Operations, Watcher};
+use netsplit_model::events::NodeRole;
 use netsplit_model::{
     agent::Watching,
     at_once,
@@ -55,6 +58,10 @@ impl<'c> Commands<'c> {
 }
 
 impl Observed for Commands<'_> {
+    fn node_roles(&self) -> BTreeMap<String, NodeRole> {
+        node_roles(self.0)
+    }
+
     fn roles(&self) -> Result<Roles, ObserveError> {
         let all = at_once(self.0.by_group(), |group| Roles::said_by(&node_roles(&group)));
         let leaders =

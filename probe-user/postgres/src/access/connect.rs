@@ -25,7 +25,7 @@ pub(crate) use login::{ConnectError, Connected, Connector, Reconnect, connect, c
 use netsplit_model::libpq::{CertificateMode, ChannelBinding, Host, Parameters, Settings, SslMode};
 use netsplit_tls::Tls;
 pub(super) use operator::Operator;
-pub(crate) use socket::Server;
+pub(crate) use socket::{Server, as_observer, plain_socket};
 
 /// What a client takes from netsplit's own login, if its connection string does not say it.
 pub(super) struct Own<'a> {
@@ -65,6 +65,7 @@ pub(super) fn client(text: &str, own: &Own<'_>) -> Result<(Destination, Option<S
         tls: MakeRustlsConnect::new(tls.for_postgres(&read.ssl)),
         is_plain_first: read.ssl.mode == Some(SslMode::Allow),
         tcp: read.tcp,
+        is_of_observer: false,
         peer: peer.map(operator::id_of_peer).transpose().map_err(refused)?,
         forbidden_methods: Arc::from(read.forbidden_methods),
     };

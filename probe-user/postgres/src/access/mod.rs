@@ -13,8 +13,8 @@ use std::{
 use tokio_postgres::{Config, config::SslMode};
 
 pub(crate) use connect::{
-    CONNECT, ConnectError, Connected, Connector, Destination, Reconnect, Server, connect, connector,
-    names_user, only_host,
+    CONNECT, ConnectError, Connected, Connector, Destination, Reconnect, Server, as_observer, connect,
+    connector, names_user, only_host, plain_socket,
 };
 pub(crate) use haproxy::{HaproxyFiles, haproxy_files};
 use netsplit_host::{ConfigError, PatroniConfig};
@@ -46,6 +46,8 @@ pub(crate) struct Access {
     postgres: Config,
     /// The certificates of that login, if Patroni's configuration names some.
     postgres_tls: Option<Tls>,
+    /// The connection string of the applications, if only their login works over the network.
+    of_applications: Option<String>,
     is_lab: bool,
     /// What is missing, in words.
     pub(crate) troubles: Vec<String>,
@@ -97,7 +99,12 @@ impl Access {
             };
             troubles.push(format!("no login for PostgreSQL is known on this host: {help}"));
         }
+        // Operators give the superuser no password. It logs in at the Unix socket, as the system's user of the same name.
+        let is_only_local =
+            !cluster.pods().is_empty() && postgres.get_password().is_none() && postgres_tls.is_none();
         Self {
+            of_applications: Some(cluster.written_to())
+                .filter(|connect| is_only_local && names_user(connect)),
             rest,
             rest_login: login(&config, "ctl.authentication")
                 .or_else(|| login(&config, "restapi.authentication")),
@@ -132,9 +139,19 @@ impl Access {
         self.postgres.clone()
     }
 
-    /// Returns the connector for that login.
-    pub(crate) fn connector(&self) -> Connector {
-        self.postgres_tls.as_ref().map_or_else(connector, Connector::new)
+    /// Returns the login that works over the network, without a host, and its connector.
+    pub(crate) fn over_network(&self) -> (Config, Connector) {
+        match self.of_applications.as_deref().map(|connect| self.client(connect)) {
+            Some(Ok((applications, _))) => (applications.login, applications.connector),
+            _ => (self.postgres(), self.postgres_tls.as_ref().map_or_else(connector, Connector::new)),
+        }
+    }
+
+    /// Returns the same for an observer.
+    pub(crate) fn of_observer(&self) -> (Config, Connector) {
+        let (login, mut connector) = self.over_network();
+        connector.is_of_observer = true;
+        (login, connector)
     }
 
     /// Reads an application's connection string. If it names no user, the client has netsplit's own login, and its certificate.

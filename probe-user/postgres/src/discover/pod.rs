@@ -19,7 +19,7 @@ use crate::{
 };
 use netsplit_host::{PatroniConfig, Process, block_on, environment_of};
 use netsplit_model::{
-    agent::Discovered,
+    agent::{Discovered, FoundInPod},
     causes::in_a_line,
     cluster::{Certificates, Inventory, LogLocation, Node, PatroniSetup, Server, Store, Timings},
     system::System,
@@ -134,16 +134,16 @@ async fn refused_login(node: &Node, access: &Access) -> Option<String> {
             Err(OpenError::NoLogin(why)) => Some(format!("{way}: {why}")),
             _ => None,
         };
-    let mut login = access.postgres();
-    login.host(node.address.to_string()).port(node.postgres_port);
-    if let Some(why) = refusal("over TCP", PostgresSession::open(&login, &access.connector()).await) {
-        return Some(why);
+    if let Some(folder) = &node.socket_dir {
+        let socket = folder.join(format!(".s.PGSQL.{}", node.postgres_port));
+        let opened = PostgresSession::open_inside(&access.postgres(), &socket, ANSWER_TIMEOUT).await;
+        if let Some(why) = refusal("at its Unix socket", opened) {
+            return Some(why);
+        }
     }
-    let socket = node.socket_dir.as_ref()?.join(format!(".s.PGSQL.{}", node.postgres_port));
-    refusal(
-        "at its Unix socket",
-        PostgresSession::open_inside(&access.postgres(), &socket, ANSWER_TIMEOUT).await,
-    )
+    let (mut login, connector) = access.over_network();
+    login.host(node.address.to_string()).port(node.postgres_port);
+    refusal(FoundInPod::OVER_TCP, PostgresSession::open(&login, &connector).await)
 }
 
 /// Returns the address of the API server's Service. The kubelet gives it to each container, unless the pod names another one.

@@ -2,15 +2,7 @@
 
 use std::{fs, net::IpAddr, path::Path};
 
-use rtnetlink::{
-    packet_core::NLM_F_DUMP,
-    packet_route::{
-        RouteNetlinkMessage,
-        address::{AddressAttribute, AddressMessage, AddressScope},
-    },
-};
-
-use netsplit_host::{netlink::ask, path_on, within};
+use netsplit_host::{addresses_held, path_on};
 use netsplit_model::cluster::Target;
 
 /// The usual configurations of vip-manager and keepalived, and the word before the address in each.
@@ -26,20 +18,7 @@ pub(super) struct HostAddresses(Vec<(u32, IpAddr)>);
 
 impl HostAddresses {
     pub(super) fn of(target: &Target) -> Self {
-        let answers =
-            within(target, || ask(RouteNetlinkMessage::GetAddress(AddressMessage::default()), NLM_F_DUMP));
-        let held = |answer| {
-            let RouteNetlinkMessage::NewAddress(message) = answer else { return None };
-            // On a point-to-point link, `Address` is the other end, and `Local` is this one.
-            let addresses = message.attributes.iter().filter_map(|attribute| match attribute {
-                AddressAttribute::Local(address) => Some((0, *address)),
-                AddressAttribute::Address(address) => Some((1, *address)),
-                _ => None,
-            });
-            let (_, address) = addresses.min()?;
-            (message.header.scope == AddressScope::Universe).then_some((message.header.index, address))
-        };
-        Self(answers.into_iter().flatten().flatten().filter_map(held).collect())
+        Self(addresses_held(target))
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = IpAddr> {

@@ -24,8 +24,10 @@ pub(crate) fn outside_of(
 ) -> Result<Observers, ObserveError> {
     let mut observers = Observers::default();
     for node in &inventory.nodes {
-        observers.add(PortObserver::new(reporter, node, access), PortObserver::run);
-        observers.add(KeptSession::new(reporter, node, access), KeptSession::run);
+        let port = PortObserver::new(reporter, node, access);
+        let kept = KeptSession::new(reporter, node, access, port.takes_none());
+        observers.add(port, PortObserver::run);
+        observers.add(kept, KeptSession::run);
     }
     if has_patroni(inventory) {
         of_patroni(&mut observers, reporter, inventory, access, with_lease)?;

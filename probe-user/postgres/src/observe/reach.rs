@@ -9,7 +9,7 @@ use tokio::{
     net::TcpStream,
 };
 
-use crate::access::RestApi;
+use crate::access::{RestApi, as_observer, plain_socket};
 use netsplit_host::socket_address_now;
 use netsplit_model::{causes::in_a_line, cluster::Login, events::PortState};
 use netsplit_observe::timeout;
@@ -50,7 +50,8 @@ pub(super) fn port_state(error: &io::Error) -> Option<PortState> {
 pub(super) async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     let mut attempts = FuturesUnordered::new();
     loop {
-        attempts.push(TcpStream::connect(socket_address_now(address)));
+        let now = socket_address_now(address);
+        attempts.push(as_observer(now, move || plain_socket(now)));
         if let Ok(Some(first)) = timeout(RETRY, attempts.next()).await {
             return first;
         }

@@ -63,7 +63,13 @@ impl Follower {
             self.push(at, node, TransitionKind::PodChanged, condition(was), condition(is));
         }
         if was.zip(is).is_some_and(|(was, is)| was.uid == is.uid && was.restarts < is.restarts) {
-            self.push(at, node, TransitionKind::ContainerRestarted, None, None);
+            self.push(
+                at,
+                node,
+                TransitionKind::ContainerRestarted,
+                None,
+                is.and_then(|is| is.restarted_by.clone()),
+            );
         }
         match [was, is].map(|pod| pod.is_some_and(|pod| pod.primary == Some(true))) {
             [false, true] => self.push(at, node, TransitionKind::PrimaryLabelled, None, None),

@@ -9,7 +9,8 @@ use netsplit_judge::{
 use netsplit_model::events::{KubernetesUnseen, PodState, ServiceState, Source, State};
 
 fn pod(story: Story, at: f64, node: &str, primary: bool) -> Story {
-    let pod = PodState { ready: true, primary: Some(primary), ..PodState::default() };
+    let mut pod = PodState::default();
+    (pod.ready, pod.primary) = (true, Some(primary));
     story.tell(at, node, Source::Kubernetes, Some(pod))
 }
 

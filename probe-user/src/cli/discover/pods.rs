@@ -1,6 +1,7 @@
 //! Searches for the nodes of a cluster among pods.
 
 mod list;
+mod login;
 mod named;
 mod objects;
 mod services;

@@ -23,6 +23,8 @@ use netsplit_model::{
 #[derive(Default)]
 pub(super) struct DiscoveredCluster {
     pub(super) cluster: Option<Inventory>,
+    /// Whether netsplit has added a password to it.
+    pub(super) has_password: bool,
     /// The names of the members whose inside is known.
     pub(super) asked: BTreeSet<String>,
     pub(super) way_in: Vec<Protected>,

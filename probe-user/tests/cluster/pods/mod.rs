@@ -2,6 +2,7 @@
 
 mod cuts;
 mod guide;
+mod operator;
 mod refusals;
 mod runs;
 
@@ -16,9 +17,10 @@ type Part = (&'static str, fn(&Node));
 #[test]
 fn a_user_with_the_documented_role_tests_pods() {
     let node = Node::up();
-    let parts: [Part; 4] = [
+    let parts: [Part; 5] = [
         ("guide", guide::check),
         ("runs", runs::check),
+        ("operator", operator::check),
         ("cuts", cuts::check),
         ("refusals", refusals::check),
     ];

@@ -188,7 +188,9 @@ impl Entry for Peer {
     }
 
     fn schema() -> serde_json::Value {
-        schema::party(&Role::spellings(Namer::Policy).chain(["*"]).collect::<Vec<_>>())
+        let party =
+            schema::party(&Role::spellings(Namer::Policy).chain(["@kubelet", "*"]).collect::<Vec<_>>());
+        serde_json::json!({"anyOf": [party, {"type": "string", "pattern": "^(service|container):."}]})
     }
 }
 

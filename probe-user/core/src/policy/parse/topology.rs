@@ -192,6 +192,13 @@ fn member(value: &Value<'_>) -> ReadValue<Member> {
     let text = value.text()?;
     let read = match text {
         "local" => Err(local()),
+        _ if matches!(word::peer(text), Ok(Some(Peer::Node(role))) if role.is_only_a_peer()) => {
+            Err(Wrong::new(
+                format!("`{text}` cannot be a member of a topology"),
+                "only a rule's peer",
+                "write a [[rule]] with it in `peers`",
+            ))
+        }
         _ => word::peer(text).map(|who| match who {
             None => Member::Node(Role::All),
             Some(Peer::Node(role)) => Member::from(role),

@@ -1,6 +1,7 @@
 //! Single words: nodes, peers and interfaces.
 
 use super::address;
+use crate::cluster::Target;
 use crate::policy::{Namer, Peer, Role};
 use netsplit_text::{
     document::{Problem, Problems, Reported, Span, list_of, nearest},
@@ -59,6 +60,25 @@ pub(in crate::policy) fn peer(text: &str) -> Result<Option<Peer>, Wrong> {
             "this is where a rule is enforced",
             "for what a node sends to itself, set loopback = true",
         )),
+        "@kubelet" => Ok(Some(Peer::Node(Role::Kubelet))),
+        _ if let Some(service) = text.strip_prefix("service:") => {
+            let wrong = |_| {
+                Wrong::new(
+                    format!("`{text}` is not a Service"),
+                    "not a name in Kubernetes",
+                    "write `service:NAME` or `service:NAMESPACE/NAME`",
+                )
+            };
+            Ok(Some(Peer::Node(Role::Service(service.parse().map_err(wrong)?))))
+        }
+        _ if text.starts_with("container:") => match text.parse() {
+            Ok(Target::Container(name)) => Ok(Some(Peer::Node(Role::Container(name)))),
+            _ => Err(Wrong::new(
+                format!("`{text}` is not a container"),
+                "not a container's name",
+                "`docker ps` and `podman ps` list them",
+            )),
+        },
         _ if text.starts_with('@') => role(text).map(|role| Some(Peer::Node(role))),
         _ if address::looks_like_one(text) => address::prefix(text).map(|prefix| Some(Peer::Prefix(prefix))),
         _ => name(text).map(|name| Some(Peer::Node(name))),

@@ -4,7 +4,11 @@ use std::net::IpAddr;
 
 use miette::Diagnostic;
 
-use super::super::{Policy, Role};
+use super::{
+    super::{Policy, Role},
+    Lookup,
+};
+use crate::cluster::Target;
 use netsplit_text::document::{did_you_mean, list_of};
 
 /// Why a policy could not be resolved: which rule, why, and the fix.
@@ -15,7 +19,7 @@ pub struct ResolveError {
     /// The rule or the topology, counted as [`Policy::part`] does.
     pub origin: usize,
     part: String,
-    why: Why,
+    pub(super) why: Why,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -28,6 +32,10 @@ pub(in crate::policy) enum Why {
     ForeignLeader { leader: String },
     #[error("the inventory has no node `{name}`")]
     UnknownNode { name: String, known: Vec<String> },
+    #[error("{on} has not been asked yet")]
+    Unasked { on: Box<Target>, lookup: Lookup },
+    #[error("`{peer}` has no address on {on}: {why}")]
+    NotFound { peer: Role, on: Box<Target>, why: String },
     #[error("no node is `{role}`")]
     NoNode { role: Role },
     #[error("the inventory has no host for `{role}` that is not a node")]
@@ -84,6 +92,11 @@ impl ResolveError {
     pub fn fix(&self) -> String {
         self.why.fix()
     }
+
+    /// Returns whether it is about a name for which a host has no address, or was not asked.
+    pub fn needs_a_host(&self) -> bool {
+        matches!(self.why, Why::NotFound { .. } | Why::Unasked { .. })
+    }
 }
 
 impl Why {
@@ -105,6 +118,11 @@ impl Why {
                 let known = || known.iter().map(String::as_str);
                 return did_you_mean(name, known()).unwrap_or_else(|| format!("it has {}", list_of(known(), "and")));
             }
+            Self::NotFound { peer: Role::Name(_), .. } => {
+                "write its address, or a name that `getent ahosts` finds there; for a node's name, give the inventory with --cluster FILE"
+            }
+            Self::NotFound { peer: Role::Service(_), .. } => "`kubectl get services` lists them; write `service:NAMESPACE/NAME` for another namespace",
+            Self::NotFound { .. } | Self::Unasked { .. } => "write its address instead",
             Self::NoNode { role: Role::Sync } => "turn synchronous_mode on in Patroni, or name another role",
             Self::NoNode { .. } => "name another role, or a node",
             Self::NoHost { role: Role::Dcs } => {

@@ -6,8 +6,8 @@ use super::{RuleTarget, Targets, Why, port_numbers, prefixes_of};
 use crate::{
     cluster::Node,
     policy::{
-        Peer, Port, PortRange, Roles, Rule, Terms,
-        except::{Exception, Names},
+        Peer, Port, PortRange, Protocol, Role, Roles, Rule, Terms,
+        except::{Exception, Exceptions, Names},
     },
 };
 
@@ -21,6 +21,23 @@ pub(super) struct OnTarget<'a> {
 }
 
 impl OnTarget<'_> {
+    /// Returns the rule's exceptions. One for `@kubelet` without ports is one for its probes: kube-proxy can give its address to other packets.
+    pub(super) fn with_probed_ports(&self) -> Result<Exceptions, Why> {
+        let mut all = Vec::new();
+        for own in &self.rule.terms.except.0 {
+            if own.peers != [Peer::Node(Role::Kubelet)] || !own.ports.is_empty() {
+                all.push(own.clone());
+                continue;
+            }
+            let ports = self.roles.kubelet(self.target.target)?.ports.into_iter();
+            let ports: Vec<_> =
+                ports.map(|port| Port::Range(PortRange { first: port, last: port })).collect();
+            let protocol = own.protocol.or(Some(Protocol::Tcp));
+            all.extend((!ports.is_empty()).then(|| Exception { protocol, ports, ..own.clone() }));
+        }
+        Ok(Exceptions(all))
+    }
+
     /// Returns more exceptions for the inventory's `protect`. `ADDRESS:22` protects connections from the address and to it, but
     /// `except = { ports = [22] }` names only the first kind. So a rule that excepts a protected port on the node also excepts it on
     /// that address.

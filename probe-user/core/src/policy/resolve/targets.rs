@@ -68,6 +68,27 @@ impl<'a> Targets<'a> {
         Ok(roles.chosen(role, nodes, |node| &node.name))
     }
 
+    /// Returns whether only the world knows the addresses of a peer. A node's name wins over a host name.
+    pub(super) fn looks_up(&self, peer: &Role) -> bool {
+        match peer {
+            Role::Name(name) => self.cluster.is_none_or(|cluster| cluster.machine(name).is_none()),
+            other => other.is_only_a_peer(),
+        }
+    }
+
+    /// Takes a host name without a dot and without an address for the name of a node.
+    pub(super) fn mistyped(&self, why: Why) -> Why {
+        match (why, self.cluster) {
+            (Why::NotFound { peer: Role::Name(name), .. }, Some(cluster)) if !name.contains('.') => {
+                Why::UnknownNode {
+                    name,
+                    known: cluster.machines().into_iter().map(|node| node.name.clone()).collect(),
+                }
+            }
+            (why, _) => why,
+        }
+    }
+
     /// Returns the nodes that a role means or chooses from, at least one.
     fn group(&self, role: &Role, roles: &Roles) -> Result<Vec<&'a Node>, Why> {
         let cluster = self.cluster_for(role)?;
@@ -131,16 +152,24 @@ impl<'a> Targets<'a> {
 
 impl Policy {
     pub fn needs_cluster(&self) -> bool {
-        !self.topologies.is_empty() || self.roles().any(|role| *role != Role::Local)
+        !self.topologies.is_empty() || self.roles().any(|role| *role != Role::Local && !role.is_only_a_peer())
+    }
+
+    /// Returns whether the policy needs a cluster only if the names of its peers are those of nodes.
+    pub fn may_name_only_hosts(&self) -> bool {
+        let is_plain = |role: &Role| matches!(role, Role::Local | Role::Name(_)) || role.is_only_a_peer();
+        self.topologies.is_empty()
+            && self.rules.iter().all(|rule| rule.node == Role::Local)
+            && self.roles().all(is_plain)
     }
 
     /// Returns whether resolving the policy needs the cluster's current roles.
     pub fn needs_roles(&self) -> bool {
         let is_fixed = |role: &Role| matches!(role, Role::Local | Role::Any | Role::All | Role::Name(_));
-        self.roles().any(|role| !is_fixed(role) && !role.is_outside())
+        self.roles().any(|role| !is_fixed(role) && !role.is_outside() && !role.is_only_a_peer())
     }
 
-    /// Returns the names of nodes and machines that the policy has.
+    /// Returns the names of nodes and machines that the policy has. That of a peer can also be a host name.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.roles().filter_map(|role| if let Role::Name(name) = role { Some(name.as_str()) } else { None })
     }

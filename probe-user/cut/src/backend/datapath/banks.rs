@@ -255,6 +255,7 @@ pub(super) fn counter(pins: &Pins, counter: u32) -> Result<CounterSum, DatapathE
     let values = per_cpu::<Counter>(pins, MAP)?.get(&counter, 0).map_err(read(MAP))?;
     let at = |ns: u64| (ns != 0).then_some(BootInstant { ns });
     Ok(CounterSum {
+        of_observers: values.iter().map(|cpu| cpu.of_observers).sum(),
         packets: values.iter().map(|cpu| cpu.packets).sum(),
         bytes: values.iter().map(|cpu| cpu.bytes).sum(),
         first: values.iter().filter_map(|cpu| at(cpu.first_ns)).min(),

@@ -103,7 +103,7 @@ impl CutRecord {
         sums: impl IntoIterator<Item = CounterSum>,
         now: BootInstant,
     ) -> CutStatus {
-        let rule = |(record, CounterSum { packets, bytes, first, last }): (&RuleRecord, _)| RuleStatus {
+        let rule = |(record, CounterSum { packets, bytes, first, last, .. }): (&RuleRecord, _)| RuleStatus {
             rule: record.rule.clone(),
             backend: backend(record),
             counter: record.counter,

@@ -20,14 +20,41 @@ use netsplit_model::{
 /// Returns the clauses of a rule at a hook. `counter` counts the packets that the rule decides. Empty if the rule does
 /// not use the hook.
 pub(super) fn clauses(record: &RuleRecord, hook: Hook, counter: &str) -> Vec<String> {
+    verdict(&record.rule, hook, counter).map(|verdict| matching(record, hook, &verdict)).unwrap_or_default()
+}
+
+/// Returns the clauses that lead a rule's packets to a chain of its own, and that chain's rules. They also count the observers' packets in `own`.
+pub(super) fn counting_observers(
+    record: &RuleRecord,
+    hook: Hook,
+    chain: &str,
+    [counter, own]: [&str; 2],
+) -> [Vec<String>; 2] {
+    let first = PlannedRule::FIRST_OBSERVER_PORT;
+    let ends = [format!("tcp sport >= {first}"), format!("tcp sport < {first} tcp dport >= {first}")];
+    let rules = ends.into_iter().map(|end| format!("{end} counter name {own}")).chain(verdict(
+        &record.rule,
+        hook,
+        counter,
+    ));
+    [matching(record, hook, &format!("goto {chain}")), rules.collect()]
+}
+
+/// Returns whether a rule counts the observers' packets at this hook.
+pub(super) fn counts_observers(rule: &PlannedRule, hook: Hook) -> bool {
+    rule.ignores_observers()
+        && Hook::of(rule).contains(&hook)
+        && (rule.action, hook) != (Action::Drop, Hook::Sending)
+}
+
+fn matching(record: &RuleRecord, hook: Hook, verdict: &str) -> Vec<String> {
     if !Hook::of(&record.rule).contains(&hook) {
         return Vec::new();
     }
-    let Some(verdict) = verdict(&record.rule, hook, counter) else { return Vec::new() };
     let (interface, protocol) = (interface(record, hook), protocol(&record.rule));
     let after = after_peers(&record.rule, hook);
     let clause = |peers: &str| {
-        let parts: [&str; _] = [&interface, &protocol, peers, &after, &verdict];
+        let parts: [&str; _] = [&interface, &protocol, peers, &after, verdict];
         parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
     };
     addresses(&record.rule, hook).iter().map(|addresses| clause(addresses)).collect()

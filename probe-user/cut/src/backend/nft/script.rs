@@ -14,7 +14,7 @@ use std::{collections::BTreeSet, fmt::Write};
 
 use super::{
     NftError,
-    clause::{HOOKS, Hook, clauses, of_later_fragments},
+    clause::{HOOKS, Hook, clauses, counting_observers, counts_observers, of_later_fragments},
     layout::Layout,
     record::{NftCutRecord, NftHookPoint},
     shared::{LATER, answer_chains, answer_sets, answers, chain, parse},
@@ -62,6 +62,10 @@ fn journal(id: &CutId) -> String {
 
 pub(super) fn counter(id: &CutId, place: u32) -> String {
     format!("hits_{id}_{place}")
+}
+
+pub(super) fn observers_counter(id: &CutId, place: u32) -> String {
+    format!("observed_{id}_{place}")
 }
 
 /// Puts a cut in force, and removes those that have expired.
@@ -188,6 +192,9 @@ fn cut(record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
         let _ = writeln!(text, "table {family} {TABLE} {{");
         for rule in &record.cut.rules {
             let _ = writeln!(text, "\tcounter {} {{ }}", counter(id, rule.counter));
+            if rule.rule.ignores_observers() {
+                let _ = writeln!(text, "\tcounter {} {{ }}", observers_counter(id, rule.counter));
+            }
         }
         for hook in
             HOOKS.into_iter().filter(|hook| record.layout.family(*hook) == family && record.uses(*hook))
@@ -196,7 +203,22 @@ fn cut(record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
             let (rules, own) = (&record.cut.rules, own_chain(id, hook));
             let later = rules.iter().filter_map(of_later_fragments);
             let later: Vec<_> = later.flat_map(|rule| clauses(&rule)).collect();
-            text += &chain(&own, &rules.iter().flat_map(clauses).collect::<Vec<_>>());
+            let mut all = Vec::new();
+            for rule in rules {
+                if counts_observers(&rule.rule, hook) {
+                    let (name, counters) = (
+                        format!("{own}_{}", rule.counter),
+                        [counter, observers_counter].map(|name| name(id, rule.counter)),
+                    );
+                    let [leading, counting] =
+                        counting_observers(rule, hook, &name, [&counters[0], &counters[1]]);
+                    text += &chain(&name, &counting);
+                    all.extend(leading);
+                } else {
+                    all.extend(clauses(rule));
+                }
+            }
+            text += &chain(&own, &all);
             text += &chain(&format!("{own}_{LATER}"), &later);
         }
         text += "}\n";
@@ -295,13 +317,24 @@ fn delete_objects(record: &NftCutRecord) -> String {
             text,
             "delete chain {family} {TABLE} {own}\ndelete chain {family} {TABLE} {own}_{LATER}"
         );
+        for rule in record.cut.rules.iter().filter(|it| counts_observers(&it.rule, hook)) {
+            text += &delete_if_there("chain", family, &format!("{own}_{}", rule.counter));
+        }
     }
     for family in families {
         for rule in &record.cut.rules {
+            if rule.rule.ignores_observers() {
+                text += &delete_if_there("counter", family, &observers_counter(id, rule.counter));
+            }
             let _ = writeln!(text, "delete counter {family} {TABLE} {}", counter(id, rule.counter));
         }
         let _ = writeln!(text, "delete set {family} {TABLE} {}", lease(id));
     }
     let _ = writeln!(text, "delete set inet {TABLE} {}", journal(id));
     text
+}
+
+/// Deletes an object that the cuts of earlier versions lack.
+fn delete_if_there(kind: &str, family: &str, name: &str) -> String {
+    format!("add {kind} {family} {TABLE} {name}\ndelete {kind} {family} {TABLE} {name}\n")
 }

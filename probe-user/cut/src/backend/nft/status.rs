@@ -6,7 +6,7 @@ use super::{
     NftError,
     layout::Layout,
     record::{NftCutRecord, NftHookPoint},
-    script::{Known, base_chain, counter},
+    script::{Known, base_chain, counter, observers_counter},
     table::{self, inside},
 };
 use crate::backend::{CounterSum, CounterValues, CutError, Meter, datapath::CutRecord, interfaces};
@@ -87,7 +87,13 @@ impl Meter for CounterMeter {
             let seen = self.seen.entry(rule.counter).or_default();
             if sum.packets > seen.packets {
                 let first = seen.first.or(Some(now));
-                *seen = CounterSum { first, last: Some(now), ..*sum };
+                let own = counters.get(&observers_counter(&self.record.id, rule.counter));
+                *seen = CounterSum {
+                    first,
+                    last: Some(now),
+                    of_observers: own.map_or(0, |it| it.packets),
+                    ..*sum
+                };
             }
         }
         Ok(CounterValues { sums: self.seen.clone(), examples: HashMap::new() })

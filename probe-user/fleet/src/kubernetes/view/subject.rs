@@ -5,7 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::kubernetes::{Kubectl, PodObject};
+use crate::kubernetes::{
+    Kubectl, PodObject,
+    objects::{entries, probed_ports, served_endpoints},
+};
 use netsplit_model::{
     cluster::{Inventory, Kubernetes, Node},
     events::{Event, KubernetesUnseen, PodState, ServiceState, Source, Trouble},
@@ -25,6 +28,9 @@ pub(super) struct Subject {
     sent: Sent,
     is_lost: bool,
 }
+
+/// A key that netsplit adds to its copy of a pod.
+const RESTARTED_BY: &str = "netsplitRestartedBy";
 
 /// What the last events said.
 enum Sent {
@@ -80,6 +86,29 @@ impl Subject {
         self.objects = objects.into_iter().map(|object| (name_of(&object), object)).collect();
         self.is_lost = false;
         self.changes()
+    }
+
+    /// Adds the probe that has caused the last restart to a pod. `killings` lists the kubelet's events about a pod; it is called after a restart.
+    pub(super) fn explain_restart(&self, object: &mut Value, killings: impl FnOnce(&str) -> Vec<Value>) {
+        let name = name_of(object);
+        let Some(before) = self.objects.get(&name).filter(|_| self.nodes.contains_key(&name)) else { return };
+        let status = |object| {
+            let pod = PodObject::deserialize(object).ok()?;
+            pod.status_of(&pod.database(self.settings.container.as_deref())?.name).cloned()
+        };
+        let Some((was, is)) = status(before).zip(status(&*object)) else { return };
+        object[RESTARTED_BY] = if was.restart_count < is.restart_count {
+            let events = killings(object["metadata"]["uid"].as_str().unwrap_or_default());
+            // Times of the same form are in the order of their texts.
+            let began = is.last_state["terminated"]["startedAt"].as_str();
+            let recent =
+                events.iter().filter(|event| began.is_some() && event["lastTimestamp"].as_str() >= began);
+            let mut words = recent.filter_map(|event| event["message"].as_str());
+            let start = format!("Container {} failed ", is.name);
+            words.find_map(|words| Some(words.strip_prefix(&start)?.split_once(" probe")?.0)).into()
+        } else {
+            before[RESTARTED_BY].clone()
+        };
     }
 
     /// Takes the change of one object, and returns what that changes.
@@ -160,10 +189,6 @@ fn name_of(object: &Value) -> String {
     object["metadata"]["name"].as_str().unwrap_or_default().to_owned()
 }
 
-fn entries(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
 fn pod_state(object: &Value, node: &Node, settings: &Kubernetes) -> Option<PodState> {
     let pod = PodObject::deserialize(object).ok()?;
     let has = |label: &str| {
@@ -172,15 +197,14 @@ fn pod_state(object: &Value, node: &Node, settings: &Kubernetes) -> Option<PodSt
             .is_some_and(|(key, value)| pod.metadata.labels.get(key).is_some_and(|it| it == value))
     };
     let database = pod.database(settings.container.as_deref()).and_then(|it| pod.status_of(&it.name));
-    Some(PodState {
-        uid: pod.metadata.uid.clone(),
-        address: pod.status.pod_ip,
-        ready: pod.is_ready(),
-        primary: settings.primary_label.as_deref().map(has),
-        terminating: pod.is_terminating(),
-        restarts: database.map_or(0, |status| status.restart_count),
-        probed: entries(&object["spec"]["containers"]).any(|container| probes(container, node.rest_port)),
-    })
+    let mut state = PodState::at(pod.status.pod_ip);
+    (state.ready, state.terminating) = (pod.is_ready(), pod.is_terminating());
+    state.primary = settings.primary_label.as_deref().map(has);
+    state.restarts = database.map_or(0, |status| status.restart_count);
+    state.probed = entries(&object["spec"]["containers"]).any(|container| probes(container, node.rest_port));
+    state.restarted_by = object[RESTARTED_BY].as_str().map(str::to_owned);
+    state.uid = pod.metadata.uid;
+    Some(state)
 }
 
 /// The probes of Percona's operator. They ask Patroni at `localhost:8008`, by curl.
@@ -188,10 +212,6 @@ const OF_PERCONA: [&str; 2] = ["postgres-liveness-check.sh", "postgres-readiness
 
 /// Returns whether the kubelet asks this port whether a container is ready or alive.
 fn probes(container: &Value, port: u16) -> bool {
-    let is_port = |asked: &Value| {
-        let is_named = |known: &Value| known["name"] == *asked && known["containerPort"] == port;
-        *asked == port || asked.is_string() && entries(&container["ports"]).any(is_named)
-    };
     let names_it = |word: &str| {
         let is_address = word
             .split(':')
@@ -200,13 +220,12 @@ fn probes(container: &Value, port: u16) -> bool {
         is_address || port == 8008 && OF_PERCONA.iter().any(|script| word.contains(script))
     };
     let runs = |probe: &Value| entries(&probe["exec"]["command"]).filter_map(Value::as_str).any(names_it);
-    let asks = |probe: &Value| {
-        is_port(&probe["httpGet"]["port"]) || is_port(&probe["tcpSocket"]["port"]) || runs(probe)
-    };
-    asks(&container["readinessProbe"]) || asks(&container["livenessProbe"])
+    probed_ports(container).any(|probed| probed == port)
+        || runs(&container["readinessProbe"])
+        || runs(&container["livenessProbe"])
 }
 
-/// Returns the endpoints to which kube-proxy sends new connections: the ready ones, or else those that are being deleted and still serve.
+/// Returns the names of the endpoints that get new connections.
 fn served(slices: &BTreeMap<String, Value>, nodes: &BTreeMap<String, Node>) -> BTreeSet<String> {
     let name = |endpoint: &Value| {
         let (pod, address) = (endpoint["targetRef"]["name"].as_str(), endpoint["addresses"][0].as_str()?);
@@ -216,13 +235,7 @@ fn served(slices: &BTreeMap<String, Value>, nodes: &BTreeMap<String, Node>) -> B
         };
         Some(node.map_or(pod.unwrap_or(address), |node| &node.name).to_owned())
     };
-    let those = |is_used: fn(&Value) -> bool| -> BTreeSet<String> {
-        let all = slices.values().flat_map(|slice| entries(&slice["endpoints"]));
-        all.filter(|endpoint| is_used(&endpoint["conditions"])).filter_map(name).collect()
-    };
-    // `ready` and `serving` are true if they are missing.
-    let ready = those(|is| is["ready"] != false);
-    if ready.is_empty() { those(|is| is["serving"] != false && is["terminating"] == true) } else { ready }
+    served_endpoints(slices.values()).into_iter().filter_map(name).collect()
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@ use std::{fs, path::PathBuf};
 use super::*;
 use crate::fakes::INVENTORY;
 use netsplit_agent::cut::check_way_to_host;
+use netsplit_model::policy::{Targets, resolve};
 use netsplit_model::{
     agent::{Answer, Request, StopCheck},
     cluster::{HaproxyEndpoints, Observer, Protected},

@@ -308,7 +308,7 @@ impl MadeUpAgent<'_> {
 }
 
 fn pod_at(address: IpAddr) -> PodState {
-    PodState { address: Some(address), ..PodState::default() }
+    PodState::at(Some(address))
 }
 
 fn status(id: &CutId, node: &NodePlan, packets: u64) -> CutStatus {

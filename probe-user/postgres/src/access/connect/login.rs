@@ -28,6 +28,7 @@ pub(crate) struct Connector {
     /// Whether `SslMode::Prefer` stands for `allow`.
     pub(super) is_plain_first: bool,
     pub(super) tcp: Tcp,
+    pub(in crate::access) is_of_observer: bool,
     /// The id of the user as whom a server behind a Unix socket must run.
     pub(super) peer: Option<u32>,
     pub(super) forbidden_methods: Arc<[AuthMethod]>,
@@ -38,6 +39,7 @@ impl Connector {
     pub(in crate::access) fn new(tls: &Tls) -> Self {
         let tls = MakeRustlsConnect::new(tls.config());
         Self {
+            is_of_observer: false,
             tls,
             is_plain_first: false,
             tcp: Tcp::default(),

@@ -1,6 +1,13 @@
 //! Opens the socket to one server. The library would set its options only after the connection stands, and in other units than libpq.
 
 use std::{io, net::SocketAddr};
+use std::{
+    net::{IpAddr, Ipv4Addr, Ipv6Addr},
+    sync::{
+        LazyLock,
+        atomic::{AtomicU32, Ordering},
+    },
+};
 
 use rustix::net::sockopt;
 use tokio::{
@@ -10,6 +17,7 @@ use tokio::{
 
 use super::{ConnectError, Connector};
 use netsplit_model::libpq::Tcp;
+use netsplit_model::policy::PlannedRule;
 
 /// A stream of bytes to a server.
 pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
@@ -35,7 +43,11 @@ impl Server {
     pub(super) async fn open(&self, connector: &Connector) -> Result<Box<dyn Stream>, ConnectError> {
         let path = match self {
             Self::Tcp { address, .. } => {
-                return Ok(Box::new(by_tcp(*address, connector.tcp).await.map_err(ConnectError::Socket)?));
+                return Ok(Box::new(
+                    by_tcp(*address, connector.tcp, connector.is_of_observer)
+                        .await
+                        .map_err(ConnectError::Socket)?,
+                ));
             }
             Self::Unix(path) => {
                 path.strip_prefix('@').map_or_else(|| path.clone(), |name| format!("\0{name}"))
@@ -53,8 +65,44 @@ impl Server {
 }
 
 /// Sets the options before the first packet, as libpq does. So `tcp_user_timeout` also limits the wait for a silent host.
-pub(super) async fn by_tcp(address: SocketAddr, options: Tcp) -> io::Result<TcpStream> {
-    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+pub(super) async fn by_tcp(address: SocketAddr, options: Tcp, is_of_observer: bool) -> io::Result<TcpStream> {
+    if is_of_observer {
+        as_observer(address, || socket_for(address, options)).await
+    } else {
+        socket_for(address, options)?.connect(address).await
+    }
+}
+
+/// Connects from one of the observers' ports, by which a cut tells its packets from real traffic.
+pub(crate) async fn as_observer(
+    address: SocketAddr,
+    socket: impl Fn() -> io::Result<TcpSocket>,
+) -> io::Result<TcpStream> {
+    const TRIES: usize = 16;
+    static NEXT: LazyLock<AtomicU32> = LazyLock::new(|| AtomicU32::new(std::process::id().wrapping_mul(997)));
+    let own: IpAddr =
+        if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    for _ in 0..TRIES {
+        let [.., high, low] = NEXT.fetch_add(1, Ordering::Relaxed).to_be_bytes();
+        let (socket, port) = (socket()?, u16::from_be_bytes([high, low]) | PlannedRule::FIRST_OBSERVER_PORT);
+        socket.set_reuseaddr(true)?;
+        if socket.bind((own, port).into()).is_ok() {
+            match socket.connect(address).await {
+                // An earlier connection between the same ports is not over yet.
+                Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => {}
+                other => return other,
+            }
+        }
+    }
+    socket()?.connect(address).await
+}
+
+pub(crate) fn plain_socket(address: SocketAddr) -> io::Result<TcpSocket> {
+    if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }
+}
+
+fn socket_for(address: SocketAddr, options: Tcp) -> io::Result<TcpSocket> {
+    let socket = plain_socket(address)?;
     socket.set_nodelay(true)?;
     if !options.is_without_keepalives {
         socket.set_keepalive(true)?;
@@ -63,5 +111,5 @@ pub(super) async fn by_tcp(address: SocketAddr, options: Tcp) -> io::Result<TcpS
         options.count.map_or(Ok(()), |count| sockopt::set_tcp_keepcnt(&socket, count))?;
         options.user_timeout_ms.map_or(Ok(()), |limit| sockopt::set_tcp_user_timeout(&socket, limit))?;
     }
-    socket.connect(address).await
+    Ok(socket)
 }

@@ -111,7 +111,7 @@ async fn the_kernel_gets_the_options_in_the_units_of_libpq() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let open = async |settings: &str| {
         let options = read_in(&format!("host=a {settings}"), true).unwrap().connector.tcp;
-        socket::by_tcp(listener.local_addr().unwrap(), options).await.unwrap()
+        socket::by_tcp(listener.local_addr().unwrap(), options, false).await.unwrap()
     };
     let all = "tcp_user_timeout=1500 keepalives_idle=5 keepalives_interval=2 keepalives_count=3";
     let socket = open(all).await;

@@ -12,9 +12,10 @@
 //! The query is prepared once for each session, because planning it costs more than running it. It is one statement, so
 //! all its values are from the same moment.
 //!
-//! Between queries the session is idle outside a transaction: it holds no lock and no snapshot, and delays nothing.
+//! Between queries the session is idle outside a transaction: it holds no lock and no snapshot. A smart shutdown would wait for it, so the observer
+//! leaves then. Other sessions can still write, so the last state holds until the control file shows that they have ended.
 
-use std::{path::PathBuf, pin::pin, time::Duration};
+use std::{fs, path::PathBuf, pin::pin, time::Duration};
 
 use tokio::time::Instant;
 use tokio_postgres::{Config, SimpleQueryRow};
@@ -23,7 +24,7 @@ use super::{
     own_errors::socket_on,
     session::{OpenError, PostgresSession, StatementError, socket_of},
 };
-use crate::access::Access;
+use crate::{access::Access, discover::postmaster_line};
 use netsplit_host::{Process, path_on};
 use netsplit_model::{
     clock::BootInstant,
@@ -37,6 +38,13 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How many times [`ANSWER_TIMEOUT`] the observer waits before it opens another session. On a busy machine, a new one is slower still.
 const WAITS: u32 = 5;
+
+/// A fast shutdown ends each session at once. One that answers this often belongs to a smart shutdown. The first answer may be older.
+const SMART: u32 = 4;
+
+/// The place of `state` in the control file, and its values for a standby and a primary that run (`pg_control.h`).
+const STATE_AT: usize = 16;
+const IN_SERVICE: [u32; 2] = [5, 6];
 
 const LSN_PERIOD: Duration = Duration::from_secs(1);
 
@@ -87,6 +95,17 @@ pub(crate) async fn replication_peers(node: &Node, access: &Access) -> Result<Ve
     first_column(node, access, PEERS).await
 }
 
+/// Asks a node once for its role.
+pub(crate) async fn role_of(node: &Node, access: &Access) -> NodeRole {
+    match first_column(node, access, "SELECT pg_is_in_recovery()").await.map(|rows| rows.concat()).as_deref()
+    {
+        Ok("t") => NodeRole::Follower,
+        Ok("f") => NodeRole::Leader,
+        Ok(_) => NodeRole::Unknown("its Unix socket is unknown".to_owned()),
+        Err(why) => NodeRole::Unknown(why.clone()),
+    }
+}
+
 async fn first_column(node: &Node, access: &Access, sql: &str) -> Result<Vec<String>, String> {
     let Some(socket) = socket_of(node) else { return Ok(Vec::new()) };
     let socket = path_on(&node.transport, &socket).map_err(|error| error.to_string())?;
@@ -102,6 +121,8 @@ pub(crate) struct PostgresInside {
     states: States,
     lsn: Subject<WalPosition>,
     lsn_due: Instant,
+    /// How often in a row the server has answered although it was stopping.
+    outlived: u32,
     trouble: Subject<Trouble>,
 }
 
@@ -139,6 +160,7 @@ impl PostgresInside {
             },
             lsn: reporter.optional(Some(&node.name), Source::Postgres),
             lsn_due: Instant::now(),
+            outlived: 0,
             trouble: reporter.trouble(Some(&node.name), Source::Postgres),
         }
     }
@@ -154,9 +176,18 @@ impl PostgresInside {
     }
 
     async fn look(&mut self) {
+        if !self.waits_for_sessions() {
+            self.outlived = 0;
+        } else if self.outlived >= SMART {
+            self.asker.session = None;
+            return;
+        }
         let answer = self.answer().await;
         match answer {
-            Some((_, Ok(row))) => return self.tell(&row),
+            Some((_, Ok(row))) => {
+                self.outlived += 1;
+                return self.tell(&row);
+            }
             Some((_, Err(OpenError::Down(_)))) => self.states.without_session(InsideState::Silent),
             Some((since, Err(OpenError::Own(why)))) => {
                 self.states.unseen(since, format!("netsplit cannot ask PostgreSQL: {why}"));
@@ -165,6 +196,18 @@ impl PostgresInside {
             None => {}
         }
         self.asker.session = None;
+    }
+
+    /// Returns whether the server is stopping, and has not begun its last checkpoint. One that is killed leaves its files as they were.
+    fn waits_for_sessions(&self) -> bool {
+        let (target, Some(folder)) = (&self.node.transport, &self.node.data_dir) else { return false };
+        let state = || {
+            let control = fs::read(path_on(target, &folder.join("global/pg_control")).ok()?).ok()?;
+            Some(u32::from_ne_bytes(*control.get(STATE_AT..)?.first_chunk()?))
+        };
+        postmaster_line(target, folder, 7).is_some_and(|status| status.trim() == "stopping")
+            && state().is_some_and(|state| IN_SERVICE.contains(&state))
+            && Process::of(Server::Postgres, &self.node).is_ok()
     }
 
     /// Asks the server, and reports while it does not answer. Returns the answer, and the beginning of the last wait for it.

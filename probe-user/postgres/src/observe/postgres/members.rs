@@ -37,7 +37,7 @@ impl Members {
     /// Returns `None` under Patroni.
     pub(crate) fn of(cluster: &Inventory, access: &Access) -> Option<Self> {
         (cluster.profile().has("[postgres]") && !has_patroni(cluster)).then(|| Self {
-            login: (access.postgres(), access.connector()),
+            login: access.of_observer(),
             nodes: cluster
                 .nodes_with_data()
                 .map(|node| (node.name.clone(), node.address, node.postgres_port))

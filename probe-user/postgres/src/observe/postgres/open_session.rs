@@ -5,11 +5,11 @@
 //! hangs. The observer then waits for the answer or the end of the connection, as an application without a timeout
 //! does. An ICMP refusal does not end the session: for an established TCP connection it is a soft error (RFC 1122,
 //! 4.2.3.9), which Linux does not report. After the end of a session, the observer tries every second to open a new
-//! one. It leaves a session with a pod when a new pod has another address. An event's time is accurate to 1 s.
+//! one. It leaves a session with a pod when a new pod has another address, and one for which a smart shutdown would wait. An event's time is accurate to 1 s.
 
 use std::{io, net::SocketAddr, time::Duration};
 
-use tokio::time::sleep;
+use tokio::{sync::watch, time::sleep};
 use tokio_postgres::{Client, Config};
 
 use crate::{
@@ -42,16 +42,25 @@ pub(crate) struct KeptSession {
     config: Config,
     address: SocketAddr,
     tls: Connector,
+    /// Whether the server takes no new sessions.
+    takes_none: watch::Receiver<bool>,
     state: Subject<OpenSession>,
     trouble: Subject<Trouble>,
 }
 
 impl KeptSession {
-    pub(crate) fn new(reporter: &Reporter, node: &Node, access: &Access) -> Self {
+    pub(crate) fn new(
+        reporter: &Reporter,
+        node: &Node,
+        access: &Access,
+        takes_none: watch::Receiver<bool>,
+    ) -> Self {
+        let (config, tls) = access.of_observer();
         Self {
-            config: access.postgres(),
+            takes_none,
+            config,
             address: SocketAddr::new(node.address, node.postgres_port),
-            tls: access.connector(),
+            tls,
             state: reporter.subject(Some(&node.name), Source::Postgres),
             trouble: reporter.trouble(Some(&node.name), Source::Postgres),
         }
@@ -72,6 +81,7 @@ impl KeptSession {
                         end = connection => end.err(),
                         error = keep_asking(&client, &mut self.state) => Some(error),
                         () = has_moved(self.address, address) => continue,
+                        () = shuts_down(&self.takes_none) => continue,
                     };
                     match end {
                         Some(error) => self.ended(&error.into()),
@@ -102,6 +112,18 @@ async fn has_moved(named: SocketAddr, used: SocketAddr) {
             return;
         }
     }
+}
+
+/// Waits until the server has taken no new sessions for a while. A fast shutdown has ended the session by then.
+async fn shuts_down(takes_none: &watch::Receiver<bool>) {
+    // The first checks can be older than the session.
+    while *takes_none.borrow() {
+        sleep(PERIOD).await;
+    }
+    while !*takes_none.borrow() {
+        sleep(PERIOD).await;
+    }
+    sleep(PERIOD).await;
 }
 
 /// Sends queries until one fails.
@@ -148,6 +170,7 @@ mod tests {
         config.ssl_mode(tokio_postgres::config::SslMode::Disable);
         let kept = KeptSession {
             tls: crate::access::connector(),
+            takes_none: watch::channel(false).1,
             config,
             address: server.address,
             state: reporter.subject(Some("pg1"), Source::Postgres),

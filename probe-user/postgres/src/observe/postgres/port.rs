@@ -23,6 +23,7 @@ use postgres_protocol::message::{
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
+    sync::watch,
     time::{Instant, sleep},
 };
 use tokio_postgres::{Config, error::SqlState};
@@ -56,6 +57,7 @@ const LONGEST_ANSWER: usize = 16 * 1024;
 pub(crate) struct PortObserver {
     address: SocketAddr,
     login: Config,
+    takes_none: watch::Sender<bool>,
     state: Subject<PortState>,
     trouble: Subject<Trouble>,
 }
@@ -65,9 +67,15 @@ impl PortObserver {
         Self {
             address: SocketAddr::new(node.address, node.postgres_port),
             login: access.postgres(),
+            takes_none: watch::Sender::new(false),
             state: reporter.subject(Some(&node.name), Source::Postgres),
             trouble: reporter.trouble(Some(&node.name), Source::Postgres),
         }
+    }
+
+    /// Returns whether the server says that it takes no sessions now. One that has sessions says so only while it shuts down.
+    pub(crate) fn takes_none(&self) -> watch::Receiver<bool> {
+        self.takes_none.subscribe()
     }
 
     pub(crate) async fn run(mut self) {
@@ -75,6 +83,8 @@ impl PortObserver {
             let began = Instant::now();
             let seen = look(self.address, &self.login).await;
             let took = began.elapsed();
+            self.takes_none.send_replace(matches!(seen, Ok((_, true))));
+            let seen = seen.map(|(state, _)| state);
             let forks = matches!(seen, Ok(PortState::Accepts | PortState::Answers(_)));
             match seen {
                 Ok(state) => self.state.saw(state),
@@ -85,15 +95,18 @@ impl PortObserver {
     }
 }
 
-async fn look(address: SocketAddr, login: &Config) -> io::Result<PortState> {
+/// The state of a port, and whether its server takes no sessions now.
+type Seen = (PortState, bool);
+
+async fn look(address: SocketAddr, login: &Config) -> io::Result<Seen> {
     match timeout(ANSWER_TIMEOUT, first_word(address, login)).await {
-        Err(_) => Ok(PortState::TimesOut),
+        Err(_) => Ok((PortState::TimesOut, false)),
         Ok(Ok(state)) => Ok(state),
-        Ok(Err(error)) => port_state(&error).ok_or(error),
+        Ok(Err(error)) => port_state(&error).map(|state| (state, false)).ok_or(error),
     }
 }
 
-async fn first_word(address: SocketAddr, login: &Config) -> io::Result<PortState> {
+async fn first_word(address: SocketAddr, login: &Config) -> io::Result<Seen> {
     let mut stream = connect(address).await?;
     let mut message = BytesMut::new();
     let parameters = [
@@ -107,7 +120,11 @@ async fn first_word(address: SocketAddr, login: &Config) -> io::Result<PortState
     loop {
         if stream.read_buf(&mut answer).await? == 0 {
             let nothing = answer.is_empty();
-            return if nothing { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(not_postgres()) };
+            return if nothing {
+                Err(io::ErrorKind::UnexpectedEof.into())
+            } else {
+                Ok((not_postgres(), false))
+            };
         }
         if let Some(state) = state_of(&mut answer) {
             return Ok(state);
@@ -116,12 +133,14 @@ async fn first_word(address: SocketAddr, login: &Config) -> io::Result<PortState
 }
 
 /// Returns the state that the first message shows, or `None` while the message is incomplete.
-fn state_of(answer: &mut BytesMut) -> Option<PortState> {
+fn state_of(answer: &mut BytesMut) -> Option<Seen> {
+    let mut code = None;
     let state = match backend::Message::parse(answer) {
         Ok(None) if answer.len() < LONGEST_ANSWER => return None,
         Ok(Some(backend::Message::ErrorResponse(said))) => {
             let refused = SqlState::INVALID_AUTHORIZATION_SPECIFICATION;
-            if field(said.fields(), b'C').as_deref() == Some(refused.code()) {
+            code = field(said.fields(), b'C');
+            if code.as_deref() == Some(refused.code()) {
                 PortState::Accepts
             } else {
                 let words = field(said.fields(), b'M');
@@ -132,7 +151,7 @@ fn state_of(answer: &mut BytesMut) -> Option<PortState> {
         Ok(Some(_)) => PortState::Accepts,
         Ok(None) | Err(_) => not_postgres(),
     };
-    Some(state)
+    Some((state, code.as_deref() == Some(SqlState::CANNOT_CONNECT_NOW.code())))
 }
 
 fn not_postgres() -> PortState {
@@ -172,7 +191,7 @@ mod tests {
             (fakes::says(b"HTTP/1.0 400 Bad Request\r\n\r\n"), answers("something that is not PostgreSQL")),
             (fakes::says(b""), answers("closed the connection without an answer")),
         ] {
-            assert_eq!(look(server.address, &login()).await.unwrap(), expected);
+            assert_eq!(look(server.address, &login()).await.unwrap().0, expected);
         }
     }
 
@@ -181,6 +200,6 @@ mod tests {
         let (server, login) = (fakes::says(b"R\0\0\0\x08\0\0\0\0"), login());
         let stall = async { std::thread::sleep(ANSWER_TIMEOUT + ANSWER_TIMEOUT / 2) };
         let (seen, ()) = tokio::join!(biased; look(server.address, &login), stall);
-        assert_eq!(seen.unwrap(), PortState::Accepts);
+        assert_eq!(seen.unwrap().0, PortState::Accepts);
     }
 }

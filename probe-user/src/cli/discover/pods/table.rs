@@ -13,8 +13,6 @@ use netsplit_model::cluster::{Client, Inventory, Kubernetes, Node, Store};
 const SYSTEM: &str = "No Patroni runs in these pods, so netsplit asks each node by SQL which role it has. `failover` is assumed: write how \
     long a failover may take in your cluster.";
 
-const LOGIN: &str = "[postgres]\nuser = \"postgres\"\npassword = \"PASSWORD\"\ndatabase = \"postgres\"";
-
 impl PodSearch {
     pub(in crate::cli::discover) fn describe_kubernetes(&self, found: &mut DiscoveredCluster) {
         let Some(cluster) = &mut found.cluster else { return };
@@ -111,23 +109,6 @@ impl PodSearch {
             }
         }
         seen.or(configured)
-    }
-
-    /// Asks for a login, if PostgreSQL refuses netsplit's own, and the inventory has none.
-    pub(in crate::cli::discover) fn describe_login(&self, found: &mut DiscoveredCluster) {
-        let Some((pod, why)) = self.nodes().find_map(|(pod, seen)| Some((pod, seen.pod.no_login.as_ref()?)))
-        else {
-            return;
-        };
-        if found.cluster.as_ref().is_some_and(|cluster| cluster.postgres.is_none()) {
-            let unknown = format!(
-                "a login for PostgreSQL, because {} refuses netsplit's own {why}. Runs need one that works over TCP and at the Unix \
-                 socket: give the superuser a password, and fill in [postgres] in the inventory",
-                pod.metadata.name
-            );
-            found.notes.push(("[postgres]".to_owned(), format!("Not found out: {unknown}:\n{LOGIN}")));
-            found.unknown.push(unknown);
-        }
     }
 }
 

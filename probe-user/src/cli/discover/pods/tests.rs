@@ -216,7 +216,7 @@ fn the_pods_of_cloudnativepg() {
     ];
     let refusing = |pod: &PodObject| {
         let mut seen = postgres(pod);
-        seen.pod.no_login = Some("over TCP: password missing".to_owned());
+        seen.pod.no_login = Some("at its Unix socket: password missing".to_owned());
         seen
     };
     let from_one =
@@ -228,7 +228,7 @@ fn the_pods_of_cloudnativepg() {
             "cnpg.io/instanceRole=primary|pg-rw|host=10.96.0.10 port=5432|pg-ro|host=10.96.0.11 port=5432"
         );
         assert_eq!((cluster.name(), &*entered, &cluster.postgres), ("pg", "pg-1 pg-2", &None));
-        assert!(cluster.system.is_some() && unknown.contains("fill in [postgres]"), "{unknown}");
+        assert!(cluster.system.is_some() && unknown.contains("Fill in [postgres]"), "{unknown}");
     }
 }
 

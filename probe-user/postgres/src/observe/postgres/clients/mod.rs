@@ -165,7 +165,7 @@ impl Setting<'_> {
                 vec![by_string(login)?.to(*address); sessions]
             }
             Route::Standbys => {
-                inventory.nodes.iter().map(|node| Way::to_node(&own(), node, access)).collect()
+                inventory.nodes.iter().map(|node| Way::to_node(&order.app.database, node, access)).collect()
             }
             Route::Commands { .. } => return Err("it is a client of another kind of system".to_owned()),
             Route::Beside(name) => {

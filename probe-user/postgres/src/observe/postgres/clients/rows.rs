@@ -201,7 +201,7 @@ impl Leader {
     ) -> Result<Self, reqwest::Error> {
         let nodes = inventory.nodes.iter();
         Ok(Self {
-            logins: [client, (access.postgres(), access.connector())],
+            logins: [client, access.over_network()],
             nodes: nodes.map(|node| (node.name.clone(), (node.address, node.postgres_port))).collect(),
             roster: Roster::new(inventory, access)?,
             own: own.clone(),

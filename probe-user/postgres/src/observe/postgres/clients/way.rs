@@ -43,8 +43,9 @@ impl Way {
         Ok(Self { destination, socket: None })
     }
 
-    pub(super) fn to_node(login: &Config, node: &Node, access: &Access) -> Self {
-        Self { destination: Destination::of(login, &access.connector()), socket: None }.to((
+    pub(super) fn to_node(database: &str, node: &Node, access: &Access) -> Self {
+        let (mut login, connector) = access.over_network();
+        Self { destination: Destination::of(login.dbname(database), &connector), socket: None }.to((
             node.address,
             node.postgres_port,
         )

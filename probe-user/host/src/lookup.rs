@@ -1,0 +1,77 @@
+//! Answers the questions that a policy has to a target of this host.
+
+use std::{
+    fs,
+    net::{IpAddr, Ipv4Addr},
+};
+
+use rtnetlink::{
+    packet_core::NLM_F_DUMP,
+    packet_route::{
+        RouteNetlinkMessage,
+        address::{AddressAttribute, AddressMessage, AddressScope},
+    },
+};
+
+use crate::{address::addresses_of, namespace_of, netlink::ask, within};
+use netsplit_model::{
+    causes::in_a_line,
+    cluster::Target,
+    policy::{Found, Lookup},
+};
+
+/// Returns the answer, or why there is none.
+pub fn look_up(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
+    let inside = |target: &Target, work: &(dyn Fn() -> Vec<IpAddr> + Sync)| {
+        within(target, work).map_err(|error| in_a_line(&error))
+    };
+    let held = || addresses_held(&Target::Local).into_iter().map(|(_, address)| address).collect();
+    let mut addresses = match lookup {
+        Lookup::Host(name) => inside(on, &|| {
+            addresses_of(on, &format!("{name}:0")).iter().map(std::net::SocketAddr::ip).collect()
+        })?,
+        Lookup::Held => inside(on, &held)?,
+        Lookup::Gateways => {
+            inside(on, &|| gateways(&fs::read_to_string("/proc/thread-self/net/route").unwrap_or_default()))?
+        }
+        Lookup::Container(name) => {
+            let container = Target::Container(name.clone());
+            let addresses = inside(&container, &held)?;
+            if namespace_of(&container) == namespace_of(on) {
+                return Err("it shares the network of the rule's node".to_owned());
+            }
+            addresses
+        }
+        _ => return Err("netsplit asks Kubernetes only about pods".to_owned()),
+    };
+    addresses.sort_unstable();
+    addresses.dedup();
+    Ok(vec![Found::at(addresses)])
+}
+
+/// Returns the addresses at which other hosts can reach a target, each with the index of its interface, in the kernel's order.
+pub fn addresses_held(target: &Target) -> Vec<(u32, IpAddr)> {
+    let answers =
+        within(target, || ask(RouteNetlinkMessage::GetAddress(AddressMessage::default()), NLM_F_DUMP));
+    let held = |answer| {
+        let RouteNetlinkMessage::NewAddress(message) = answer else { return None };
+        // On a point-to-point link, `Address` is the other end, and `Local` is this one.
+        let addresses = message.attributes.iter().filter_map(|attribute| match attribute {
+            AddressAttribute::Local(address) => Some((0, *address)),
+            AddressAttribute::Address(address) => Some((1, *address)),
+            _ => None,
+        });
+        let (_, address) = addresses.min()?;
+        (message.header.scope == AddressScope::Universe).then_some((message.header.index, address))
+    };
+    answers.into_iter().flatten().flatten().filter_map(held).collect()
+}
+
+/// Reads the gateways of the default routes from the kernel's table for IPv4.
+fn gateways(routes: &str) -> Vec<IpAddr> {
+    let gateway = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [_, "00000000", gateway, ..] => u32::from_str_radix(gateway, 16).ok().filter(|it| *it != 0),
+        _ => None,
+    };
+    routes.lines().filter_map(gateway).map(|number| Ipv4Addr::from(number.to_ne_bytes()).into()).collect()
+}

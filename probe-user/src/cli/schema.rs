@@ -3,9 +3,14 @@
 //! The schemas of data that serde writes are derived from the types. Files that people write have hand-written readers, for
 //! better messages. The schema of such a file is beside its reader, and uses the same lists of words.
 //!
-//! The schemas are committed in `probe-user/schema`, for editors and for readers without netsplit.
+//! The schemas are committed in `probe-user/schema`, for editors and for readers without netsplit. `docs/reference` is made
+//! from them, and from the command line's definition.
 
 mod document;
+mod meanings;
+#[cfg(test)]
+mod reference;
+mod shared;
 mod spelling;
 #[cfg(test)]
 pub(super) mod tests;

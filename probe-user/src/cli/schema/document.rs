@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::spelling::with_all_spellings;
+use super::{meanings::with_meanings, shared::with_shared_definitions, spelling::with_all_spellings};
 use crate::cli::{apply, check, doctor, explain, run, status, watch};
 use netsplit_judge::{
     compare, hunt, scenario,
@@ -23,12 +23,18 @@ pub(super) struct Document {
     /// Its name for `netsplit schema`, and the name of its file without `.json`.
     pub(super) name: &'static str,
     pub(super) title: &'static str,
-    make: fn() -> Value,
+    /// Makes the schema with only the usual spelling of each value.
+    pub(super) make: fn() -> Value,
+    /// Whether people write the document, so that its reader accepts other spellings.
+    pub(super) is_for_people: bool,
 }
 
 impl Document {
     pub(super) fn schema(&self) -> Value {
-        let made = (self.make)();
+        let mut made = (self.make)();
+        if self.is_for_people {
+            made = with_shared_definitions(with_all_spellings(with_meanings(made)));
+        }
         let mut schema = Map::new();
         schema.insert("$schema".to_owned(), "https://json-schema.org/draft/2020-12/schema".into());
         schema.insert("$id".to_owned(), format!("urn:netsplit:schema:{}", self.name).into());
@@ -42,13 +48,14 @@ impl Document {
 
 /// Returns all documents: files first, in the order in which they are written, then the output of the verbs.
 pub(super) fn documents() -> Vec<Document> {
-    let document = |name, title, make: fn() -> Value| Document { name, title, make };
+    let document = |name, title, make: fn() -> Value| Document { name, title, make, is_for_people: false };
+    let file = |name, title, make: fn() -> Value| Document { name, title, make, is_for_people: true };
     vec![
-        document("policy", "A netsplit policy", || with_all_spellings(policy::schema::policy())),
-        document("scenario", "A netsplit scenario", || with_all_spellings(scenario::schema())),
-        document("suite", "A netsplit suite (suite.toml)", || with_all_spellings(read::<SuiteFile>())),
-        document("inventory", "A netsplit inventory", || with_all_spellings(read::<Inventory>())),
-        document("system", "A netsplit system (--system FILE)", || with_all_spellings(read::<SystemFile>())),
+        file("policy", "A netsplit policy", policy::schema::policy),
+        file("scenario", "A netsplit scenario", scenario::schema),
+        file("suite", "A netsplit suite (suite.toml)", read::<SuiteFile>),
+        file("inventory", "A netsplit inventory", read::<Inventory>),
+        file("system", "A netsplit system (--system FILE)", read::<SystemFile>),
         document("event", "A line of a run's events.jsonl", written::<Event>),
         document("result", "A run's result.json", written::<RunResult>),
         document("suite-journal", "A line of a suite's suite.jsonl", written::<SuiteJournalEntry>),

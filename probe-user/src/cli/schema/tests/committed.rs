@@ -1,31 +1,47 @@
-//! Tests that the committed schemas match the code.
+//! Tests that the committed schemas and the committed reference match the code.
 
 use std::{collections::BTreeSet, env, fs, path::Path};
 
-use super::{super::documents, validator};
-
-/// The command that updates the schemas, together with the snapshots.
-const COMMAND: &str = "INSTA_UPDATE=always cargo test -p probe-user --lib schema";
+use super::{
+    super::{documents, reference},
+    validator,
+};
 
 #[test]
 fn the_committed_schemas_are_those_of_the_code() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("schema");
+    let files = documents().into_iter().map(|document| {
+        let text = serde_json::to_string_pretty(&document.schema()).expect("plain data") + "\n";
+        (format!("{}.json", document.name), text)
+    });
+    assert_committed("schema", files.collect());
+}
+
+#[test]
+fn the_committed_reference_is_that_of_the_code() {
+    assert_committed("../docs/reference", reference::pages());
+}
+
+/// Fails unless a folder has these files and no others. Writes them first if the snapshots are updated, too.
+fn assert_committed(folder: &str, files: Vec<(String, String)>) {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
     let write = env::var("INSTA_UPDATE").is_ok_and(|update| update == "always");
     let mut names = BTreeSet::new();
-    for document in documents() {
-        let name = format!("{}.json", document.name);
-        let text = serde_json::to_string_pretty(&document.schema()).expect("plain data") + "\n";
+    for (name, text) in files {
         let path = folder.join(&name);
         if write {
             fs::create_dir_all(&folder).and_then(|()| fs::write(&path, &text)).expect("the folder takes it");
         }
         let committed = fs::read_to_string(&path).unwrap_or_default();
-        assert!(committed == text, "{name} is not what the code says; `{COMMAND}` writes it again");
+        assert!(
+            committed == text,
+            "{name} is not what the code says; `{}` writes it again",
+            reference::COMMAND
+        );
         names.insert(name);
     }
     let there = fs::read_dir(&folder).expect("the folder").map(|entry| entry.expect("an entry").file_name());
     let there: BTreeSet<_> = there.map(|name| name.to_string_lossy().into_owned()).collect();
-    assert_eq!(there, names, "delete the schemas that no document has, and write the missing ones");
+    assert_eq!(there, names, "delete the files that the code does not make");
 }
 
 #[test]

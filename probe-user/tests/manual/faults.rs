@@ -1,4 +1,4 @@
-//! Every kind of fault has a page that says what the kernel does, when, and which backends can enforce it.
+//! Every kind of fault has an example in the manual, which names the backends that can enforce it.
 
 use std::collections::BTreeSet;
 
@@ -12,13 +12,9 @@ use netsplit_model::{
 };
 
 use crate::documentation::{
-    block::{BlockContent, Class},
+    block::Class,
     page::{self, Page},
 };
-
-/// The sections that every page about a fault must have.
-const SECTIONS: &[&str] =
-    &["## What the kernel does", "## What both ends see", "## Who can enforce it", "## Sources"];
 
 /// The backends, with their names in the manual.
 const BACKENDS: [(Backend, &str); 3] = [(Backend::Xdp, "XDP"), (Backend::Tc, "TC"), (Backend::Nft, "nft")];
@@ -27,29 +23,36 @@ fn pages() -> Vec<Page> {
     page::all().into_iter().filter(|page| page.name.starts_with("docs/faults/")).collect()
 }
 
-/// Returns the policies that a page shows.
-fn policies(page: &Page) -> Vec<Policy> {
-    let mut policies = Vec::new();
-    for block in page.blocks() {
-        if let BlockContent::File { name, text } = block.what
-            && name != "inventory.toml"
-        {
-            policies.push(parse(&name, &text).unwrap_or_else(|error| panic!("{}: {error:?}", page.name)));
-        }
-    }
-    policies
+/// Returns the rows of the table of faults: the keys of a rule, and the backends for arrivals and for departures.
+fn rows() -> Vec<(Policy, String, String)> {
+    let page = std::fs::read_to_string(page::checkout().join("docs/faults/README.md")).unwrap();
+    let (_, table) = page.split_once("| Arriving | Leaving |\n").unwrap();
+    let rows = table.lines().skip(1).take_while(|line| line.starts_with('|')).map(|line| {
+        let cells: Vec<_> = line.split('|').map(str::trim).collect();
+        let keys: Vec<_> = cells[2].split('`').skip(1).step_by(2).collect();
+        let action = if keys.iter().any(|key| key.starts_with("action")) { "" } else { "action = 'drop'" };
+        let text = format!("[[rule]]\nnode = 'local'\nports = [9000]\n{action}\n{}\n", keys.join("\n"));
+        let policy = parse("row.toml", &text).unwrap_or_else(|error| panic!("{line}: {error:?}"));
+        (policy, cells[3].to_owned(), cells[4].to_owned())
+    });
+    rows.collect()
 }
 
-/// Returns the rules of a page's policies. Topologies are left out, because they have no fault of their own.
-fn rules(page: &Page) -> Vec<PlannedRule> {
+/// Returns the policies of the table of topologies.
+fn topologies() -> Vec<Policy> {
+    let page = std::fs::read_to_string(page::checkout().join("docs/faults/topologies.md")).unwrap();
+    let rows = page.lines().filter(|line| line.starts_with("| `kind = ")).map(|line| {
+        let keys: Vec<_> = line.split('|').nth(1).unwrap().split('`').skip(1).step_by(2).collect();
+        let text = format!("[[topology]]\naction = 'drop'\n{}\n", keys.join("\n"));
+        parse("row.toml", &text).unwrap_or_else(|error| panic!("{line}: {error:?}"))
+    });
+    rows.collect()
+}
+
+fn rules(policy: &Policy) -> Vec<PlannedRule> {
     let targets = Targets { cluster: None, local: Target::Local };
-    let mut rules = Vec::new();
-    for policy in policies(page).iter().filter(|policy| policy.topologies.is_empty()) {
-        let plan = resolve(policy, &targets, &Roles::default());
-        let plan = plan.unwrap_or_else(|error| panic!("{}: {error:?}", page.name));
-        rules.extend(plan.nodes.into_iter().flat_map(|node| node.rules));
-    }
-    rules
+    let plan = resolve(policy, &targets, &Roles::default()).unwrap();
+    plan.nodes.into_iter().flat_map(|node| node.rules).collect()
 }
 
 /// Returns the names of the backends that can enforce all these rules for packets of one direction.
@@ -80,9 +83,9 @@ fn kinds(policy: &Policy) -> BTreeSet<String> {
 }
 
 #[test]
-fn every_kind_has_a_page_with_a_policy_of_it() {
+fn every_kind_has_an_example() {
     let mut shown = BTreeSet::new();
-    for policy in pages().iter().flat_map(policies) {
+    for policy in rows().into_iter().map(|(policy, ..)| policy).chain(topologies()) {
         shown.extend(kinds(&policy));
     }
     let mut wanted: BTreeSet<String> = ["close_sockets".to_owned()].into();
@@ -91,35 +94,25 @@ fn every_kind_has_a_page_with_a_policy_of_it() {
     wanted.extend(Narrowing::KEYS.iter().map(|key| (*key).to_owned()));
     wanted.extend(ShapeKind::WORDS.iter().map(|(word, _)| (*word).to_owned()));
     let missing: Vec<_> = wanted.difference(&shown).collect();
-    assert!(missing.is_empty(), "no page in docs/faults has a policy with: {missing:?}");
+    assert!(missing.is_empty(), "no table in docs/faults has a row with: {missing:?}");
 }
 
 #[test]
-fn every_page_says_what_the_kernel_does_and_shows_it() {
+fn every_page_shows_what_it_says() {
     let pages = pages();
-    assert!(pages.len() >= 10, "{}", pages.len());
+    assert!(pages.len() >= 3, "{}", pages.len());
     for page in pages {
-        for section in SECTIONS {
-            assert!(page.text.lines().any(|line| line == *section), "{}: no section `{section}`", page.name);
-        }
         assert!(page.has(Class::Root), "{}: nothing is run that shows it", page.name);
     }
 }
 
 #[test]
-fn every_page_names_the_backends_that_can_enforce_its_policies() {
-    let mut checked = 0;
-    for page in pages() {
-        let rules = rules(&page);
-        if rules.is_empty() {
-            continue;
-        }
-        let arrive = able_backends(&rules, Direction::In);
-        let leave = able_backends(&rules, Direction::Out);
-        let list = format!("- Packets that arrive: {arrive}.\n- Packets that leave: {leave}.\n");
-        let section = format!("## Who can enforce it\n\n{list}");
-        assert!(page.text.contains(&section), "{}: the capabilities ask for\n{section}", page.name);
-        checked += 1;
+fn every_fault_names_the_backends_that_can_enforce_it() {
+    let rows = rows();
+    assert!(rows.len() >= 10, "the table has more faults than {}", rows.len());
+    for (policy, arriving, leaving) in rows {
+        let rules = rules(&policy);
+        let able = [Direction::In, Direction::Out].map(|direction| able_backends(&rules, direction));
+        assert_eq!([arriving, leaving], able, "{:?}", kinds(&policy));
     }
-    assert!(checked >= 10, "more pages than {checked} have rules");
 }

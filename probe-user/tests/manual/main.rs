@@ -1,5 +1,5 @@
 //! Tests the documentation without privileges: every policy in the manual is checked, every link leads somewhere, and every kind of
-//! fault has a page. The test binaries `kernel` and `cluster` run the console blocks that need more.
+//! fault has an example. The test binaries `kernel` and `cluster` run the console blocks that need more.
 
 #![allow(clippy::unwrap_used, reason = "a test ends where its surroundings fail it")]
 
@@ -10,3 +10,4 @@ mod blocks;
 mod faults;
 mod links;
 mod plain;
+mod size;

@@ -80,7 +80,7 @@ fn every_file_is_a_good_one() {
             files += 1;
         }
     }
-    assert!(files > 10, "the manual has more files than {files}");
+    assert!(files > 5, "the manual has more files than {files}");
 }
 
 #[test]

@@ -103,7 +103,7 @@ impl Roles {
         let why = match self.answer(on, lookup)? {
             Some(Ok(found)) => return Ok(found),
             Some(Err(why)) => why.clone(),
-            None => "only the cut looks it up".to_owned(),
+            None => "netsplit looks it up only for a cut".to_owned(),
         };
         Err(Why::NotFound { peer: peer.clone(), on: Box::new(on.clone()), why })
     }

@@ -139,6 +139,7 @@ impl MadeUpAgent<'_> {
         let reset = || Refused::of(RefusalReason::Reset, "pg3 does not answer".to_owned());
         match request {
             Request::Describe => return Ok(Answer::Host(HostFacts::default())),
+            Request::LookUp(..) => return Ok(Answer::Found(Vec::new())),
             Request::Watch(_) => self.watch(),
             Request::Prepare(_) if self.world.refuses => return refused("this kernel has no BPF"),
             Request::Prepare(asked) => return Ok(Answer::Prepared(self.prepare(*asked))),

@@ -158,8 +158,9 @@ fn a_wrong_description_is_known_early() {
 
 #[test]
 fn among_peers_the_application_moves_and_no_node_takes_the_lead() {
-    let to = |story: Story, at, node: &str| story.tell(at, node, Source::Client, WritesTo(node.to_owned()));
-    let result = judged(to(to(peers(), 1.0, "pg1"), 12.0, "pg2"));
+    let (mut story, [first, next]) = (peers(), ["pg1", "pg2"].map(|node| WritesTo(node.to_owned())));
+    story.events.push(Event::now(Some("pg2"), Source::Client, Some(first), next).seen_at(boot(12.0)));
+    let result = judged(story);
     let moves = result.transitions.iter().filter(|it| it.elects_another_than(Some("pg1")));
     assert_eq!(moves.map(|it| it.subject.as_str()).collect::<Vec<_>>(), ["clients"]);
 }
@@ -167,15 +168,11 @@ fn among_peers_the_application_moves_and_no_node_takes_the_lead() {
 #[test]
 fn a_client_is_cut_off_only_if_the_node_does_not_answer_it_under_the_cut() {
     for (outcome, expected) in [("unknown", true), ("acknowledged", false)] {
-        let story = one_leader(COMMANDS).others_write("beside-pg2", "pg1", 1.0, 11.0);
-        let story = story.other_write("beside-pg2", "pg1", 16.0, 5.0, outcome).others_write(
-            "beside-pg2",
-            "pg1",
-            16.1,
-            30.0,
-        );
+        let story = one_leader(COMMANDS).others_write("shop", "pg1", 1.0, 11.0);
+        let story =
+            story.other_write("shop", "pg1", 16.0, 5.0, outcome).others_write("shop", "pg1", 16.1, 30.0);
         let result = judged(story);
-        let client = result.clients.iter().find(|it| it.name == "beside-pg2").expect("the client");
+        let client = result.clients.iter().find(|it| it.name == "shop").expect("the client");
         assert_eq!(client.cut_off.is_some(), expected, "{outcome}: {client:?}");
     }
 }

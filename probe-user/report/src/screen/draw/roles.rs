@@ -12,8 +12,10 @@ use netsplit_model::{
 /// unknown. Without roles, the node's address stands in their place.
 pub(crate) fn columns(cluster: &Inventory, own: Vec<Column>) -> Vec<Column> {
     let has_roles = cluster.why_no_roles().is_none();
-    let longest = cluster.groups().iter().map(|group| width(&format!("follower of {group}"))).max();
-    let room = longest.unwrap_or_default().max(12);
+    // A node can have a role in each group.
+    let of_two: usize =
+        cluster.groups().iter().take(2).map(|group| width(&format!("follower of {group}, "))).sum();
+    let room = of_two.saturating_sub(2).max(12);
     let mut columns = vec![if has_roles { Column::new("role", room, 8, role) } else { addresses(cluster) }];
     columns.extend(own);
     let mut servers = Vec::new();

@@ -21,7 +21,7 @@ pub(crate) fn run(_args: &Args) -> Result<(), Failure> {
             command::AS_ROOT
         )));
     }
-    setup::ensure(&[Group::Servers])?;
+    setup::ensure(&[Group::Demo])?;
     eprintln!("building netsplit, as target/debug/netsplit …");
     netsplit::build()?;
 

@@ -48,6 +48,8 @@ pub(crate) enum Group {
     Ebpf,
     /// The servers of Patroni's lab, and of the systems in `policies/systems`.
     Servers,
+    /// The servers of the demo: Patroni's lab, with one version of Patroni.
+    Demo,
     /// The Debian that `netsplit lab hosts` boots.
     Hosts,
     /// podman, which runs the nodes of a test's cluster as containers.
@@ -106,6 +108,7 @@ pub(crate) fn missing(groups: &[Group], patroni: Option<&str>) -> Missing {
                 needs.servers(patroni);
                 systems(needs);
             }
+            Group::Demo => needs.servers(patroni.or(Some(netsplit_setup::patroni::DEFAULT))),
             Group::Hosts => needs.hosts(),
             Group::Containers => containers(needs),
             Group::Pods => pods(&mut all),

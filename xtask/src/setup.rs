@@ -50,7 +50,7 @@ fn get(groups: &[Group], missing: &Missing) -> Result<(), Failure> {
         return Ok(());
     }
     let report = Report(missing);
-    if groups != [Group::Servers] && !debian::is_bookworm() {
+    if !matches!(groups, [Group::Servers | Group::Demo]) && !debian::is_bookworm() {
         return Err(Failure::HostCannot(format!(
             "set-up installs the tools for contributors only on Debian 12, and this is another system.\n{report}\n\
              These are Debian's package names. Instead of rustc-web, you can use rustup's nightly with \

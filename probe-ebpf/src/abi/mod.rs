@@ -14,7 +14,7 @@ pub use delay::{DelayRoute, DelayRouteKey, MAX_DELAY_ROUTES, Origin, Return};
 pub use mask::RuleMask;
 pub use ruleset::{Entry, MAX_DEADLINES, NEVER_NS, Ruleset, SITUATIONS, situation};
 
-pub use crate::narrow::{Chance, FlagPattern, Flap, FlowLength, Length, Nth, Pace, Position, Sieve};
+pub use crate::narrow::{Chance, FlagPattern, Flap, FlowLength, Length, Nth, Owner, Pace, Position, Sieve};
 
 /// The version of these types, of the maps, and of their meaning. Raise it with every change: user space
 /// refuses a datapath of another version.
@@ -321,7 +321,7 @@ const _: () = {
     assert!(size_of::<Hit>() == 56);
     assert!(size_of::<PeerKey>() == 20);
     assert!(size_of::<InterfaceKey>() == 8);
-    assert!(size_of::<Sieve>() == 88);
+    assert!(size_of::<Sieve>() == 104);
     assert!(size_of::<RuleState>() == 16);
     assert!(size_of::<FlowKey>() == 56);
     assert!(size_of::<FlowLength>() == 16);

@@ -17,6 +17,7 @@ pub const fn situation(way: Way, carries: Carries) -> usize {
 /// intersection of these sets (bit-vector classification: Lakshman and Stiliadis, SIGCOMM 1998).
 #[repr(C)]
 #[derive(Clone, Copy)]
+#[non_exhaustive]
 pub struct Ruleset {
     /// The class of each port, if it is the node's port. It is an index into `own_ports`.
     pub own_class: [u16; 65536],
@@ -45,6 +46,8 @@ pub struct Ruleset {
     /// The narrowed rules that XDP enforces. TC ignores them: otherwise, it would check a packet again that
     /// XDP has let pass.
     pub narrowed_by_xdp: RuleMask,
+    /// Not 0 if a narrowed rule asks for the socket of a packet.
+    pub has_owners: u64,
     /// The first deadline on the boot clock, in nanoseconds. Until then, all rules are in force, and the
     /// programs do not search `deadlines_ns`.
     pub first_deadline_ns: u64,
@@ -76,6 +79,7 @@ impl Ruleset {
         any_interface: RuleMask::EMPTY,
         narrowed: RuleMask::EMPTY,
         narrowed_by_xdp: RuleMask::EMPTY,
+        has_owners: 0,
         first_deadline_ns: NEVER_NS,
         deadlines_ns: [NEVER_NS; MAX_DEADLINES],
         live: [RuleMask::EMPTY; MAX_DEADLINES],
@@ -112,9 +116,9 @@ const _: () = {
             == 2 * 131_072
                 + 2 * 32 * MAX_CLASSES
                 + 32 * (8 + SITUATIONS)
-                + 8
+                + 16
                 + (8 + 32) * MAX_DEADLINES
-                + (8 + 88) * MAX_RULES
+                + (8 + 104) * MAX_RULES
     );
 };
 

@@ -11,6 +11,7 @@ mod flags;
 mod flap;
 mod length;
 mod nth;
+mod owner;
 mod pace;
 mod position;
 
@@ -19,13 +20,17 @@ pub use flags::FlagPattern;
 pub use flap::Flap;
 pub use length::Length;
 pub use nth::Nth;
+pub use owner::{CGROUP_LEVELS, Owner, Sender};
 pub use pace::Pace;
 pub use position::{FlowLength, Position};
 
 /// The extra conditions of a rule. A condition that is all zero matches every packet.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Sieve {
+    /// Hits only the packets of some sockets. [`hits`] leaves that to the caller, which knows the socket.
+    pub owner: Owner,
     /// When the rule came into force, on the boot clock, in nanoseconds.
     pub since_ns: u64,
     /// Hits packets only in a part of each period.
@@ -49,6 +54,7 @@ pub struct Sieve {
 impl Sieve {
     /// No conditions: the rule hits every packet that it matches.
     pub const OPEN: Self = Self {
+        owner: Owner { id: 0, kind: 0, others: 0 },
         since_ns: 0,
         flap: Flap { period_ns: 0, on_ns: 0 },
         position: Position { packet: 0, byte: 0 },

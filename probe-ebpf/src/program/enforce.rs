@@ -71,6 +71,9 @@ fn try_enforce_narrowed<F: Frame>(frame: &F, point: HookPoint) -> Option<PacketV
     let parked = PARKED.get(0)?;
     let ruleset = parked.ruleset()?;
     let point = HookPoint { way: parked.way, ..point };
+    if ruleset.has_owners != 0 {
+        frame.note_sender();
+    }
     let now_ns = clock::now_ns();
     match narrowed_rank(ruleset, parked, point, now_ns) {
         NO_RULE => None,

@@ -6,9 +6,9 @@ use aya_ebpf::{
     EbpfContext,
     bindings::{__sk_buff, BPF_F_INGRESS, xdp_md},
     helpers::generated::{
-        bpf_redirect, bpf_skb_change_head, bpf_skb_change_tail, bpf_skb_load_bytes, bpf_skb_pull_data,
-        bpf_skb_store_bytes, bpf_xdp_adjust_head, bpf_xdp_adjust_tail, bpf_xdp_get_buff_len,
-        bpf_xdp_load_bytes, bpf_xdp_store_bytes,
+        bpf_get_socket_uid, bpf_redirect, bpf_skb_ancestor_cgroup_id, bpf_skb_change_head,
+        bpf_skb_change_tail, bpf_skb_load_bytes, bpf_skb_pull_data, bpf_skb_store_bytes, bpf_xdp_adjust_head,
+        bpf_xdp_adjust_tail, bpf_xdp_get_buff_len, bpf_xdp_load_bytes, bpf_xdp_store_bytes,
     },
     programs::{TcContext, XdpContext},
 };
@@ -16,7 +16,7 @@ use probe_ebpf::{abi::Way, bytes::Bytes};
 
 use super::{
     enforce::look,
-    maps::{TC_ACTIONS, XDP_ACTIONS},
+    maps::{SENDER, TC_ACTIONS, XDP_ACTIONS},
 };
 
 /// The mask for all offsets, from which the verifier derives a bound. It changes no offset, because the
@@ -43,6 +43,10 @@ pub(crate) trait Frame: Bytes {
     /// Decodes the packet, and parks it if a rule may concern it. Returns a [`Look`](super::enforce::Look) as
     /// a number.
     fn look(&self, way: Way) -> u64;
+
+    /// Notes the packet's socket for the rules that ask for it. XDP has no such rules.
+    #[inline(always)]
+    fn note_sender(&self) {}
 
     /// Makes all headers directly readable. Returns `false` if they already are, or if that is not possible.
     fn pull_headers(&self) -> bool;
@@ -262,6 +266,11 @@ impl Frame for SocketBuffer {
     }
 
     #[inline(always)]
+    fn note_sender(&self) {
+        netsplit_sender(self.ctx.skb.skb);
+    }
+
+    #[inline(always)]
     fn pull_headers(&self) -> bool {
         /// More than all headers of an ordinary packet take.
         const HEADERS: usize = 2048;
@@ -304,6 +313,22 @@ impl Frame for SocketBuffer {
         // SAFETY: packet pointers are computed again after this.
         done(unsafe { bpf_skb_change_head(self.ctx.skb.skb, N, 0) })
     }
+}
+
+/// Writes a packet's socket into [`SENDER`]. The function is global, so that the verifier checks it only once.
+#[unsafe(no_mangle)]
+#[inline(never)]
+extern "C" fn netsplit_sender(skb: *mut __sk_buff) -> u64 {
+    let Some(sender) = SENDER.get_ptr_mut(0) else { return 0 };
+    // SAFETY: each processor has its own element, and the context comes from the kernel.
+    unsafe {
+        let has_socket = !(*skb).__bindgen_anon_2.sk.is_null();
+        (*sender).user = if has_socket { u64::from(bpf_get_socket_uid(skb)) } else { u64::MAX };
+        for (level, cgroup) in (1..).zip(&mut (*sender).cgroups) {
+            *cgroup = bpf_skb_ancestor_cgroup_id(skb, level);
+        }
+    }
+    1
 }
 
 /// Redirects a packet to an interface. With `Egress`, the packet leaves there. With `Ingress`, the network

@@ -10,6 +10,7 @@ use probe_ebpf::abi::{
     JournalPage, MAX_ACTIONS, MAX_BOUND_INTERFACES, MAX_COUNTERS, MAX_DELAY_ROUTES, MAX_FLOWS,
     MAX_JOURNAL_PAGES, MAX_PEERS, Origin, PeerKey, Return, RuleMask, RuleState, Ruleset, Sightings,
 };
+use probe_ebpf::narrow::Sender;
 
 #[map]
 pub(super) static CONTROL: Array<Control> = Array::with_max_entries(1, 0);
@@ -57,6 +58,10 @@ pub(super) static FLOWS: LruHashMap<FlowKey, FlowLength> = LruHashMap::with_max_
 /// The states of narrowed rules. The index is the rule's counter.
 #[map]
 pub(super) static STATES: Array<RuleState> = Array::with_max_entries(MAX_COUNTERS, 0);
+
+/// The socket of the parked packet, while a rule asks for it. Only the program for narrowed rules uses it, so it is not pinned.
+#[map]
+pub(super) static SENDER: PerCpuArray<Sender> = PerCpuArray::with_max_entries(1, 0);
 
 /// The programs that carry out actions at the XDP hook. The index is the action's number. Programs that no
 /// rule has needed yet are missing.

@@ -8,7 +8,7 @@ use probe_ebpf::{
 };
 
 use super::{
-    maps::{FLOWS, STATES},
+    maps::{FLOWS, SENDER, STATES},
     parked::{PARKED, Parked},
 };
 
@@ -33,6 +33,9 @@ fn hits_parked(rank: usize, now_ns: u64) -> Option<bool> {
     let ruleset = parked.ruleset()?;
     let rank = rank & (MAX_RULES - 1);
     let (sieve, counter) = (&ruleset.sieves[rank], ruleset.entries[rank].counter);
+    if sieve.owner.kind != 0 && !sieve.owner.hits(SENDER.get(0)?) {
+        return Some(false);
+    }
     let memory = Remembered { parked, counter, since_ns: sieve.since_ns };
     Some(hits(sieve, &parked.sample(now_ns), &memory))
 }

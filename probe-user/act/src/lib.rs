@@ -29,7 +29,7 @@ pub use notes::{Note, NotedChange};
 pub use reserve::reserve;
 pub use undo::{Undone, UntilEnd};
 
-use netsplit_host::{Program, ServiceManager, within};
+use netsplit_host::{Program, ServiceManager, Shell, within};
 use netsplit_model::{
     agent::{ActionOutcome, ActionRequest, Operation, StopCheck},
     cluster::{Inventory, Server},
@@ -62,6 +62,8 @@ pub fn perform(
         }
         Operation::Run(words) => run(words, &context),
         Operation::Patroni(request) => manager.ask(request, &context),
+        Operation::Power(on) => reboot::power(*on, &context),
+        _ => Err(ActError::Impossible("this version does not know the action".to_owned())),
     }
 }
 
@@ -72,6 +74,10 @@ fn run(words: &[String], context: &ActionContext<'_>) -> Result<ActionOutcome, A
     };
     let mut command = Command::new(program);
     command.args(arguments);
+    if let Some(node) = context.node.or(context.cluster.nodes.first()) {
+        let shell = Shell::on(context.cluster, node);
+        if context.node.is_some() { shell } else { shell.about_no_node() }.give_variables(&mut command);
+    }
     let program = Program::new(command);
     let succeeded = format!("`{}` succeeded", program.words);
     within(context.place(), || program.succeed(context.timeout, context.stop))??;

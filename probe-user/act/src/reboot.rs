@@ -1,6 +1,6 @@
 //! Switches a machine off, with or without a clean shutdown of its services, and on again after a while.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use crate::{
     context::ActionContext,
@@ -114,4 +114,37 @@ pub(crate) fn reboot(
     let Some(first) = first else { return Ok(said(format!("{} is on again", node.name))) };
     let pid = started(first, node, context.timeout, context.stop)?;
     Ok(said(format!("{} is on again, and {first} (pid {pid}) is started", node.name)))
+}
+
+/// Cuts a machine's power, or gives it back. The end of the run gives it back, too.
+pub(crate) fn power(on: bool, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
+    let node = context.named()?;
+    let first = context.cluster.servers_on(&node.name).first().copied().filter(|_| !is_own(&node.transport));
+    let first = first
+        .ok_or_else(|| ActError::Impossible(format!("netsplit could not switch {} on again", node.name)))?;
+    let manager = context
+        .needed_manager("switch it", "write a step such as run = [\"virsh\", \"destroy\", \"HOST\"]")?;
+    if on {
+        if Process::of(first, node).is_err() {
+            manager.switch(node, true)?;
+        }
+        let pid = started(first, node, context.timeout, context.stop)?;
+        return Ok(said(format!("{} is on, and {first} (pid {pid}) is started", node.name)));
+    }
+    runs_again(first, context, node);
+    let (own, switch) = (node.clone(), Arc::clone(&manager));
+    context.until_end.push(None, move || {
+        if Process::of(first, &own).is_ok() {
+            return Ok(None);
+        }
+        switch.switch(&own, true).map(|()| Some(format!("{} is on again", own.name))).map_err(|error| {
+            LeftBehind {
+                what: format!("{} is still off: {error}", own.name),
+                node: Some(own.name.clone()),
+                command: switch.remedy(first, &own),
+            }
+        })
+    });
+    manager.switch(node, false)?;
+    Ok(said(format!("{} is off", node.name)))
 }

@@ -24,7 +24,7 @@ pub use serve::{boot, serve, serve_in_pod};
 pub mod host {
     pub use netsplit_host::{
         ContainerError, Ended, NamespaceError, NoResult, Paused, Process, ProcessError, ProgramError, Shell,
-        check_whereabouts, containers_of_project, identify, installed_servers, is_stopped, names_of,
+        check_whereabouts, containers_of_project, identify, installed_servers, is_stopped, look_up, names_of,
         namespace_file, namespace_files, namespace_id, namespace_of, namespace_of_process, note_process,
         path_on, pids, target_of, within, within_file, within_mounts,
     };

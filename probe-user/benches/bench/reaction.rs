@@ -50,7 +50,7 @@ pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> 
     let (rounds, patience) = if quick { (3, 2) } else { (200, 20) };
     let folder = tempfile::tempdir().explain("a folder")?;
     let mut contenders = others(folder.path())?;
-    for choice in [BackendChoice::Xdp, BackendChoice::Tc] {
+    for choice in [BackendChoice::Xdp, BackendChoice::Tc, BackendChoice::Nft] {
         for warm in [true, false] {
             let conditions = Conditions { choice, warm };
             contenders.push(Box::new(Library { conditions, cut: None }));

@@ -42,6 +42,10 @@ pub struct Accept {
     /// table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latency: Option<TimeLimit>,
+    /// Whether the run ends its faults as soon as `outage`, `split_brain` or `stale_reads` can no longer be met. The default is `false`, if no
+    /// table sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub abort: Option<bool>,
     /// The reason for the limits. Required if they accept lost writes or two writable nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub because: Option<String>,
@@ -94,6 +98,7 @@ impl Accept {
         let (lost_writes, anywhere) = (number("lost_writes"), number("lost_writes_anywhere"));
         let (stale_reads, recovery, latency) = (span("stale_reads"), span("recovery"), span("latency"));
         let because = table.optional("because").map(|value| value.text()).transpose();
+        let abort = table.optional("abort").map(|value| value.boolean()).transpose();
         let (place, problems) = (table.span(), table.problems());
         table.finish();
         let because = because?.map(|text| text.trim().to_owned());
@@ -105,6 +110,7 @@ impl Accept {
             stale_reads: stale_reads?,
             recovery: recovery?,
             latency: latency?,
+            abort: abort?,
             because,
         };
         match read.mistake() {
@@ -145,6 +151,7 @@ impl Accept {
             stale_reads: self.stale_reads.or(outer.stale_reads),
             recovery: self.recovery.or(outer.recovery),
             latency: self.latency.or(outer.latency),
+            abort: self.abort.or(outer.abort),
             because: (!reasons.is_empty()).then(|| reasons.join(" ")),
         }
     }

@@ -28,7 +28,7 @@ use netsplit_model::{
     cut::{BackendChoice, CutId, CutRequest, CutStatus, HookKind, TcFlavour},
     explain::{Compiled, Decision, Outcome, over_loopback},
     packet::Packet,
-    policy::{Action, NodePlan, Plan, PlannedRule},
+    policy::{NodePlan, Plan, PlannedRule},
     tables::PacketContext,
 };
 
@@ -169,7 +169,7 @@ impl Bench<'_> {
             decision.outcome = outcome(hook, &answer)?;
             if let Some(place) = hit(&before, &cut::parts_of(&self.cut)?) {
                 let rule = &self.node.rules[place];
-                if rule.action == Action::Delay {
+                if rule.delay.is_some() {
                     // The program redirected it to its holder, which sends it on later.
                     decision.outcome = Outcome::Passes;
                 }

@@ -39,17 +39,12 @@ impl UndoableChange {
                 return None;
             }
             // SIGHUP ends no server.
-            Operation::Kill { signal: Signal::Hup, .. }
-            | Operation::Reboot { .. }
-            | Operation::DeletePod { .. }
-            | Operation::RehearseDeletePod
-            | Operation::Run(_) => {
-                return None;
-            }
+            Operation::Kill { signal: Signal::Hup, .. } => return None,
             Operation::Stop(server) | Operation::Kill { server, .. } | Operation::Pause(server) => {
                 (*server, true)
             }
             Operation::Start(server) | Operation::Resume(server) => (*server, false),
+            _ => return None,
         };
         Some((Self::Server(act.node.clone()?, server), made))
     }

@@ -10,6 +10,7 @@ mod ended;
 #[cfg(test)]
 #[path = "fakes.rs"]
 mod fake_host;
+mod identify;
 mod in_pod;
 mod lookup;
 mod moved;

@@ -13,7 +13,7 @@ use rtnetlink::{
     },
 };
 
-use crate::{address::addresses_of, namespace_of, netlink::ask, within};
+use crate::{address::addresses_of, identify::identify, namespace_of, netlink::ask, within};
 use netsplit_model::{
     causes::in_a_line,
     cluster::Target,
@@ -30,6 +30,7 @@ pub fn look_up(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
         Lookup::Host(name) => inside(on, &|| {
             addresses_of(on, &format!("{name}:0")).iter().map(std::net::SocketAddr::ip).collect()
         })?,
+        Lookup::Process(by, name) => return identify(on, *by, name).map(|found| vec![found]),
         Lookup::Held => inside(on, &held)?,
         Lookup::Gateways => {
             inside(on, &|| gateways(&fs::read_to_string("/proc/thread-self/net/route").unwrap_or_default()))?

@@ -77,6 +77,14 @@ impl Shell {
         self
     }
 
+    /// Adds the variables to a command's environment, with today's addresses.
+    pub fn give_variables(&self, command: &mut Command) {
+        command.envs(&self.variables);
+        for (name, value) in WITH_ADDRESSES.iter().filter_map(|name| self.variables.get_key_value(*name)) {
+            command.env(name, with_addresses_now(value));
+        }
+    }
+
     /// Removes the variables that name one node.
     #[must_use]
     pub fn about_no_node(mut self) -> Self {
@@ -181,10 +189,7 @@ impl Shell {
     fn spawn(&self, mut command: Command, keeps_rights: bool) -> Result<Child, NoResult> {
         let identity = self.identity()?;
         identity.describe(&mut command);
-        command.envs(&self.variables).current_dir(self.folder.as_deref().unwrap_or("/".as_ref()));
-        for (name, value) in WITH_ADDRESSES.iter().filter_map(|name| self.variables.get_key_value(*name)) {
-            command.env(name, with_addresses_now(value));
-        }
+        self.give_variables(command.current_dir(self.folder.as_deref().unwrap_or("/".as_ref())));
         // The thread takes the place and the user, and the child inherits them. So no code runs between fork and exec.
         let start = || {
             on_own_thread(|| -> io::Result<Child> {

@@ -9,7 +9,7 @@ use crate::{
         observers::{inside, outside_of},
         patroni::{
             log::{NodeLog, follow},
-            roles::roles_now,
+            roles::{roles_now, store_leader},
         },
         postgres::{
             clients::{App, Neighbours, OwnCluster, identity_now},
@@ -77,6 +77,7 @@ pub fn look_inside(
 impl Observed for Postgres<'_> {
     fn roles(&self) -> Result<Roles, ObserveError> {
         let mut roles = roles_now(self.whole)?;
+        roles.store_leader = store_leader(self.whole, self.access());
         roles.without_data.extend(self.whole.witnesses().iter().cloned());
         Ok(roles)
     }

@@ -91,6 +91,10 @@ revert = "cuts"
 run = []
 
 [[step]]
+
+[[step]]
+node = "@leader"
+puase = "postgres"
 "#
     ));
 }

@@ -68,7 +68,7 @@ Exit codes:
   2    bad usage or a bad file
   3    this host or the cluster cannot do it, a run could not begin, be completed or be judged,
        or a figure was not measured
-  4    the run is invalid: a cut never hit a packet, or leaked
+  4    the run is invalid: a cut never hit a packet, leaked, or ended too early
   130  interrupted, and reverted; or you did not answer `yes`
 
 `netsplit VERB --help` explains each verb, with examples. The manual begins with a tutorial.

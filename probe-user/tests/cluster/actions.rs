@@ -1,6 +1,6 @@
 //! Tests the actions of a scenario on a real cluster, one after another.
 
-use std::{fs, path::Path, thread, time::Duration};
+use std::{fs, os::unix::fs::PermissionsExt, path::Path, thread, time::Duration};
 
 use netsplit_judge::{
     record::ZeroFrom,
@@ -95,6 +95,44 @@ action = "drop"
 [[expect]]
 that = "leader-unchanged"
 after = "hup"
+"#;
+
+/// An alarm ends the run while one machine is off and another is frozen.
+const INCIDENT: &str = r#"
+title = "Faults that overlap, and an alarm"
+
+[[step]]
+run = ["sh", "-c", "echo \"$NETSPLIT_NODE\""]
+node = "@etcd-leader"
+[[step]]
+power_off = true
+node = "@any-replica"
+[[step]]
+power_on = true
+node = "@any-replica"
+[[step]]
+until = "healthy"
+within = "90s"
+required = true
+[[step]]
+power_off = true
+node = "@any-replica"
+[[step]]
+pause = "*"
+node = "@other-replica"
+[[step]]
+as = "alarm"
+run = ["touch", "FOLDER/alarm"]
+[[step]]
+wait = "300s"
+
+[[expect]]
+that = "command"
+name = "no-alarm"
+node = "@leader"
+command = "test ! -e FOLDER/alarm"
+throughout = true
+abort = true
 "#;
 
 /// The controller is killed while a link is down.
@@ -332,6 +370,7 @@ fn actions_on_a_real_cluster() {
     let (cluster, folder) = (TestLab::up("act"), tempfile::tempdir().unwrap());
     a_cluster_is_killed_paused_stopped_started_and_switched_over(&cluster, folder.path());
     several_nodes_are_acted_on_at_one_moment(&cluster, folder.path());
+    an_alarm_ends_faults_that_overlap(&cluster, folder.path());
     a_link_comes_up_when_the_controller_is_killed(&cluster, folder.path());
     patroni_is_asked_by_either_way_and_everything_is_put_back(&cluster, folder.path());
     what_an_interrupted_run_left_is_put_back(&cluster, folder.path());
@@ -349,6 +388,24 @@ fn several_nodes_are_acted_on_at_one_moment(cluster: &TestLab, folder: &Path) {
     assert_eq!(result.cuts[0].node, "ha");
     let back = acted(result.steps.len() - 1).outcome.unwrap();
     assert_eq!(back.matches("is up again").count(), 1, "{back}");
+}
+
+fn an_alarm_ends_faults_that_overlap(cluster: &TestLab, folder: &Path) {
+    fs::set_permissions(folder, fs::Permissions::from_mode(0o755)).unwrap();
+    let text = INCIDENT.replace("FOLDER", folder.to_str().unwrap());
+    let (code, result) = cluster.run(&write(folder, "incident", &text), &folder.join("incident"));
+    assert_eq!(
+        (code, result.reason.as_deref().is_some_and(|it| it.contains("no-alarm"))),
+        (Some(1), true),
+        "{result:#?}"
+    );
+    let acted = |step: usize| result.steps[step].action.clone().unwrap();
+    assert!(acted(0).outcome.unwrap().contains(&acted(0).node.unwrap()), "{:?}", acted(0));
+    let wait = &result.steps[7];
+    assert!(wait.to_s.unwrap() - wait.from_s < 10.0, "{wait:?}");
+    let back = acted(result.steps.len() - 1).outcome.unwrap();
+    assert!(back.contains("is on again"), "{back}");
+    eprintln!("{:#?}\n{}", result.steps, fs::read_to_string(folder.join("incident/report.md")).unwrap());
 }
 
 fn a_link_comes_up_when_the_controller_is_killed(cluster: &TestLab, folder: &Path) {

@@ -140,7 +140,7 @@ fn shards_of_postgres_are_run_compared_and_hunted() {
         on_the_lab(&["compare", "cut.toml", "--vary", "action=drop,reject", "--repeat", "1"], "compared");
     let compared: Comparison = result(&out);
     assert_eq!(compared.cells.len(), 2, "{output:?}");
-    assert!(compared.cells.iter().all(|it| it.spreads["outage_s"].happened == 1), "{output:?}");
+    assert!(compared.cells.iter().all(|it| it.spreads["writes_stopped"].happened == 1), "{output:?}");
     let (output, out) = on_the_lab(&["hunt", "--for", "15s", "--seed", "1"], "hunted");
     let hunted: HuntResult = result(&out);
     assert!(hunted.runs > 0 && !hunted.finds.is_empty(), "a shard without a manager stays down: {output:?}");

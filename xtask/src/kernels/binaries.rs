@@ -11,7 +11,7 @@ use crate::{
 ///
 /// They include real traffic and all packets of the corpus. Tests that wait for minutes are left out, because
 /// an emulated processor is about twenty times slower.
-pub(super) const TESTS: [&str; 19] = [
+pub(super) const TESTS: [&str; 20] = [
     "cut::armed::a_cut_starts",
     "cut::close::a_connection",
     "cut::close::half_closed",
@@ -23,6 +23,7 @@ pub(super) const TESTS: [&str; 19] = [
     "cut::foreign::a_foreign_filter",
     "cut::lease::a_cut_ends",
     "cut::old_hosts::",
+    "cut::process::one_program",
     "cut::scope::vlan_traffic",
     // The tests of atomic swaps under traffic are left out, because they need real processors. nft gets only
     // a few generated policies.

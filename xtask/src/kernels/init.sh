@@ -9,6 +9,7 @@ mount -t devtmpfs dev /dev
 # checkout's paths. All files are in memory anyway.
 mount -t tmpfs run /run
 mount -t bpf bpf /sys/fs/bpf
+mount -t cgroup2 cgroup2 /sys/fs/cgroup
 ln -s /proc/self/fd/0 /dev/stdin
 ip link set lo up
 # On other systems, the device file exists before the module, and opening it loads the module.

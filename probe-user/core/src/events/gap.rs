@@ -148,6 +148,8 @@ fn listed(all: &[Watched]) -> String {
 pub enum Checkpoint {
     /// The cluster is healthy, every node has what the clients need, and each client that counts writes steadily. The first fault follows.
     Baseline,
+    /// An expectation or a limit with `abort` can no longer be met. The other steps are left out.
+    Aborted,
     /// All cuts are reverted, and all actions are undone. The run waits for a healthy cluster, unless `[accept]` has `recovery = "any"`.
     PutBack,
     /// The cluster has recovered, as far as the run knew a moment later.

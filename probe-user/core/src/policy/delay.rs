@@ -1,4 +1,4 @@
-//! `delay = "100ms"`: how long the action of that name delays packets.
+//! `delay = "100ms"`, and `rate` with `queue`: how long the actions `delay` and `throttle` hold packets back.
 
 use std::{fmt, time::Duration};
 
@@ -6,9 +6,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::span::{nanoseconds, written};
+use super::{
+    narrow::pace::{rate_in_words, rate_schema, read_rate},
+    span::{nanoseconds, written},
+};
 use netsplit_text::{
-    document::{Reported, Value},
+    document::{Reported, Span, Table, Value},
     schema::{self, Key, flag, table},
 };
 
@@ -16,8 +19,12 @@ use netsplit_text::{
 ///
 /// A policy file has it as `delay = "100ms"`, or as `delay = { time = "100ms", jitter = "20ms", reorder = true }`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Delay {
-    /// The delay without jitter, in nanoseconds. It is never 0.
+    /// The rate and the queue of the action `throttle`. Missing for `delay`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub throttle: Option<Throttle>,
+    /// The delay without jitter, in nanoseconds. It is 0 only for `throttle`.
     pub time_ns: u64,
     /// The largest random change of the delay, in nanoseconds. A delay is up to that much longer or shorter, and every value
     /// is equally likely. It is at most `time_ns`.
@@ -29,7 +36,59 @@ pub struct Delay {
     pub reorder: bool,
 }
 
+/// A thin link. Each interface and direction of a rule has its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Throttle {
+    /// The rate of IP packets, with their headers, in bits per second.
+    pub bits_per_second: u64,
+    /// The longest time that a packet waits for the link, in nanoseconds. One that would wait longer is dropped.
+    pub queue_ns: u64,
+}
+
+/// The default of `queue`.
+const QUEUE_NS: u64 = 200_000_000;
+
 impl Delay {
+    pub const fn new(time_ns: u64, jitter_ns: u64, reorder: bool) -> Self {
+        Self { throttle: None, time_ns, jitter_ns, reorder }
+    }
+
+    /// Reads `delay`, `rate` and `queue` of a rule. Returns the place of the first of them, too.
+    pub(super) fn read_keys(rule: &Table<'_>) -> Result<Option<(Self, Span)>, Reported> {
+        let [delay, rate, queue] = [Self::KEY, "rate", "queue"].map(|key| rule.optional(key));
+        match (delay, rate, queue) {
+            (None, None, None) => Ok(None),
+            (Some(delay), None, None) => Ok(Some((Self::read(&delay)?, delay.span()))),
+            (None, Some(rate), queue) => {
+                let (bits, queue) = (read_rate(&rate), queue.as_ref().map_or(Ok(QUEUE_NS), late));
+                let throttle = Some(Throttle { bits_per_second: bits?, queue_ns: queue? });
+                Ok(Some((Self { throttle, ..Self::new(0, 0, false) }, rate.span())))
+            }
+            (Some(delay), ..) => Err(delay.refuse(
+                "a rule either delays or throttles",
+                "beside `rate` or `queue`",
+                "leave one of them out",
+            )),
+            (None, None, Some(queue)) => {
+                Err(queue.refuse("a `queue` without a `rate`", "nothing empties it", "add rate = \"1Mbit\""))
+            }
+        }
+    }
+
+    /// Returns the keys that [`Self::read_keys`] reads.
+    pub(super) fn keys(about: &str) -> Vec<Key> {
+        let queue = "How long a packet of the action `throttle` may wait. One that would wait longer is dropped. The default is `200ms`.";
+        vec![
+            Key::optional(Self::KEY, Self::schema(about)),
+            Key::optional(
+                "rate",
+                rate_schema("The bandwidth of the action `throttle`, for each interface and direction."),
+            ),
+            Key::optional("queue", schema::span(queue)),
+        ]
+    }
+
     /// The longest delay. An attempt to connect by TCP gives up well before that.
     pub const LONGEST: Duration = Duration::from_mins(10);
 
@@ -38,7 +97,7 @@ impl Delay {
 
     pub(super) fn read(value: &Value<'_>) -> Result<Self, Reported> {
         if !value.is_table() {
-            return Ok(Self { time_ns: late(value)?, jitter_ns: 0, reorder: false });
+            return Ok(Self::new(late(value)?, 0, false));
         }
         let table = value.table("`delay`")?;
         let time = table
@@ -69,7 +128,7 @@ impl Delay {
                 help,
             ));
         }
-        Ok(Self { time_ns, jitter_ns, reorder })
+        Ok(Self::new(time_ns, jitter_ns, reorder))
     }
 
     /// Returns the JSON schema of what [`Self::read`] reads.
@@ -93,6 +152,14 @@ impl Delay {
 /// Continues the word "delay", as in ` by 100ms, 20ms more or less`.
 impl fmt::Display for Delay {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(Throttle { bits_per_second, queue_ns }) = self.throttle {
+            return write!(
+                f,
+                " to {}, with a queue of {}",
+                rate_in_words(bits_per_second),
+                written(queue_ns)
+            );
+        }
         write!(f, " by {}", written(self.time_ns))?;
         if self.has_jitter() {
             write!(f, ", {} more or less", written(self.jitter_ns))?;

@@ -18,7 +18,7 @@ pub(crate) mod tests;
 mod topology;
 mod words;
 
-pub use delay::Delay;
+pub use delay::{Delay, Throttle};
 pub use except::{Exception, Exceptions, SparedInterfaces};
 pub use iptables::iptables_as_toml;
 pub(crate) use model::LOOPBACK;

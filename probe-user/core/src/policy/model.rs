@@ -127,6 +127,7 @@ pub enum Flows {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, JsonSchema, Serialize, Deserialize)]
 #[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum Action {
     /// The packet is lost, and the sender gets no answer.
     Drop,
@@ -140,6 +141,8 @@ pub enum Action {
     Corrupt,
     /// The packet arrives later.
     Delay,
+    /// The packet waits in a queue that is emptied at a rate. It is lost if the queue is full.
+    Throttle,
 }
 
 impl Action {
@@ -147,7 +150,7 @@ impl Action {
     pub const fn stops(self) -> bool {
         match self {
             Self::Drop | Self::Reject | Self::Reset => true,
-            Self::Duplicate | Self::Corrupt | Self::Delay => false,
+            Self::Duplicate | Self::Corrupt | Self::Delay | Self::Throttle => false,
         }
     }
 
@@ -155,7 +158,7 @@ impl Action {
     pub fn answers(self) -> bool {
         match self {
             Self::Reject | Self::Reset => true,
-            Self::Drop | Self::Duplicate | Self::Corrupt | Self::Delay => false,
+            Self::Drop | Self::Duplicate | Self::Corrupt | Self::Delay | Self::Throttle => false,
         }
     }
 
@@ -175,6 +178,9 @@ impl Action {
             }
             Self::Corrupt => {
                 "packets arrive with one wrong bit in their data. Applications get wrong data; a connection with TLS ends."
+            }
+            Self::Throttle => {
+                "packets wait in a queue, as before a thin link. A stream gets the rate, and all answers take longer."
             }
             Self::Delay => {
                 "packets arrive later. Connections work, but a client with a shorter timeout gives up."

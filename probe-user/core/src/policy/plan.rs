@@ -46,7 +46,9 @@ impl PlannedRule {
     pub fn ignores_observers(&self) -> bool {
         let are_hosts =
             !self.peers.is_empty() && self.peers.iter().all(|it| it.prefix_len() == it.max_prefix_len());
-        are_hosts && matches!(self.protocol, Protocol::Tcp | Protocol::Any)
+        are_hosts
+            && self.narrowing.process.is_none()
+            && matches!(self.protocol, Protocol::Tcp | Protocol::Any)
     }
 
     /// Returns an example rule, for tests and trials: it drops TCP from everyone to port 5432, also on `lo`.

@@ -78,6 +78,9 @@ fn placed<'a>(
             let peer_ports = port_numbers(&rule.terms.peer_ports, &nodes, targets)?;
             let names = except::OnTarget { rule, target: &target, nodes: &nodes, targets, roles };
             let mut planned = rule.terms.planned(peers, ports, peer_ports);
+            if let Some(process) = &mut planned.narrowing.process {
+                roles.identify(process, target.target)?;
+            }
             planned.except = names.with_probed_ports()?;
             planned.except.0.extend(names.ways_back()?);
             let plain = planned.plain(&names)?;
@@ -281,6 +284,7 @@ fn possible_roles(cluster: &Inventory) -> Vec<Roles> {
                 nofailover: cluster.patroni.nofailover.clone(),
                 without_data: BTreeSet::new(),
                 answers: None,
+                store_leader: Some(leader.clone()),
                 of_groups: cluster.groups().iter().map(|group| (*group, old_leader.clone())).collect(),
             }));
         }

@@ -53,6 +53,8 @@ pub enum Role {
     Haproxy,
     /// `@source`: the servers that a standby cluster replays.
     Source,
+    /// `@etcd-leader`: the machine whose member leads etcd when a step begins.
+    StoreLeader,
     /// `@kubelet`, only as a peer: the addresses from which the kubelet probes a pod. It means nothing on other targets.
     Kubelet,
     /// `service:[NAMESPACE/]NAME`, only as a peer: the addresses of a Service.
@@ -79,7 +81,7 @@ pub enum Namer {
 use Namer::{Action, Expectation, Policy, Step};
 
 /// The roles with their words, and the places that can name them.
-const WORDS: [(&str, Role, &[Namer]); 14] = [
+const WORDS: [(&str, Role, &[Namer]); 15] = [
     ("@leader", Role::Leader, &[Policy, Action, Step, Expectation]),
     ("@old-leader", Role::OldLeader, &[Action, Step, Expectation]),
     ("@new-leader", Role::NewLeader, &[Action, Step, Expectation]),
@@ -89,6 +91,7 @@ const WORDS: [(&str, Role, &[Namer]); 14] = [
     ("@sync", Role::Sync, &[Policy, Action, Step, Expectation]),
     ("@any", Role::Any, &[Policy]),
     ("@dcs", Role::Dcs, &[Policy, Step]),
+    ("@etcd-leader", Role::StoreLeader, &[Policy, Step]),
     ("@haproxy", Role::Haproxy, &[Policy, Step]),
     ("@source", Role::Source, &[Policy]),
     // Where a policy can name these two depends on the key.
@@ -276,6 +279,9 @@ pub struct Roles {
     /// The leader of each group that has one.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub of_groups: BTreeMap<Word, String>,
+    /// The machine that leads etcd, if somebody has asked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store_leader: Option<String>,
     /// What [`resolve_asking`](super::resolve_asking) has found out at that moment.
     #[serde(skip)]
     pub(crate) answers: Option<Answers>,
@@ -336,6 +342,7 @@ impl Roles {
         match role {
             Role::Leader => holder(&self.leader),
             Role::LeaderOf(group) => self.of_groups.get(group).map(String::as_str).into_iter().collect(),
+            Role::StoreLeader => holder(&self.store_leader),
             Role::OldLeader => holder(&self.old_leader),
             Role::NewLeader => holder(&self.new_leader),
             Role::Replica => among(&|node| follows(node, self.leader.as_ref())),

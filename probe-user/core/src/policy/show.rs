@@ -263,7 +263,7 @@ mod tests {
     fn a_rule_is_described_in_words() {
         let late = PlannedRule {
             action: Action::Delay,
-            delay: Some(Delay { time_ns: 40_000_000, jitter_ns: 10_000_000, reorder: false }),
+            delay: Some(Delay::new(40_000_000, 10_000_000, false)),
             narrowing: Narrowing { probability: Probability::new(0.3), ..Narrowing::default() },
             loopback: false,
             ..PlannedRule::sample()

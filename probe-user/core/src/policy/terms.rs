@@ -109,8 +109,8 @@ terms! {
     /// The addresses of the peers, as prefixes. An empty list means every address.
     #[schemars(with = "Vec<String>")]
     peers: Vec<Peer>,
-    "The peers that the node is cut from: node names, roles, IPv4 and IPv6 addresses or prefixes, or `*` for every address. \
-     The default is `*`.";
+    "The peers that the node is cut from: node names, roles, IPv4 and IPv6 addresses or prefixes, host names, `container:NAME`, \
+     `service:[NAMESPACE/]NAME`, `@kubelet`, or `*` for every address. The default is `*`.";
 
     /// The node's own addresses, as prefixes. An empty list means every address.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -137,14 +137,14 @@ terms! {
     action: Action,
     "What happens to a packet. `drop` discards it without an answer. `reject` discards it and sends an ICMP error to \
      its sender. `reset` discards it and sends a TCP RST to its sender. `duplicate` passes it on twice. `corrupt` passes it \
-     on with changed data. `delay` passes it on later.";
+     on with changed data. `delay` passes it on later. `throttle` passes it on at a `rate`, from a queue.";
 
     /// The answer of the action `reject`. Missing for the default, port unreachable, and for other actions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     reject_with: Option<RejectWith>,
     "The answer of the action `reject`, as `--reject-with` of iptables names it. The default is `port-unreachable`.";
 
-    /// The time by which the action `delay` delays packets. Other actions have none.
+    /// How the action `delay` or `throttle` holds packets back. Other actions have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     delay: Option<Delay>,
     "The time by which the action `delay` delays packets, above 0 and at most 10 minutes.";

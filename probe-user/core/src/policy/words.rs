@@ -31,7 +31,7 @@ words!(Direction: "in" => In, "out" => Out, "both" => Both; Ok(Self::In));
 words!(Protocol: "tcp" => Tcp, "udp" => Udp, "icmp" => Icmp, "other" => Other, "any" => Any; Ok(Self::Tcp));
 words!(Flows: "all" => All, "new" => New, "established" => Established; Ok(Self::All));
 words!(Action: "drop" => Drop, "reject" => Reject, "reset" => Reset, "duplicate" => Duplicate, "corrupt" => Corrupt,
-    "delay" => Delay; Err("say what happens to packets: action = \"drop\", \"reject\" or \"reset\""));
+    "delay" => Delay, "throttle" => Throttle; Err("say what happens to packets: action = \"drop\", \"reject\" or \"reset\""));
 words!(ShapeKind: "split" => Split, "isolate" => Isolate, "majority" => Majority, "bridge" => Bridge, "ring" => Ring,
     "one-way" => OneWay, "edge" => Edge);
 

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `probability`, `nth`, `flap` | is repeated at once, a few times, until it meets the fault | if one probe met the fault and was hit; otherwise nothing is known |
 //! | `tcp_flags` | sends segments with these flags: the handshake, or the end of a connection | as for other rules; nothing is known of flags that no probe sends |
-//! | `longer_than` (40 bytes or more), `from_packet`, `from_byte`, `above_rate` | is never hit, because it is short and the first of its flow | if the rule drops, has only this edge, and hit packets of others |
+//! | `longer_than` (40 bytes or more), `from_packet`, `from_byte`, `above_rate`, `process` | is never hit, because it is short, the first of its flow, and netsplit's own | if the rule drops, has only this edge, and hit packets of others |
 //! | `delay` | gets its answer late, by the time less the jitter at least | if that is at most five seconds, and the probe is a connection |
 //! | `duplicate`, `corrupt` and other actions that let a packet go on | meets no fault | if the rule has only this edge, and hit packets of others |
 
@@ -30,6 +30,7 @@ impl PlannedRule {
     pub(super) fn spares_probes(&self) -> Option<&'static str> {
         // This names every condition, so that a new one does not compile until it is decided here whether a probe can meet it.
         let Narrowing {
+            process,
             longer_than,
             shorter_than,
             from_packet,
@@ -43,7 +44,9 @@ impl PlannedRule {
             // `names_flags` compares these with the probe's.
             tcp_flags: _,
         } = &self.narrowing;
-        if longer_than.is_some_and(|length| length.0 >= SHORTEST) {
+        if process.is_some() {
+            Some("the rule matches only the packets of some programs, and a probe is netsplit's own")
+        } else if longer_than.is_some_and(|length| length.0 >= SHORTEST) {
             Some("the rule matches only long packets, and a probe is short")
         } else if shorter_than.is_some_and(|length| length.0 <= LONGEST) {
             Some("the rule matches only short packets, and a probe may be longer")
@@ -98,7 +101,7 @@ impl PlannedRule {
                 let least_ns = self.delay.map(|delay| delay.time_ns - delay.jitter_ns)?;
                 (1..=LATEST_NS).contains(&least_ns).then_some(ProbeMet::Late { least_ns })
             }
-            Action::Delay | Action::Duplicate | Action::Corrupt => None,
+            Action::Delay | Action::Throttle | Action::Duplicate | Action::Corrupt => None,
         }
     }
 }

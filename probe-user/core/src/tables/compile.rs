@@ -8,7 +8,7 @@ use std::{
 use ipnet::{IpNet, Ipv6Net};
 use probe_ebpf::abi::{
     self, Carries, Entry, Hook, LOOPBACK_IFINDEX, MAX_CLASSES, MAX_DEADLINES, MAX_NARROWED, MAX_PEERS,
-    MAX_RULES, NEVER_NS, RuleMask, Ruleset, Sieve, Way, situation,
+    MAX_RULES, NEVER_NS, RuleMask, Ruleset, Way, situation,
 };
 
 use crate::{
@@ -163,7 +163,9 @@ pub fn compile(rules: &[RankedRule<'_>]) -> Result<Tables, CompileError> {
         }
         if !narrowing.is_open() {
             ruleset.narrowed.insert(rank);
-            ruleset.sieves[rank] = Sieve { since_ns: ranked.since.ns, ..narrowing.sieve() };
+            ruleset.sieves[rank] = narrowing.sieve();
+            ruleset.sieves[rank].since_ns = ranked.since.ns;
+            ruleset.has_owners |= u64::from(narrowing.process.is_some());
             if *way == Way::Ingress && ranked.ingress == Hook::Xdp {
                 ruleset.narrowed_by_xdp.insert(rank);
             }
@@ -216,7 +218,7 @@ pub fn action(action: Action) -> abi::Action {
         Action::Drop => abi::Action::Drop,
         Action::Reject => abi::Action::Reject,
         Action::Reset => abi::Action::Reset,
-        Action::Delay => abi::Action::Delay,
+        Action::Delay | Action::Throttle => abi::Action::Delay,
         Action::Duplicate => abi::Action::Duplicate,
         Action::Corrupt => abi::Action::Corrupt,
     }

@@ -3,7 +3,10 @@
 
 use netsplit_model::{
     cut::{Backend, UnsupportedRule},
-    policy::{Action, Direction, Narrowing, PlannedRule, Terms},
+    policy::{
+        Action, Direction, Narrowing, PlannedRule, Terms,
+        narrow::{Process, ProcessBy},
+    },
 };
 
 #[expect(clippy::struct_excessive_bools, reason = "a table of what can be done and what cannot")]
@@ -60,8 +63,7 @@ impl Capabilities {
 
     /// Does the same for a rule or a topology as it is written.
     pub fn check_terms<Peer, Port>(&self, rule: &Terms<Peer, Port>) -> Result<(), UnsupportedRule> {
-        // This names every term and condition, so that a new one does not compile until it is decided here which backends enforce
-        // it. All backends enforce the terms with `_`.
+        // This names every term, so that a new one does not compile until it is decided here which backends enforce it. All backends enforce the terms with `_`.
         let Terms {
             origin,
             direction,
@@ -77,6 +79,8 @@ impl Capabilities {
                     above_rate,
                     probability,
                     seed,
+                    process,
+                    ..
                 },
             action,
             protocol: _,
@@ -106,6 +110,9 @@ impl Capabilities {
                 "it sees only packets that arrive, and the rule's direction is not `in`",
                 "use `--backend tc`, or `auto`, which uses TC for packets that leave",
             );
+        }
+        if let Some((why, fix)) = process.as_ref().and_then(|it| self.why_not_of(it, *direction, *action)) {
+            return refuse(why, fix);
         }
         for (can, asked, why) in [
             (
@@ -143,5 +150,33 @@ impl Capabilities {
             );
         }
         Ok(())
+    }
+
+    /// Returns why the backend cannot tell a program's packets, and a fix.
+    fn why_not_of(
+        self,
+        process: &Process,
+        direction: Direction,
+        action: Action,
+    ) -> Option<(&'static str, &'static str)> {
+        let (is_nft, arrives) = (self.backend == Backend::Nft, direction != Direction::Out);
+        if arrives && !action.stops() {
+            Some((
+                "only nft knows the program of a packet that arrives, and nft can only stop packets",
+                "write direction = \"out\"",
+            ))
+        } else if arrives && !is_nft {
+            Some((
+                "it sees a packet that arrives before the kernel has found its socket",
+                "write direction = \"out\", or use `--backend nft`",
+            ))
+        } else if is_nft && process.others && process.by == ProcessBy::User {
+            Some((
+                "it cannot match a packet without a socket, which belongs to the other users",
+                "write direction = \"out\", and use `--backend tc`",
+            ))
+        } else {
+            None
+        }
     }
 }

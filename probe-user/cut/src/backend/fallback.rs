@@ -8,16 +8,25 @@ use super::{
     datapath::{DatapathError, Ebpf},
     enforcer, why_nft,
 };
-use netsplit_model::{causes::in_a_line, cut::BackendChoice};
+use netsplit_model::{
+    causes::in_a_line,
+    cut::BackendChoice,
+    policy::{Direction, PlannedRule},
+};
 
 /// Makes an attempt with the enforcer for this choice. With `auto`, repeats it with nft if eBPF fails, and says why. An
 /// attempt that fails must leave nothing in force.
-pub(crate) fn with_enforcer<T>(
+pub(crate) fn with_enforcer<'r, T>(
     choice: BackendChoice,
+    mut rules: impl Iterator<Item = &'r PlannedRule>,
     mut attempt: impl FnMut(&'static dyn Enforcer) -> Result<T, CutError>,
 ) -> Result<T, CutError> {
     if choice != BackendChoice::Auto {
         return attempt(enforcer(choice));
+    }
+    // Only netfilter knows the socket of a packet that arrives.
+    if rules.any(|rule| rule.narrowing.process.is_some() && rule.direction != Direction::Out) {
+        return attempt(&Nft);
     }
     // The controller asks for this reason, and prints it.
     let why = match why_nft() {
@@ -54,10 +63,7 @@ fn of_both(ebpf: String, error: CutError) -> CutError {
 mod tests {
     use super::*;
     use crate::backend::Capabilities;
-    use netsplit_model::{
-        cut::Backend,
-        policy::{Action, PlannedRule},
-    };
+    use netsplit_model::{cut::Backend, policy::Action};
 
     #[test]
     fn a_rule_that_nft_refuses_names_both_reasons_and_does_not_advise_ebpf() {

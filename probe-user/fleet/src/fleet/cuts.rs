@@ -176,6 +176,7 @@ impl Cuts {
         let at = BootInstant::now() + lead(parts.len(), clock_error);
         let armed: Result<(), _> =
             self.members.ask::<()>(parts, &Request::Arm { cut: id.clone(), at }).into_iter().collect();
+        tracing::debug!(left = ?at.since(BootInstant::now()), lead = ?lead(parts.len(), clock_error), "all hosts have answered");
         let late = || Refused::of(RefusalReason::Host, "a host has confirmed the cut too late".to_owned());
         let armed = armed.and_then(|()| if BootInstant::now() < at { Ok(()) } else { Err(late()) });
         let Err(refused) = armed else { return Ok(clock_error) };

@@ -30,7 +30,7 @@ impl Disturbed {
         for role in node.entries() {
             let earlier = self.0.get(role).filter(|_| act.action.restores()).cloned();
             let names = earlier.map_or_else(|| context.names_of(role), Ok)?;
-            if matches!(role, Role::Replica | Role::Sync) && !act.action.restores() {
+            if matches!(role, Role::Replica | Role::Sync | Role::StoreLeader) && !act.action.restores() {
                 self.0.insert(role.clone(), names.clone());
             }
             for name in names.into_iter().map(Some) {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::{
     Waits,
+    abort::Abort,
     actions::{Disturbed, joined, rehearse},
     clients,
     cluster::Cluster,
@@ -14,6 +15,7 @@ use super::{
     undecided::{Undecided, cuts_have_ended, undecided},
 };
 use crate::{recorder::Recorder, verdict::INTERRUPTED};
+use netsplit_model::policy::{Role, Roles};
 use netsplit_model::{
     agent::{self, ActionOutcome, Agent, PutBack, RefusalReason, Refused, Request, TO_THE_END},
     at_once,
@@ -21,7 +23,7 @@ use netsplit_model::{
     clock::{BootInstant, sleep, wait_until},
     cluster::{Inventory, Setup},
     cut::DEFAULT_LEASE,
-    events::{Acted, Answered, Checkpoint, Event, EventSink, LeftBehind, OfKind, Source, StepMark},
+    events::{Acted, Answered, Checkpoint, Event, EventSink, LeftBehind, OfKind, Source, StepMark, Trouble},
 };
 use netsplit_record::{blind_spots, in_any_group, in_order, setup};
 use netsplit_scenario::{
@@ -56,6 +58,8 @@ pub(super) enum EarlyEnd {
     Interrupted,
     #[error("{0}")]
     Failed(String),
+    #[error("aborted, because {0} can no longer be met")]
+    Aborted(String),
 }
 
 pub(super) struct Attempt<'run> {
@@ -72,6 +76,8 @@ pub(super) struct Attempt<'run> {
     /// The roles when something was first done to the cluster.
     at_start: Option<RolesAtStart>,
     disturbed: Disturbed,
+    abort: Abort<'run>,
+    is_aborted: bool,
     /// The cuts in force. Dropping them reverts them, also in a panic. The agent restores everything else when it ends.
     pub(super) cuts: Cuts<'run>,
     pub(super) is_watched: bool,
@@ -101,6 +107,8 @@ impl<'run> Attempt<'run> {
             acted: None,
             at_start: None,
             disturbed: Disturbed::default(),
+            abort: Abort::new(prepared.scenario(), cluster.inventory.timings, recorder),
+            is_aborted: false,
             cuts: Cuts::new(agent, cluster, recorder),
             is_watched: false,
             readings: Vec::new(),
@@ -129,6 +137,21 @@ impl<'run> Attempt<'run> {
         self.start_clients()?;
         self.start_commands(&roles)?;
         self.try_reading_back();
+        let done = self.steps();
+        self.abort.end();
+        match done {
+            Err(aborted @ EarlyEnd::Aborted(_)) => {
+                self.is_aborted = true;
+                self.sink.send(event(Checkpoint::Aborted));
+                self.sink.send(event(Trouble(format!("the run was {aborted}"))));
+                self.progress.notice(RunNotice::Waiting(&aborted.to_string()));
+                Ok(())
+            }
+            other => other,
+        }
+    }
+
+    fn steps(&mut self) -> Result<(), EarlyEnd> {
         let setup = self.setup();
         let mut first = true;
         let steps = self.prepared.scenario().steps.iter().enumerate().filter(|(_, step)| step.is_for(&setup));
@@ -138,6 +161,7 @@ impl<'run> Attempt<'run> {
         for (index, step) in steps {
             if first_fault == Some(index) {
                 self.check_baseline()?;
+                self.abort.begin(&self.live.events);
             }
             let what = step.in_words();
             self.progress.notice(RunNotice::Phase(&what));
@@ -153,7 +177,7 @@ impl<'run> Attempt<'run> {
             self.mark(mark_of(index, step, "end", error));
             outcome.map_err(|stop| match stop {
                 EarlyEnd::Failed(why) => EarlyEnd::Failed(format!("{what}: {why}")),
-                EarlyEnd::Interrupted => EarlyEnd::Interrupted,
+                other => other,
             })?;
         }
         // Undoing a fault would change what these expectations are about. Nodes can come back only when it is undone.
@@ -192,9 +216,10 @@ impl<'run> Attempt<'run> {
         let mut restored = self.restore(if is_complete { LONGEST_BOOT } else { Duration::ZERO });
         if is_complete && restored.is_ok() {
             self.sink.send(event(Checkpoint::PutBack));
+            let is_aborted = self.is_aborted;
             restored = self
                 .check_containers()
-                .and_then(|()| self.watch_until_decided(|_| true))
+                .and_then(|()| self.watch_until_decided(|_| !is_aborted))
                 .and_then(|()| self.wait_for_recovery());
         }
         self.sink.send(event(Checkpoint::End));
@@ -264,11 +289,22 @@ impl<'run> Attempt<'run> {
         }
     }
 
+    /// Returns the roles when a step begins. The record does not say who leads etcd, so etcd is asked if the step needs that.
+    fn roles_for<'r>(&mut self, mut named: impl Iterator<Item = &'r Role>) -> Result<Roles, EarlyEnd> {
+        let mut roles = roles_now(&self.live.events, &mut self.at_start);
+        if named.any(|role| *role == Role::StoreLeader) {
+            roles.store_leader =
+                self.agent.call::<Roles>(Request::Roles, self.stop).ok().and_then(|it| it.store_leader);
+            self.check_interrupt()?;
+        }
+        Ok(roles)
+    }
+
     fn apply(&mut self, index: usize, step: &ApplyStep) -> Result<(), EarlyEnd> {
         let policy = self.prepared.policies[index].as_ref();
         let policy = policy.ok_or_else(|| EarlyEnd::Failed("no policy was read for it".to_owned()))?;
         self.live.look(self.progress);
-        let roles = roles_now(&self.live.events, &mut self.at_start);
+        let roles = self.roles_for(policy.roles())?;
         let located = self.locate(policy, &roles)?;
         let lease = match &step.lease {
             Some(lease) => self.span(lease)?,
@@ -351,7 +387,7 @@ impl<'run> Attempt<'run> {
     fn act(&mut self, index: usize, act: &ActionStep) -> Result<(), EarlyEnd> {
         let timeout = self.span(&act.timeout)?;
         self.live.look(self.progress);
-        let roles = roles_now(&self.live.events, &mut self.at_start);
+        let roles = self.roles_for(act.node.iter().flat_map(Role::entries))?;
         let rest = self.rest_of_scenario(index, None) + timeout;
         let context = StepContext { rest, ..StepContext::new(self.inventory, &roles) };
         let nodes = self.disturbed.nodes(act, &context).map_err(EarlyEnd::Failed)?;
@@ -365,13 +401,18 @@ impl<'run> Attempt<'run> {
         }
         let acted = self.acted.insert(acted);
         let request = |node: Option<String>| {
-            let operation = act.action.operation(&StepContext { node: node.as_deref(), ..context })?;
-            Ok(Request::Act(agent::ActionRequest { node, timeout, operation }))
+            let all = act.action.operations(&StepContext { node: node.as_deref(), ..context })?.into_iter();
+            Ok(all
+                .map(|operation| {
+                    Request::Act(agent::ActionRequest { node: node.clone(), timeout, operation })
+                })
+                .collect())
         };
         let requests =
-            nodes.into_iter().map(request).collect::<Result<Vec<_>, _>>().map_err(EarlyEnd::Failed)?;
-        let (agent, stop) = (self.agent, self.stop);
-        match joined(at_once(requests, |request| agent.call(request, stop))) {
+            nodes.into_iter().map(request).collect::<Result<Vec<Vec<_>>, _>>().map_err(EarlyEnd::Failed)?;
+        let (agent, interrupted, abort) = (self.agent, self.stop, &self.abort);
+        let stop = || interrupted() || abort.reason().is_some();
+        match joined(at_once(requests.concat(), |request| agent.call(request, &stop))) {
             Ok(ActionOutcome { said, request }) => {
                 acted.outcome = Some(said);
                 acted.request = request;
@@ -382,7 +423,10 @@ impl<'run> Attempt<'run> {
                 // Without such a node, nothing was done.
                 self.acted
                     .take_if(|acted| acted.nodes.is_empty() && refused.reason == RefusalReason::NoSuchNode);
-                Err(refused.into())
+                Err(self
+                    .abort
+                    .reason()
+                    .map_or_else(|| refused.into(), |why| EarlyEnd::Aborted(why.to_owned())))
             }
         }
     }
@@ -426,7 +470,10 @@ impl<'run> Attempt<'run> {
     }
 
     pub(super) fn check_interrupt(&self) -> Result<(), EarlyEnd> {
-        if (self.stop)() { Err(EarlyEnd::Interrupted) } else { Ok(()) }
+        if (self.stop)() {
+            return Err(EarlyEnd::Interrupted);
+        }
+        self.abort.reason().map_or(Ok(()), |why| Err(EarlyEnd::Aborted(why.to_owned())))
     }
 
     fn span(&self, expression: &Expression) -> Result<Duration, EarlyEnd> {

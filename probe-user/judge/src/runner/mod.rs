@@ -10,6 +10,7 @@
 //! 4. The observers end; the client's rows are read back.
 //! 5. The record is judged and the caller writes the reports, even if the run failed.
 
+mod abort;
 mod actions;
 mod attempt;
 mod clients;

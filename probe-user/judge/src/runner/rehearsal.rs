@@ -92,7 +92,12 @@ impl<'r> Rehearsal<'r> {
         self.stage != Stage::Changed
             || !matches!(
                 role,
-                Role::Leader | Role::LeaderOf(_) | Role::NewLeader | Role::Replica | Role::Sync
+                Role::Leader
+                    | Role::LeaderOf(_)
+                    | Role::NewLeader
+                    | Role::Replica
+                    | Role::Sync
+                    | Role::StoreLeader
             )
     }
 
@@ -158,7 +163,12 @@ impl<'r> Rehearsal<'r> {
                 Operation::Reboot { .. } => {
                     self.why_no_reboot(machine).or_else(|| self.why_unmanaged(machine))
                 }
-                Operation::Start(_) => self.why_unmanaged(machine),
+                Operation::Power(_) if matches!(machine.transport, Target::Ssh(_)) => Some(format!(
+                    "netsplit could not switch {} on again; use `power_failure`, or steps `run` with the commands of its hypervisor",
+                    machine.name
+                )),
+                Operation::Power(false) => self.why_no_reboot(machine).or_else(|| self.why_unmanaged(machine)),
+                Operation::Start(_) | Operation::Power(true) => self.why_unmanaged(machine),
                 _ => None,
             });
         refusal.map_or(Ok(()), Err)

@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use super::{Grounds, GroupResult, patroni::answers, result::INTERRUPTED, steps::StepsAndCuts};
 use crate::system::judged;
 use netsplit_causes::{Account, Run, Subject};
+use netsplit_model::events::Checkpoint;
 use netsplit_model::{accept::Accept, clients::BESIDE, cluster::Timings, events::Event, system::Word};
 use netsplit_record::{
     Accepted, ClientResult, Figure, Figures, Group, History, Metrics, Transition, View, by_group, setup, zero,
 };
+use netsplit_scenario::Expectation;
 use netsplit_scenario::{Evidence, ExpectationVerdict, Judgement, Scenario};
 
 /// What the groups of a run share.
@@ -64,7 +66,22 @@ impl Judging<'_> {
         let meant = scenario.expectations.iter().enumerate().filter(|(_, one)| {
             one.is_for(&setup, &evidence) && group.name.is_none_or(|name| one.is_about(name, is_first))
         });
-        let expectations: BTreeMap<_, _> = meant.map(|(place, one)| (place, one.judge(&evidence))).collect();
+        let aborted = evidence.events.iter().find(|event| event.after() == Some(&Checkpoint::Aborted));
+        let until_then: Option<Vec<_>> = aborted
+            .map(|abort| group.events.iter().filter(|it| it.boot_ns <= abort.boot_ns).cloned().collect());
+        let until_then = until_then.as_ref().map(|events| Evidence::new(events, self.timings));
+        let judge = |one: &Expectation| match &until_then {
+            None => one.judge(&evidence),
+            Some(then) if one.has_failed_for_good(then) => one.judge(then),
+            // The scenario's faults did not last, so the rest of the record does not answer its question.
+            Some(_) => {
+                let mut judged = one.judge(&evidence);
+                (judged.verdict, judged.at_s) = (ExpectationVerdict::Error, None);
+                "unknown, because the run was aborted".clone_into(&mut judged.observed);
+                judged
+            }
+        };
+        let expectations: BTreeMap<_, _> = meant.map(|(place, one)| (place, judge(one))).collect();
         let history = evidence.zero.map(|zero| History::of(&evidence.events, zero));
         let run = history.as_ref().zip(evidence.zero);
         let clients = run.map(|(history, zero)| ClientResult::all(history, zero, accept)).unwrap_or_default();

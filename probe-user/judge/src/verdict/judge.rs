@@ -10,6 +10,7 @@ use super::{
     troubles,
 };
 use netsplit_causes::Account;
+use netsplit_model::events::Checkpoint;
 use netsplit_model::{
     clients::APP,
     cluster::{Setup, Timings},
@@ -37,8 +38,15 @@ impl RunResult {
         ) = run.all_groups(events);
         let mut expectations: Vec<_> = expectations.into_values().collect();
         expectations.extend(answers::judged(scenario, &record.steps));
-        let judged = verdict(scenario, &record, &grounds, environment.map(|_| &setup), &expectations)
-            .unwrap_or_else(|| acceptance(&figures, &grounds));
+        let is_aborted = ordered.iter().any(|event| event.after() == Some(&Checkpoint::Aborted));
+        let judged =
+            verdict(scenario, &record, &grounds, environment.map(|_| &setup), &expectations, is_aborted);
+        let judged = match judged.unwrap_or_else(|| acceptance(&figures, &grounds)) {
+            (RunVerdict::Pass, _) if is_aborted => {
+                (RunVerdict::Unknown, Some("the run was aborted".to_owned()))
+            }
+            other => other,
+        };
         let marks = ordered.iter().filter_map(|event| event.after::<StepMark>());
         let left_behind: Vec<_> = marks.flat_map(|mark| mark.left_behind.clone()).collect();
         let (verdict, reason) = with_left_behind(&left_behind, judged);
@@ -119,6 +127,7 @@ fn verdict(
     grounds: &Grounds,
     setup: Option<&Setup>,
     expectations: &[Judgement],
+    is_aborted: bool,
 ) -> Option<Judged> {
     let error = |reason: &str| Some((RunVerdict::Error, Some(reason.to_owned())));
     match &record.end {
@@ -143,7 +152,8 @@ fn verdict(
             return Some((RunVerdict::Invalid, Some(leak)));
         }
         let rules = || record.cuts.iter().filter(|cut| cut.name == apply.name);
-        if apply.must_hit && rules().all(|rule| rule.packets == rule.of_probes) {
+        // A cut may have had no time for a hit.
+        if apply.must_hit && !is_aborted && rules().all(|rule| rule.packets == rule.of_probes) {
             let probed = rules().any(|rule| rule.of_probes > 0);
             let none = if probed { "only netsplit's own probes and observers" } else { "none" };
             let reason = format!(
@@ -161,7 +171,7 @@ fn verdict(
     if let Some(names) = names(ExpectationVerdict::Fail) {
         return Some((RunVerdict::Fail, Some(format!("{NOT_AS_EXPECTED}{names}"))));
     }
-    if let Some(names) = names(ExpectationVerdict::Error) {
+    if let Some(names) = names(ExpectationVerdict::Error).filter(|_| !is_aborted) {
         return Some((RunVerdict::Error, Some(format!("{names} could not be judged"))));
     }
     None

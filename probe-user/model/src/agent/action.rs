@@ -24,7 +24,10 @@ pub struct ActionRequest {
 /// The kinds of actions on a cluster.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum Operation {
+    /// Cut a machine's power (`false`) until the end of the run at the latest, or give it back (`true`).
+    Power(bool),
     /// Send a signal to a server's first process.
     Kill { server: Server, signal: Signal },
     /// Stop a server and its children (SIGSTOP) until they are resumed, at the end of the run at the latest.

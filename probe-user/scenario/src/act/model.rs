@@ -16,7 +16,7 @@ use netsplit_model::{
 };
 
 /// Every action.
-const ACTIONS: [ActionSpec; 16] = [
+const ACTIONS: [ActionSpec; 18] = [
     run::RUN,
     process::KILL,
     process::PAUSE,
@@ -31,6 +31,8 @@ const ACTIONS: [ActionSpec; 16] = [
     patroni::MAINTENANCE,
     reboot::CLEAN,
     reboot::POWER,
+    reboot::POWER_OFF,
+    reboot::POWER_ON,
     link::LINK,
     pod::DELETE,
 ];

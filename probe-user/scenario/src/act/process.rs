@@ -37,17 +37,24 @@ pub(super) const KILL: ActionSpec = spec("kill", "kill = \"postgres\"", "10s");
 pub(super) const PAUSE: ActionSpec = ActionSpec {
     read: read_pause,
     keys: || {
-        vec![key(
+        vec![key_or_all(
             "pause",
-            "The server that netsplit pauses, with its child processes (SIGSTOP). `postmaster` is only the first process of PostgreSQL.",
+            "The server that netsplit pauses, with its child processes (SIGSTOP). `postmaster` is only the first process of PostgreSQL, and `*` is every server of the node.",
         )]
     },
     ..spec("pause", "pause = \"postgres\"", "10s")
 };
 
 pub(super) const RESUME: ActionSpec = ActionSpec {
-    read: |table| simple(table, "resume", Operation::Resume),
-    keys: || vec![key("resume", "The paused server that netsplit resumes (SIGCONT).")],
+    read: |table| {
+        all(table, "resume", Operation::Resume).map_or_else(|| simple(table, "resume", Operation::Resume), Ok)
+    },
+    keys: || {
+        vec![key_or_all(
+            "resume",
+            "The paused server that netsplit resumes (SIGCONT), or `*` for every server of the node.",
+        )]
+    },
     ..spec("resume", "resume = \"postgres\"", "10s")
 };
 
@@ -101,6 +108,49 @@ fn key(key: &'static str, description: &str) -> Key {
     Key::required(key, server_schema(description))
 }
 
+fn key_or_all(key: &'static str, description: &str) -> Key {
+    Key::required(
+        key,
+        json!({"anyOf": [server_schema("One server."), {"const": "*"}], "description": description}),
+    )
+}
+
+/// A step for every server of a node.
+#[derive(Debug)]
+struct ToAllServers {
+    verb: &'static str,
+    operation: fn(Server) -> Operation,
+}
+
+fn all(
+    table: &Table<'_>,
+    verb: &'static str,
+    operation: fn(Server) -> Operation,
+) -> Option<Box<dyn ClusterAction>> {
+    table.optional(verb)?.says("*").then(|| Box::new(ToAllServers { verb, operation }) as _)
+}
+
+impl ClusterAction for ToAllServers {
+    fn in_words(&self, place: &str) -> String {
+        format!("{} all servers{place}", self.verb)
+    }
+
+    fn operation(&self, context: &StepContext<'_>) -> Result<Operation, String> {
+        Ok(self.operations(context)?.remove(0))
+    }
+
+    fn operations(&self, context: &StepContext<'_>) -> Result<Vec<Operation>, String> {
+        let node = context.node.unwrap_or_default();
+        let all: Vec<_> =
+            context.inventory.with_lab_machines().servers_on(node).into_iter().map(self.operation).collect();
+        if all.is_empty() { Err(format!("the inventory names no server on {node}")) } else { Ok(all) }
+    }
+
+    fn restores(&self) -> bool {
+        self.verb == "resume"
+    }
+}
+
 fn simple(
     table: &Table<'_>,
     verb: &'static str,
@@ -111,6 +161,9 @@ fn simple(
 }
 
 fn read_pause(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
+    if let Some(all) = all(table, "pause", Operation::Pause) {
+        return Ok(all);
+    }
     let server = server(table, "pause")?;
     let alone = table.optional("pause").is_some_and(|value| value.says(POSTMASTER));
     let operation = if alone { Operation::PausePostmaster } else { Operation::Pause(server) };

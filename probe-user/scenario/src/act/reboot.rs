@@ -1,4 +1,4 @@
-//! `reboot` and `power_failure`: a node goes down and comes back after a while. Only `reboot` stops its services first.
+//! `reboot`, `power_failure`, `power_off` and `power_on`: a node goes down and comes back. Only `reboot` stops its services first.
 
 use super::{
     ClusterAction, StepContext,
@@ -44,6 +44,53 @@ pub(super) const POWER: ActionSpec = ActionSpec {
     read: |table| read(table, POWER_FAILURE, false),
     keys: || keys(POWER_FAILURE, "The node loses its power without a shutdown, and starts again."),
 };
+
+pub(super) const POWER_OFF: ActionSpec = ActionSpec {
+    key: "power_off",
+    example: "power_off = true",
+    read: |table| wanted(table, "power_off").map(|()| Box::new(Switch(false)) as _),
+    keys: || {
+        vec![Key::required(
+            "power_off",
+            only_true(
+                "A lab's machine or a container loses its power, until `power_on` or the end of the run.",
+            ),
+        )]
+    },
+    ..POWER
+};
+
+pub(super) const POWER_ON: ActionSpec = ActionSpec {
+    key: "power_on",
+    example: "power_on = true",
+    read: |table| wanted(table, "power_on").map(|()| Box::new(Switch(true)) as _),
+    keys: || {
+        vec![Key::required("power_on", only_true("The machine gets its power back, and starts its servers."))]
+    },
+    ..POWER
+};
+
+/// Whether a machine has power afterwards.
+#[derive(Debug)]
+struct Switch(bool);
+
+impl ClusterAction for Switch {
+    fn in_words(&self, place: &str) -> String {
+        format!("power {}{}", if self.0 { "on" } else { "off" }, place.replacen(" on ", " ", 1))
+    }
+
+    fn operation(&self, _: &StepContext<'_>) -> Result<Operation, String> {
+        Ok(Operation::Power(self.0))
+    }
+
+    fn not_in_pod(&self, _: &Inventory, _: &str) -> Option<String> {
+        Some("a pod has no power to lose; `link = \"down\"` silences it until `link = \"up\"`".to_owned())
+    }
+
+    fn restores(&self) -> bool {
+        self.0
+    }
+}
 
 /// The default time that the machine is off.
 const AFTER: &str = "5s";

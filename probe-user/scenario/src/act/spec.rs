@@ -19,6 +19,11 @@ pub trait ClusterAction: fmt::Debug + Send + Sync {
     /// Returns the operation for the agent, or why there is none.
     fn operation(&self, context: &StepContext<'_>) -> Result<Operation, String>;
 
+    /// Returns all operations for one node, which begin at one moment.
+    fn operations(&self, context: &StepContext<'_>) -> Result<Vec<Operation>, String> {
+        Ok(vec![self.operation(context)?])
+    }
+
     /// Returns what a cluster must have for the action.
     fn needs(&self) -> Needs {
         self.server().map_or(Needs::Nothing, Needs::Server)
@@ -173,6 +178,7 @@ impl<'a> StepContext<'a> {
                 Role::Leader | Role::LeaderOf(_) => lead.no_leader,
                 Role::OldLeader => lead.no_old_leader,
                 Role::NewLeader => lead.no_new_leader,
+                Role::StoreLeader => "no member of etcd on a machine of the inventory says that it leads",
                 Role::Sync => "the cluster has no synchronous standby",
                 Role::OtherReplica => "there is only one other node than the leader",
                 _ => "there is no other node than the leader",

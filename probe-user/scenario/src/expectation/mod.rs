@@ -36,6 +36,7 @@ use netsplit_model::{
 };
 
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct Expectation {
     /// Its stable name in `result.json`: the `name` from the file, or else the word behind `that`.
     pub name: String,
@@ -46,6 +47,8 @@ pub struct Expectation {
     /// The field `client`: the client that it is about. The default is `app`, and `reader` for reads.
     pub client: Option<String>,
     pub check: Check,
+    /// The field `abort`: whether the run ends its faults as soon as this can no longer be met.
+    pub abort: bool,
 }
 
 /// The condition that must be true.
@@ -138,6 +141,31 @@ impl Check {
         Some((&window.after, &window.within))
     }
 
+    /// Returns whether a failure can be certain before the run ends.
+    pub(crate) fn can_fail_early(&self) -> bool {
+        match self {
+            Self::Lag { at_least, .. } => at_least.is_none(),
+            Self::StaleReads { at_least, .. } | Self::TwoWritablePrimaries { at_least, .. } => {
+                at_least.is_none()
+            }
+            Self::Timeline { grows } => !grows,
+            Self::LogContains(_, window) => window.is_some(),
+            Self::LeaderIs(_) | Self::WritesLost { .. } | Self::Tracebacks { .. } | Self::MemberBack(_) => {
+                false
+            }
+            _ => true,
+        }
+    }
+
+    /// Returns the moment from which the condition counts, if it names one.
+    fn origin(&self) -> Option<&TimeOrigin> {
+        match self {
+            Self::LeaderUnchanged { after, .. }
+            | Self::Seen(_, Timing::Throughout(Stretch { after, .. })) => Some(after),
+            other => other.watched_for().map(|(origin, _)| origin),
+        }
+    }
+
     /// Returns whether the condition is about the time after the last revert.
     pub fn follows_the_revert(&self) -> bool {
         matches!(self, Self::MemberBack(_) | Self::LeaderUnchanged { after: TimeOrigin::Revert, .. })
@@ -174,6 +202,17 @@ impl Expectation {
                 _,
             ) => true,
             _ => is_first,
+        }
+    }
+
+    /// Returns whether it has failed in a run that goes on, whatever may follow.
+    pub fn has_failed_for_good(&self, evidence: &Evidence<'_>) -> bool {
+        let has_begun = self.check.origin().is_none_or(|origin| origin.moment(evidence).is_ok());
+        self.check.can_fail_early() && has_begun && evidence.zero.is_some() && {
+            let Evaluation { verdict, open_until, .. } = self.evaluate(evidence);
+            let is_open =
+                self.check.watched_for().is_some() && open_until.is_some_and(|until| until > evidence.end);
+            verdict == ExpectationVerdict::Fail && !is_open
         }
     }
 

@@ -144,6 +144,10 @@ impl Expectation {
         let word = that.keyword(&words(&own, Word::Node))?;
         let name = table.optional("name").map_or_else(|| that.text(), |value| value.name(not_a_name));
         let in_table = table.optional("table").map_or(Ok(true), |value| value.boolean());
+        let abort = table
+            .optional("abort")
+            .map(|value| value.boolean().map(|wanted| wanted.then_some(value)))
+            .transpose();
         let when = When::read(&table);
         let client = OF_A_CLIENT.contains(&that.text()?).then(|| table.optional("client")).flatten();
         let client = client.map(|value| value.name(not_a_name).map(str::to_owned)).transpose();
@@ -152,7 +156,22 @@ impl Expectation {
             Word::Node(spec) => seen(spec, &table, steps),
         };
         table.finish();
-        Ok(Self { name: name?.to_owned(), when: when?, in_table: in_table?, client: client?, check: check? })
+        let (check, abort) = (check?, abort?.flatten());
+        if let Some(value) = abort.as_ref().filter(|_| !check.can_fail_early()) {
+            return Err(value.refuse(
+                "this expectation cannot abort a run",
+                "it is decided only at the end",
+                "leave `abort` out",
+            ));
+        }
+        Ok(Self {
+            name: name?.to_owned(),
+            when: when?,
+            in_table: in_table?,
+            client: client?,
+            check,
+            abort: abort.is_some(),
+        })
     }
 
     /// Returns the schema of the tables that [`Self::read`] reads.
@@ -170,6 +189,10 @@ impl Expectation {
             Key::optional(
                 "table",
                 flag("Whether the suite's table shows this expectation. The default is `true`."),
+            ),
+            Key::optional(
+                "abort",
+                flag("Whether the run ends its faults as soon as this can no longer be met."),
             ),
             When::key(),
         ];

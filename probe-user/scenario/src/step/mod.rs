@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use crate::{ActionStep, Expression, When};
 use netsplit_model::{
     cluster::PatroniSetup,
-    document::{Problem, Reported, Table, Value, not_a_name},
+    document::{Problem, Reported, Table, Value, did_you_mean, not_a_name},
     events::StepMark,
     policy::{Policy, Role, read_parts},
 };
@@ -167,6 +167,16 @@ impl Step {
             [ApplyStep::recognises(&table), table.has("wait"), table.has("until"), table.has("revert")];
         let count = present.iter().filter(|present| **present).count()
             + ActionStep::keys().filter(|key| table.has(key)).count();
+        if count == 0 {
+            let known = schema::keys();
+            if let Some(unknown) = table.keys().find(|key| !known.contains(key)) {
+                let problem = Problem::new(format!("a step has no field `{unknown}`"))
+                    .at(table.span(), "so this one has nothing to do");
+                return Err(table
+                    .problems()
+                    .report(problem.help(did_you_mean(unknown, known).unwrap_or_else(kinds))));
+            }
+        }
         if count != 1 {
             let (what, label) = if count > 1 {
                 ("a step does one thing", "this one has several")

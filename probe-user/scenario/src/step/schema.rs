@@ -16,14 +16,10 @@ impl Step {
             some_text("The name of the step, for `revert` and for expectations that count from it.");
         name["not"] = json!({"enum": RESERVED});
         let common = [Key::optional("as", name), When::key()];
-        let mut kinds = vec![wait(), revert()];
-        kinds.extend(apply());
-        kinds.extend(until());
-        kinds.extend(ActionStep::kinds());
         let mut schema = table_of_kinds(
             "One step: a cut, a revert, a wait, or an action on the cluster.",
             &common,
-            &kinds,
+            &kinds(),
         );
         let cut = json!({"anyOf": [has("apply"), has("rule"), has("topology")]});
         let mut keys = vec![cut, has("wait"), has("until"), has("revert")];
@@ -33,6 +29,15 @@ impl Step {
         also(&mut schema, json!({"if": says("until", &["listed"]), "then": listed}));
         schema
     }
+}
+
+fn kinds() -> Vec<TableKind> {
+    [wait(), revert()].into_iter().chain(apply()).chain(until()).chain(ActionStep::kinds()).collect()
+}
+
+/// Returns the keys that some step has.
+pub(super) fn keys() -> Vec<&'static str> {
+    kinds().iter().flat_map(|kind| &kind.keys).map(Key::name).chain(["as", When::key().name()]).collect()
 }
 
 fn wait() -> TableKind {

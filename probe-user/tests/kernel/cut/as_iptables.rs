@@ -71,7 +71,7 @@ fn iptables(pair: &Pair, verb: &str, protocol: Protocol, action: Action) {
         Action::Drop => "DROP",
         Action::Reject => "REJECT",
         Action::Reset => "REJECT --reject-with tcp-reset",
-        Action::Duplicate | Action::Corrupt | Action::Delay => unreachable!("iptables has no such target"),
+        _ => unreachable!("iptables has no such target"),
     };
     for tables in ["iptables", "ip6tables"] {
         pair.exec(&format!("{tables} {verb} INPUT -p {protocol} --dport 5432 -j {target}"));

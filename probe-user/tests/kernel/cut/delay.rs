@@ -15,7 +15,7 @@ use rustix::process::Signal;
 use crate::{
     command::revert,
     cut::traffic::{NODE, listen, udp_socket},
-    harness::{Pair, holder, poll_until, signal},
+    harness::{Pair, at_once, holder, poll_until, signal},
 };
 
 /// Applies a delay with the real command, whose process then ends. Returns the id of the cut.
@@ -156,6 +156,30 @@ fn a_stream_comes_through_whole_both_ways() {
         echo.join().unwrap();
     }
     revert(&delayed);
+}
+
+#[test]
+fn a_throttled_stream_gets_the_rate() {
+    at_once([("in", 1), ("out", 8)], |(direction, megabits)| {
+        let pair = Pair::new();
+        let server = listen(&pair.node_target(), NODE);
+        let client = within(&pair.peer_target(), || TcpStream::connect(NODE)).unwrap().unwrap();
+        let node = server.accept().unwrap().0;
+        let (mut sender, mut receiver) = if direction == "in" { (client, node) } else { (node, client) };
+        let id = pair.apply(&format!("--action throttle --with rate='{megabits}Mbit' --direction {direction} --ports 5432 --for 120s")).id();
+        let per_second = megabits * 125_000;
+        thread::spawn(move || sender.write_all(&vec![0; 9 * per_second]));
+        receiver.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+        // The first two seconds belong to TCP's start.
+        receiver.read_exact(&mut vec![0; 2 * per_second]).unwrap();
+        let began = Instant::now();
+        receiver.read_exact(&mut vec![0; 6 * per_second]).unwrap();
+        let share = 6.0 / began.elapsed().as_secs_f64();
+        eprintln!("{direction}: {share:.3} of {megabits} Mbit/s");
+        // A busy machine makes it slower. The holder's own test has the exact times.
+        assert!((0.7..1.1).contains(&share), "{direction}: {share} of the rate");
+        revert(&id);
+    });
 }
 
 #[test]

@@ -105,7 +105,7 @@ fn data_of_tcp_is_corrupted_in_one_segment_and_in_several() {
 fn a_path_mtu_black_hole_lets_health_checks_through() {
     let pair = Pair::new();
     let mut client = echo(&pair);
-    let black_hole = Narrowing { longer_than: Some(LongerThan(600)), ..Narrowing::default() };
+    let black_hole = Narrowing::with(|it| it.longer_than = Some(LongerThan(600)));
     let guard = cut(&request(pair.node_target(), vec![PlannedRule { narrowing: black_hole, ..rule() }]));
     assert!(comes_back(&mut client, 100), "short segments pass");
     assert!(comes_back(&mut client, 500), "still short");
@@ -118,7 +118,7 @@ fn the_length_of_each_segment_counts() {
     let pair = Pair::new();
     let mut client = echo(&pair);
     // The kernel hands over up to 64 KiB at once, but no segment in it is longer than the MTU.
-    let above_mtu = Narrowing { longer_than: Some(LongerThan(1500)), ..Narrowing::default() };
+    let above_mtu = Narrowing::with(|it| it.longer_than = Some(LongerThan(1500)));
     let guard = cut(&request(pair.node_target(), vec![PlannedRule { narrowing: above_mtu, ..rule() }]));
     assert!(comes_back(&mut client, 200_000));
     assert_eq!(guard.revert().unwrap()[0].rules[0].packets, 0);
@@ -132,7 +132,7 @@ fn a_lost_fin_leaves_the_connection_half_open() {
         let client = within(&pair.peer_target(), || TcpStream::connect((Pair::V4, 5432))).unwrap().unwrap();
         let (mut stream, _) = server.accept().unwrap();
         stream.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
-        let fins = Narrowing { tcp_flags: Some(TcpFlags { mask: 1, value: 1 }), ..Narrowing::default() };
+        let fins = Narrowing::with(|it| it.tcp_flags = Some(TcpFlags { mask: 1, value: 1 }));
         let guard =
             cut(&request_by(choice, pair.node_target(), vec![PlannedRule { narrowing: fins, ..rule() }]));
         drop(client);

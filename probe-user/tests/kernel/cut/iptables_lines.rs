@@ -2,10 +2,10 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use netsplit_agent::cut::Guard;
+use netsplit_agent::{cut::Guard, host::look_up};
 use netsplit_model::{
     cut::BackendChoice,
-    policy::{Roles, Targets, parse, resolve},
+    policy::{Roles, Targets, parse, resolve_asking},
 };
 use proptest::{prelude::*, strategy::ValueTree, test_runner::TestRunner};
 
@@ -29,7 +29,7 @@ const PATHS: [(bool, IpAddr); 7] = [
 const ANSWERS: [&str; 2] = ["iptables -I CHAIN -p icmp", "ip6tables -I CHAIN -p icmpv6"];
 
 /// Puts the lines in force: by this backend, or else by iptables.
-fn enforce(pair: &Pair, by: Option<BackendChoice>, lines: &[String]) -> Option<Guard> {
+pub(super) fn enforce(pair: &Pair, by: Option<BackendChoice>, lines: &[String]) -> Option<Guard> {
     // The kernel limits the rate of its ICMP errors, and several clients ask at once.
     pair.exec("sysctl -q net.ipv4.icmp_ratemask=0 net.ipv6.icmp.ratelimit=0");
     let Some(choice) = by else {
@@ -41,8 +41,13 @@ fn enforce(pair: &Pair, by: Option<BackendChoice>, lines: &[String]) -> Option<G
         return None;
     };
     let policy = parse("lines", &format!("[[rule]]\nnode = 'local'\niptables = {lines:?}")).unwrap();
-    let mut plan =
-        resolve(&policy, &Targets { cluster: None, local: pair.node_target() }, &Roles::default()).unwrap();
+    let mut plan = resolve_asking(
+        &policy,
+        &Targets { cluster: None, local: pair.node_target() },
+        &mut Roles::default(),
+        look_up,
+    )
+    .unwrap();
     Some(cut(&request_by(choice, pair.node_target(), plan.nodes.remove(0).rules)))
 }
 

@@ -18,6 +18,7 @@ pub(crate) mod nft;
 mod observed;
 pub(crate) mod old_hosts;
 mod other_users;
+mod process;
 mod proof;
 mod scope;
 mod several;

@@ -26,11 +26,11 @@ pub(crate) fn outcome(rules: &[PlannedRule], frame: &Frame, way: Way, loopback: 
         return Outcome::Passes;
     };
     let answered = match rule.action {
-        // The frame still arrives, but with a copy, changed, or later.
-        Action::Duplicate | Action::Corrupt | Action::Delay => return Outcome::Passes,
         Action::Drop => false,
         Action::Reject => may_be_answered(frame, loopback),
         Action::Reset => may_be_answered(frame, loopback) && !is_reset(frame),
+        // The frame still arrives, but with a copy, changed, or later.
+        _ => return Outcome::Passes,
     };
     if answered { Outcome::Answered } else { Outcome::Vanishes }
 }

@@ -42,8 +42,10 @@ fn segment(port: u16) -> Frame {
 
 #[test]
 fn the_seed_decides_every_packets_fate() {
-    let narrowing =
-        Narrowing { probability: Probability::new(0.3), seed: Some(Seed(7)), ..Narrowing::default() };
+    let narrowing = Narrowing::with(|it| {
+        it.probability = Probability::new(0.3);
+        it.seed = Some(Seed(7));
+    });
     let sieve = narrowing.sieve();
     let chance = Chance { seed: 7, of_2_32: sieve.chance.of_2_32 };
     let expected: Vec<bool> = (0..500).map(|throws| chance.hits(throws)).collect();
@@ -56,7 +58,7 @@ fn the_seed_decides_every_packets_fate() {
 
 #[test]
 fn chance_without_a_seed_gets_one_that_is_reported() {
-    let chance = Narrowing { probability: Probability::new(0.5), ..Narrowing::default() };
+    let chance = Narrowing::with(|it| it.probability = Probability::new(0.5));
     by_each_hook(&[narrowed(chance)], |guard, is_dropped| {
         let narrowing = guard.cut().unwrap().nodes[0].rules[0].rule.narrowing.clone();
         let Seed(seed) = narrowing.seed.expect("a seed to repeat the run with");
@@ -69,7 +71,7 @@ fn chance_without_a_seed_gets_one_that_is_reported() {
 
 #[test]
 fn flows_are_counted_each_by_itself() {
-    let from_third = Narrowing { from_packet: Some(FromPacket(3)), ..Narrowing::default() };
+    let from_third = Narrowing::with(|it| it.from_packet = Some(FromPacket(3)));
     by_each_hook(&[narrowed(from_third)], |_, is_dropped| {
         let met = [40000, 40001, 40000, 40000, 40001, 40000, 40001].map(|port| is_dropped(&segment(port)));
         assert_eq!(met, [false, false, false, true, false, true, true]);
@@ -79,7 +81,7 @@ fn flows_are_counted_each_by_itself() {
 #[test]
 fn bytes_of_a_flow_count_from_the_ip_header_on() {
     // A segment without data has 40 bytes, so the third one contains the hundredth byte.
-    let from_byte = Narrowing { from_byte: Some(FromByte(100)), ..Narrowing::default() };
+    let from_byte = Narrowing::with(|it| it.from_byte = Some(FromByte(100)));
     by_each_hook(&[narrowed(from_byte)], |_, is_dropped| {
         let met: Vec<bool> = (0..4).map(|_| is_dropped(&segment(40000))).collect();
         assert_eq!(met, [false, false, true, true]);
@@ -88,7 +90,7 @@ fn bytes_of_a_flow_count_from_the_ip_header_on() {
 
 #[test]
 fn a_new_cut_counts_flows_from_zero() {
-    let from_second = Narrowing { from_packet: Some(FromPacket(2)), ..Narrowing::default() };
+    let from_second = Narrowing::with(|it| it.from_packet = Some(FromPacket(2)));
     in_fresh_namespace(|| {
         // This cut keeps the datapath, and with it the memory of flows.
         let _other = cut_here(BackendChoice::Tc, vec![PlannedRule { ports: port(1), ..rule() }]);
@@ -104,10 +106,8 @@ fn a_new_cut_counts_flows_from_zero() {
 #[test]
 fn packets_above_the_rate_are_hit() {
     // The rule lets 320 bytes a second pass, and 80 at once. So two segments of 40 bytes pass at once, and then eight a second.
-    let pace = Narrowing {
-        above_rate: Some(AboveRate { bits_per_second: 2_560, burst_bytes: 80 }),
-        ..Narrowing::default()
-    };
+    let pace =
+        Narrowing::with(|it| it.above_rate = Some(AboveRate { bits_per_second: 2_560, burst_bytes: 80 }));
     by_each_hook(&[narrowed(pace)], |_, is_dropped| {
         let begun = Instant::now();
         let (mut passed, mut sending) = (0, Duration::ZERO);
@@ -127,7 +127,7 @@ fn packets_above_the_rate_are_hit() {
 fn a_rule_flaps_by_the_kernels_clock() {
     const PERIOD: Duration = Duration::from_millis(400);
     let flap = Flap { period_ns: 400_000_000, on_ns: 100_000_000 };
-    let narrowing = Narrowing { flap: Some(flap), ..Narrowing::default() };
+    let narrowing = Narrowing::with(|it| it.flap = Some(flap));
     by_each_hook(&[narrowed(narrowing)], |guard, is_dropped| {
         let cut = guard.cut().unwrap();
         let lease = request(Target::Local, Vec::new()).lease;
@@ -153,7 +153,7 @@ fn a_rule_flaps_by_the_kernels_clock() {
 
 #[test]
 fn packets_that_a_narrowed_rule_does_not_match_reach_the_next_rule() {
-    let long = Narrowing { longer_than: Some(LongerThan(100)), ..Narrowing::default() };
+    let long = Narrowing::with(|it| it.longer_than = Some(LongerThan(100)));
     let rules = [PlannedRule { narrowing: long, action: Action::Reset, ..rule() }, rule()];
     in_fresh_namespace(|| {
         let _guard = cut_here(BackendChoice::Tc, rules.to_vec());

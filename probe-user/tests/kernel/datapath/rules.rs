@@ -40,8 +40,14 @@ fn peers() -> impl Strategy<Value = Vec<IpNet>> {
 fn narrowing() -> impl Strategy<Value = Narrowing> {
     let lengths = prop::sample::select(vec![40, 60, 72, 100, 552, 1000]).prop_map(LongerThan);
     let flags = (any::<u8>(), any::<u8>()).prop_map(|(mask, value)| TcpFlags { mask, value: mask & value });
-    (prop::option::weighted(0.2, lengths), prop::option::weighted(0.2, flags))
-        .prop_map(|(longer_than, tcp_flags)| Narrowing { longer_than, tcp_flags, ..Narrowing::default() })
+    (prop::option::weighted(0.2, lengths), prop::option::weighted(0.2, flags)).prop_map(
+        |(longer_than, tcp_flags)| {
+            Narrowing::with(|it| {
+                it.longer_than = longer_than;
+                it.tcp_flags = tcp_flags;
+            })
+        },
+    )
 }
 
 /// Returns rules that the parser accepts. They match some frames of the corpus, and some not.

@@ -100,7 +100,7 @@ fn lengths_are_distinguished_to_a_byte() {
         // nearly fills a link.
         for limit in [40, 60, 552, 1427] {
             let longer_than = Some(LongerThan(limit));
-            let narrowing = Narrowing { longer_than, ..Narrowing::default() };
+            let narrowing = Narrowing::with(|it| it.longer_than = longer_than);
             let (direction, protocol) = (Direction::Both, Protocol::Any);
             let long = PlannedRule { direction, protocol, ports: vec![], narrowing, ..rule() };
             hold(&corpus, &[long], BackendChoice::Tc, cable).unwrap_or_else(|error| panic!("{error}"));

@@ -8,9 +8,12 @@ use super::{
 };
 use crate::policy::{
     Action, Direction, Exception, Flows, Narrowing, Peer, Protocol, RejectWith,
-    narrow::{LongerThan, Nth, Probability, ShorterThan, TcpFlags},
+    narrow::{LongerThan, Nth, Probability, Process, ProcessBy, ShorterThan, TcpFlags},
     parse::{Wrong, reject_with},
 };
+
+/// The options that name programs.
+const OF_PROCESS: [(&str, ProcessBy); 2] = [("--uid-owner", ProcessBy::User), ("--path", ProcessBy::Cgroup)];
 
 /// What a line says.
 #[derive(Debug)]
@@ -193,7 +196,8 @@ impl Options {
         if target == Target::Reject(Some(RejectWith::TcpReset)) && protocol != Some(Protocol::Tcp) {
             return Err(wrong("only TCP can be reset", "add -p tcp, or leave `--reject-with` out"));
         }
-        for given in &self.0 {
+        packets.narrowing.process = self.process(chain, target)?;
+        for given in self.0.iter().filter(|given| !OF_PROCESS.iter().any(|(name, _)| *name == given.name)) {
             needs_protocol(given, protocol)?;
             if given.negated {
                 let mut excepted = Exception::default();
@@ -219,6 +223,33 @@ impl Options {
             }
         }
         self.either_port(packets)
+    }
+
+    /// Returns the programs that `-m owner` or `-m cgroup` names.
+    fn process(&self, chain: Direction, target: Target) -> Result<Option<Process>, Wrong> {
+        let mut all = OF_PROCESS.into_iter().filter_map(|(name, by)| Some((self.get(name)?, by)));
+        let Some((given, by)) = all.next() else { return Ok(None) };
+        let (option, name) = (given.name, &given.values[0]);
+        if all.next().is_some() {
+            return Err(wrong("the line has both `--uid-owner` and `--path`", "leave one of them out"));
+        }
+        if target == Target::Accept {
+            let help = format!("name the others in the line that stops packets: ! {option} {name} -j DROP");
+            return Err(wrong(format!("netsplit does not take `{option}` with ACCEPT"), help));
+        }
+        if by == ProcessBy::User && chain == Direction::In {
+            return Err(wrong(
+                "iptables has `-m owner` only in OUTPUT",
+                "for arrivals, write a rule with process = { user = \"NAME\" }",
+            ));
+        }
+        let is_range = by == ProcessBy::User
+            && name.split_once('-').is_some_and(|(first, _)| first.parse::<u32>().is_ok());
+        let process = Process::new(by, name).filter(|_| !is_range);
+        let process = process.ok_or_else(|| {
+            wrong(format!("netsplit does not take `{option} {name}`"), "write one name, or a line for each")
+        })?;
+        Ok(Some(Process { others: given.negated, ..process }))
     }
 
     /// Adds `--ports`, which matches if the port at either end is in its list.

@@ -28,6 +28,8 @@ const OPTIONS: &[(&[&str], usize)] = &[
     (&["--probability"], 1),
     (&["--every"], 1),
     (&["--packet"], 1),
+    (&["--uid-owner"], 1),
+    (&["--path"], 1),
     (&["--reject-with"], 1),
     (&["-4", "--ipv4"], 0),
     (&["-6", "--ipv6"], 0),
@@ -39,7 +41,9 @@ const OPTIONS: &[(&[&str], usize)] = &[
 ];
 
 /// The options that can have a `!` before them.
-pub(super) const NEGATABLE: [&str; 13] = [
+pub(super) const NEGATABLE: [&str; 15] = [
+    "--uid-owner",
+    "--path",
     "-p",
     "-s",
     "-d",
@@ -55,8 +59,20 @@ pub(super) const NEGATABLE: [&str; 13] = [
     "--probability",
 ];
 
-const MODULES: [&str; 10] =
-    ["tcp", "udp", "icmp", "icmp6", "multiport", "state", "conntrack", "statistic", "length", "comment"];
+const MODULES: [&str; 12] = [
+    "tcp",
+    "udp",
+    "icmp",
+    "icmp6",
+    "multiport",
+    "state",
+    "conntrack",
+    "statistic",
+    "length",
+    "owner",
+    "cgroup",
+    "comment",
+];
 
 /// An option as a line has it.
 pub(super) struct Given {

@@ -73,6 +73,17 @@ fn of_packets(packets: &Exception) -> Fields {
             "tcp_flags",
             narrowing.tcp_flags.and_then(|flags| list(Vec::<String>::from(flags).iter().map(quoted))),
         ),
+        (
+            "process",
+            narrowing.process.as_ref().map(|it| {
+                format!(
+                    "{{ {} = {}{} }}",
+                    it.by.key(),
+                    quoted(&it.name),
+                    if it.others { ", others = true" } else { "" }
+                )
+            }),
+        ),
         ("longer_than", narrowing.longer_than.map(|length| length.0.to_string())),
         ("shorter_than", narrowing.shorter_than.map(|length| length.0.to_string())),
         ("nth", narrowing.nth.map(|nth| format!("{{ every = {}, packet = {} }}", nth.every, nth.packet))),

@@ -6,9 +6,10 @@
 mod flap;
 mod length;
 mod nth;
-mod pace;
+pub(super) mod pace;
 mod position;
 mod probability;
+mod process;
 mod seed;
 mod shorter;
 mod tcp_flags;
@@ -22,6 +23,7 @@ pub use pace::AboveRate;
 pub use position::{FromByte, FromPacket};
 pub use probability::Probability;
 use probe_ebpf::abi::Sieve;
+pub use process::{Process, ProcessBy};
 use schemars::JsonSchema;
 pub use seed::Seed;
 use serde::{Deserialize, Serialize};
@@ -53,6 +55,7 @@ macro_rules! narrowing {
         /// The conditions that limit a rule to some packets. A packet must meet all of them. There are none by default.
         #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
         #[serde(default)]
+        #[non_exhaustive]
         pub struct Narrowing {
             $($(#[$doc])* #[serde(skip_serializing_if = "Option::is_none")] pub $field: Option<$kind>,)+
         }
@@ -112,6 +115,8 @@ macro_rules! narrowing {
 }
 
 narrowing! {
+    /// The programs whose packets match.
+    process: Process,
     /// The number of bytes that an IP packet must exceed to match.
     longer_than: LongerThan,
     /// The number of bytes that an IP packet must stay below to match.
@@ -135,6 +140,13 @@ narrowing! {
 }
 
 impl Narrowing {
+    /// Returns no conditions, except those that `set` sets.
+    pub fn with(set: impl FnOnce(&mut Self)) -> Self {
+        let mut narrowing = Self::default();
+        set(&mut narrowing);
+        narrowing
+    }
+
     /// Returns whether the rule hits every packet that it matches.
     pub fn is_open(&self) -> bool {
         // A seed alone narrows nothing.

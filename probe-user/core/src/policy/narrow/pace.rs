@@ -47,6 +47,31 @@ fn amount(value: &Value<'_>, units: &[(&str, u64)], help: &str) -> Result<u64, R
 
 const RATE: &str = "write bits a second, as in \"500kbit\", \"1Mbit\" or \"1Gbit\"";
 
+/// Reads a rate, in bits a second.
+pub(in crate::policy) fn read_rate(value: &Value<'_>) -> Result<u64, Reported> {
+    amount(value, RATES, RATE)
+}
+
+pub(in crate::policy) fn rate_schema(about: &str) -> serde_json::Value {
+    amount_schema(about, RATES, "1Mbit")
+}
+
+/// Upper and lower case, and a space before the unit, are allowed, as in [`amount`].
+fn amount_schema(about: &str, units: &[(&str, u64)], example: &str) -> serde_json::Value {
+    let units: Vec<_> = units.iter().map(|(unit, _)| *unit).collect();
+    let pattern = format!("^\\s*[+.0-9Ee-]+\\s*(?:{})(?:/[Ss])?\\s*$", any_case(&units));
+    json!({"type": "string", "pattern": pattern, "description": about, "examples": [example]})
+}
+
+pub(in crate::policy) fn rate_in_words(bits_per_second: u64) -> String {
+    let (unit, factor) = RATES
+        .iter()
+        .find(|(_, factor)| bits_per_second.is_multiple_of(*factor))
+        .copied()
+        .unwrap_or(("bit", 1));
+    format!("{} {unit}/s", bits_per_second / factor)
+}
+
 /// Reads the rate and the burst. A rate alone needs no table.
 fn rate_and_burst(value: &Value<'_>) -> Result<(u64, Option<u64>), Reported> {
     if !value.is_table() {
@@ -73,12 +98,7 @@ impl Narrow for AboveRate {
     }
 
     fn schema() -> serde_json::Value {
-        // Upper and lower case, and a space before the unit, are allowed, as in `amount`.
-        let amount = |about: &str, units: &[(&str, u64)], example: &str| {
-            let units: Vec<_> = units.iter().map(|(unit, _)| *unit).collect();
-            let pattern = format!("^\\s*[+.0-9Ee-]+\\s*(?:{})(?:/[Ss])?\\s*$", any_case(&units));
-            json!({"type": "string", "pattern": pattern, "description": about, "examples": [example]})
-        };
+        let amount = amount_schema;
         let keys = [
             Key::required("rate", amount("The rate in bits per second.", RATES, "1Mbit")),
             Key::optional(
@@ -91,14 +111,9 @@ impl Narrow for AboveRate {
     }
 
     fn phrase(&self) -> String {
-        let (unit, factor) = RATES
-            .iter()
-            .find(|(_, factor)| self.bits_per_second.is_multiple_of(*factor))
-            .copied()
-            .unwrap_or(("bit", 1));
         format!(
-            "packets above {} {unit}/s and a burst of {} bytes",
-            self.bits_per_second / factor,
+            "packets above {} and a burst of {} bytes",
+            rate_in_words(self.bits_per_second),
             self.burst_bytes
         )
     }

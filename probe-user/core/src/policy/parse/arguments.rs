@@ -39,7 +39,7 @@ pub struct RuleOptions {
     /// The peers' ports; all if not given
     #[arg(long, value_name = "PORT,…", value_delimiter = ',', help_heading = HEADING)]
     peer_ports: Vec<String>,
-    /// Addresses and prefixes, IPv4 or IPv6, and with --cluster nodes and roles; everyone if not given
+    /// Addresses and prefixes, IPv4 or IPv6, host names, `container:NAME`, and with --cluster nodes and roles; everyone if not given
     #[arg(long, value_name = "PEER,…", value_delimiter = ',', help_heading = HEADING)]
     peers: Vec<String>,
     /// The node's own addresses and prefixes; all if not given
@@ -94,7 +94,7 @@ impl RuleOptions {
         let with: Vec<_> = self.with.iter().map(|field| document::with_quotes(field)).collect();
         let (narrowing, delay, except) = document::read("--with", &with.join("\n"), |table| {
             let narrowing = Narrowing::read(&table);
-            let delay = table.optional(Delay::KEY).map(|value| Delay::read(&value)).transpose();
+            let delay = Delay::read_keys(&table).map(|read| read.map(|(delay, _)| delay));
             let except = Exceptions::read(&table, "except");
             table.finish();
             Ok((narrowing?, delay?, except?.value))

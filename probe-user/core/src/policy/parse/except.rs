@@ -33,7 +33,8 @@ const KEYS: [&str; 11] = [
 ];
 
 /// The conditions that depend on more than the packet.
-const NOT_KEYS: &[&str] = &["flap", "from_packet", "from_byte", "above_rate", "nth", "probability", "seed"];
+const NOT_KEYS: &[&str] =
+    &["process", "flap", "from_packet", "from_byte", "above_rate", "nth", "probability", "seed"];
 
 impl Term for Exceptions {
     type Read = Self;

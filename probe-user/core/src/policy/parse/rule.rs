@@ -143,7 +143,24 @@ fn chance(draft: &Draft, problems: &Problems) {
 /// Reports a delay without a length, a length without a delay, and a delay on `lo`.
 fn delay(draft: &Draft, problems: &Problems) {
     let (Ok(action), Ok(delay)) = (&draft.action, &draft.delay) else { return };
+    let throttles = delay.value.is_some_and(|it| it.throttle.is_some());
     match (action.value, delay.value) {
+        (Action::Throttle, _) if throttles => {}
+        (Action::Throttle, _) => {
+            problems.report(
+                Problem::new("the action `throttle` needs a rate")
+                    .at(action.span, "says that packets wait, but not for what")
+                    .help("write rate = \"1Mbit\", and no `delay`"),
+            );
+        }
+        (other, _) if throttles => {
+            problems.report(
+                Problem::new("`rate` works only with the action throttle")
+                    .at(delay.span, "the bandwidth")
+                    .at(action.span, format!("the action is {other}"))
+                    .help("choose action throttle; `above_rate` lets another action hit the packets above a rate"),
+            );
+        }
         (Action::Delay, None) => {
             problems.report(
                 Problem::new("the action `delay` needs a time")
@@ -163,7 +180,7 @@ fn delay(draft: &Draft, problems: &Problems) {
     }
     if let Ok(loopback) = &draft.loopback
         && (loopback.value || is_on_every_interface(draft))
-        && action.value == Action::Delay
+        && matches!(action.value, Action::Delay | Action::Throttle)
     {
         problems.report(
             Problem::new("packets from a node to itself cannot be delayed")

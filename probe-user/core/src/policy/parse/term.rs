@@ -81,16 +81,17 @@ impl Term for bool {
 impl Term for Option<Delay> {
     type Read = Self;
 
-    fn read(table: &Table<'_>, key: &'static str) -> ReadValue<Self> {
-        optional(table, key, |value| Delay::read(value).map(Some))
+    fn read(table: &Table<'_>, _: &'static str) -> ReadValue<Self> {
+        let (value, span) = Delay::read_keys(table)?.unzip();
+        Ok(At { value, span: span.unwrap_or(table.span()) })
     }
 
     fn plain(read: Self) -> Self {
         read
     }
 
-    fn keys(key: &'static str, about: &str) -> Vec<Key> {
-        vec![Key::optional(key, Delay::schema(about))]
+    fn keys(_: &'static str, about: &str) -> Vec<Key> {
+        Delay::keys(about)
     }
 }
 

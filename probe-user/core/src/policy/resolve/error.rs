@@ -36,6 +36,8 @@ pub(in crate::policy) enum Why {
     Unasked { on: Box<Target>, lookup: Lookup },
     #[error("`{peer}` has no address on {on}: {why}")]
     NotFound { peer: Role, on: Box<Target>, why: String },
+    #[error("its `process` is unknown on {on}: {why}")]
+    NoProcess { on: Box<Target>, why: String },
     #[error("no node is `{role}`")]
     NoNode { role: Role },
     #[error("the inventory has no host for `{role}` that is not a node")]
@@ -95,7 +97,7 @@ impl ResolveError {
 
     /// Returns whether it is about a name for which a host has no address, or was not asked.
     pub fn needs_a_host(&self) -> bool {
-        matches!(self.why, Why::NotFound { .. } | Why::Unasked { .. })
+        matches!(self.why, Why::NotFound { .. } | Why::Unasked { .. } | Why::NoProcess { .. })
     }
 }
 
@@ -123,6 +125,8 @@ impl Why {
             }
             Self::NotFound { peer: Role::Service(_), .. } => "`kubectl get services` lists them; write `service:NAMESPACE/NAME` for another namespace",
             Self::NotFound { .. } | Self::Unasked { .. } => "write its address instead",
+            Self::NoProcess { .. } => "`ps -eo user,unit,cgroup,comm` shows the names of the programs there",
+            Self::NoNode { role: Role::StoreLeader } => "[etcd] needs the endpoint of each member, and the machines of those that are no nodes",
             Self::NoNode { role: Role::Sync } => "turn synchronous_mode on in Patroni, or name another role",
             Self::NoNode { .. } => "name another role, or a node",
             Self::NoHost { role: Role::Dcs } => {

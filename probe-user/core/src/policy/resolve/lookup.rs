@@ -9,7 +9,10 @@ use serde::{Deserialize, Serialize};
 use super::{ResolveError, Targets, Why, resolve};
 use crate::{
     cluster::{Inventory, Node, Pod, Target},
-    policy::{Plan, Policy, Role, Roles},
+    policy::{
+        Plan, Policy, Role, Roles,
+        narrow::{Process, ProcessBy},
+    },
 };
 
 /// A question to a target.
@@ -29,6 +32,8 @@ pub enum Lookup {
     Services(Option<String>),
     /// The addresses of the pod's Kubernetes node, and the ports that its kubelet probes.
     Kubelet,
+    /// The kernel's id of a user or of a cgroup. The name in the answer is the cgroup's folder.
+    Process(ProcessBy, String),
 }
 
 /// One entry of an answer.
@@ -38,6 +43,7 @@ pub struct Found {
     pub name: String,
     pub addresses: Vec<IpAddr>,
     pub ports: Vec<u16>,
+    pub id: Option<u64>,
     /// The addresses to which a Service leads now.
     pub leads_to: Vec<IpAddr>,
 }
@@ -131,6 +137,19 @@ impl Roles {
             name => all(Lookup::Host(name.to_string()))?,
         };
         if addresses.is_empty() { Err(none("it has no address")) } else { Ok(addresses) }
+    }
+
+    /// Adds the kernel's ids of the programs that a rule names.
+    pub(super) fn identify(&self, process: &mut Process, on: &Target) -> Result<(), Why> {
+        match self.answer(on, Lookup::Process(process.by, process.name.clone()))? {
+            Some(Ok(found)) => {
+                process.id = found.first().and_then(|it| it.id);
+                process.folder = found.first().map(|it| it.name.clone()).filter(|it| !it.is_empty());
+                Ok(())
+            }
+            Some(Err(why)) => Err(Why::NoProcess { on: Box::new(on.clone()), why: why.clone() }),
+            None => Ok(()),
+        }
     }
 
     /// Returns from where the kubelet probes a pod, and at which ports. That is its node's address, or the gateway of the pod's network.

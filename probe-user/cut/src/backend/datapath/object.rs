@@ -15,10 +15,14 @@ use aya::{
 };
 use aya_log::EbpfLogger;
 use probe_ebpf::abi::{ABI_VERSION, Action, Control, Hook, NARROWED};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::{
+    process::{Resource, Rlimit, chroot, getrlimit, setrlimit},
+    thread::{UnshareFlags, unshare_unsafe},
+};
 
 use super::{DatapathError, Lock, Pins, banks, error::load_error};
 use crate::backend::{HostId, kernels::Release};
+use netsplit_host::on_own_thread;
 use netsplit_model::lock;
 
 /// The programs, built by `cargo xtask build-ebpf`. The object is committed so that an ordinary build needs no eBPF
@@ -43,7 +47,7 @@ pub(super) const MAPS: [&str; 18] = [
     "OBSERVED",
     "HITS",
     "JOURNAL",
-    "FLOWS",
+    FLOWS,
     "STATES",
     // The data for the program that continues with a packet.
     "PARKED",
@@ -53,6 +57,8 @@ pub(super) const MAPS: [&str; 18] = [
     XDP_ACTIONS,
     TC_ACTIONS,
 ];
+
+const FLOWS: &str = "FLOWS";
 
 /// The programs that perform actions, by the action's number.
 const XDP_ACTIONS: &str = "XDP_ACTIONS";
@@ -118,7 +124,7 @@ fn log_level() -> &'static u8 {
 pub(super) fn create(lock: &Lock, pins: &Pins) -> Result<(), DatapathError> {
     pins.create()?;
     share_start(lock, pins);
-    open(pins)?;
+    open(pins, false)?;
     banks::set_control(pins, Control { version: ABI_VERSION, host: HostId::own().0, ..Control::default() })?;
     pins.seal()
 }
@@ -137,13 +143,24 @@ fn share_start(lock: &Lock, pins: &Pins) {
     }
 }
 
-/// One loader for all datapaths. A new loader would read all of the kernel's types, which takes as long as everything
-/// else, and the object does not need them.
-static LOADER: LazyLock<Mutex<EbpfLoader<'static>>> = LazyLock::new(|| {
-    let mut loader = EbpfLoader::new();
+/// The loaders for all datapaths: without the map of flows, and with it.
+static LOADERS: [LazyLock<Mutex<EbpfLoader<'static>>>; 2] =
+    [LazyLock::new(new_loader), LazyLock::new(new_loader)];
+
+/// aya reads all of the kernel's types for a new loader, which takes as long as everything else, and the object does not need them. So it gets a
+/// thread that does not see them.
+fn new_loader() -> Mutex<EbpfLoader<'static>> {
+    let mut loader = on_own_thread(|| {
+        // SAFETY: only this thread's root is separated from that of the other threads, and this thread ends here.
+        let separated = unsafe { unshare_unsafe(UnshareFlags::FS) };
+        if let Err(error) = separated.and_then(|()| chroot("/proc/self/fdinfo")) {
+            tracing::debug!(%error, "the kernel's types are read in vain");
+        }
+        EbpfLoader::new()
+    });
     loader.btf(None);
     Mutex::new(loader)
-});
+}
 
 /// Raises this process's limit of locked memory. Before Linux 5.11, all maps and programs of a user count against it.
 pub(super) fn allow_locked_memory() {
@@ -157,15 +174,19 @@ pub(super) fn allow_locked_memory() {
     }
 }
 
-/// Opens the object with the pinned maps. Creates those that are missing.
-fn open(pins: &Pins) -> Result<Ebpf, DatapathError> {
+/// Opens the object with the pinned maps. Creates those that are missing. The kernel fills the large map of flows at once, and only the
+/// programs for narrowed rules use it.
+fn open(pins: &Pins, with_flows: bool) -> Result<Ebpf, DatapathError> {
     allow_locked_memory();
     // Each use sets all its options, so a panic in an earlier one does no harm.
-    let mut loader = lock(&LOADER);
+    let mut loader = lock(&LOADERS[usize::from(with_flows)]);
     let level = log_level();
     loader.override_global("AYA_LOG_LEVEL", level, false);
-    for name in MAPS {
+    for name in MAPS.into_iter().filter(|name| with_flows || *name != FLOWS) {
         loader.map_pin_path(name, pins.path(name));
+    }
+    if !with_flows {
+        loader.map_max_entries(FLOWS, 1);
     }
     if *level > 0 {
         loader.map_pin_path(LOGS, pins.path(LOGS));
@@ -179,7 +200,8 @@ pub(super) fn ensure(pins: &Pins, names: &[&'static str]) -> Result<(), Datapath
     if missing.is_empty() {
         return Ok(());
     }
-    let mut object = open(pins)?;
+    let narrowed = [Hook::Xdp, Hook::Tc].map(|hook| Task::Narrow(hook).program());
+    let mut object = open(pins, missing.iter().any(|name| narrowed.contains(&Some(name))))?;
     for name in missing {
         let program = object.program_mut(name).ok_or(DatapathError::Missing(name))?;
         let refused = |source| load_error(name, source);

@@ -10,7 +10,10 @@ use probe_ebpf::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::shared::reject_chain;
+use super::{
+    process::{self, TO_DROP, is_of_cgroup, receiving_user},
+    shared::reject_chain,
+};
 use crate::backend::datapath::RuleRecord;
 use netsplit_model::{
     cut::HookKind,
@@ -20,7 +23,9 @@ use netsplit_model::{
 /// Returns the clauses of a rule at a hook. `counter` counts the packets that the rule decides. Empty if the rule does
 /// not use the hook.
 pub(super) fn clauses(record: &RuleRecord, hook: Hook, counter: &str) -> Vec<String> {
-    verdict(&record.rule, hook, counter).map(|verdict| matching(record, hook, &verdict)).unwrap_or_default()
+    verdict(&record.rule, hook, counter)
+        .map(|verdict| matching(record, hook, counter, &verdict))
+        .unwrap_or_default()
 }
 
 /// Returns the clauses that lead a rule's packets to a chain of its own, and that chain's rules. They also count the observers' packets in `own`.
@@ -37,7 +42,7 @@ pub(super) fn counting_observers(
         hook,
         counter,
     ));
-    [matching(record, hook, &format!("goto {chain}")), rules.collect()]
+    [matching(record, hook, counter, &format!("goto {chain}")), rules.collect()]
 }
 
 /// Returns whether a rule counts the observers' packets at this hook.
@@ -47,17 +52,26 @@ pub(super) fn counts_observers(rule: &PlannedRule, hook: Hook) -> bool {
         && (rule.action, hook) != (Action::Drop, Hook::Sending)
 }
 
-fn matching(record: &RuleRecord, hook: Hook, verdict: &str) -> Vec<String> {
-    if !Hook::of(&record.rule).contains(&hook) {
+fn matching(record: &RuleRecord, hook: Hook, counter: &str, verdict: &str) -> Vec<String> {
+    // The output hook of a rule for arrivals only learns the flows of a user.
+    if !Hook::of(&record.rule).contains(&hook)
+        || hook == Hook::Sending && record.rule.direction == Direction::In
+    {
         return Vec::new();
     }
+    let owners = if hook == Hook::Leaving && is_of_cgroup(&record.rule) {
+        vec![format!("meta mark {TO_DROP:#x}")]
+    } else {
+        process::conditions(&record.rule, hook.is_arriving(), counter)
+    };
     let (interface, protocol) = (interface(record, hook), protocol(&record.rule));
     let after = after_peers(&record.rule, hook);
-    let clause = |peers: &str| {
-        let parts: [&str; _] = [&interface, &protocol, peers, &after, verdict];
+    let clause = |peers: &str, owner: &str| {
+        let parts: [&str; _] = [&interface, &protocol, peers, owner, &after, verdict];
         parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
     };
-    addresses(&record.rule, hook).iter().map(|addresses| clause(addresses)).collect()
+    let addresses = addresses(&record.rule, hook);
+    addresses.iter().flat_map(|addresses| owners.iter().map(|owner| clause(addresses, owner))).collect()
 }
 
 /// Returns the rule for later fragments, if they can match. Those fragments show neither ports nor whether a flow is
@@ -68,7 +82,9 @@ pub(super) fn of_later_fragments(record: &RuleRecord) -> Option<RuleRecord> {
         && rule.peer_ports.is_empty()
         && rule.flows == Flows::All
         && rule.narrowing.tcp_flags.is_none_or(|flags| flags.value == 0);
-    let narrowing = Narrowing { tcp_flags: None, ..rule.narrowing.clone() };
+    let matches = matches && rule.narrowing.process.is_none();
+    let mut narrowing = rule.narrowing.clone();
+    narrowing.tcp_flags = None;
     matches.then(|| RuleRecord { rule: PlannedRule { narrowing, ..rule.clone() }, ..record.clone() })
 }
 
@@ -77,6 +93,7 @@ fn verdict(rule: &PlannedRule, hook: Hook, counter: &str) -> Option<String> {
     let name = hook.name();
     Some(match (rule.action, hook) {
         // The packet is dropped and counted at the egress hook.
+        (Action::Drop, Hook::Sending) if is_of_cgroup(rule) => format!("meta mark set {TO_DROP:#x} accept"),
         (Action::Drop, Hook::Sending) => "accept".to_owned(),
         (Action::Drop, _) => format!("counter name {counter} drop"),
         (Action::Reject, _) => format!(
@@ -84,7 +101,7 @@ fn verdict(rule: &PlannedRule, hook: Hook, counter: &str) -> Option<String> {
             reject_chain(hook, rule.reject_with.unwrap_or_default())
         ),
         (Action::Reset, _) => format!("counter name {counter} goto reset_{name}"),
-        (Action::Duplicate | Action::Corrupt | Action::Delay, _) => return None,
+        _ => return None,
     })
 }
 
@@ -134,7 +151,7 @@ fn addresses(rule: &PlannedRule, hook: Hook) -> Vec<String> {
 }
 
 fn after_peers(rule: &PlannedRule, hook: Hook) -> String {
-    // This names every term and condition, so that a new one does not compile until nft has a clause for it, or `Capabilities`
+    // This names every term, so that a new one does not compile until nft has a clause for it, or `Capabilities`
     // refuses it.
     let PlannedRule {
         ports,
@@ -152,6 +169,7 @@ fn after_peers(rule: &PlannedRule, hook: Hook) -> String {
                 from_byte: _,
                 above_rate: _,
                 seed: _,
+                ..
             },
         // The hooks, the verdict and the first part of the clause depend on these.
         direction: _,
@@ -220,6 +238,8 @@ fn apart(ranges: &[PortRange]) -> Vec<PortRange> {
 pub(super) enum Hook {
     /// Incoming packets at an interface, before connection tracking and before fragments are reassembled.
     Arriving,
+    /// Incoming packets for the node's own sockets, where netfilter can look for their cgroup.
+    Delivering,
     /// Packets that the node itself sends, while netfilter can still answer the sender.
     Sending,
     /// Packets that leave by an interface. Here netfilter cannot answer (EOPNOTSUPP), only drop. At an earlier hook,
@@ -227,18 +247,22 @@ pub(super) enum Hook {
     Leaving,
 }
 
-pub(super) const HOOKS: [Hook; 3] = [Hook::Arriving, Hook::Sending, Hook::Leaving];
+pub(super) const HOOKS: [Hook; 4] = [Hook::Arriving, Hook::Delivering, Hook::Sending, Hook::Leaving];
 
 impl Hook {
     /// Returns the hooks that a rule needs. If a rule drops outgoing packets, the output hook accepts them, so that no
     /// later rule answers them, and the egress hook drops them.
-    pub(super) const fn of(rule: &PlannedRule) -> &'static [Self] {
-        use Hook::{Arriving, Leaving, Sending};
+    pub(super) fn of(rule: &PlannedRule) -> &'static [Self] {
+        use Hook::{Arriving, Delivering, Leaving, Sending};
         if !rule.action.stops() {
             // netfilter cannot do that to a packet, so rules with such an action are refused.
             return &[];
         }
         match (rule.direction, rule.action) {
+            (Direction::In, _) if is_of_cgroup(rule) => &[Delivering],
+            (Direction::Both, Action::Drop) if is_of_cgroup(rule) => &[Delivering, Sending, Leaving],
+            (Direction::Both, _) if is_of_cgroup(rule) => &[Delivering, Sending],
+            (Direction::In, _) if receiving_user(rule).is_some() => &[Arriving, Sending],
             (Direction::In, _) => &[Arriving],
             (Direction::Out, Action::Drop) => &[Sending, Leaving],
             (Direction::Both, Action::Drop) => &[Arriving, Sending, Leaving],
@@ -249,13 +273,14 @@ impl Hook {
 
     /// Returns whether this hook sees incoming packets.
     pub(super) const fn is_arriving(self) -> bool {
-        matches!(self, Self::Arriving)
+        matches!(self, Self::Arriving | Self::Delivering)
     }
 
     /// Returns the hook's name in the names of chains.
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Arriving => "in",
+            Self::Delivering => "input",
             Self::Sending => "out",
             Self::Leaving => "egress",
         }
@@ -269,7 +294,7 @@ impl Hook {
     /// Returns the hook as `netsplit status` shows it.
     pub(super) const fn kind(self) -> HookKind {
         match self {
-            Self::Arriving => HookKind::NftIngress,
+            Self::Arriving | Self::Delivering => HookKind::NftIngress,
             Self::Sending => HookKind::NftOutput,
             Self::Leaving => HookKind::NftEgress,
         }
@@ -348,7 +373,7 @@ mod tests {
         let no_ports = || PlannedRule { ports: vec![], ..PlannedRule::sample() };
         let with = |mask, value| {
             let tcp_flags = Some(TcpFlags { mask, value });
-            PlannedRule { narrowing: Narrowing { tcp_flags, ..Narrowing::default() }, ..no_ports() }
+            PlannedRule { narrowing: Narrowing::with(|it| it.tcp_flags = tcp_flags), ..no_ports() }
         };
         let vanishes = "meta l4proto 6 counter name hits drop";
         for (rule, clauses) in [

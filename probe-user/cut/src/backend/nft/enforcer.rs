@@ -7,6 +7,7 @@ use super::{
     clause::Hook,
     layout::Layout,
     lock::Lock,
+    process::{self, OpenSocket},
     record::{NftCutRecord, NftHookPoint},
     script::{self, Known},
     status::{CounterMeter, cuts_of},
@@ -229,6 +230,7 @@ impl NamespaceLock for Lock {
         let mut rules = Vec::with_capacity(node.rules.len());
         for (counter, rule) in (0..).zip(&node.rules) {
             Capabilities::of(Backend::Nft).check(rule)?;
+            process::check_kernel(rule)?;
             for interface in holds_on(&node.target, rule, &present)? {
                 let point = |&hook| NftHookPoint {
                     ifindex: interface.index,
@@ -243,10 +245,8 @@ impl NamespaceLock for Lock {
         hook_points.sort_unstable();
         hook_points.dedup();
         let place = known.records.iter().map(|record| record.place + 1).max().unwrap_or(0);
-        let layout = match known.records.first() {
-            Some(earlier) => earlier.layout,
-            None => Layout::of_this_host().map_err(&at)?,
-        };
+        let layout = known.records.first().map_or_else(Layout::expected, |earlier| earlier.layout);
+        let needs_sockets = node.rules.iter().any(|rule| process::receiving_user(rule).is_some());
         Ok(Box::new(PreparedTable {
             node: node.clone(),
             known,
@@ -254,6 +254,7 @@ impl NamespaceLock for Lock {
             layout,
             hook_points,
             rules,
+            open: if needs_sockets { process::open_sockets() } else { Vec::new() },
             record: None,
         }))
     }
@@ -272,6 +273,7 @@ struct PreparedTable {
     layout: Layout,
     hook_points: Vec<NftHookPoint>,
     rules: Vec<RuleRecord>,
+    open: Vec<OpenSocket>,
     record: Option<NftCutRecord>,
 }
 
@@ -279,6 +281,28 @@ struct PreparedTable {
 const AT_ONCE: Duration = Duration::from_millis(200);
 
 impl PreparedTable {
+    /// Gives the cut's transaction to nft, with the time that is left of the lease. If nft refuses the first cut of a namespace, tries the hooks
+    /// that this host has. Returns when the transaction was written.
+    fn transact(&mut self, nft: fn(&str) -> Result<(), NftError>) -> Result<BootInstant, CutError> {
+        let Some(record) = &mut self.record else { return Ok(BootInstant::now()) };
+        let known = &self.known;
+        let attempt = |record: &NftCutRecord| {
+            let written = BootInstant::now();
+            nft(&script::apply(known, record, written)?).map(|()| written)
+        };
+        let done = within(&self.node.target, || match attempt(record) {
+            Err(NftError::Refused { .. })
+                if known.records.is_empty() && Layout::of_this_host()? != record.layout =>
+            {
+                record.layout = Layout::of_this_host()?;
+                attempt(record)
+            }
+            other => other,
+        })?;
+        let target = &self.node.target;
+        within(target, || done.map_err(|error| self.unless_overtaken(error)))?.map_err(at(target))
+    }
+
     /// Returns why nft refused. If the rules have changed, `revert --all` did not wait for this process, which may have
     /// been stopped.
     fn unless_overtaken(&self, error: NftError) -> NftError {
@@ -290,10 +314,10 @@ impl PreparedTable {
 }
 
 impl PreparedNode for PreparedTable {
-    /// Lets the kernel check the transaction.
+    /// Lets the kernel check the transaction, if other nodes rely on it. That of a single node is whole or absent anyway.
     fn stage(&mut self, stamp: &Stamp) -> Result<(), CutError> {
-        let at = at(&self.node.target);
-        let record = NftCutRecord {
+        self.record = Some(NftCutRecord {
+            open: std::mem::take(&mut self.open),
             place: self.place,
             target: self.node.target.clone(),
             last: stamp.last.as_ref().and_then(namespace_of),
@@ -301,26 +325,22 @@ impl PreparedNode for PreparedTable {
             hook_points: self.hook_points.clone(),
             layout: self.layout,
             cut: stamp.record(&self.node.node, std::mem::take(&mut self.rules)),
-        };
-        let trial = script::apply(&self.known, &record, BootInstant::now()).map_err(&at)?;
-        within(&self.node.target, || table::check(&trial))?.map_err(&at)?;
-        self.record = Some(record);
+        });
+        if stamp.last.is_some() || stamp.since > BootInstant::now() {
+            self.transact(table::check)?;
+        }
         Ok(())
     }
 
     fn commit(&mut self) -> Result<(), CutError> {
-        let at = at(&self.node.target);
+        let written = self.transact(table::run)?;
         let Some(record) = &self.record else { return Ok(()) };
-        // The script is written again, because less time is left of the lease.
-        let written = BootInstant::now();
-        let script = script::apply(&self.known, record, written).map_err(&at)?;
-        let run = |script: &str| within(&self.node.target, || table::run(script));
-        run(&script)?.map_err(|error| self.unless_overtaken(error)).map_err(&at)?;
         // The lease starts when the kernel accepts it. If this process was stopped before that, the lease would end too
         // late.
         let taken = BootInstant::now();
         if taken.since(written) > AT_ONCE {
-            run(&script::renew_lease(record, taken))?.map_err(&at)?;
+            let target = &self.node.target;
+            within(target, || table::run(&script::renew_lease(record, taken)))?.map_err(at(target))?;
         }
         Ok(())
     }

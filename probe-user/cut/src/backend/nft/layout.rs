@@ -27,10 +27,16 @@ const DROP_AT_EGRESS: &str = "add table netdev netsplit_trial
 add chain netdev netsplit_trial trial { type filter hook egress device \"lo\" priority 0; }
 ";
 
+static FOUND: OnceLock<Layout> = OnceLock::new();
+
 impl Layout {
+    /// Returns the layout that this host is known to have, or else the best one. Most hosts have it, and need no question then.
+    pub(super) fn expected() -> Self {
+        FOUND.get().copied().unwrap_or_default()
+    }
+
     /// Returns the best layout that the kernel and nft accept. Changes nothing.
     pub(super) fn of_this_host() -> Result<Self, NftError> {
-        static FOUND: OnceLock<Layout> = OnceLock::new();
         if let Some(found) = FOUND.get() {
             return Ok(*found);
         }
@@ -52,6 +58,7 @@ impl Layout {
     pub(super) const fn substitute(self, hook: Hook) -> Option<&'static str> {
         match hook {
             Hook::Arriving if self.prerouting => Some("prerouting"),
+            Hook::Delivering => Some("input"),
             Hook::Leaving if self.postrouting => Some("postrouting"),
             _ => None,
         }

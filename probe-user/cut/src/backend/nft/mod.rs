@@ -19,6 +19,8 @@ mod error;
 mod layout;
 mod lock;
 mod log_group;
+mod netlink;
+mod process;
 mod record;
 mod script;
 mod shared;

@@ -6,7 +6,7 @@
 use base64::{Engine, engine::general_purpose::STANDARD_NO_PAD as BASE64};
 use serde::{Deserialize, Serialize};
 
-use super::{NftError, clause::Hook, layout::Layout};
+use super::{NftError, clause::Hook, layout::Layout, process::OpenSocket};
 use crate::backend::{HostId, datapath::CutRecord};
 use netsplit_model::{agent::NamespaceId, clock::BootInstant, cluster::Target};
 
@@ -32,6 +32,9 @@ pub(super) struct NftCutRecord {
     /// incomplete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) last: Option<NamespaceId>,
+    /// The sockets that are open before the cut begins, if a rule needs them.
+    #[serde(skip)]
+    pub(super) open: Vec<OpenSocket>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -83,6 +86,7 @@ pub(super) fn sample(id: &str, place: u64, rules: Vec<netsplit_model::policy::Pl
         place,
         target: Target::Netns("pg1".to_owned()),
         last: None,
+        open: Vec::new(),
         host: HostId::UNKNOWN,
         hook_points,
         layout: Layout::default(),

@@ -16,6 +16,7 @@ use super::{
     NftError,
     clause::{HOOKS, Hook, clauses, counting_observers, counts_observers, of_later_fragments},
     layout::Layout,
+    process,
     record::{NftCutRecord, NftHookPoint},
     shared::{LATER, answer_chains, answer_sets, answers, chain, parse},
 };
@@ -142,7 +143,10 @@ fn shared(all: &[&NftCutRecord], layout: Layout) -> String {
         let (family, name) = (layout.family(hook), hook.name());
         let mut chains = vec![format!("judge_{name}"), format!("judge_{name}_{LATER}")];
         let mut rules = parse(hook);
-        if hook != Hook::Leaving {
+        // These chains take nft longer than all others together.
+        let answers_here =
+            |rule: &RuleRecord| rule.rule.action.answers() && Hook::of(&rule.rule).contains(&hook);
+        if hook != Hook::Leaving && all.iter().flat_map(|record| &record.cut.rules).any(answers_here) {
             chains.extend(answer_chains(hook));
             rules += &answers(hook);
         }
@@ -187,6 +191,7 @@ fn cut(record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
         text += &set(family, &lease(id), "type ether_type; flags timeout;", &time_left);
         if family == "inet" {
             text += &set(family, &journal(id), "type mark;", &elements(record)?);
+            text.extend(users_of(record).map(|(user, sets)| process::make_sets(user, &sets, &record.open)));
         }
         // Writing to a string cannot fail.
         let _ = writeln!(text, "table {family} {TABLE} {{");
@@ -203,7 +208,10 @@ fn cut(record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
             let (rules, own) = (&record.cut.rules, own_chain(id, hook));
             let later = rules.iter().filter_map(of_later_fragments);
             let later: Vec<_> = later.flat_map(|rule| clauses(&rule)).collect();
-            let mut all = Vec::new();
+            let learning = users_of(record).filter(|_| hook == Hook::Sending);
+            let mut all: Vec<_> = learning
+                .flat_map(|(user, sets)| process::learning(user, &sets).collect::<Vec<_>>())
+                .collect();
             for rule in rules {
                 if counts_observers(&rule.rule, hook) {
                     let (name, counters) = (
@@ -224,6 +232,14 @@ fn cut(record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
         text += "}\n";
     }
     Ok(text)
+}
+
+/// Returns the users whose arrivals a cut matches, each with the beginning of the names of its rule's sets.
+fn users_of(record: &NftCutRecord) -> impl Iterator<Item = (u64, String)> {
+    let user = |rule: &RuleRecord| {
+        Some((process::receiving_user(&rule.rule)?, counter(&record.cut.id, rule.counter)))
+    };
+    record.cut.rules.iter().filter_map(user)
 }
 
 fn set(family: &str, name: &str, kind: &str, elements: &str) -> String {
@@ -267,9 +283,13 @@ fn base_chains(known: &Known, record: &NftCutRecord) -> String {
         // A hook of the IP layer sees all interfaces, so the rule chooses one.
         let (place, priority, only) = match (hook, record.layout.substitute(hook)) {
             (Hook::Sending, _) => ("output".to_owned(), LAST, String::new()),
-            (Hook::Arriving, None) => (format!("ingress device \"{interface}\""), FIRST, String::new()),
+            (Hook::Arriving | Hook::Delivering, None) => {
+                (format!("ingress device \"{interface}\""), FIRST, String::new())
+            }
             (Hook::Leaving, None) => (format!("egress device \"{interface}\""), FIRST, String::new()),
-            (Hook::Arriving, Some(place)) => (place.to_owned(), FIRST, format!("iifname \"{interface}\" ")),
+            (Hook::Arriving | Hook::Delivering, Some(place)) => {
+                (place.to_owned(), FIRST, format!("iifname \"{interface}\" "))
+            }
             (Hook::Leaving, Some(place)) => (place.to_owned(), LAST, format!("oifname \"{interface}\" ")),
         };
         // Writing to a string cannot fail.
@@ -299,6 +319,7 @@ const SENDING: &str = "sending";
 pub(super) fn base_chain(point: &NftHookPoint) -> String {
     match point.hook {
         Hook::Arriving => format!("arriving_{}", point.ifindex),
+        Hook::Delivering => format!("delivering_{}", point.ifindex),
         Hook::Leaving => format!("leaving_{}", point.ifindex),
         Hook::Sending => SENDING.to_owned(),
     }
@@ -330,7 +351,9 @@ fn delete_objects(record: &NftCutRecord) -> String {
         }
         let _ = writeln!(text, "delete set {family} {TABLE} {}", lease(id));
     }
-    let _ = writeln!(text, "delete set inet {TABLE} {}", journal(id));
+    for set in users_of(record).flat_map(|(_, sets)| process::names_of_sets(&sets)).chain([journal(id)]) {
+        let _ = writeln!(text, "delete set inet {TABLE} {set}");
+    }
     text
 }
 

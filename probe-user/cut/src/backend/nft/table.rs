@@ -1,7 +1,6 @@
 //! Reads and changes netsplit's tables in the calling thread's network namespace with nft.
 
 use std::{
-    collections::HashMap,
     fs::File,
     io::{self, Seek, Write},
     os::unix::process::CommandExt,
@@ -9,17 +8,14 @@ use std::{
     process::Command,
 };
 
-use nftables::{
-    expr::{Expression, NamedExpression},
-    schema::{Chain, Set},
+use super::{
+    NftError, netlink,
+    record::NftCutRecord,
+    script::{JOURNAL, Known},
 };
-use rtnetlink::{
-    packet_core::{
-        DecodeError, NLM_F_DUMP, NetlinkDeserializable, NetlinkHeader, NetlinkSerializable, NlasIterator,
-        parse_string,
-    },
-    sys::protocols::NETLINK_NETFILTER,
-};
+pub(super) use netlink::{counters, families};
+use netsplit_host::within_file;
+use netsplit_model::causes::in_a_line;
 use rustix::{
     fs::{MemfdFlags, memfd_create},
     process::{Signal, geteuid, set_parent_process_death_signal},
@@ -27,17 +23,6 @@ use rustix::{
         CapabilitySet, CapabilitySets, capabilities, configure_capability_in_ambient_set, set_capabilities,
     },
 };
-use serde::{Deserialize, de::DeserializeOwned};
-use serde_json::Value;
-
-use super::{
-    NftError,
-    record::NftCutRecord,
-    script::{JOURNAL, Known, TABLE},
-};
-use crate::backend::CounterSum;
-use netsplit_host::{netlink::ask_of, within_file};
-use netsplit_model::causes::in_a_line;
 
 /// Runs code in the network namespace of a file. Returns `None` if the namespace no longer exists.
 pub(super) fn inside<T: Send>(
@@ -114,53 +99,19 @@ fn pass_on_net_admin() -> io::Result<()> {
     Ok(())
 }
 
-/// Returns netsplit's own objects from one of nft's lists.
-fn list(what: &str) -> Result<Vec<(String, Value)>, NftError> {
-    #[derive(Deserialize)]
-    struct List {
-        nftables: Vec<serde_json::Map<String, Value>>,
-    }
-    let text = nft("list its rules", &["-j", "list", what], "")?;
-    let list: List = serde_json::from_str(&text).map_err(NftError::List)?;
-    Ok(list
-        .nftables
-        .into_iter()
-        .flatten()
-        .filter(|(_, object)| object["table"] == TABLE || object["name"] == TABLE)
-        .collect())
-}
-
-/// Returns netsplit's objects of one kind. Others are not parsed, because the crate may not know all their fields.
-fn objects<T: DeserializeOwned>(what: &str, kind: &str) -> Result<Vec<T>, NftError> {
-    list(what)?
-        .into_iter()
-        .filter(|(key, _)| key == kind)
-        .map(|(_, object)| serde_json::from_value(object).map_err(NftError::List))
-        .collect()
-}
-
 pub(super) fn read() -> Result<Known, NftError> {
-    let named = |chain: Chain<'_>| {
-        // The crate serializes families with nft's names.
-        let family = serde_json::to_value(chain.family).ok()?.as_str()?.to_owned();
-        Some((family, chain.name.into_owned()))
-    };
-    let chains = objects("chains", "chain")?.into_iter().filter_map(named).collect();
-    let mut known = Known { chains, ..Known::default() };
+    let mut known = Known { chains: netlink::chains()?, ..Known::default() };
     if known.chains.is_empty() {
         return Ok(known);
     }
-    for (kind, set) in list("sets")? {
-        let journal = set["name"].as_str().is_some_and(|name| name.starts_with(JOURNAL));
-        if kind != "set" || !journal {
-            continue;
-        }
-        let set: Set<'_> = serde_json::from_value(set).map_err(NftError::List)?;
-        match NftCutRecord::read(pieces(&set)) {
+    for set in netlink::sets()?.into_iter().filter(|name| name.starts_with(JOURNAL)) {
+        // Another process may have removed the cut meanwhile.
+        let Some(pieces) = netlink::comments(&set)? else { continue };
+        match NftCutRecord::read(pieces) {
             Ok(record) => known.records.push(record),
             Err(error) => {
                 tracing::warn!(
-                    set = %set.name,
+                    set,
                     error = in_a_line(&error),
                     "the journal of a cut cannot be read; `netsplit revert --all` ends every cut and clears it"
                 );
@@ -170,87 +121,4 @@ pub(super) fn read() -> Result<Known, NftError> {
     }
     known.records.sort_by_key(|record| record.place);
     Ok(known)
-}
-
-fn pieces(set: &Set<'_>) -> Vec<(u32, String)> {
-    let piece = |element: &Expression<'_>| {
-        let Expression::Named(NamedExpression::Elem(element)) = element else { return None };
-        let Expression::Number(place) = *element.val else { return None };
-        Some((place, element.comment.as_ref()?.to_string()))
-    };
-    set.elem.iter().flat_map(|elements| elements.iter()).filter_map(piece).collect()
-}
-
-/// Returns the counters of a namespace by name. Adds up the counters of both tables.
-pub(super) fn counters() -> Result<HashMap<String, CounterSum>, NftError> {
-    /// The crate's own type counts only up to 2^32.
-    #[derive(Deserialize)]
-    struct Counter {
-        name: String,
-        packets: u64,
-        bytes: u64,
-    }
-    let mut sums: HashMap<String, CounterSum> = HashMap::new();
-    for Counter { name, packets, bytes } in objects("counters", "counter")? {
-        let sum = sums.entry(name).or_default();
-        sum.packets += packets;
-        sum.bytes += bytes;
-    }
-    Ok(sums)
-}
-
-/// `NFNL_SUBSYS_NFTABLES` and `NFT_MSG_GETTABLE` (`linux/netfilter/nfnetlink.h`, `nf_tables.h`).
-const GET_TABLE: u16 = 10 << 8 | 1;
-
-/// The length of `struct nfgenmsg`.
-const HEADER: usize = 4;
-
-/// `NFTA_TABLE_NAME`
-const NAME: u16 = 1;
-
-/// The families that netsplit has tables in, by number and by nft's name (`enum` in `linux/netfilter.h`).
-const FAMILIES: [(u8, &str); 2] = [(1, "inet"), (5, "netdev")];
-
-/// A table. Without a family and a name, it is the request for all tables.
-#[derive(Debug, Default)]
-struct Table {
-    family: u8,
-    name: String,
-}
-
-impl NetlinkSerializable for Table {
-    fn message_type(&self) -> u16 {
-        GET_TABLE
-    }
-
-    fn buffer_len(&self) -> usize {
-        HEADER
-    }
-
-    fn serialize(&self, buffer: &mut [u8]) {
-        buffer.fill(0);
-    }
-}
-
-impl NetlinkDeserializable for Table {
-    type Error = DecodeError;
-
-    fn deserialize(_: &NetlinkHeader, payload: &[u8]) -> Result<Self, DecodeError> {
-        let mut table = Self { family: payload.first().copied().unwrap_or_default(), ..Self::default() };
-        for attribute in NlasIterator::new(payload.get(HEADER..).unwrap_or_default()) {
-            let attribute = attribute?;
-            if attribute.kind() == NAME {
-                table.name = parse_string(attribute.value())?;
-            }
-        }
-        Ok(table)
-    }
-}
-
-/// Returns the families in which the calling thread's network namespace has a table of netsplit's, by nft's names.
-pub(super) fn families() -> Result<Vec<String>, NftError> {
-    let tables = ask_of(NETLINK_NETFILTER, Table::default(), NLM_F_DUMP).map_err(NftError::Tables)?;
-    let ours = tables.iter().filter(|table| table.name == TABLE);
-    let named = |table: &Table| FAMILIES.iter().find(|(number, _)| *number == table.family);
-    Ok(ours.filter_map(named).map(|(_, name)| (*name).to_owned()).collect())
 }

@@ -1,5 +1,6 @@
 //! Tests runs on a simulated cluster.
 
+mod abort;
 mod moves;
 mod undecided;
 mod world;

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, io, time::Duration};
 
+use futures_util::future::join_all;
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use serde::Deserialize;
 
@@ -31,6 +32,30 @@ pub(crate) fn roles_now(inventory: &Inventory) -> Result<Roles, ObserveError> {
         let roster = Roster::new(inventory, &Access::of(inventory))?;
         block_on(roster.roles())?.map_err(|why| ObserveError::Start(io::Error::other(why)))
     })?
+}
+
+/// Returns the machine whose member leads etcd. It is unknown while two say so.
+pub(crate) fn store_leader(inventory: &Inventory, access: &Access) -> Option<String> {
+    let ask = || {
+        block_on(async {
+            Some(join_all(gateways(inventory, access).ok()?.iter().map(Gateway::as_leader)).await)
+        })
+        .ok()?
+    };
+    let [address] =
+        within(inventory.observed_from(), ask).ok()??.into_iter().flatten().collect::<Vec<_>>()[..]
+    else {
+        return None;
+    };
+    let cluster = inventory.with_lab_machines();
+    Some(
+        cluster
+            .machines()
+            .into_iter()
+            .find(|machine| machine.addresses().any(|own| own == address))?
+            .name
+            .clone(),
+    )
 }
 
 /// The servers that know which node has which role.

@@ -20,9 +20,11 @@ fn of_arrivals() -> Vec<Vec<PlannedRule>> {
     let any = PlannedRule { protocol: Protocol::Any, ports: vec![], loopback: false, ..rule() };
     let range = |first, last| PortRange { first, last };
     let peers = |texts: &[&str]| texts.iter().map(|text| text.parse().unwrap()).collect::<Vec<_>>();
-    let flags = |words: &[&str]| Narrowing {
-        tcp_flags: Some(words.iter().map(ToString::to_string).collect::<Vec<_>>().try_into().unwrap()),
-        ..Narrowing::default()
+    let flags = |words: &[&str]| {
+        Narrowing::with(|it| {
+            it.tcp_flags =
+                Some(words.iter().map(ToString::to_string).collect::<Vec<_>>().try_into().unwrap());
+        })
     };
     vec![
         vec![any.clone()],

@@ -24,6 +24,7 @@ fn world(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
         }
         Lookup::Host(_) => return Err("no such name".to_owned()),
         Lookup::Container(_) => vec![Found::at([ip(70)])],
+        Lookup::Process(..) => return Err("there is no user `x`".to_owned()),
         Lookup::Gateways => vec![Found::at([ip(254)])],
         Lookup::Kubelet => vec![Found { ports: vec![8000], ..Found::default() }],
     })

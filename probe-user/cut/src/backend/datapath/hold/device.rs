@@ -39,6 +39,9 @@ const VIRTIO_HEADER: usize = 10;
 /// The offset of a frame's VLAN tag, after the two link-layer addresses.
 const TAG: usize = VIRTIO_HEADER + 12;
 
+/// The offset of a frame's IP header, after the tag and the type.
+pub(super) const BEFORE_IP: usize = TAG + 6;
+
 /// The largest read: a frame of segments, with its headers.
 pub(super) const LONGEST: usize = 1 << 17;
 

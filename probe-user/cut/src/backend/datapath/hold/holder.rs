@@ -17,7 +17,7 @@ use crate::backend::datapath::{DatapathError, Pins, RuleRecord, banks};
 use netsplit_host::{give_scope, helper};
 use netsplit_model::{
     clock::BootInstant,
-    policy::{Action, Delay, Direction},
+    policy::{Delay, Direction},
 };
 
 /// A started holder that waits for its deadline. If this is dropped first, the holder ends.
@@ -183,7 +183,7 @@ impl DelayOrder {
 /// Returns the orders for the packets of one rule on these interfaces. Only rules that delay packets have any.
 pub(in crate::backend::datapath) fn delay_orders(record: &RuleRecord, on: &[u32]) -> Vec<DelayOrder> {
     let rule = &record.rule;
-    let (Action::Delay, Some(delay)) = (rule.action, rule.delay) else { return Vec::new() };
+    let Some(delay) = rule.delay else { return Vec::new() };
     let ways: &[bool] = match rule.direction {
         Direction::In => &[false],
         Direction::Out => &[true],

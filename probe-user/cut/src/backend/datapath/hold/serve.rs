@@ -21,6 +21,7 @@ use rustix::{
     thread::{LinkNameSpaceType, move_into_link_name_space},
 };
 
+use super::device::BEFORE_IP;
 use super::{
     DelayOrder, Device, HoldError, READY, RETURN,
     device::LONGEST,
@@ -241,7 +242,7 @@ impl Queue {
         if self.bytes + frame.len() > MOST_BYTES {
             return;
         }
-        let due = schedule.due(now);
+        let Some(due) = schedule.due(now, frame.len()) else { return };
         self.bytes += frame.len();
         self.met += 1;
         self.waiting.push(Reverse(Waiting { due, number: self.met, frame: frame.to_vec() }));
@@ -264,9 +265,18 @@ impl Queue {
 }
 
 impl DelaySchedule {
-    /// Returns when a frame that arrives now is due.
-    fn due(&mut self, now: BootInstant) -> BootInstant {
-        let Delay { time_ns, jitter_ns, reorder } = self.delay;
+    /// Returns when a frame of this length that arrives now is due. `None` if its queue is full.
+    fn due(&mut self, now: BootInstant, length: usize) -> Option<BootInstant> {
+        let Delay { time_ns, jitter_ns, reorder, throttle, .. } = self.delay;
+        if let Some(link) = throttle {
+            if self.last_due.since(now) > Duration::from_nanos(link.queue_ns) {
+                return None;
+            }
+            let bits = 8 * length.saturating_sub(BEFORE_IP) as u64;
+            self.last_due =
+                self.last_due.max(now) + Duration::from_nanos(bits * 1_000_000_000 / link.bits_per_second);
+            return Some(self.last_due);
+        }
         let late_ns = if jitter_ns == 0 {
             time_ns
         } else {
@@ -280,7 +290,7 @@ impl DelaySchedule {
             due = due.max(self.last_due);
         }
         self.last_due = due;
-        due
+        Some(due)
     }
 }
 
@@ -290,7 +300,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn order(time_ns: u64, jitter_ns: u64, reorder: bool, seed: u64) -> DelayOrder {
-        let delay = Delay { time_ns, jitter_ns, reorder };
+        let delay = Delay::new(time_ns, jitter_ns, reorder);
         DelayOrder { counter: 0, ifindex: 2, leaving: false, delay, seed }
     }
 
@@ -317,6 +327,21 @@ mod tests {
     #[test]
     fn packets_are_equally_late_and_stay_in_order() {
         assert_eq!(sent(order(100, 0, false, 0), 3, 10), [(100, 0), (110, 1), (120, 2)]);
+    }
+
+    #[test]
+    fn a_thin_link_sends_at_its_rate_and_drops_what_would_wait_too_long() {
+        let link = serde_json::json!({"time_ns": 0, "throttle": {"bits_per_second": 1_000_000, "queue_ns": 25_000_000}});
+        let mut queue = Queue::new(&[DelayOrder {
+            delay: serde_json::from_value(link).unwrap(),
+            ..order(1, 0, false, 0)
+        }]);
+        // Each packet takes 10 ms. The last one finds the link idle.
+        for ms in [0, 0, 0, 0, 0, 10, 100] {
+            queue.push(at(ms * 1_000_000), 1, &[0; BEFORE_IP + 1250]);
+        }
+        let sent = std::iter::from_fn(|| queue.next_due().filter(|due| queue.pop(*due).is_some()));
+        assert_eq!(sent.map(|due| due.ns / 1_000_000).collect::<Vec<_>>(), [10, 20, 30, 40, 110]);
     }
 
     #[test]

@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 use crate::access::Access;
 use netsplit_model::{
     causes::in_a_line,
-    cluster::{Inventory, Login},
+    cluster::{Inventory, Login, endpoint_address},
     lock,
 };
 use netsplit_observe::timeout;
@@ -79,6 +79,13 @@ impl Gateway {
     pub(super) async fn key(&self, key: &str) -> Result<Option<KeyValue>, Unanswered> {
         let range = self.range(key, &format!("{key}\0")).await?;
         Ok(range.kvs.into_iter().next())
+    }
+
+    /// Returns the endpoint's address if its member leads etcd.
+    pub(crate) async fn as_leader(&self) -> Option<IpAddr> {
+        let status: Value = self.ask("/maintenance/status", &json!({})).await.ok()?;
+        endpoint_address(&self.endpoint)
+            .filter(|_| status["leader"].is_string() && status["leader"] == status["header"]["member_id"])
     }
 
     /// Returns all members.

@@ -1,0 +1,91 @@
+//! Finds out during a run that an expectation or a limit with `abort` can no longer be met.
+
+use std::{
+    sync::{Mutex, OnceLock},
+    time::Duration,
+};
+
+use crate::recorder::Recorder;
+use netsplit_model::{
+    clock::BootInstant,
+    cluster::Timings,
+    events::{Environment, Event},
+    lock,
+};
+use netsplit_record::{Accepted, ClientResult, Figures, History, by_group, setup};
+use netsplit_scenario::{Evidence, Scenario};
+
+/// The shortest time between two looks at the record.
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// The watch over a run's steps. Each thread that waits can ask it.
+pub(super) struct Abort<'run> {
+    scenario: &'run Scenario,
+    timings: Timings,
+    recorder: &'run Recorder,
+    /// When the next look is due. `None` before the first fault and after the last step.
+    next: Mutex<Option<BootInstant>>,
+    why: OnceLock<String>,
+}
+
+impl<'run> Abort<'run> {
+    pub(super) fn new(scenario: &'run Scenario, timings: Timings, recorder: &'run Recorder) -> Self {
+        Self { scenario, timings, recorder, next: Mutex::default(), why: OnceLock::new() }
+    }
+
+    /// Begins to watch, if the run has something with `abort`.
+    pub(super) fn begin(&self, events: &[Event]) {
+        let accept = events.iter().find_map(Event::after::<Environment>).and_then(|on| on.accept.as_ref());
+        let is_wanted = accept.is_some_and(|it| it.abort == Some(true))
+            || self.scenario.expectations.iter().any(|it| it.abort);
+        *lock(&self.next) = is_wanted.then(BootInstant::now);
+    }
+
+    pub(super) fn end(&self) {
+        *lock(&self.next) = None;
+    }
+
+    /// Returns what can no longer be met, while the steps go on.
+    pub(super) fn reason(&self) -> Option<&str> {
+        let mut next = lock(&self.next);
+        if (*next)? <= BootInstant::now() && self.why.get().is_none() {
+            if let Some(why) = self.look(&self.recorder.events()) {
+                self.why.get_or_init(|| why);
+            }
+            *next = Some(BootInstant::now() + PAUSE);
+        }
+        self.why.get().map(String::as_str)
+    }
+
+    fn look(&self, events: &[Event]) -> Option<String> {
+        let on = events.iter().find_map(Event::after::<Environment>)?;
+        let accept =
+            on.accept.as_ref().filter(|it| it.abort == Some(true)).map(|it| it.on(on.system.as_ref()));
+        by_group(events).iter().enumerate().find_map(|(place, group)| {
+            let mut evidence = Evidence::new(&group.events, self.timings);
+            // Observers report only changes, so the last event can be old. Events of other hosts are under way for a moment.
+            evidence.end = evidence.end.max(BootInstant::now() - PAUSE);
+            let setup = setup(&evidence.events);
+            let failed = self.scenario.expectations.iter().find(|one| {
+                let is_meant = one.is_for(&setup, &evidence)
+                    && group.name.is_none_or(|name| one.is_about(name, place == 0));
+                one.abort && is_meant && one.has_failed_for_good(&evidence)
+            });
+            failed.map(|one| format!("the expectation `{}`", one.name)).or_else(|| {
+                let (accept, zero) = accept.as_ref().zip(evidence.zero)?;
+                let history = History::of(&evidence.events, zero);
+                let figures =
+                    Figures::of(Some((&history, zero)), &ClientResult::all(&history, zero, accept), accept);
+                let growing = [
+                    ("outage", Some(&figures.outage)),
+                    ("split_brain", Some(&figures.split_brain)),
+                    ("stale_reads", figures.stale_reads.as_ref()),
+                ];
+                let (key, _) = growing
+                    .into_iter()
+                    .find(|(_, figure)| figure.is_some_and(|it| it.accepted == Accepted::No))?;
+                Some(format!("the limit `{key}`"))
+            })
+        })
+    }
+}

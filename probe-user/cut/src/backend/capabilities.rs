@@ -3,10 +3,7 @@
 
 use netsplit_model::{
     cut::{Backend, UnsupportedRule},
-    policy::{
-        Action, Direction, Narrowing, PlannedRule, Terms,
-        narrow::{Process, ProcessBy},
-    },
+    policy::{Action, Direction, Narrowing, PlannedRule, Terms, narrow::Process},
 };
 
 #[expect(clippy::struct_excessive_bools, reason = "a table of what can be done and what cannot")]
@@ -170,9 +167,9 @@ impl Capabilities {
                 "it sees a packet that arrives before the kernel has found its socket",
                 "write direction = \"out\", or use `--backend nft`",
             ))
-        } else if is_nft && process.others && process.by == ProcessBy::User {
+        } else if is_nft && process.others {
             Some((
-                "it cannot match a packet without a socket, which belongs to the other users",
+                "it cannot match all other programs, because it skips a packet without a socket, or with one in a higher cgroup",
                 "write direction = \"out\", and use `--backend tc`",
             ))
         } else {

@@ -118,6 +118,7 @@ pub fn choose(
             if faithful { Hook::Xdp } else { Hook::Tc }
         }
     };
+    Capabilities::of(Backend::Tc).check(rule)?;
     let arriving = match ingress {
         Hook::Tc => Attachment::TcIngress,
         Hook::Xdp if rule.action == Action::Drop => Attachment::Xdp,

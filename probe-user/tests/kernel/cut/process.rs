@@ -166,6 +166,7 @@ fn a_program_that_is_not_there_is_refused() {
         ("process={user='nobody-at-all'} --action drop", "no user `nobody-at-all`"),
         ("process={cgroup='/no/such'} --action drop", "no cgroup `/no/such`"),
         ("process={user=0} --action drop --backend tc", "direction = \"out\""),
+        ("process={user=0,others=true} --action drop --direction out --backend nft", "`--backend tc`"),
         ("process={user=0} --action duplicate", "direction = \"out\""),
     ] {
         let refused = pair.apply(&format!("--with {options}"));
@@ -194,18 +195,15 @@ fn any_line(owners: &'static [&'static str]) -> impl Strategy<Value = String> {
 
 #[test]
 fn clients_meet_random_lines_for_programs_as_under_iptables() {
-    const FOR_BOTH: [&str; 4] = [
-        "-m owner --uid-owner 4321",
-        "-m owner --uid-owner root",
-        "-m cgroup --path CGROUP",
-        "-m cgroup ! --path CGROUP",
-    ];
+    const FOR_BOTH: [&str; 3] =
+        ["-m owner --uid-owner 4321", "-m owner --uid-owner root", "-m cgroup --path CGROUP"];
     let (program, mut runner) = (Program::new(), TestRunner::deterministic());
     let mut lines =
         |owners| prop::collection::vec(any_line(owners), 1..4).new_tree(&mut runner).unwrap().current();
     let mut cases: Vec<_> =
-        (0..6).map(|_| (lines(&FOR_BOTH), vec![BackendChoice::Auto, BackendChoice::Nft])).collect();
+        (0..5).map(|_| (lines(&FOR_BOTH), vec![BackendChoice::Auto, BackendChoice::Nft])).collect();
     cases.push((lines(&["-m owner ! --uid-owner 4321"]), vec![BackendChoice::Auto]));
+    cases.push((lines(&["-m cgroup ! --path CGROUP"]), vec![BackendChoice::Auto]));
     cases.push((
         vec!["iptables -A INPUT -i eth0 -p tcp -m cgroup --path CGROUP -j DROP".to_owned()],
         vec![BackendChoice::Auto],

@@ -10,6 +10,7 @@ fn read(text: &str) -> Result<Narrowing, document::Rejected> {
 }
 
 const ALL: &str = r#"
+process = { unit = "patroni", others = true }
 longer_than = 1400
 shorter_than = 9000
 nth = { every = 3, packet = 1 }

@@ -82,11 +82,9 @@ pub(super) fn conditions(rule: &PlannedRule, is_arriving: bool, sets: &str) -> V
     };
     let depth = folder.trim_start_matches("unified/").split('/').count();
     // In a cgroup namespace, older kernels count the levels from a root that is not visible.
-    let is_plain = fs::read_link("/proc/self/ns/cgroup").is_ok_and(|it| it.as_os_str() == OF_THE_MACHINE)
-        || process.others;
-    let is = if process.others { "!= " } else { "" };
+    let is_plain = fs::read_link("/proc/self/ns/cgroup").is_ok_and(|it| it.as_os_str() == OF_THE_MACHINE);
     let levels = depth..=if is_plain { depth } else { CGROUP_LEVELS.max(depth) };
-    levels.map(|level| format!("socket cgroupv2 level {level} {is}\"{folder}\"")).collect()
+    levels.map(|level| format!("socket cgroupv2 level {level} \"{folder}\"")).collect()
 }
 
 /// Returns the rules of the output hook that keep a rule's sets up to date.

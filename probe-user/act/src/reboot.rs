@@ -13,7 +13,7 @@ use netsplit_host::{Process, ProcessError, is_own, reboot_soon};
 use netsplit_model::{
     agent::ActionOutcome,
     clock::wait_until,
-    cluster::{Server, Target},
+    cluster::{Node, Server, Target},
     cut::CutStatus,
     events::LeftBehind,
 };
@@ -125,26 +125,33 @@ pub(crate) fn power(on: bool, context: &ActionContext<'_>) -> Result<ActionOutco
     let manager = context
         .needed_manager("switch it", "write a step such as run = [\"virsh\", \"destroy\", \"HOST\"]")?;
     if on {
-        if Process::of(first, node).is_err() {
+        if is_off(first, node) {
             manager.switch(node, true)?;
         }
         let pid = started(first, node, context.timeout, context.stop)?;
         return Ok(said(format!("{} is on, and {first} (pid {pid}) is started", node.name)));
     }
     runs_again(first, context, node);
-    let (own, switch) = (node.clone(), Arc::clone(&manager));
+    let (own, switch, timeout) = (node.clone(), Arc::clone(&manager), context.timeout);
     context.until_end.push(None, move || {
-        if Process::of(first, &own).is_ok() {
+        if !is_off(first, &own) {
             return Ok(None);
         }
-        switch.switch(&own, true).map(|()| Some(format!("{} is on again", own.name))).map_err(|error| {
-            LeftBehind {
-                what: format!("{} is still off: {error}", own.name),
-                node: Some(own.name.clone()),
-                command: switch.remedy(first, &own),
-            }
+        // Whatever is undone next has to find the server running, or it would start a second one.
+        let on = switch
+            .switch(&own, true)
+            .map_err(ActError::from)
+            .and_then(|()| started(first, &own, timeout, &|| false));
+        on.map(|_| Some(format!("{} is on again", own.name))).map_err(|error| LeftBehind {
+            what: format!("{} is not on again: {error}", own.name),
+            node: Some(own.name.clone()),
+            command: switch.remedy(first, &own),
         })
     });
     manager.switch(node, false)?;
     Ok(said(format!("{} is off", node.name)))
+}
+
+fn is_off(first: Server, node: &Node) -> bool {
+    Process::of(first, node).is_err_and(|error| !matches!(error, ProcessError::Several { .. }))
 }

@@ -165,7 +165,10 @@ pub(crate) fn started(
     stop: &dyn Fn() -> bool,
 ) -> Result<u32, ActError> {
     let look = || match Process::of(server, node) {
-        Err(ProcessError::NotRunning { .. }) => stop().then_some(Err(ActError::Interrupted)),
+        // A server that starts can be several processes for a moment.
+        Err(ProcessError::NotRunning { .. } | ProcessError::Several { .. }) => {
+            stop().then_some(Err(ActError::Interrupted))
+        }
         found => Some(found.map_err(ActError::from)),
     };
     let found = wait_for(timeout, Duration::from_millis(20), look);

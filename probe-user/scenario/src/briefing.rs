@@ -9,6 +9,7 @@ use crate::{
     ExpectedState, PreparedScenario, Scope, StepContext, StepKind,
     outage::{latest_moments, longest_outage},
 };
+use netsplit_model::policy::ResolveError;
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Node, PatroniSetup, Target},
@@ -88,18 +89,29 @@ impl Briefing {
                 (StepKind::Apply(_), Some(policy)) => {
                     let targets = Targets { cluster: Some(cluster), local: Target::Local };
                     resolve(policy, &targets, roles)
-                        .map(|plan| {
+                        .map(|plan| (plan, ""))
+                        .or_else(|error| {
+                            let mut of_all = policy.clone();
+                            of_all.rules.iter_mut().for_each(|rule| rule.terms.peers.clear());
+                            let plan =
+                                resolve(&of_all, &targets, roles).ok().filter(|_| error.needs_a_host());
+                            Ok((
+                                plan.ok_or(error)?,
+                                ", but only for its peers, which are looked up when the cut begins",
+                            ))
+                        })
+                        .map(|(plan, but)| {
                             let actions = plan.nodes.into_iter().flat_map(|node| {
                                 let (name, target) = (node.node, node.target);
                                 node.rules.into_iter().map(move |rule| BriefAction {
                                     node: Some(name.clone()),
                                     target: target.clone(),
-                                    what: rule.to_string(),
+                                    what: format!("{rule}{but}"),
                                 })
                             });
                             actions.collect()
                         })
-                        .map_err(|error| in_a_line(&error))
+                        .map_err(|error: ResolveError| in_a_line(&error))
                 }
                 (StepKind::Act(act), _) => {
                     let on = |node: Option<String>| {

@@ -102,7 +102,7 @@ const INCIDENT: &str = r#"
 title = "Faults that overlap, and an alarm"
 
 [[step]]
-run = ["sh", "-c", "echo \"$NETSPLIT_NODE\""]
+run = ["sh", "-c", "test $NETSPLIT_NODE = dcs"]
 node = "@etcd-leader"
 [[step]]
 power_off = true
@@ -400,12 +400,13 @@ fn an_alarm_ends_faults_that_overlap(cluster: &TestLab, folder: &Path) {
         "{result:#?}"
     );
     let acted = |step: usize| result.steps[step].action.clone().unwrap();
-    assert!(acted(0).outcome.unwrap().contains(&acted(0).node.unwrap()), "{:?}", acted(0));
+    assert_eq!(acted(0).node.as_deref(), Some("dcs"));
     let wait = &result.steps[7];
     assert!(wait.to_s.unwrap() - wait.from_s < 10.0, "{wait:?}");
     let back = acted(result.steps.len() - 1).outcome.unwrap();
     assert!(back.contains("is on again"), "{back}");
-    eprintln!("{:#?}\n{}", result.steps, fs::read_to_string(folder.join("incident/report.md")).unwrap());
+    let report = fs::read_to_string(folder.join("incident/report.md")).unwrap();
+    assert!(report.contains("The run was aborted") && !report.contains("Left behind"), "{report}");
 }
 
 fn a_link_comes_up_when_the_controller_is_killed(cluster: &TestLab, folder: &Path) {

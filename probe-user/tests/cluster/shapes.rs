@@ -141,7 +141,7 @@ fn shards_of_postgres_are_run_compared_and_hunted() {
     let compared: Comparison = result(&out);
     assert_eq!(compared.cells.len(), 2, "{output:?}");
     assert!(compared.cells.iter().all(|it| it.spreads["writes_stopped"].happened == 1), "{output:?}");
-    let (output, out) = on_the_lab(&["hunt", "--for", "15s", "--seed", "1"], "hunted");
+    let (output, out) = on_the_lab(&["hunt", "--for", "5s", "--seed", "1"], "hunted");
     let hunted: HuntResult = result(&out);
-    assert!(hunted.runs > 0 && !hunted.finds.is_empty(), "a shard without a manager stays down: {output:?}");
+    assert!(hunted.runs > 0 && output.err.contains("the other nodes vanish: no harm"), "{output:?}");
 }

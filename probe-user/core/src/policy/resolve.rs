@@ -93,6 +93,15 @@ fn placed<'a>(
     if !rule.terms.except.0.is_empty() {
         return Err(Why::AllExcepted);
     }
+    if rule.terms.peers.contains(&Peer::Node(Role::Kubelet)) {
+        let own = targets.of_rule(&rule.node, roles)?;
+        let pod = own.iter().find(|it| it.target.pod().is_some());
+        return Err(pod.map_or(Why::NoHost { role: Role::Kubelet }, |pod| Why::NotFound {
+            peer: Role::Kubelet,
+            on: Box::new(pod.target.clone()),
+            why: "its node is not known".to_owned(),
+        }));
+    }
     let without_host = rule.terms.peers.iter().find_map(|peer| match peer {
         Peer::Node(named)
             if named.is_outside() && targets.outside(named).is_ok_and(|hosts| hosts.is_empty()) =>

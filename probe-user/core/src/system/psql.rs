@@ -4,7 +4,7 @@ use super::{DeclaredKind, System};
 use crate::cluster::Inventory;
 
 /// Defines `sql`, which talks to the node at `$NETSPLIT_ADDRESS`, and `role`, which asks it the operator's query.
-const FUNCTIONS: &str = r#"sql() { psql -XAtqw -v ON_ERROR_STOP=1 -v group="$NETSPLIT_GROUP" -h "$NETSPLIT_ADDRESS" -U "${PGUSER:-postgres}" \
+const FUNCTIONS: &str = r#"sql() { psql -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse -v group="$NETSPLIT_GROUP" -h "$NETSPLIT_ADDRESS" -U "${PGUSER:-postgres}" \
   -p "${NETSPLIT_PORT_POSTGRES:-${PGPORT:-5432}}" "$@"; }; role() { printf %s "$ROLE_QUERY" | sql; }
 "#;
 

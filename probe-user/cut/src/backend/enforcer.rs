@@ -142,7 +142,8 @@ pub(super) fn stage_and_abandon(
     choice: BackendChoice,
 ) -> Result<(), CutError> {
     let mut prepared = lock.prepare(node, BackendOptions { choice, flavour: TcFlavour::Auto })?;
-    let since = BootInstant::now();
+    // nft lets the kernel check only a cut that starts later.
+    let since = BootInstant::now() + Duration::from_secs(5);
     let staged = prepared.stage(&Stamp {
         id: CutId::random(),
         description: "a rehearsal".to_owned(),

@@ -87,10 +87,8 @@ pub(crate) fn cluster(
 async fn outside_view(cluster: &Inventory, access: &Access) -> Result<Vec<CheckResult>, ObserveError> {
     match Members::of(cluster, access) {
         // Each pod says its own role at its Unix socket, so only clients need a login that works over the network.
-        Some(members) if !cluster.pods().is_empty() && cluster.why_no_client().is_some() => {
-            Ok(roles_by_sql(&members, Ability::Lacking).await)
-        }
-        Some(members) => Ok(roles_by_sql(&members, Ability::Missing).await),
+        Some(_) if !cluster.pods().is_empty() && cluster.why_no_client().is_some() => Ok(Vec::new()),
+        Some(members) => Ok(roles_by_sql(&members).await),
         None => from_outside(cluster, access).await,
     }
 }

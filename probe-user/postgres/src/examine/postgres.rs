@@ -64,11 +64,11 @@ async fn first_value(session: &PostgresSession, sql: &str) -> Result<String, Str
 const NO_SQL: &str = "start PostgreSQL; if it runs, correct `address` and `postgres_port`, or write a login into [postgres] that \
     pg_hba.conf accepts from there";
 
-pub(super) async fn roles_by_sql(members: &Members, without: Ability) -> Vec<CheckResult> {
+pub(super) async fn roles_by_sql(members: &Members) -> Vec<CheckResult> {
     let judged = |(name, answer): (String, Result<Option<u32>, String>)| match answer {
         Ok(Some(_)) => CheckResult::works(CheckResult::ROLE, format!("{name} is the primary")),
         Ok(None) => CheckResult::works(CheckResult::ROLE, format!("{name} is a standby")),
-        Err(why) => CheckResult::fails(CheckResult::ROLE, without, format!("{name}: {why}"), NO_SQL),
+        Err(why) => CheckResult::fails(CheckResult::ROLE, Ability::Missing, format!("{name}: {why}"), NO_SQL),
     };
     members
         .ask()

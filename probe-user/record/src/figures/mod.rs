@@ -195,7 +195,13 @@ fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> Figure {
     let outages: Vec<_> =
         counted.filter_map(|it| Some((&it.name, client::outage(it, history, zero)?))).collect();
     let at_most = outages.iter().try_fold(0.0, |most: f64, (_, longest)| Some(most.max(longest.at_most?)));
-    let figures: Vec<_> = outages.into_iter().map(|(name, longest)| (name, longest.figure)).collect();
+    // One client's gap leaves the figure exact if it cannot hide more than another client has waited.
+    let seen = outages.iter().filter_map(|(_, longest)| longest.figure.value).fold(0.0, f64::max);
+    let settled = |client::Longest { figure, at_most }| {
+        let is_shorter = figure.value < Some(seen) && at_most.is_some_and(|most| most <= seen);
+        Figure { at_least: figure.at_least && !is_shorter, ..figure }
+    };
+    let figures: Vec<_> = outages.into_iter().map(|(name, longest)| (name, settled(longest))).collect();
     let figure = longest_of(&figures, history).judge(limit);
     match (at_most.zip(limit), figure.accepted) {
         (Some((most, limit)), Accepted::Unknown) if figure.value.is_some() && most <= limit => {

@@ -55,13 +55,14 @@ pub(super) fn check(node: &Node) {
     assert_eq!(run.figures.lost_writes.value, Some(0.0), "{output:?}");
     let service = pods.admin("get service db-rw --output jsonpath={.spec.clusterIP}");
     assert!(
-        run.cuts[0].rule.contains(&service) && output.out.contains("also lose the Service db-rw"),
+        run.cuts[0].rule.contains(&service)
+            && run.troubles.iter().any(|it| it.contains("also lose the Service db-rw")),
         "{output:?}"
     );
-    let began = run.cuts.iter().find(|rule| rule.name == "of-the-pod").unwrap().first_hit_s.unwrap();
+    let began = run.steps[6].from_s;
     let restart = run.transitions.iter().find(|it| it.what == TransitionKind::ContainerRestarted).unwrap();
     assert!(
-        restart.at_s > began + 2.0 && output.out.contains("because the liveness probe failed"),
+        restart.at_s > began + 2.0 && output.err.contains("because the liveness probe failed"),
         "{output:?}"
     );
     let found = output_of(
@@ -82,6 +83,5 @@ fn run(pods: &Namespace<'_>, scenario: &str, inventory: &str, out: &str) -> (Com
     fs::write(pods.folder.join("scenario.toml"), scenario).unwrap();
     let output = pods.netsplit(&format!("run scenario.toml --cluster {inventory} --yes --out {out}"));
     assert!(pods.folder.join(out).join("result.json").exists(), "{output:?}");
-    eprintln!("{}{}", output.err, output.out);
     (output, result(&pods.folder.join(out)))
 }

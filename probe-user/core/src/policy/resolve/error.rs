@@ -136,6 +136,7 @@ impl Why {
             Self::NoHost { role: Role::Haproxy } => {
                 "add [haproxy] to the inventory; if HAProxy runs on nodes, name them, because `@haproxy` never means nodes"
             }
+            Self::NoHost { role: Role::Kubelet } => "only pods have a kubelet: name other peers",
             Self::NoHost { .. } => "only a standby cluster has a source: write the addresses of the hosts",
             Self::NoWayIn { .. } => {
                 "add its machine to the inventory, in [[etcd.on]] or [[haproxy.on]], or cut on the nodes and name it in `peers`"

@@ -174,3 +174,20 @@ fn a_stalled_node_is_not_writable_beside_another_one() {
         .inside(9.0, "pg2", true, 2);
     assert_eq!(judged(story.inside(11.1, "pg1", false, 1), "").figures.split_brain.value, None);
 }
+
+#[test]
+fn a_gap_of_one_client_leaves_a_longer_outage_of_another_exact() {
+    let outage = |until: f64| {
+        let story = cut().with_clients().writing(0.5, 2.0).write(12.0, 9.9, "failed").writing(12.5, 60.0);
+        let story = story.others_write("new-connections", "pg1", -8.0, 20.0).others_write(
+            "new-connections",
+            "pg1",
+            until,
+            60.0,
+        );
+        let other = Watched::Client("new-connections".to_owned());
+        judged(story.gap(20.0, Some(until), GapCause::Stall, &[other]), "").figures.outage
+    };
+    let (short, long) = (outage(24.0), outage(40.0));
+    assert_eq!((short.at_least, long.at_least, short.value), (false, true, long.value), "{short:?} {long:?}");
+}

@@ -78,3 +78,17 @@ fn only_the_probes_of_the_kubelet_are_excepted() {
         planned("pod:", "except = [{ peers = ['10.0.0.254'], ports = [8000], protocol = 'tcp' }]")
     );
 }
+
+#[test]
+fn a_cut_from_the_kubelet_is_possible_only_on_pods() {
+    let policy = parse("p.toml", "[[rule]]\nnode = 'n1'\naction = 'drop'\npeers = ['@kubelet']").unwrap();
+    let on = |transport: &str| {
+        policy.impossible_on(&Inventory::new(
+            "main",
+            Timings::DEFAULT,
+            vec![Node::new("n1", transport.parse().unwrap(), ip(1))],
+        ))
+    };
+    assert_eq!(on("pod:n1"), None);
+    assert!(on("ssh:n1").unwrap().contains("only pods"));
+}

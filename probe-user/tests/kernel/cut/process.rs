@@ -115,10 +115,9 @@ fn flows() -> Vec<Flow> {
     [(Pair::V4, Pair::PEER_V4), (Pair::V6, Pair::PEER_V6)].into_iter().flat_map(of).collect()
 }
 
-/// Returns whether this kernel's nftables can match a cgroup.
-fn nft_knows_cgroups() -> bool {
+fn is_before_linux_5(minor: u32) -> bool {
     let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap();
-    release.split('.').take(2).map(|part| part.parse::<u32>().unwrap()).collect::<Vec<_>>() >= vec![5, 13]
+    release.split('.').take(2).map(|part| part.parse::<u32>().unwrap()).collect::<Vec<_>>() < vec![5, minor]
 }
 
 #[test]
@@ -137,7 +136,10 @@ fn one_program_is_cut_while_another_goes_on() {
                 "--action drop --direction {direction} --backend {backend} --with process={{{named}}} --for 300s"
             );
             let applied = pair.apply(&options);
-            if named.starts_with("cgroup") && backend != "tc" && !nft_knows_cgroups() {
+            if backend == "tc" && is_before_linux_5(12) {
+                return assert!(applied.code == Some(3) && applied.err.contains("verifier"), "{applied:?}");
+            }
+            if named.starts_with("cgroup") && backend != "tc" && is_before_linux_5(13) {
                 return assert!(applied.err.contains("5.13"), "{applied:?}");
             }
             let id = applied.id();

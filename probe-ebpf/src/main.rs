@@ -57,7 +57,7 @@ pub fn netsplit_xdp(ctx: XdpContext) -> u32 {
 #[xdp]
 pub fn xdp_narrowed(ctx: XdpContext) -> u32 {
     let point = HookPoint { way: Way::Ingress, hook: Hook::Xdp, ifindex: interface(&ctx) };
-    xdp_answer(enforce_narrowed(&XdpFrame::new(ctx), point))
+    xdp_answer(enforce_narrowed::<_, true>(&XdpFrame::new(ctx), point))
 }
 
 #[inline(always)]
@@ -93,9 +93,20 @@ fn traffic_control(ctx: TcContext, way: Way) -> i32 {
 /// Decides what happens to a parked packet that a narrowed rule matches. Its direction is stored with it.
 #[classifier]
 pub fn tc_narrowed(ctx: TcContext) -> i32 {
+    narrowed::<true>(ctx)
+}
+
+/// Does the same while no rule counts packets. It also loads before Linux 5.12, and needs no map of flows.
+#[classifier]
+pub fn tc_uncounted(ctx: TcContext) -> i32 {
+    narrowed::<false>(ctx)
+}
+
+#[inline(always)]
+fn narrowed<const COUNTS: bool>(ctx: TcContext) -> i32 {
     let frame = SocketBuffer::new(ctx);
     let point = HookPoint { way: Way::Ingress, hook: Hook::Tc, ifindex: frame.ifindex() };
-    tc_answer(enforce_narrowed(&frame, point))
+    tc_answer(enforce_narrowed::<_, COUNTS>(&frame, point))
 }
 
 #[inline(always)]

@@ -65,6 +65,11 @@ impl Sieve {
         flags: FlagPattern { mask: 0, value: 0 },
         shorter_than: 0,
     };
+
+    /// Returns whether a condition counts packets. The kernel can do that from Linux 5.12 on.
+    pub const fn counts(&self) -> bool {
+        !(self.position.is_open() && self.chance.is_open() && self.nth.is_open())
+    }
 }
 
 /// The properties of a packet that the conditions need.
@@ -95,13 +100,30 @@ pub trait Memory {
 /// other conditions count for it.
 #[inline(always)]
 pub fn hits(sieve: &Sieve, sample: &Sample, memory: &impl Memory) -> bool {
+    fits(sieve, sample)
+        && (sieve.position.is_open() || sieve.position.hits(memory.advance(sample.bytes)))
+        && is_too_fast(sieve, sample, memory)
+        && (sieve.chance.is_open() && sieve.nth.is_open() || is_chosen(sieve, memory.throws()))
+}
+
+/// Does the same for a rule that does not [count](Sieve::counts).
+#[inline(always)]
+pub fn hits_uncounted(sieve: &Sieve, sample: &Sample, memory: &impl Memory) -> bool {
+    fits(sieve, sample) && is_too_fast(sieve, sample, memory)
+}
+
+/// Checks the conditions that need no memory.
+#[inline(always)]
+fn fits(sieve: &Sieve, sample: &Sample) -> bool {
     sieve.length.hits(sample.segment_bytes)
         && (sieve.shorter_than == 0 || sample.segment_bytes < u32::from(sieve.shorter_than))
         && sieve.flags.hits(sample.tcp_flags)
         && sieve.flap.hits(sample.now_ns.wrapping_sub(sieve.since_ns))
-        && (sieve.position.is_open() || sieve.position.hits(memory.advance(sample.bytes)))
-        && (sieve.pace.is_open() || !memory.keeps_pace(&sieve.pace, sample.bytes, sample.now_ns))
-        && (sieve.chance.is_open() && sieve.nth.is_open() || is_chosen(sieve, memory.throws()))
+}
+
+#[inline(always)]
+fn is_too_fast(sieve: &Sieve, sample: &Sample, memory: &impl Memory) -> bool {
+    sieve.pace.is_open() || !memory.keeps_pace(&sieve.pace, sample.bytes, sample.now_ns)
 }
 
 /// Returns whether the rule chooses the packet that has so many before it.

@@ -60,14 +60,14 @@ fn try_enforce<F: Frame>(frame: &F, point: HookPoint) -> Option<PacketVerdict> {
     }
 }
 
-/// Does the same for a parked packet, and also checks narrowed rules.
+/// Does the same for a parked packet, and also checks narrowed rules. Without `COUNTS`, none of them may count packets.
 #[inline(always)]
-pub(crate) fn enforce_narrowed<F: Frame>(frame: &F, point: HookPoint) -> PacketVerdict {
-    try_enforce_narrowed(frame, point).unwrap_or(PacketVerdict::Pass)
+pub(crate) fn enforce_narrowed<F: Frame, const COUNTS: bool>(frame: &F, point: HookPoint) -> PacketVerdict {
+    try_enforce_narrowed::<F, COUNTS>(frame, point).unwrap_or(PacketVerdict::Pass)
 }
 
 #[inline(always)]
-fn try_enforce_narrowed<F: Frame>(frame: &F, point: HookPoint) -> Option<PacketVerdict> {
+fn try_enforce_narrowed<F: Frame, const COUNTS: bool>(frame: &F, point: HookPoint) -> Option<PacketVerdict> {
     let parked = PARKED.get(0)?;
     let ruleset = parked.ruleset()?;
     let point = HookPoint { way: parked.way, ..point };
@@ -75,7 +75,7 @@ fn try_enforce_narrowed<F: Frame>(frame: &F, point: HookPoint) -> Option<PacketV
         frame.note_sender();
     }
     let now_ns = clock::now_ns();
-    match narrowed_rank(ruleset, parked, point, now_ns) {
+    match narrowed_rank::<COUNTS>(ruleset, parked, point, now_ns) {
         NO_RULE => None,
         rank => carry_out(frame, ruleset, parked, rank, now_ns),
     }
@@ -181,7 +181,7 @@ const ASK_THE_NARROWED: usize = MAX_RULES + 1;
 /// save stack.
 #[inline(never)]
 fn rank(ruleset: &Ruleset, parked: &Parked, point: HookPoint, now_ns: u64) -> usize {
-    let lookups = Lookups { parked, point };
+    let lookups = Lookups::<false> { parked, point };
     match judge(ruleset, &parked.candidates, &parked.packet, point, now_ns, &lookups) {
         RuleMatch::None => NO_RULE,
         RuleMatch::Rule(rank) => rank,
@@ -191,19 +191,24 @@ fn rank(ruleset: &Ruleset, parked: &Parked, point: HookPoint, now_ns: u64) -> us
 
 /// Returns the same, but also checks narrowed rules.
 #[inline(never)]
-fn narrowed_rank(ruleset: &Ruleset, parked: &Parked, point: HookPoint, now_ns: u64) -> usize {
-    let lookups = Lookups { parked, point };
+fn narrowed_rank<const COUNTS: bool>(
+    ruleset: &Ruleset,
+    parked: &Parked,
+    point: HookPoint,
+    now_ns: u64,
+) -> usize {
+    let lookups = Lookups::<COUNTS> { parked, point };
     let rank = first_that_hits(ruleset, &parked.candidates, &parked.packet, point, now_ns, &lookups);
     rank.unwrap_or(NO_RULE)
 }
 
 /// The map look-ups that some rules need.
-struct Lookups<'a> {
+struct Lookups<'a, const COUNTS: bool> {
     parked: &'a Parked,
     point: HookPoint,
 }
 
-impl Surroundings for Lookups<'_> {
+impl<const COUNTS: bool> Surroundings for Lookups<'_, COUNTS> {
     #[inline(always)]
     fn peer_rules(&self) -> RuleMask {
         let key = Key::new(
@@ -231,7 +236,7 @@ impl Surroundings for Lookups<'_> {
 
     #[inline(always)]
     fn hits(&self, rank: usize, now_ns: u64) -> bool {
-        narrowed_rule_hits(rank, now_ns)
+        narrowed_rule_hits::<COUNTS>(rank, now_ns)
     }
 }
 

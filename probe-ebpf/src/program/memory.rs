@@ -4,7 +4,7 @@ use core::intrinsics::{AtomicOrdering, atomic_xadd};
 
 use probe_ebpf::{
     abi::{FlowKey, FlowLength, MAX_RULES, Pace, RuleState},
-    narrow::{Memory, hits},
+    narrow::{Memory, hits, hits_uncounted},
 };
 
 use super::{
@@ -19,16 +19,25 @@ use super::{
 #[unsafe(no_mangle)]
 #[inline(never)]
 extern "C" fn netsplit_hits(rank: u64, now_ns: u64) -> u64 {
-    u64::from(hits_parked(rank as usize, now_ns).unwrap_or(false))
+    u64::from(hits_parked::<true>(rank as usize, now_ns).unwrap_or(false))
+}
+
+/// Does the same for a rule that counts no packets.
+#[unsafe(no_mangle)]
+#[inline(never)]
+extern "C" fn netsplit_hits_uncounted(rank: u64, now_ns: u64) -> u64 {
+    u64::from(hits_parked::<false>(rank as usize, now_ns).unwrap_or(false))
+}
+
+/// `COUNTS` says whether the program has the conditions that count packets.
+#[inline(always)]
+pub(super) fn narrowed_rule_hits<const COUNTS: bool>(rank: usize, now_ns: u64) -> bool {
+    let rank = rank as u64;
+    0 != if COUNTS { netsplit_hits(rank, now_ns) } else { netsplit_hits_uncounted(rank, now_ns) }
 }
 
 #[inline(always)]
-pub(super) fn narrowed_rule_hits(rank: usize, now_ns: u64) -> bool {
-    netsplit_hits(rank as u64, now_ns) != 0
-}
-
-#[inline(always)]
-fn hits_parked(rank: usize, now_ns: u64) -> Option<bool> {
+fn hits_parked<const COUNTS: bool>(rank: usize, now_ns: u64) -> Option<bool> {
     let parked = PARKED.get(0)?;
     let ruleset = parked.ruleset()?;
     let rank = rank & (MAX_RULES - 1);
@@ -37,7 +46,8 @@ fn hits_parked(rank: usize, now_ns: u64) -> Option<bool> {
         return Some(false);
     }
     let memory = Remembered { parked, counter, since_ns: sieve.since_ns };
-    Some(hits(sieve, &parked.sample(now_ns), &memory))
+    let sample = parked.sample(now_ns);
+    Some(if COUNTS { hits(sieve, &sample, &memory) } else { hits_uncounted(sieve, &sample, &memory) })
 }
 
 struct Remembered<'a> {

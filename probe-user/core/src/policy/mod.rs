@@ -1,29 +1,28 @@
 //! Policies: the file, its meaning, and the plan that it becomes.
 
-mod delay;
 mod except;
 mod iptables;
 mod model;
-pub mod narrow;
 mod parse;
 mod plan;
 mod reject;
 mod resolve;
 mod role;
 mod show;
-mod span;
 mod terms;
 #[cfg(test)]
 pub(crate) mod tests;
 mod topology;
 mod words;
 
-pub use delay::{Delay, Throttle};
 pub use except::{Exception, Exceptions, SparedInterfaces};
 pub use iptables::iptables_as_toml;
 pub(crate) use model::LOOPBACK;
 pub use model::{Action, Direction, Flows, Peer, Policy, Port, PortRange, Protocol};
-pub use narrow::Narrowing;
+pub use netsplit_gray::{
+    Delay, Throttle,
+    narrow::{self, Narrowing},
+};
 #[cfg(feature = "clap")]
 pub use parse::RuleOptions;
 pub use parse::{parse, part, read_parts, reject_part, schema};

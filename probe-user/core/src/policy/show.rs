@@ -264,7 +264,7 @@ mod tests {
         let late = PlannedRule {
             action: Action::Delay,
             delay: Some(Delay::new(40_000_000, 10_000_000, false)),
-            narrowing: Narrowing { probability: Probability::new(0.3), ..Narrowing::default() },
+            narrowing: Narrowing::with(|it| it.probability = Probability::new(0.3)),
             loopback: false,
             ..PlannedRule::sample()
         };

@@ -28,7 +28,7 @@ const LONGEST: u16 = 80;
 impl PlannedRule {
     /// Returns why the rule hits no probe, if that is so.
     pub(super) fn spares_probes(&self) -> Option<&'static str> {
-        // This names every condition, so that a new one does not compile until it is decided here whether a probe can meet it.
+        const { assert!(Narrowing::KEYS.len() == 11, "decide here whether a probe can meet the new condition") };
         let Narrowing {
             process,
             longer_than,
@@ -43,6 +43,7 @@ impl PlannedRule {
             seed: _,
             // `names_flags` compares these with the probe's.
             tcp_flags: _,
+            ..
         } = &self.narrowing;
         if process.is_some() {
             Some("the rule matches only the packets of some programs, and a probe is netsplit's own")

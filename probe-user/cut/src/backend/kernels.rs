@@ -75,7 +75,7 @@ pub const MILESTONES: [Milestone; 5] = [
     Milestone {
         since: Release(5, 12),
         brings: "atomic operations of eBPF that return a value",
-        below: "eBPF enforces no extra conditions; `auto` uses nft for `tcp_flags` and `probability`",
+        below: "XDP enforces no extra conditions, and TC none that count packets; `auto` uses nft for `probability` and `nth`",
         shown_by: &["conditions by TC"],
     },
     Milestone {

@@ -20,7 +20,10 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::Target,
     cut::{BackendChoice, CutRequest, TcFlavour},
-    policy::{Action, Direction, NodePlan, Plan, PlannedRule, PortRange, Protocol, narrow::TcpFlags},
+    policy::{
+        Action, Direction, NodePlan, Plan, PlannedRule, PortRange, Protocol,
+        narrow::{Nth, TcpFlags},
+    },
 };
 
 /// Long enough for a refusal on `lo`, which takes microseconds.
@@ -32,7 +35,7 @@ pub(super) struct Attempt {
     pub(super) choice: BackendChoice,
     pub(super) flavour: TcFlavour,
     pub(super) actions: &'static [Action],
-    /// Whether the rules have an extra condition.
+    /// Whether the rules have extra conditions.
     pub(super) narrowed: bool,
 }
 
@@ -66,7 +69,8 @@ impl Attempt {
             interfaces,
             ..PlannedRule::sample()
         };
-        // SYN
+        // Every SYN. The oldest kernels lack only the conditions that count packets.
+        rule.narrowing.nth = self.narrowed.then_some(Nth { every: 1, packet: 0 });
         rule.narrowing.tcp_flags = self.narrowed.then_some(TcpFlags { mask: 0x02, value: 0x02 });
         rule
     }

@@ -13,7 +13,7 @@ const NO_TC: &str = "eBPF needs a supported kernel with CONFIG_BPF_SYSCALL and C
 const NO_XDP: &str = "use `--backend tc`";
 const NO_XDP_ANSWER: &str = "use `--backend tc`, or `auto`, which answers by TC";
 const NO_TCX: &str = "nothing to fix: before Linux 6.6, netsplit uses a clsact qdisc";
-const NO_CONDITIONS: &str = "needed only for rules with extra conditions, such as `probability`: eBPF needs Linux 5.12 \
+const NO_CONDITIONS: &str = "needed only for `probability`, `nth`, `from_packet` and `from_byte`: eBPF needs Linux 5.12 \
     for them; `auto` uses nft for those that nft has";
 const NO_NFT: &str = "needed only without eBPF: install nftables; Linux needs CONFIG_NF_TABLES_INET";
 const NO_NFT_ANSWER: &str = "needed only without eBPF: install nftables; Linux needs CONFIG_NFT_REJECT_INET";

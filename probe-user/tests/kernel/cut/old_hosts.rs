@@ -80,7 +80,7 @@ fn a_new_namespace_does_not_inherit_the_cuts_of_a_deleted_one() {
 fn auto_enforces_an_extra_condition_by_nft_if_the_verifier_refuses_it() {
     let pair = Pair::new();
     let _server = pair.serve();
-    let options = "--ports 5432 --action reset --with tcp_flags=[\"syn\"] --for 5m";
+    let options = "--ports 5432 --action reset --with probability=0.999999 --for 5m";
     let (planned, applied) = (pair.apply(&format!("{options} --dry-run")), pair.apply(options));
     let by_nft = !kernel_has("conditions by TC");
     for output in [&planned, &applied] {

@@ -136,9 +136,6 @@ fn one_program_is_cut_while_another_goes_on() {
                 "--action drop --direction {direction} --backend {backend} --with process={{{named}}} --for 300s"
             );
             let applied = pair.apply(&options);
-            if backend == "tc" && is_before_linux_5(12) {
-                return assert!(applied.code == Some(3) && applied.err.contains("verifier"), "{applied:?}");
-            }
             if named.starts_with("cgroup") && backend != "tc" && is_before_linux_5(13) {
                 return assert!(applied.err.contains("5.13"), "{applied:?}");
             }

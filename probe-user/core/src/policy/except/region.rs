@@ -5,7 +5,7 @@ use probe_ebpf::decode::tcp_flag::{ACK, SYN};
 
 use super::{EVERY_INTERFACE, Exception, Names, SparedInterfaces, set::Set};
 use crate::policy::{
-    Direction, Flows, Narrowing, PlannedRule, PortRange, Protocol,
+    Direction, Flows, PlannedRule, PortRange, Protocol,
     narrow::{LongerThan, ShorterThan, TcpFlags},
 };
 
@@ -165,18 +165,12 @@ impl Region {
         let mut rules = Vec::new();
         for (flows, tcp_flags) in patterns(flags) {
             for &(shortest, longest) in lengths.ranges() {
-                let narrowing = Narrowing {
-                    tcp_flags,
-                    longer_than: shortest
-                        .checked_sub(1)
-                        .and_then(|bytes| bytes.try_into().ok())
-                        .map(LongerThan),
-                    shorter_than: longest
-                        .checked_add(1)
-                        .and_then(|bytes| bytes.try_into().ok())
-                        .map(ShorterThan),
-                    ..rule.narrowing.clone()
-                };
+                let mut narrowing = rule.narrowing.clone();
+                narrowing.tcp_flags = tcp_flags;
+                narrowing.longer_than =
+                    shortest.checked_sub(1).and_then(|bytes| bytes.try_into().ok()).map(LongerThan);
+                narrowing.shorter_than =
+                    longest.checked_add(1).and_then(|bytes| bytes.try_into().ok()).map(ShorterThan);
                 rules.extend(protocols.iter().map(|&protocol| PlannedRule {
                     protocol,
                     flows,

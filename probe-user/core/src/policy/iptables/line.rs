@@ -246,10 +246,11 @@ impl Options {
         let is_range = by == ProcessBy::User
             && name.split_once('-').is_some_and(|(first, _)| first.parse::<u32>().is_ok());
         let process = Process::new(by, name).filter(|_| !is_range);
-        let process = process.ok_or_else(|| {
+        let mut process = process.ok_or_else(|| {
             wrong(format!("netsplit does not take `{option} {name}`"), "write one name, or a line for each")
         })?;
-        Ok(Some(Process { others: given.negated, ..process }))
+        process.others = given.negated;
+        Ok(Some(process))
     }
 
     /// Adds `--ports`, which matches if the port at either end is in its list.

@@ -79,6 +79,8 @@ pub(super) enum Task {
     Act(Hook, Action),
     /// Check narrowed rules.
     Narrow(Hook),
+    /// Check narrowed rules at TC, if none of them counts packets.
+    NarrowUncounted,
 }
 
 impl Task {
@@ -96,6 +98,7 @@ impl Task {
             | Self::Act(Hook::Xdp, Action::Duplicate | Action::Corrupt | Action::Delay) => None,
             Self::Narrow(Hook::Xdp) => Some("xdp_narrowed"),
             Self::Narrow(Hook::Tc) => Some("tc_narrowed"),
+            Self::NarrowUncounted => Some("tc_uncounted"),
         }
     }
 
@@ -104,6 +107,7 @@ impl Task {
         let (hook, place) = match self {
             Self::Act(hook, action) => (hook, action as u32),
             Self::Narrow(hook) => (hook, NARROWED),
+            Self::NarrowUncounted => (Hook::Tc, NARROWED),
         };
         match hook {
             Hook::Xdp => (XDP_ACTIONS, place),
@@ -175,7 +179,7 @@ pub(super) fn allow_locked_memory() {
 }
 
 /// Opens the object with the pinned maps. Creates those that are missing. The kernel fills the large map of flows at once, and only the
-/// programs for narrowed rules use it.
+/// programs that count packets use it.
 fn open(pins: &Pins, with_flows: bool) -> Result<Ebpf, DatapathError> {
     allow_locked_memory();
     // Each use sets all its options, so a panic in an earlier one does no harm.
@@ -221,7 +225,12 @@ pub(super) fn ensure(pins: &Pins, names: &[&'static str]) -> Result<(), Datapath
 
 /// Loads the programs for these tasks. This attaches nothing, and packets are not affected.
 pub(super) fn ready(pins: &Pins, tasks: &[Task]) -> Result<(), DatapathError> {
-    let named: BTreeMap<_, _> = tasks.iter().filter_map(|task| Some((task.program()?, task))).collect();
+    // Both programs for narrowed rules have the same place, and the one that counts serves all rules.
+    let counting = Task::Narrow(Hook::Tc);
+    let counts = tasks.contains(&counting) || counting.program().is_some_and(|name| pins.path(name).exists());
+    let tasks =
+        tasks.iter().map(|&task| if counts && task == Task::NarrowUncounted { counting } else { task });
+    let named: BTreeMap<_, _> = tasks.filter_map(|task| Some((task.program()?, task))).collect();
     ensure(pins, &named.keys().copied().collect::<Vec<_>>())?;
     for (name, task) in named {
         let (map, place) = task.place();

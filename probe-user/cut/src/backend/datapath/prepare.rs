@@ -127,7 +127,12 @@ fn tasks(record: &RuleRecord) -> Vec<Task> {
     let leaves = (direction != Direction::In).then_some(Hook::Tc);
     let hooks = || arrives.into_iter().chain(leaves);
     let acts = hooks().map(|hook| Task::Act(hook, abi_action(record.rule.action)));
-    let narrows = hooks().filter(|_| !record.rule.narrowing.is_open()).map(Task::Narrow);
+    let narrowing = &record.rule.narrowing;
+    let narrow = |hook| match hook {
+        Hook::Tc if !narrowing.sieve().counts() => Task::NarrowUncounted,
+        _ => Task::Narrow(hook),
+    };
+    let narrows = hooks().filter(|_| !narrowing.is_open()).map(narrow);
     acts.chain(narrows).collect()
 }
 

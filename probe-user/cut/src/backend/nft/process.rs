@@ -63,7 +63,7 @@ pub(super) fn check_kernel(rule: &PlannedRule) -> Result<(), UnsupportedRule> {
         rule: rule.origin,
         backend: Backend::Nft,
         why: "to match a cgroup, it needs Linux 5.13 with the module nft_socket, and nft 0.9.9".to_owned(),
-        fix: "name the program's `user` instead".to_owned(),
+        fix: "write direction = \"out\" and use `--backend tc`, or name the program's `user`".to_owned(),
     })
 }
 

@@ -55,7 +55,7 @@ impl Delay {
     }
 
     /// Reads `delay`, `rate` and `queue` of a rule. Returns the place of the first of them, too.
-    pub(super) fn read_keys(rule: &Table<'_>) -> Result<Option<(Self, Span)>, Reported> {
+    pub fn read_keys(rule: &Table<'_>) -> Result<Option<(Self, Span)>, Reported> {
         let [delay, rate, queue] = [Self::KEY, "rate", "queue"].map(|key| rule.optional(key));
         match (delay, rate, queue) {
             (None, None, None) => Ok(None),
@@ -77,7 +77,7 @@ impl Delay {
     }
 
     /// Returns the keys that [`Self::read_keys`] reads.
-    pub(super) fn keys(about: &str) -> Vec<Key> {
+    pub fn keys(about: &str) -> Vec<Key> {
         let queue = "How long a packet of the action `throttle` may wait. One that would wait longer is dropped. The default is `200ms`.";
         vec![
             Key::optional(Self::KEY, Self::schema(about)),
@@ -93,9 +93,9 @@ impl Delay {
     pub const LONGEST: Duration = Duration::from_mins(10);
 
     /// Its key in a rule.
-    pub(super) const KEY: &'static str = "delay";
+    const KEY: &'static str = "delay";
 
-    pub(super) fn read(value: &Value<'_>) -> Result<Self, Reported> {
+    pub fn read(value: &Value<'_>) -> Result<Self, Reported> {
         if !value.is_table() {
             return Ok(Self::new(late(value)?, 0, false));
         }
@@ -132,7 +132,7 @@ impl Delay {
     }
 
     /// Returns the JSON schema of what [`Self::read`] reads.
-    pub(super) fn schema(about: &str) -> serde_json::Value {
+    pub fn schema(about: &str) -> serde_json::Value {
         let keys = [
             Key::required("time", schema::span("The delay without jitter.")),
             Key::optional(

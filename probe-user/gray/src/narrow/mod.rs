@@ -1,4 +1,4 @@
-//! Gray failures: extra conditions, so that a rule hits only some of the packets that its ports, peers and flows match.
+//! Extra conditions, so that a rule hits only some of the packets that its ports, peers and flows match.
 //!
 //! Each condition has its own file: how it is written, read and shown, and its values for the kernel. `probe_ebpf::narrow` has
 //! the same files, with the check that the kernel makes for each packet.
@@ -33,7 +33,7 @@ pub use tcp_flags::TcpFlags;
 use netsplit_text::document::{Reported, Table, Value};
 
 /// A condition that narrows a rule.
-pub(super) trait Narrow: Sized {
+trait Narrow: Sized {
     const KEY: &'static str;
 
     /// Whether the condition applies to TCP only.
@@ -65,12 +65,12 @@ macro_rules! narrowing {
             pub const KEYS: &'static [&'static str] = &[$($kind::KEY),+];
 
             /// Returns the JSON schema of each key's value.
-            pub(super) fn schemas() -> Vec<(&'static str, serde_json::Value)> {
+            pub fn schemas() -> Vec<(&'static str, serde_json::Value)> {
                 vec![$(($kind::KEY, $kind::schema())),+]
             }
 
             /// Reads the keys that are there.
-            pub(super) fn read(table: &Table<'_>) -> Result<Self, Reported> {
+            pub fn read(table: &Table<'_>) -> Result<Self, Reported> {
                 // Read all keys before returning the first error, so that every problem is reported.
                 $(let $field = table.optional($kind::KEY).map(|value| $kind::read(&value)).transpose();)+
                 Ok(Self { $($field: $field?),+ })
@@ -81,7 +81,7 @@ macro_rules! narrowing {
             }
 
             /// Returns the first given key that applies to TCP only.
-            pub(super) fn tcp_only(&self) -> Option<&'static str> {
+            pub fn tcp_only(&self) -> Option<&'static str> {
                 [$(self.$field.as_ref().filter(|_| $kind::TCP_ONLY).map(|_| $kind::KEY)),+]
                     .into_iter()
                     .flatten()

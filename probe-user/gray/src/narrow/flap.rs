@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Narrow;
-use crate::policy::span::{nanoseconds, written};
+use crate::span::{nanoseconds, written};
 use netsplit_text::{
     document::{Reported, Table, Value, time_span},
     schema::{Key, between, span, table},

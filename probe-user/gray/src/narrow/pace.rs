@@ -48,11 +48,11 @@ fn amount(value: &Value<'_>, units: &[(&str, u64)], help: &str) -> Result<u64, R
 const RATE: &str = "write bits a second, as in \"500kbit\", \"1Mbit\" or \"1Gbit\"";
 
 /// Reads a rate, in bits a second.
-pub(in crate::policy) fn read_rate(value: &Value<'_>) -> Result<u64, Reported> {
+pub(crate) fn read_rate(value: &Value<'_>) -> Result<u64, Reported> {
     amount(value, RATES, RATE)
 }
 
-pub(in crate::policy) fn rate_schema(about: &str) -> serde_json::Value {
+pub(crate) fn rate_schema(about: &str) -> serde_json::Value {
     amount_schema(about, RATES, "1Mbit")
 }
 
@@ -63,7 +63,7 @@ fn amount_schema(about: &str, units: &[(&str, u64)], example: &str) -> serde_jso
     json!({"type": "string", "pattern": pattern, "description": about, "examples": [example]})
 }
 
-pub(in crate::policy) fn rate_in_words(bits_per_second: u64) -> String {
+pub(crate) fn rate_in_words(bits_per_second: u64) -> String {
     let (unit, factor) = RATES
         .iter()
         .find(|(_, factor)| bits_per_second.is_multiple_of(*factor))

@@ -1,0 +1,8 @@
+//! Gray failures in a rule: the conditions that let it hit only some packets, and how long it holds packets back. This crate knows no cluster
+//! and no peers. Other crates reach it through `netsplit_model::policy`.
+
+mod delay;
+pub mod narrow;
+mod span;
+
+pub use delay::{Delay, Throttle};

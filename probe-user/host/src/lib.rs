@@ -42,7 +42,8 @@ pub use lookup::{addresses_held, look_up};
 pub use moved::{Following, address_in_inventory, address_now, socket_address_now, with_addresses_now};
 pub use namespace::{
     NamespaceError, check_whereabouts, has_address, identify, namespace_file, namespace_files, namespace_id,
-    namespace_of, namespace_of_process, target_of, within, within_file, within_mounts, within_new,
+    namespace_of, namespace_of_process, target_of, within, within_each, within_file, within_mounts,
+    within_new,
 };
 pub use own::{call_this_host, is_here, is_own, observer, own_name, revert_command};
 pub use patroni::PATRONICTL_CONFIG;

@@ -102,6 +102,17 @@ pub fn within_file<T: Send>(file: &Path, work: impl FnOnce() -> T + Send) -> io:
     enter(&File::open(file)?, work)
 }
 
+/// Runs `work` in the namespace of each file. All others than the caller's own share one thread.
+pub fn within_each<T: Send>(files: &[PathBuf], work: impl Fn() -> T + Sync) -> Vec<io::Result<T>> {
+    let own = Target::Local.namespace_path();
+    let visit = |file: &PathBuf| {
+        move_into_link_name_space(File::open(file)?.as_fd(), Some(LinkNameSpaceType::Network))?;
+        Ok(work())
+    };
+    let of_others = || files.iter().map(|file| (*file != own).then(|| visit(file))).collect::<Vec<_>>();
+    on_own_thread(of_others).into_iter().map(|done| done.unwrap_or_else(|| Ok(work()))).collect()
+}
+
 fn enter<T: Send>(namespace: &File, work: impl FnOnce() -> T + Send) -> io::Result<T> {
     let wanted = namespace.metadata()?;
     // setns(2) needs CAP_SYS_ADMIN even for the namespace that the thread is in.

@@ -1,6 +1,6 @@
 //! Parses the command line as people type it: keywords in any case, and errors without Rust's own words.
 
-use std::ffi::OsString;
+use std::{ffi::OsString, iter};
 
 use clap::{Arg, Command, CommandFactory, Error, FromArgMatches, error::ErrorKind};
 
@@ -17,15 +17,24 @@ const PLAIN: [(&str, &str); 6] = [
 ];
 
 pub(super) fn parse(words: impl Iterator<Item = OsString>) -> Result<Cli, Error> {
-    let mut command = in_any_case(Cli::command());
+    let words: Vec<_> = words.collect();
+    let mut command = in_any_case(Cli::command(), &words);
     let matches = command.try_get_matches_from_mut(words).map_err(in_plain_words)?;
     Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
 }
 
-fn in_any_case(command: Command) -> Command {
+/// Changes only the verbs that stand among the words, because each change costs time at every start.
+fn in_any_case(command: Command, words: &[OsString]) -> Command {
     let widen =
         |option: Arg| if option.get_action().takes_values() { option.ignore_case(true) } else { option };
-    command.mut_args(widen).mut_subcommands(in_any_case)
+    let is_typed = |verb: &Command| {
+        iter::once(verb.get_name())
+            .chain(verb.get_all_aliases())
+            .any(|name| words.iter().any(|word| word == name))
+    };
+    command
+        .mut_args(widen)
+        .mut_subcommands(|verb| if is_typed(&verb) { in_any_case(verb, words) } else { verb })
 }
 
 fn in_plain_words(error: Error) -> Error {

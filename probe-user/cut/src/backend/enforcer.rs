@@ -192,6 +192,11 @@ pub trait NamespaceLock: Sync {
         Ok(())
     }
 
+    /// Returns the calling thread's network namespace, if that is much quicker than [`namespaces`](Self::namespaces).
+    fn own_namespace(&self) -> Option<Box<dyn CutNamespace + '_>> {
+        None
+    }
+
     /// Returns every network namespace of this machine in which it enforces something, including incomplete ones.
     fn namespaces(&self) -> Result<Vec<Box<dyn CutNamespace + '_>>, CutError>;
 }

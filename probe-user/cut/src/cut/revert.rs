@@ -32,6 +32,12 @@ fn revert_within(id: &CutId, targets: Option<&[Target]>) -> Result<Vec<CutStatus
     let mut unread = None;
     for enforcer in busy() {
         let lock = enforcer.lock(&[])?;
+        // The packets here need not wait for the search of all namespaces. After an error, the search finds this one again.
+        if let Some(mut own) = lock.own_namespace().filter(|_| targets.is_none())
+            && matches!(own.holds(id), Ok(Held::Yes))
+        {
+            ended.extend(own.revert(id).ok().flatten());
+        }
         let mut namespaces: Vec<_> =
             lock.namespaces()?.into_iter().map(|namespace| (namespace.holds(id), namespace)).collect();
         namespaces.sort_by_key(|(held, _)| matches!(held, Ok(Held::Last)));

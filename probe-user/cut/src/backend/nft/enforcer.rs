@@ -1,6 +1,6 @@
 //! The backend that enforces cuts with nft.
 
-use std::{path::PathBuf, time::Duration};
+use std::{io, path::PathBuf, time::Duration};
 
 use super::{
     NftError,
@@ -19,7 +19,7 @@ use crate::backend::{
     interfaces,
 };
 use netsplit_host::{
-    namespace_file, namespace_files, namespace_id, namespace_of, target_of, within, within_file,
+    namespace_file, namespace_files, namespace_id, namespace_of, target_of, within, within_each,
 };
 use netsplit_model::{
     causes::in_a_line,
@@ -40,10 +40,10 @@ fn at(target: &Target) -> impl Fn(NftError) -> CutError {
 
 /// Returns a file for each network namespace of this machine that has a table of netsplit's.
 fn tables() -> Vec<PathBuf> {
-    let holds_one = |file: &PathBuf| match within_file(file, families) {
+    let holds_one = |(file, found): &(PathBuf, io::Result<Result<Vec<String>, NftError>>)| match found {
         Ok(Ok(families)) => !families.is_empty(),
         Ok(Err(error)) => {
-            tracing::debug!(?file, error = in_a_line(&error), "nothing is known of a namespace's tables");
+            tracing::debug!(?file, error = in_a_line(error), "nothing is known of a namespace's tables");
             false
         }
         // The namespace has just been deleted, or may not be entered.
@@ -52,7 +52,14 @@ fn tables() -> Vec<PathBuf> {
             false
         }
     };
-    namespace_files().into_iter().filter(holds_one).collect()
+    let files = namespace_files();
+    let found = within_each(&files, families);
+    files.into_iter().zip(found).filter(holds_one).map(|(file, _)| file).collect()
+}
+
+/// Returns whether the calling thread's network namespace has a table of netsplit's.
+fn has_own_table() -> bool {
+    families().is_ok_and(|families| !families.is_empty())
 }
 
 /// Waits a moment for the lock on the calling thread's namespace. Continues without it: otherwise a stopped controller that
@@ -150,7 +157,7 @@ impl Enforcer for Nft {
     }
 
     fn is_idle(&self) -> bool {
-        tables().is_empty()
+        !has_own_table() && tables().is_empty()
     }
 
     fn lock_within(
@@ -259,6 +266,10 @@ impl NamespaceLock for Lock {
         }))
     }
 
+    fn own_namespace(&self) -> Option<Box<dyn CutNamespace + '_>> {
+        Some(Box::new(NftNamespace { file: Target::Local.namespace_path() }))
+    }
+
     fn namespaces(&self) -> Result<Vec<Box<dyn CutNamespace + '_>>, CutError> {
         let namespace = |file| Box::new(NftNamespace { file }) as Box<dyn CutNamespace>;
         Ok(tables().into_iter().map(namespace).collect())
@@ -300,7 +311,7 @@ impl PreparedTable {
             other => other,
         })?;
         let target = &self.node.target;
-        within(target, || done.map_err(|error| self.unless_overtaken(error)))?.map_err(at(target))
+        done.or_else(|error| Err(at(target)(within(target, || self.unless_overtaken(error))?)))
     }
 
     /// Returns why nft refused. If the rules have changed, `revert --all` did not wait for this process, which may have

@@ -21,7 +21,7 @@ use std::{
 
 use rtnetlink::sys::Socket;
 
-use super::{NftError, log_group};
+use super::{NftError, log_group, table::is_own};
 use crate::backend::lock::{Busy, PATIENCE, SHORT_PATIENCE, lock_within, roots_file};
 use netsplit_host::within_file;
 
@@ -61,8 +61,10 @@ impl Lock {
             let about = fs::metadata(&file).map_err(NftError::Lock)?;
             by_id.insert((about.dev(), about.ino()), file);
         }
-        let lock =
-            |file: PathBuf| within_file(&file, || lock_here(begun, patience)).map_err(NftError::Lock)?;
+        let here = || lock_here(begun, patience);
+        let lock = |file: PathBuf| {
+            if is_own(&file) { here() } else { within_file(&file, here).map_err(NftError::Lock)? }
+        };
         Ok(Self { _parts: by_id.into_values().map(lock).collect::<Result<_, _>>()? })
     }
 }

@@ -14,8 +14,8 @@ use super::{
     script::{JOURNAL, Known},
 };
 pub(super) use netlink::{counters, families};
-use netsplit_host::within_file;
-use netsplit_model::causes::in_a_line;
+use netsplit_host::{namespace_id, within_file};
+use netsplit_model::{causes::in_a_line, cluster::Target};
 use rustix::{
     fs::{MemfdFlags, memfd_create},
     process::{Signal, geteuid, set_parent_process_death_signal},
@@ -29,6 +29,10 @@ pub(super) fn inside<T: Send>(
     file: &Path,
     work: impl FnOnce() -> Result<T, NftError> + Send,
 ) -> Result<Option<T>, NftError> {
+    // On a busy machine, a new thread can wait for milliseconds.
+    if is_own(file) {
+        return work().map(Some);
+    }
     match within_file(file, work) {
         Ok(done) => done.map(Some),
         Err(error) => {
@@ -36,6 +40,11 @@ pub(super) fn inside<T: Send>(
             Ok(None)
         }
     }
+}
+
+/// Returns whether the calling thread is in the network namespace of this file.
+pub(super) fn is_own(file: &Path) -> bool {
+    namespace_id(file).is_some_and(|id| Some(id) == namespace_id(&Target::Local.namespace_path()))
 }
 
 /// Runs a transaction, as a whole or not at all.

@@ -2,6 +2,8 @@
 //!
 //! **Invariant: a cut is in force on all its hosts or on none.** Every host prepares its part. Then all hosts are armed for the same
 //! moment, a little later. If a host cannot be armed, or does not confirm before that moment, the cut is abandoned on all hosts.
+//! Hosts that answer promptly first get a near moment. If one misses it, the cut is prepared again, for a moment that leaves time to repeat a
+//! lost segment of TCP.
 
 use std::{
     collections::BTreeMap,
@@ -15,7 +17,7 @@ use netsplit_model::{
     at_once,
     clock::BootInstant,
     cut::{Cut, CutId, CutRequest, CutStatus},
-    events::{ClockOffset, EventSink},
+    events::{ClockOffset, Event, EventSink, Source, Trouble},
     lock,
     policy::Plan,
     proof::PlannedEdge,
@@ -26,6 +28,13 @@ use crate::members::FleetMembers;
 /// How far ahead the moment is at which a cut comes into force on several hosts, and how much more for each host.
 const LEAD: Duration = Duration::from_millis(400);
 const LEAD_PER_HOST: Duration = Duration::from_millis(20);
+
+/// The same for hosts that answer promptly.
+const SHORT_LEAD: Duration = Duration::from_millis(50);
+const SHORT_LEAD_PER_HOST: Duration = Duration::from_millis(10);
+
+/// Hosts answer promptly if their clocks are compared in a third of the short lead. That takes many round trips.
+const PROMPT_SHARE: u32 = 3;
 
 /// How many times the largest error of a clock is added to that. Four errors are about two round trips.
 const LEAD_ERRORS: u32 = 4;
@@ -39,6 +48,8 @@ pub(super) struct FleetCut {
     /// The members that have a part of it, by their place.
     pub(super) parts: Vec<usize>,
     lease: Duration,
+    /// What was prepared, until the cut is armed.
+    request: Option<CutRequest>,
     /// When its lease ends. `None` until it is in force.
     pub(super) deadline: Option<BootInstant>,
     prover: Option<Prover>,
@@ -93,7 +104,9 @@ impl Cuts {
             return Err(Refused::of(RefusalReason::Request, said));
         }
         let parts = plans.iter().map(|(place, _)| *place).collect();
-        self.held().insert(id.clone(), FleetCut { parts, lease: request.lease, ..FleetCut::default() });
+        let again = Some(CutRequest { id: Some(id.clone()), ..request.clone() });
+        let held = FleetCut { parts, lease: request.lease, request: again, ..FleetCut::default() };
+        self.held().insert(id.clone(), held);
         let part = |(place, plan)| {
             let mut part = CutRequest { id: Some(id.clone()), plan, ..request.clone() };
             if !request.cut_own_session {
@@ -169,29 +182,56 @@ impl Cuts {
     /// Makes a prepared cut start on all its hosts at one moment. If one does not confirm before it, the cut is abandoned on all. Returns the
     /// largest possible error of a host's clock, in microseconds.
     fn arm(&self, id: &CutId, parts: &[usize]) -> Result<u64, Refused> {
+        let began = Instant::now();
         let clocks = self.members.these(parts, |_, member| member.agent.compare_clocks());
         let clocks: Vec<ClockOffset> =
             clocks.into_iter().collect::<Result<_, _>>().inspect_err(|_| drop(self.abandon(id)))?;
         let clock_error = clocks.iter().map(|clock| clock.error_us).max().unwrap_or_default();
-        let at = BootInstant::now() + lead(parts.len(), clock_error);
-        let armed: Result<(), _> =
-            self.members.ask::<()>(parts, &Request::Arm { cut: id.clone(), at }).into_iter().collect();
-        tracing::debug!(left = ?at.since(BootInstant::now()), lead = ?lead(parts.len(), clock_error), "all hosts have answered");
+        let short = SHORT_LEAD + SHORT_LEAD_PER_HOST * u32::try_from(parts.len()).unwrap_or(u32::MAX);
+        let request = self.held().get_mut(id).and_then(|held| held.request.take());
+        if let Some(request) = request.filter(|_| began.elapsed() < short / PROMPT_SHARE) {
+            let at = BootInstant::now() + short;
+            let Err(refused) = self.arm_for(id, parts, at) else { return Ok(clock_error) };
+            let refused = self.take_back(id, refused)?;
+            tracing::debug!(%refused, "the cut is prepared again, for a later moment");
+            if at <= BootInstant::now() {
+                let words = format!(
+                    "a host was slow to take back a first start of the cut {id}, which may have been in force there for up to {} ms",
+                    BootInstant::now().since(at).as_millis() + 1
+                );
+                self.events.send(Event::now(None, Source::Agent, None, Trouble(words)));
+            }
+            self.prepare(&request)?;
+        }
+        let Err(refused) = self.arm_for(id, parts, BootInstant::now() + lead(parts.len(), clock_error))
+        else {
+            return Ok(clock_error);
+        };
+        Err(self.take_back(id, refused)?)
+    }
+
+    /// Arms all hosts for a moment. Returns an error if one does not confirm before it.
+    fn arm_for(&self, id: &CutId, parts: &[usize], at: BootInstant) -> Result<(), Refused> {
+        let armed = self.members.ask::<()>(parts, &Request::Arm { cut: id.clone(), at });
+        tracing::debug!(left = ?at.since(BootInstant::now()), "all hosts have answered");
+        armed.into_iter().collect::<Result<(), _>>()?;
         let late = || Refused::of(RefusalReason::Host, "a host has confirmed the cut too late".to_owned());
-        let armed = armed.and_then(|()| if BootInstant::now() < at { Ok(()) } else { Err(late()) });
-        let Err(refused) = armed else { return Ok(clock_error) };
+        if BootInstant::now() < at { Ok(()) } else { Err(late()) }
+    }
+
+    /// Abandons a cut that could not be armed, and says so. That is an error if a host has not confirmed it.
+    fn take_back(&self, id: &CutId, cause: Refused) -> Result<Refused, Refused> {
         let lease = self.held().get(id).map(|held| held.lease).unwrap_or_default().as_secs();
         let silent = self.abandon(id).join(", ");
-        let (reason, said) = if silent.is_empty() {
-            (refused.reason.clone(), format!("the cut {id} was abandoned on all hosts"))
-        } else {
-            let said = format!(
-                "the cut {id} was abandoned, but {silent} did not confirm that: it may be in force there, and its lease ends it within \
-                 {lease} s"
-            );
-            (RefusalReason::Host, said)
-        };
-        Err(Refused { reason, said, cause: Some(Box::new(refused)) })
+        let (reason, cause) = (cause.reason.clone(), Some(Box::new(cause)));
+        if silent.is_empty() {
+            return Ok(Refused { reason, said: format!("the cut {id} was abandoned on all hosts"), cause });
+        }
+        let said = format!(
+            "the cut {id} was abandoned, but {silent} did not confirm that: it may be in force there, and its lease ends it within \
+             {lease} s"
+        );
+        Err(Refused { reason: RefusalReason::Host, said, cause })
     }
 
     /// Discards a prepared cut on all its hosts. Returns the hosts that have not confirmed that.

@@ -1,7 +1,9 @@
 use std::{
+    collections::BTreeMap,
     sync::{
         Barrier, Condvar,
         atomic::{AtomicBool, Ordering},
+        mpsc,
     },
     thread,
 };
@@ -15,8 +17,8 @@ use netsplit_model::{
     clients::ClusterIdentity,
     clock::BootInstant,
     cluster::{Client, HaproxyEndpoints, Observer, Timings},
-    cut::{BackendChoice, CutId, CutRequest, TcFlavour},
-    events::{Answered, ClockOffset},
+    cut::{BackendChoice, Cut, CutId, CutRequest, TcFlavour},
+    events::{Answered, ClockOffset, Trouble},
     policy::{NodePlan, Plan},
 };
 
@@ -150,6 +152,20 @@ impl Agent for FakeHost {
             }
             Request::PrepareIfFree(cut) => ("prepare", Ok(Answer::Prepared(cut.id.unwrap()))),
             Request::Abandon(_) => ("abandon", Ok(Answer::Done)),
+            Request::Arm { at, .. } if at.since(BootInstant::now()) > Duration::from_millis(100) => {
+                ("arm later", Ok(Answer::Done))
+            }
+            Request::Arm { at, .. } => {
+                if self.name == "slow" {
+                    thread::sleep(at.since(BootInstant::now()) + Duration::from_millis(1));
+                }
+                ("arm soon", Ok(Answer::Done))
+            }
+            Request::Commit(id) => {
+                let (deadline, nodes, closed_sockets) = (BootInstant::now(), Vec::new(), BTreeMap::new());
+                let cut = Cut { id, deadline, in_force: None, clock_error_us: None, nodes, closed_sockets };
+                ("commit", Ok(Answer::Cut(cut)))
+            }
             Request::Reserve(_) if self.name == "db2" => {
                 ("reserve", Err(Refused::of(RefusalReason::Host, "another run is using db2".to_owned())))
             }
@@ -163,6 +179,7 @@ impl Agent for FakeHost {
 
 impl Connected for FakeHost {
     fn compare_clocks(&self) -> Result<ClockOffset, Refused> {
+        thread::sleep(Duration::from_millis(if self.name == "far" { 50 } else { 0 }));
         Ok(ClockOffset::default())
     }
 
@@ -172,12 +189,41 @@ impl Connected for FakeHost {
 }
 
 fn fake_hosts<const COUNT: usize>(hosts: [&'static str; COUNT], asked: &Arc<Mutex<Vec<String>>>) -> Fleet {
+    recorded_hosts(hosts, asked, EventSink::discard())
+}
+
+fn recorded_hosts<const COUNT: usize>(
+    hosts: [&'static str; COUNT],
+    asked: &Arc<Mutex<Vec<String>>>,
+    events: EventSink,
+) -> Fleet {
     let members = hosts.map(|name| FleetMember {
         host: Some(Target::Ssh(name.parse().unwrap())),
         agent: Arc::new(FakeHost { name, asked: Arc::clone(asked) }),
         has_machines: true,
     });
-    Fleet::new(members.into(), None, EventSink::discard())
+    Fleet::new(members.into(), None, events)
+}
+
+#[test]
+fn prompt_hosts_get_a_near_moment_and_a_later_one_if_one_misses_it() {
+    for (other, expected, troubles) in [
+        ("db3", "prepare, arm soon, commit", 0),
+        ("far", "prepare, arm later, commit", 0),
+        ("slow", "prepare, arm soon, abandon, prepare, arm later, commit", 1),
+    ] {
+        let attempt = || {
+            let (asked, hosts, (sender, events)) = (Arc::default(), ["db1", other], mpsc::channel());
+            let fleet = recorded_hosts(hosts, &asked, EventSink::new(sender));
+            fleet.cuts.commit(&fleet.cuts.prepare(&cut_of(hosts)).unwrap()).unwrap();
+            let asked = lock(&asked);
+            let of_first: Vec<_> = asked.iter().filter_map(|it| it.strip_suffix(" db1")).collect();
+            (of_first.join(", "), events.try_iter().filter(|it| it.after::<Trouble>().is_some()).count())
+        };
+        // On a busy machine, no host is prompt.
+        let expected = (expected.to_owned(), troubles);
+        assert!((0..20).any(|_| attempt() == expected), "{other}: {:?}", attempt());
+    }
 }
 
 #[test]

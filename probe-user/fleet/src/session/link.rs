@@ -31,7 +31,8 @@ const PACE: Duration = Duration::from_secs(2);
 /// After this silence a host counts as unreachable, and requests to it fail.
 const SILENCE: Duration = Duration::from_secs(20);
 
-/// How long before a cut starts a host must have confirmed it. Otherwise there is still time to abandon the cut on all hosts.
+/// How long before a cut starts a host must have confirmed it. Otherwise there is still time to abandon the cut on all hosts. A cut that
+/// starts soon has half of its time for that.
 const LAST_CALL: Duration = Duration::from_millis(50);
 
 /// What the threads of a session share.
@@ -231,8 +232,9 @@ impl Link {
         stop: &StopCheck<'_>,
     ) -> Result<Answer, Refused> {
         let (mut stopped, mut silent_since) = (false, None);
+        let due = start.map(|start| start - LAST_CALL.min(start.since(BootInstant::now()) / 2));
         loop {
-            let left = start.map_or(GLANCE, |start| start.since(BootInstant::now() + LAST_CALL));
+            let left = due.map_or(GLANCE, |due| due.since(BootInstant::now()));
             match answer.recv_timeout(left.min(GLANCE)) {
                 Ok(answer) => return answer,
                 Err(RecvTimeoutError::Disconnected) => return Err(self.lost()),

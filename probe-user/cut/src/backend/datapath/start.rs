@@ -42,7 +42,10 @@ impl Datapath {
         });
         let staged = 1 - banks::visible(&self.pins)?;
         let since = BootInstant::now();
-        banks::set_start(&self.pins, at.ns)?;
+        // A moment that has passed would start the cut at once. The caller notices it, and abandons the cut.
+        if since < at {
+            banks::set_start(&self.pins, at.ns)?;
+        }
         Ok(Armed { staged, since, timer: timer.ok() })
     }
 

@@ -77,6 +77,7 @@ impl RunResult {
             causes,
             left_behind,
             interrupted: error == Some(INTERRUPTED),
+            aborted: is_aborted,
             expectations,
             metrics,
             transitions,

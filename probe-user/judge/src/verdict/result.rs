@@ -78,6 +78,9 @@ pub struct RunResult {
     pub left_behind: Vec<LeftBehind>,
     /// Whether the run was interrupted. netsplit then reverted its cuts.
     pub interrupted: bool,
+    /// Whether netsplit ended the faults early, because something with `abort` could no longer be met.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub aborted: bool,
     /// Each expectation, with its verdict and with what netsplit observed.
     pub expectations: Vec<Judgement>,
     /// The changes that netsplit observed, in order of time.

@@ -63,6 +63,24 @@ fn a_time_that_has_passed_aborts() {
 }
 
 #[test]
+fn an_outage_beyond_its_limit_aborts_only_if_accept_says_so() {
+    let world = || MadeUp { stops_writes: true, ..MadeUp::default() };
+    let steps = ALARMED.split("[[expect]]").next().expect("steps");
+    let scenario = |wait: &str, abort: bool| {
+        let accept = format!("[accept]\noutage = '1s'\nabort = {abort}\nbecause = 'a test'");
+        format!("expect = []\n{}{accept}", steps.replace("60s", wait))
+    };
+    let result = go(&world(), &scenario("60s", true));
+    let waited = result.steps.last().expect("a step");
+    assert_eq!(waited.error.as_deref(), Some("aborted, because the limit `outage` can no longer be met"));
+    assert!(result.aborted && waited.to_s.is_some_and(|to_s| (0.5..20.0).contains(&to_s)), "{waited:?}");
+    assert_eq!(result.verdict, RunVerdict::NotAcceptable, "{:?}", result.reason);
+
+    let result = go(&world(), &scenario("2s", false));
+    assert_eq!((result.aborted, result.steps.len()), (false, 3), "{:?}", result.steps);
+}
+
+#[test]
 fn what_is_decided_only_at_the_end_cannot_abort() {
     let text = ALARMED.replace("leader-unchanged", "no-acknowledged-write-lost");
     let refused = Scenario::parse("s.toml", "s", &text).expect_err("no abort");

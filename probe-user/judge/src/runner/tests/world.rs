@@ -29,6 +29,7 @@ use netsplit_model::{
 };
 
 /// A simulated cluster that loses its leader as soon as a cut is hit.
+#[expect(clippy::struct_excessive_bools, reason = "each test sets one of them")]
 pub(super) struct MadeUp {
     pub(super) hits: bool,
     pub(super) refuses: bool,
@@ -54,6 +55,8 @@ pub(super) struct MadeUp {
     pub(super) unseen: Option<&'static str>,
     /// How long pg2 needs to take over after the cut, and pg1 to become a standby after the revert. Without it, pg2 takes over at once.
     pub(super) slowness: Option<Duration>,
+    /// Whether the client's writes fail while a cut is in force.
+    pub(super) stops_writes: bool,
     /// The answer to every action, in place of the real agent's.
     pub(super) patronictl: Option<Answered>,
     /// The addresses of the pods when the run begins.
@@ -80,6 +83,7 @@ impl Default for MadeUp {
             boots: 0.into(),
             unseen: None,
             slowness: None,
+            stops_writes: false,
             patronictl: None,
             today: PodAddresses::default(),
             moves_at_revert: None,
@@ -148,6 +152,9 @@ impl MadeUpAgent<'_> {
                 assert!(!self.world.panics, "an observer of the kernel that is broken");
                 self.count_hits(&cut);
                 self.probe(&cut, &edges);
+                if self.world.stops_writes {
+                    self.fail_writes();
+                }
                 if let Some(address) = self.world.moves_in_cut {
                     self.tell_slowly(Some("pg2"), Some(pod_at(address)));
                 }
@@ -220,6 +227,9 @@ impl MadeUpAgent<'_> {
 
     /// Reports that the client has gone on writing, however long the run took. A silent client would be a gap.
     fn tell_steady_writes(&self) {
+        if self.world.stops_writes {
+            return;
+        }
         let moments = (1..).map(|second| (second + 1, self.began + Duration::from_secs(second)));
         for (id, at) in moments.take_while(|(_, at)| *at < BootInstant::now()) {
             let write = ClientWrite {
@@ -231,6 +241,19 @@ impl MadeUpAgent<'_> {
             };
             self.events.send(Event::now(Some("pg1"), Source::Client, None, write).seen_at(at));
         }
+    }
+
+    /// Reports a failed write every 50 ms, until the cut is reverted.
+    fn fail_writes(&self) {
+        let (events, in_force) = (self.events.clone(), Arc::clone(&self.world.in_force));
+        thread::spawn(move || {
+            for id in (1000..).take_while(|_| !lock(&in_force).is_empty()) {
+                let write =
+                    ClientWrite { id, outcome: WriteOutcome::Failed, took_ms: 1, pooled: false, error: None };
+                events.send(Event::now(None, Source::Client, None, write));
+                thread::sleep(Duration::from_millis(50));
+            }
+        });
     }
 
     fn tell_leader(&self, holder: &str) {

@@ -1,4 +1,6 @@
-//! Tests that the manual stays short enough to be read in an evening.
+//! Tests that the manual stays short enough to be read in an evening, and that no crate grows beyond what ARCHITECTURE says.
+
+use std::{fs, path::Path};
 
 use crate::documentation::page;
 
@@ -6,6 +8,8 @@ use crate::documentation::page;
 const MOST_WORDS: usize = 28_000;
 
 const MOST_LINES_OF_THE_README: usize = 120;
+
+const MOST_LINES_OF_A_CRATE: usize = 22_000;
 
 #[test]
 fn the_manual_can_be_read_in_an_evening() {
@@ -22,7 +26,29 @@ fn the_manual_can_be_read_in_an_evening() {
 
 #[test]
 fn the_readme_is_short() {
-    let readme = std::fs::read_to_string(page::checkout().join("README.md")).unwrap();
+    let readme = fs::read_to_string(page::checkout().join("README.md")).unwrap();
     let lines = readme.lines().count();
     assert!(lines <= MOST_LINES_OF_THE_README, "{lines} lines");
+}
+
+fn lines_of_rust(path: &Path) -> usize {
+    match fs::read_dir(path) {
+        Ok(folder) => folder.map(|entry| lines_of_rust(&entry.unwrap().path())).sum(),
+        Err(_) if path.extension().is_some_and(|it| it == "rs") => {
+            fs::read_to_string(path).unwrap().lines().count()
+        }
+        Err(_) => 0,
+    }
+}
+
+#[test]
+fn no_crate_is_too_long() {
+    let top = page::checkout().join("probe-user");
+    let below = fs::read_dir(&top).unwrap().map(|entry| entry.unwrap().path());
+    let crates: Vec<_> = below.chain([top]).filter(|folder| folder.join("Cargo.toml").exists()).collect();
+    assert!(crates.len() > 10, "there are more crates than {crates:?}");
+    for folder in crates {
+        let lines = lines_of_rust(&folder.join("src"));
+        assert!((1..=MOST_LINES_OF_A_CRATE).contains(&lines), "{} has {lines} lines", folder.display());
+    }
 }

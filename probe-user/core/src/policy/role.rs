@@ -279,7 +279,7 @@ pub struct Roles {
     /// The leader of each group that has one.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub of_groups: BTreeMap<Word, String>,
-    /// The machine that leads etcd, if somebody has asked.
+    /// The machine that leads etcd. It is missing if etcd was not asked, or gave no clear answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store_leader: Option<String>,
     /// What [`resolve_asking`](super::resolve_asking) has found out at that moment.

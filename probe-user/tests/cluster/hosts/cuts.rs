@@ -129,6 +129,7 @@ fn an_ordinary_user_cuts_hosts_over_ssh_and_leaves_only_the_agent() {
     );
 
     packets_are_delayed_copied_and_changed_after_the_ssh_session(&served);
+    one_unit_is_cut_while_another_goes_on(&served);
 
     // The hosts share a kernel, and each ends only its own cuts.
     let lasting = served.cut("pg2", "drop", "60s");
@@ -160,6 +161,32 @@ fn an_ordinary_user_cuts_hosts_over_ssh_and_leaves_only_the_agent() {
             "more than the agent is left on {host}: {left:?}"
         );
     }
+}
+
+fn one_unit_is_cut_while_another_goes_on(served: &Served) {
+    let units = [("chosen", 7001), ("other", 7002)];
+    for (unit, port) in units {
+        let listen = format!("import socket, time; it = socket.create_server(('', {port})); time.sleep(300)");
+        served.hosts.on("pg3", &["systemd-run", "--quiet", "--unit", unit, "python3", "-c", &listen]);
+    }
+    let answer = || {
+        let connect = |to| TcpStream::connect_timeout(&to, Duration::from_millis(500)).is_ok();
+        units.map(|(_, port)| served.hosts.within("pg1", || connect((address("pg3"), port).into())))
+    };
+    poll_until("both units listen", Duration::from_secs(20), || answer() == [true, true]);
+    for way in ["--direction out --backend tc", "--direction out --backend nft", "--direction in"] {
+        let id = served.cut(
+            "pg3",
+            &format!("drop --ports 7001,7002 {way} --with process={{unit='chosen'}}"),
+            "60s",
+        );
+        assert_eq!(answer(), [false, true], "{way}");
+        served.netsplit(&format!("revert {id} --on ssh:pg3")).data();
+        assert_eq!(answer(), [true, true], "after {way}");
+    }
+    let refused = served.netsplit("apply --action drop --with process={unit='absent'} --on ssh:pg3");
+    assert!(refused.code != Some(0) && refused.complaint().contains("`absent`"), "{refused:?}");
+    served.hosts.on("pg3", &["systemctl", "stop", "chosen", "other"]);
 }
 
 /// A process holds the delayed packets. It has to run on, even if systemd ends all processes of a login session with it.

@@ -163,3 +163,15 @@ fn packets_that_a_narrowed_rule_does_not_match_reach_the_next_rule() {
         assert_eq!(program.outcome(&long), Outcome::Answered, "by the first rule");
     });
 }
+
+#[test]
+fn a_rule_that_counts_goes_on_counting_beside_earlier_and_later_ones_that_do_not() {
+    let long = || vec![narrowed(Narrowing::with(|it| it.longer_than = Some(LongerThan(1000))))];
+    let second = narrowed(Narrowing::with(|it| it.from_packet = Some(FromPacket(2))));
+    in_fresh_namespace(|| {
+        let _guards = [long(), vec![second], long()].map(|rules| cut_here(BackendChoice::Tc, rules));
+        let program = Loaded::of(BackendChoice::Tc);
+        let frames = [Frame { data: 1000, ..segment(40001) }, segment(40000), segment(40000)];
+        assert_eq!(frames.map(|frame| program.outcome(&frame) == Outcome::Vanishes), [true, false, true]);
+    });
+}

@@ -97,7 +97,7 @@ pub fn resolve_asking(
 }
 
 impl Roles {
-    /// Returns the answer to a question; `None` if nobody asks the world.
+    /// Returns the answer to a question; `None` if the policy is resolved without look-ups.
     fn answer(&self, on: &Target, lookup: Lookup) -> Result<Option<&Result<Vec<Found>, String>>, Why> {
         let Some(Answers(answers)) = &self.answers else { return Ok(None) };
         let question = (on.clone(), lookup);

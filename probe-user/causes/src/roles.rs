@@ -42,7 +42,7 @@ fn failover(run: &Run<'_>) -> Option<Cause> {
     let outage = run.outage()?;
     let takeover = takeovers(run, outage.begin, outage.end?).last()?;
     let (old, new) = takeover.from.as_deref().zip(takeover.to.as_deref())?;
-    let (shows, did, moved) = if run.view(takeover.at).roles.is_peer(new) {
+    let (shows, did, moved) = if takeover.is_among_peers() {
         ("acknowledges a write", "took the application's writes", "application")
     } else {
         ("says that it leads", "took over", "lead")
@@ -92,14 +92,16 @@ fn after_the_revert(run: &Run<'_>) -> Option<Cause> {
     let leader = lost.from.as_deref()?;
     let what =
         format!("Clients could not write for {} after the revert.", lasted(outage.begin, outage.seen_until));
-    let because = format!(
-        "{leader} lost the lead {} after the nodes could reach each other again.",
-        lasted(revert, lost.at)
-    );
-    let events = vec![
-        witness_at(run, revert, "the cut is reverted"),
-        witness_at(run, lost.at, format!("{leader} no longer leads")),
-    ];
+    let (happened, shows) = match (lost.is_among_peers(), &lost.to) {
+        (false, _) => (format!("{leader} lost the lead"), format!("{leader} no longer leads")),
+        (true, None) => ("No peer was left".to_owned(), format!("{leader} is no longer a peer")),
+        (true, Some(new)) => {
+            (format!("The application moved from {leader} to {new}"), format!("{new} acknowledges a write"))
+        }
+    };
+    let because =
+        format!("{happened} {} after the nodes could reach each other again.", lasted(revert, lost.at));
+    let events = vec![witness_at(run, revert, "the cut is reverted"), witness_at(run, lost.at, shows)];
     let part = run.longest_phase(|phase| phase.from < outage.seen_until && outage.begin < phase.to);
     Some(Cause { part, ..Cause::new("after-the-revert", Subject::Outage, what, because, events) })
 }

@@ -62,6 +62,16 @@ impl Claims {
         self.last_said.values().any(|role| *role == NodeRole::Peer)
     }
 
+    /// Returns the peers that are not down.
+    pub fn peers(&self) -> Vec<&str> {
+        self.roles.keys().map(String::as_str).filter(|node| self.is_peer_now(node)).collect()
+    }
+
+    /// Returns the node that last acknowledged a write of `app`.
+    pub fn written_to(&self) -> Option<&str> {
+        self.written_to.as_deref()
+    }
+
     /// Returns the nodes that had no data when they were last up.
     pub fn without_data(&self) -> BTreeSet<String> {
         let all = self.last_said.iter().filter(|(_, role)| **role == NodeRole::WithoutData);

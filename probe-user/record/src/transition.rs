@@ -68,8 +68,13 @@ impl Transition {
 
     /// Returns whether a node other than this one took the leader key.
     pub fn elects_another_than(&self, leader: Option<&str>) -> bool {
-        matches!(self.what, TransitionKind::LeaderElected | TransitionKind::LeaderMoved)
-            && self.to.as_deref() != leader
+        let is_elected = self.what == TransitionKind::LeaderElected && !self.is_among_peers();
+        (is_elected || self.what == TransitionKind::LeaderMoved) && self.to.as_deref() != leader
+    }
+
+    /// Returns whether a change of the leader is one among peers. Their leader is the node that the application writes to.
+    pub fn is_among_peers(&self) -> bool {
+        self.subject == "clients"
     }
 }
 

@@ -274,7 +274,8 @@ impl Follower {
         }
         let stops: Vec<_> = stops.collect();
         if let Some((end, longest)) = wait.end.zip(stops.iter().map(Outage::length).max()) {
-            let at_least = if longest < wait.length() { "at least " } else { "" };
+            let at_least =
+                if longest + Duration::from_millis(100) <= wait.length() { "at least " } else { "" };
             let paused = format!("none for {at_least}{:.1} s", longest.as_secs_f64());
             self.push(end, "clients", TransitionKind::WritesBack, Some(paused), None);
             // Writes can have come back in a gap, and paused again after it.

@@ -82,7 +82,7 @@ fn cut_off(result: &RunResult) -> Vec<String> {
         let names: Vec<_> = clients.iter().map(|(name, _)| *name).collect();
         let seconds = in_seconds(clients.iter().map(|(_, seconds)| *seconds).fold(0.0, f64::max));
         format!(
-            "The cut separated {} from {node}, which went on acknowledging writes for {seconds}.",
+            "The cut separated {} from {node}, which went on acknowledging writes for {seconds} of that outage.",
             names.join(", ")
         )
     };

@@ -23,9 +23,7 @@ pub(crate) fn sentences(result: &RunResult) -> Vec<(Tone, String)> {
     };
     let gaps = (!grounds.gaps.is_empty())
         .then(|| (Tone::Change, format!("Gaps in the record: {}.", grounds.coverage.said)));
-    let is_aborted =
-        result.steps.iter().any(|step| step.error.as_ref().is_some_and(|it| it.starts_with("aborted, ")));
-    let aborted = is_aborted.then(|| {
+    let aborted = result.aborted.then(|| {
         (Tone::Change, "The run was aborted, so its figures are those of a shorter fault.".to_owned())
     });
     aborted.into_iter().chain(fault.into_iter().chain(recovery).map(sentence)).chain(gaps).collect()

@@ -136,7 +136,7 @@ pub fn line_on(kind: SystemKind, transition: &Transition) -> Line {
     let from = transition.from.as_deref().unwrap_or_default();
     let to = transition.to.as_deref().unwrap_or_default();
     let what = transition.what;
-    let words = among_peers(what, from, to).filter(|_| transition.subject == "clients");
+    let words = among_peers(what, from, to).filter(|_| transition.is_among_peers());
     let words =
         words.or_else(|| system::of(kind).words(what, from, to)).or_else(|| self::words(what, from, to));
     let (tone, text) = words.unwrap_or_else(|| (Tone::Change, format!("{what:?}: {to}, was {from}")));

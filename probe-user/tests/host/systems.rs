@@ -193,8 +193,15 @@ fn watch_shows_groups_and_peers() {
     }
     let terminal = Terminal::start(command(&project, "watch --cluster cluster.toml"), (120, 24));
     terminal.wait_for("the roles", patience, |text| {
-        text.contains("leader of x, peer of y") && text.contains("follower of x, peer of y")
+        ["Leaders: x a, y (peers)", "leader of x, peer of y", "follower of x, peer of y"]
+            .iter()
+            .all(|words| text.contains(words))
     });
     write("a/y", "");
-    terminal.wait_for("the other peer", patience, |text| text.contains("the application moves from a to b"));
+    // No client writes, so nothing shows that the application has moved.
+    terminal.wait_for("one peer less", patience, |text| {
+        !text.contains("leader of x, peer of y")
+            && text.contains("Leaders: x a, y (peers)")
+            && !text.contains("moves")
+    });
 }

@@ -31,6 +31,8 @@ pub(super) enum By {
     Proxy(Vec<String>),
     /// netsplit did not see who leads, for this reason.
     Gap(String),
+    /// The client beside each of several peers failed, too.
+    EveryPeer,
 }
 
 impl Seen {
@@ -120,7 +122,10 @@ impl Moment<'_> {
         if let Some(by) = self.astray(leader) {
             return (PhaseState::NoRoute, by);
         }
-        (self.by_the_writes(leader), By::Nothing)
+        let (state, peers) = (self.by_the_writes(leader), self.view.roles.peers());
+        let fails = |node: &&str| self.beside(node).is_some_and(|went| went != Went::Well);
+        let is_everywhere = state == PhaseState::LeaderStalled && peers.len() > 1 && peers.iter().all(fails);
+        (state, if is_everywhere { By::EveryPeer } else { By::Nothing })
     }
 
     /// Returns the evidence if the client's route does not lead to the leader.
@@ -152,6 +157,16 @@ impl Moment<'_> {
                 PhaseState::WaitsForStandby
             }
             (Some(Went::Waiting), Some(Went::Waiting | Went::Error)) => PhaseState::LeaderStalled,
+            // The write that ends the outage can have waited for the same thing as the attempts before it.
+            (Some(Went::Well), Some(Went::Waiting))
+                if self.write().is_some_and(|write| self.at < write.end && write.took() >= WAITING / 2) =>
+            {
+                if self.lacks_standby(leader, beside) {
+                    PhaseState::WaitsForStandby
+                } else {
+                    PhaseState::LeaderStalled
+                }
+            }
             (Some(Went::Waiting), Some(Went::Well))
                 if !has_moved && !self.view.ports.contains_key(leader) =>
             {

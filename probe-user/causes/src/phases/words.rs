@@ -47,6 +47,9 @@ fn sentence(run: &Run<'_>, system: &dyn Explained, stretch: &Stretch) -> String 
     let led = if is_peer { format!("{node} was a peer") } else { system.led(node) };
     let leader = if matches!(stretch.seen.by, By::Gap(_)) { "the last known leader" } else { "the leader" };
     match (stretch.seen.state, &stretch.seen.by) {
+        (PhaseState::NoLeader, _) if run.evidence.start.roles.has_peers() => {
+            format!("No node was a peer.{}", absent(run, stretch))
+        }
         (PhaseState::NoLeader, _) => format!("There was no leader.{}", absent(run, stretch)),
         (PhaseState::LeaderDown, _) => format!("The database on {leader} {node} was down."),
         (PhaseState::LeaderReadOnly, _) => {
@@ -58,6 +61,9 @@ fn sentence(run: &Run<'_>, system: &dyn Explained, stretch: &Stretch) -> String 
         (PhaseState::LeaderUnreachable, _) => {
             let role = if is_peer { "peer" } else { "leader" };
             format!("The {role} {node} took writes on its own host, but the client got no answer.")
+        }
+        (PhaseState::LeaderStalled, By::EveryPeer) => {
+            "No peer took writes, not even from its own host.".to_owned()
         }
         (PhaseState::LeaderStalled, _) => format!("{led}, but took no writes, not even from its own host."),
         (PhaseState::WaitsForStandby, _) => {

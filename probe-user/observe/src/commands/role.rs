@@ -140,7 +140,8 @@ fn role_in(result: Result<Ended, NoResult>, node: &Node) -> NodeRole {
         "peer" => NodeRole::Peer,
         "none" => NodeRole::WithoutData,
         _ if ended.code != 0 => NodeRole::Down(ended.why()),
-        "" | "down" if ended.said.is_empty() => NodeRole::Down("`role` names no role".to_owned()),
+        "" if ended.said.is_empty() => NodeRole::Down("`role` names no role".to_owned()),
+        "down" if ended.said.is_empty() => NodeRole::Down("`role` says so".to_owned()),
         "" | "down" => NodeRole::Down(ended.said),
         _ => {
             let printed = last_line(&ended.stdout.split_whitespace().collect::<Vec<_>>().join(" "));

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::Figure;
 use crate::{ClientHistory, History, milliseconds};
 use netsplit_model::{
-    clients::{Counts, client_in_words},
+    clients::{APP, Counts, client_in_words},
     clock::BootInstant,
     events::WriteOutcome,
 };
@@ -147,7 +147,10 @@ pub(super) fn latency(history: Option<&History>, limit: Option<f64>) -> Option<F
     else {
         return unknown("a client that counts had no acknowledgement under the fault");
     };
-    let mut said = vec![format!("under the fault, for {}", client_in_words(&client.name))];
+    // netsplit does not know whether a system's commands keep a connection.
+    let is_plain = client.name == APP && history.roles.by_clients;
+    let whose = if is_plain { "the application".to_owned() } else { client_in_words(&client.name) };
+    let mut said = vec![format!("under the fault, for {whose}")];
     said.extend(before.and_then(|before| before.p99_ms).map(|p99_ms| format!("{p99_ms} ms before it")));
     // The first client writes most often, so its rate shows most.
     let rates = all.first().and_then(|(_, it)| it.before.zip(it.under));

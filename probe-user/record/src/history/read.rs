@@ -212,7 +212,8 @@ fn cuts(ordered: &[&Event]) -> Vec<(BootInstant, BootInstant)> {
 fn fault(ordered: &[&Event]) -> Option<(BootInstant, BootInstant)> {
     let cut = ordered.iter().find(|event| event.kind() == EventKind::Applied).map(|event| event.boot_ns);
     let begin = cut.into_iter().chain(first_action(ordered.iter().copied())).min()?;
-    let reverted = cut_ends(ordered).map(|(at, _)| at).max().filter(|at| Some(*at) == put_back(ordered));
+    let last_report = ordered.iter().rfind(|event| event.kind() == EventKind::Reverted).map(|it| it.boot_ns);
+    let reverted = cut_ends(ordered).map(|(at, _)| at).max().filter(|_| last_report == put_back(ordered));
     Some((begin, reverted.or(checkpoint(ordered, Checkpoint::PutBack)).or(Some(ordered.last()?.boot_ns))?))
 }
 

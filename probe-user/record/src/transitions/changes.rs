@@ -37,7 +37,12 @@ impl Follower {
                     self.leader(at, before, view);
                 }
             }
-            Observation::WritesTo(to) if to.before.is_some() => self.leader(at, before, view),
+            Observation::WritesTo(to) if are_peers(before, view) => {
+                if let Some(was) = to.before.as_ref().filter(|was| **was != to.after) {
+                    let (was, is) = (was.0.clone(), to.after.0.clone());
+                    self.push(at, "clients", TransitionKind::LeaderMoved, Some(was), Some(is));
+                }
+            }
             Observation::Writable(is) => match (before.accepts.get(node), &is.after) {
                 (Some(Writable::No), Writable::Yes) => {
                     self.push(at, node, TransitionKind::NodeWritable, None, peer());
@@ -55,9 +60,11 @@ impl Follower {
 
     fn leader(&mut self, at: BootInstant, before: &View, after: &View) {
         let (Some(was), Some(is)) = (&before.leader, &after.leader) else { return };
+        let are_peers = are_peers(before, after);
         let what = match (was, is) {
             (Some(_), None) => TransitionKind::LeaderLost,
-            (Some(was), Some(is)) if was != is => TransitionKind::LeaderMoved,
+            // Among peers, only a write shows where the application has moved.
+            (Some(was), Some(is)) if was != is && !are_peers => TransitionKind::LeaderMoved,
             (None, Some(_)) => TransitionKind::LeaderElected,
             _ => return,
         };
@@ -68,10 +75,15 @@ impl Follower {
             // A node that is not seen may have taken over before.
             self.source.extend(after.roles.iter().map(|(node, _)| Watched::Role(node.to_owned())));
         }
-        let is_peer = is.iter().chain(was).all(|node| after.roles.is_peer(node));
-        self.push(at, if is_peer { "clients" } else { "cluster" }, what, from, is.clone());
+        self.push(at, if are_peers { "clients" } else { "cluster" }, what, from, is.clone());
         if what == TransitionKind::LeaderLost && self.coverage.is_blind(&self.source, at) {
             self.not_before(self.coverage.earliest(&self.source, at));
         }
     }
+}
+
+/// Returns whether the cluster has peers and no leader, around one event.
+fn are_peers(before: &View, after: &View) -> bool {
+    let both = [&before.roles, &after.roles];
+    both.iter().any(|roles| roles.has_peers()) && both.iter().all(|roles| roles.leaders().is_empty())
 }

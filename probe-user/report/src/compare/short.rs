@@ -48,7 +48,7 @@ const QUESTIONS: &[Question] = &[
     Question {
         measure: "lost_anywhere",
         words: "lost by all clients, also those that do not count:",
-        none: "the clients that do not count lost none either",
+        none: "that holds for every client",
     },
 ];
 

@@ -50,6 +50,10 @@ fn led_by(view: &View) -> LaneState {
             None => LaneState::nothing(),
         };
     };
+    if view.roles.is_peer(leader) {
+        let used = view.roles.written_to().map(|node| format!("peers: the application uses {node}"));
+        return LaneState::new(State::Lead, used.unwrap_or_else(|| "peers".to_owned()));
+    }
     let others = view.roles.leaders().into_iter().filter(|node| *node != leader);
     match others.collect::<Vec<_>>().join(" and ") {
         others if others.is_empty() => LaneState::new(State::Lead, leader),

@@ -167,6 +167,12 @@ impl ClusterState {
         self.cluster.names().into_iter().all(is_known).then_some(None)
     }
 
+    /// Returns the names of the peers, if they stand in the place of a leader.
+    pub fn peers(&self) -> Option<String> {
+        let view = self.view();
+        view.holder().is_some_and(|node| view.roles.is_peer(node)).then(|| view.roles.peers().join(", "))
+    }
+
     pub fn lacks(&self) -> Vec<String> {
         self.in_any_group(|view| view.lacks(&self.cluster.names()))
     }

@@ -178,7 +178,13 @@ impl Expectation {
     /// node because of a tag.
     pub fn is_for(&self, setup: &PatroniSetup, evidence: &Evidence<'_>) -> bool {
         // The leader among peers is only the node that `app` writes to, and a client moves for any reason.
-        if matches!(self.check, Check::LeaderUnchanged { .. }) && evidence.start.roles.has_peers() {
+        let roles = &evidence.start.roles;
+        let needs_a_leader = match self.check {
+            Check::LeaderUnchanged { .. } => true,
+            Check::LeaderLost(_) | Check::NewLeader(_) => roles.written_to().is_none(),
+            _ => false,
+        };
+        if needs_a_leader && roles.has_peers() {
             return false;
         }
         let Check::Seen(condition, _) = &self.check else { return self.when.holds(setup) };

@@ -49,7 +49,9 @@ fn of_system(system: &str, status: &LabStatus, width: u16) -> String {
     let health = if status.healthy { "healthy" } else { "not healthy" };
     let has_roles = status.hosts.iter().any(|host| host.role.is_some());
     let leader = status.leader.as_deref().unwrap_or(if has_roles { "none" } else { "unknown" });
-    let head = format!("lab {}: {health}, leader {leader}, {system}\n{table}", status.name);
+    let is_peer = status.hosts.iter().any(|host| host.name == leader && host.role.as_deref() == Some("peer"));
+    let leader = if is_peer { "peers".to_owned() } else { format!("leader {leader}") };
+    let head = format!("lab {}: {health}, {leader}, {system}\n{table}", status.name);
     [std::slice::from_ref(&head), &status.problems].concat().join("\n")
 }
 

@@ -29,6 +29,7 @@ use netsplit_judge::{
     runner::{Connect, Cutting, needs_rehearsal, rehearse, rehearse_steps},
     scenario::{BriefAction, Briefing, PreparedScenario, Step, StepKind},
 };
+use netsplit_model::clients::BESIDE;
 use netsplit_model::{
     agent::{Ability, Agent, CheckResult, Refused, Request, StopCheck, TO_THE_END},
     cluster::Inventory,
@@ -83,6 +84,9 @@ impl DryRun {
         });
         let scenarios = scenarios.map(|prepared| Briefing::of(prepared, cluster, &roles)).collect();
         let writes = cluster.why_no_client().is_none();
+        let mut clients = all.client_names();
+        clients
+            .retain(|name| name.strip_prefix(BESIDE).is_none_or(|node| !roles.without_data.contains(node)));
         Self {
             schema: "netsplit/dry-run/1",
             cluster: cluster.name().to_owned(),
@@ -90,7 +94,7 @@ impl DryRun {
             commands: commands_of(cluster),
             leader: roles.leader,
             writes,
-            clients: all.client_names(),
+            clients,
             scenarios,
             announced,
         }

@@ -87,6 +87,7 @@ fn beginning(seen: &ClusterState) -> String {
     let no_roles = seen.cluster().why_no_roles();
     let leader = match (seen.leader(), no_roles) {
         (_, Some(why)) => format!("who leads is unknown, because {why}"),
+        _ if let Some(peers) = seen.peers() => format!("the peers are {peers}"),
         (Some(Some(holder)), _) => format!("{holder} leads"),
         (Some(None), _) => "no node leads".to_owned(),
         _ => "who leads is unknown".to_owned(),

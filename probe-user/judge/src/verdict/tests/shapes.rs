@@ -166,6 +166,42 @@ fn among_peers_the_application_moves_and_no_node_takes_the_lead() {
 }
 
 #[test]
+fn the_application_moves_when_another_peer_answers_it_and_not_when_its_peer_steps_back() {
+    let is_in_outage = |event: &Event| (10.0..18.0).contains(&event.boot_ns.seconds_after(boot(0.0)));
+    let mut story = peers().without(|event| event.source == Source::Client && is_in_outage(event));
+    story = story.tell(1.0, "pg1", Source::Client, WritesTo("pg1".to_owned()));
+    story = story.tell(15.0, "pg1", Source::System, NodeRole::Follower).write(17.9, 8.0, "unknown");
+    let [first, next] = ["pg1", "pg3"].map(|node| WritesTo(node.to_owned()));
+    story.events.push(Event::now(Some("pg3"), Source::Client, Some(first), next).seen_at(boot(18.0)));
+    let result = judged(story);
+    let moves = result.transitions.iter().filter(|it| it.what.ends_a_leadership());
+    let moves: Vec<_> = moves.map(|it| (it.at_s, it.is_among_peers(), it.to.as_deref())).collect();
+    assert_eq!((moves, result.metrics.new_leader_s), (vec![(8.0, true, Some("pg3"))], Some(8.0)));
+}
+
+#[test]
+fn a_slow_write_that_ends_an_outage_has_waited_for_the_peers_too() {
+    let is_in_outage = |event: &Event| (10.1..16.1).contains(&event.boot_ns.seconds_after(boot(0.0)));
+    let mut story = peers().without(|event| event.source == Source::Client && is_in_outage(event));
+    story = story.write(14.3, 4.3, "unknown").write(16.0, 1.7, "acknowledged");
+    for node in NODES {
+        story = story.other_write(&format!("beside-{node}"), node, 16.0, 6.0, "unknown");
+    }
+    let result = judged(story);
+    let phases: Vec<_> = result.phases.iter().map(|phase| phase.because.as_str()).collect();
+    assert_eq!(phases, ["No peer took writes, not even from its own host."]);
+}
+
+#[test]
+fn the_fault_ends_with_the_step_that_reverts_and_not_with_the_last_step() {
+    let story = peers().without(|event| event.after() == Some(&Checkpoint::PutBack));
+    let story = story.step(19.9, 1, "revert", "begin").step(20.1, 1, "revert", "end");
+    let story = story.checked(28.0, Checkpoint::PutBack);
+    let history = History::of(&in_order(&story.events), zero(&story.events).expect("a cut"));
+    assert_eq!(history.fault, Some((boot(10.0), boot(19.9))));
+}
+
+#[test]
 fn a_client_is_cut_off_only_if_the_node_does_not_answer_it_under_the_cut() {
     for (outcome, expected) in [("unknown", true), ("acknowledged", false)] {
         let story = one_leader(COMMANDS).others_write("shop", "pg1", 1.0, 11.0);

@@ -40,10 +40,17 @@ pub(super) fn leader(data: &ScreenData<'_>, room: u16) -> Line<'static> {
         return Line::raw(format!("Leader: unknown, because {why}"));
     }
     let of_groups = seen.views().filter_map(|(name, view)| {
-        Some(format!("{} {}", name?, view.holder().unwrap_or(look.sign("–", "-"))))
+        let who = match view.holder() {
+            Some(node) if view.roles.is_peer(node) => "(peers)",
+            holder => holder.unwrap_or(look.sign("–", "-")),
+        };
+        Some(format!("{} {who}", name?))
     });
     if let Some(all) = of_groups.reduce(|one, other| format!("{one}, {other}")) {
         return Line::raw(cut_off(&look.words(&format!("Leaders: {all}")), room.into(), look.dots()));
+    }
+    if let Some(peers) = seen.peers() {
+        return Line::raw(cut_off(&look.words(&format!("Peers: {peers}")), room.into(), look.dots()));
     }
     let who = match (seen.leader(), system::is_leader_hidden(data) || !seen.view().roles.is_empty()) {
         (None, false) => Span::raw("not seen yet"),

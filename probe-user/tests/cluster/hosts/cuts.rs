@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    io::ErrorKind,
+    io::{self, ErrorKind, Read},
     net::{SocketAddr, TcpListener, TcpStream, UdpSocket},
     sync::Mutex,
     thread,
@@ -166,13 +166,19 @@ fn an_ordinary_user_cuts_hosts_over_ssh_and_leaves_only_the_agent() {
 fn one_unit_is_cut_while_another_goes_on(served: &Served) {
     let units = [("chosen", 7001), ("other", 7002)];
     for (unit, port) in units {
-        let listen = format!("import socket, time; it = socket.create_server(('', {port})); time.sleep(300)");
-        served.hosts.on("pg3", &["systemd-run", "--quiet", "--unit", unit, "python3", "-c", &listen]);
+        let greet = format!(
+            "import socket\nit = socket.create_server(('', {port}))\nwhile True: it.accept()[0].send(b'!')"
+        );
+        served.hosts.on("pg3", &["systemd-run", "--quiet", "--unit", unit, "python3", "-c", &greet]);
     }
-    let answer = || {
-        let connect = |to| TcpStream::connect_timeout(&to, Duration::from_millis(500)).is_ok();
-        units.map(|(_, port)| served.hosts.within("pg1", || connect((address("pg3"), port).into())))
+    // A handshake shows nothing: netfilter knows no cgroup of a SYN-ACK.
+    let greets = |port| -> io::Result<()> {
+        let patience = Duration::from_secs(2);
+        let mut stream = TcpStream::connect_timeout(&(address("pg3"), port).into(), patience)?;
+        stream.set_read_timeout(Some(patience))?;
+        stream.read_exact(&mut [0])
     };
+    let answer = || units.map(|(_, port)| served.hosts.within("pg1", || greets(port).is_ok()));
     poll_until("both units listen", Duration::from_secs(20), || answer() == [true, true]);
     for way in ["--direction out --backend tc", "--direction out --backend nft", "--direction in"] {
         let id = served.cut(

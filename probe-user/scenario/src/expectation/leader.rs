@@ -47,7 +47,11 @@ fn first(
 
 pub(super) fn elected(evidence: &Evidence<'_>, window: &Window) -> Evaluation {
     let Some(leader) = &evidence.roles.leader else { return no_leader(evidence, "new leader") };
-    let what = format!("another leader than {leader}");
+    let what = if evidence.start.roles.is_peer(leader) {
+        format!("the application moves from {leader} to another peer")
+    } else {
+        format!("another leader than {leader}")
+    };
     let mut evaluation =
         first(evidence, window, &what, |change| change.elects_another_than(Some(leader)), began);
     if let (Some(at_s), Some(holder)) = (evaluation.at_s, &evidence.roles.new_leader) {
@@ -148,7 +152,14 @@ pub(super) fn is(evidence: &Evidence<'_>, node: &Role) -> Evaluation {
     let mut changes = evidence.transitions.iter();
     let since = changes.rfind(|it| it.what.ends_a_leadership() || it.what == TransitionKind::LeaderElected);
     let met = holder.as_ref().is_some_and(|holder| nodes.contains(holder));
-    let observed = format!("{} held {lead} at the end", holder.as_deref().unwrap_or("no node"));
+    let roles = &evidence.last.roles;
+    let observed = match holder.as_deref() {
+        Some(peer) if roles.is_peer(peer) && roles.written_to() == Some(peer) => {
+            format!("the application used the peer {peer} at the end")
+        }
+        Some(peer) if roles.is_peer(peer) => format!("{peer} was a peer at the end"),
+        holder => format!("{} held {lead} at the end", holder.unwrap_or("no node")),
+    };
     Evaluation::met(met, expected, observed).at(since.map(|since| since.at_s))
 }
 

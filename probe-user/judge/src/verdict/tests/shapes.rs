@@ -15,6 +15,7 @@ use netsplit_record::{
     story::{NODES, Story, boot},
     zero,
 };
+use netsplit_scenario::ExpectationVerdict;
 
 /// Returns a run with a cut from 10 s to 20 s. The clients write until 30 s, and those beside the nodes wherever they can.
 fn run(system: &str, roles: [NodeRole; 3]) -> Story {
@@ -177,6 +178,26 @@ fn the_application_moves_when_another_peer_answers_it_and_not_when_its_peer_step
     let moves = result.transitions.iter().filter(|it| it.what.ends_a_leadership());
     let moves: Vec<_> = moves.map(|it| (it.at_s, it.is_among_peers(), it.to.as_deref())).collect();
     assert_eq!((moves, result.metrics.new_leader_s), (vec![(8.0, true, Some("pg3"))], Some(8.0)));
+}
+
+#[test]
+fn the_application_can_return_to_a_peer_before_that_says_its_role() {
+    let expect =
+        "[[expect]]\nthat = 'leader-is'\nnode = 'pg1'\n[[expect]]\nthat = 'new-leader'\nwithin = '9s'";
+    for says_peer_at in [21.9, 22.1] {
+        let mut story = peers().tell(1.0, "pg1", Source::Client, WritesTo("pg1".to_owned()));
+        story = story.tell(15.0, "pg1", Source::System, NodeRole::Follower);
+        story = story.tell(says_peer_at, "pg1", Source::System, NodeRole::Peer);
+        for (at, nodes) in [(16.0, ["pg1", "pg3"]), (22.0, ["pg3", "pg1"])] {
+            let [from, to] = nodes.map(|node| WritesTo(node.to_owned()));
+            story.events.push(Event::now(Some(nodes[1]), Source::Client, Some(from), to).seen_at(boot(at)));
+        }
+        let result = RunResult::of("1", &scenario(expect), &story.over(31.0, 1, None).events);
+        let [last, moved] = &result.expectations[..] else { panic!("{:?}", result.expectations) };
+        assert_eq!(last.observed, "the application used the peer pg1 at the end");
+        assert_eq!(moved.expected, "the application moves from pg1 to another peer within 9.0 s");
+        assert_eq!([last.verdict, moved.verdict], [ExpectationVerdict::Pass; 2]);
+    }
 }
 
 #[test]

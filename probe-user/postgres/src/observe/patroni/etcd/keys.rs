@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::gateway::KeyValue;
+use super::answers::KeyValue;
 use crate::observe::patroni::rest::modern_role;
 use netsplit_model::{
     cluster::Inventory,

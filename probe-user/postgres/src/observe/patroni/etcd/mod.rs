@@ -18,6 +18,7 @@
 //!
 //! Patroni uses the same gateway. The observer shows etcd the certificate and the login that this host's Patroni has.
 
+mod answers;
 mod fallback;
 mod gateway;
 mod keys;
@@ -25,7 +26,8 @@ mod lease;
 mod list;
 mod watch;
 
-pub(crate) use gateway::{EtcdMember, Gateway, gateways};
+pub(crate) use answers::EtcdMember;
+pub(crate) use gateway::{Gateway, gateways};
 pub(crate) use keys::KeySpace;
 pub(in crate::observe) use lease::Lease;
 pub(in crate::observe) use watch::Keys;

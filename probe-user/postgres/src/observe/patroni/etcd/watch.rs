@@ -9,8 +9,9 @@ use futures_util::future::select_all;
 use tokio::time::sleep;
 
 use super::{
+    answers::{Frame, KeyValue, Range, WatchAnswer, WatchEventType},
     fallback::Fallback,
-    gateway::{Frame, Gateway, KeyValue, Range, Unanswered, WatchAnswer, WatchEventType},
+    gateway::{Gateway, Unanswered},
     keys::{Entry, KeySpace, Name},
     list::{is_listed_from, list},
 };

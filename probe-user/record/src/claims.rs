@@ -34,13 +34,11 @@ impl Claims {
         if role.is_up() {
             self.last_said.insert(node.to_owned(), role.clone());
         }
-        // At first, the order in which the nodes speak must not decide. Later, a peer that returns takes the lead only if `app` writes to
-        // it. It can acknowledge a write before it says that it is a peer.
-        let is_used = self.written_to() == Some(node);
-        if is_new || is_used || !self.first_peer.as_ref().is_some_and(|peer| self.is_peer_now(peer)) {
-            let mut nodes = self.written_to.iter().chain(self.roles.keys());
-            self.first_peer = nodes.find(|node| self.is_peer_now(node)).cloned();
-        }
+        // The peer that `app` writes to leads. Without one, the lead stays where it is, but the order in which the nodes first speak must
+        // not decide.
+        let kept = self.first_peer.iter().filter(|_| !is_new);
+        let mut nodes = self.written_to.iter().chain(kept).chain(self.roles.keys());
+        self.first_peer = nodes.find(|node| self.is_peer_now(node)).cloned();
     }
 
     pub(crate) fn take_writes_to(&mut self, node: &str) {

@@ -157,11 +157,16 @@ fn a_wrong_description_is_known_early() {
     }
 }
 
+/// Adds that `app` writes to another node than before.
+fn moves(mut story: Story, at: f64, from: &str, to: &str) -> Story {
+    let [before, after] = [from, to].map(|node| WritesTo(node.to_owned()));
+    story.events.push(Event::now(Some(to), Source::Client, Some(before), after).seen_at(boot(at)));
+    story
+}
+
 #[test]
 fn among_peers_the_application_moves_and_no_node_takes_the_lead() {
-    let (mut story, [first, next]) = (peers(), ["pg1", "pg2"].map(|node| WritesTo(node.to_owned())));
-    story.events.push(Event::now(Some("pg2"), Source::Client, Some(first), next).seen_at(boot(12.0)));
-    let result = judged(story);
+    let result = judged(moves(peers(), 12.0, "pg1", "pg2"));
     let moves = result.transitions.iter().filter(|it| it.elects_another_than(Some("pg1")));
     assert_eq!(moves.map(|it| it.subject.as_str()).collect::<Vec<_>>(), ["clients"]);
 }
@@ -172,9 +177,7 @@ fn the_application_moves_when_another_peer_answers_it_and_not_when_its_peer_step
     let mut story = peers().without(|event| event.source == Source::Client && is_in_outage(event));
     story = story.tell(1.0, "pg1", Source::Client, WritesTo("pg1".to_owned()));
     story = story.tell(15.0, "pg1", Source::System, NodeRole::Follower).write(17.9, 8.0, "unknown");
-    let [first, next] = ["pg1", "pg3"].map(|node| WritesTo(node.to_owned()));
-    story.events.push(Event::now(Some("pg3"), Source::Client, Some(first), next).seen_at(boot(18.0)));
-    let result = judged(story);
+    let result = judged(moves(story, 18.0, "pg1", "pg3"));
     let moves = result.transitions.iter().filter(|it| it.what.ends_a_leadership());
     let moves: Vec<_> = moves.map(|it| (it.at_s, it.is_among_peers(), it.to.as_deref())).collect();
     assert_eq!((moves, result.metrics.new_leader_s), (vec![(8.0, true, Some("pg3"))], Some(8.0)));
@@ -188,10 +191,8 @@ fn the_application_can_return_to_a_peer_before_that_says_its_role() {
         let mut story = peers().tell(1.0, "pg1", Source::Client, WritesTo("pg1".to_owned()));
         story = story.tell(15.0, "pg1", Source::System, NodeRole::Follower);
         story = story.tell(says_peer_at, "pg1", Source::System, NodeRole::Peer);
-        for (at, nodes) in [(16.0, ["pg1", "pg3"]), (22.0, ["pg3", "pg1"])] {
-            let [from, to] = nodes.map(|node| WritesTo(node.to_owned()));
-            story.events.push(Event::now(Some(nodes[1]), Source::Client, Some(from), to).seen_at(boot(at)));
-        }
+        story = moves(story, 16.0, "pg1", "pg3");
+        story = moves(story, 22.0, "pg3", "pg1");
         let result = RunResult::of("1", &scenario(expect), &story.over(31.0, 1, None).events);
         let [last, moved] = &result.expectations[..] else { panic!("{:?}", result.expectations) };
         assert_eq!(last.observed, "the application used the peer pg1 at the end");

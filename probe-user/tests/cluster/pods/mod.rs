@@ -13,18 +13,17 @@ use crate::kubernetes::Node;
 /// The name of a part of the test, and its function.
 type Part = (&'static str, fn(&Node));
 
-/// The parts share a node. They mostly wait, so they run side by side, each in namespaces of its own.
+/// The parts share a node, and each has namespaces of its own. Most of them run side by side.
 #[test]
 fn a_user_with_the_documented_role_tests_pods() {
     let node = Node::up();
-    let parts: [Part; 5] = [
+    let parts: [Part; 4] = [
         ("guide", guide::check),
-        ("runs", runs::check),
         ("operator", operator::check),
         ("cuts", cuts::check),
         ("refusals", refusals::check),
     ];
-    thread::scope(|scope| {
+    let pods = thread::scope(|scope| {
         for (name, check) in parts {
             let node = &node;
             let timed = move || {
@@ -34,7 +33,10 @@ fn a_user_with_the_documented_role_tests_pods() {
             };
             thread::Builder::new().name(name.to_owned()).spawn_scoped(scope, timed).unwrap();
         }
+        runs::prepare(&node)
     });
+    // The parts above keep two processors busy. Beside them, netsplit could stall, and could not judge these runs.
+    runs::check(&pods);
     // No other part could work without the API server.
     cuts::the_lease_ends_a_cut_while_the_api_server_is_stopped(&node);
 }

@@ -74,13 +74,18 @@ within = "60s"
 that = "leader-unchanged"
 "#;
 
-pub(super) fn check(node: &Node) {
+/// Starts the cluster, and writes its inventory.
+pub(super) fn prepare(node: &Node) -> Namespace<'_> {
     let pods = node.patroni("runs");
     pods.grant_role();
     pods.netsplit("discover pods:runs/application=patroni").data();
-    rows_of_the_procedure_pass_or_are_left_out(&pods);
-    a_cut_ends_with_its_kubectl(&pods);
-    a_run_follows_a_pod_that_is_replaced(&pods);
+    pods
+}
+
+pub(super) fn check(pods: &Namespace<'_>) {
+    rows_of_the_procedure_pass_or_are_left_out(pods);
+    a_cut_ends_with_its_kubectl(pods);
+    a_run_follows_a_pod_that_is_replaced(pods);
 }
 
 fn a_cut_ends_with_its_kubectl(pods: &Namespace<'_>) {

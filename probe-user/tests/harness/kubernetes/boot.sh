@@ -45,6 +45,20 @@ mount_sys() {
     fi
 }
 
+# containerd puts all containers below the cgroup `k8s.io`. With the default weight, they would together get as much processor time as one
+# thread of the API server. On a busy machine, Patroni and netsplit's agents would then stall for seconds.
+prefer_pods() {
+    if [[ -e /sys/fs/cgroup/cgroup.controllers ]]; then
+        mkdir /sys/fs/cgroup/k8s.io
+        echo 2000 >/sys/fs/cgroup/k8s.io/cpu.weight
+    else
+        local cpu
+        cpu=$(findmnt --noheadings --first-only --types cgroup --options cpu --output TARGET)
+        mkdir "$cpu/k8s.io"
+        echo 20480 >"$cpu/k8s.io/cpu.shares"
+    fi
+}
+
 # The kubelet sets these for the whole kernel unless they have its values. It gets private files instead.
 cover_sysctls() {
     local setting name
@@ -193,6 +207,7 @@ END
 umask 022
 mount_folders
 mount_sys
+prefer_pods
 cover_sysctls
 mount --make-rshared /
 make_network

@@ -35,9 +35,10 @@ impl Node {
         // The user without root may be unable to read the checkout.
         let bin = folder.path().join("bin");
         fs::create_dir(&bin).unwrap();
-        for program in [env!("CARGO_BIN_EXE_netsplit"), env!("CARGO_BIN_EXE_netsplit-agent")].map(Path::new) {
-            fs::copy(program, bin.join(program.file_name().unwrap())).unwrap();
-        }
+        fs::copy(env!("CARGO_BIN_EXE_netsplit"), bin.join("netsplit")).unwrap();
+        // The agent passes the API server on its way to each pod, so its size costs processor time.
+        let agent = bin.join("netsplit-agent");
+        run("strip", &["-o", agent.to_str().unwrap(), env!("CARGO_BIN_EXE_netsplit-agent")]);
         let mut script = script(folder.path(), "run");
         // SAFETY: the closure makes one system call, and neither allocates nor locks.
         unsafe {

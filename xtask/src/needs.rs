@@ -230,6 +230,7 @@ fn pods(Missing { needs, tools }: &mut Missing) {
         ("nft", "nftables"),
         ("openssl", "openssl"),
         ("ps", "procps"),
+        ("strip", "binutils"),
     ] {
         needs.program(program, &[package]);
     }

@@ -17,6 +17,7 @@ mod manifest;
 mod needs;
 mod netsplit;
 mod object;
+mod priority;
 mod qemu;
 mod setup;
 mod simulate;

@@ -19,6 +19,7 @@ use crate::{
     kubernetes::{self, Source},
     lint,
     needs::{Group, tool_command},
+    priority::Raised,
     setup,
 };
 
@@ -114,7 +115,7 @@ impl Phases {
         let cluster = if has_pods { CLUSTER } else { CLUSTER_WITHOUT_PODS };
         match only {
             Some(TestPart::Host) => return self.tests("host tests", &host),
-            Some(TestPart::Cluster) => return self.tests("cluster tests", cluster),
+            Some(TestPart::Cluster) => return self.cluster_tests(cluster),
             Some(TestPart::Kernel) | None => {}
         }
         // The other tests wait most of the time, so the guests can use the processors meanwhile.
@@ -128,7 +129,7 @@ impl Phases {
                     |phases| if wants(TestPart::Host) { phases.tests("host tests", &host) } else { Ok(()) },
                 )?;
                 phases.tests("kernel tests", KERNEL)?;
-                if wants(TestPart::Cluster) { phases.tests("cluster tests", cluster) } else { Ok(()) }
+                if wants(TestPart::Cluster) { phases.cluster_tests(cluster) } else { Ok(()) }
             },
         )
     }
@@ -170,6 +171,11 @@ impl Phases {
 
     fn tests(&mut self, name: &str, filter: &str) -> Result<(), Failure> {
         self.tests_by(name, filter, &[])
+    }
+
+    fn cluster_tests(&mut self, filter: &str) -> Result<(), Failure> {
+        let _priority = Raised::now();
+        self.tests("cluster tests", filter)
     }
 
     fn tests_by(&mut self, name: &str, filter: &str, options: &[&str]) -> Result<(), Failure> {

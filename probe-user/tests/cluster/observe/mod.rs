@@ -136,19 +136,27 @@ fn a_client_that_reaches_only_a_replica_counts_nothing(lab: &TestLab, replica: &
     let wrong = SocketAddr::new(wrong.address, wrong.postgres_port);
     inventory.haproxy.as_mut().unwrap().primary = wrong;
     let dir = tempfile::tempdir().unwrap();
-    let recorder = Recorder::create(dir.path()).unwrap();
-    let watch = Watch::start(&inventory, recorder.sink(), Watching::Run).unwrap();
-    let missing = watch.ready(Duration::from_secs(2)).unwrap_err().to_string();
-    assert!(missing.contains("client write") && !missing.contains("patroni"), "{missing}");
+    let seen = RecordedEvents { recorder: Recorder::create(dir.path()).unwrap() };
+    let watch = Watch::start(&inventory, seen.recorder.sink(), Watching::Run).unwrap();
+    seen.wait("the refusal of the client's table", BootInstant::default(), |event| {
+        event.after().is_some_and(|Trouble(said)| said.contains("cannot be made"))
+    });
+    poll_until("Patroni is seen", Duration::from_secs(40), || {
+        let missing = watch.ready(Duration::from_secs(2)).unwrap_err().to_string();
+        assert!(missing.contains("client write"), "{missing}");
+        !missing.contains("patroni")
+    });
     watch.stop(Duration::from_secs(2));
 
-    let events = recorder.finish().unwrap();
+    let events = seen.recorder.finish().unwrap();
     assert!(events.iter().all(|event| event.kind() != EventKind::RowsFound), "never a count");
     let Trouble(last) = events.iter().rev().find_map(|event| event.after()).unwrap();
     assert!(last.contains("cannot be made") && last.contains("read-only"), "{last}");
 }
 
 fn a_replica_dies_and_comes_back(seen: &RecordedEvents, lab: &TestLab, node: &str) {
+    // Otherwise, Patroni could start PostgreSQL again between two looks at its port, or before HAProxy's third check.
+    lab.patronictl(&["pause", "--wait"]);
     let killed = kill_postmaster(lab, node);
     let silent = seen.wait("silence inside", killed, |event| {
         of(event, node, EventKind::Inside) && event.after() == Some(&InsideState::Silent)
@@ -161,6 +169,7 @@ fn a_replica_dies_and_comes_back(seen: &RecordedEvents, lab: &TestLab, node: &st
     let down = seen.wait("HAProxy: down", killed, |event| {
         of(event, node, EventKind::Server) && server_is(event, "replica", "DOWN")
     });
+    lab.patronictl(&["resume", "--wait"]);
     seen.wait("the port open again", killed, |event| {
         of(event, node, EventKind::Port) && event.after() == Some(&PortState::Accepts)
     });

@@ -20,8 +20,10 @@ impl RecordedEvents {
     /// Waits for the first event after `since` that is `wanted`, and returns it.
     pub(crate) fn wait(&self, what: &str, since: BootInstant, wanted: impl Fn(&Event) -> bool) -> Event {
         let deadline = Instant::now() + Duration::from_secs(40);
+        let mut read = 0;
         loop {
-            let events = self.recorder.events();
+            let events = self.recorder.events_since(read);
+            read += events.len();
             let found = events.into_iter().find(|event| event.boot_ns > since && wanted(event));
             if let Some(event) = found {
                 return event;

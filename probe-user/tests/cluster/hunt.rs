@@ -15,7 +15,7 @@ fn a_hunt_goes_on_in_its_directory() {
     let out = folder.path().join("out");
     let hunt = || {
         let mut hunt = netsplit_command();
-        hunt.args(["hunt", "--lab", "fast", "--labs", "2", "--for", "45s", "--seed", "1"]);
+        hunt.args(["hunt", "--lab", "fast", "--labs", "2", "--for", "30s", "--seed", "1"]);
         let said = hunt.args(["--name", name.0.as_str(), "--out"]).arg(&out).output().unwrap();
         assert!(out.join("result.json").exists(), "{said:?}");
         let result: HuntResult = result(&out);

@@ -237,7 +237,6 @@ fn runs_are_watched_compared_and_killed() {
     let cluster = Cluster::up(Store::Zookeeper);
     a_suite_is_watched(&cluster);
     an_operator_is_asked_after_one_connection_to_each_host(&cluster);
-    commands_run_on_each_host(&cluster);
     a_run_goes_on_over_new_connections(&cluster);
     no_run_begins_while_a_cut_is_in_force(&cluster);
     a_cut_ends_when_its_controller_or_its_agent_is_killed(&cluster);
@@ -293,7 +292,9 @@ fn an_operator_is_asked_after_one_connection_to_each_host(cluster: &Cluster) {
     }
 }
 
-fn commands_run_on_each_host(cluster: &Cluster) {
+#[test]
+fn commands_run_on_each_host() {
+    let cluster = Cluster::up(Store::Etcd3);
     let hosts = &cluster.hosts;
     let own = Inventory::load(&hosts.on_laptop(cluster.inventory)).unwrap();
     let password = &own.postgres.as_ref().unwrap().password;

@@ -353,18 +353,16 @@ fn the_procedure_passes_on_a_hardened_cluster() {
     assert_eq!(result.environments.len(), 1, "{:#?}", result.environments);
 }
 
-/// One row for each thing that differs from a lab: systemd, a reboot, `patronictl` on a host, a cut with a watchdog, and the rows that hosts
-/// cannot run. `procedure::every_row_passes` runs all rows, on labs.
-const ROWS: [&str; 10] = [
+/// One row for each thing that differs from a lab: a crash under systemd, reboots, a cut with a watchdog, and the rows that hosts cannot run.
+/// Other tests on hosts run `primary-process-4`, `primary-isolation-1` and the rows with `patronictl`. `procedure::every_row_passes` runs all
+/// rows, on labs.
+const ROWS: [&str; 7] = [
     "log-1",
     "log-1-quiet",
     "standby-process-3",
     "primary-process-1",
     "primary-process-3",
     "primary-process-3-power",
-    "primary-process-4",
-    "standby-isolation-2B",
-    "primary-isolation-1",
     "primary-isolation-complete",
 ];
 

@@ -213,11 +213,15 @@ fn etcd_goes_and_comes_back(seen: &RecordedEvents, lab: &TestLab) {
         seen.wait("etcd reachable", gone.boot_ns, |event| event.after() == Some(&EtcdState::Reachable));
     // netsplit watches the keys in etcd again, so it sees what Patroni does next.
     let node = lab.inventory().nodes[0].name.clone();
-    kill_postmaster(lab, &node);
+    let killed = kill_postmaster(lab, &node);
     seen.wait("a key that changes after the watch was lost", back.boot_ns, |event| {
         of(event, &node, EventKind::MemberKey)
     });
-    seen.wait("writes after all", back.boot_ns, is_acknowledged);
+    // The node may be the primary, and the rows cannot be read back before that runs again.
+    let silent = seen.wait("silence inside", killed, |event| {
+        of(event, &node, EventKind::Inside) && event.after() == Some(&InsideState::Silent)
+    });
+    seen.wait("writes after all", silent.boot_ns, is_acknowledged);
 }
 
 fn every_acknowledged_row_is_there(events: &[Event]) {

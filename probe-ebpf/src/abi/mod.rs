@@ -58,6 +58,10 @@ pub const LOOPBACK_IFINDEX: u32 = 1;
 /// The `skb->mark` of packets that TC programs send. No rule applies to these packets.
 pub const REPLY_MARK: u32 = 0x6e73_706c;
 
+/// The `skb->priority` of netsplit's answers, to which no rule applies. Firewalls and the networks of Kubernetes use every bit of
+/// the mark. The kernel clears the priority when a packet leaves the namespace, and qdiscs take this one for 0.
+pub const ANSWER_PRIORITY: u32 = 0x6e73_0000;
+
 /// The observers connect from this TCP port and the higher ones. Linux gives clients lower ports, unless `ip_local_port_range` was changed.
 pub const FIRST_OBSERVER_PORT: u16 = 0xF000;
 

@@ -142,6 +142,19 @@ impl CutStatus {
 }
 
 impl HookStatus {
+    /// The mode of a hook on an interface that came up after the cut began.
+    const OPEN: &str = "open";
+
+    /// Returns a hook that a cut needs on an interface that came up after it began.
+    pub fn open(interface: &str, hook: HookKind) -> Self {
+        Self { interface: interface.to_owned(), hook, mode: Self::OPEN.to_owned(), detached: true }
+    }
+
+    /// Returns whether the interface came up after the cut began, and is not cut.
+    pub fn is_open(&self) -> bool {
+        self.mode == Self::OPEN
+    }
+
     /// Returns whether this hook helps to enforce the rule. XDP sees only arriving packets, so TC handles the leaving ones.
     pub fn enforces(&self, rule: &RuleStatus) -> bool {
         let named = &rule.rule.interfaces;

@@ -28,7 +28,7 @@ const LONGEST: u16 = 80;
 impl PlannedRule {
     /// Returns why the rule hits no probe, if that is so.
     pub(super) fn spares_probes(&self) -> Option<&'static str> {
-        const { assert!(Narrowing::KEYS.len() == 11, "decide here whether a probe can meet the new condition") };
+        const { assert!(Narrowing::KEYS.len() == 12, "decide here whether a probe can meet the new condition") };
         let Narrowing {
             process,
             longer_than,

@@ -60,7 +60,7 @@ impl Capabilities {
 
     /// Does the same for a rule or a topology as it is written.
     pub fn check_terms<Peer, Port>(&self, rule: &Terms<Peer, Port>) -> Result<(), UnsupportedRule> {
-        const { assert!(Narrowing::KEYS.len() == 11, "decide here which backends enforce the new condition") };
+        const { assert!(Narrowing::KEYS.len() == 12, "decide here which backends enforce the new condition") };
         // This names every term, so that a new one does not compile until it is decided here which backends enforce it. All backends enforce the terms with `_`.
         let Terms {
             origin,

@@ -53,12 +53,17 @@ pub enum InterfaceError {
 /// Lists the interfaces of the calling thread's network namespace. An XDP program whose id is in `ours`
 /// counts as netsplit's.
 pub fn interfaces(ours: Option<u32>) -> Result<Vec<Interface>, InterfaceError> {
+    Ok(link_messages()?.iter().map(|message| interface(message, ours)).collect())
+}
+
+/// Returns what the kernel says of each interface of the calling thread's network namespace.
+pub(super) fn link_messages() -> Result<Vec<LinkMessage>, InterfaceError> {
     let mut question = LinkMessage::default();
     // Statistics would be most of the answer, and are not needed.
     question.attributes.push(LinkAttribute::ExtMask(vec![LinkExtentMask::SkipStats]));
     let answers = ask(RouteNetlinkMessage::GetLink(question), NLM_F_DUMP).map_err(InterfaceError::List)?;
-    let links = answers.iter().filter_map(|answer| match answer {
-        RouteNetlinkMessage::NewLink(link) => Some(interface(link, ours)),
+    let links = answers.into_iter().filter_map(|answer| match answer {
+        RouteNetlinkMessage::NewLink(link) => Some(link),
         _ => None,
     });
     Ok(links.collect())
@@ -80,7 +85,7 @@ pub fn link(message: LinkMessage) -> Result<(), InterfaceError> {
     ask(RouteNetlinkMessage::NewLink(message), flags).map(drop).map_err(InterfaceError::Change)
 }
 
-fn interface(message: &LinkMessage, ours: Option<u32>) -> Interface {
+pub(super) fn interface(message: &LinkMessage, ours: Option<u32>) -> Interface {
     let mut interface = Interface {
         name: String::new(),
         index: message.header.index,

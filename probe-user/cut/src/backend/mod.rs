@@ -12,6 +12,7 @@ mod error;
 mod fallback;
 mod interface;
 pub mod kernels;
+mod links;
 mod lock;
 mod nft;
 mod real_time;

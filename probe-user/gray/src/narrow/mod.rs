@@ -4,6 +4,7 @@
 //! the same files, with the check that the kernel makes for each packet.
 
 mod flap;
+mod forwarded;
 mod length;
 mod nth;
 pub(super) mod pace;
@@ -17,6 +18,7 @@ mod tcp_flags;
 use std::fmt;
 
 pub use flap::Flap;
+pub use forwarded::Forwarded;
 pub use length::LongerThan;
 pub use nth::Nth;
 pub use pace::AboveRate;
@@ -137,6 +139,8 @@ narrowing! {
     probability: Probability,
     /// The seed of the rule's random choices.
     seed: Seed,
+    /// Whether the packets that the node only passes on match, too. They do if this is missing.
+    forwarded: Forwarded,
 }
 
 impl Narrowing {
@@ -149,8 +153,13 @@ impl Narrowing {
 
     /// Returns whether the rule hits every packet that it matches.
     pub fn is_open(&self) -> bool {
-        // A seed alone narrows nothing.
-        Self { seed: None, ..self.clone() } == Self::default()
+        // A seed alone narrows nothing, and `forwarded` says which packets match.
+        Self { seed: None, forwarded: None, ..self.clone() } == Self::default()
+    }
+
+    /// Returns whether the rule matches only the packets that the node itself sends or receives.
+    pub fn spares_forwarded(&self) -> bool {
+        self.forwarded == Some(Forwarded::SPARED)
     }
 
     /// Sets a seed if random choices need one and none is given, so that a run can be repeated. `more` says whether the rule

@@ -178,20 +178,6 @@ fn delay(draft: &Draft, problems: &Problems) {
         }
         _ => {}
     }
-    if let Ok(loopback) = &draft.loopback
-        && (loopback.value || is_on_every_interface(draft))
-        && matches!(action.value, Action::Delay | Action::Throttle)
-    {
-        problems.report(
-            Problem::new("packets from a node to itself cannot be delayed")
-                .at(loopback.span, "includes packets on `lo`")
-                .at(
-                    action.span,
-                    "sends packets through the stack again, which rejects its own address as a source",
-                )
-                .help(if loopback.value { "leave `loopback` out" } else { "leave `interfaces` out" }),
-        );
-    }
 }
 
 /// Reports `close_sockets` in a rule that does not stop all packets of a connection.

@@ -1,0 +1,84 @@
+//! Reads the links of a namespace with rtnetlink.
+
+use rtnetlink::{
+    packet_core::NLM_F_DUMP,
+    packet_route::{
+        RouteNetlinkMessage,
+        address::{AddressAttribute, AddressMessage},
+        link::{InfoData, InfoIpVlan, IpVlanMode, LinkAttribute, LinkInfo, LinkLayerType, LinkMessage},
+    },
+};
+
+use super::{Kind, Link, Links, OwnAddress};
+use crate::backend::{
+    InterfaceError,
+    datapath::is_device,
+    interface::{interface, link_messages},
+};
+use netsplit_host::netlink::ask;
+
+impl Links {
+    /// Reads the links of the calling thread's network namespace.
+    pub(in crate::backend) fn read() -> Result<Self, InterfaceError> {
+        let messages = link_messages()?;
+        let mut links = messages.iter().map(|it| link(it, &messages)).collect::<Result<Vec<_>, _>>()?;
+        links.retain(|link| !is_device(&link.name));
+        Ok(Self(links))
+    }
+}
+
+fn link(message: &LinkMessage, all: &[LinkMessage]) -> Result<Link, InterfaceError> {
+    let found = interface(message, None);
+    let is_bare = !matches!(message.header.link_layer_type, LinkLayerType::Ether | LinkLayerType::Loopback);
+    let mut link = Link { index: found.index, name: found.name, is_up: found.up, is_bare, ..Link::default() };
+    let (mut is_lower_elsewhere, mut is_l3s) = (false, false);
+    for attribute in &message.attributes {
+        match attribute {
+            LinkAttribute::Controller(index) => link.master = Some(*index),
+            LinkAttribute::Link(index) => link.lower = Some(*index),
+            LinkAttribute::LinkNetNsId(_) => is_lower_elsewhere = true,
+            LinkAttribute::Address(mac) => link.mac = mac.as_slice().try_into().unwrap_or_default(),
+            LinkAttribute::LinkInfo(infos) => is_l3s = infos.iter().any(says_l3s),
+            _ => {}
+        }
+    }
+    let has_ports = || all.iter().any(|it| it.attributes.contains(&LinkAttribute::Controller(link.index)));
+    link.kind = match found.kind.as_deref() {
+        Some("bridge" | "vrf") => Kind::Switch,
+        Some("bond" | "team") => Kind::Bond,
+        // The interface of a virtual machine, with a function of the host's card as its port.
+        None if has_ports() => Kind::Bond,
+        Some("vlan") => Kind::Vlan,
+        // In this mode, arrivals pass only the hooks of the lower interface.
+        Some("ipvlan") if is_l3s => Kind::Vlan,
+        Some("macvlan") => Kind::Branch(vec![OwnAddress::Mac(link.mac)]),
+        Some("ipvlan") => Kind::Branch(addresses(link.index)?),
+        Some("ifb") => Kind::Mirror,
+        _ => Kind::Other,
+    };
+    // For other kinds, the attribute names a peer, or the way of a tunnel.
+    if is_lower_elsewhere || !matches!(link.kind, Kind::Vlan | Kind::Branch(_)) {
+        link.lower = None;
+    }
+    Ok(link)
+}
+
+fn says_l3s(info: &LinkInfo) -> bool {
+    matches!(info, LinkInfo::Data(InfoData::IpVlan(data)) if data.contains(&InfoIpVlan::Mode(IpVlanMode::L3S)))
+}
+
+fn addresses(index: u32) -> Result<Vec<OwnAddress>, InterfaceError> {
+    let question = RouteNetlinkMessage::GetAddress(AddressMessage::default());
+    let answers = ask(question, NLM_F_DUMP).map_err(InterfaceError::List)?;
+    let attributes = answers.into_iter().flat_map(|answer| match answer {
+        RouteNetlinkMessage::NewAddress(it) if it.header.index == index => it.attributes,
+        _ => Vec::new(),
+    });
+    // In IPv4, `Address` is the peer's if the link has one.
+    let addresses = attributes.filter_map(|attribute| match attribute {
+        AddressAttribute::Local(address) => Some(address),
+        AddressAttribute::Address(address) if address.is_ipv6() => Some(address),
+        _ => None,
+    });
+    Ok(addresses.map(OwnAddress::Ip).collect())
+}

@@ -15,7 +15,8 @@ use crate::bytes::Bytes;
 /// The length of an Ethernet header without VLAN tags.
 pub const ETHERNET: usize = 14;
 
-const ETHERTYPE_IPV4: u16 = 0x0800;
+/// The type of a frame with an IPv4 packet.
+pub const ETHERTYPE_IPV4: u16 = 0x0800;
 const ETHERTYPE_IPV6: u16 = 0x86dd;
 /// The type of a frame with a customer VLAN tag (IEEE 802.1Q 9.4).
 pub const ETHERTYPE_VLAN: u16 = 0x8100;
@@ -152,6 +153,16 @@ pub fn decode(frame: &(impl Bytes + ?Sized)) -> Result<Option<Packet>, Malformed
         network += VLAN_TAG;
         tags += 1;
     }
+    decode_ip(frame, ethertype, network)
+}
+
+/// Decodes the packet that begins at `network`. Returns `Ok(None)` if its type is not IP.
+#[inline(always)]
+pub fn decode_ip(
+    frame: &(impl Bytes + ?Sized),
+    ethertype: u16,
+    network: usize,
+) -> Result<Option<Packet>, Malformed> {
     match ethertype {
         ETHERTYPE_IPV4 => ipv4(frame, network).map(Some),
         ETHERTYPE_IPV6 => ipv6(frame, network).map(Some),

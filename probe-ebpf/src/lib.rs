@@ -17,4 +17,5 @@ pub mod decode;
 pub mod frames;
 pub mod narrow;
 pub mod reply;
+pub mod ticket;
 pub mod verdict;

@@ -21,7 +21,7 @@ use aya_ebpf::{
     programs::{PerfEventContext, TcContext, XdpContext},
 };
 use probe_ebpf::{
-    abi::{Hook, LOOPBACK_IFINDEX, REPLY_MARK, Way},
+    abi::{Action, Hook, LOOPBACK_IFINDEX, Way, thorough},
     verdict::HookPoint,
 };
 use program::{
@@ -32,7 +32,9 @@ use program::{
         duplicate::duplicate,
     },
     enforce::{PacketVerdict, enforce, enforce_narrowed, note_visible_bank},
-    frame::{SocketBuffer, XdpFrame, send},
+    frame::{Frame, XdpFrame},
+    parked::parked_way,
+    socket_buffer::{SocketBuffer, send},
 };
 
 /// Passes the packet on to the other programs and filters at the same hook.
@@ -50,7 +52,7 @@ const SHOT: i32 = TC_ACT_SHOT as i32;
 #[xdp]
 pub fn netsplit_xdp(ctx: XdpContext) -> u32 {
     let point = HookPoint { way: Way::Ingress, hook: Hook::Xdp, ifindex: interface(&ctx) };
-    xdp_answer(enforce(&XdpFrame::new(ctx), point))
+    xdp_answer(enforce::<_, true>(&XdpFrame::new(ctx), point, None))
 }
 
 /// Decides what happens to a parked packet that a narrowed rule matches.
@@ -64,7 +66,7 @@ pub fn xdp_narrowed(ctx: XdpContext) -> u32 {
 const fn xdp_answer(verdict: PacketVerdict) -> u32 {
     match verdict {
         PacketVerdict::Pass => xdp_action::XDP_PASS,
-        PacketVerdict::Drop => xdp_action::XDP_DROP,
+        PacketVerdict::Drop(_) => xdp_action::XDP_DROP,
     }
 }
 
@@ -83,11 +85,52 @@ pub fn netsplit_out(ctx: TcContext) -> i32 {
 #[inline(always)]
 fn traffic_control(ctx: TcContext, way: Way) -> i32 {
     let frame = SocketBuffer::new(ctx);
-    if frame.mark() == REPLY_MARK {
+    if frame.is_answer(way) {
         return NEXT;
     }
     let ifindex = frame.ifindex();
-    tc_answer(enforce(&frame, HookPoint { way, hook: Hook::Tc, ifindex }))
+    tc_answer(enforce::<_, false>(&frame, HookPoint { way, hook: Hook::Tc, ifindex }, None))
+}
+
+/// Decides arriving packets while the ruleset is thorough.
+#[classifier]
+pub fn tc_thorough_in(ctx: TcContext) -> i32 {
+    thoroughly(ctx, Way::Ingress)
+}
+
+/// Decides leaving packets while the ruleset is thorough.
+#[classifier]
+pub fn tc_thorough_out(ctx: TcContext) -> i32 {
+    thoroughly(ctx, Way::Egress)
+}
+
+#[inline(always)]
+fn thoroughly(ctx: TcContext, way: Way) -> i32 {
+    let frame = SocketBuffer::new(ctx);
+    let (ifindex, ticket) = (frame.ifindex(), frame.ticket());
+    if let Some(ticket) = ticket {
+        // An arrival on `lo` comes back to its hook through this one, which has judged it before.
+        if way == Way::Egress && ticket.way() == Way::Ingress && ifindex == LOOPBACK_IFINDEX {
+            return NEXT;
+        }
+        if ticket.is_to_be_held() {
+            frame.hand_over(Action::Delay as u32);
+        }
+        frame.remove_ticket();
+    }
+    let ticket = ticket.filter(|ticket| ticket.way() == way);
+    tc_answer(enforce::<_, true>(&frame, HookPoint { way, hook: Hook::Tc, ifindex }, ticket))
+}
+
+/// Lets a packet with a ticket meet the later cuts.
+#[inline(always)]
+fn pass_on(frame: &SocketBuffer) -> i32 {
+    if let Some(ticket) = frame.ticket() {
+        frame.give(ticket.to_be_held(false));
+        frame.hand_over(thorough(ticket.way()));
+        frame.remove_ticket();
+    }
+    NEXT
 }
 
 /// Decides what happens to a parked packet that a narrowed rule matches. Its direction is stored with it.
@@ -110,11 +153,21 @@ fn narrowed<const COUNTS: bool>(ctx: TcContext) -> i32 {
 }
 
 #[inline(always)]
-const fn tc_answer(verdict: PacketVerdict) -> i32 {
+fn tc_answer(verdict: PacketVerdict) -> i32 {
     match verdict {
         PacketVerdict::Pass => NEXT,
-        PacketVerdict::Drop => SHOT,
+        PacketVerdict::Drop(way) => vanish(way),
     }
+}
+
+/// Drops a packet so that its sender does not learn of it.
+///
+/// The kernel reports `TC_ACT_SHOT` to a local sender, whose TCP takes it for congestion. TCX does not know `TC_ACT_STOLEN`, and lets
+/// the packet pass. A redirect always counts as sent, also one to an interface that does not exist.
+#[inline(always)]
+fn vanish(way: Way) -> i32 {
+    const NOWHERE: u32 = 0;
+    if way == Way::Egress { send(NOWHERE, way) } else { SHOT }
 }
 
 /// Answers a parked packet with an ICMP destination unreachable, through the interface where it arrived (`XDP_TX`).
@@ -169,32 +222,39 @@ pub fn tc_reset(ctx: TcContext) -> i32 {
 /// an address of the node.
 #[inline(always)]
 fn redirect(frame: &SocketBuffer, answered: Option<Way>) -> i32 {
-    let Some(way) = answered else { return SHOT };
-    frame.set_mark(REPLY_MARK);
+    let Some(way) = answered else { return vanish(parked_way()) };
     let ifindex = frame.ifindex();
     let into_stack = matches!(way, Way::Egress) && ifindex != LOOPBACK_IFINDEX;
-    send(ifindex, if into_stack { Way::Ingress } else { Way::Egress })
+    let way = if into_stack { Way::Ingress } else { Way::Egress };
+    frame.mark_answer(way);
+    send(ifindex, way)
 }
 
-/// Sends a copy of a parked packet, and then passes the packet on.
+/// Sends a copy of a packet, and then passes the packet on.
 #[classifier]
 pub fn tc_duplicate(ctx: TcContext) -> i32 {
+    let frame = SocketBuffer::new(ctx);
     // If the copy fails, the packet itself still passes.
-    let _ = duplicate(&SocketBuffer::new(ctx));
-    NEXT
+    let _ = duplicate(&frame);
+    pass_on(&frame)
 }
 
 /// Changes one bit of a parked packet's data.
 #[classifier]
 pub fn tc_corrupt(ctx: TcContext) -> i32 {
-    let _ = corrupt(&SocketBuffer::new(ctx));
-    NEXT
+    let frame = SocketBuffer::new(ctx);
+    let _ = corrupt(&frame);
+    pass_on(&frame)
 }
 
-/// Sends a parked packet to the process that holds it.
+/// Sends a packet to the process that holds it.
 #[classifier]
 pub fn tc_delay(ctx: TcContext) -> i32 {
-    hand_out(&SocketBuffer::new(ctx)).unwrap_or(NEXT)
+    let frame = SocketBuffer::new(ctx);
+    match hand_out(&frame) {
+        Some(verdict) => verdict,
+        None => pass_on(&frame),
+    }
 }
 
 /// Sends on the packets that return from their holder. The program runs on the holder's device.

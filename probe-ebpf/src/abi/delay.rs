@@ -32,18 +32,10 @@ pub struct DelayRoute {
 /// in its [`DelayRoute`].
 pub type Return = DelayRoute;
 
-/// The value of `ORIGINS`: where a returned packet continues.
-#[repr(C)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Origin {
-    /// The index of the interface where the program found the packet.
-    pub ifindex: u32,
-    /// The direction: a [`Way`](super::Way) as a number.
-    pub way: u32,
-}
+/// The value of `ORIGINS`: the rule that has delayed a packet, and where the packet continues.
+pub type Origin = DelayRouteKey;
 
 const _: () = {
     assert!(size_of::<DelayRouteKey>() == 12);
     assert!(size_of::<DelayRoute>() == 8);
-    assert!(size_of::<Origin>() == 8);
 };

@@ -5,12 +5,14 @@
 //! number.
 
 mod delay;
+mod link;
 mod mask;
 mod ruleset;
 
 use core::mem::size_of;
 
 pub use delay::{DelayRoute, DelayRouteKey, MAX_DELAY_ROUTES, Origin, Return};
+pub use link::{LinkKey, MAX_LINKS};
 pub use mask::RuleMask;
 pub use ruleset::{Entry, MAX_DEADLINES, NEVER_NS, Ruleset, SITUATIONS, situation};
 
@@ -18,7 +20,7 @@ pub use crate::narrow::{Chance, FlagPattern, Flap, FlowLength, Length, Nth, Owne
 
 /// The version of these types, of the maps, and of their meaning. Raise it with every change: user space
 /// refuses a datapath of another version.
-pub const ABI_VERSION: u32 = 9;
+pub const ABI_VERSION: u32 = 10;
 
 /// The maximum number of rules in a namespace, over all its cuts.
 pub const MAX_RULES: usize = 256;
@@ -41,8 +43,8 @@ pub const MAX_CLASSES: usize = 1024;
 /// The maximum number of peer prefixes in both banks together.
 pub const MAX_PEERS: u32 = 1 << 18;
 
-/// The maximum number of interfaces that rules name, in both banks together.
-pub const MAX_BOUND_INTERFACES: u32 = 1024;
+/// The maximum number of interfaces that rules are bound to, in both banks together.
+pub const MAX_BOUND_INTERFACES: u32 = 8192;
 
 /// The size of one page of the journal. The journal is the list of cuts. User space keeps it in a map, so
 /// that it exists as long as the ruleset, and changes together with it.
@@ -73,6 +75,14 @@ pub enum Way {
     Ingress = 0,
     /// The packet leaves the node.
     Egress = 1,
+}
+
+impl Way {
+    /// Returns the direction with this number.
+    #[inline(always)]
+    pub const fn from_number(number: u32) -> Self {
+        if number == Self::Egress as u32 { Self::Egress } else { Self::Ingress }
+    }
 }
 
 /// The payload of a packet, as far as rules distinguish it.
@@ -115,6 +125,12 @@ pub const MAX_ACTIONS: u32 = 16;
 
 /// The index, in these arrays, of the program that checks narrowed rules.
 pub const NARROWED: u32 = MAX_ACTIONS - 1;
+
+/// Returns the index, in `TC_ACTIONS`, of the program that decides packets while the ruleset [is thorough](Ruleset::is_thorough).
+#[inline(always)]
+pub const fn thorough(way: Way) -> u32 {
+    NARROWED - 2 + way as u32
+}
 
 impl Action {
     /// Returns the action with this number.
@@ -336,7 +352,7 @@ const _: () = {
 mod pod {
     use super::{
         Control, Counter, DelayRoute, DelayRouteKey, Entry, FlowKey, FlowLength, Hit, InterfaceKey,
-        JournalPage, Origin, PeerKey, RuleMask, RuleState, Ruleset, Sightings,
+        JournalPage, LinkKey, PeerKey, RuleMask, RuleState, Ruleset, Sightings,
     };
 
     // SAFETY: the type is `repr(C)` and consists of integers. The size assertions above prove that it has no
@@ -371,5 +387,5 @@ mod pod {
     // SAFETY: as for `RuleMask`.
     unsafe impl aya::Pod for DelayRoute {}
     // SAFETY: as for `RuleMask`.
-    unsafe impl aya::Pod for Origin {}
+    unsafe impl aya::Pod for LinkKey {}
 }

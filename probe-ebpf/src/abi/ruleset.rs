@@ -2,7 +2,7 @@
 
 use core::mem::size_of;
 
-use super::{Carries, MAX_CLASSES, MAX_RULES, RuleMask, Sieve, Way};
+use super::{Carries, MAX_CLASSES, MAX_COUNTERS, MAX_RULES, RuleMask, Sieve, Way};
 
 /// The number of situations: each [`Way`] with each [`Carries`].
 pub const SITUATIONS: usize = 12;
@@ -46,6 +46,11 @@ pub struct Ruleset {
     /// The narrowed rules that XDP enforces. TC ignores them: otherwise, it would check a packet again that
     /// XDP has let pass.
     pub narrowed_by_xdp: RuleMask,
+    /// The rules that spare the packets that the node only passes on.
+    pub spare_forwarded: RuleMask,
+    /// Not 0 if a packet's headers are not enough to decide it: a rule spares forwarded packets or lets packets through to the next
+    /// cut, or `LINKS` has an entry. Most cuts need none of this, so TC has separate programs for it.
+    pub is_thorough: u64,
     /// Not 0 if a narrowed rule asks for the socket of a packet.
     pub has_owners: u64,
     /// The first deadline on the boot clock, in nanoseconds. Until then, all rules are in force, and the
@@ -60,6 +65,9 @@ pub struct Ruleset {
     pub entries: [Entry; MAX_RULES],
     /// The extra conditions of the narrowed rules. The index is the rule's rank.
     pub sieves: [Sieve; MAX_RULES],
+    /// The rules that a packet has behind it when a rule lets it through: those of the rule's cut, and of the earlier ones. The index
+    /// is the rule's counter, which stays the same while a holder has the packet.
+    pub passed: [RuleMask; MAX_COUNTERS as usize],
 }
 
 impl Ruleset {
@@ -79,12 +87,15 @@ impl Ruleset {
         any_interface: RuleMask::EMPTY,
         narrowed: RuleMask::EMPTY,
         narrowed_by_xdp: RuleMask::EMPTY,
+        spare_forwarded: RuleMask::EMPTY,
+        is_thorough: 0,
         has_owners: 0,
         first_deadline_ns: NEVER_NS,
         deadlines_ns: [NEVER_NS; MAX_DEADLINES],
         live: [RuleMask::EMPTY; MAX_DEADLINES],
         entries: [Entry { counter: 0, action: 0, hook: 0, icmp_codes: [0; 2] }; MAX_RULES],
         sieves: [Sieve::OPEN; MAX_RULES],
+        passed: [RuleMask::EMPTY; MAX_COUNTERS as usize],
     };
 }
 
@@ -115,8 +126,8 @@ const _: () = {
         size_of::<Ruleset>()
             == 2 * 131_072
                 + 2 * 32 * MAX_CLASSES
-                + 32 * (8 + SITUATIONS)
-                + 16
+                + 32 * (9 + SITUATIONS + MAX_COUNTERS as usize)
+                + 24
                 + (8 + 32) * MAX_DEADLINES
                 + (8 + 104) * MAX_RULES
     );

@@ -7,9 +7,10 @@ use aya_log_ebpf::debug;
 use probe_ebpf::{
     abi::{
         Action, DatapathEvent, Entry, FIRST_OBSERVER_PORT, Hit, InterfaceKey, JOINED, MAX_RULES, NARROWED,
-        OWN_ADDRESSES, PEER_KEY_BANK_BITS, PeerKey, RuleMask, Ruleset, Way, has_started,
+        OWN_ADDRESSES, PEER_KEY_BANK_BITS, PeerKey, RuleMask, Ruleset, Way, has_started, thorough,
     },
-    decode::{Malformed, decode, protocol},
+    decode::{Malformed, Packet, protocol},
+    ticket::Ticket,
     verdict::{HookPoint, RuleMatch, Surroundings, first_look, first_that_hits, judge},
 };
 
@@ -24,29 +25,47 @@ use super::{
 /// What the program does with the packet.
 pub(crate) enum PacketVerdict {
     Pass,
-    Drop,
+    /// Drops a packet that goes this way.
+    Drop(Way),
 }
 
-/// Finds the rule that decides, and carries out its action.
+/// Finds the rule that decides, and carries out its action. Without `THOROUGH`, leaves a thorough ruleset to another program.
 #[inline(always)]
-pub(crate) fn enforce<F: Frame>(frame: &F, point: HookPoint) -> PacketVerdict {
-    try_enforce(frame, point).unwrap_or(PacketVerdict::Pass)
+pub(crate) fn enforce<F: Frame, const THOROUGH: bool>(
+    frame: &F,
+    point: HookPoint,
+    ticket: Option<Ticket>,
+) -> PacketVerdict {
+    try_enforce::<F, THOROUGH>(frame, point, ticket).unwrap_or(PacketVerdict::Pass)
 }
 
 #[inline(always)]
-fn try_enforce<F: Frame>(frame: &F, point: HookPoint) -> Option<PacketVerdict> {
-    let mut seen = frame.look(point.way);
+fn try_enforce<F: Frame, const THOROUGH: bool>(
+    frame: &F,
+    point: HookPoint,
+    ticket: Option<Ticket>,
+) -> Option<PacketVerdict> {
+    let mut seen = frame.look::<THOROUGH>(point.way);
     if seen == Look::Unparsed as u64 && frame.pull_headers() {
-        seen = frame.look(point.way);
+        seen = frame.look::<THOROUGH>(point.way);
     }
     if seen != Look::Parked as u64 {
         if seen == Look::Unparsed as u64 {
             observe(DatapathEvent::Unparsed);
+        } else if !THOROUGH && seen == Look::Thorough as u64 {
+            // That program is missing only if no rule has this direction.
+            frame.hand_over(thorough(point.way));
         }
         return None;
     }
-    let parked = PARKED.get(0)?;
-    let ruleset = parked.ruleset()?;
+    let parked = PARKED.get_ptr(0)?;
+    // SAFETY: each processor has its own element. No reference to it lasts while `exempt` changes it.
+    let ruleset = unsafe { &*parked }.ruleset()?;
+    if THOROUGH && ruleset.is_thorough != 0 {
+        frame.exempt(ticket);
+    }
+    // SAFETY: as above.
+    let parked = unsafe { &*parked };
     let now_ns = clock::this_tick_ns();
     match rank(ruleset, parked, point, now_ns) {
         NO_RULE => None,
@@ -92,12 +111,16 @@ fn carry_out<F: Frame>(
 ) -> Option<PacketVerdict> {
     let entry = ruleset.entries[rank & (MAX_RULES - 1)];
     let action = Action::from_number(entry.action)?;
-    if action == Action::Corrupt && !parked.packet.has_data() {
-        return None;
-    }
-    if action == Action::Delay && !is_held(entry.counter) {
-        observe(DatapathEvent::Unheld);
-        return None;
+    if matches!(action, Action::Duplicate | Action::Corrupt | Action::Delay) {
+        frame.give(Ticket::new(entry.counter, parked.way, parked.is_sent_here));
+        let is_unheld = action == Action::Delay && !is_held(entry.counter);
+        if is_unheld {
+            observe(DatapathEvent::Unheld);
+        }
+        if is_unheld || action == Action::Corrupt && !parked.packet.has_data() {
+            frame.hand_over(thorough(parked.way));
+            return None;
+        }
     }
     record(frame, parked, entry, now_ns, CONTROL.get(0)?.recording != 0);
     if action != Action::Drop {
@@ -106,7 +129,7 @@ fn carry_out<F: Frame>(
         frame.hand_over(action as u32);
         observe(DatapathEvent::Unanswered);
     }
-    Some(PacketVerdict::Drop)
+    Some(PacketVerdict::Drop(parked.way))
 }
 
 /// Returns whether a process is running that holds the packets of this rule.
@@ -125,12 +148,20 @@ pub(super) enum Look {
     Parked = 1,
     /// The packet could not be parsed.
     Unparsed = 2,
+    /// The ruleset needs the thorough program.
+    Thorough = 3,
 }
+
+type Decoded = Result<Option<Packet>, Malformed>;
 
 /// Decodes a packet, and parks it if rules match its ports.
 #[inline(always)]
-pub(super) fn look<F: Frame>(frame: &F, way: Way) -> u64 {
-    try_look(frame, way).unwrap_or(Look::Passes) as u64
+pub(super) fn look<F: Frame, const THOROUGH: bool>(
+    frame: &F,
+    way: Way,
+    decode: impl FnOnce(&F) -> Decoded,
+) -> u64 {
+    try_look::<F, THOROUGH>(frame, way, decode).unwrap_or(Look::Passes) as u64
 }
 
 /// Returns the bank that packets use now. Reads the clock only while the datapath is joined.
@@ -155,9 +186,16 @@ pub(crate) fn note_visible_bank() {
 }
 
 #[inline(always)]
-fn try_look<F: Frame>(frame: &F, way: Way) -> Option<Look> {
+fn try_look<F: Frame, const THOROUGH: bool>(
+    frame: &F,
+    way: Way,
+    decode: impl FnOnce(&F) -> Decoded,
+) -> Option<Look> {
     let bank = visible_bank()?;
     let ruleset = RULESETS.get(bank)?;
+    if !THOROUGH && ruleset.is_thorough != 0 {
+        return Some(Look::Thorough);
+    }
     let packet = match decode(frame) {
         Ok(packet) => packet?,
         Err(Malformed) => return Some(Look::Unparsed),

@@ -1,23 +1,27 @@
-//! A common interface to frames at the XDP and TC hooks.
+//! A common interface to frames at the XDP and TC hooks, and the frames of XDP.
 
 use core::{hint::black_box, ptr};
 
 use aya_ebpf::{
     EbpfContext,
-    bindings::{__sk_buff, BPF_F_INGRESS, xdp_md},
+    bindings::xdp_md,
     helpers::generated::{
-        bpf_get_socket_uid, bpf_redirect, bpf_skb_ancestor_cgroup_id, bpf_skb_change_head,
-        bpf_skb_change_tail, bpf_skb_load_bytes, bpf_skb_pull_data, bpf_skb_store_bytes, bpf_xdp_adjust_head,
-        bpf_xdp_adjust_tail, bpf_xdp_get_buff_len, bpf_xdp_load_bytes, bpf_xdp_store_bytes,
+        bpf_xdp_adjust_head, bpf_xdp_adjust_tail, bpf_xdp_get_buff_len, bpf_xdp_load_bytes,
+        bpf_xdp_store_bytes,
     },
-    programs::{TcContext, XdpContext},
+    programs::XdpContext,
 };
-use probe_ebpf::{abi::Way, bytes::Bytes};
+use probe_ebpf::{
+    abi::Way,
+    bytes::Bytes,
+    decode::{ETHERNET, decode},
+    ticket::Ticket,
+};
 
-use super::{
-    enforce::look,
-    maps::{SENDER, TC_ACTIONS, XDP_ACTIONS},
-};
+use super::{enforce::look, exempt::exempt, maps::XDP_ACTIONS};
+
+/// The length of the two link-layer addresses.
+pub(super) const ADDRESSES: usize = 12;
 
 /// The mask for all offsets, from which the verifier derives a bound. It changes no offset, because the
 /// decoder reaches smaller ones only: two tags, an IPv6 header, and eight extension headers of at most 2,048
@@ -42,7 +46,32 @@ pub(crate) trait Frame: Bytes {
 
     /// Decodes the packet, and parks it if a rule may concern it. Returns a [`Look`](super::enforce::Look) as
     /// a number.
-    fn look(&self, way: Way) -> u64;
+    fn look<const THOROUGH: bool>(&self, way: Way) -> u64;
+
+    /// Calls [`exempt`] for the parked packet.
+    fn exempt(&self, ticket: Option<Ticket>);
+
+    /// Gives the packet a ticket. XDP has no rules that let packets through.
+    #[inline(always)]
+    fn give(&self, _ticket: Ticket) {}
+
+    /// Returns whether the packet has arrived on no interface.
+    #[inline(always)]
+    fn is_sent_here(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the frame is for another link-layer address than the interface's. XDP does not know that.
+    #[inline(always)]
+    fn is_for_other_host(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the interface's packets have no Ethernet header. XDP does not run on such interfaces.
+    #[inline(always)]
+    fn is_bare(&self) -> bool {
+        false
+    }
 
     /// Notes the packet's socket for the rules that ask for it. XDP has no such rules.
     #[inline(always)]
@@ -60,13 +89,13 @@ pub(crate) trait Frame: Bytes {
     /// Shortens or extends the frame at its end.
     fn resize(&self, length: usize) -> Option<()>;
 
-    /// Adds `N` bytes before the frame.
-    fn grow_front<const N: u32>(&self) -> Option<()>;
+    /// Adds `N` bytes before the IP header, which is at `network`. The link-layer addresses may be lost.
+    fn make_room<const N: u32>(&self, network: usize) -> Option<()>;
 }
 
 /// Returns the `N` bytes at `at`, if they are between the two packet pointers.
 #[inline(always)]
-fn direct<const N: usize>(data: usize, data_end: usize, at: usize) -> Option<[u8; N]> {
+pub(super) fn direct<const N: usize>(data: usize, data_end: usize, at: usize) -> Option<[u8; N]> {
     const { assert!(N >= 2) };
     let from = data + (at & REACH);
     if from + N > data_end {
@@ -77,29 +106,42 @@ fn direct<const N: usize>(data: usize, data_end: usize, at: usize) -> Option<[u8
 }
 
 #[inline(always)]
-const fn done(result: i64) -> Option<()> {
+pub(super) const fn done(result: i64) -> Option<()> {
     if result == 0 { Some(()) } else { None }
 }
 
-// The two functions that first check a packet are global, because the verifier checks a global function only
+/// Moves the VLAN tags and the type of the frame, which are between the link-layer addresses and the IP
+/// header. `by` is the number of bytes that were added at the front.
+#[inline(always)]
+pub(super) fn move_link_header<F: Frame>(frame: &F, by: usize, network: usize) -> Option<()> {
+    let from = by + ADDRESSES;
+    match network - ETHERNET {
+        0 => frame.store(ADDRESSES, &frame.read::<2>(from)?),
+        4 => frame.store(ADDRESSES, &frame.read::<6>(from)?),
+        _ => frame.store(ADDRESSES, &frame.read::<10>(from)?),
+    }
+}
+
+// The functions that first check a packet are global, because the verifier checks a global function only
 // once, not at each call (Linux 5.6, "BPF global functions"). Each kind of context needs its own.
 
 #[unsafe(no_mangle)]
 #[inline(never)]
 extern "C" fn netsplit_look_xdp(ctx: *mut xdp_md) -> u64 {
-    look(&XdpFrame::new(XdpContext::new(ctx)), Way::Ingress)
+    look::<_, true>(&XdpFrame::new(XdpContext::new(ctx)), Way::Ingress, decode)
 }
 
 #[unsafe(no_mangle)]
 #[inline(never)]
-extern "C" fn netsplit_look_tc(ctx: *mut __sk_buff, way: u64) -> u64 {
-    let way = if way == Way::Egress as u64 { Way::Egress } else { Way::Ingress };
-    look(&SocketBuffer::new(TcContext::new(ctx)), way)
+extern "C" fn netsplit_exempt_xdp(ctx: *mut xdp_md) -> u64 {
+    let ctx = XdpContext::new(ctx);
+    let ifindex = ctx.ingress_ifindex() as u32;
+    u64::from(exempt(&XdpFrame::new(ctx), ifindex, None).is_some())
 }
 
 /// Returns the length in a form that proves to the verifier that it is between 1 and N.
 #[inline(always)]
-fn bounded<const N: usize>(length: usize) -> Option<u32> {
+pub(super) fn bounded<const N: usize>(length: usize) -> Option<u32> {
     const { assert!(N.is_power_of_two()) };
     // The 1 is added after `black_box`. Before about Linux 6.8, the verifier learns nothing from a comparison
     // with 0.
@@ -150,8 +192,13 @@ impl Frame for XdpFrame {
     }
 
     #[inline(always)]
-    fn look(&self, _: Way) -> u64 {
+    fn look<const THOROUGH: bool>(&self, _: Way) -> u64 {
         netsplit_look_xdp(self.ctx.ctx)
+    }
+
+    #[inline(always)]
+    fn exempt(&self, _: Option<Ticket>) {
+        black_box(netsplit_exempt_xdp(self.ctx.ctx));
     }
 
     #[inline(always)]
@@ -187,161 +234,9 @@ impl Frame for XdpFrame {
     }
 
     #[inline(always)]
-    fn grow_front<const N: u32>(&self) -> Option<()> {
+    fn make_room<const N: u32>(&self, network: usize) -> Option<()> {
         // SAFETY: packet pointers are computed again after this.
-        done(unsafe { bpf_xdp_adjust_head(self.ctx.ctx, -(N as i32)) })
-    }
-}
-
-/// A frame at a TC hook.
-pub(crate) struct SocketBuffer {
-    ctx: TcContext,
-}
-
-impl SocketBuffer {
-    pub(crate) fn new(ctx: TcContext) -> Self {
-        Self { ctx }
-    }
-
-    #[inline(always)]
-    pub(super) fn raw(&self) -> *mut __sk_buff {
-        self.ctx.skb.skb
-    }
-
-    #[inline(always)]
-    pub(crate) fn mark(&self) -> u32 {
-        // SAFETY: the context comes from the kernel, and is valid while the program runs.
-        unsafe { (*self.ctx.skb.skb).mark }
-    }
-
-    #[inline(always)]
-    pub(crate) fn set_mark(&self, mark: u32) {
-        self.ctx.skb.set_mark(mark);
-    }
-
-    /// Returns the VLAN tag that the kernel stores beside the packet, if there is one.
-    #[inline(always)]
-    pub(crate) fn vlan_tag(&self) -> Option<u32> {
-        // SAFETY: as in `mark`.
-        let (present, tag) = unsafe { ((*self.ctx.skb.skb).vlan_present, (*self.ctx.skb.skb).vlan_tci) };
-        (present != 0).then_some(tag)
-    }
-
-    /// Returns the index of the interface where the packet arrives or leaves.
-    #[inline(always)]
-    pub(crate) fn ifindex(&self) -> u32 {
-        // SAFETY: as in `mark`.
-        unsafe { (*self.ctx.skb.skb).ifindex }
-    }
-}
-
-impl Bytes for SocketBuffer {
-    #[inline(always)]
-    fn length(&self) -> usize {
-        self.ctx.len() as usize
-    }
-
-    #[inline(always)]
-    fn read<const N: usize>(&self, at: usize) -> Option<[u8; N]> {
-        direct(self.ctx.data(), self.ctx.data_end(), at)
-    }
-}
-
-impl Frame for SocketBuffer {
-    type Context = TcContext;
-
-    fn context(&self) -> &TcContext {
-        &self.ctx
-    }
-
-    #[inline(always)]
-    fn hand_over(&self, place: u32) {
-        // SAFETY: the array contains only TC programs.
-        let _ = unsafe { TC_ACTIONS.tail_call(&self.ctx, place) };
-    }
-
-    #[inline(always)]
-    fn look(&self, way: Way) -> u64 {
-        netsplit_look_tc(self.ctx.skb.skb, way as u64)
-    }
-
-    #[inline(always)]
-    fn note_sender(&self) {
-        netsplit_sender(self.ctx.skb.skb);
-    }
-
-    #[inline(always)]
-    fn pull_headers(&self) -> bool {
-        /// More than all headers of an ordinary packet take.
-        const HEADERS: usize = 2048;
-        let length = self.length();
-        let linear = self.ctx.data_end() - self.ctx.data();
-        let wanted = if length < HEADERS { length } else { HEADERS };
-        // SAFETY: packet pointers are computed again after this.
-        linear < wanted && unsafe { bpf_skb_pull_data(self.ctx.skb.skb, wanted as u32) } == 0
-    }
-
-    #[inline(always)]
-    fn segment_data(&self) -> u32 {
-        // SAFETY: as in `mark`.
-        unsafe { (*self.ctx.skb.skb).gso_size }
-    }
-
-    #[inline(always)]
-    fn store<const N: usize>(&self, at: usize, bytes: &[u8; N]) -> Option<()> {
-        // SAFETY: the helper checks the offset, and reads N bytes from an array of N bytes.
-        done(unsafe { bpf_skb_store_bytes(self.ctx.skb.skb, at as u32, bytes.as_ptr().cast(), N as u32, 0) })
-    }
-
-    #[inline(always)]
-    fn load<const N: usize>(&self, at: usize, to: &mut [u8; N], length: usize) -> Option<()> {
-        let length = bounded::<N>(length)?;
-        // SAFETY: the helper checks the offset, and writes at most N bytes.
-        done(unsafe {
-            bpf_skb_load_bytes(self.ctx.skb.skb.cast(), at as u32, to.as_mut_ptr().cast(), length)
-        })
-    }
-
-    #[inline(always)]
-    fn resize(&self, length: usize) -> Option<()> {
-        // SAFETY: packet pointers are computed again after this.
-        done(unsafe { bpf_skb_change_tail(self.ctx.skb.skb, length as u32, 0) })
-    }
-
-    #[inline(always)]
-    fn grow_front<const N: u32>(&self) -> Option<()> {
-        // SAFETY: packet pointers are computed again after this.
-        done(unsafe { bpf_skb_change_head(self.ctx.skb.skb, N, 0) })
-    }
-}
-
-/// Writes a packet's socket into [`SENDER`]. The function is global, so that the verifier checks it only once.
-#[unsafe(no_mangle)]
-#[inline(never)]
-extern "C" fn netsplit_sender(skb: *mut __sk_buff) -> u64 {
-    let Some(sender) = SENDER.get_ptr_mut(0) else { return 0 };
-    // SAFETY: each processor has its own element, and the context comes from the kernel.
-    unsafe {
-        let has_socket = !(*skb).__bindgen_anon_2.sk.is_null();
-        (*sender).user = if has_socket { u64::from(bpf_get_socket_uid(skb)) } else { u64::MAX };
-        for (level, cgroup) in (1..).zip(&mut (*sender).cgroups) {
-            *cgroup = bpf_skb_ancestor_cgroup_id(skb, level);
-        }
-    }
-    1
-}
-
-/// Redirects a packet to an interface. With `Egress`, the packet leaves there. With `Ingress`, the network
-/// stack receives it as if it had arrived there. The program must return the result.
-#[inline(always)]
-pub(crate) fn send(ifindex: u32, way: Way) -> i32 {
-    let flags = match way {
-        Way::Ingress => u64::from(BPF_F_INGRESS),
-        Way::Egress => 0,
-    };
-    // SAFETY: the helper takes no pointers.
-    #[expect(clippy::cast_possible_truncation, reason = "the helper answers with a TC action")]
-    unsafe {
-        bpf_redirect(ifindex, flags) as i32
+        done(unsafe { bpf_xdp_adjust_head(self.ctx.ctx, -(N as i32)) })?;
+        move_link_header(self, N as usize, network)
     }
 }

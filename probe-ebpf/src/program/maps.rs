@@ -7,8 +7,9 @@ use aya_ebpf::{
 };
 use probe_ebpf::abi::{
     Control, Counter, DATAPATH_EVENTS, DelayRoute, DelayRouteKey, FlowKey, FlowLength, InterfaceKey,
-    JournalPage, MAX_ACTIONS, MAX_BOUND_INTERFACES, MAX_COUNTERS, MAX_DELAY_ROUTES, MAX_FLOWS,
-    MAX_JOURNAL_PAGES, MAX_PEERS, Origin, PeerKey, Return, RuleMask, RuleState, Ruleset, Sightings,
+    JournalPage, LinkKey, MAX_ACTIONS, MAX_BOUND_INTERFACES, MAX_COUNTERS, MAX_DELAY_ROUTES, MAX_FLOWS,
+    MAX_JOURNAL_PAGES, MAX_LINKS, MAX_PEERS, Origin, PeerKey, Return, RuleMask, RuleState, Ruleset,
+    Sightings,
 };
 use probe_ebpf::narrow::Sender;
 
@@ -36,6 +37,10 @@ pub(super) static PEERS: LpmTrie<PeerKey, RuleMask> = LpmTrie::with_max_entries(
 #[map]
 pub(super) static INTERFACES: HashMap<InterfaceKey, RuleMask> =
     HashMap::with_max_entries(MAX_BOUND_INTERFACES, BPF_F_NO_PREALLOC);
+
+/// The interfaces without an Ethernet header, and those below a macvlan or an ipvlan. It describes the host, so it has no banks.
+#[map]
+pub(super) static LINKS: HashMap<LinkKey, u32> = HashMap::with_max_entries(MAX_LINKS, BPF_F_NO_PREALLOC);
 
 #[map]
 pub(super) static COUNTERS: PerCpuArray<Counter> = PerCpuArray::with_max_entries(MAX_COUNTERS, 0);

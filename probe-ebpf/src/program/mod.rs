@@ -4,7 +4,9 @@
 pub(crate) mod act;
 mod clock;
 pub(crate) mod enforce;
+mod exempt;
 pub(crate) mod frame;
 mod maps;
 mod memory;
-mod parked;
+pub(crate) mod parked;
+pub(crate) mod socket_buffer;

@@ -26,9 +26,9 @@ pub(super) struct Parked {
     /// The length of the IP packet, in bytes. If an `skb` contains several segments, the length of the
     /// longest.
     pub(super) segment_bytes: u32,
-    /// The counter of the rule that decided. The program that carries out the action needs it.
-    pub(super) counter: u32,
-    /// The ICMP codes of that rule.
+    /// Whether the node itself has sent the packet. It is known only while the ruleset is thorough.
+    pub(super) is_sent_here: bool,
+    /// The ICMP codes of the rule that decided.
     pub(super) icmp_codes: [u8; 2],
 }
 
@@ -65,7 +65,7 @@ pub(super) fn park<F: Frame>(
         bank,
         bytes,
         segment_bytes,
-        counter: 0,
+        is_sent_here: false,
         icmp_codes: [0; 2],
     };
     // SAFETY: each processor has its own element, and no other program uses it while this one runs.
@@ -79,9 +79,14 @@ pub(super) fn park_entry(entry: Entry) {
     if let Some(place) = PARKED.get_ptr_mut(0) {
         // SAFETY: as in `park`.
         let place = unsafe { &mut *place };
-        place.counter = entry.counter;
         place.icmp_codes = entry.icmp_codes;
     }
+}
+
+/// Returns the direction of the parked packet.
+#[inline(always)]
+pub(crate) fn parked_way() -> Way {
+    PARKED.get(0).map_or(Way::Egress, |parked| parked.way)
 }
 
 impl Parked {

@@ -166,7 +166,7 @@ impl Bench<'_> {
                 continue;
             }
             let answer = self.datapath.program(program)?.ask(&frame, ifindex)?;
-            decision.outcome = outcome(hook, &answer)?;
+            decision.outcome = outcome(hook, &frame, &answer)?;
             if let Some(place) = hit(&before, &cut::parts_of(&self.cut)?) {
                 let rule = &self.node.rules[place];
                 if rule.delay.is_some() {
@@ -212,7 +212,7 @@ fn hit(before: &[CutStatus], after: &[CutStatus]) -> Option<usize> {
 }
 
 /// Translates a program's verdict (`linux/bpf.h`, `linux/pkt_cls.h`).
-fn outcome(hook: HookKind, answer: &TestRunOutput) -> Result<Outcome, TrialError> {
+fn outcome(hook: HookKind, frame: &[u8], answer: &TestRunOutput) -> Result<Outcome, TrialError> {
     use HookKind::{TcEgress, TcIngress, Xdp};
     let answered = || {
         let packet = Packet::of_frame(&answer.frame).ok().flatten();
@@ -225,6 +225,8 @@ fn outcome(hook: HookKind, answer: &TestRunOutput) -> Result<Outcome, TrialError
         (Xdp, 1) | (TcIngress | TcEgress, 2) => Outcome::Dropped,
         // XDP_PASS; TC_ACT_UNSPEC, TC_ACT_OK.
         (Xdp, 2) | (TcIngress | TcEgress, u32::MAX | 0) => Outcome::Passes,
+        // A redirect to nowhere drops a departure.
+        (TcEgress, 7) if answer.frame == frame => Outcome::Dropped,
         // XDP_TX; TC_ACT_REDIRECT.
         (Xdp, 3) | (TcIngress | TcEgress, 7) => answered(),
         (hook, verdict) => return Err(TrialError::Verdict { hook, verdict }),

@@ -7,7 +7,7 @@ use core::{hint::black_box, ptr};
 use aya_ebpf::{helpers::generated::bpf_csum_diff, macros::map, maps::PerCpuArray};
 use probe_ebpf::{
     abi::{DatapathEvent, Way},
-    decode::{ETHERNET, Family, Packet},
+    decode::{Family, Packet},
     reply::{
         Checksum, ICMPV4_LENGTH, ICMPV6_LENGTH, RESET_V4_LENGTH, RESET_V6_LENGTH, icmp_due, quoted_length,
         reset, reset_due, reset_v4, reset_v6, unreachable_v4, unreachable_v6,
@@ -16,12 +16,9 @@ use probe_ebpf::{
 
 use super::super::{
     enforce::observe,
-    frame::Frame,
+    frame::{ADDRESSES, Frame},
     parked::{PARKED, Parked},
 };
-
-/// The length of the two link-layer addresses.
-const ADDRESSES: usize = 12;
 
 /// Turns the parked packet into a RST for its sender.
 #[inline(always)]
@@ -60,13 +57,16 @@ fn try_answer<F: Frame>(
 ) -> Option<Way> {
     let parked = PARKED.get(0)?;
     let addresses = frame.read::<ADDRESSES>(0)?;
-    let to_many = addresses[0] & 1 != 0;
+    let is_bare = frame.is_bare();
+    let to_many = !is_bare && addresses[0] & 1 != 0;
     if !is_due(&parked.packet, &parked.source, &parked.destination, to_many, loopback) {
         return None;
     }
     put(frame, parked)?;
     let [d0, d1, d2, d3, d4, d5, s0, s1, s2, s3, s4, s5] = addresses;
-    frame.store(0, &[s0, s1, s2, s3, s4, s5, d0, d1, d2, d3, d4, d5])?;
+    if !is_bare {
+        frame.store(0, &[s0, s1, s2, s3, s4, s5, d0, d1, d2, d3, d4, d5])?;
+    }
     Some(parked.way)
 }
 
@@ -101,30 +101,16 @@ fn put_unreachable<F: Frame>(frame: &F, parked: &Parked) -> Option<()> {
     frame.resize(network + quoted)?;
     match packet.family {
         Family::V4 => {
-            frame.grow_front::<{ ICMPV4_LENGTH as u32 }>()?;
-            move_link_header(frame, ICMPV4_LENGTH, network)?;
+            frame.make_room::<{ ICMPV4_LENGTH as u32 }>(network)?;
             frame.store(
                 network,
                 &unreachable_v4(last_four(destination), last_four(source), icmp_codes[0], sum, length),
             )
         }
         Family::V6 => {
-            frame.grow_front::<{ ICMPV6_LENGTH as u32 }>()?;
-            move_link_header(frame, ICMPV6_LENGTH, network)?;
+            frame.make_room::<{ ICMPV6_LENGTH as u32 }>(network)?;
             frame.store(network, &unreachable_v6(destination, source, icmp_codes[1], sum, length))
         }
-    }
-}
-
-/// Moves the VLAN tags and the type of the frame, which are between the link-layer addresses and the IP
-/// header. `by` is the number of bytes that were added at the front.
-#[inline(always)]
-fn move_link_header<F: Frame>(frame: &F, by: usize, network: usize) -> Option<()> {
-    let from = by + ADDRESSES;
-    match network - ETHERNET {
-        0 => frame.store(ADDRESSES, &frame.read::<2>(from)?),
-        4 => frame.store(ADDRESSES, &frame.read::<6>(from)?),
-        _ => frame.store(ADDRESSES, &frame.read::<10>(from)?),
     }
 }
 

@@ -7,10 +7,7 @@ use probe_ebpf::{
     decode::protocol,
 };
 
-use super::super::{
-    frame::{Frame, SocketBuffer},
-    parked::PARKED,
-};
+use super::super::{frame::Frame, parked::PARKED, socket_buffer::SocketBuffer};
 
 /// `BPF_F_MARK_MANGLED_0` of `linux/bpf.h`. A UDP checksum of 0 means "none", and stays 0.
 const MARK_MANGLED_0: u64 = 1 << 5;

@@ -1,23 +1,18 @@
 //! Sends a copy of a packet.
 
 use aya_ebpf::{bindings::BPF_F_INGRESS, helpers::generated::bpf_clone_redirect};
-use probe_ebpf::abi::{REPLY_MARK, Way};
+use probe_ebpf::abi::{LOOPBACK_IFINDEX, Way};
 
-use super::super::{frame::SocketBuffer, parked::PARKED};
+use super::super::socket_buffer::SocketBuffer;
 
-/// Sends a copy of the parked packet on the same interface and in the same direction. The copy gets
-/// `REPLY_MARK`, so no rule applies to it.
+/// Sends a copy of a packet to the same hook. The copy has the packet's ticket, so it meets only the later cuts. They may run
+/// within this call, and replace the parked packet.
 #[inline(always)]
 pub(crate) fn duplicate(frame: &SocketBuffer) -> Option<()> {
-    let way = PARKED.get(0)?.way;
-    let mark = frame.mark();
-    frame.set_mark(REPLY_MARK);
-    let redirect_flags = match way {
-        Way::Ingress => u64::from(BPF_F_INGRESS),
-        Way::Egress => 0,
-    };
+    // On `lo`, a packet keeps its route only if it leaves.
+    let arrives = frame.ticket()?.way() == Way::Ingress && frame.ifindex() != LOOPBACK_IFINDEX;
+    let redirect_flags = if arrives { u64::from(BPF_F_INGRESS) } else { 0 };
     // SAFETY: the context comes from the kernel. No packet pointer is used after this.
     unsafe { bpf_clone_redirect(frame.raw(), frame.ifindex(), redirect_flags) };
-    frame.set_mark(mark);
     Some(())
 }

@@ -97,6 +97,23 @@ struct Entrant<'a> {
     way: Way,
 }
 
+/// Compiles the rules of several cuts. A packet that a rule lets through meets the next cut.
+pub fn compile_cuts(cuts: &[Vec<RankedRule<'_>>]) -> Result<Tables, CompileError> {
+    let mut tables = compile(&cuts.concat())?;
+    let (mut ranks, mut passed) = (0.., RuleMask::EMPTY);
+    for cut in cuts {
+        let entrants = cut.iter().map(|ranked| ways(ranked.rule.direction).len()).sum();
+        ranks.by_ref().take(entrants).for_each(|rank| passed.insert(rank));
+        for ranked in cut.iter().filter(|ranked| !ranked.rule.action.stops()) {
+            if let Some(of_rule) = tables.ruleset.passed.get_mut(ranked.counter as usize) {
+                *of_rule = passed;
+            }
+            tables.ruleset.is_thorough = 1;
+        }
+    }
+    Ok(tables)
+}
+
 /// Compiles rules. If several match a packet, the first one decides.
 pub fn compile(rules: &[RankedRule<'_>]) -> Result<Tables, CompileError> {
     let entrants: Vec<_> = rules
@@ -160,6 +177,10 @@ pub fn compile(rules: &[RankedRule<'_>]) -> Result<Tables, CompileError> {
         }
         if ranked.bound_to.is_empty() {
             ruleset.any_interface.insert(rank);
+        }
+        if narrowing.spares_forwarded() {
+            ruleset.spare_forwarded.insert(rank);
+            ruleset.is_thorough = 1;
         }
         if !narrowing.is_open() {
             ruleset.narrowed.insert(rank);

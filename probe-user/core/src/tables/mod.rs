@@ -5,5 +5,5 @@ mod compile;
 mod traffic;
 
 pub use ask::{PacketContext, PacketQuery};
-pub use compile::{CompileError, RankedRule, Tables, action as abi_action, compile};
+pub use compile::{CompileError, RankedRule, Tables, action as abi_action, compile, compile_cuts};
 pub use traffic::Traffic;

@@ -8,6 +8,7 @@
 //! - outgoing packets, which XDP does not see;
 //! - answers, because a native XDP driver can count an answer as sent that never arrives;
 //! - narrowed rules, because only TC knows the segments in an `skb`, and a condition must not be checked twice;
+//! - rules that spare forwarded packets, and interfaces without an Ethernet header;
 //! - interfaces with another program's XDP, which netsplit leaves alone.
 //!
 //! If eBPF cannot be used, `auto` uses nft: see `fallback`.
@@ -16,7 +17,9 @@ use std::{collections::BTreeSet, fmt};
 
 use probe_ebpf::abi::{Hook, LOOPBACK_IFINDEX};
 
-use super::{Capabilities, CutError, Interface, XdpState, datapath::is_device, interface::named};
+use super::{
+    Capabilities, CutError, Interface, XdpState, datapath::is_device, interface::named, links::Links,
+};
 use netsplit_model::{
     cluster::Target,
     cut::{Backend, BackendChoice, HookKind, UnsupportedRule},
@@ -112,6 +115,7 @@ pub fn choose(
         BackendChoice::Auto => {
             let faithful = rule.action == Action::Drop
                 && rule.narrowing.is_open()
+                && !rule.narrowing.spares_forwarded()
                 && interfaces.iter().all(|interface| {
                     has_driver(interface) && !matches!(interface.xdp, XdpState::Foreign { .. })
                 });
@@ -133,6 +137,25 @@ pub fn choose(
         })
         .collect();
     Ok(Enforcement { ingress, attachments })
+}
+
+/// Does the same, and keeps XDP from interfaces without an Ethernet header.
+pub(super) fn choose_among(
+    links: &Links,
+    choice: BackendChoice,
+    rule: &PlannedRule,
+    interfaces: &[&Interface],
+) -> Result<Enforcement, UnsupportedRule> {
+    match links.iter().find(|link| link.is_bare && interfaces.iter().any(|it| it.index == link.index)) {
+        None => choose(choice, rule, interfaces),
+        Some(bare) if choice == BackendChoice::Xdp => Err(UnsupportedRule {
+            rule: rule.origin,
+            backend: Backend::Xdp,
+            why: format!("the packets of interface {} have no Ethernet header", bare.name),
+            fix: "use `--backend auto`, or name the other `interfaces`".to_owned(),
+        }),
+        Some(_) => choose(BackendChoice::Tc, rule, interfaces),
+    }
 }
 
 /// Keeps one mode of XDP for each interface, because an interface can run only one. If one of its rules answers

@@ -103,12 +103,10 @@ impl Links {
 
     /// Returns the interfaces over which packets escape a rule. `is_enforced` says whether the kernel enforces it on an interface.
     pub(super) fn open(&self, rule: &PlannedRule, is_enforced: impl Fn(&Link) -> bool) -> Vec<&Link> {
-        let meant = self.meant(rule);
-        let is_open = |link: &&Link| link.is_up && !self.is_covered(link, &is_enforced);
-        let is_in_bond = |link: &Link| {
-            self.get(link.master).is_some_and(|master| master.kind == Kind::Bond && is_enforced(master))
-        };
-        self.iter().filter(|link| meant.contains(&link.index) && !is_in_bond(link)).filter(is_open).collect()
+        let needed = self.one_of_each_stack(rule, &self.meant(rule));
+        let is_open =
+            |link: &&Link| link.is_up && needed.contains(&link.index) && !self.is_covered(link, &is_enforced);
+        self.iter().filter(is_open).collect()
     }
 
     /// Returns where the frames of each macvlan and ipvlan also pass.

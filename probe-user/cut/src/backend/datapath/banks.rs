@@ -1,20 +1,24 @@
 //! The two banks of tables, and the control word that says which of them packets use.
 
-use std::{fs, sync::LazyLock, thread, time::Duration};
+use std::{collections::BTreeMap, fs, net::IpAddr, sync::LazyLock, thread, time::Duration};
 
 use aya::{
     Pod,
     maps::{Array, HashMap, LpmTrie, Map, MapData, MapError, PerCpuArray, PerCpuValues, lpm_trie::Key},
 };
 use probe_ebpf::abi::{
-    ABI_VERSION, Control, Counter, InterfaceKey, JOINED, JOURNAL_PAGE_BYTES, JournalPage, MAX_JOURNAL_PAGES,
-    NO_START, OWN_ADDRESSES, PEER_KEY_BANK_BITS, PeerKey, RuleMask, RuleState, Ruleset, has_started,
+    ABI_VERSION, Control, Counter, InterfaceKey, JOINED, JOURNAL_PAGE_BYTES, JournalPage, LinkKey,
+    MAX_JOURNAL_PAGES, NO_START, OWN_ADDRESSES, PEER_KEY_BANK_BITS, PeerKey, RuleMask, RuleState, Ruleset,
+    has_started,
 };
 use rustix::thread::{CpuSet, MembarrierCommand, membarrier, sched_getaffinity, sched_setaffinity};
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{CutList, DatapathError, Installation, Lock, Pins};
-use crate::backend::{CounterSum, HostId, RealTimePriority};
+use crate::backend::{
+    CounterSum, HostId, RealTimePriority,
+    links::{Branch, Links, OwnAddress},
+};
 use netsplit_model::{clock::BootInstant, tables::Tables};
 
 /// Opens a pinned map. `kind` is a variant of [`Map`].
@@ -181,6 +185,35 @@ fn stage_interfaces(pins: &Pins, bank: u32, tables: &Tables) -> Result<(), Datap
         interfaces.insert(InterfaceKey { bank, ifindex }, mask, 0).map_err(written(MAP))?;
     }
     Ok(())
+}
+
+/// The map of the interfaces that need the thorough programs.
+pub(super) const LINKS: &str = "LINKS";
+
+/// Returns the entries of [`LINKS`] for a namespace. Many hosts have unused tunnels such as `tunl0`, which need none.
+pub(super) fn link_entries(links: &Links, is_hooked: impl Fn(u32) -> bool) -> BTreeMap<LinkKey, u32> {
+    let bare = links
+        .iter()
+        .filter(|link| link.is_bare && is_hooked(link.index))
+        .map(|link| (LinkKey::bare(link.index), 0));
+    let branch = |Branch { lower, upper, address }| match address {
+        OwnAddress::Mac(mac) => (LinkKey::of_mac(lower, mac), upper),
+        OwnAddress::Ip(IpAddr::V4(ip)) => (LinkKey::of_ip(lower, ip.to_ipv6_mapped().octets()), upper),
+        OwnAddress::Ip(IpAddr::V6(ip)) => (LinkKey::of_ip(lower, ip.octets()), upper),
+    };
+    bare.chain(links.branches().into_iter().map(branch)).collect()
+}
+
+/// Replaces the entries of [`LINKS`]. Packets use them at once.
+pub(super) fn write_links(pins: &Pins, entries: &BTreeMap<LinkKey, u32>) -> Result<(), DatapathError> {
+    let mut links = hash::<LinkKey, u32>(pins, LINKS)?;
+    let old: Vec<_> = links.keys().filter_map(Result::ok).filter(|key| !entries.contains_key(key)).collect();
+    old.iter().try_for_each(|key| links.remove(key)).map_err(written(LINKS))?;
+    entries.iter().try_for_each(|(key, upper)| links.insert(key, upper, 0)).map_err(written(LINKS))
+}
+
+pub(super) fn has_links(pins: &Pins) -> Result<bool, DatapathError> {
+    Ok(hash::<LinkKey, u32>(pins, LINKS)?.keys().next().is_some())
 }
 
 fn page_key(place: u32, page: usize) -> u32 {

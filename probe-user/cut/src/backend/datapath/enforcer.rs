@@ -17,8 +17,8 @@ use super::{
 };
 use crate::backend::{
     BackendOptions, Capabilities, Cleared, CutError, CutNamespace, Enforcer, Held, HostId, Interface, Meter,
-    NamespaceLock, POD_PRIVILEGE_FIX, PreparedNode, RevertScope, Stamp, check_ebpf_privilege, choose,
-    interfaces, missing_for_ebpf,
+    NamespaceLock, POD_PRIVILEGE_FIX, PreparedNode, RevertScope, Stamp, check_ebpf_privilege,
+    choice::choose_among, interfaces, links::Links, missing_for_ebpf,
 };
 use netsplit_host::pod::is_in_pod;
 use netsplit_model::{
@@ -66,7 +66,8 @@ impl Enforcer for Ebpf {
         rule: &PlannedRule,
         on: &[&Interface],
     ) -> Result<Vec<String>, UnsupportedRule> {
-        let enforcement = choose(choice, rule, on)?;
+        // If the links cannot be read, the rehearsal says so.
+        let enforcement = choose_among(&Links::read().unwrap_or_default(), choice, rule, on)?;
         Ok(enforcement.attachments.iter().map(|(_, attachment)| attachment.to_string()).collect())
     }
 
@@ -251,7 +252,7 @@ impl PreparedNode for PreparedDatapath<'_> {
         let at = CutError::at(&self.node.target);
         banks::clear_counters(&self.datapath.pins, &self.counters).map_err(&at)?;
         self.journal.cuts.push(stamp.record(&self.node.node, std::mem::take(&mut self.rules)));
-        let tables = compile_journal(&self.node.target, &self.journal)?;
+        let tables = compile_journal(&self.datapath, &self.node.target, &self.journal)?;
         banks::stage(self.lock, &self.datapath.pins, &tables, &self.journal).map_err(&at)?;
         match self.holder.take() {
             Some(holder) => holder.engage(stamp.deadline).map_err(|error| at(error.into())),
@@ -338,7 +339,7 @@ impl CutNamespace for EbpfNamespace<'_> {
             // The journal and the rules switch banks together, so the same rules are written again.
             let target = self.datapath.installation()?.target.unwrap_or(Target::Local);
             let at = CutError::at(&target);
-            let tables = compile_journal(&target, &journal)?;
+            let tables = compile_journal(&self.datapath, &target, &journal)?;
             banks::stage(self.lock, &self.datapath.pins, &tables, &journal).map_err(&at)?;
             banks::commit(self.lock, &self.datapath.pins).map_err(&at)?;
         }
@@ -364,7 +365,7 @@ impl CutNamespace for EbpfNamespace<'_> {
             // Packets pass as soon as the first program is detached. The counters were read before.
             self.datapath.clone().remove().map_err(&at)?;
         } else {
-            let tables = compile_journal(&target, &journal)?;
+            let tables = compile_journal(&self.datapath, &target, &journal)?;
             // Done before the cut is removed: if this process is killed here, the cut can still be reverted.
             let ending = self.datapath.stop_holding(&delayed).map_err(&at)?;
             banks::stage(self.lock, &self.datapath.pins, &tables, &journal).map_err(&at)?;

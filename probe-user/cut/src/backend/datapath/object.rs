@@ -14,7 +14,7 @@ use aya::{
     programs::{PerfEvent, ProgramFd, ProgramInfo, SchedClassifier, Xdp},
 };
 use aya_log::EbpfLogger;
-use probe_ebpf::abi::{ABI_VERSION, Action, Control, Hook, NARROWED};
+use probe_ebpf::abi::{ABI_VERSION, Action, Control, Hook, NARROWED, Way, thorough};
 use rustix::{
     process::{Resource, Rlimit, chroot, getrlimit, setrlimit},
     thread::{UnshareFlags, unshare_unsafe},
@@ -36,13 +36,14 @@ pub(super) const TC_EGRESS: &str = "netsplit_out";
 /// The program that notes which bank packets use.
 pub(super) const BANK_SEEN: &str = "bank_seen";
 
-pub(super) const MAPS: [&str; 18] = [
+pub(super) const MAPS: [&str; 19] = [
     banks::CONTROL,
     banks::STARTS_AT,
     banks::SEEN,
     "RULESETS",
     "PEERS",
     "INTERFACES",
+    banks::LINKS,
     "COUNTERS",
     "OBSERVED",
     "HITS",
@@ -81,6 +82,8 @@ pub(super) enum Task {
     Narrow(Hook),
     /// Check narrowed rules at TC, if none of them counts packets.
     NarrowUncounted,
+    /// Decide packets at TC while the ruleset is thorough.
+    Thorough(Way),
 }
 
 impl Task {
@@ -99,6 +102,8 @@ impl Task {
             Self::Narrow(Hook::Xdp) => Some("xdp_narrowed"),
             Self::Narrow(Hook::Tc) => Some("tc_narrowed"),
             Self::NarrowUncounted => Some("tc_uncounted"),
+            Self::Thorough(Way::Ingress) => Some("tc_thorough_in"),
+            Self::Thorough(Way::Egress) => Some("tc_thorough_out"),
         }
     }
 
@@ -108,6 +113,7 @@ impl Task {
             Self::Act(hook, action) => (hook, action as u32),
             Self::Narrow(hook) => (hook, NARROWED),
             Self::NarrowUncounted => (Hook::Tc, NARROWED),
+            Self::Thorough(way) => (Hook::Tc, thorough(way)),
         };
         match hook {
             Hook::Xdp => (XDP_ACTIONS, place),
@@ -221,6 +227,14 @@ pub(super) fn ensure(pins: &Pins, names: &[&'static str]) -> Result<(), Datapath
         program.pin(&path).map_err(|source| DatapathError::AyaPin { path, source })?;
     }
     Ok(())
+}
+
+/// Loads the thorough program for each TC program that is there.
+pub(super) fn ready_thorough(pins: &Pins) -> Result<(), DatapathError> {
+    let there = [(TC_INGRESS, Way::Ingress), (TC_EGRESS, Way::Egress)]
+        .into_iter()
+        .filter(|(name, _)| pins.path(name).exists());
+    ready(pins, &there.map(|(_, way)| Task::Thorough(way)).collect::<Vec<_>>())
 }
 
 /// Loads the programs for these tasks. This attaches nothing, and packets are not affected.

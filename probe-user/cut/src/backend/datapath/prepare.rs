@@ -5,20 +5,24 @@ use std::collections::BTreeSet;
 use probe_ebpf::abi::Hook;
 
 use super::{
-    CutList, Datapath, Installation, Lock, RuleRecord,
+    CutList, CutRecord, Datapath, Installation, Lock, RuleRecord,
     attach::{attach, detach_xdp, repair},
     banks,
     hold::{Holder, delay_orders},
-    object::{Task, ready},
+    object::{Task, ready, ready_thorough},
 };
 use crate::backend::{
-    Attachment, BackendOptions, CutError, Interface, XdpMode, XdpState, choose, holds_on,
-    interface::bound_to, interfaces, one_mode_each,
+    Attachment, BackendOptions, CutError, Interface, XdpMode, XdpState,
+    choice::choose_among,
+    holds_on, interfaces,
+    links::{Links, needs_once},
+    one_mode_each,
 };
 use netsplit_model::{
     cluster::Target,
-    policy::{Direction, NodePlan},
-    tables::{RankedRule, Tables, abi_action, compile},
+    cut::BackendChoice,
+    policy::{Action, Direction, NodePlan, PlannedRule},
+    tables::{RankedRule, Tables, abi_action, compile_cuts},
 };
 
 /// Attaches what the node's rules need, and returns their records for the journal. Call it inside the namespace.
@@ -35,19 +39,25 @@ pub(super) fn prepare_rules(
     let at = CutError::at(&node.target);
     let present = || interfaces(datapath.xdp_program_id()?).map_err(Into::into);
     let mut found = present().map_err(&at)?;
+    let links = Links::read().map_err(|error| at(error.into()))?;
+    let once = needs_once(node.rules.iter());
+    let has_pass_by_tc = records(journal).any(passes_by_tc);
     let mut counters = journal.free_counters();
     let mut rules = Vec::with_capacity(node.rules.len());
     let mut attachments = BTreeSet::new();
     let mut delayed = Vec::new();
     for rule in &node.rules {
         let on = holds_on(&node.target, rule, &found)?;
-        let enforcement = choose(options.choice, rule, &on)?;
+        let mut enforcement = choose_among(&links, options.choice, rule, &on)?;
+        if has_pass_by_tc && !is_plain_drop(rule) {
+            enforcement = choose_among(&links, BackendChoice::Tc, rule, &on)?;
+        }
         attachments.extend(enforcement.attachments);
         let record = RuleRecord {
             rule: rule.clone(),
             xdp: enforcement.ingress == Hook::Xdp,
             counter: counters.next().ok_or_else(|| CutError::NoCounter(node.target.clone()))?,
-            bound_to: bound_to(rule, &found),
+            bound_to: links.bound_to(rule, once),
         };
         delayed.extend(delay_orders(&record, &indexes(on.into_iter())));
         rules.push(record);
@@ -59,7 +69,18 @@ pub(super) fn prepare_rules(
         interface.xdp == XdpState::Ours(XdpMode::Native)
             && attachments.contains(&(interface.index, Attachment::XdpGeneric))
     };
-    if found.iter().any(|interface| answers_natively(&interface)) {
+    let is_hooked = |index| {
+        attachments.iter().any(|it| it.0 == index)
+            || installed.attached.iter().any(|it| {
+                it.ifindex == index
+                    || links.iter().any(|link| link.index == index && link.name == it.interface)
+            })
+    };
+    banks::write_links(&datapath.pins, &banks::link_entries(&links, is_hooked)).map_err(&at)?;
+    // XDP would check a narrowed rule again for a packet that TC sends to its hook a second time.
+    let meets_xdp_twice = rules.iter().any(|it| passes_by_tc(it) && !it.rule.action.stops())
+        && records(journal).any(|it| it.xdp && !it.rule.narrowing.is_open());
+    if meets_xdp_twice || found.iter().any(|interface| answers_natively(&interface)) {
         enforce_by_tc(lock, datapath, &mut installed, journal, &found, options)?;
         for interface in found.iter().filter(answers_natively) {
             detach_xdp(&datapath.pins, interface).map_err(&at)?;
@@ -71,15 +92,37 @@ pub(super) fn prepare_rules(
         attach(&datapath.pins, &mut installed, interface, attachment, options.flavour).map_err(&at)?;
     }
     repair(&datapath.pins, &mut installed, &found, &attachments).map_err(&at)?;
-    for record in journal.cuts.iter_mut().flat_map(|cut| &mut cut.rules) {
-        let bound_to = bound_to(&record.rule, &found);
-        // With an empty list, the rule would apply everywhere.
-        if !bound_to.is_empty() {
-            record.bound_to = bound_to;
-        }
+    journal.cuts.iter_mut().for_each(|cut| bind_again(cut, &links));
+    let is_thorough = |it: &RuleRecord| !it.rule.action.stops() || it.rule.narrowing.spares_forwarded();
+    if records(journal).chain(&rules).any(is_thorough) || banks::has_links(&datapath.pins).map_err(&at)? {
+        ready_thorough(&datapath.pins).map_err(&at)?;
     }
     let holder = if delayed.is_empty() { None } else { Some(datapath.hold(delayed).map_err(&at)?) };
     Ok((rules, holder))
+}
+
+fn records(journal: &CutList) -> impl Iterator<Item = &RuleRecord> {
+    journal.cuts.iter().flat_map(|cut| &cut.rules)
+}
+
+/// Returns whether TC lets some arrivals of a rule go on to later cuts. They are past XDP then.
+fn passes_by_tc(record: &RuleRecord) -> bool {
+    !record.xdp && record.rule.direction != Direction::Out && needs_once([&record.rule].into_iter())
+}
+
+/// Returns whether TC enforces a rule of XDP without a program for it.
+fn is_plain_drop(rule: &PlannedRule) -> bool {
+    rule.action == Action::Drop && rule.narrowing.is_open()
+}
+
+/// Binds the rules that name interfaces to those that have the names now.
+fn bind_again(cut: &mut CutRecord, links: &Links) {
+    let once = needs_once(cut.rules.iter().map(|record| &record.rule));
+    for RuleRecord { rule, bound_to, .. } in &mut cut.rules {
+        if !rule.interfaces.is_empty() || !rule.spared_interfaces.is_empty() {
+            *bound_to = links.bound_to(rule, once);
+        }
+    }
 }
 
 fn indexes<'a>(interfaces: impl Iterator<Item = &'a Interface>) -> Vec<u32> {
@@ -115,7 +158,7 @@ fn enforce_by_tc(
     for interface in present.iter().filter(|interface| matches!(interface.xdp, XdpState::Ours(_))) {
         attach(&datapath.pins, installed, interface, Attachment::TcIngress, options.flavour).map_err(&at)?;
     }
-    let tables = compile_journal(&target, &by_tc)?;
+    let tables = compile_journal(datapath, &target, &by_tc)?;
     banks::stage(lock, &datapath.pins, &tables, &by_tc).map_err(&at)?;
     banks::commit(lock, &datapath.pins).map_err(&at)
 }
@@ -137,20 +180,36 @@ fn tasks(record: &RuleRecord) -> Vec<Task> {
 }
 
 /// Compiles the tables for all cuts of a namespace. The rules of earlier cuts come first.
-pub(super) fn compile_journal(target: &Target, journal: &CutList) -> Result<Tables, CutError> {
-    let ranked: Vec<_> = journal
-        .cuts
-        .iter()
-        .flat_map(|cut| {
-            cut.rules.iter().map(|record| RankedRule {
-                rule: &record.rule,
-                since: cut.since,
-                deadline: cut.deadline,
-                counter: record.counter,
-                ingress: if record.xdp { Hook::Xdp } else { Hook::Tc },
-                bound_to: record.bound_to.clone(),
-            })
-        })
-        .collect();
-    compile(&ranked).map_err(|source| CutError::Compile { target: target.clone(), source })
+pub(super) fn compile_journal(
+    datapath: &Datapath,
+    target: &Target,
+    journal: &CutList,
+) -> Result<Tables, CutError> {
+    let mut cuts: Vec<_> = journal.cuts.iter().map(ranked).collect();
+    // A packet comes back from a holder without its socket. So cuts that only hold packets wait for those that ask for it.
+    if records(journal).any(|it| it.rule.narrowing.process.is_some()) {
+        cuts.sort_by_key(|cut| {
+            cut.iter().all(|it| it.rule.delay.is_some() && it.rule.narrowing.process.is_none())
+        });
+    }
+    let mut tables =
+        compile_cuts(&cuts).map_err(|source| CutError::Compile { target: target.clone(), source })?;
+    tables.ruleset.is_thorough |= u64::from(banks::has_links(&datapath.pins).map_err(CutError::at(target))?);
+    // An apply has loaded them before its lease began, unless it failed after it wrote the links.
+    if tables.ruleset.is_thorough != 0 {
+        ready_thorough(&datapath.pins).map_err(CutError::at(target))?;
+    }
+    Ok(tables)
+}
+
+fn ranked(cut: &CutRecord) -> Vec<RankedRule<'_>> {
+    let ranked = cut.rules.iter().map(|record| RankedRule {
+        rule: &record.rule,
+        since: cut.since,
+        deadline: cut.deadline,
+        counter: record.counter,
+        ingress: if record.xdp { Hook::Xdp } else { Hook::Tc },
+        bound_to: record.bound_to.clone(),
+    });
+    ranked.collect()
 }

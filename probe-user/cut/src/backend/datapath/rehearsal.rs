@@ -3,7 +3,9 @@
 use probe_ebpf::abi::Hook;
 
 use super::{Datapath, DatapathError, Ebpf, banks};
-use crate::backend::{CutError, Enforcer, bring_up, choose, enforcer::stage_and_abandon, holds_on};
+use crate::backend::{
+    CutError, Enforcer, bring_up, choice::choose_among, enforcer::stage_and_abandon, holds_on, links::Links,
+};
 use netsplit_host::{within, within_new};
 use netsplit_model::{
     cut::BackendChoice,
@@ -33,9 +35,10 @@ fn on_loopback(node: &NodePlan, choice: BackendChoice) -> Result<[(BackendChoice
         banks::check_version(&datapath.pins).map_err(&at)?;
     }
     let present = Ebpf.interfaces()?;
+    let links = Links::read().map_err(DatapathError::from)?;
     let (mut by_xdp, mut by_tc) = (Vec::new(), Vec::new());
     for rule in &node.rules {
-        let hook = choose(choice, rule, &holds_on(&node.target, rule, &present)?)?.ingress;
+        let hook = choose_among(&links, choice, rule, &holds_on(&node.target, rule, &present)?)?.ingress;
         let moved = PlannedRule { interfaces: vec!["lo".to_owned()], ..rule.clone() };
         if hook == Hook::Xdp { by_xdp.push(moved) } else { by_tc.push(moved) }
     }

@@ -84,8 +84,7 @@ impl DelayRoutes {
         let mut ours = Vec::new();
         for (tag, order) in (1..).zip(&orders.packets) {
             let (key, route) = (order.key(), DelayRoute { device, tag });
-            let origin = Origin { ifindex: order.ifindex, way: order.way() as u32 };
-            origins.insert(route, origin, 0).map_err(banks::written(ORIGINS))?;
+            origins.insert(route, key, 0).map_err(banks::written(ORIGINS))?;
             lanes.insert(key, route, 0).map_err(banks::written(LANES))?;
             ours.push((key, route));
         }
@@ -137,6 +136,11 @@ pub(in crate::backend::datapath) fn take(
         }
     }
     Ok(devices)
+}
+
+/// Returns whether a holder gets the packets of a rule at a hook.
+pub(in crate::backend::datapath) fn has_route(pins: &Pins, key: DelayRouteKey) -> bool {
+    banks::hash::<DelayRouteKey, DelayRoute>(pins, LANES).is_ok_and(|routes| routes.get(&key, 0).is_ok())
 }
 
 /// Removes what a killed holder may have left for these counters.

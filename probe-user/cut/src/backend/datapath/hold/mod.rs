@@ -15,7 +15,7 @@ mod holder;
 mod serve;
 
 pub(super) use device::{end, sweep};
-pub(super) use holder::{DelayOrder, Holder, clear, delay_orders, take};
+pub(super) use holder::{DelayOrder, Holder, clear, delay_orders, has_route, take};
 
 pub use device::Device;
 pub use serve::serve;

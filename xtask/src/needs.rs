@@ -285,6 +285,7 @@ fn guests(Missing { needs, tools }: &mut Missing) {
         ("bpftool", &["bpftool"]),
         ("nsenter", &["util-linux"]),
         ("sysctl", &["procps"]),
+        ("wg", &["wireguard-tools"]),
     ] {
         needs.program(program, packages);
     }

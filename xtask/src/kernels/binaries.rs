@@ -11,7 +11,8 @@ use crate::{
 ///
 /// They include real traffic and all packets of the corpus. Tests that wait for minutes are left out, because
 /// an emulated processor is about twenty times slower.
-pub(super) const TESTS: [&str; 20] = [
+pub(super) const TESTS: [&str; 22] = [
+    "cut::adding_up::a_delay_works",
     "cut::armed::a_cut_starts",
     "cut::close::a_connection",
     "cut::close::half_closed",
@@ -21,6 +22,7 @@ pub(super) const TESTS: [&str; 20] = [
     "cut::delay::a_stream",
     "cut::delay::held_packets",
     "cut::foreign::a_foreign_filter",
+    "cut::interfaces::interfaces_of_modules",
     "cut::lease::a_cut_ends",
     "cut::old_hosts::",
     "cut::process::one_program",

@@ -17,6 +17,6 @@ modprobe tun
 say() { echo "netsplit-guest: $*"; }
 say up "$(cut -d' ' -f1 /proc/uptime)" "$(uname -r)" "$(nft --version)"
 # shellcheck disable=SC2046 # the names are words
-kernel-tests --test-threads=1 $(cat /which-tests)
+kernel-tests --test-threads=1 --include-ignored $(cat /which-tests)
 say ended $? "$(cut -d' ' -f1 /proc/uptime)"
 echo b >/proc/sysrq-trigger

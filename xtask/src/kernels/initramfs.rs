@@ -16,7 +16,7 @@ use super::{
 use crate::{command, failure::Failure};
 
 /// The programs that init and the tests call.
-const PROGRAMS: [&str; 26] = [
+const PROGRAMS: [&str; 27] = [
     "sh",
     "bash",
     "mount",
@@ -43,14 +43,20 @@ const PROGRAMS: [&str; 26] = [
     "umount",
     "sysctl",
     "ipcrm",
+    "wg",
 ];
 
 /// The kernel modules that the tests need, as folders or files in `kernel/`. The guest's kernel loads them by
 /// modprobe.
-const MODULES: [&str; 7] = [
+const MODULES: [&str; 12] = [
     "net",
     "lib",
     "crypto",
+    "arch/x86/crypto",
+    "drivers/net/bonding",
+    "drivers/net/ipvlan",
+    "drivers/net/wireguard",
+    "drivers/net/macvlan.ko",
     "drivers/net/veth.ko",
     "drivers/net/dummy.ko",
     "drivers/net/ifb.ko",

@@ -1,5 +1,6 @@
 //! Tests cuts between real namespaces, with real traffic, and what they leave behind.
 
+mod adding_up;
 mod armed;
 mod as_iptables;
 mod attached;
@@ -10,6 +11,7 @@ mod delay;
 mod during;
 pub(crate) mod foreign;
 mod gray;
+mod interfaces;
 mod iptables_lines;
 mod killed;
 mod lease;

@@ -66,7 +66,17 @@ fn hold(
             let expected = decided(frame, way, loopback);
             // A program that is not loaded lets every frame pass.
             let met = program.as_ref().map_or(Outcome::Passes, |program| {
-                program.meaning(program.ask(&frame.bytes(), Some(ifindex)).verdict)
+                let output = program.ask(&frame.bytes(), Some(ifindex));
+                match program.meaning(output.verdict) {
+                    // A redirect to nowhere drops a departure.
+                    Outcome::Answered if way == Way::Egress && output.frame == frame.bytes() => {
+                        Outcome::Vanishes
+                    }
+                    Outcome::Vanishes if way == Way::Egress => {
+                        panic!("the sender learns of the drop: {frame:?}")
+                    }
+                    outcome => outcome,
+                }
             });
             prop_assert_eq!(met, expected, "{} lo {}: {:?} {:?}", name, loopback, frame, rules);
         }

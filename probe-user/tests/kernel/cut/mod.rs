@@ -20,6 +20,7 @@ pub(crate) mod old_hosts;
 mod other_users;
 mod process;
 mod proof;
+mod router;
 mod scope;
 mod several;
 mod topology;

@@ -118,34 +118,39 @@ fn harmless_rows(name: &Name, rows: &[&str], more: &[&str], out: &Path) -> Vec<P
     for directory in directories.clone() {
         let RunResult { verdict, reason, figures, .. } = result(&directory);
         assert!(!matches!(verdict, RunVerdict::Invalid | RunVerdict::Error), "{reason:?}: {output:?}");
-        assert_eq!([figures.lost_writes.value, figures.split_brain.value], [Some(0.0); 2], "{output:?}");
+        for figure in [figures.lost_writes, figures.split_brain] {
+            assert_eq!(figure.value, Some(0.0), "{}: {}: {output:?}", directory.display(), figure.rests_on);
+        }
     }
     directories.collect()
 }
 
+/// The commands of one lab need most of a processor. A command that waits for one makes the figures unknown, so the labs take turns.
 #[test]
 fn etcd_loses_nothing_in_any_partition() {
     let folder = tempfile::tempdir().unwrap();
-    let out = |name| folder.path().join(name);
-    let on_a_lab_of_the_run = || {
-        let (name, system) = (Name::new("etcd0"), ["--system", "systems/etcd.toml"]);
-        harmless_rows(&name, &["bridge", "one-way", "flapping"], &system, &out("own"));
-        assert_eq!(name.labs(), [], "labs stay");
-    };
-    let beside_a_client = || {
-        let name = Name::new("etcd1");
-        let app = &up(&name, &["etcd"], ETCD, ETCD)[..1];
-        let (runs, writes) =
-            written_during(app, || harmless_rows(&name, &["leader-isolated"], &[], &out("one")));
-        let (run, kept) = (Reported::read(&runs[0]), kept(&app[0], ETCD_IDS));
-        assert_eq!(run.result.verdict, RunVerdict::Pass, "{:?}", run.result.reason);
-        run.confirm_outage(&writes[0]);
-        // The members begin an election after a second of silence.
-        assert!(run.result.figures.outage.value > Some(0.8), "{:?}", run.result.figures.outage);
-        assert!(writes[0].iter().all(|write| kept.contains(&write.id)), "etcd has lost a write");
-        harmless_rows(&name, &["follower-isolated", "leader-and-follower"], &[], &out("others"));
-    };
-    at_once([&on_a_lab_of_the_run as &(dyn Fn() + Sync), &beside_a_client], |half| half());
+    isolate_the_leader_of_etcd(&folder.path().join("one"));
+
+    // A cut of two such failovers still has time for several elections.
+    let shipped = include_str!("../../../policies/systems/etcd.toml");
+    let (before, after) = shipped.split_once(r#"failover = "5s""#).unwrap();
+    let system = write(folder.path(), "etcd.toml", &format!("{before}failover = '3s'{after}"));
+    let rows = ["follower-isolated", "bridge", "leader-and-follower", "one-way", "flapping"];
+    let name = Name::new("etcd0");
+    harmless_rows(&name, &rows, &["--system", system.to_str().unwrap()], &folder.path().join("others"));
+    assert_eq!(name.labs(), [], "labs stay");
+}
+
+fn isolate_the_leader_of_etcd(out: &Path) {
+    let name = Name::new("etcd1");
+    let app = &up(&name, &["etcd"], ETCD, ETCD)[..1];
+    let (runs, writes) = written_during(app, || harmless_rows(&name, &["leader-isolated"], &[], out));
+    let (run, kept) = (Reported::read(&runs[0]), kept(&app[0], ETCD_IDS));
+    assert_eq!(run.result.verdict, RunVerdict::Pass, "{:?}", run.result.reason);
+    run.confirm_outage(&writes[0]);
+    // The members begin an election after a second of silence.
+    assert!(run.result.figures.outage.value > Some(0.8), "{:?}", run.result.figures.outage);
+    assert!(writes[0].iter().all(|write| kept.contains(&write.id)), "etcd has lost a write");
 }
 
 /// repmgr promotes a standby, and does not stop the old primary.

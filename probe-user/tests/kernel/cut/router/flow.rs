@@ -19,11 +19,14 @@ use rustix::{
 
 use super::{fault::Side, network::Network};
 
-/// The size of a bulk stream's send buffer, and the most that one call sends or reads.
+/// The most that one call sends or reads.
 const CHUNK: usize = 16 << 10;
 
-/// A stream of this length needs acknowledgements on its way, because it does not fit into the send buffer.
-const BULK: usize = 16 * CHUNK;
+/// How much of a bulk stream is sent before the cut. The congestion window grows by at most this much.
+const BULK_BEFORE: usize = 4 * CHUNK;
+
+/// The rest is far above that window, so it cannot arrive without acknowledgements.
+const BULK: usize = 8 * BULK_BEFORE;
 
 /// What a flow does during the cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,7 +41,7 @@ pub(super) enum Socket {
     Keepalive,
     /// The client sends a byte, with a `TCP_USER_TIMEOUT` of 4 s.
     UserTimeout,
-    /// The client sends the second half of a stream.
+    /// The client sends the rest of a long stream.
     Bulk,
     /// Each end sends a datagram.
     Udp,
@@ -110,7 +113,7 @@ impl Flow {
         flow.server.state = State::Listening;
         if socket != Socket::Connect {
             flow.connect();
-            flow.client.due = if socket == Socket::Bulk { BULK } else { 1 };
+            flow.client.due = if socket == Socket::Bulk { BULK_BEFORE } else { 1 };
         }
         flow
     }
@@ -213,7 +216,6 @@ impl End {
         };
         let fd = socket_with(family, kind, FLAGS, None).unwrap();
         match socket {
-            Socket::Bulk => sockopt::set_socket_send_buffer_size(&fd, CHUNK).unwrap(),
             Socket::UdpWithErrors if server.is_ipv4() => enable(&fd, libc::SOL_IP, libc::IP_RECVERR),
             Socket::UdpWithErrors => enable(&fd, libc::SOL_IPV6, libc::IPV6_RECVERR),
             _ => {}

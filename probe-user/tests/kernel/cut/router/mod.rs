@@ -54,7 +54,10 @@ fn compare(faults: &[Fault], sockets: &[Socket], backends: &[Enforcer]) -> Outco
     for (by, outcomes) in backends.iter().zip(all) {
         for (cell @ (fault, socket, _), outcome) in &outcomes {
             // netfilter tells the sender of a datagram that it has dropped it.
-            let is_told = *by == Enforcer::Nft && socket.is_udp() && fault.direction != Direction::In;
+            let is_told = *by == Enforcer::Nft
+                && socket.is_udp()
+                && fault.action != Action::Drop
+                && fault.direction != Direction::In;
             let reference = if is_told { &iptables[cell] } else { &router[cell] };
             if outcome != reference {
                 differences.push(format!("{by:?}, {cell:?}\n  met {outcome:?}\n  not {reference:?}"));

@@ -241,6 +241,10 @@ impl Local {
                 observed(self.cluster()?).identity().map(Answer::Identity).ok_or_else(unknown)
             }
             Request::Preview { node, choice } => Ok(Answer::Hooks(cut::plan_enforcement(&node, choice)?)),
+            Request::CheckWayIn { plan, cut_own_session, protect } => {
+                cut::check_way_in(&plan, cut_own_session, &protect)?;
+                Ok(Answer::Done)
+            }
             Request::Decide { node, packets, choice } => {
                 Ok(Answer::Decisions(explain::decide(&node, &packets, choice)?))
             }

@@ -13,7 +13,7 @@ use std::{
 
 use crate::{
     backend::{CounterValues, ENFORCERS, Meter},
-    cut::CutError,
+    cut::{CutError, parts_of, watch_enforcement},
 };
 use netsplit_model::{
     cut::CutId,
@@ -28,11 +28,11 @@ const GLANCE: Duration = Duration::from_millis(50);
 /// How often a rule is reported while packets hit it.
 const PACE: Duration = Duration::from_secs(1);
 
-/// A thread that reports a cut's counters as events, until this is dropped.
+/// Threads that report a cut's counters as events, and the interfaces on which it is not in force, until this is dropped.
 #[derive(Debug)]
 pub struct HitCount {
-    stop: Option<Sender<()>>,
-    thread: Option<JoinHandle<()>>,
+    stop: Vec<Sender<()>>,
+    threads: Vec<JoinHandle<()>>,
 }
 
 impl HitCount {
@@ -42,6 +42,15 @@ impl HitCount {
         for enforcer in ENFORCERS {
             nodes.extend(enforcer.meters(cut)?.into_iter().map(NodeView::new));
         }
+        let deadline = nodes.first().map(|node| node.meter.record().deadline).unwrap_or_default();
+        let ((stop_watch, stopped), cut, events) = (mpsc::channel(), cut.clone(), sink.clone());
+        // A look can be slow, and must not delay the report of a first hit.
+        let watch = thread::spawn(move || {
+            let read = || parts_of(&cut).unwrap_or_default();
+            watch_enforcement(deadline, &stopped, read, |node, place| {
+                events.send(Event::now(Some(node), Source::Kernel, None, place.clone()));
+            });
+        });
         let (stop, stopped) = mpsc::channel::<()>();
         let thread = thread::spawn(move || {
             loop {
@@ -58,16 +67,14 @@ impl HitCount {
                 node.meter.stop();
             }
         });
-        Ok(Self { stop: Some(stop), thread: Some(thread) })
+        Ok(Self { stop: vec![stop, stop_watch], threads: vec![thread, watch] })
     }
 }
 
 impl Drop for HitCount {
     fn drop(&mut self) {
-        drop(self.stop.take());
-        if let Some(thread) = self.thread.take()
-            && thread.join().is_err()
-        {
+        self.stop.clear();
+        for _ in self.threads.drain(..).filter_map(|thread| thread.join().err()) {
             tracing::error!(
                 "hits are no longer recorded; the counters of `netsplit status` are still correct"
             );

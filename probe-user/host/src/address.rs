@@ -6,11 +6,11 @@ use std::{
     time::Duration,
 };
 
-use crate::{Container, Program, command_of};
+use crate::{Program, resolver::addresses_at};
 use netsplit_model::cluster::Target;
 
 /// How long a container or a name server may take to answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the address of `NAME:PORT`, as the processes at `place` find it. Other hosts cannot use a loopback address, so it is only
 /// taken if there is no other.
@@ -32,9 +32,10 @@ fn nearest(first: IpAddr, addresses: Vec<SocketAddr>) -> Option<SocketAddr> {
     })
 }
 
-pub(crate) fn addresses_of(place: &Target, host: &str) -> Vec<SocketAddr> {
+/// A server may publish a name that only its clients know, so this machine is asked last.
+fn addresses_of(place: &Target, host: &str) -> Vec<SocketAddr> {
     let mut addresses = match place {
-        Target::Container(container) => resolve_inside(container, host).unwrap_or_default(),
+        Target::Container(_) | Target::Netns(_) => resolve_inside(place, host).unwrap_or_default(),
         _ => Vec::new(),
     };
     if addresses.is_empty() {
@@ -44,21 +45,13 @@ pub(crate) fn addresses_of(place: &Target, host: &str) -> Vec<SocketAddr> {
     addresses
 }
 
-/// Asks a container for the addresses of `NAME:PORT`, because it has its own `/etc/hosts` and name servers. Returns `None` if it cannot
-/// say.
-///
-/// A thread that entered the container's mounts to look up a name would load the container's libraries, with the rights of root.
-fn resolve_inside(container: &str, host: &str) -> Option<Vec<SocketAddr>> {
+fn resolve_inside(place: &Target, host: &str) -> Option<Vec<SocketAddr>> {
     if host.parse::<SocketAddr>().is_ok() {
         return None;
     }
     let (name, port) = host.rsplit_once(':')?;
     let port = port.parse().ok()?;
-    let mut ask = command_of(Container::named(container).ok()?.engine);
-    ask.args(["exec", container, "getent", "ahosts", name]);
-    let answer = Program::new(ask).succeed(ANSWER_TIMEOUT, &|| false).ok()?.stdout;
-    let addresses = answer.lines().filter_map(|line| line.split_whitespace().next()?.parse::<IpAddr>().ok());
-    Some(addresses.map(|address| SocketAddr::new(address, port)).collect())
+    Some(addresses_at(place, name).ok()?.into_iter().map(|address| SocketAddr::new(address, port)).collect())
 }
 
 /// Returns the names that this host's `/etc/hosts` or DNS has for an address.

@@ -23,6 +23,7 @@ pub mod pod;
 mod privilege;
 mod process;
 mod program;
+mod resolver;
 mod scope;
 pub mod secrets;
 mod services;

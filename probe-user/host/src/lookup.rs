@@ -13,7 +13,7 @@ use rtnetlink::{
     },
 };
 
-use crate::{address::addresses_of, identify::identify, namespace_of, netlink::ask, within};
+use crate::{identify::identify, namespace_of, netlink::ask, resolver::addresses_at, within};
 use netsplit_model::{
     causes::in_a_line,
     cluster::Target,
@@ -27,9 +27,7 @@ pub fn look_up(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
     };
     let held = || addresses_held(&Target::Local).into_iter().map(|(_, address)| address).collect();
     let mut addresses = match lookup {
-        Lookup::Host(name) => inside(on, &|| {
-            addresses_of(on, &format!("{name}:0")).iter().map(std::net::SocketAddr::ip).collect()
-        })?,
+        Lookup::Host(name) => addresses_at(on, name)?,
         Lookup::Process(by, name) => return identify(on, *by, name).map(|found| vec![found]),
         Lookup::Held => inside(on, &held)?,
         Lookup::Gateways => {

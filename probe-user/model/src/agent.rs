@@ -30,10 +30,10 @@ use crate::policy::{Found, Lookup};
 use netsplit_core::{
     clients::{ClientsOrder, ClusterIdentity},
     clock::BootInstant,
-    cluster::{Misplaced, Node, PodAddresses, Target},
+    cluster::{Misplaced, Node, PodAddresses, Protected, Target},
     cut::{self, BackendChoice, Cut, CutId, CutStatus, PlannedHooks},
     events::{EdgeProbe, HostSeen, NodeRole, ProbeMet},
-    policy::{NodePlan, Roles},
+    policy::{NodePlan, Plan, Roles},
     proof::{self, PlannedEdge, RuleHits},
 };
 use netsplit_text::packet::Packet;
@@ -191,6 +191,8 @@ pub enum Request {
     /// Find what runs have left behind on the host, if their agent was killed or their controller is gone. `undo` ends such agents, too.
     /// Answer: [`PutBack`], with what is still left in `failed`. `done` also names the changes that are left to runs that go on.
     LeftBehind { undo: bool },
+    /// Refuse a plan that would cut a protected address or the agent's SSH session, and change nothing. Only the host knows its tunnels.
+    CheckWayIn { plan: Plan, cut_own_session: bool, protect: Vec<Protected> },
 }
 
 /// What an agent answers. Each [`Request`] names the type of its answer; it is `Done` if the request names none.

@@ -57,6 +57,12 @@ pub fn exposition(cuts: &[CutStatus], now: BootInstant, wall: Timestamp) -> Expo
         "1 if the lease has ended and the cut is not removed yet; otherwise 0.",
         cuts.iter().map(|cut| (of_cut(cut), f64::from(cut.expired))),
     );
+    out.gauge(
+        "cut_unenforced_interfaces",
+        None,
+        "Interfaces on which the cut should be in force and is not: they are open, or their program was detached.",
+        cuts.iter().map(|cut| (of_cut(cut), count(cut.unenforced().len()))),
+    );
     out.info(
         "rule",
         "What each rule does.",

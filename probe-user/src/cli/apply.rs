@@ -14,7 +14,7 @@ use super::{
     ExitCode,
     agent::{agent_on, check_whereabouts, refused, why_nft},
     output::{Format, listed, print, print_json, say, width},
-    planned::{PolicyArgs, plan_table},
+    planned::{PolicyArgs, in_force, plan_table},
     protect::ProtectArgs,
     revert::revert_command,
 };
@@ -27,7 +27,7 @@ use netsplit_model::{
         TcFlavour,
     },
     events::{closed_in_words, within_in_words},
-    policy::{NodePlan, Plan, Policy, too_large},
+    policy::{Plan, Policy, too_large},
     proof::{Edge, EdgeVerdict, PlannedEdge, planned_edges},
 };
 
@@ -37,7 +37,7 @@ use netsplit_model::{
 /// stops enforcing it, even if netsplit was killed.
 ///
 /// With `-- COMMAND`, netsplit cuts, runs the command, and reverts the cut on every way out. The exit code is then the command's; it is 4
-/// if the cut hit nothing, or ended before the command.
+/// if the cut hit nothing, left an interface open, or ended before the command.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit apply policies/cuts/primary-5432-drop.toml --for 60s
@@ -140,9 +140,10 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         return dry_run(args, &*agent, &policy, &plan);
     }
     let lease = args.lease.unwrap_or(DEFAULT_LEASE);
-    // Only probes need the earlier cuts, which decide first. Without probes they are not read.
-    let earlier = if args.prove { in_force(&*agent) } else { Vec::new() };
-    let edges = planned_edges(&plan, cluster.as_ref(), &earlier);
+    // Only probes need the earlier cuts. If an error here matters, apply itself reports it later.
+    let earlier: Vec<CutStatus> =
+        if args.prove { agent.call(Request::Status, TO_THE_END).unwrap_or_default() } else { Vec::new() };
+    let edges = planned_edges(&plan, cluster.as_ref(), &in_force(&earlier));
     let request = CutRequest {
         id: None,
         plan,
@@ -179,16 +180,6 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         process::exit(code.into());
     }
     Ok(if leaked { ExitCode::RunInvalid } else { ExitCode::Success })
-}
-
-/// Returns the rules of the cuts in force, which decide before the rules of this cut.
-fn in_force(agent: &dyn Agent) -> Vec<NodePlan> {
-    // If an error here matters, apply itself reports it later.
-    let cuts: Vec<CutStatus> = agent.call(Request::Status, TO_THE_END).unwrap_or_default();
-    let rules = |cut: CutStatus| cut.rules.into_iter().map(|part| part.rule).collect();
-    let cuts = cuts.into_iter().filter(|cut| !cut.expired);
-    cuts.map(|cut| NodePlan { node: cut.node.clone(), target: cut.target.clone(), rules: rules(cut) })
-        .collect()
 }
 
 /// Probes a cut's edges, stores the results with the cut, and reads the cut again.

@@ -13,7 +13,7 @@ use super::{
     ExitCode,
     agent::{check_whereabouts, this_machine},
     output::{Format, listed, print, print_json, say, width},
-    planned::{PolicyArgs, plan_table},
+    planned::{PolicyArgs, in_force, plan_table},
 };
 use netsplit_model::{
     agent::{Request, TO_THE_END},
@@ -21,9 +21,9 @@ use netsplit_model::{
     cluster::{Inventory, Target},
     cut::{BackendChoice, CutStatus},
     document::{QuotedText, TextPosition},
-    explain::{Decision, Outcome, Party, ReachTable, checkpoints, parties, reach, reach_tables},
+    explain::{Decision, Outcome, Party, ReachTable, checkpoints, parties, reach_after_cuts, reach_tables},
     packet::{self, Packet},
-    policy::{self, NodePlan, Plan, PlannedRule, Policy},
+    policy::{self, NodePlan, Plan, Policy},
 };
 
 /// Say what a policy would do, and touch nothing.
@@ -135,7 +135,7 @@ fn explain_reach(args: &Args, plan: &Plan, cluster: Option<&Inventory>) -> miett
 }
 
 fn print_reach(args: &Args, plan: &Plan, parties: &[Party], cuts: &[CutStatus]) -> miette::Result<()> {
-    let reached = reach(plan, parties, &in_force(cuts)).map_err(miette::Report::from_err)?;
+    let reached = reach_after_cuts(plan, parties, &in_force(cuts)).map_err(miette::Report::from_err)?;
     if args.format == Format::Json {
         return print_json(&Explained {
             plan: Some(&plan.nodes),
@@ -149,16 +149,6 @@ fn print_reach(args: &Args, plan: &Plan, parties: &[Party], cuts: &[CutStatus]) 
         plan_table(plan, width()),
         picture(&reached, parties, width())
     ))
-}
-
-/// Returns the rules that are in force now, by target.
-fn in_force(cuts: &[CutStatus]) -> BTreeMap<Target, Vec<PlannedRule>> {
-    let mut rules: BTreeMap<Target, Vec<PlannedRule>> = BTreeMap::new();
-    for cut in cuts.iter().filter(|cut| !cut.expired) {
-        let here = cut.rules.iter().map(|status| status.rule.clone());
-        rules.entry(cut.target.clone()).or_default().extend(here);
-    }
-    rules
 }
 
 fn explain_packets(

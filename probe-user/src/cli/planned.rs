@@ -13,9 +13,9 @@ use netsplit_lab::LabError;
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     cluster::{Inventory, Target},
-    cut::UnsupportedRule,
+    cut::{CutStatus, UnsupportedRule},
     document::{self, Problem},
-    policy::{Plan, PlannedRule, Policy, Roles, RuleOptions, Targets, reject_part, resolve_asking},
+    policy::{NodePlan, Plan, PlannedRule, Policy, Roles, RuleOptions, Targets, reject_part, resolve_asking},
 };
 use netsplit_report::table::columns;
 
@@ -116,6 +116,14 @@ impl PolicyArgs {
     }
 }
 
+/// Returns the rules of each cut in force on each node. A packet meets them before those of a new cut.
+pub(super) fn in_force(cuts: &[CutStatus]) -> Vec<NodePlan> {
+    let rules = |cut: &CutStatus| cut.rules.iter().map(|part| part.rule.clone()).collect();
+    let cuts = cuts.iter().filter(|cut| !cut.expired);
+    cuts.map(|cut| NodePlan { node: cut.node.clone(), target: cut.target.clone(), rules: rules(cut) })
+        .collect()
+}
+
 /// Returns a plan as a table of at most `width` columns, without a newline at its end.
 pub(super) fn plan_table(plan: &Plan, width: u16) -> String {
     let mut rows = vec![Row::from(["NODE", "TARGET", "RULE", "INTERFACES", "WHAT"])];
@@ -151,10 +159,7 @@ fn interfaces(rule: &PlannedRule) -> String {
 #[cfg(test)]
 mod tests {
     use clap::Parser;
-    use netsplit_model::{
-        causes::drawn,
-        policy::{NodePlan, parse},
-    };
+    use netsplit_model::{causes::drawn, policy::parse};
 
     use super::*;
 

@@ -19,8 +19,8 @@ use netsplit_model::{
     agent::{PutBack, Request, TO_THE_END},
     clock::BootInstant,
     cluster::Target,
-    cut::{CutStatus, RuleStatus},
-    events::LeftBehind,
+    cut::{CutStatus, HookStatus, RuleStatus},
+    events::{LeftBehind, Payload},
     proof::EdgeVerdict,
 };
 use netsplit_report::{prometheus::Dialect, status::exposition, table::ruled};
@@ -140,8 +140,10 @@ fn rules(cuts: &[CutStatus], now: BootInstant, width: u16) -> Table {
             if cut.expired { "ended by its lease".to_owned() } else { seconds(cut.deadline.since(now)) };
         for rule in &cut.rules {
             let words = [rule.rule.to_string(), enforced_by(cut, rule)].join("\n");
-            let detached = cut.hooks.iter().any(|hook| hook.detached && hook.enforces(rule));
-            let state = if detached { vec!["DETACHED".to_owned()] } else { Vec::new() };
+            let missing = cut.hooks.iter().filter(|hook| hook.detached && hook.enforces(rule));
+            let worst = missing.map(HookStatus::is_open).min();
+            let state =
+                worst.iter().map(|is_open| if *is_open { "OPEN" } else { "DETACHED" }.to_owned()).collect();
             let hits = [state, hits(rule, now), proof(cut, rule)].concat().join("\n");
             rows.push([cut.id.to_string(), cut.node.clone(), words, hits, left.clone()]);
         }
@@ -176,13 +178,16 @@ fn proof(cut: &CutStatus, rule: &RuleStatus) -> Vec<String> {
     counted.into_iter().flatten().collect()
 }
 
-/// Lists the edges that leak, each with the reason. It is printed in addition to the table.
+/// Lists the edges that leak, each with the reason, and the open interfaces. It is printed in addition to the table.
 fn leaks(cuts: &[CutStatus]) -> String {
     let mut text = String::new();
     for cut in cuts {
         for edge in cut.edges.iter().filter(|edge| edge.verdict == EdgeVerdict::Leaked) {
             // Writing to a string cannot fail.
             let _ = writeln!(text, "{} {edge} {}: {}", cut.id, edge.verdict, edge.why);
+        }
+        for open in cut.unenforced().iter().filter(|place| place.open) {
+            let _ = writeln!(text, "{} {}: {}; {}", cut.id, cut.node, open.in_words(), open.fix());
         }
     }
     text
@@ -191,7 +196,7 @@ fn leaks(cuts: &[CutStatus]) -> String {
 /// Returns the hooks that enforce a rule: those of its backend.
 fn enforced_by(cut: &CutStatus, rule: &RuleStatus) -> String {
     let hooks = cut.hooks.iter().filter(|hook| hook.enforces(rule));
-    listed(hooks.map(|hook| format!("by {hook}")), "\n")
+    listed(hooks.map(|hook| format!("{}by {hook}", if hook.is_open() { "not " } else { "" })), "\n")
 }
 
 fn seconds(span: Duration) -> String {

@@ -114,6 +114,8 @@ impl Container {
         let name = format!("netsplit-test-{}", std::process::id());
         let limits = ["--ulimit", "nofile=1024:1024", "--ulimit", "nproc=1024:1024"];
         let begin = [&["run", "--detach", "--name", &name, "--volume", "/usr:/usr:ro"][..], &limits].concat();
+        let begin =
+            [begin, words("--add-host db.test:10.99.0.7 --volume /dev/null:/usr/bin/getent:ro")].concat();
         // Only Patroni has this variable, not the container's configuration.
         let program = ["env", "PATRONI_SCOPE=main", "python3", "/patroni.py", "/patroni.yml"];
         let path = root.path().display();
@@ -170,12 +172,19 @@ fn a_container_of_docker_is_cut_and_its_servers_are_stopped_and_started() {
 fn a_container_is_cut_and_its_servers_are_stopped_and_started(engine: &'static str) {
     let container = Container::start(engine);
     is_cut(&container);
+    resolves_names_without_getent(&container);
     doctor::examine(&container.target());
     assert_eq!(container.pair.traces(), Vec::<String>::new());
     let node = Inventory::parse(&container.inventory("10.99.0.1"), "x.toml").unwrap().nodes.remove(0);
     poll_until("PostgreSQL runs", Duration::from_secs(20), || Process::of(Server::Postgres, &node).is_ok());
     is_discovered(&container);
     is_acted_on(&container, &node);
+}
+
+fn resolves_names_without_getent(container: &Container) {
+    let line = format!("apply --on {} --peers db.test --action drop --dry-run", container.target());
+    let plan = netsplit(&words(&line)).data();
+    assert!(plan.contains("10.99.0.7"), "{plan}");
 }
 
 fn is_discovered(container: &Container) {

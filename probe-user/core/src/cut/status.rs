@@ -1,6 +1,6 @@
 //! What is in force, as an agent reads it from the kernel.
 
-use std::fmt;
+use std::{collections::BTreeSet, fmt};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,6 +9,7 @@ use super::{Backend, CutId, HookKind};
 use crate::{
     clock::BootInstant,
     cluster::Target,
+    events::Unenforced,
     policy::{Direction, PlannedRule},
     proof::{Edge, EdgeVerdict, RuleHits, RuleId},
 };
@@ -45,9 +46,10 @@ pub struct HookStatus {
     /// The kind of hook.
     pub hook: HookKind,
     /// How the program is attached: `native`, `generic`, `tcx` or `clsact`. With nft, the family of the table: `inet` or `netdev`.
+    /// `open` if the cut is missing on this interface, such as one that came up after the cut began.
     pub mode: String,
     /// Whether the program no longer runs, so that the cut is not in force on this interface. The program was detached, or the
-    /// interface was created again.
+    /// interface was created again. Also `true` if `mode` is `open`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub detached: bool,
 }
@@ -107,12 +109,28 @@ impl CutStatus {
             return self;
         }
         let mut edges = std::mem::take(&mut self.edges);
+        let open = self.unenforced().into_iter().find(|place| place.open);
         for edge in &mut edges {
             if let Some((verdict, why)) = self.not_in_force(edge) {
                 (edge.verdict, edge.why) = (verdict, why);
             }
+            if let Some(open) = &open {
+                open.withdraw_proof(edge);
+            }
         }
         Self { edges, ..self }
+    }
+
+    /// Returns the interfaces on which a rule of the cut should be in force now, and is not.
+    pub fn unenforced(&self) -> Vec<Unenforced> {
+        let is_needed =
+            |hook: &&HookStatus| !self.expired && self.rules.iter().any(|rule| hook.enforces(rule));
+        let missing = self.hooks.iter().filter(|hook| hook.detached).filter(is_needed);
+        let places: BTreeSet<_> = missing.map(|hook| (hook.is_open(), hook.interface.clone())).collect();
+        places
+            .into_iter()
+            .map(|(open, interface)| Unenforced { cut: self.id.to_string(), interface, open })
+            .collect()
     }
 
     /// Returns the verdict on an edge whose rule is not in force, with the reason; `None` if the rule is in force.
@@ -129,7 +147,7 @@ impl CutStatus {
                 "the interfaces on which the rule was enforced are gone".to_owned(),
             ));
         }
-        let detached = hooks.iter().filter(|hook| hook.detached);
+        let detached = hooks.iter().filter(|hook| hook.detached && !hook.is_open());
         let places: Vec<_> = detached.map(|hook| format!("{} ({})", hook.interface, hook.hook)).collect();
         let why = format!(
             "it is not in force on {}: its program was detached, or the interface was created again. Revert \
@@ -178,7 +196,13 @@ impl HookStatus {
 
 impl fmt::Display for HookStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mode = if self.detached { "DETACHED" } else { &self.mode };
+        let mode = if self.is_open() {
+            "OPEN"
+        } else if self.detached {
+            "DETACHED"
+        } else {
+            &self.mode
+        };
         write!(f, "{} {} {mode}", self.interface, self.hook)
     }
 }

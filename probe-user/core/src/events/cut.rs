@@ -10,7 +10,7 @@ use crate::{
     clock::BootInstant,
     cut::{CutStatus, RuleStatus},
     policy::{Action, PlannedRule, part_of, rule_in_words},
-    proof::{EdgeProbe, PlannedEdge},
+    proof::{Edge, EdgeProbe, EdgeVerdict, PlannedEdge},
 };
 
 /// A cut that came into force on a node.
@@ -84,6 +84,48 @@ impl Reverted {
 impl Payload for Reverted {
     fn in_words(&self) -> String {
         format!("cut {} is gone: {}", self.cut, self.why)
+    }
+}
+
+/// An interface on which a cut should be in force, and is not. It is unknown whether packets have passed there.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Unenforced {
+    /// The cut's id.
+    pub cut: String,
+    /// The interface's name.
+    pub interface: String,
+    /// `true` if the interface is open, such as one that came up after the cut began. `false` if the cut's program was detached, or the
+    /// interface was created again.
+    pub open: bool,
+}
+
+impl Unenforced {
+    /// Takes back the confirmation of an edge of the cut. A leak stays one.
+    pub fn withdraw_proof(&self, edge: &mut Edge) {
+        if edge.verdict != EdgeVerdict::Leaked {
+            (edge.verdict, edge.why) = (EdgeVerdict::NoTraffic, self.in_words());
+        }
+    }
+
+    /// Returns what the operator can do.
+    pub fn fix(&self) -> &'static str {
+        if self.open {
+            "apply the cut when the interface is up, or name the others in `interfaces`"
+        } else {
+            "apply the cut again"
+        }
+    }
+}
+
+impl Payload for Unenforced {
+    fn in_words(&self) -> String {
+        let interface = &self.interface;
+        if self.open {
+            format!("the interface {interface} is open, so packets may pass there")
+        } else {
+            format!("the program on {interface} was detached, or the interface was created again")
+        }
     }
 }
 

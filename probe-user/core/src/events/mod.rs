@@ -31,7 +31,7 @@ pub use client::{
     ClientRead, ClientReady, ClientWrite, NamedWrite, NodeRows, Rows, RowsFound, RowsKept, RowsUnread,
     TableRemoved, WriteOutcome,
 };
-pub use cut::{Applied, HitSummary, Reverted, closed_in_words, within_in_words};
+pub use cut::{Applied, HitSummary, Reverted, Unenforced, closed_in_words, within_in_words};
 pub use environment::{CONTAINER_STARTS, ClockOffset, Environment, HostSeen, LostAgent};
 pub use etcd::{EtcdState, LeaderKey, LeaderLease, LeaderUnseen, MemberKey, UNSEEN_LEADER};
 pub use event::{Event, EventSink};
@@ -158,6 +158,8 @@ kinds! {
     Checkpoint(Checkpoint),
     /// netsplit met a problem while it watched the cluster. The problem says nothing about the state of the cluster.
     Trouble(Trouble),
+    /// A cut is not in force on an interface of `node`. There is one such event for each cut and interface.
+    Unenforced(Unenforced),
 }
 
 /// A payload with its place in [`Observation`].

@@ -83,7 +83,7 @@ impl Display for PlannedRule {
             Flows::New => f.write_str(", new connections")?,
             Flows::Established => f.write_str(", established connections")?,
         }
-        write!(f, "{narrowing}: {action}")?;
+        write!(f, "{}: {action}", narrowing.of_own_packets())?;
         if let Some(kind) = reject_with {
             write!(f, " with {kind}")?;
         }
@@ -97,6 +97,9 @@ impl Display for PlannedRule {
         }
         if !spared_interfaces.is_empty() {
             write!(f, ", not on {}", joined(&spared_interfaces.0))?;
+        }
+        if narrowing.spares_forwarded() && *interfaces != ["lo"] {
+            f.write_str(", not if forwarded")?;
         }
         if *close_sockets {
             f.write_str(", open sockets closed")?;
@@ -139,7 +142,7 @@ pub fn rule_in_words(rule: &PlannedRule) -> String {
         Flows::New => words += ", new connections",
         Flows::Established => words += ", open connections",
     }
-    words += &rule.narrowing.to_string();
+    words += &rule.narrowing.of_own_packets().to_string();
     if let Some(delay) = rule.delay {
         words.extend([",", &delay.to_string()]);
     }

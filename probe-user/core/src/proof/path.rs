@@ -2,7 +2,6 @@
 
 use std::{
     cell::OnceCell,
-    collections::BTreeMap,
     net::{IpAddr, SocketAddr},
 };
 
@@ -14,7 +13,7 @@ use probe_ebpf::{
 use super::{ProbeKind, ProbeMet, RuleId};
 use crate::{
     cluster::Target,
-    policy::{NodePlan, Plan, PlannedRule},
+    policy::{Action, NodePlan, Plan, PlannedRule},
     tables::{PacketContext, PacketQuery, RankedRule, Tables, compile},
 };
 
@@ -29,6 +28,9 @@ const FLAGS: [u8; 4] = [0, SYN, SYN | ACK, FIN | ACK];
 
 /// Stands for the port that the kernel gives to a client.
 const ANY_CLIENT_PORT: u16 = 40_000;
+
+/// How long earlier cuts may delay a probe in all. That is half of the time for which it waits.
+const MOST_EARLIER_DELAY_NS: u64 = 300_000_000;
 
 /// One end of a probe.
 #[derive(Clone, Debug)]
@@ -46,53 +48,68 @@ pub(super) struct Path<'a> {
     pub(super) from_port: Option<u16>,
 }
 
-/// The rule that decides a packet.
-pub(super) struct Decider {
-    pub(super) by: RuleId,
-    /// Whether it belongs to an earlier cut.
-    pub(super) earlier: bool,
-}
-
 /// The expected result of a probe.
 pub(super) struct ExpectedResult {
     pub(super) met: ProbeMet,
     /// The first rule that decides one of its packets.
-    pub(super) decided_by: Option<Decider>,
+    pub(super) by: RuleId,
     /// How often the probe is tried.
     pub(super) tries: u32,
     /// How many hits of that rule it causes at most.
     pub(super) own_hits: u64,
 }
 
-/// The rules of every target that has some.
-pub(super) struct Rules {
-    targets: BTreeMap<Target, TargetRules>,
-}
+/// The rules of each cut on each of its targets, in the order in which a packet meets the cuts.
+pub(super) struct Rules<'a>(Vec<CutRules<'a>>);
 
-#[derive(Default)]
-struct TargetRules {
+struct CutRules<'a> {
     /// The rules that may hit a probe, for each of [`FLAGS`], compiled on first use. `None` means that they do not
     /// fit into the tables; applying them reports that.
     tables: [OnceCell<Option<Tables>>; FLAGS.len()],
-    node: String,
-    /// The rules in the order of their counters, and whether each belongs to an earlier cut.
-    rules: Vec<(bool, PlannedRule)>,
+    node: &'a NodePlan,
+    /// Whether the cut is in force already.
+    is_earlier: bool,
 }
 
-impl Rules {
-    pub(super) fn of(plan: &Plan, earlier: &[NodePlan]) -> Self {
-        let mut targets: BTreeMap<Target, TargetRules> = BTreeMap::new();
-        let before = earlier.iter().map(|node| (true, node));
-        for (before, node) in before.chain(plan.nodes.iter().map(|node| (false, node))) {
-            let here = targets.entry(node.target.clone()).or_default();
-            here.node.clone_from(&node.node);
-            here.rules.extend(node.rules.iter().map(|rule| (before, rule.clone())));
+/// What earlier cuts have done to a probe that they let through.
+#[derive(Default)]
+struct EarlierEffects {
+    delay_ns: u64,
+    duplications: u32,
+}
+
+impl EarlierEffects {
+    /// Adds a rule that hits the probe. Fails if the probe may not come through in time, which would look like a leak.
+    fn add(&mut self, rule: &PlannedRule) -> Result<(), &'static str> {
+        self.delay_ns += rule.delay.map_or(0, |delay| delay.time_ns + delay.jitter_ns);
+        self.duplications += u32::from(rule.action == Action::Duplicate);
+        if rule.action.stops() && rule.narrowing.is_open() {
+            Err("an earlier cut already decides these packets")
+        } else if rule.action.stops() {
+            Err("an earlier cut stops some of these packets")
+        } else if rule.action == Action::Throttle || self.delay_ns > MOST_EARLIER_DELAY_NS {
+            Err("an earlier cut may hold these packets for longer than a probe waits")
+        } else {
+            Ok(())
         }
-        Self { targets }
+    }
+}
+
+impl<'a> Rules<'a> {
+    pub(super) fn of(plan: &'a Plan, earlier: &'a [NodePlan]) -> Self {
+        let all = earlier.iter().map(|node| (true, node)).chain(plan.nodes.iter().map(|node| (false, node)));
+        Self(
+            all.map(|(is_earlier, node)| CutRules { tables: Default::default(), node, is_earlier }).collect(),
+        )
     }
 
-    /// Follows the packets of a probe until a rule decides one. A delayed packet goes on, and another rule may still cut it.
-    pub(super) fn expected_result(&self, path: &Path<'_>, kind: ProbeKind) -> ExpectedResult {
+    /// Follows the packets of a probe until a rule of the plan decides one. A delayed packet goes on, and another rule may still cut it.
+    /// The error says why such a probe would prove nothing.
+    pub(super) fn expected_result(
+        &self,
+        path: &Path<'_>,
+        kind: ProbeKind,
+    ) -> Result<ExpectedResult, &'static str> {
         let steps: &[(Carries, u8, bool)] = match kind {
             ProbeKind::Datagram => &[(Carries::Udp, 0, true)],
             ProbeKind::Connect => {
@@ -104,7 +121,7 @@ impl Rules {
                 (Carries::TcpEstablished, FIN | ACK, true),
             ],
         };
-        let mut late = None;
+        let (mut late, mut earlier) = (None, EarlierEffects::default());
         for &(carries, tcp_flags, to_server) in steps {
             let ways = if to_server {
                 [(Way::Egress, true), (Way::Ingress, false)]
@@ -112,7 +129,12 @@ impl Rules {
                 [(Way::Egress, false), (Way::Ingress, true)]
             };
             for (way, at_client) in ways {
-                if let Some((by, rule)) = self.decider(path, way, at_client, carries, tcp_flags) {
+                for cut in &self.0 {
+                    let Some(rule) = cut.decider(path, way, at_client, carries, tcp_flags) else { continue };
+                    if cut.is_earlier {
+                        earlier.add(rule)?;
+                        continue;
+                    }
                     let answer = rule.answer(kind).unwrap_or(ProbeMet::Passes);
                     let is_late = matches!(answer, ProbeMet::Late { .. });
                     let goes_on = is_late || answer == ProbeMet::Passes;
@@ -120,25 +142,28 @@ impl Rules {
                         // An answer goes to the packet's sender; the other end hears nothing.
                         met: if to_server || goes_on { answer } else { ProbeMet::Silence },
                         tries: rule.tries(),
-                        decided_by: Some(by),
-                        own_hits: match (to_server, carries) {
-                            // Without an answer, the packet is sent again.
-                            _ if is_late => FAREWELL,
-                            (false, _) => SYN_ACKS,
-                            (true, Carries::TcpEstablished) => FAREWELL,
-                            (true, _) => 1,
-                        },
+                        by: RuleId { node: cut.node.node.clone(), rule: rule.origin },
+                        own_hits: u64::from(2_u16.saturating_pow(earlier.duplications))
+                            * match (to_server, carries) {
+                                // Without an answer, the packet is sent again.
+                                _ if is_late => FAREWELL,
+                                (false, _) => SYN_ACKS,
+                                (true, Carries::TcpEstablished) => FAREWELL,
+                                (true, _) => 1,
+                            },
                     };
                     if !is_late {
-                        return expected_result;
+                        return Ok(expected_result);
                     }
                     late = late.or(Some(expected_result));
                 }
             }
         }
-        late.unwrap_or(ExpectedResult { met: ProbeMet::Passes, decided_by: None, own_hits: 0, tries: 1 })
+        late.ok_or("a probe cannot send any packet that the rule matches")
     }
+}
 
+impl CutRules<'_> {
     fn decider(
         &self,
         path: &Path<'_>,
@@ -146,12 +171,14 @@ impl Rules {
         at_client: bool,
         carries: Carries,
         tcp_flags: u8,
-    ) -> Option<(Decider, &PlannedRule)> {
+    ) -> Option<&PlannedRule> {
         let from_port = path.from_port.unwrap_or(ANY_CLIENT_PORT);
         let (client, server) = ((path.client.address, from_port), (path.to.ip(), path.to.port()));
         let (target, own, peer) =
             if at_client { (&path.client.target, client, server) } else { (path.server, server, client) };
-        let here = self.targets.get(target)?;
+        if *target != self.node.target {
+            return None;
+        }
         let query = PacketQuery {
             context: PacketContext {
                 way,
@@ -163,26 +190,24 @@ impl Rules {
             carries,
             ports: Some((own.1, peer.1)),
         };
-        let compiled = &here.tables[FLAGS.iter().position(|flags| *flags == tcp_flags)?];
-        let tables = compiled.get_or_init(|| tables(&here.rules, tcp_flags)).as_ref()?;
+        let compiled = &self.tables[FLAGS.iter().position(|flags| *flags == tcp_flags)?];
+        let tables = compiled.get_or_init(|| tables(&self.node.rules, tcp_flags)).as_ref()?;
         let entry = tables.answer(&query)?;
         let counter = tables.ruleset.entries[entry].counter as usize;
-        let (earlier, rule) = here.rules.get(counter)?;
-        let by = RuleId { node: here.node.clone(), rule: rule.origin };
-        Some((Decider { by, earlier: *earlier }, rule))
+        self.node.rules.get(counter)
     }
 }
 
-fn tables(rules: &[(bool, PlannedRule)], flags: u8) -> Option<Tables> {
+fn tables(rules: &[PlannedRule], flags: u8) -> Option<Tables> {
     let may_hit = |rule: &PlannedRule| {
         let spared = rule.spares_probes().is_some() && rule.answer(ProbeKind::Connect).is_some();
         !spared && rule.names_flags(flags)
     };
     let ranked: Vec<_> = (0..)
         .zip(rules)
-        .filter(|(_, (_, rule))| may_hit(rule))
+        .filter(|(_, rule)| may_hit(rule))
         // All interfaces but `lo` are alike here. The probe shows which one its packets really take.
-        .map(|(counter, (_, rule))| RankedRule::in_force(counter, rule))
+        .map(|(counter, rule)| RankedRule::in_force(counter, rule))
         .collect();
     compile(&ranked).ok()
 }

@@ -6,7 +6,7 @@ use ipnet::IpNet;
 
 use super::{
     PlannedEdge, PlannedProbe, ProbeMet,
-    path::{Decider, ExpectedResult, Path, ProbeEnd, Rules},
+    path::{ExpectedResult, Path, ProbeEnd, Rules},
 };
 use crate::cluster::Server;
 use crate::{
@@ -29,7 +29,7 @@ const EPHEMERAL: PortRange = PortRange { first: 32_768, last: 60_999 };
 /// Returns the edges of a plan: for each rule, its node with each peer that it is cut from, port by port. For a range of ports,
 /// only the first port is probed.
 ///
-/// `earlier` are the rules of cuts that are already in force and decide first. Without an inventory, no probe can start from a
+/// `earlier` has an entry for each cut in force on each node. A packet meets these first. Without an inventory, no probe can start from a
 /// peer, and each prefix is an edge without a probe.
 pub fn planned_edges(plan: &Plan, cluster: Option<&Inventory>, earlier: &[NodePlan]) -> Vec<PlannedEdge> {
     let rules = Rules::of(plan, earlier);
@@ -64,7 +64,7 @@ struct RuleOnNode<'a> {
     own: Option<&'a Node>,
     /// The port to probe for a rule without ports, if `[system]` names one.
     port: Option<u16>,
-    rules: &'a Rules,
+    rules: &'a Rules<'a>,
 }
 
 impl RuleOnNode<'_> {
@@ -202,25 +202,21 @@ impl RuleOnNode<'_> {
             return Err(why.to_owned());
         }
         let kind = self.rule.probe_kind();
-        let ExpectedResult { met, decided_by, own_hits, tries } = self.rules.expected_result(path, kind);
-        match decided_by {
-            Some(by) if by.earlier => Err("an earlier cut already decides these packets".to_owned()),
-            None => Err("a probe cannot send any packet that the rule matches".to_owned()),
-            Some(Decider { by, .. }) if met == ProbeMet::Passes => {
-                Err(format!("rule {} of {} lets these packets pass", by.rule + 1, by.node))
-            }
-            Some(Decider { by, .. }) => Ok(PlannedProbe {
-                from: path.client.target.clone(),
-                to: path.to,
-                server: Some(path.server.clone()),
-                from_port: path.from_port,
-                kind,
-                expect: met,
-                by,
-                tries,
-                own_hits,
-            }),
+        let ExpectedResult { met, by, own_hits, tries } = self.rules.expected_result(path, kind)?;
+        if met == ProbeMet::Passes {
+            return Err(format!("rule {} of {} lets these packets pass", by.rule + 1, by.node));
         }
+        Ok(PlannedProbe {
+            from: path.client.target.clone(),
+            to: path.to,
+            server: Some(path.server.clone()),
+            from_port: path.from_port,
+            kind,
+            expect: met,
+            by,
+            tries,
+            own_hits,
+        })
     }
 }
 

@@ -43,6 +43,8 @@ impl PlannedRule {
             seed: _,
             // `names_flags` compares these with the probe's.
             tcp_flags: _,
+            // A probe begins and ends on nodes.
+            forwarded: _,
             ..
         } = &self.narrowing;
         if process.is_some() {

@@ -9,6 +9,7 @@ use std::{collections::BTreeSet, time::Duration};
 use super::{
     CutError, protect, sockets, ssh_session,
     start::{Controller, arm, commit, wait},
+    warnings::tell_of_own_peers,
 };
 use crate::backend::{
     BackendOptions, NamespaceLock, PreparedNode, Stamp, check_privilege, holds_on, with_enforcer,
@@ -31,7 +32,7 @@ pub(super) fn apply_for(
 ) -> Result<Option<Cut>, CutError> {
     check_privilege()?;
     let connections = ssh_session::check(&request.plan, request.cut_own_session)?;
-    protect::check(&request.plan, &request.protect)?;
+    protect::check_here(&request.plan, &request.protect)?;
     request.plan.nodes.iter().try_for_each(sockets::check)?;
     check_targets(&request.plan)?;
     let targets: Vec<&Target> = request.plan.nodes.iter().map(|node| &node.target).collect();
@@ -50,6 +51,7 @@ pub(super) fn apply_for(
     match outcome {
         Outcome::Abandoned => Ok(None),
         Outcome::InForce(cut) => {
+            request.plan.nodes.iter().for_each(tell_of_own_peers);
             ssh_session::tell_of_others(&request.plan, connections);
             Ok(Some(cut))
         }
@@ -172,7 +174,7 @@ fn parts_of(ready: &[Box<dyn PreparedNode + '_>], id: &CutId) -> Result<Vec<CutS
 /// Refuses a plan that would cut a protected address, or the SSH session in which this process runs. Changes nothing.
 pub fn check_way_in(plan: &Plan, cut_own_session: bool, protected: &[Protected]) -> Result<(), CutError> {
     ssh_session::check(plan, cut_own_session)?;
-    protect::check(plan, protected)
+    protect::check_here(plan, protected)
 }
 
 /// Returns how each rule of a node's plan would be enforced. The kernel checks the programs or rules as it would for a cut, but
@@ -180,6 +182,7 @@ pub fn check_way_in(plan: &Plan, cut_own_session: bool, protected: &[Protected])
 pub fn plan_enforcement(node: &NodePlan, choice: BackendChoice) -> Result<Vec<PlannedHooks>, CutError> {
     check_privilege()?;
     sockets::check(node)?;
+    tell_of_own_peers(node);
     with_enforcer(choice, node.rules.iter(), |enforcer| {
         let planned = within(&node.target, || {
             let present = enforcer.interfaces()?;

@@ -10,6 +10,9 @@ mod ssh;
 mod ssh_session;
 mod start;
 mod status;
+mod tunnel;
+mod unenforced;
+mod warnings;
 
 pub use crate::backend::CutError;
 pub use apply::{check_way_in, plan_enforcement};
@@ -19,3 +22,4 @@ pub use revert::{Guard, revert, revert_all, revert_on, revert_targets};
 pub use sockets::SocketError;
 pub use ssh::own_connections;
 pub use status::{other_hosts, parts_of, remember, status};
+pub use unenforced::watch_enforcement;

@@ -2,7 +2,7 @@
 //!
 //! The check uses the compiled tables, not the policy's text, and covers all packets at once: see [`Tables::first_of`].
 
-use super::CutError;
+use super::{CutError, tunnel};
 use netsplit_model::{
     cluster::Protected,
     policy::{NodePlan, Plan},
@@ -25,6 +25,18 @@ pub(super) fn check(plan: &Plan, protected: &[Protected]) -> Result<(), CutError
                 address,
                 packet: packet.in_words(&node.node),
             });
+        }
+    }
+    Ok(())
+}
+
+/// Does the same for a plan of this machine, and also protects the tunnels that lead to these addresses.
+pub(super) fn check_here(plan: &Plan, protected: &[Protected]) -> Result<(), CutError> {
+    check(plan, protected)?;
+    for node in &plan.nodes {
+        for inner in protected {
+            let refusal = |rule, address, packet| CutError::Protected { rule, address, packet };
+            tunnel::check(node, inner.addresses, &format!("the protected address {inner}"), refusal)?;
         }
     }
     Ok(())

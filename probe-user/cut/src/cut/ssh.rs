@@ -156,7 +156,7 @@ fn is_server(pid: u32) -> bool {
 }
 
 /// Returns the inodes of the sockets that a process holds (`proc_pid_fd(5)`).
-fn sockets(pid: u32) -> HashSet<u64> {
+pub(super) fn sockets(pid: u32) -> HashSet<u64> {
     let entries = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
     let links = entries.filter_map(|entry| fs::read_link(entry.path()).ok());
     links
@@ -164,21 +164,23 @@ fn sockets(pid: u32) -> HashSet<u64> {
         .collect()
 }
 
-/// An established connection in `/proc/net/tcp` or `tcp6` (`proc_pid_net(5)`).
+/// A socket in `/proc/net/tcp` or a table like it (`proc_pid_net(5)`).
 #[derive(Debug, PartialEq, Eq)]
-struct Row {
-    local: SocketAddr,
-    remote: SocketAddr,
-    inode: u64,
+pub(super) struct Row {
+    pub(super) local: SocketAddr,
+    pub(super) remote: SocketAddr,
+    pub(super) inode: u64,
 }
 
-fn established(line: &str) -> Option<Row> {
+pub(super) fn established(line: &str) -> Option<Row> {
     const ESTABLISHED: &str = "01";
+    (line.split_whitespace().nth(3)? == ESTABLISHED).then(|| row(line))?
+}
+
+pub(super) fn row(line: &str) -> Option<Row> {
     let words: Vec<&str> = line.split_whitespace().collect();
-    let &[_, local, remote, state] = words.first_chunk::<4>()?;
-    let inode = words.get(9)?;
-    let row = || Some(Row { local: endpoint(local)?, remote: endpoint(remote)?, inode: inode.parse().ok()? });
-    (state == ESTABLISHED).then(row).flatten()
+    let &[_, local, remote, .., inode] = words.first_chunk::<10>()?;
+    Some(Row { local: endpoint(local)?, remote: endpoint(remote)?, inode: inode.parse().ok()? })
 }
 
 /// Parses an address as the kernel prints it: 32-bit words in network order, each printed as a number in the machine's

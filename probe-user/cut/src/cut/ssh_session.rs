@@ -14,6 +14,7 @@ use super::{
     CutError,
     protect::tables,
     ssh::{Connections, SshSession, other_sessions, own_sessions},
+    tunnel,
 };
 use netsplit_host::namespace_of;
 use netsplit_model::{
@@ -27,6 +28,14 @@ pub(super) fn check(plan: &Plan, cut_own_session: bool) -> Result<Connections, C
     let mut connections = Connections::default();
     let own = own_sessions(&mut connections);
     judge(plan, &own, cut_own_session, |warning| tracing::warn!("{warning}"))?;
+    for session in own.iter().filter(|session| !cut_own_session && session.namespace.is_some()) {
+        let client = session.client.ip().to_canonical();
+        for node in plan.nodes.iter().filter(|node| namespace_of(&node.target) == session.namespace) {
+            tunnel::check(node, client.into(), &format!("the SSH client {client}"), |rule, end, packets| {
+                CutError::OwnSession { rule, packet: format!("{packets}, by way of {end}") }
+            })?;
+        }
+    }
     Ok(connections)
 }
 

@@ -103,6 +103,12 @@ fn at_once(hosts: &dyn ProbeHosts, cut: &CutId, edges: &[(&PlannedEdge, &Planned
     for ((_, planned), met) in edges.iter().zip(&mut met) {
         if *met == ProbeMet::Silence && lost(planned) {
             *met = ProbeMet::NoWay;
+        } else if matches!(
+            (&planned.expect, &*met),
+            (ProbeMet::Late { .. }, ProbeMet::Silence | ProbeMet::Rejected)
+        ) {
+            // Only a probe that comes too early shows that a delay leaks.
+            *met = ProbeMet::Failed("something else stopped it or held it, such as another cut".to_owned());
         }
     }
     let counted =

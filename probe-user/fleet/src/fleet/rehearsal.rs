@@ -34,10 +34,14 @@ pub(super) fn rehearse(members: &FleetMembers, whole: &CutRehearsal) -> Result<(
 fn on_host(member: &FleetMember, part: &CutRehearsal) -> Result<(), Refused> {
     let connections = if part.cut_own_session { Vec::new() } else { member.agent.way_in() };
     check_way_to_host(&part.plan, &connections, &part.protect)?;
-    let Some(choice) = part.choice else { return Ok(()) };
-    // To try rules in a pod, netsplit would have to add a container that stays.
-    let mut on_hosts = part.plan.nodes.iter().filter(|node| node.target.pod().is_none());
-    on_hosts.try_for_each(|node| {
+    // To ask a pod, netsplit would have to add a container that stays.
+    if part.plan.nodes.iter().any(|node| node.target.pod().is_some()) {
+        return Ok(());
+    }
+    let CutRehearsal { plan, cut_own_session, protect, choice } = part.clone();
+    member.ask::<()>(Request::CheckWayIn { plan, cut_own_session, protect }, TO_THE_END)?;
+    let Some(choice) = choice else { return Ok(()) };
+    part.plan.nodes.iter().try_for_each(|node| {
         member.ask::<Vec<PlannedHooks>>(Request::Preview { node: node.clone(), choice }, TO_THE_END).map(drop)
     })
 }
@@ -53,7 +57,7 @@ mod tests {
         cluster::Target,
         cut::BackendChoice,
         events::{ClockOffset, EventSink},
-        policy::{Direction, PlannedRule, PortRange},
+        policy::{Direction, PlannedRule, PortRange, Protocol},
     };
 
     /// A host that has no XDP, with the client's and the server's end of its SSH connection.
@@ -66,6 +70,10 @@ mod tests {
                     Err(Refused::of(RefusalReason::Host, "no XDP".to_owned()))
                 }
                 Request::Preview { .. } => Ok(Answer::Hooks(Vec::new())),
+                Request::CheckWayIn { plan, .. } if plan.nodes[0].rules[0].protocol == Protocol::Udp => {
+                    Err(Refused::of(RefusalReason::Request, "a tunnel".to_owned()))
+                }
+                Request::CheckWayIn { .. } => Ok(Answer::Done),
                 other => panic!("a rehearsal must not ask {other:?}"),
             }
         }
@@ -110,6 +118,12 @@ mod tests {
                 Some("would cut the SSH session"),
             ),
             ("db1", outward.clone(), BackendChoice::Auto, Some("protected address 10.0.0.2:22")),
+            (
+                "db2",
+                PlannedRule { protocol: Protocol::Udp, ..usual() },
+                BackendChoice::Auto,
+                Some("db2: a tunnel"),
+            ),
             ("db2", outward, BackendChoice::Auto, None),
         ] {
             let nodes = vec![NodePlan { node: host.to_owned(), target: ssh(host), rules: vec![rule] }];

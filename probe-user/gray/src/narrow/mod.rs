@@ -153,8 +153,14 @@ impl Narrowing {
 
     /// Returns whether the rule hits every packet that it matches.
     pub fn is_open(&self) -> bool {
-        // A seed alone narrows nothing, and `forwarded` says which packets match.
-        Self { seed: None, forwarded: None, ..self.clone() } == Self::default()
+        // A seed alone narrows nothing.
+        Self { seed: None, ..self.of_own_packets() } == Self::default()
+    }
+
+    /// Returns the conditions that matter for a packet that the node itself sends or receives.
+    #[must_use]
+    pub fn of_own_packets(&self) -> Self {
+        Self { forwarded: None, ..self.clone() }
     }
 
     /// Returns whether the rule matches only the packets that the node itself sends or receives.

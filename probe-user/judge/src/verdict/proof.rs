@@ -1,14 +1,17 @@
 //! Proves the cuts from the record, and describes the proof for reports.
 
-use std::{collections::BTreeSet, fmt};
+use std::{collections::BTreeSet, fmt, slice, time::Duration};
 
 use super::{RuleResult, RunResult};
 use netsplit_model::{
     cut::Backend,
-    events::EdgeProbe,
+    events::{Applied, EdgeProbe, Event, ProbeMet, Reverted, Unenforced},
     policy::Protocol,
-    proof::{Edge, EdgeVerdict, PlannedEdge, ProbeKind, RuleHits, RuleId, edges_enforced},
+    proof::{Edge, EdgeVerdict, PlannedEdge, ProbeKind, RuleHits, RuleId, edges, edges_enforced},
 };
+
+/// How long a cut can be in force before the run records it.
+const UNRECORDED: Duration = Duration::from_secs(1);
 
 /// The rule of a line in the report.
 pub(super) struct RulePart {
@@ -35,12 +38,16 @@ pub(super) fn prove(
     records: &mut [RuleResult],
     parts: &[RulePart],
     planned: &[(&str, &PlannedEdge)],
-    probes: &[&EdgeProbe],
+    ordered: &[&Event],
 ) {
+    let probes = undisturbed_probes(planned, ordered);
+    let unenforced: Vec<_> = ordered
+        .iter()
+        .filter_map(|event| Some((event.node.as_ref()?, event.after::<Unenforced>()?)))
+        .collect();
     for (record, part) in records.iter_mut().zip(parts) {
         let id = RuleId { node: record.node.clone(), rule: part.rule };
-        let of_cut: Vec<_> =
-            probes.iter().filter(|probe| probe.cut == record.cut).map(|probe| (*probe).clone()).collect();
+        let of_cut: Vec<_> = probes.iter().filter(|probe| probe.cut == record.cut).cloned().collect();
         let here = planned.iter().filter(|(cut, edge)| *cut == record.cut && edge.rule_id() == id);
         let here: Vec<_> = here
             .map(|(_, edge)| (*edge).clone())
@@ -58,7 +65,44 @@ pub(super) fn prove(
         record.of_probes = (record.of_probes + own).min(record.packets);
         let hits = [RuleHits { rule: id, packets: record.packets }];
         record.edges = edges_enforced(&here, &of_cut, &hits, record.backend == Backend::Nft.to_string());
+        for (_, place) in unenforced.iter().filter(|(node, it)| **node == record.node && it.cut == record.cut)
+        {
+            record.edges.iter_mut().for_each(|edge| place.withdraw_proof(edge));
+        }
     }
+}
+
+/// Returns the probes of a record. A probe was planned without the later cuts, so a fault that it met during one of them shows no leak.
+fn undisturbed_probes(planned: &[(&str, &PlannedEdge)], ordered: &[&Event]) -> Vec<EdgeProbe> {
+    let cuts: Vec<_> = ordered
+        .iter()
+        .filter_map(|event| {
+            let applied = event.after::<Applied>()?;
+            let end =
+                ordered.iter().rfind(|it| it.after::<Reverted>().is_some_and(|end| end.cut == applied.cut));
+            Some((&applied.cut, event.boot_ns, end.map_or(applied.deadline, |end| end.boot_ns)))
+        })
+        .collect();
+    let probes =
+        ordered.iter().filter_map(|event| Some((event.boot_ns, event.after::<EdgeProbe>()?.clone())));
+    probes
+        .map(|(ended, mut probe)| {
+            let mut later = cuts.iter().skip_while(|(cut, ..)| **cut != probe.cut);
+            let mut of_cut = planned.iter().filter(|(cut, _)| *cut == probe.cut);
+            let leaks = |edge| {
+                edges(slice::from_ref(edge), slice::from_ref(&probe), &[])[0].verdict == EdgeVerdict::Leaked
+            };
+            if probe.met != ProbeMet::Passes
+                && later.any(|&(cut, from, to)| {
+                    *cut != probe.cut && from < ended + UNRECORDED && probe.began < to
+                })
+                && of_cut.any(|&(_, edge)| leaks(edge))
+            {
+                probe.met = ProbeMet::Failed("a later cut may have hit it".to_owned());
+            }
+            probe
+        })
+        .collect()
 }
 
 /// Returns why the cut with this name has failed, if an edge of it leaked.

@@ -10,7 +10,7 @@ use netsplit_model::{
     events::{Applied, Event, HitSummary, Observation},
     policy::{PlannedRule, part_of, rule_in_words},
 };
-use netsplit_record::{Zero, hits, own_probes};
+use netsplit_record::{Zero, hits};
 use netsplit_scenario::{Condition, Scenario, StepKind};
 
 /// What the events say about the steps and the cuts.
@@ -91,7 +91,7 @@ pub(super) fn steps_and_cuts(scenario: &Scenario, ordered: &[&Event], zero: Opti
             _ => {}
         }
     }
-    proof::prove(&mut record.cuts, &parts, &planned, &own_probes(ordered));
+    proof::prove(&mut record.cuts, &parts, &planned, ordered);
     record
 }
 
@@ -150,10 +150,13 @@ mod tests {
     use crate::fakes::INVENTORY;
     use netsplit_model::{
         cluster::{Inventory, Target},
-        cut::{CutStatus, RuleStatus},
-        events::{Reverted, Source},
+        cut::{CutStatus, HookKind, HookStatus, RuleStatus},
+        events::{EdgeProbe, ProbeMet, Reverted, Source},
         policy::{self, Protocol, Roles, Targets, resolve},
-        proof::planned_edges,
+        proof::{
+            EdgeVerdict::{Confirmed, Leaked, NoTraffic},
+            planned_edges,
+        },
     };
     use netsplit_record::{
         in_order,
@@ -203,6 +206,46 @@ mod tests {
         assert_eq!(["udp", "icmp", "tcp"].map(|protocol| of(protocol).packets), [0, 2, 570]);
         assert_eq!(lines.iter().map(|line| line.edges.len()).sum::<usize>(), edges);
         assert!(!of("tcp").edges.is_empty() && of("icmp").edges.is_empty());
+    }
+
+    #[test]
+    fn a_later_cut_makes_no_leak_and_an_open_interface_leaves_nothing_confirmed() {
+        let (applied, _) = cut();
+        let (edge, scenario) = (&applied.edges[0], "title = 't'\nstep = [{ wait = '1s' }]\nexpect = []");
+        let verdict = |story: &Story, met, hits| {
+            let probe = EdgeProbe {
+                cut: applied.cut.clone(),
+                node: edge.node.clone(),
+                rule: edge.rule,
+                peer: edge.peer.clone(),
+                to: edge.probe.as_ref().unwrap().to,
+                began: boot(5.0),
+                met,
+                hits,
+                probes: 1,
+                own_hits: 1,
+            };
+            let events = story.clone().tell(5.6, "pg1", Source::Prober, probe).events;
+            let cuts = steps_and_cuts(
+                &Scenario::parse("s", "s", scenario).unwrap(),
+                &in_order(&events),
+                zero(&events),
+            )
+            .cuts;
+            cuts.iter().find_map(|line| line.edges.first()).unwrap().verdict
+        };
+        let alone = Story::default().tell(0.0, "pg1", Source::Cut, applied.clone());
+        let status =
+            CutStatus { hooks: vec![HookStatus::open("eth1", HookKind::Xdp)], ..CutStatus::sample() };
+        for (story, expected) in [
+            (alone.clone(), [Confirmed, Leaked, Leaked]),
+            (alone.clone().applied(9.0, "pg2"), [Confirmed, Leaked, Leaked]),
+            (alone.clone().applied(2.0, "pg2"), [Confirmed, NoTraffic, Leaked]),
+            (alone.tell(9.0, "pg1", Source::Cut, status.unenforced().remove(0)), [NoTraffic, Leaked, Leaked]),
+        ] {
+            let probes = [(ProbeMet::Silence, 1), (ProbeMet::Silence, 0), (ProbeMet::Passes, 0)];
+            assert_eq!(probes.map(|(met, hits)| verdict(&story, met, hits)), expected);
+        }
     }
 
     #[test]

@@ -13,7 +13,7 @@ use super::Party;
 use netsplit_core::{
     clock::BootInstant,
     cluster::Target,
-    policy::{Action, Plan, PlannedRule, PortRange, Protocol},
+    policy::{Action, NodePlan, Plan, PlannedRule, PortRange, Protocol},
     tables::{CompileError, PacketContext, PacketQuery, Tables},
 };
 
@@ -29,7 +29,7 @@ pub struct Cell {
 /// The action for packets of one kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Effect {
-    /// The first rule that matches, if any.
+    /// The first rule that stops the packets, or else the first that matches.
     pub hit: Option<MatchedRule>,
     /// The next rule, for packets that the first does not match, if it matches only some.
     pub otherwise: Option<MatchedRule>,
@@ -40,7 +40,7 @@ pub struct MatchedRule {
     pub action: Action,
     /// Whether the rule matches the answer; the request itself arrives.
     pub answer: bool,
-    /// Which packets match, if not all.
+    /// Which packets match, if not all, and what later cuts do to the packets that the rule lets through.
     pub only: Option<String>,
 }
 
@@ -58,17 +58,28 @@ pub struct Reachability {
 }
 
 /// Returns which party reaches which before and after a plan, for each class of traffic that it names. `in_force` has
-/// the rules that are enforced already, in order, for each target.
+/// the rules of one cut that is enforced already, in order, for each target.
 pub fn reach(
     plan: &Plan,
     parties: &[Party],
     in_force: &BTreeMap<Target, Vec<PlannedRule>>,
 ) -> Result<Vec<Reachability>, CompileError> {
-    let mut then = in_force.clone();
-    for node in &plan.nodes {
-        then.entry(node.target.clone()).or_default().extend(node.rules.iter().cloned());
-    }
-    let (before, after) = (Judge::new(in_force)?, Judge::new(&then)?);
+    let cut = |(target, rules): (&Target, &Vec<_>)| NodePlan {
+        node: target.to_string(),
+        target: target.clone(),
+        rules: rules.clone(),
+    };
+    reach_after_cuts(plan, parties, &in_force.iter().map(cut).collect::<Vec<_>>())
+}
+
+/// Does the same for several cuts in force, which add up. `in_force` has an entry for each cut on each node, the earliest first.
+pub fn reach_after_cuts(
+    plan: &Plan,
+    parties: &[Party],
+    in_force: &[NodePlan],
+) -> Result<Vec<Reachability>, CompileError> {
+    let cuts: Vec<_> = in_force.iter().chain(&plan.nodes).map(|node| (&node.target, &node.rules)).collect();
+    let (before, after) = (Judge::new(&cuts[..in_force.len()])?, Judge::new(&cuts)?);
     let mut reached: Vec<Reachability> = Vec::new();
     for class in classes(plan.nodes.iter().flat_map(|node| &node.rules)) {
         let (before, after) = (matrix_of(&before, parties, class), matrix_of(&after, parties, class));
@@ -118,18 +129,18 @@ pub(super) fn matrix(
     parties: &[Party],
     class: Class,
 ) -> Result<Matrix, CompileError> {
-    Ok(matrix_of(&Judge::new(rules)?, parties, class))
+    Ok(matrix_of(&Judge::new(&rules.iter().collect::<Vec<_>>())?, parties, class))
 }
 
 fn matrix_of(judge: &Judge<'_>, parties: &[Party], class: Class) -> Matrix {
     parties.iter().map(|from| parties.iter().map(|to| judge.cell(from, to, class)).collect()).collect()
 }
 
-/// The compiled rules of every target.
+/// The compiled rules of each cut on each target.
 struct Judge<'r> {
     rules: Vec<&'r PlannedRule>,
     callers_port: u16,
-    places: BTreeMap<&'r Target, Compiled<'r>>,
+    places: Vec<(&'r Target, Compiled<'r>)>,
 }
 
 /// The compiled rules of one target.
@@ -151,20 +162,27 @@ impl<'r> Compiled<'r> {
 }
 
 impl<'r> Judge<'r> {
-    fn new(rules: &'r BTreeMap<Target, Vec<PlannedRule>>) -> Result<Self, CompileError> {
-        let places = rules.iter().map(|(target, rules)| Ok((target, Compiled::new(rules)?)));
+    fn new(cuts: &[(&'r Target, &'r Vec<PlannedRule>)]) -> Result<Self, CompileError> {
+        let places = cuts.iter().map(|&(target, rules)| Ok((target, Compiled::new(rules)?)));
         let places = places.collect::<Result<_, _>>()?;
-        let rules: Vec<_> = rules.values().flatten().collect();
+        let rules: Vec<_> = cuts.iter().flat_map(|&(_, rules)| rules).collect();
         Ok(Self { callers_port: unnamed(&rules, CALLERS), rules, places })
     }
 
     fn cell(&self, from: &Party, to: &Party, class: Class) -> Cell {
         let effect = |request, answer| {
-            let hit = self.journey(from, to, class, [request, answer], true);
-            let narrowed = hit.as_ref().is_some_and(|hit| hit.only.is_some());
-            let otherwise =
-                narrowed.then(|| self.journey(from, to, class, [request, answer], false)).flatten();
-            Effect { hit, otherwise }
+            let [hit, otherwise] = [true, false]
+                .map(|narrowed_hit| sum(&self.journey(from, to, class, [request, answer], narrowed_hit)));
+            match (&hit, &otherwise) {
+                (Some(some), Some(rest))
+                    if some == rest
+                        || some.action.stops()
+                            && (some.action, some.answer) == (rest.action, rest.answer) =>
+                {
+                    Effect { hit: otherwise, otherwise: None }
+                }
+                _ => Effect { hit, otherwise },
+            }
         };
         let (first, later) = match class.protocol {
             protocol::TCP => (Carries::TcpNew, Carries::TcpEstablished),
@@ -174,7 +192,7 @@ impl<'r> Judge<'r> {
         Cell { new: effect(first, later), open: effect(later, later) }
     }
 
-    /// Follows a request and its answer, and returns the first rule that matches.
+    /// Follows a request and its answer, and returns the first rule that matches in each cut on their way.
     fn journey(
         &self,
         from: &Party,
@@ -182,7 +200,7 @@ impl<'r> Judge<'r> {
         class: Class,
         [request, answer]: [Carries; 2],
         narrowed_hit: bool,
-    ) -> Option<MatchedRule> {
+    ) -> Vec<MatchedRule> {
         let (client, server) = ((from, self.callers_port), (to, class.port(&self.rules)));
         let hop = |(at, own_port): (&Party, u16), way, (peer, peer_port): (&Party, u16), is_answer: bool| {
             let context = PacketContext {
@@ -194,15 +212,38 @@ impl<'r> Judge<'r> {
             };
             let carries = if is_answer { answer } else { request };
             let query = PacketQuery { context, carries, ports: Some((own_port, peer_port)) };
-            let rule = self.places.get(at.target.as_ref()?)?.rule(&query.packet(), &context)?;
-            let only = (!rule.narrowing.is_open()).then(|| rule.narrowing.phrases().join(", "));
-            Some(MatchedRule { action: rule.action, answer: is_answer, only })
+            let cuts = self.places.iter().filter(|(target, _)| Some(*target) == at.target.as_ref());
+            let matched = |rule: &PlannedRule| {
+                let only =
+                    (!rule.narrowing.is_open()).then(|| rule.narrowing.of_own_packets().phrases().join(", "));
+                MatchedRule { action: rule.action, answer: is_answer, only }
+            };
+            cuts.filter_map(|(_, cut)| cut.rule(&query.packet(), &context)).map(matched).collect::<Vec<_>>()
         };
-        hop(client, Way::Egress, server, false)
-            .or_else(|| hop(server, Way::Ingress, client, false))
-            .or_else(|| hop(server, Way::Egress, client, true))
-            .or_else(|| hop(client, Way::Ingress, server, true))
+        [
+            hop(client, Way::Egress, server, false),
+            hop(server, Way::Ingress, client, false),
+            hop(server, Way::Egress, client, true),
+            hop(client, Way::Ingress, server, true),
+        ]
+        .concat()
     }
+}
+
+/// Returns the first of these rules that stops packets. If none does, returns the first one, with a note of the other actions.
+fn sum(met: &[MatchedRule]) -> Option<MatchedRule> {
+    if let Some(stop) = met.iter().find(|rule| rule.action.stops()) {
+        return Some(stop.clone());
+    }
+    let first = met.first()?;
+    let mut notes: Vec<_> = first.only.iter().cloned().collect();
+    for later in met.iter().filter(|later| later.action != first.action) {
+        let note = format!("then {}{}", later.action, if later.only.is_some() { " of some" } else { "" });
+        if !notes.contains(&note) {
+            notes.push(note);
+        }
+    }
+    Some(MatchedRule { only: (!notes.is_empty()).then(|| notes.join(", ")), ..first.clone() })
 }
 
 impl fmt::Display for MatchedRule {
@@ -222,7 +263,10 @@ impl Effect {
         let Some(hit) = &self.hit else { return "ok".to_owned() };
         let notes: Vec<&str> = which.into_iter().chain(hit.only.as_deref()).collect();
         let notes = if notes.is_empty() { String::new() } else { format!(" ({})", notes.join(", ")) };
-        let otherwise = self.otherwise.as_ref().map_or(String::new(), |hit| format!(", else {hit}"));
+        let otherwise = self.otherwise.as_ref().map_or(String::new(), |hit| match &hit.only {
+            Some(notes) => format!(", else {hit} ({notes})"),
+            None => format!(", else {hit}"),
+        });
         format!("{hit}{notes}{otherwise}")
     }
 }

@@ -12,5 +12,6 @@ mod tests;
 pub use checkpoint::{Checkpoint, NoCheckpoint, Party, checkpoints, over_loopback, parties};
 pub use decision::{Decision, Outcome};
 pub use matrix::{
-    Cell, Class, Compiled, Effect, MatchedRule, Matrix, ReachTable, Reachability, reach, reach_tables,
+    Cell, Class, Compiled, Effect, MatchedRule, Matrix, ReachTable, Reachability, reach, reach_after_cuts,
+    reach_tables,
 };

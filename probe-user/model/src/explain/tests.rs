@@ -63,6 +63,25 @@ fn cells_say_how_and_what_is_cut() {
 }
 
 #[test]
+fn cuts_add_up() {
+    let cluster = cluster(2);
+    let cut = |action: &str| plan(&format!("[[rule]]\nnode = 'pg1'\naction = {action}"), Some(&cluster));
+    let (delay, throttle) = ("'delay'\ndelay = '1s'", "'throttle'\nrate = '1Mbit'");
+    let loss = "'drop'\nprobability = 0.1\nforwarded = false";
+    for (earlier, later, cell) in [
+        (&[delay][..], "'drop'", "drop"),
+        (&[delay], "'drop'\ndirection = 'out'", "answers dropped"),
+        (&[delay, "'reset'"], "'drop'", "reset"),
+        (&[delay, throttle], loss, "drop (with probability 0.1), else delay (then throttle)"),
+        (&[delay, throttle, loss], "'drop'", "drop"),
+    ] {
+        let (plan, in_force) = (cut(later), earlier.iter().flat_map(|it| cut(it).nodes).collect::<Vec<_>>());
+        let reached = reach_after_cuts(&plan, &parties(&plan, Some(&cluster)), &in_force).expect("it fits");
+        assert_eq!(reached[0].after[1][0].to_string(), cell, "{earlier:?}, {later}");
+    }
+}
+
+#[test]
 fn a_rule_that_is_only_on_lo_cuts_no_other_node() {
     let cluster = cluster(2);
     for (interfaces, from_itself, from_pg2) in [("'lo'", "drop", "ok"), ("'lo', 'eth0'", "drop", "drop")] {

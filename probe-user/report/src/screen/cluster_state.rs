@@ -126,6 +126,11 @@ impl ClusterState {
         }
     }
 
+    /// Describes each interface on which a cut should be in force, and is not.
+    pub fn unenforced(&self) -> Vec<String> {
+        self.cuts.unenforced()
+    }
+
     /// Returns the new transitions that are certain.
     pub fn changed(&mut self, now: BootInstant) -> Vec<Transition> {
         let first = self.cluster.groups().first().copied().filter(|_| !self.others.is_empty());

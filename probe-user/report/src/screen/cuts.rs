@@ -9,8 +9,8 @@ use super::Now;
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Inventory, Target},
-    cut::CutStatus,
-    events::{Applied, Event, HitSummary, OfKind, Reverted, Source},
+    cut::{CutStatus, RuleStatus},
+    events::{Applied, Event, HitSummary, OfKind, Payload, Reverted, Source},
     policy::rule_in_words,
     proof::EdgeVerdict,
 };
@@ -162,7 +162,7 @@ impl Cuts {
                 CutRow::Rule(RuleRow {
                     cut: part.id.to_string(),
                     node: self.places[*place].1.clone(),
-                    rule: rule_in_words(&rule.rule),
+                    rule: open_in_words(part, rule) + &rule_in_words(&rule.rule),
                     packets: rule.packets,
                     last: rule.last,
                     deadline: part.deadline,
@@ -175,6 +175,15 @@ impl Cuts {
             })
         });
         unknown.chain(rules).collect()
+    }
+
+    pub(super) fn unenforced(&self) -> Vec<String> {
+        let mut all = Vec::new();
+        for ((place, id), part) in &self.parts {
+            let node = &self.places[*place].1;
+            all.extend(part.unenforced().iter().map(|it| format!("cut {id} on {node}: {}", it.in_words())));
+        }
+        all
     }
 
     /// Returns whether the cuts of every host were read once, or cannot be read.
@@ -202,6 +211,13 @@ impl Cuts {
             ..Event::now(Some(&self.places[place].1), Source::Cut, None, after)
         }
     }
+}
+
+/// Names the interfaces that are open for a rule. That stands before the rule, whose end a narrow screen cuts off.
+fn open_in_words(part: &CutStatus, rule: &RuleStatus) -> String {
+    let open = part.hooks.iter().filter(|hook| hook.is_open() && hook.enforces(rule));
+    let names: BTreeSet<_> = open.map(|hook| hook.interface.as_str()).collect();
+    names.into_iter().flat_map(|name| [name, " OPEN; "]).collect()
 }
 
 fn applied(part: &CutStatus) -> Applied {

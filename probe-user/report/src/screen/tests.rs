@@ -198,6 +198,19 @@ fn the_primary_is_cut_off() {
 }
 
 #[test]
+fn an_open_interface_is_named_and_is_no_leak() {
+    use netsplit_model::cut::{HookKind, HookStatus};
+    let (mut seen, hooks) = (cut_off(false), vec![HookStatus::open("eth1", HookKind::Xdp)]);
+    seen.take_cuts(&now(13.0), &Target::Local, Ok(vec![CutStatus { hooks, ..cut(1321, 12.4) }]));
+    let text = screen(&seen, PLAIN, (80, 24), 13.0);
+    assert!(text.contains("eth1 OPEN") && !text.contains("LEAKS"), "{text}");
+    assert_eq!(
+        seen.unenforced(),
+        ["cut c0ffee on pg1: the interface eth1 is open, so packets may pass there"]
+    );
+}
+
+#[test]
 fn two_primaries_on_a_usual_terminal() {
     insta::assert_snapshot!(screen(&split(), PLAIN, (80, 24), 30.0));
 }

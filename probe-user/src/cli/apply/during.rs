@@ -10,6 +10,7 @@ use std::{
     },
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
+    sync::mpsc,
     thread,
     time::{Duration, Instant},
 };
@@ -24,14 +25,20 @@ use crate::cli::{
     output::say,
     revert::{packets, revert_words},
 };
+use netsplit_agent::cut::watch_enforcement;
 use netsplit_model::{
     agent::{Agent, RefusalReason, Request, TO_THE_END},
+    clock::wait_until,
     cluster::Target,
     cut::{Cut, CutId, CutStatus},
+    events::Payload,
 };
 
 /// How often netsplit looks whether the command has ended.
 const GLANCE: Duration = Duration::from_millis(5);
+
+/// How long the revert waits for the last look at the cut. A silent host must not keep the others cut.
+const LAST_LOOK: Duration = Duration::from_secs(10);
 
 /// What an interrupted command gets if it does not end, and after how long. On a terminal, it has got Ctrl-C itself.
 const ESCALATION: [(Duration, Signal); 2] =
@@ -82,8 +89,19 @@ impl During {
         let mut child =
             starts.then(|| self.command.env("NETSPLIT_CUT", cut.id.to_string()).spawn()).transpose();
         let running = child.as_mut().ok().and_then(Option::as_mut);
-        let status = running.and_then(|child| wait(child, || self.interrupt.came()));
-        let ended = match agent.call(Request::Revert(cut.id.clone()), TO_THE_END) {
+        let (status, ended, unenforced) = thread::scope(|scope| {
+            let (runs, stop) = mpsc::channel();
+            let watch = scope.spawn(move || unenforced(agent, cut, &stop));
+            let status = running.and_then(|child| wait(child, || self.interrupt.came()));
+            drop(runs);
+            wait_until(LAST_LOOK, GLANCE, || watch.is_finished() || self.interrupt.came());
+            (
+                status,
+                agent.call(Request::Revert(cut.id.clone()), TO_THE_END),
+                watch.join().unwrap_or_default(),
+            )
+        });
+        let ended = match ended {
             Err(refusal) if refusal.reason == RefusalReason::NoSuchCut => Ok(Vec::new()),
             ended => ended,
         };
@@ -97,7 +115,7 @@ impl During {
                 ExitCode::RunInvalid as u8,
                 "reverted; an edge leaked, so the command did not run".to_owned(),
             ),
-            Some(status) if !self.interrupt.came() => judge(cut, &ended, status),
+            Some(status) if !self.interrupt.came() => judge(cut, &ended, &unenforced, status),
             _ => (ExitCode::Interrupted as u8, "reverted, because netsplit was interrupted".to_owned()),
         };
         say(&format!("{}: {said}", cut.id));
@@ -126,6 +144,19 @@ fn can_run(program: &OsStr) -> bool {
     folders.iter().any(|folder| is_program(&folder.join(program)))
 }
 
+/// Watches the cut until `stop` is closed, and returns in words where it was not in force.
+fn unenforced(agent: &dyn Agent, cut: &Cut, stop: &mpsc::Receiver<()>) -> Vec<String> {
+    let read = || {
+        let all: Vec<CutStatus> = agent.call(Request::Status, TO_THE_END).unwrap_or_default();
+        all.into_iter().filter(|part| part.id == cut.id).collect()
+    };
+    let mut found = Vec::new();
+    watch_enforcement(cut.deadline, stop, read, |node, place| {
+        found.push(format!("on {node}, {}; {}", place.in_words(), place.fix()));
+    });
+    found
+}
+
 /// Waits until the command ends. Returns `None` if `gives_up` is true before that.
 fn wait(child: &mut Child, gives_up: impl Fn() -> bool) -> Option<ExitStatus> {
     loop {
@@ -148,7 +179,7 @@ fn end(child: &mut Child) {
 }
 
 /// Returns the exit code and what to say, from the cut as it was when the command began and when it had ended.
-fn judge(cut: &Cut, ended: &[CutStatus], status: ExitStatus) -> (u8, String) {
+fn judge(cut: &Cut, ended: &[CutStatus], unenforced: &[String], status: ExitStatus) -> (u8, String) {
     let own = status.code().or(status.signal().map(|signal| 128 + signal));
     let own = own.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX);
     let invalid =
@@ -156,9 +187,11 @@ fn judge(cut: &Cut, ended: &[CutStatus], status: ExitStatus) -> (u8, String) {
     if ended.iter().any(|part| part.expired) {
         return invalid("its lease ended it before the command; write a longer `--for`");
     }
-    let is_detached = |part: &CutStatus| part.hooks.iter().any(|hook| hook.detached);
-    if ended.len() < cut.nodes.len() || ended.iter().any(is_detached) {
+    if ended.len() < cut.nodes.len() {
         return invalid("it ended before the command, by its lease or by another command");
+    }
+    if !unenforced.is_empty() {
+        return invalid(&format!("reverted; it was not in force everywhere: {}", unenforced.join("; ")));
     }
     // Packets before the command do not count, such as the probes of `--prove`.
     let hits = ended.iter().map(packets).sum::<u64>().saturating_sub(cut.nodes.iter().map(packets).sum());

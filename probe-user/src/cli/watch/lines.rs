@@ -58,7 +58,7 @@ pub(super) fn print(
     interrupt: &Interrupt,
 ) -> miette::Result<ExitCode> {
     let mut outlet = Outlet::default();
-    let mut begun = false;
+    let (mut begun, mut unenforced) = (false, Vec::new());
     loop {
         if interrupt.came() {
             return Ok(ExitCode::Interrupted);
@@ -75,6 +75,8 @@ pub(super) fn print(
             begun = true;
             say(&look.words(&beginning(&feed.seen)));
         }
+        let said = std::mem::replace(&mut unenforced, feed.seen.unenforced());
+        unenforced.iter().filter(|place| !said.contains(place)).for_each(|place| say(&look.words(place)));
         let flowing = outlet.flow().into_diagnostic().wrap_err("changes cannot be printed");
         if flowing? == Flow::Closed {
             return Ok(ExitCode::Success);

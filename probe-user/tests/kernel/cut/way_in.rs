@@ -8,11 +8,12 @@ use std::{
 };
 
 use netsplit_agent::cut::{CutError, apply};
+use netsplit_model::cluster::Protected;
 
 use crate::{
     command::revert,
     cut::traffic::Server,
-    harness::{Pair, output_of, poll_until, request, rule},
+    harness::{Pair, output_of, poll_until, request, rule, words},
 };
 
 #[test]
@@ -92,4 +93,49 @@ fn the_session_of_another_user_is_reported() {
     applied.assert_ends(0, "another user works in");
     applied.assert_ends(0, &format!(":{PORT} > 10.99.0.1:"));
     revert(&applied.id());
+}
+
+#[test]
+fn a_way_in_through_a_tunnel_is_protected_with_its_outer_packets() {
+    let pair = Pair::new();
+    let ip = |lines: &[&str]| lines.iter().for_each(|line| drop(pair.exec(&format!("ip {line}"))));
+    // The exit code, and whether netsplit names a tunnel.
+    let (refused, warned, silent) = ((Some(2), true), (Some(0), true), (Some(0), false));
+    let check = |options: &str, expected| {
+        let said = pair.apply(&format!("--action drop --dry-run --protect 10.5.0.2:22 {options}"));
+        assert_eq!((said.code, said.err.contains("tunnel")), expected, "{options}: {said:?}");
+    };
+    ip(&["link add vx0 up type vxlan id 5 remote 10.99.0.2 dstport 4789", "addr add 10.5.0.1/24 dev vx0"]);
+    check("--protocol udp --ports 4789", refused);
+    check("--protocol udp --ports 4789 --direction out", silent);
+    check("--protocol udp --ports 40000 --direction out", warned);
+    check("--protocol udp --interfaces vx0", silent);
+    check("--protocol any --peers 10.99.0.3", silent);
+    check("--peers 10.99.0.2", silent);
+    let outer = "--protocol any --peers 10.99.0.2";
+    pair.apply(&format!("--action drop {outer} --protect 10.4.0.0/15")).assert_ends(2, "10.99.0.2:4789");
+    let fix = "10.99.0.2:4789".parse::<Protected>().unwrap().exception().replace(' ', "");
+    check(&format!("--protocol udp --ports 4789 --peers 10.99.0.0/24 --with {fix}"), silent);
+
+    let mut session = Command::new("nsenter");
+    session.arg(format!("--net=/run/netns/{}", pair.node)).arg(env!("CARGO_BIN_EXE_netsplit"));
+    session
+        .args(words("apply --dry-run --action drop --protocol udp"))
+        .env("SSH_CONNECTION", "10.5.0.2 50000 10.5.0.1 22");
+    output_of(&mut session).assert_ends(2, "vx0");
+    output_of(session.arg("--cut-own-session")).data();
+
+    ip(&[
+        "addr flush vx0",
+        "link add br0 up type bridge",
+        "link set vx0 master br0",
+        "addr add 10.5.0.1/24 dev br0",
+    ]);
+    check(outer, refused);
+    pair.exec("bridge fdb append 00:00:00:00:00:00 dev vx0 dst 10.99.0.3");
+    check("--protocol any --peers 10.99.0.3", warned);
+
+    ip(&["link del br0", "tuntap add tun0 mode tun", "link set tun0 up", "addr add 10.5.0.1/24 dev tun0"]);
+    check(outer, warned);
+    check("--protocol any --peers 10.5.0.3", silent);
 }

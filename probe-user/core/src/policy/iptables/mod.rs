@@ -13,6 +13,7 @@ mod values;
 use super::{
     Direction, Exception, Flows, Peer, Policy, Protocol, Role, Rule, SparedInterfaces, Terms,
     except::EVERY_INTERFACE,
+    narrow::Forwarded,
     parse::{Wrong, without_covered},
 };
 use line::{Line, Place, Target};
@@ -94,9 +95,10 @@ fn rule(packets: Exception, target: Target, close_sockets: bool) -> Rule {
         addresses,
         mut interfaces,
         flows,
-        narrowing,
+        mut narrowing,
         except,
     } = packets;
+    narrowing.forwarded = Some(Forwarded::SPARED);
     let (protocol, flows) = (protocol.unwrap_or(Protocol::Any), flows.unwrap_or(Flows::All));
     // iptables sees `lo` as any other interface. `loopback` would also claim that one of the peers is the node itself.
     let is_family = |peer: &Peer| matches!(peer, Peer::Prefix(prefix) if prefix.prefix_len() == 0);

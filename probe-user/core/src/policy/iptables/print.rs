@@ -88,6 +88,7 @@ fn of_packets(packets: &Exception) -> Fields {
         ("shorter_than", narrowing.shorter_than.map(|length| length.0.to_string())),
         ("nth", narrowing.nth.map(|nth| format!("{{ every = {}, packet = {} }}", nth.every, nth.packet))),
         ("probability", narrowing.probability.map(|chance| chance.share().to_string())),
+        ("forwarded", narrowing.spares_forwarded().then(|| "false".to_owned())),
         ("except", list(except.0.iter().map(table))),
     ];
     fields.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()

@@ -33,7 +33,7 @@ fn assert_reads_back(lines: &[&str]) {
 
 #[test]
 fn every_spelling_means_the_same() {
-    let expected = "in tcp 5432 from 10.0.0.0/8: drop, also on lo";
+    let expected = "in tcp 5432 from 10.0.0.0/8: drop, also on lo, not if forwarded";
     for line in [
         "-A INPUT -s 10.0.0.0/8 -p tcp --dport 5432 -j DROP",
         "$ sudo /usr/sbin/iptables -w 5 -t filter -I INPUT 1 -s 10.1.2.3/8 -p TCP --dport postgresql -j DROP # why",
@@ -44,6 +44,21 @@ fn every_spelling_means_the_same() {
     ] {
         assert_eq!(in_words(&planned(&file(&[line]))), expected, "{line}");
         assert_reads_back(&[line]);
+    }
+}
+
+#[test]
+fn a_line_leaves_forwarded_packets_to_later_rules_and_can_close_sockets() {
+    let printed = iptables_as_toml(&["-A INPUT -p tcp -j DROP"], true).expect("a good line");
+    assert!(printed.contains("forwarded = false\n") && planned(&printed)[0].close_sockets, "{printed}");
+    for (more, is_good) in [
+        ("", true),
+        ("forwarded = true", true),
+        ("forwarded = false", false),
+        ("except = { ports = [22], forwarded = false }", false),
+    ] {
+        let text = format!("{printed}[[rule]]\nnode = 'local'\naction = 'reset'\n{more}");
+        assert_eq!(parse("p.toml", &text).is_ok(), is_good, "{more}");
     }
 }
 

@@ -140,7 +140,7 @@ fn chance(draft: &Draft, problems: &Problems) {
     }
 }
 
-/// Reports a delay without a length, a length without a delay, and a delay on `lo`.
+/// Reports a delay without a length, and a length without a delay.
 fn delay(draft: &Draft, problems: &Problems) {
     let (Ok(action), Ok(delay)) = (&draft.action, &draft.delay) else { return };
     let throttles = delay.value.is_some_and(|it| it.throttle.is_some());
@@ -221,7 +221,7 @@ fn sockets(draft: &Draft, problems: &Problems) {
         );
     }
     if let Ok(narrowing) = &draft.narrowing
-        && let Some(key) = narrowing.value.given().first()
+        && let Some(key) = narrowing.value.of_own_packets().given().first()
     {
         report(
             &format!("`{key}` selects single packets, but `close_sockets` closes whole connections"),

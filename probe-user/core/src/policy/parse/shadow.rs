@@ -53,6 +53,7 @@ fn covers(earlier: &Rule, peers: &Peers<'_>, rule: &Rule) -> bool {
     // A narrowed rule does not hit every packet that it matches, so later rules can still decide some.
     earlier.narrowing.is_open()
         && earlier.except.0.is_empty()
+        && (!earlier.narrowing.spares_forwarded() || rule.narrowing.spares_forwarded())
         && on_all_its_nodes
         && list_covers(&earlier.addresses, &rule.addresses, |earlier, own| earlier.contains(own))
         && (earlier.direction == Direction::Both || earlier.direction == rule.direction)

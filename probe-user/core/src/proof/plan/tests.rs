@@ -265,6 +265,29 @@ fn a_cut_that_was_there_before_decides_first() {
 }
 
 #[test]
+fn a_probe_passes_earlier_cuts_only_if_it_surely_comes_through_in_time() {
+    let cluster = cluster();
+    let cut = |action: &str| {
+        plan(&format!("[[rule]]\nnode = 'pg1'\nports = [5432]\naction = {action}"), Some(&cluster))
+    };
+    let (delay, drop) = ("'delay'\ndelay = '200ms'", "'drop'");
+    for (earlier, later, expected) in [
+        (&[delay][..], drop, "Silence by pg1/0 1"),
+        (&["'duplicate'", "'corrupt'"], drop, "Silence by pg1/0 2"),
+        (&[delay], delay, "Late"),
+        (&[delay, delay], drop, "longer than a probe waits"),
+        (&["'throttle'\nrate = '1Mbit'"], drop, "longer than a probe waits"),
+        (&[delay, drop], delay, "already decides"),
+        (&["'drop'\nprobability = 0.1"], delay, "stops some"),
+        (&[drop], "'delay'\ndelay = '1s'\nloopback = true", "127.0.0.1:5432 Connect Late"),
+    ] {
+        let nodes: Vec<_> = earlier.iter().flat_map(|action| cut(action).nodes).collect();
+        let edges = in_words(&planned_edges(&cut(later), Some(&cluster), &nodes));
+        assert!(edges[0].contains(expected), "{earlier:?}, {later}: {edges:?}");
+    }
+}
+
+#[test]
 fn a_rule_without_ports_is_probed_at_a_port_of_the_system() {
     let text = "[system]\nkind = 'commands'\nfailover = '5s'\nports = { data = 7000, admin = 7100 }\n\
                 [[node]]\nname = 'a'\ntransport = 'netns:a'\naddress = '10.0.0.1'\n\

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use crate::hunt::{
-    CutAction, Disruption, Harm, HarmKind, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait,
+    Disruption, Harm, HarmKind, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait,
     scenario::{FindFacts, UNTIL_A_LEADER, cut_head, sentence},
 };
 use netsplit_model::policy::Direction;
@@ -124,9 +124,9 @@ impl RecipeCut {
         let place = match (self.peers, self.way) {
             // The store may run on the node itself.
             (PeerGroup::All | PeerGroup::Store, way) => {
-                // No packet can be delayed on `lo`.
-                let loopback = if self.action == CutAction::Delay { "" } else { "\nloopback = true" };
-                format!("[[step.rule]]\nnode = \"{node}\"\ndirection = \"{way}\"\npeers = [\"*\"]{loopback}")
+                format!(
+                    "[[step.rule]]\nnode = \"{node}\"\ndirection = \"{way}\"\npeers = [\"*\"]\nloopback = true"
+                )
             }
             (PeerGroup::Proxy, _) => self.topology("@haproxy"),
             (PeerGroup::OneStandby, _) => self.topology("@any-replica"),

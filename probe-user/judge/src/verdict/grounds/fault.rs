@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Ground;
 use netsplit_model::{
     clock::{BootInstant, in_seconds},
-    events::{Applied, Checkpoint, Event, OrphanedActions, Payload, Reverted, StepMark},
+    events::{Applied, Checkpoint, Event, OrphanedActions, Payload, Reverted, StepMark, Unenforced},
 };
 use netsplit_record::{Accepted, outdated_cuts, setup};
 use netsplit_scenario::{ApplyStep, Scenario, StepKind};
@@ -31,6 +31,9 @@ pub(super) fn of(scenario: &Scenario, ordered: &[&Event]) -> Ground {
     }
     if let Some(why) = cuts.iter().find_map(Cut::ended_early) {
         return Ground::new(Accepted::No, why);
+    }
+    if let Some(worst) = cuts.iter().flat_map(Cut::unenforced).min_by_key(|it| it.holds != Accepted::No) {
+        return worst;
     }
     let mut steps = ordered.iter().take_while(|event| !event.after().is_some_and(StepMark::is_undo));
     if let Some(orphaned) = steps.find_map(|event| event.after::<OrphanedActions>()) {
@@ -108,6 +111,21 @@ impl Cut<'_> {
                     || action.names().any(|node| Some(node) == self.event.node.as_deref());
                 is_here && action.began <= before + SLACK
             })
+        })
+    }
+
+    /// Returns a ground for each interface on which it was not in force. No packet may have taken an open one.
+    fn unenforced(&self) -> impl Iterator<Item = Ground> {
+        let here = self.ordered.iter().filter(|event| event.node == self.event.node);
+        let places = here.filter_map(|event| event.after::<Unenforced>());
+        places.filter(|place| place.cut == self.applied.cut).map(|place| {
+            let said = format!(
+                "{} was not in force everywhere: {}; {}",
+                self.in_words(),
+                place.in_words(),
+                place.fix()
+            );
+            Ground::new(if place.open { Accepted::Unknown } else { Accepted::No }, said)
         })
     }
 

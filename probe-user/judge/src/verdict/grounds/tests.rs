@@ -1,6 +1,7 @@
 //! Tests the grounds on made-up records.
 
 use crate::verdict::{RunResult, RunVerdict};
+use netsplit_model::cut::{CutStatus, HookKind, HookStatus};
 use netsplit_model::events::{
     Checkpoint, ClientReady, GapCause, Observation, OrphanedActions, Reverted, Source, WalPosition, Watched,
 };
@@ -57,6 +58,22 @@ fn a_cut_that_ends_early_makes_the_run_invalid() {
         let result = judged(ended(story.clone(), 3.0, why), 30.0, "", "");
         let reason = format!("the cut `cut` on pg1 held for 3.0 s of 20.0 s, because {because}");
         assert_eq!((result.verdict, result.reason), (RunVerdict::Invalid, Some(reason)));
+    }
+}
+
+#[test]
+fn a_run_does_not_pass_with_an_open_interface_or_a_detached_program() {
+    let open = HookStatus::open("eth1", HookKind::Xdp);
+    let detached = HookStatus { mode: "native".to_owned(), ..open.clone() };
+    for (hook, holds, words) in
+        [(open, Accepted::Unknown, "eth1 is open"), (detached, Accepted::No, "eth1 was detached")]
+    {
+        let status = CutStatus { id: "c0ffee".parse().unwrap(), hooks: vec![hook], ..CutStatus::sample() };
+        let story = steps().writing(-8.0, 30.0).tell(5.0, "pg1", Source::Cut, status.unenforced().remove(0));
+        let result = judged(ended(story, 20.05, Reverted::REVERT), 30.0, "", "");
+        assert_eq!(result.grounds.fault.holds, holds);
+        assert_ne!(result.verdict, RunVerdict::Pass);
+        assert!(result.reason.as_ref().is_some_and(|it| it.contains(words)), "{:?}", result.reason);
     }
 }
 

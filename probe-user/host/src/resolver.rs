@@ -1,0 +1,107 @@
+//! Resolves a name as the programs at a target do: with their files, and from their network namespace.
+
+use std::{
+    fs::{self, File},
+    io::{self, Read as _},
+    net::{IpAddr, ToSocketAddrs},
+    path::Path,
+    process::Command,
+};
+
+use rustix::{
+    mount::{MountFlags, MountPropagationFlags, mount, mount_bind, mount_change},
+    thread::{UnshareFlags, unshare_unsafe},
+};
+
+use crate::{Container, Program, address::ANSWER_TIMEOUT, command_of, on_own_thread, path_on, within};
+use netsplit_model::{causes::in_a_line, cluster::Target};
+
+/// The most bytes that netsplit reads of a container's file.
+const MOST_BYTES: u64 = 16 << 20;
+
+/// Returns the addresses of a name, or why netsplit cannot look for them.
+pub(crate) fn addresses_at(place: &Target, name: &str) -> Result<Vec<IpAddr>, String> {
+    let found = match place {
+        Target::Container(container) => match ask_container(container, name) {
+            Some(addresses) => Ok(Ok(addresses)),
+            None => within(place, || with_files_of_container(place, name)),
+        },
+        Target::Netns(namespace) => within(place, || with_files_of_namespace(namespace, name)),
+        _ => within(place, || Ok(ask_here(name))),
+    };
+    let found = found.map_err(|error| in_a_line(&error))?;
+    let mut addresses =
+        found.map_err(|error| format!("netsplit cannot use the resolver's files there: {error}"))?;
+    addresses.retain(|address| !address.is_unspecified());
+    Ok(addresses)
+}
+
+/// Asks both this program's C library and the host's. A static build ignores `nsswitch.conf`, so the host's counts if they disagree.
+/// `getent` alone would leave out a family in which the host has no address but that of `lo`.
+fn ask_here(name: &str) -> Vec<IpAddr> {
+    let own = ask_library(name);
+    getent(Command::new("getent"), name)
+        .filter(|found| found.iter().any(|it| !own.contains(it)))
+        .unwrap_or(own)
+}
+
+fn ask_library(name: &str) -> Vec<IpAddr> {
+    (name, 0).to_socket_addrs().into_iter().flatten().map(|address| address.ip()).collect()
+}
+
+fn ask_container(container: &str, name: &str) -> Option<Vec<IpAddr>> {
+    let mut ask = command_of(Container::named(container).ok()?.engine);
+    ask.args(["exec", container, "getent"]);
+    getent(ask, name)
+}
+
+fn getent(mut command: Command, name: &str) -> Option<Vec<IpAddr>> {
+    command.args(["ahosts", name]);
+    let answer = Program::new(command).succeed(ANSWER_TIMEOUT, &|| false).ok()?.stdout;
+    Some(answer.lines().filter_map(|line| line.split_whitespace().next()?.parse().ok()).collect())
+}
+
+/// Resolves with the files of `/etc/netns/NAME` in place of those in `/etc`, as ip-netns(8) describes it.
+fn with_files_of_namespace(namespace: &str, name: &str) -> io::Result<Vec<IpAddr>> {
+    let Ok(files) = fs::read_dir(Path::new("/etc/netns").join(namespace)) else { return Ok(ask_here(name)) };
+    with_own_mounts(|| {
+        for file in files.flatten() {
+            let usual = Path::new("/etc").join(file.file_name());
+            if usual.exists() && file.path().exists() {
+                mount_bind(file.path(), usual)?;
+            }
+        }
+        Ok(ask_here(name))
+    })
+}
+
+/// Resolves with copies of a container's files, for an image without `getent`. A thread that entered the container's mounts would load
+/// its libraries, with the rights of root.
+fn with_files_of_container(container: &Target, name: &str) -> io::Result<Vec<IpAddr>> {
+    let mut files = vec![
+        ("/etc/nsswitch.conf", b"hosts: files dns\n".to_vec()),
+        ("/etc/host.conf", b"multi on\n".to_vec()),
+    ];
+    for usual in ["/etc/hosts", "/etc/resolv.conf"] {
+        let (path, mut bytes) = (path_on(container, Path::new(usual)).map_err(io::Error::other)?, Vec::new());
+        if path.is_file() {
+            File::open(path)?.take(MOST_BYTES).read_to_end(&mut bytes)?;
+        }
+        files.push((usual, bytes));
+    }
+    with_own_mounts(|| {
+        mount("netsplit", "/etc", "tmpfs", MountFlags::empty(), None)?;
+        files.iter().try_for_each(|(path, bytes)| fs::write(path, bytes))?;
+        Ok(ask_library(name))
+    })
+}
+
+/// Runs `work` on a thread whose new mounts no other thread sees.
+fn with_own_mounts<T: Send>(work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+    on_own_thread(|| {
+        // SAFETY: only this thread's mounts, root and working directory are separated, and this thread ends here.
+        unsafe { unshare_unsafe(UnshareFlags::NEWNS) }?;
+        mount_change("/", MountPropagationFlags::PRIVATE | MountPropagationFlags::REC)?;
+        work()
+    })
+}

@@ -254,10 +254,14 @@ mod tests {
 
     #[test]
     fn the_json_fits_its_schema() {
-        let node = NodePlan { node: "pg1".into(), target: Target::Local, rules: vec![PlannedRule::sample()] };
+        let node = NodePlan {
+            node: "pg1".into(),
+            target: Target::Local,
+            rules: vec![policy::PlannedRule::sample()],
+        };
         let plan = Plan { description: "x".to_owned(), nodes: vec![node] };
         let parties = parties(&plan, None);
-        let reached = reach(&plan, &parties, &BTreeMap::new()).expect("it fits");
+        let reached = reach_after_cuts(&plan, &parties, &[]).expect("it fits");
         let reach = Some(reach_tables(&reached, &parties));
         assert_fits("explain", &Explained { plan: Some(&plan.nodes), reach, ..Explained::new(&plan) });
         let decision = Decision {

@@ -68,7 +68,7 @@ mod tests {
             vec![CutStatus { hooks, ..CutStatus::sample() }]
         };
         watch_enforcement(BootInstant::now() + LAST_LOOK, &stop, read, |_, it| {
-            found.push(it.interface.clone())
+            found.push(it.interface.clone());
         });
         assert_eq!(found, ["eth1"]);
     }

@@ -21,6 +21,7 @@ from_byte = 65536
 above_rate = { rate = "1.5Mbit", burst = "16kB" }
 probability = 0.3
 seed = 7
+forwarded = false
 "#;
 
 #[test]

@@ -169,7 +169,8 @@ mod tests {
 
     /// Returns the events of a cut that hits 570 packets of TCP, and 2 of ICMP.
     fn cut() -> (Applied, Reverted) {
-        let cluster = Inventory::parse(INVENTORY, "inventory.toml").unwrap();
+        let mut cluster = Inventory::parse(INVENTORY, "inventory.toml").unwrap();
+        cluster.nodes[1].transport = Target::Netns("pg2".to_owned());
         let targets = Targets { cluster: Some(&cluster), local: Target::Local };
         let plan =
             resolve(&policy::parse("p.toml", ALL_BUT_SSH).unwrap(), &targets, &Roles::default()).unwrap();

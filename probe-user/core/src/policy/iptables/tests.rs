@@ -139,7 +139,7 @@ fn lines_and_exceptions_name_the_clusters_ports_and_nodes() {
         |text: &str| in_words(&plan_of(&policy(text), Some(&cluster)).expect("a plan").nodes[0].rules);
     let lines =
         "[[rule]]\nnode = '@leader'\niptables = '-A INPUT -p tcp --dport postgres -s pg2,10.88.0.13 -j DROP'";
-    assert_eq!(words(lines), "in tcp 5433 from 10.88.0.12/31: drop, also on lo");
+    assert_eq!(words(lines), "in tcp 5433 from 10.88.0.12/31: drop, also on lo, not if forwarded");
     let but =
         "[[rule]]\nnode = 'pg1'\naction = 'drop'\nexcept = [{ ports = [22] }, { peers = ['@replica'] }]";
     assert_eq!(words(but), "in tcp 1-21,23-65535 from everyone but 10.88.0.12/31: drop");

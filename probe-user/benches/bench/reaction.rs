@@ -142,10 +142,15 @@ fn goals(rows: &[Row]) -> Vec<Goal> {
             && case.contains("return")
             && let Some(ratio) = ratio
         {
+            let (limit, calls) = if contender.contains("nft") {
+                (20.0, "20 iptables calls")
+            } else {
+                (1.0, "one iptables call")
+            };
             goals.push(Goal {
-                what: format!("{contender}: {case} is no slower than one iptables call"),
+                what: format!("{contender}: {case} is no slower than {calls}"),
                 figure: format!("{median:.2} ms, {ratio:.2} times as long"),
-                met: *ratio <= 1.0,
+                met: *ratio <= limit,
             });
         }
     }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use netsplit_agent::{cut::Guard, host::within};
-use netsplit_model::cut::BackendChoice;
+use netsplit_model::{cut::BackendChoice, policy::PlannedRule};
 
 use crate::{
     Explain, Failure,
@@ -19,12 +19,17 @@ use crate::{
 };
 
 const METHOD: &str = "One TCP connection over veth, each way of attaching with a pair of namespaces of its own, in turn: a \
-stream for a while, then one byte to and fro. A cut of another port is in force. \"Without, again\" is a second pair \
+stream for a while, then one byte to and fro. A cut of another port is in force, or of 200 with a rule each. \"Without, again\" is a second pair \
 without netsplit: how far it is from the first is what this machine cannot tell apart. The ratio is to the one without, \
 round by round, at the median.";
 
 /// The goal: how much slower traffic with netsplit may be than traffic without it.
 const WITHIN: f64 = 0.02;
+
+/// The same for a stream past nft, which has no goal for round trips.
+const WITHIN_BY_NFT: f64 = 0.05;
+
+const BY_NFT: &str = "netsplit, nft, 200 rules";
 
 const WITHOUT: &str = "without";
 
@@ -45,8 +50,10 @@ pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> 
     let ways = [
         (WITHOUT, None),
         ("without, again", None),
-        ("netsplit, xdp", Some(BackendChoice::Xdp)),
-        ("netsplit, tc", Some(BackendChoice::Tc)),
+        ("netsplit, xdp", Some((BackendChoice::Xdp, 1))),
+        ("netsplit, tc", Some((BackendChoice::Tc, 1))),
+        ("netsplit, tc, 200 rules", Some((BackendChoice::Tc, 200))),
+        (BY_NFT, Some((BackendChoice::Nft, 200))),
     ];
     let mut rigs = Vec::new();
     for (name, choice) in ways {
@@ -67,14 +74,15 @@ pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> 
             let row = Row::of(&format!("{case}, {unit}"), rig.name, "", &all[which]);
             let Some((row, ratio)) = row.zip(median(&ratios)) else { continue };
             rows.push(Row { ratio: Some(ratio), ..row });
-            if rig.name.starts_with("netsplit") {
+            if rig.name.starts_with("netsplit") && (rig.name != BY_NFT || which == 0) {
+                let within = if rig.name == BY_NFT { WITHIN_BY_NFT } else { WITHIN };
                 // It is not a failure if traffic with netsplit is faster.
                 let worse = if which == 0 { 1.0 - ratio } else { ratio - 1.0 };
-                let percent = WITHIN * 100.0;
+                let percent = within * 100.0;
                 goals.push(Goal {
                     what: format!("{}: {case} of unconcerned traffic within {percent:.0} %", rig.name),
                     figure: format!("{:+.1} %", (ratio - 1.0) * 100.0),
-                    met: worse <= WITHIN,
+                    met: worse <= within,
                 });
             }
         }
@@ -92,10 +100,13 @@ pub(crate) fn measure(quick: bool) -> Result<(Measurement, Vec<Goal>), Failure> 
 }
 
 impl Rig {
-    fn new(name: &'static str, choice: Option<BackendChoice>) -> Result<Self, Failure> {
+    fn new(name: &'static str, choice: Option<(BackendChoice, u16)>) -> Result<Self, Failure> {
         let pair = Pair::new();
-        let cut = choice
-            .map(|choice| harness::cut(&for_an_hour(choice, pair.node_target(), vec![harness::rule()])));
+        // The ports are apart, so that they make no range.
+        let rule = |number: u16| PlannedRule { ports: harness::port(5432 + 2 * number), ..harness::rule() };
+        let cut = choice.map(|(choice, rules)| {
+            harness::cut(&for_an_hour(choice, pair.node_target(), (0..rules).map(rule).collect()))
+        });
         let listener = within(&pair.node_target(), || TcpListener::bind((Pair::V4, 7000)));
         let listener = listener.explain("the node's namespace")?.explain("a listener")?;
         let client = within(&pair.peer_target(), || TcpStream::connect((Pair::V4, 7000)));

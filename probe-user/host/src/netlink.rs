@@ -1,15 +1,21 @@
 //! Requests to the kernel by netlink, from the calling thread's network namespace.
 
-use std::io;
+use std::{
+    io,
+    time::{Duration, Instant},
+};
 
 use rtnetlink::{
     packet_core::{
-        NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage, NetlinkPayload,
+        NLM_F_DUMP_INTR, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage, NetlinkPayload,
         NetlinkSerializable,
     },
     packet_route::RouteNetlinkMessage,
     sys::{Socket, SocketAddr, protocols::NETLINK_ROUTE},
 };
+
+/// How long an interrupted dump is repeated.
+const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Asks about interfaces, addresses, routes or qdiscs (rtnetlink(7)), or changes them. Otherwise like [`ask_of`].
 pub fn ask(message: RouteNetlinkMessage, flags: u16) -> io::Result<Vec<RouteNetlinkMessage>> {
@@ -17,7 +23,7 @@ pub fn ask(message: RouteNetlinkMessage, flags: u16) -> io::Result<Vec<RouteNetl
 }
 
 /// Sends a message and reads answers until the kernel has finished, acknowledged or refused. So `flags` must contain
-/// `NLM_F_DUMP` or `NLM_F_ACK`.
+/// `NLM_F_DUMP` or `NLM_F_ACK`. Repeats a dump that a change has interrupted, because it can lack objects that did not change.
 pub fn ask_of<M: NetlinkSerializable + NetlinkDeserializable>(
     protocol: isize,
     message: M,
@@ -28,20 +34,34 @@ pub fn ask_of<M: NetlinkSerializable + NetlinkDeserializable>(
     question.finalize();
     let mut bytes = vec![0; question.buffer_len()];
     question.serialize(&mut bytes);
+    let began = Instant::now();
+    while began.elapsed() < PATIENCE {
+        if let Some(answers) = ask_once(protocol, &bytes)? {
+            return Ok(answers);
+        }
+    }
+    Err(io::Error::other("another program changed the list each time that netsplit read it; try again"))
+}
+
+/// Returns `None` if a change has interrupted the dump.
+fn ask_once<M: NetlinkDeserializable>(protocol: isize, bytes: &[u8]) -> io::Result<Option<Vec<M>>> {
     let socket = Socket::new(protocol)?;
     let kernel = SocketAddr::new(0, 0);
-    socket.send_to(&bytes, &kernel, 0)?;
+    socket.send_to(bytes, &kernel, 0)?;
     let mut answers = Vec::new();
     loop {
         let (datagram, _) = socket.recv_from_full()?;
         let mut rest = datagram.as_slice();
         while !rest.is_empty() {
             let answer = NetlinkMessage::deserialize(rest).map_err(io::Error::other)?;
+            if answer.header.flags & NLM_F_DUMP_INTR != 0 {
+                return Ok(None);
+            }
             match answer.payload {
                 NetlinkPayload::InnerMessage(message) => answers.push(message),
                 NetlinkPayload::Error(error) if error.code.is_some() => return Err(error.to_io()),
                 // An error message without a code is an acknowledgement.
-                NetlinkPayload::Error(_) | NetlinkPayload::Done(_) => return Ok(answers),
+                NetlinkPayload::Error(_) | NetlinkPayload::Done(_) => return Ok(Some(answers)),
                 _ => {}
             }
             // Messages begin at multiples of four (`NLMSG_ALIGN`).

@@ -134,6 +134,7 @@ impl Capabilities {
         if self.backend == Backend::Nft
             && (probability.is_some() || nth.is_some())
             && *action == Action::Drop
+            && !rule.narrowing.spares_forwarded()
             && *direction != Direction::In
         {
             return refuse(

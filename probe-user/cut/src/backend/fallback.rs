@@ -4,34 +4,50 @@
 //! program, bpffs cannot be mounted, a module is missing. So netsplit makes the attempt, and repeats it with nft.
 
 use super::{
-    CutError, Enforcer, Nft,
+    Capabilities, CutError, Enforcer, Nft,
     datapath::{DatapathError, Ebpf},
-    enforcer, why_nft,
+    enforcer,
+    nft::forwards_with_nat,
+    why_nft,
 };
+use netsplit_host::within;
 use netsplit_model::{
     causes::in_a_line,
-    cut::BackendChoice,
-    policy::{Direction, PlannedRule},
+    cut::{Backend, BackendChoice},
+    policy::{Direction, NodePlan},
 };
 
 /// Makes an attempt with the enforcer for this choice. With `auto`, repeats it with nft if eBPF fails, and says why. An
 /// attempt that fails must leave nothing in force.
-pub(crate) fn with_enforcer<'r, T>(
+pub(crate) fn with_enforcer<T>(
     choice: BackendChoice,
-    mut rules: impl Iterator<Item = &'r PlannedRule>,
+    nodes: &[NodePlan],
     mut attempt: impl FnMut(&'static dyn Enforcer) -> Result<T, CutError>,
 ) -> Result<T, CutError> {
-    if choice != BackendChoice::Auto {
-        return attempt(enforcer(choice));
-    }
+    let rules = || nodes.iter().flat_map(|node| &node.rules);
     // Only netfilter knows the socket of a packet that arrives.
-    if rules.any(|rule| rule.narrowing.process.is_some() && rule.direction != Direction::Out) {
+    let needs_socket =
+        rules().any(|rule| rule.narrowing.process.is_some() && rule.direction != Direction::Out);
+    if choice == BackendChoice::Nft || choice == BackendChoice::Auto && needs_socket {
         return attempt(&Nft);
+    }
+    let with_nat: Vec<_> = nodes.iter().filter(|node| depends_on_nat(node)).collect();
+    let warn = |_: &T| with_nat.iter().copied().for_each(warn_of_nat);
+    if choice != BackendChoice::Auto {
+        return attempt(enforcer(choice)).inspect(warn);
+    }
+    if !with_nat.is_empty() && rules().all(|rule| Capabilities::of(Backend::Nft).check(rule).is_ok()) {
+        match attempt(&Nft) {
+            Err(error @ (CutError::Nft { .. } | CutError::Refused(_))) if !error.is_busy() => {
+                tracing::warn!("trying eBPF, because nft failed: {}", in_a_line(&error));
+            }
+            outcome => return outcome,
+        }
     }
     // The controller asks for this reason, and prints it.
     let why = match why_nft() {
         Some(why) => why,
-        None => match attempt(&Ebpf) {
+        None => match attempt(&Ebpf).inspect(warn) {
             Err(CutError::Datapath { source, .. }) if !passes(&source) => {
                 let why = in_a_line(&source);
                 tracing::warn!("using nft, because eBPF failed: {why}");
@@ -41,6 +57,20 @@ pub(crate) fn with_enforcer<'r, T>(
         },
     };
     attempt(&Nft).map_err(|error| of_both(why, error))
+}
+
+/// Returns whether a rule spares forwarded packets on a node where only netfilter knows which those are.
+fn depends_on_nat(node: &NodePlan) -> bool {
+    node.rules.iter().any(|rule| rule.narrowing.spares_forwarded())
+        && within(&node.target, forwards_with_nat).unwrap_or(false)
+}
+
+fn warn_of_nat(node: &NodePlan) {
+    tracing::warn!(
+        "{} forwards packets with NAT, and eBPF judges arrivals before NAT: a rule that spares forwarded packets also \
+         cuts published ports and masqueraded connections; `--backend nft` spares them, for the rules that it can enforce",
+        node.target
+    );
 }
 
 /// Returns whether an error is only the work of another netsplit command, and says nothing about eBPF on this host.
@@ -62,8 +92,7 @@ fn of_both(ebpf: String, error: CutError) -> CutError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backend::Capabilities;
-    use netsplit_model::{cut::Backend, policy::Action};
+    use netsplit_model::policy::{Action, PlannedRule};
 
     #[test]
     fn a_rule_that_nft_refuses_names_both_reasons_and_does_not_advise_ebpf() {

@@ -143,14 +143,6 @@ pub(super) fn named<'a>(
         .filter(move |interface| is_bound && rule.is_on(Some(&interface.name)) && !is_spared_lo(interface))
 }
 
-/// Returns the indexes of the interfaces that a rule is bound to. An empty list means every interface.
-pub(super) fn bound_to(rule: &PlannedRule, present: &[Interface]) -> Vec<u32> {
-    /// The highest index, which the kernel would give last.
-    const NO_INTERFACE: u32 = i32::MAX.unsigned_abs();
-    let indexes: Vec<_> = named(rule, present).map(|interface| interface.index).collect();
-    if indexes.is_empty() && !rule.spared_interfaces.is_empty() { vec![NO_INTERFACE] } else { indexes }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

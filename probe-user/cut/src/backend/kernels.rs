@@ -67,8 +67,8 @@ pub const MILESTONES: [Milestone; 5] = [
         shown_by: &["answer by XDP"],
     },
     Milestone {
-        since: Release(5, 16),
-        brings: "netfilter's egress hook",
+        since: Release(5, 17),
+        brings: "a silent drop at netfilter's egress hook",
         below: "nft drops departures at the postrouting hook, so a local sender of UDP gets EPERM",
         shown_by: &[],
     },

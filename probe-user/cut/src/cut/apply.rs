@@ -36,17 +36,16 @@ pub(super) fn apply_for(
     check_targets(&request.plan)?;
     let targets: Vec<&Target> = request.plan.nodes.iter().map(|node| &node.target).collect();
     // Another enforcer can take over only until the controller hears that the nodes are prepared.
-    let outcome =
-        with_enforcer(request.choice, request.plan.nodes.iter().flat_map(|node| &node.rules), |enforcer| {
-            let mut request = request.clone();
-            if enforcer.repeats_chance() {
-                // 32 bits only, so that an operator can type the seed again.
-                request.plan.settle_seeds(|| u32::from_ne_bytes(random::bytes()).into());
-            }
-            let lock = enforcer.lock_within(&targets, patience)?;
-            let ready = prepare(lock.as_ref(), &request)?;
-            Ok(start(ready, lock.as_ref(), controller, &request, id.clone()))
-        })?;
+    let outcome = with_enforcer(request.choice, &request.plan.nodes, |enforcer| {
+        let mut request = request.clone();
+        if enforcer.repeats_chance() {
+            // 32 bits only, so that an operator can type the seed again.
+            request.plan.settle_seeds(|| u32::from_ne_bytes(random::bytes()).into());
+        }
+        let lock = enforcer.lock_within(&targets, patience)?;
+        let ready = prepare(lock.as_ref(), &request)?;
+        Ok(start(ready, lock.as_ref(), controller, &request, id.clone()))
+    })?;
     match outcome {
         Outcome::Abandoned => Ok(None),
         Outcome::InForce(cut) => {
@@ -180,7 +179,7 @@ pub fn check_way_in(plan: &Plan, cut_own_session: bool, protected: &[Protected])
 pub fn plan_enforcement(node: &NodePlan, choice: BackendChoice) -> Result<Vec<PlannedHooks>, CutError> {
     check_privilege()?;
     sockets::check(node)?;
-    with_enforcer(choice, node.rules.iter(), |enforcer| {
+    with_enforcer(choice, std::slice::from_ref(node), |enforcer| {
         let planned = within(&node.target, || {
             let present = enforcer.interfaces()?;
             let hooks_for = |rule| {

@@ -8,6 +8,7 @@ mod command_line;
 mod composition;
 mod delay;
 mod during;
+mod firewalls;
 pub(crate) mod foreign;
 mod gray;
 mod iptables_lines;

@@ -16,6 +16,7 @@ use rustix::{process::Uid, thread::set_thread_res_uid};
 use crate::{
     command::revert,
     cut::{
+        firewalls::{KUBE_PROXY, load},
         iptables_lines::enforce,
         traffic::{Met, OpenConnection, Server, new_connection},
     },
@@ -127,6 +128,7 @@ fn one_program_is_cut_while_another_goes_on() {
     for named in [format!("user={USER}"), format!("cgroup='{}'", program.cgroup)] {
         at_once(ways, |(backend, direction)| {
             let pair = Pair::new();
+            load(&pair, KUBE_PROXY);
             let _servers = program.serve(&pair);
             let open: Vec<_> = flows()
                 .into_iter()
@@ -153,6 +155,7 @@ fn one_program_is_cut_while_another_goes_on() {
                     "{options}: {flow:?}"
                 );
             });
+            pair.exec("nft delete table inet kube");
             assert_eq!(pair.traces(), Vec::<String>::new());
         });
     }

@@ -3,75 +3,45 @@
 //! A rule that names peers of both IP families becomes two clauses, because nft compares the addresses of each family
 //! separately.
 
+use std::net::IpAddr;
+
 use ipnet::IpNet;
-use probe_ebpf::{
-    abi::LOOPBACK_IFINDEX,
-    decode::protocol::{ICMP, ICMPV6, TCP, UDP},
-};
-use serde::{Deserialize, Serialize};
+use probe_ebpf::decode::protocol::{ICMP, ICMPV6, TCP, UDP};
 
 use super::{
-    process::{self, TO_DROP, is_of_cgroup, receiving_user},
-    shared::reject_chain,
+    hook::Hook,
+    layout::Layout,
+    place::Place,
+    process,
+    shared::{TO_DROP, reject_chain},
 };
 use crate::backend::datapath::RuleRecord;
-use netsplit_model::{
-    cut::HookKind,
-    policy::{Action, Direction, Flows, Narrowing, PlannedRule, PortRange, Protocol},
-};
+use netsplit_model::policy::{Action, Flows, Narrowing, PlannedRule, PortRange, Protocol};
 
-/// Returns the clauses of a rule at a hook. `counter` counts the packets that the rule decides. Empty if the rule does
-/// not use the hook.
-pub(super) fn clauses(record: &RuleRecord, hook: Hook, counter: &str) -> Vec<String> {
-    verdict(&record.rule, hook, counter)
-        .map(|verdict| matching(record, hook, counter, &verdict))
-        .unwrap_or_default()
-}
-
-/// Returns the clauses that lead a rule's packets to a chain of its own, and that chain's rules. They also count the observers' packets in `own`.
-pub(super) fn counting_observers(
-    record: &RuleRecord,
+/// Returns the clauses of a rule at a place of a hook. `sets` is the beginning of the names of the rule's sets.
+pub(super) fn clauses(
+    rule: &PlannedRule,
     hook: Hook,
-    chain: &str,
-    [counter, own]: [&str; 2],
-) -> [Vec<String>; 2] {
-    let first = PlannedRule::FIRST_OBSERVER_PORT;
-    let ends = [format!("tcp sport >= {first}"), format!("tcp sport < {first} tcp dport >= {first}")];
-    let rules = ends.into_iter().map(|end| format!("{end} counter name {own}")).chain(verdict(
-        &record.rule,
-        hook,
-        counter,
-    ));
-    [matching(record, hook, counter, &format!("goto {chain}")), rules.collect()]
-}
-
-/// Returns whether a rule counts the observers' packets at this hook.
-pub(super) fn counts_observers(rule: &PlannedRule, hook: Hook) -> bool {
-    rule.ignores_observers()
-        && Hook::of(rule).contains(&hook)
-        && (rule.action, hook) != (Action::Drop, Hook::Sending)
-}
-
-fn matching(record: &RuleRecord, hook: Hook, counter: &str, verdict: &str) -> Vec<String> {
-    // The output hook of a rule for arrivals only learns the flows of a user.
-    if !Hook::of(&record.rule).contains(&hook)
-        || hook == Hook::Sending && record.rule.direction == Direction::In
-    {
-        return Vec::new();
-    }
-    let owners = if hook == Hook::Leaving && is_of_cgroup(&record.rule) {
-        vec![format!("meta mark {TO_DROP:#x}")]
-    } else {
-        process::conditions(&record.rule, hook.is_arriving(), counter)
-    };
-    let (interface, protocol) = (interface(record, hook), protocol(&record.rule));
-    let after = after_peers(&record.rule, hook);
+    place: &Place,
+    sets: &str,
+    verdict: &str,
+) -> Vec<String> {
+    let owners = process::conditions(rule, hook.is_arriving(), sets);
+    let (protocol, after) = (protocol(rule), after_peers(rule, hook));
+    let verdict = if place.reserves { "accept" } else { verdict };
     let clause = |peers: &str, owner: &str| {
-        let parts: [&str; _] = [&interface, &protocol, peers, owner, &after, verdict];
+        let parts: [&str; _] = [&place.interface, &protocol, peers, owner, &after, verdict];
         parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
     };
-    let addresses = addresses(&record.rule, hook);
+    let addresses = addresses(rule, hook, place);
     addresses.iter().flat_map(|addresses| owners.iter().map(|owner| clause(addresses, owner))).collect()
+}
+
+/// Returns the rules that count the observers' packets.
+pub(super) fn counting_observers(counter: &str) -> [String; 2] {
+    let first = PlannedRule::FIRST_OBSERVER_PORT;
+    let ends = [format!("tcp sport >= {first}"), format!("tcp sport < {first} tcp dport >= {first}")];
+    ends.map(|end| format!("{end} counter name {counter}"))
 }
 
 /// Returns the rule for later fragments, if they can match. Those fragments show neither ports nor whether a flow is
@@ -89,28 +59,15 @@ pub(super) fn of_later_fragments(record: &RuleRecord) -> Option<RuleRecord> {
 }
 
 /// Returns what happens to packets that match the clause.
-fn verdict(rule: &PlannedRule, hook: Hook, counter: &str) -> Option<String> {
-    let name = hook.name();
-    Some(match (rule.action, hook) {
-        // The packet is dropped and counted at the egress hook.
-        (Action::Drop, Hook::Sending) if is_of_cgroup(rule) => format!("meta mark set {TO_DROP:#x} accept"),
-        (Action::Drop, Hook::Sending) => "accept".to_owned(),
-        (Action::Drop, _) => format!("counter name {counter} drop"),
-        (Action::Reject, _) => format!(
-            "counter name {counter} goto {}",
-            reject_chain(hook, rule.reject_with.unwrap_or_default())
-        ),
-        (Action::Reset, _) => format!("counter name {counter} goto reset_{name}"),
-        _ => return None,
-    })
-}
-
-fn interface(record: &RuleRecord, hook: Hook) -> String {
-    match record.bound_to.as_slice() {
-        [] if record.rule.loopback => String::new(),
-        [] => format!("{} != {LOOPBACK_IFINDEX}", hook.interface()),
-        named => format!("{} {}", hook.interface(), list(named)),
-    }
+pub(super) fn verdict(rule: &PlannedRule, hook: Hook, layout: Layout, counter: &str) -> String {
+    let end = match (rule.action, hook) {
+        (Action::Reject, _) => format!("goto {}", reject_chain(hook, rule.reject_with.unwrap_or_default())),
+        (Action::Reset, _) => format!("goto reset_{}", hook.name()),
+        (_, Hook::Sending) => format!("meta priority set {TO_DROP:#x} accept"),
+        (_, Hook::Leaving) => layout.drop_of_departures().to_owned(),
+        _ => "drop".to_owned(),
+    };
+    format!("counter name {counter} {end}")
 }
 
 fn protocol(rule: &PlannedRule) -> String {
@@ -125,10 +82,12 @@ fn protocol(rule: &PlannedRule) -> String {
 }
 
 /// Returns one condition for each IP family whose packets the rule can match; a single empty one if it names no address.
-fn addresses(rule: &PlannedRule, hook: Hook) -> Vec<String> {
+fn addresses(rule: &PlannedRule, hook: Hook, place: &Place) -> Vec<String> {
     let (own, peer) = if hook.is_arriving() { ("daddr", "saddr") } else { ("saddr", "daddr") };
     let mut ends = vec![(peer, &rule.peers), (own, &rule.addresses)];
     ends.retain(|(_, prefixes)| !prefixes.is_empty());
+    let only = place.only.as_ref().map(|only| only.iter().copied().map(IpNet::from).collect());
+    ends.extend(only.iter().map(|only| (own, only)));
     let condition = |family: &str, field: &str, prefixes: &Vec<IpNet>| {
         // nft refuses overlapping prefixes.
         let mut apart = IpNet::aggregate(prefixes);
@@ -143,7 +102,15 @@ fn addresses(rule: &PlannedRule, hook: Hook) -> Vec<String> {
     let of_family = |family| {
         let conditions: Option<Vec<_>> =
             ends.iter().map(|(field, prefixes)| condition(family, field, prefixes)).collect();
-        conditions.map(|conditions| conditions.join(" "))
+        let mut conditions = conditions?;
+        let except: Vec<&IpAddr> =
+            place.except.iter().filter(|it| it.is_ipv4() == (family == "ip")).collect();
+        if !except.is_empty() {
+            conditions.push(format!("{family} {own} != {}", list(&except)));
+        } else if conditions.is_empty() && !place.except.is_empty() {
+            conditions.push(format!("meta protocol {family}"));
+        }
+        Some(conditions.join(" "))
     };
     let mut all: Vec<_> = ["ip", "ip6"].into_iter().filter_map(of_family).collect();
     all.dedup();
@@ -212,13 +179,13 @@ fn after_peers(rule: &PlannedRule, hook: Hook) -> String {
     parts.join(" ")
 }
 
-fn list(items: &[impl std::fmt::Display]) -> String {
+pub(super) fn list(items: &[impl std::fmt::Display]) -> String {
     let items: Vec<_> = items.iter().map(ToString::to_string).collect();
     format!("{{ {} }}", items.join(", "))
 }
 
 /// Sorts the ranges, and merges those that touch or overlap.
-fn apart(ranges: &[PortRange]) -> Vec<PortRange> {
+pub(super) fn apart(ranges: &[PortRange]) -> Vec<PortRange> {
     let mut sorted = ranges.to_vec();
     sorted.sort_unstable_by_key(|range| range.first);
     let mut apart: Vec<PortRange> = Vec::new();
@@ -233,74 +200,6 @@ fn apart(ranges: &[PortRange]) -> Vec<PortRange> {
     apart
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum Hook {
-    /// Incoming packets at an interface, before connection tracking and before fragments are reassembled.
-    Arriving,
-    /// Incoming packets for the node's own sockets, where netfilter can look for their cgroup.
-    Delivering,
-    /// Packets that the node itself sends, while netfilter can still answer the sender.
-    Sending,
-    /// Packets that leave by an interface. Here netfilter cannot answer (EOPNOTSUPP), only drop. At an earlier hook,
-    /// the sender would get an error for a dropped packet (EPERM), and it must not notice the drop.
-    Leaving,
-}
-
-pub(super) const HOOKS: [Hook; 4] = [Hook::Arriving, Hook::Delivering, Hook::Sending, Hook::Leaving];
-
-impl Hook {
-    /// Returns the hooks that a rule needs. If a rule drops outgoing packets, the output hook accepts them, so that no
-    /// later rule answers them, and the egress hook drops them.
-    pub(super) fn of(rule: &PlannedRule) -> &'static [Self] {
-        use Hook::{Arriving, Delivering, Leaving, Sending};
-        if !rule.action.stops() {
-            // netfilter cannot do that to a packet, so rules with such an action are refused.
-            return &[];
-        }
-        match (rule.direction, rule.action) {
-            (Direction::In, _) if is_of_cgroup(rule) => &[Delivering],
-            (Direction::Both, Action::Drop) if is_of_cgroup(rule) => &[Delivering, Sending, Leaving],
-            (Direction::Both, _) if is_of_cgroup(rule) => &[Delivering, Sending],
-            (Direction::In, _) if receiving_user(rule).is_some() => &[Arriving, Sending],
-            (Direction::In, _) => &[Arriving],
-            (Direction::Out, Action::Drop) => &[Sending, Leaving],
-            (Direction::Both, Action::Drop) => &[Arriving, Sending, Leaving],
-            (Direction::Out, _) => &[Sending],
-            (Direction::Both, _) => &[Arriving, Sending],
-        }
-    }
-
-    /// Returns whether this hook sees incoming packets.
-    pub(super) const fn is_arriving(self) -> bool {
-        matches!(self, Self::Arriving | Self::Delivering)
-    }
-
-    /// Returns the hook's name in the names of chains.
-    pub(super) const fn name(self) -> &'static str {
-        match self {
-            Self::Arriving => "in",
-            Self::Delivering => "input",
-            Self::Sending => "out",
-            Self::Leaving => "egress",
-        }
-    }
-
-    /// Returns nft's keyword for the packet's interface.
-    pub(super) const fn interface(self) -> &'static str {
-        if self.is_arriving() { "iif" } else { "oif" }
-    }
-
-    /// Returns the hook as `netsplit status` shows it.
-    pub(super) const fn kind(self) -> HookKind {
-        match self {
-            Self::Arriving | Self::Delivering => HookKind::NftIngress,
-            Self::Sending => HookKind::NftOutput,
-            Self::Leaving => HookKind::NftEgress,
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -311,7 +210,14 @@ mod tests {
     }
 
     fn said(rule: PlannedRule, hook: Hook) -> Vec<String> {
-        clauses(&record(rule), hook, "hits")
+        said_of(&record(rule), hook)
+    }
+
+    fn said_of(record: &RuleRecord, hook: Hook) -> Vec<String> {
+        let cut = super::super::record::sample("c3f9a1", 0, Vec::new());
+        let verdict = verdict(&record.rule, hook, cut.layout, "hits");
+        let places = Place::all(&cut, record, hook);
+        places.iter().flat_map(|place| clauses(&record.rule, hook, place, "hits", &verdict)).collect()
     }
 
     fn range(first: u16, last: u16) -> PortRange {
@@ -341,7 +247,7 @@ mod tests {
                     ..sample()
                 },
                 Hook::Leaving,
-                vec!["meta l4proto { 6, 17 } th dport { 9, 5432-5451 } counter name hits drop"],
+                vec!["meta l4proto { 6, 17 } th dport { 9, 5432-5451 } counter name hits fwd to 2147483647"],
             ),
             (
                 PlannedRule {
@@ -392,7 +298,7 @@ mod tests {
     #[test]
     fn a_rule_with_interfaces_names_them_alone() {
         let bound = RuleRecord { bound_to: vec![3, 7], ..record(PlannedRule::sample()) };
-        let clauses = clauses(&bound, Hook::Arriving, "hits");
+        let clauses = said_of(&bound, Hook::Arriving);
         assert!(clauses[0].starts_with("iif { 3, 7 } meta l4proto 6"), "{clauses:?}");
     }
 }

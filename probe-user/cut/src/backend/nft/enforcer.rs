@@ -4,19 +4,23 @@ use std::{io, path::PathBuf, time::Duration};
 
 use super::{
     NftError,
-    clause::Hook,
+    hook::Hook,
     layout::Layout,
+    listing::Known,
     lock::Lock,
     process::{self, OpenSocket},
     record::{NftCutRecord, NftHookPoint},
-    script::{self, Known},
+    removal, script,
     status::{CounterMeter, cuts_of},
+    surroundings::Surroundings,
     table::{self, families, inside},
 };
 use crate::backend::{
     BackendOptions, Capabilities, Cleared, CutError, CutNamespace, Enforcer, Held, HostId, Interface, Meter,
-    NamespaceLock, PreparedNode, RevertScope, Stamp, datapath::RuleRecord, holds_on, interface::bound_to,
-    interfaces,
+    NamespaceLock, PreparedNode, RevertScope, Stamp,
+    datapath::RuleRecord,
+    holds_on, interfaces,
+    links::{Links, needs_once},
 };
 use netsplit_host::{
     namespace_file, namespace_files, namespace_id, namespace_of, target_of, within, within_each,
@@ -62,6 +66,12 @@ fn has_own_table() -> bool {
     families().is_ok_and(|families| !families.is_empty())
 }
 
+/// Reads the tables only if they have a counter of this cut. So a search starts no nft in the namespaces of other cuts.
+fn read_if_here(id: &CutId) -> Result<Known, NftError> {
+    let is_here = table::counters()?.keys().any(|name| script::is_of_cut(name, id));
+    if is_here { table::read() } else { Ok(Known::default()) }
+}
+
 /// Waits a moment for the lock on the calling thread's namespace. Continues without it: otherwise a stopped controller that
 /// holds the lock would keep its cuts in force.
 fn lock_if_possible() -> Option<Lock> {
@@ -105,10 +115,10 @@ fn clear_here(scope: RevertScope) -> Result<Cleared, NftError> {
     if others.is_empty() {
         // They may be cuts of another version of netsplit.
         unlisted |= known.unreadable > 0;
-        table::run(&script::clear(&families()?))?;
+        table::run_commands(removal::clear(&families()?))?;
     } else {
         // This process may not have the lock, so it does not change what all cuts share.
-        table::run(&ours.into_iter().map(|record| script::clear_cut(&known, record)).collect::<String>())?;
+        table::run_commands(ours.iter().flat_map(|it| removal::clear_cut(&known, &it.cut.id)).collect())?;
     }
     Ok(Cleared { ended, unlisted, left_alone: others.iter().map(|record| record.host).collect() })
 }
@@ -131,7 +141,7 @@ fn undo_half_made(seen: Known) -> Result<Known, NftError> {
     while let Some(half) = known.records.iter().find(|record| is_half_made(record)) {
         tracing::warn!(cut = %half.cut.id, "removing an incomplete cut: the command that applied it was \
             killed");
-        table::run(&script::remove(&known, &half.cut.id, BootInstant::now()))?;
+        table::run_commands(removal::remove(&known, &half.cut.id, BootInstant::now()))?;
         known = table::read()?.whole()?;
     }
     Ok(known)
@@ -210,7 +220,7 @@ impl Enforcer for Nft {
     fn meters(&self, cut: &CutId) -> Result<Vec<Box<dyn Meter>>, CutError> {
         let mut meters: Vec<Box<dyn Meter>> = Vec::new();
         for file in tables() {
-            let known = inside(&file, table::read)?.unwrap_or_default();
+            let known = inside(&file, || read_if_here(cut))?.unwrap_or_default();
             if let Some(record) = known.records.into_iter().find(|record| record.cut.id == *cut) {
                 meters.push(Box::new(CounterMeter::new(file, record.cut)));
             }
@@ -233,6 +243,8 @@ impl NamespaceLock for Lock {
             record.cut.deadline = BootInstant::default();
         }
         let present = interfaces(None).map_err(|error| at(error.into()))?;
+        let links = Links::read().map_err(|error| at(error.into()))?;
+        let once = needs_once(node.rules.iter());
         let mut hook_points = Vec::new();
         let mut rules = Vec::with_capacity(node.rules.len());
         for (counter, rule) in (0..).zip(&node.rules) {
@@ -246,7 +258,7 @@ impl NamespaceLock for Lock {
                 };
                 hook_points.extend(Hook::of(rule).iter().map(point));
             }
-            let bound_to = bound_to(rule, &present);
+            let bound_to = links.bound_to(rule, once);
             rules.push(RuleRecord { rule: rule.clone(), xdp: false, counter, bound_to });
         }
         hook_points.sort_unstable();
@@ -255,6 +267,7 @@ impl NamespaceLock for Lock {
         let layout = known.records.first().map_or_else(Layout::expected, |earlier| earlier.layout);
         let needs_sockets = node.rules.iter().any(|rule| process::receiving_user(rule).is_some());
         Ok(Box::new(PreparedTable {
+            surroundings: Surroundings::read(&node.rules, &links).map_err(|error| at(error.into()))?,
             node: node.clone(),
             known,
             place,
@@ -285,6 +298,7 @@ struct PreparedTable {
     hook_points: Vec<NftHookPoint>,
     rules: Vec<RuleRecord>,
     open: Vec<OpenSocket>,
+    surroundings: Surroundings,
     record: Option<NftCutRecord>,
 }
 
@@ -329,6 +343,7 @@ impl PreparedNode for PreparedTable {
     fn stage(&mut self, stamp: &Stamp) -> Result<(), CutError> {
         self.record = Some(NftCutRecord {
             open: std::mem::take(&mut self.open),
+            surroundings: std::mem::take(&mut self.surroundings),
             place: self.place,
             target: self.node.target.clone(),
             last: stamp.last.as_ref().and_then(namespace_of),
@@ -388,12 +403,12 @@ impl NftNamespace {
         change: impl FnOnce(&mut NftCutRecord) -> bool + Send,
     ) -> Result<bool, CutError> {
         let found = self.locked(|| {
-            let mut known = table::read()?;
+            let mut known = read_if_here(id)?;
             let Some(record) = known.records.iter_mut().find(|record| record.cut.id == *id) else {
                 return Ok(false);
             };
             if change(record) {
-                table::run(&script::write_journal(record)?)?;
+                table::run_commands(removal::replace_journal(record)?)?;
             }
             Ok(true)
         })?;
@@ -414,7 +429,7 @@ impl CutNamespace for NftNamespace {
     }
 
     fn holds(&self, id: &CutId) -> Result<Held, CutError> {
-        let known = inside(&self.file, table::read)?.unwrap_or_default();
+        let known = inside(&self.file, || read_if_here(id))?.unwrap_or_default();
         Ok(match known.records.iter().find(|record| record.cut.id == *id) {
             None => Held::No,
             Some(record) if record.last.is_some() && record.last == namespace_id(&self.file) => Held::Last,
@@ -432,12 +447,12 @@ impl CutNamespace for NftNamespace {
 
     fn revert(&mut self, id: &CutId) -> Result<Option<CutStatus>, CutError> {
         let taken = self.locked(|| {
-            let known = table::read()?;
+            let known = read_if_here(id)?;
             let Some(status) = cuts_of(&known)?.into_iter().find(|cut| cut.id == *id) else {
                 return Ok(None);
             };
             let known = known.whole()?;
-            table::run(&script::remove(&known, id, BootInstant::now()))?;
+            table::run_commands(removal::remove(&known, id, BootInstant::now()))?;
             Ok(Some(status))
         })?;
         Ok(taken.flatten())
@@ -446,7 +461,7 @@ impl CutNamespace for NftNamespace {
     fn clear(self: Box<Self>) -> Result<(), CutError> {
         let clear = || {
             let _lock = lock_if_possible();
-            table::run(&script::clear(&families()?))
+            table::run_commands(removal::clear(&families()?))
         };
         inside(&self.file, clear)?;
         Ok(())

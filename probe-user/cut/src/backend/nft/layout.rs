@@ -1,13 +1,13 @@
 //! The hooks of netfilter that netsplit uses.
 //!
-//! It prefers the hooks of the interfaces. Answers at ingress need Linux 5.11; the egress hook needs Linux 5.16 and nft 1.0.1.
+//! It prefers the hooks of the interfaces. Answers at ingress need Linux 5.11; a silent drop at egress needs Linux 5.17 and nft 1.0.1.
 //! Distributions add both to older versions, so netsplit asks the kernel. The hooks of the IP layer take their place.
 
 use std::sync::OnceLock;
 
 use serde::{Deserialize, Serialize};
 
-use super::{NftError, clause::Hook, table};
+use super::{NftError, hook::Hook, table};
 
 /// The hooks of all cuts of a network namespace. They share their chains, so they have the same layout.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +25,7 @@ add rule inet netsplit_trial trial reject
 
 const DROP_AT_EGRESS: &str = "add table netdev netsplit_trial
 add chain netdev netsplit_trial trial { type filter hook egress device \"lo\" priority 0; }
+add rule netdev netsplit_trial trial fwd to 2147483647
 ";
 
 static FOUND: OnceLock<Layout> = OnceLock::new();
@@ -58,10 +59,22 @@ impl Layout {
     pub(super) const fn substitute(self, hook: Hook) -> Option<&'static str> {
         match hook {
             Hook::Arriving if self.prerouting => Some("prerouting"),
+            Hook::Tracked => Some("prerouting"),
             Hook::Delivering => Some("input"),
             Hook::Leaving if self.postrouting => Some("postrouting"),
             _ => None,
         }
+    }
+
+    /// Returns whether a hook sees the packets of all interfaces, also of those that appear later.
+    pub(super) const fn is_of_ip_layer(self, hook: Hook) -> bool {
+        matches!(hook, Hook::Sending) || self.substitute(hook).is_some()
+    }
+
+    /// Returns the statement that drops a departure. At egress, TCP takes `drop` for a full queue, and gives up early. A packet that is
+    /// forwarded to an interface that does not exist counts as sent.
+    pub(super) const fn drop_of_departures(self) -> &'static str {
+        if self.postrouting { "drop" } else { "fwd to 2147483647" }
     }
 
     /// Returns the family of a hook's table. Only `netdev` has the egress hook.

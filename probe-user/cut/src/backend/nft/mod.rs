@@ -16,16 +16,24 @@
 mod clause;
 mod enforcer;
 mod error;
+mod firewall;
+mod gate;
+mod hook;
 mod layout;
+mod listing;
 mod lock;
 mod log_group;
 mod netlink;
+mod place;
 mod process;
 mod record;
+mod removal;
 mod script;
 mod shared;
 mod status;
+mod surroundings;
 mod table;
 
 pub use enforcer::Nft;
 pub use error::NftError;
+pub(super) use firewall::forwards_with_nat;

@@ -1,9 +1,7 @@
-//! Reads netsplit's tables from the kernel (`linux/netfilter/nf_tables.h`). To start `nft` for that takes ten times as long.
+//! Asks the kernel which tables there are, and polls counters (`linux/netfilter/nf_tables.h`). To start `nft` for that takes ten
+//! times as long.
 
-use std::{
-    collections::{BTreeSet, HashMap},
-    io,
-};
+use std::collections::HashMap;
 
 use rtnetlink::{
     packet_core::{
@@ -19,17 +17,14 @@ use netsplit_host::netlink::ask_of;
 /// `NFNL_SUBSYS_NFTABLES`, and the requests `NFT_MSG_GET…`.
 const SUBSYSTEM: u16 = 10 << 8;
 const TABLES: u16 = 1;
-const CHAINS: u16 = 4;
-const SETS: u16 = 10;
-const ELEMENTS: u16 = 13;
 const OBJECTS: u16 = 19;
+const FLOWTABLES: u16 = 23;
 
 /// The length of `struct nfgenmsg`.
 const HEADER: usize = 4;
 
 /// The families that netsplit has tables in, by number and by nft's name (`enum` in `linux/netfilter.h`).
-const FAMILIES: [(u8, &str); 2] = [(INET, "inet"), (5, "netdev")];
-const INET: u8 = 1;
+const FAMILIES: [(u8, &str); 2] = [(1, "inet"), (5, "netdev")];
 
 /// A request or an object. The first attribute of each is the name of its table.
 struct Message {
@@ -80,18 +75,16 @@ fn text(value: &[u8]) -> String {
     String::from_utf8_lossy(value).trim_end_matches('\0').to_owned()
 }
 
-fn attribute(number: u16, text: &str) -> Vec<u8> {
-    let length = u16::try_from(4 + text.len() + 1).unwrap_or_default();
-    let mut bytes = [&length.to_ne_bytes(), &number.to_ne_bytes(), text.as_bytes()].concat();
-    bytes.resize(usize::from(length).next_multiple_of(4), 0);
-    bytes
+fn all(kind: u16) -> Result<Vec<Message>, NftError> {
+    ask_of(NETLINK_NETFILTER, Message { kind, family: 0, attributes: Vec::new() }, NLM_F_DUMP)
+        .map_err(NftError::Tables)
 }
 
 /// Returns netsplit's objects of a kind, each with nft's name of its family.
 fn ours(kind: u16) -> Result<Vec<(&'static str, Vec<u8>)>, NftError> {
-    let all = ask_of(NETLINK_NETFILTER, Message { kind, family: 0, attributes: Vec::new() }, NLM_F_DUMP)
-        .map_err(NftError::Tables)?;
-    let own = all.into_iter().filter(|it| at(&it.attributes, &[1]).is_some_and(|table| text(table) == TABLE));
+    let own = all(kind)?
+        .into_iter()
+        .filter(|it| at(&it.attributes, &[1]).is_some_and(|table| text(table) == TABLE));
     Ok(own
         .filter_map(|it| Some((FAMILIES.iter().find(|(number, _)| *number == it.family)?.1, it.attributes)))
         .collect())
@@ -102,40 +95,18 @@ pub(super) fn families() -> Result<Vec<String>, NftError> {
     Ok(ours(TABLES)?.into_iter().map(|(family, _)| family.to_owned()).collect())
 }
 
-/// Returns the chains by family and name (`NFTA_CHAIN_NAME`).
-pub(super) fn chains() -> Result<BTreeSet<(String, String)>, NftError> {
-    Ok(ours(CHAINS)?
+/// Returns the names of the tables of other programs.
+pub(super) fn foreign_tables() -> Result<Vec<String>, NftError> {
+    Ok(all(TABLES)?
         .iter()
-        .filter_map(|(family, chain)| Some(((*family).to_owned(), text(at(chain, &[3])?))))
+        .filter_map(|it| at(&it.attributes, &[1]).map(text))
+        .filter(|it| it != TABLE)
         .collect())
 }
 
-/// Returns the names of the sets (`NFTA_SET_NAME`).
-pub(super) fn sets() -> Result<Vec<String>, NftError> {
-    Ok(ours(SETS)?.iter().filter_map(|(_, set)| at(set, &[2]).map(text)).collect())
-}
-
-/// Returns the marks in a set of the family `inet`, each with its comment. `None` if there is no such set.
-pub(super) fn comments(set: &str) -> Result<Option<Vec<(u32, String)>>, NftError> {
-    let question = Message {
-        kind: ELEMENTS,
-        family: INET,
-        attributes: [attribute(1, TABLE), attribute(2, set)].concat(),
-    };
-    let lists = match ask_of(NETLINK_NETFILTER, question, NLM_F_DUMP) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        other => other.map_err(NftError::Tables)?,
-    };
-    // `NFTA_SET_ELEM_KEY` has the mark. `NFTA_SET_ELEM_USERDATA` has the type 0, a length, and the comment.
-    let piece = |element| match at(element, &[6])? {
-        [0, length, rest @ ..] => Some((
-            u32::from_ne_bytes(*at(element, &[1, 1])?.first_chunk()?),
-            text(rest.get(..(*length).into())?),
-        )),
-        _ => None,
-    };
-    let elements = lists.iter().filter_map(|list| at(&list.attributes, &[3])).flat_map(|list| each(list, 1));
-    Ok(Some(elements.filter_map(piece).collect::<Vec<_>>()).filter(|pieces| !pieces.is_empty()))
+/// Returns whether there is a flowtable. Its packets pass no hook of the IP layer.
+pub(super) fn has_flowtable() -> bool {
+    all(FLOWTABLES).is_ok_and(|all| !all.is_empty())
 }
 
 /// Returns the counters of a namespace by name. Adds up the counters of both tables.

@@ -20,9 +20,6 @@ use netsplit_model::{
     policy::{Direction, PlannedRule, narrow::ProcessBy},
 };
 
-/// The mark of a packet that the output hook has chosen for the egress hook to drop. Only the first knows cgroups.
-pub(super) const TO_DROP: u32 = 0x6e73_7064;
-
 /// The inode of the machine's own cgroup namespace (`PROC_CGROUP_INIT_INO`).
 const OF_THE_MACHINE: &str = "cgroup:[4026531835]";
 

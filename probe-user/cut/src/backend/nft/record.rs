@@ -6,9 +6,9 @@
 use base64::{Engine, engine::general_purpose::STANDARD_NO_PAD as BASE64};
 use serde::{Deserialize, Serialize};
 
-use super::{NftError, clause::Hook, layout::Layout, process::OpenSocket};
+use super::{NftError, hook::Hook, layout::Layout, process::OpenSocket, surroundings::Surroundings};
 use crate::backend::{HostId, datapath::CutRecord};
-use netsplit_model::{agent::NamespaceId, clock::BootInstant, cluster::Target};
+use netsplit_model::{agent::NamespaceId, clock::BootInstant, cluster::Target, policy::PlannedRule};
 
 /// The record of a cut in one network namespace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +35,8 @@ pub(super) struct NftCutRecord {
     /// The sockets that are open before the cut begins, if a rule needs them.
     #[serde(skip)]
     pub(super) open: Vec<OpenSocket>,
+    #[serde(default)]
+    pub(super) surroundings: Surroundings,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -68,12 +70,19 @@ impl NftCutRecord {
     }
 
     pub(super) fn uses(&self, hook: Hook) -> bool {
-        self.cut.rules.iter().any(|record| Hook::of(&record.rule).contains(&hook))
+        self.rules_at(hook).next().is_some()
+            || matches!(hook, Hook::Arriving | Hook::Tracked) && self.surroundings.reserves_input
+    }
+
+    /// Returns the rules that need a hook.
+    pub(super) fn rules_at(&self, hook: Hook) -> impl Iterator<Item = &PlannedRule> {
+        let hook = if hook == Hook::Tracked && self.surroundings.is_tracked { Hook::Arriving } else { hook };
+        self.cut.rules.iter().map(|record| &record.rule).filter(move |rule| Hook::of(rule).contains(&hook))
     }
 }
 
 #[cfg(test)]
-pub(super) fn sample(id: &str, place: u64, rules: Vec<netsplit_model::policy::PlannedRule>) -> NftCutRecord {
+pub(super) fn sample(id: &str, place: u64, rules: Vec<PlannedRule>) -> NftCutRecord {
     use crate::backend::datapath::RuleRecord;
     let record = |(counter, rule)| RuleRecord { rule, xdp: false, counter, bound_to: Vec::new() };
     let rules: Vec<_> = (0..).zip(rules).map(record).collect();
@@ -87,6 +96,7 @@ pub(super) fn sample(id: &str, place: u64, rules: Vec<netsplit_model::policy::Pl
         target: Target::Netns("pg1".to_owned()),
         last: None,
         open: Vec::new(),
+        surroundings: Surroundings::default(),
         host: HostId::UNKNOWN,
         hook_points,
         layout: Layout::default(),
@@ -107,7 +117,6 @@ pub(super) fn sample(id: &str, place: u64, rules: Vec<netsplit_model::policy::Pl
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::policy::PlannedRule;
 
     #[test]
     fn a_record_survives_being_cut_into_comments() {

@@ -1,4 +1,4 @@
-//! Writes the transactions with which nft applies and removes cuts. Pure.
+//! Writes the transactions with which nft applies cuts. Pure.
 //!
 //! They are in nft's own language, not in JSON. JSON supports only timeouts in whole seconds (libnftables-json(5)), and
 //! loses devices when nft reads it back.
@@ -12,13 +12,19 @@ mod tests;
 
 use std::{collections::BTreeSet, fmt::Write};
 
+use probe_ebpf::abi::ANSWER_PRIORITY;
+
 use super::{
     NftError,
-    clause::{HOOKS, Hook, clauses, counting_observers, counts_observers, of_later_fragments},
+    clause::{clauses, counting_observers, list, of_later_fragments, verdict},
+    gate::gates,
+    hook::{HOOKS, Hook, is_of_sockets},
     layout::Layout,
+    listing::{Known, Names},
+    place::Place,
     process,
-    record::{NftCutRecord, NftHookPoint},
-    shared::{LATER, answer_chains, answer_sets, answers, chain, parse},
+    record::NftCutRecord,
+    shared::{LATER, TO_DROP, answer_chains, answer_sets, answers, chain, parse, to_own_answers},
 };
 use crate::backend::datapath::RuleRecord;
 use netsplit_model::{clock::BootInstant, cut::CutId};
@@ -32,22 +38,17 @@ const FIRST: i32 = -500;
 /// wire.
 const LAST: i32 = 900;
 
-/// The objects that netsplit already has in a namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Known {
-    /// The cuts, in the order of their positions.
-    pub(super) records: Vec<NftCutRecord>,
-    /// The chains by family and name.
-    pub(super) chains: BTreeSet<(String, String)>,
-    /// The number of cuts whose journal cannot be read, because another version of netsplit wrote it.
-    pub(super) unreadable: usize,
+/// The priority right after connection tracking (`NF_IP_PRI_CONNTRACK`).
+const TRACKED: i32 = -199;
+
+/// Returns whether an object belongs to one cut alone. The second word of its name is the cut's id.
+pub(super) fn is_of_cut(name: &str, id: &CutId) -> bool {
+    name.split('_').nth(1) == Some(&id.to_string())
 }
 
-impl Known {
-    /// Returns an error if some cuts cannot be read, because a change would damage them.
-    pub(super) fn whole(self) -> Result<Self, NftError> {
-        if self.unreadable == 0 { Ok(self) } else { Err(NftError::OtherVersion) }
-    }
+/// Returns a cut's own objects. A chain comes before the chains that it calls, whose names begin with its own.
+pub(super) fn of_cut<'a>(all: &'a Names, id: &CutId) -> impl Iterator<Item = &'a (String, String)> {
+    all.iter().filter(move |(_, name)| is_of_cut(name, id))
 }
 
 fn lease(id: &CutId) -> String {
@@ -57,7 +58,7 @@ fn lease(id: &CutId) -> String {
 /// The prefix of the journals' names.
 pub(super) const JOURNAL: &str = "journal_";
 
-fn journal(id: &CutId) -> String {
+pub(super) fn journal(id: &CutId) -> String {
     format!("{JOURNAL}{id}")
 }
 
@@ -76,18 +77,16 @@ pub(super) fn apply(known: &Known, record: &NftCutRecord, now: BootInstant) -> R
     let mut text = shared(&all, record.layout)
         + &cut(record, now)?
         + &judges(known, &all, record.layout)
-        + &base_chains(known, record);
+        + &base_chains(known, &all, record);
     for over in over {
-        text += &delete_objects(over);
+        for (kind, names) in [("chain", &known.chains), ("counter", &known.counters), ("set", &known.sets)] {
+            text.extend(
+                of_cut(names, &over.cut.id)
+                    .map(|(family, name)| format!("delete {kind} {family} {TABLE} {name}\n")),
+            );
+        }
     }
     Ok(text)
-}
-
-/// Replaces a cut's journal, and changes nothing else.
-pub(super) fn write_journal(record: &NftCutRecord) -> Result<String, NftError> {
-    let journal = journal(&record.cut.id);
-    let elements = elements(record)?;
-    Ok(format!("flush set inet {TABLE} {journal}\nadd element inet {TABLE} {journal} {{ {elements} }}\n"))
 }
 
 /// Returns the elements of a cut's journal.
@@ -95,33 +94,6 @@ fn elements(record: &NftCutRecord) -> Result<String, NftError> {
     let pieces = record.pieces()?.into_iter().enumerate();
     let elements: Vec<_> = pieces.map(|(place, piece)| format!("{place} comment \"{piece}\"")).collect();
     Ok(elements.join(", "))
-}
-
-/// Removes a cut. Removes the tables, too, if it was the last one.
-pub(super) fn remove(known: &Known, id: &CutId, now: BootInstant) -> String {
-    let left: Vec<_> =
-        known.records.iter().filter(|record| record.cut.id != *id && !record.is_over(now)).collect();
-    let Some(layout) = left.first().map(|record| record.layout) else {
-        let families: BTreeSet<_> = known.chains.iter().map(|(family, _)| family.clone()).collect();
-        return clear(&families.into_iter().collect::<Vec<_>>());
-    };
-    let going = known.records.iter().filter(|record| !left.contains(record));
-    judges(known, &left, layout) + &going.map(delete_objects).collect::<String>()
-}
-
-/// Ends a cut, and changes nothing that it shares with others. The cut's empty chains remain until the tables are removed.
-pub(super) fn clear_cut(known: &Known, record: &NftCutRecord) -> String {
-    let prefix = format!("cut_{}_", record.cut.id);
-    let own = known.chains.iter().filter(|(_, name)| name.starts_with(&prefix));
-    let emptied = |(family, name): &(String, String)| format!("flush chain {family} {TABLE} {name}\n");
-    own.map(emptied).collect::<String>() + &format!("delete set inet {TABLE} {}\n", journal(&record.cut.id))
-}
-
-/// Removes the tables of these families with everything in them.
-pub(super) fn clear(families: &[String]) -> String {
-    // Added first, because only an existing table can be deleted.
-    let of = |family: &String| format!("add table {family} {TABLE}\ndelete table {family} {TABLE}\n");
-    families.iter().map(of).collect()
 }
 
 /// Returns the tables, and the chains that hold no state.
@@ -142,11 +114,17 @@ fn shared(all: &[&NftCutRecord], layout: Layout) -> String {
     for hook in hooks {
         let (family, name) = (layout.family(hook), hook.name());
         let mut chains = vec![format!("judge_{name}"), format!("judge_{name}_{LATER}")];
-        let mut rules = parse(hook);
+        let here: Vec<_> = all.iter().flat_map(|record| record.rules_at(hook)).collect();
+        let mut first = Vec::new();
+        if hook == Hook::Sending && all.iter().flat_map(|it| &it.cut.rules).any(|it| it.rule.action.answers())
+        {
+            first.extend(to_own_answers(&format!("meta priority set {ANSWER_PRIORITY:#x} accept")));
+        } else if hook == Hook::Leaving {
+            first.push(format!("meta priority {TO_DROP:#x} {}", layout.drop_of_departures()));
+        }
+        let mut rules = parse(hook, [first, gates(&here, hook)].concat());
         // These chains take nft longer than all others together.
-        let answers_here =
-            |rule: &RuleRecord| rule.rule.action.answers() && Hook::of(&rule.rule).contains(&hook);
-        if hook != Hook::Leaving && all.iter().flat_map(|record| &record.cut.rules).any(answers_here) {
+        if hook != Hook::Leaving && here.iter().any(|rule| rule.action.answers()) {
             chains.extend(answer_chains(hook));
             rules += &answers(hook);
         }
@@ -204,34 +182,36 @@ fn cut(record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
         for hook in
             HOOKS.into_iter().filter(|hook| record.layout.family(*hook) == family && record.uses(*hook))
         {
-            let clauses = |rule: &RuleRecord| clauses(rule, hook, &counter(id, rule.counter));
-            let (rules, own) = (&record.cut.rules, own_chain(id, hook));
-            let later = rules.iter().filter_map(of_later_fragments);
-            let later: Vec<_> = later.flat_map(|rule| clauses(&rule)).collect();
-            let learning = users_of(record).filter(|_| hook == Hook::Sending);
-            let mut all: Vec<_> = learning
-                .flat_map(|(user, sets)| process::learning(user, &sets).collect::<Vec<_>>())
-                .collect();
-            for rule in rules {
-                if counts_observers(&rule.rule, hook) {
-                    let (name, counters) = (
-                        format!("{own}_{}", rule.counter),
-                        [counter, observers_counter].map(|name| name(id, rule.counter)),
-                    );
-                    let [leading, counting] =
-                        counting_observers(rule, hook, &name, [&counters[0], &counters[1]]);
-                    text += &chain(&name, &counting);
-                    all.extend(leading);
-                } else {
-                    all.extend(clauses(rule));
-                }
-            }
-            text += &chain(&own, &all);
-            text += &chain(&format!("{own}_{LATER}"), &later);
+            text += &own_chains(record, hook);
         }
         text += "}\n";
     }
     Ok(text)
+}
+
+/// Returns the chains with a cut's rules at a hook.
+fn own_chains(record: &NftCutRecord, hook: Hook) -> String {
+    let (id, own) = (&record.cut.id, own_chain(&record.cut.id, hook));
+    let (mut text, mut all, mut later) = (String::new(), Vec::new(), Vec::new());
+    for (user, sets) in users_of(record).filter(|_| hook == Hook::Sending) {
+        all.extend(process::learning(user, &sets));
+    }
+    for rule in &record.cut.rules {
+        let (places, counter) = (Place::all(record, rule, hook), counter(id, rule.counter));
+        let clauses = |of: &RuleRecord, verdict: &str| -> Vec<_> {
+            places.iter().flat_map(|place| clauses(&of.rule, hook, place, &counter, verdict)).collect()
+        };
+        let mut verdict = verdict(&rule.rule, hook, record.layout, &counter);
+        later.extend(of_later_fragments(rule).iter().flat_map(|rule| clauses(rule, &verdict)));
+        if rule.rule.ignores_observers() && places.iter().any(|place| !place.reserves) {
+            let name = format!("{own}_{}", rule.counter);
+            let [from, to] = counting_observers(&observers_counter(id, rule.counter));
+            text += &chain(&name, &[from, to, verdict]);
+            verdict = format!("goto {name}");
+        }
+        all.extend(clauses(rule, &verdict));
+    }
+    text + &chain(&own, &all) + &chain(&format!("{own}_{LATER}"), &later)
 }
 
 /// Returns the users whose arrivals a cut matches, each with the beginning of the names of its rule's sets.
@@ -275,25 +255,15 @@ fn judges(known: &Known, all: &[&NftCutRecord], layout: Layout) -> String {
     text
 }
 
-/// Writes the base chains, each with its one rule, even if they were changed by hand.
-fn base_chains(known: &Known, record: &NftCutRecord) -> String {
-    let mut text = String::new();
-    let mut add = |hook: Hook, name: String, interface: &str| {
-        let family = record.layout.family(hook);
-        // A hook of the IP layer sees all interfaces, so the rule chooses one.
-        let (place, priority, only) = match (hook, record.layout.substitute(hook)) {
-            (Hook::Sending, _) => ("output".to_owned(), LAST, String::new()),
-            (Hook::Arriving | Hook::Delivering, None) => {
-                (format!("ingress device \"{interface}\""), FIRST, String::new())
-            }
-            (Hook::Leaving, None) => (format!("egress device \"{interface}\""), FIRST, String::new()),
-            (Hook::Arriving | Hook::Delivering, Some(place)) => {
-                (place.to_owned(), FIRST, format!("iifname \"{interface}\" "))
-            }
-            (Hook::Leaving, Some(place)) => (place.to_owned(), LAST, format!("oifname \"{interface}\" ")),
-        };
+/// Writes the base chains with their rules, even if they were changed by hand.
+fn base_chains(known: &Known, all: &[&NftCutRecord], record: &NftCutRecord) -> String {
+    let (layout, mut text, mut written) = (record.layout, String::new(), BTreeSet::new());
+    let mut add = |family: &str, name: &str, place: &str, priority: i32, rules: &[String]| {
+        if !written.insert(name.to_owned()) {
+            return;
+        }
         // Writing to a string cannot fail.
-        let _ = if known.chains.contains(&(family.to_owned(), name.clone())) {
+        let _ = if known.chains.contains(&(family.to_owned(), name.to_owned())) {
             // nft refuses this if the chain is gone: `revert --all` ran meanwhile.
             writeln!(text, "flush chain {family} {TABLE} {name}")
         } else {
@@ -303,61 +273,44 @@ fn base_chains(known: &Known, record: &NftCutRecord) -> String {
                  accept; }}"
             )
         };
-        let _ = writeln!(text, "add rule {family} {TABLE} {name} {only}goto parse_{}", hook.name());
+        text.extend(rules.iter().map(|rule| format!("add rule {family} {TABLE} {name} {rule}\n")));
     };
-    add(Hook::Sending, SENDING.to_owned(), "");
-    for point in record.hook_points.iter().filter(|point| point.hook != Hook::Sending) {
-        add(point.hook, base_chain(point), &point.interface);
+    let points = record.hook_points.iter().map(|point| (point.hook, point.ifindex, point.interface.as_str()));
+    let tracked = record.surroundings.is_tracked.then_some((Hook::Tracked, 0, ""));
+    for (hook, ifindex, interface) in [(Hook::Sending, 0, "")].into_iter().chain(points).chain(tracked) {
+        let (place, priority) = match (hook, layout.substitute(hook)) {
+            (Hook::Sending, _) => ("output".to_owned(), LAST),
+            (Hook::Leaving, None) => (format!("egress device \"{interface}\""), FIRST),
+            (Hook::Leaving, Some(place)) => (place.to_owned(), LAST),
+            (Hook::Tracked, Some(place)) => (place.to_owned(), TRACKED),
+            (_, None) => (format!("ingress device \"{interface}\""), FIRST),
+            (_, Some(place)) => (place.to_owned(), FIRST),
+        };
+        let rules = [format!("goto parse_{}", hook.name())];
+        add(layout.family(hook), &base_chain(layout, hook, ifindex), &place, priority, &rules);
+    }
+    if record.surroundings.is_tracked {
+        // An answer from the ingress hook would be `INVALID`. This does not change a packet that has a connection.
+        add("inet", "answering", "output", TRACKED, &to_own_answers("notrack"));
+    }
+    if !layout.postrouting && record.rules_at(Hook::Leaving).any(is_of_sockets) {
+        // A packet that the output hook has chosen must not leave by an interface without an egress hook.
+        let points = all.iter().flat_map(|it| &it.hook_points).filter(|it| it.hook == Hook::Leaving);
+        let hooked = Vec::from_iter(points.map(|it| it.ifindex).collect::<BTreeSet<_>>());
+        let rules = [format!("meta priority {TO_DROP:#x} oif != {} drop", list(&hooked))];
+        add("inet", "dropping", "postrouting", LAST, &rules);
     }
     text
 }
 
-/// The base chain for packets that the node itself sends, by any interface.
-const SENDING: &str = "sending";
-
-/// Returns the name of the base chain at a hook of an interface.
-pub(super) fn base_chain(point: &NftHookPoint) -> String {
-    match point.hook {
-        Hook::Arriving => format!("arriving_{}", point.ifindex),
-        Hook::Delivering => format!("delivering_{}", point.ifindex),
-        Hook::Leaving => format!("leaving_{}", point.ifindex),
-        Hook::Sending => SENDING.to_owned(),
-    }
-}
-
-/// Deletes a cut's own objects. Nothing refers to them any more.
-fn delete_objects(record: &NftCutRecord) -> String {
-    let id = &record.cut.id;
-    let mut text = String::new();
-    let mut families = BTreeSet::from(["inet"]);
-    for hook in HOOKS.into_iter().filter(|hook| record.uses(*hook)) {
-        let (family, own) = (record.layout.family(hook), own_chain(id, hook));
-        families.insert(family);
-        // Writing to a string cannot fail.
-        let _ = writeln!(
-            text,
-            "delete chain {family} {TABLE} {own}\ndelete chain {family} {TABLE} {own}_{LATER}"
-        );
-        for rule in record.cut.rules.iter().filter(|it| counts_observers(&it.rule, hook)) {
-            text += &delete_if_there("chain", family, &format!("{own}_{}", rule.counter));
-        }
-    }
-    for family in families {
-        for rule in &record.cut.rules {
-            if rule.rule.ignores_observers() {
-                text += &delete_if_there("counter", family, &observers_counter(id, rule.counter));
-            }
-            let _ = writeln!(text, "delete counter {family} {TABLE} {}", counter(id, rule.counter));
-        }
-        let _ = writeln!(text, "delete set {family} {TABLE} {}", lease(id));
-    }
-    for set in users_of(record).flat_map(|(_, sets)| process::names_of_sets(&sets)).chain([journal(id)]) {
-        let _ = writeln!(text, "delete set inet {TABLE} {set}");
-    }
-    text
-}
-
-/// Deletes an object that the cuts of earlier versions lack.
-fn delete_if_there(kind: &str, family: &str, name: &str) -> String {
-    format!("add {kind} {family} {TABLE} {name}\ndelete {kind} {family} {TABLE} {name}\n")
+/// Returns the name of the base chain that sees the packets of an interface at a hook.
+pub(super) fn base_chain(layout: Layout, hook: Hook, ifindex: u32) -> String {
+    let name = match hook {
+        Hook::Arriving => "arriving",
+        Hook::Tracked => "tracking",
+        Hook::Delivering => "delivering",
+        Hook::Sending => "sending",
+        Hook::Leaving => "leaving",
+    };
+    if layout.is_of_ip_layer(hook) { name.to_owned() } else { format!("{name}_{ifindex}") }
 }

@@ -6,11 +6,14 @@ use std::fmt::Write;
 
 use netsplit_model::policy::RejectWith;
 use probe_ebpf::{
-    abi::{LOOPBACK_IFINDEX, REPLY_MARK},
+    abi::{ANSWER_PRIORITY, LOOPBACK_IFINDEX},
     decode::protocol::{ICMP, ICMPV6, TCP, UDP},
 };
 
-use super::clause::Hook;
+use super::hook::Hook;
+
+/// The `skb->priority` of a packet that the output hook has chosen for the egress hook to drop.
+pub(super) const TO_DROP: u32 = 0x6e64_0000;
 
 /// The suffix of the chains for later fragments. They have only the rules that check no transport header.
 pub(super) const LATER: &str = "later";
@@ -18,7 +21,7 @@ pub(super) const LATER: &str = "later";
 /// How long an answer is remembered. The kernel sends it within the same call that creates it.
 const MEMORY: &str = "1s";
 
-/// The sets that identify netsplit's own answers. The kernel does not copy a packet's mark to its answer.
+/// The sets that identify netsplit's own answers. The kernel does not copy a packet's priority to its answer.
 const ANSWERS: &[(&str, &str)] = &[
     ("resets4", "ip saddr . th sport . ip daddr . th dport"),
     ("resets6", "ip6 saddr . th sport . ip6 daddr . th dport"),
@@ -38,24 +41,25 @@ pub(super) fn answer_sets() -> String {
     text
 }
 
+/// Returns the rules that do something to netsplit's own answers at the output hook.
+pub(super) fn to_own_answers(statement: &str) -> [String; 4] {
+    [
+        "tcp flags & rst == rst ip saddr . th sport . ip daddr . th dport @resets4",
+        "tcp flags & rst == rst ip6 saddr . th sport . ip6 daddr . th dport @resets6",
+        "icmp type destination-unreachable ip daddr @refusals4",
+        "icmpv6 type destination-unreachable ip6 daddr @refusals6",
+    ]
+    .map(|answer| format!("{answer} {statement}"))
+}
+
 /// Returns the chain that leads packets to the rules. netsplit's own answers pass, and neighbour discovery passes as
 /// ARP does (RFC 4861 4). Packets that cannot be parsed pass and are counted. A later fragment shows only its protocol.
-pub(super) fn parse(hook: Hook) -> String {
+/// The chain begins with `rules`.
+pub(super) fn parse(hook: Hook, mut rules: Vec<String>) -> String {
     let judge = format!("goto judge_{}", hook.name());
-    let mut rules: Vec<String> = Vec::new();
-    if hook == Hook::Sending {
-        let own = format!("meta mark set {REPLY_MARK:#x} accept");
-        rules.extend([
-            format!("tcp flags & rst == rst ip saddr . th sport . ip daddr . th dport @resets4 {own}"),
-            format!("tcp flags & rst == rst ip6 saddr . th sport . ip6 daddr . th dport @resets6 {own}"),
-            format!("icmp type destination-unreachable ip daddr @refusals4 {own}"),
-            format!("icmpv6 type destination-unreachable ip6 daddr @refusals6 {own}"),
-        ]);
-    } else {
-        rules.push(format!("meta mark {REPLY_MARK:#x} accept"));
-    }
     rules.extend([
-        // First, because at the ingress hook netfilter reads a later fragment's data as a transport header (Linux
+        format!("meta priority {ANSWER_PRIORITY:#x} accept"),
+        // Early, because at the ingress hook netfilter reads a later fragment's data as a transport header (Linux
         // 6.18).
         format!("ip frag-off & 0x1fff != 0 {judge}_{LATER}"),
         format!("exthdr frag exists frag frag-off != 0 {judge}_{LATER}"),

@@ -8,14 +8,15 @@ use std::{
     process::Command,
 };
 
-use super::{
-    NftError, netlink,
-    record::NftCutRecord,
-    script::{JOURNAL, Known},
+use nftables::{batch::Batch, schema::NfCmd};
+
+use super::NftError;
+pub(super) use super::{
+    listing::read,
+    netlink::{counters, families},
 };
-pub(super) use netlink::{counters, families};
 use netsplit_host::{namespace_id, within_file};
-use netsplit_model::{causes::in_a_line, cluster::Target};
+use netsplit_model::cluster::Target;
 use rustix::{
     fs::{MemfdFlags, memfd_create},
     process::{Signal, geteuid, set_parent_process_death_signal},
@@ -52,13 +53,24 @@ pub(super) fn run(script: &str) -> Result<(), NftError> {
     nft("change its rules", &["-f", "-"], script).map(drop)
 }
 
+/// Runs a transaction in nft's JSON.
+pub(super) fn run_commands(commands: Vec<NfCmd<'_>>) -> Result<(), NftError> {
+    let mut batch = Batch::new();
+    for command in commands {
+        batch.add_cmd(command);
+    }
+    let json = serde_json::to_string(&batch.to_nftables()).map_err(|error| NftError::Run(error.into()))?;
+    nft("change its rules", &["-j", "-f", "-"], &json).map(drop)
+}
+
 /// Lets the kernel check a transaction without applying it.
 pub(super) fn check(script: &str) -> Result<(), NftError> {
     nft("take these rules", &["-c", "-f", "-"], script).map(drop)
 }
 
-/// Runs `nft` and returns its output. The crate's own helpers lose the error messages.
-fn nft(doing: &'static str, arguments: &[&str], input: &str) -> Result<String, NftError> {
+/// Runs `nft` and returns its output. The crate's own helpers write to a pipe, let nft outlive netsplit, and pass no
+/// capability on.
+pub(super) fn nft(doing: &'static str, arguments: &[&str], input: &str) -> Result<String, NftError> {
     tracing::trace!(input, "nft {arguments:?}");
     let mut nft = Command::new("nft");
     nft.args(arguments).stdin(whole(input).map_err(NftError::Run)?);
@@ -106,28 +118,4 @@ fn pass_on_net_admin() -> io::Result<()> {
         configure_capability_in_ambient_set(needed, true)?;
     }
     Ok(())
-}
-
-pub(super) fn read() -> Result<Known, NftError> {
-    let mut known = Known { chains: netlink::chains()?, ..Known::default() };
-    if known.chains.is_empty() {
-        return Ok(known);
-    }
-    for set in netlink::sets()?.into_iter().filter(|name| name.starts_with(JOURNAL)) {
-        // Another process may have removed the cut meanwhile.
-        let Some(pieces) = netlink::comments(&set)? else { continue };
-        match NftCutRecord::read(pieces) {
-            Ok(record) => known.records.push(record),
-            Err(error) => {
-                tracing::warn!(
-                    set,
-                    error = in_a_line(&error),
-                    "the journal of a cut cannot be read; `netsplit revert --all` ends every cut and clears it"
-                );
-                known.unreadable += 1;
-            }
-        }
-    }
-    known.records.sort_by_key(|record| record.place);
-    Ok(known)
 }

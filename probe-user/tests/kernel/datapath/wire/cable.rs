@@ -86,8 +86,7 @@ impl Cable {
         }
     }
 
-    /// Sends a frame from the node through a packet socket, which bypasses the output hook. Returns the sender's error. For the
-    /// sender, a drop looks like a full queue (ENOBUFS), also if TC drops the frame.
+    /// Sends a frame from the node through a packet socket, which bypasses the output hook. Returns the sender's error.
     pub(super) fn send_around(bytes: &[u8]) -> Option<Errno> {
         send(&Tap::on("node").socket, bytes, SendFlags::empty()).err()
     }

@@ -25,7 +25,6 @@ use probe_ebpf::{
     frames::Frame,
 };
 use proptest::prelude::*;
-use rustix::io::Errno;
 
 use self::{
     cable::{Cable, packet},
@@ -219,14 +218,13 @@ fn frames_of_packet_sockets_can_be_dropped_but_not_answered() {
     let segment = Frame::tcp(40000, 5432, SYN);
     in_fresh_namespace(|| {
         let cable = Cable::new(Way::Egress);
-        let (full, whole) = (Some(Errno::NOBUFS), vec![packet(&segment)]);
-        for (action, met, hits, left) in [(Action::Drop, full, 1, vec![]), (Action::Reset, None, 0, whole)] {
+        for (action, hits, left) in [(Action::Drop, 1, vec![]), (Action::Reset, 0, vec![packet(&segment)])] {
             let direction = Direction::Out;
             let guard = cut_here(
                 BackendChoice::Nft,
                 vec![PlannedRule { direction, action, ports: vec![], ..rule() }],
             );
-            assert_eq!(Cable::send_around(&segment.bytes()), met);
+            assert_eq!(Cable::send_around(&segment.bytes()), None);
             let mut story = Story::default();
             poll_until("the frame meets what it is to meet", Duration::from_secs(30), || {
                 cable.listen(&mut story);

@@ -1,5 +1,6 @@
 use super::{
     super::record::{NftCutRecord, sample},
+    super::removal::{clear_cut, remove, replace_journal},
     *,
 };
 use netsplit_model::policy::{Action, Direction, PlannedRule, PortRange, Protocol};
@@ -39,10 +40,29 @@ fn after(known: &Known, record: &NftCutRecord) -> Known {
             ["chain", name, ..] => {
                 after.chains.insert((family.clone(), (*name).to_owned()));
             }
+            ["add", "set", of, _, name, ..] => {
+                after.sets.insert(((*of).to_owned(), (*name).to_owned()));
+            }
+            ["counter", name, "{", ..] => {
+                after.counters.insert((family.clone(), (*name).to_owned()));
+            }
             _ => {}
         }
     }
     after
+}
+
+/// Returns commands of nft's JSON in nft's own language, up to the names of their objects.
+fn lines(commands: &[nftables::schema::NfCmd<'_>]) -> String {
+    let line = |command| {
+        let command = serde_json::to_value(command).unwrap();
+        let (verb, object) = command.as_object().unwrap().iter().next().unwrap();
+        let (kind, object) = object.as_object().unwrap().iter().next().unwrap();
+        let names: Vec<_> =
+            ["family", "table", "name"].iter().filter_map(|key| object[key].as_str()).collect();
+        format!("{verb} {kind} {}\n", names.join(" "))
+    };
+    commands.iter().map(line).collect()
 }
 
 #[test]
@@ -120,14 +140,14 @@ fn a_lease_that_came_into_force_late_ends_on_time() {
 #[test]
 fn the_last_cut_takes_the_tables_with_it() {
     let both = after(&after(&Known::default(), &first()), &second());
-    let one = remove(&both, &first().cut.id, NOW);
+    let one = lines(&remove(&both, &first().cut.id, NOW));
     assert!(
         one.contains("delete chain inet netsplit cut_c3f9a1_in") && !one.contains("delete table"),
         "{one}"
     );
     let alone = after(&Known::default(), &first());
     assert_eq!(
-        remove(&alone, &first().cut.id, NOW),
+        lines(&remove(&alone, &first().cut.id, NOW)),
         "add table inet netsplit\ndelete table inet netsplit\nadd table netdev netsplit\ndelete table netdev netsplit\n"
     );
 }
@@ -135,7 +155,7 @@ fn the_last_cut_takes_the_tables_with_it() {
 #[test]
 fn the_end_of_a_cut_leaves_shared_parts_unchanged() {
     let both = after(&after(&Known::default(), &first()), &second());
-    let script = clear_cut(&both, &first());
+    let script = lines(&clear_cut(&both, &first().cut.id));
     for there in ["flush chain inet netsplit cut_c3f9a1_in\n", "delete set inet netsplit journal_c3f9a1\n"] {
         assert!(script.contains(there), "{there}: {script}");
     }
@@ -144,12 +164,9 @@ fn the_end_of_a_cut_leaves_shared_parts_unchanged() {
 
 #[test]
 fn only_the_journal_is_written_again() {
-    let script = write_journal(&first()).unwrap();
-    let lines: Vec<_> = script.lines().collect();
-    assert!(
-        matches!(lines.as_slice(), [flush, add] if *flush == "flush set inet netsplit journal_c3f9a1"
-            && add.starts_with("add element inet netsplit journal_c3f9a1 { 0 comment \"")),
-        "{script}"
+    assert_eq!(
+        lines(&replace_journal(&first()).unwrap()),
+        "flush set inet netsplit journal_c3f9a1\nadd element inet netsplit journal_c3f9a1\n"
     );
 }
 
@@ -158,15 +175,15 @@ fn old_kernels_get_the_hooks_of_the_ip_layer_and_one_table() {
     let old = |record| NftCutRecord { layout: Layout { prerouting: true, postrouting: true }, ..record };
     let script = apply(&Known::default(), &old(first()), NOW).unwrap();
     for line in [
-        "add chain inet netsplit arriving_7 { type filter hook prerouting priority -500; policy accept; }",
-        "add rule inet netsplit arriving_7 iifname \"eth0\" goto parse_in",
-        "add chain inet netsplit leaving_7 { type filter hook postrouting priority 900; policy accept; }",
-        "add rule inet netsplit leaving_7 oifname \"eth0\" goto parse_egress",
+        "add chain inet netsplit arriving { type filter hook prerouting priority -500; policy accept; }",
+        "add rule inet netsplit arriving goto parse_in",
+        "add chain inet netsplit leaving { type filter hook postrouting priority 900; policy accept; }",
+        "add rule inet netsplit leaving goto parse_egress",
     ] {
         assert!(script.lines().any(|it| it == line), "{line}: {script}");
     }
     let both = after(&after(&Known::default(), &old(first())), &old(second()));
-    let removal = remove(&both, &first().cut.id, NOW);
+    let removal = lines(&remove(&both, &first().cut.id, NOW));
     assert!(removal.contains("delete chain inet netsplit cut_c3f9a1_egress\n"), "{removal}");
     assert!(!(script + &removal).contains("netdev"));
 }

@@ -1,0 +1,128 @@
+//! Reads rulesets from nft's JSON. nft reads again if the rules change meanwhile, so each list is of one moment.
+
+use std::collections::{BTreeSet, HashMap};
+
+use nftables::{
+    expr::{Expression, NamedExpression},
+    schema::{Chain, Rule, Set},
+};
+use serde::{Deserialize, de::DeserializeOwned};
+use serde_json::Value;
+
+use super::{
+    NftError,
+    netlink::families,
+    record::NftCutRecord,
+    script::{JOURNAL, TABLE},
+    table::nft,
+};
+use netsplit_model::causes::in_a_line;
+
+/// Objects by family and name.
+pub(super) type Names = BTreeSet<(String, String)>;
+
+/// The objects that netsplit already has in a namespace.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Known {
+    /// The cuts, in the order of their positions.
+    pub(super) records: Vec<NftCutRecord>,
+    pub(super) chains: Names,
+    pub(super) sets: Names,
+    pub(super) counters: Names,
+    /// The rules that call the chains of the cuts.
+    pub(super) calls: Vec<Rule<'static>>,
+    /// The number of cuts whose journal cannot be read, because another version of netsplit wrote it.
+    pub(super) unreadable: usize,
+}
+
+impl Known {
+    /// Returns an error if some cuts cannot be read, because a change would damage them.
+    pub(super) fn whole(self) -> Result<Self, NftError> {
+        if self.unreadable == 0 { Ok(self) } else { Err(NftError::OtherVersion) }
+    }
+
+    fn add_journal(&mut self, set: &Set<'_>) {
+        let piece = |element: &Expression<'_>| {
+            let Expression::Named(NamedExpression::Elem(element)) = element else { return None };
+            let Expression::Number(place) = *element.val else { return None };
+            Some((place, element.comment.as_ref()?.to_string()))
+        };
+        let Some(elements) = &set.elem else { return };
+        match NftCutRecord::read(elements.iter().filter_map(piece).collect()) {
+            Ok(record) => self.records.push(record),
+            Err(error) => {
+                tracing::warn!(
+                    set = &*set.name,
+                    error = in_a_line(&error),
+                    "the journal of a cut cannot be read; `netsplit revert --all` ends every cut and clears it"
+                );
+                self.unreadable += 1;
+            }
+        }
+    }
+}
+
+/// nft's output, with each object under its kind. The crate cannot read it as a whole: it lacks the type of a lease, and its
+/// counters have 32 bits.
+#[derive(Default, Deserialize)]
+struct Listing {
+    nftables: Vec<HashMap<String, Value>>,
+}
+
+impl Listing {
+    fn of(what: &[&str]) -> Result<Self, NftError> {
+        let json = nft("list its rules", &[&["-j", "list"], what].concat(), "")?;
+        serde_json::from_str(&json).map_err(NftError::List)
+    }
+
+    /// Lists netsplit's table of a family. Other processes may remove it meanwhile, and create it again.
+    fn of_table(family: &String) -> Result<Self, NftError> {
+        let attempt = || match Self::of(&["table", family, TABLE]) {
+            Err(_) if !families()?.contains(family) => Ok(Self::default()),
+            other => other,
+        };
+        attempt().or_else(|_| attempt()).or_else(|_| attempt())
+    }
+
+    fn each(&self, kind: &str) -> impl Iterator<Item = &Value> {
+        self.nftables.iter().filter_map(move |object| object.get(kind))
+    }
+
+    fn names(&self, kind: &str) -> impl Iterator<Item = (String, String)> {
+        self.each(kind)
+            .filter_map(|it| Some((it["family"].as_str()?.to_owned(), it["name"].as_str()?.to_owned())))
+    }
+
+    /// Returns the objects of a kind in which a field begins with a prefix.
+    fn objects<T: DeserializeOwned>(
+        &self,
+        kind: &str,
+        field: &str,
+        prefix: &str,
+    ) -> Result<Vec<T>, NftError> {
+        let chosen = self.each(kind).filter(|it| it[field].as_str().is_some_and(|it| it.starts_with(prefix)));
+        chosen.map(|it| T::deserialize(it).map_err(NftError::List)).collect()
+    }
+}
+
+/// Reads netsplit's tables in the calling thread's namespace. Starts no program if there is none.
+pub(super) fn read() -> Result<Known, NftError> {
+    let mut known = Known::default();
+    for family in families()? {
+        let listing = Listing::of_table(&family)?;
+        known.chains.extend(listing.names("chain"));
+        known.sets.extend(listing.names("set"));
+        known.counters.extend(listing.names("counter"));
+        known.calls.extend(listing.objects("rule", "chain", "judge_")?);
+        for set in listing.objects("set", "name", JOURNAL)? {
+            known.add_journal(&set);
+        }
+    }
+    known.records.sort_by_key(|record| record.place);
+    Ok(known)
+}
+
+/// Returns the chains of all tables, except for those that the crate cannot read, such as a chain on several devices.
+pub(super) fn chains() -> Result<Vec<Chain<'static>>, NftError> {
+    Ok(Listing::of(&["chains"])?.each("chain").filter_map(|it| Chain::deserialize(it).ok()).collect())
+}

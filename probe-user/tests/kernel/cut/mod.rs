@@ -1,5 +1,6 @@
 //! Tests cuts between real namespaces, with real traffic, and what they leave behind.
 
+mod adding_up;
 mod armed;
 mod as_iptables;
 mod attached;
@@ -11,6 +12,7 @@ mod during;
 mod firewalls;
 pub(crate) mod foreign;
 mod gray;
+mod interfaces;
 mod iptables_lines;
 mod killed;
 mod lease;

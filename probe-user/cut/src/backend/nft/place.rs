@@ -127,7 +127,7 @@ fn by_name(rule: &PlannedRule, hook: Hook) -> String {
         names.iter().filter(|name| !name.contains('"')).map(|name| format!("\"{name}\"")).collect()
     };
     let mut conditions: Vec<_> =
-        quoted(&rule.spared_interfaces).iter().map(|name| format!("{key}name != {name}")).collect();
+        quoted(&rule.spared_interfaces.0).iter().map(|name| format!("{key}name != {name}")).collect();
     if !rule.interfaces.is_empty() {
         conditions.push(format!("{key}name {}", list(&Vec::from_iter(quoted(&rule.interfaces)))));
     } else if !rule.loopback {

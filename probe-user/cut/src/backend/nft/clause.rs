@@ -26,7 +26,7 @@ pub(super) fn clauses(
     sets: &str,
     verdict: &str,
 ) -> Vec<String> {
-    let owners = process::conditions(rule, hook.is_arriving(), sets);
+    let owners = |family| process::conditions(rule, hook.is_arriving(), sets, family).into_iter();
     let (protocol, after) = (protocol(rule), after_peers(rule, hook));
     let verdict = if place.reserves { "accept" } else { verdict };
     let clause = |peers: &str, owner: &str| {
@@ -34,7 +34,10 @@ pub(super) fn clauses(
         parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
     };
     let addresses = addresses(rule, hook, place);
-    addresses.iter().flat_map(|addresses| owners.iter().map(|owner| clause(addresses, owner))).collect()
+    addresses
+        .iter()
+        .flat_map(|(family, addresses)| owners(*family).map(|owner| clause(addresses, &owner)))
+        .collect()
 }
 
 /// Returns the rules that count the observers' packets.
@@ -82,7 +85,7 @@ fn protocol(rule: &PlannedRule) -> String {
 }
 
 /// Returns one condition for each IP family whose packets the rule can match; a single empty one if it names no address.
-fn addresses(rule: &PlannedRule, hook: Hook, place: &Place) -> Vec<String> {
+fn addresses(rule: &PlannedRule, hook: Hook, place: &Place) -> Vec<(Option<&'static str>, String)> {
     let (own, peer) = if hook.is_arriving() { ("daddr", "saddr") } else { ("saddr", "daddr") };
     let mut ends = vec![(peer, &rule.peers), (own, &rule.addresses)];
     ends.retain(|(_, prefixes)| !prefixes.is_empty());
@@ -110,7 +113,7 @@ fn addresses(rule: &PlannedRule, hook: Hook, place: &Place) -> Vec<String> {
         } else if conditions.is_empty() && !place.except.is_empty() {
             conditions.push(format!("meta protocol {family}"));
         }
-        Some(conditions.join(" "))
+        Some(((!conditions.is_empty()).then_some(family), conditions.join(" ")))
     };
     let mut all: Vec<_> = ["ip", "ip6"].into_iter().filter_map(of_family).collect();
     all.dedup();

@@ -30,7 +30,6 @@ impl Firewall {
                 }
             }
         }
-        #[expect(clippy::used_underscore_binding, reason = "the crate's name for the field")]
         let (nat, filters): (Vec<_>, Vec<_>) =
             chains.iter().partition(|it| it._type == Some(NfChainType::NAT));
         Self {

@@ -50,7 +50,7 @@ pub(super) fn is_of_cgroup(rule: &PlannedRule) -> bool {
 
 /// Refuses a rule for a cgroup if this kernel or this nft cannot match one.
 pub(super) fn check_kernel(rule: &PlannedRule) -> Result<(), UnsupportedRule> {
-    let Some(condition) = conditions(rule, false, "").into_iter().next().filter(|_| is_of_cgroup(rule))
+    let Some(condition) = conditions(rule, false, "", None).into_iter().next().filter(|_| is_of_cgroup(rule))
     else {
         return Ok(());
     };
@@ -64,18 +64,26 @@ pub(super) fn check_kernel(rule: &PlannedRule) -> Result<(), UnsupportedRule> {
     })
 }
 
-/// Returns the conditions of which a packet has to meet one. `sets` is the beginning of the names of the rule's sets.
-pub(super) fn conditions(rule: &PlannedRule, is_arriving: bool, sets: &str) -> Vec<String> {
+/// Returns the conditions of which a packet has to meet one. `sets` is the beginning of the names of the rule's sets. `family`
+/// is the packet's IP family, if the clause has only one.
+pub(super) fn conditions(
+    rule: &PlannedRule,
+    is_arriving: bool,
+    sets: &str,
+    family: Option<&str>,
+) -> Vec<String> {
     let Some(process) = &rule.narrowing.process else { return vec![String::new()] };
     let Some(id) = process.id else { return Vec::new() };
     let Some(folder) = process.folder.as_ref().filter(|_| is_of_cgroup(rule)) else {
         if !is_arriving {
             return vec![format!("meta skuid {id}")];
         }
-        let flows =
-            FLOWS.map(|(set, ip)| format!("meta l4proto . th dport . {ip} saddr . th sport @{sets}_{set}"));
+        let flows = FLOWS
+            .iter()
+            .filter(|(_, ip)| family.is_none_or(|it| it == *ip))
+            .map(|(set, ip)| format!("meta l4proto . th dport . {ip} saddr . th sport @{sets}_{set}"));
         // A port that two users listen on, at different addresses, counts as this user's.
-        return flows.into_iter().chain([format!("meta l4proto . th dport @{sets}_ports")]).collect();
+        return flows.chain([format!("meta l4proto . th dport @{sets}_ports")]).collect();
     };
     let depth = folder.trim_start_matches("unified/").split('/').count();
     // In a cgroup namespace, older kernels count the levels from a root that is not visible.

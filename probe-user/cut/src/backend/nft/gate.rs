@@ -1,5 +1,7 @@
 //! Lets TCP and UDP that no rule concerns pass after a look-up in a set, however many rules there are.
 
+use std::net::IpAddr;
+
 use ipnet::IpNet;
 use probe_ebpf::decode::protocol::{TCP, UDP};
 
@@ -49,6 +51,15 @@ impl Keys {
                 let (end, addresses) = addresses?;
                 keys.addresses[end].extend(addresses);
             }
+        }
+        // nft 1.0.6 joins `sport != { a } dport != { b }` into one comparison, which is true if either differs. More keys prevent that.
+        if keys.ports.iter().all(|end| !end.is_empty()) {
+            keys.ports[0].extend([0, 2].map(|port| PortRange { first: port, last: port }));
+        }
+        if keys.addresses.iter().all(|end| !end.is_empty()) {
+            let more =
+                [0_u8, 254].map(|byte| [IpAddr::from([byte; 4]), IpAddr::from([byte; 16])].map(IpNet::from));
+            keys.addresses[0].extend(more.as_flattened());
         }
         Some(keys)
     }

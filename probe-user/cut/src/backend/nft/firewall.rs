@@ -4,7 +4,10 @@ use std::fs;
 
 use nftables::types::{NfChainType, NfHook};
 
-use super::{listing, netlink, script::TABLE};
+use super::{
+    listing, netlink,
+    script::{TABLE, TRACKED},
+};
 use netsplit_model::causes::in_a_line;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -32,9 +35,11 @@ impl Firewall {
         }
         let (nat, filters): (Vec<_>, Vec<_>) =
             chains.iter().partition(|it| it._type == Some(NfChainType::NAT));
+        // An earlier chain cannot know that an answer is `RELATED`.
+        let mut filters = filters.iter().filter(|it| it.prio >= Some(TRACKED));
         Self {
             filters_output: names.iter().any(|name| ["filter", "mangle"].contains(name))
-                || filters.iter().any(|it| matches!(it.hook, Some(NfHook::Output | NfHook::Postrouting))),
+                || filters.any(|it| matches!(it.hook, Some(NfHook::Output | NfHook::Postrouting))),
             has_nat: names.contains(&"nat") || !nat.is_empty(),
         }
     }

@@ -39,7 +39,7 @@ const FIRST: i32 = -500;
 const LAST: i32 = 900;
 
 /// The priority right after connection tracking (`NF_IP_PRI_CONNTRACK`).
-const TRACKED: i32 = -199;
+pub(super) const TRACKED: i32 = -199;
 
 /// Returns whether an object belongs to one cut alone. The second word of its name is the cut's id.
 pub(super) fn is_of_cut(name: &str, id: &CutId) -> bool {

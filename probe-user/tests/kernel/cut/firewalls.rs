@@ -17,20 +17,20 @@ use crate::{
 /// As ufw with `default deny` in both directions.
 const UFW: &str = "table inet ufw {
     chain allowed { ct state established,related accept; icmpv6 type 133-137 accept; ct state invalid drop; tcp dport 7000-7100 accept; }
-    chain in { type filter hook input priority 0; policy drop; jump allowed; }
-    chain out { type filter hook output priority 0; policy drop; jump allowed; }
+    chain input { type filter hook input priority 0; policy drop; jump allowed; }
+    chain output { type filter hook output priority 0; policy drop; jump allowed; }
 }";
 
 /// As firewalld, which drops `INVALID`.
 const FIREWALLD: &str = "table inet firewalld {
-    chain in { type filter hook input priority 10; ct state invalid drop; }
-    chain out { type filter hook output priority 10; ct state invalid drop; }
+    chain input { type filter hook input priority 10; ct state invalid drop; }
+    chain output { type filter hook output priority 10; ct state invalid drop; }
 }";
 
 /// As kube-proxy, which drops for one bit of the mark, and masquerades for another.
 pub(super) const KUBE_PROXY: &str = "table inet kube {
-    chain in { type filter hook input priority 0; meta mark & 0x8000 != 0 drop; }
-    chain out { type filter hook output priority 0; meta mark & 0x8000 != 0 drop; }
+    chain input { type filter hook input priority 0; meta mark & 0x8000 != 0 drop; }
+    chain output { type filter hook output priority 0; meta mark & 0x8000 != 0 drop; }
     chain post { type nat hook postrouting priority 100; meta mark & 0x4000 != 0 meta mark set meta mark ^ 0x4000 masquerade; }
 }";
 

@@ -57,9 +57,6 @@ pub const MAX_JOURNAL_PAGES: u32 = 8192;
 /// The index of `lo` (Linux `LOOPBACK_IFINDEX`). It is the first interface of every network namespace.
 pub const LOOPBACK_IFINDEX: u32 = 1;
 
-/// The `skb->mark` of packets that TC programs send. No rule applies to these packets.
-pub const REPLY_MARK: u32 = 0x6e73_706c;
-
 /// The `skb->priority` of netsplit's answers, to which no rule applies. Firewalls and the networks of Kubernetes use every bit of
 /// the mark. The kernel clears the priority when a packet leaves the namespace, and qdiscs take this one for 0.
 pub const ANSWER_PRIORITY: u32 = 0x6e73_0000;

@@ -12,8 +12,8 @@ use super::{
 impl Topology {
     /// Returns the rules that enforce the topology, in the order of the nodes' names.
     ///
-    /// Packets are cut where they arrive, because a drop at the sender would be reported to the sender's own stack. netsplit
-    /// cannot filter on hosts outside the inventory, so it drops packets to them on the sending node, which is less faithful.
+    /// Packets are cut where they arrive, because nft on an old kernel reports a drop to the sender. netsplit
+    /// cannot filter on hosts outside the inventory, so it drops packets to them on the sending node.
     pub(in crate::policy) fn rules(&self, targets: &Targets<'_>, roles: &Roles) -> Result<Vec<Rule>, Why> {
         let unheard = self.unheard(&MemberResolver { targets, roles })?;
         let mut arriving: Vec<Rule> = Vec::new();

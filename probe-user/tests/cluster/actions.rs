@@ -24,9 +24,18 @@ title = "The primary's PostgreSQL is killed and paused"
 lost_writes = "any"
 because = "Replication is asynchronous, and a leader that has just started may have no standby yet."
 
+# On a fast machine, Patroni would start PostgreSQL again before writes count as stopped.
+[[step]]
+pause = "patroni"
+node = "@leader"
 [[step]]
 kill = "postgres"
 signal = "KILL"
+node = "@leader"
+[[step]]
+wait = "2s"
+[[step]]
+resume = "patroni"
 node = "@leader"
 [[step]]
 until = "writes-back"
@@ -500,9 +509,9 @@ fn a_cluster_is_killed_paused_stopped_started_and_switched_over(cluster: &TestLa
     let (code, same) = run("same", SAME_LEADER);
     assert_eq!((code, same.verdict), (Some(0), RunVerdict::Pass), "{same:#?}");
     assert_eq!(same.metrics.zero, Some(ZeroFrom::Action));
-    let killed = same.steps[0].action.as_ref().unwrap();
+    let killed = same.steps[1].action.as_ref().unwrap();
     assert!(killed.node.is_some() && killed.outcome.as_ref().unwrap().ends_with("is dead"), "{killed:?}");
-    let paused = same.steps[2].action.as_ref().unwrap().outcome.as_ref().unwrap();
+    let paused = same.steps[5].action.as_ref().unwrap().outcome.as_ref().unwrap();
     assert!(paused.contains("processes in all"), "{paused}");
 
     // A run begins with a healthy cluster, so the Patroni that was paused has continued.

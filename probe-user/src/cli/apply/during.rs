@@ -193,6 +193,10 @@ fn judge(cut: &Cut, ended: &[CutStatus], unenforced: &[String], status: ExitStat
     if !unenforced.is_empty() {
         return invalid(&format!("reverted; it was not in force everywhere: {}", unenforced.join("; ")));
     }
+    // The last look may have failed.
+    if let Some(place) = ended.iter().flat_map(CutStatus::unenforced).next() {
+        return invalid(&format!("reverted; it was not in force everywhere: {}", place.in_words()));
+    }
     // Packets before the command do not count, such as the probes of `--prove`.
     let hits = ended.iter().map(packets).sum::<u64>().saturating_sub(cut.nodes.iter().map(packets).sum());
     if hits == 0 && cut.closed_sockets.values().all(|sockets| *sockets == 0) {

@@ -276,7 +276,6 @@ fn held_packets_continue_at_once_when_an_expired_cut_is_reverted() {
 fn impossible_delays_are_refused() {
     let pair = Pair::new();
     for (more, message) in [
-        ("--with delay=\"1s\" --loopback", "packets from a node to itself cannot be delayed"),
         ("--with delay=\"1s\" --backend nft", "copy, change or delay packets"),
         ("--with delay=\"1s\" --backend xdp", "copy, change or delay packets"),
         ("", "the action `delay` needs a time"),

@@ -2,39 +2,19 @@
 //!
 //! For netsplit, a PID namespace is a host, and a host ends only its own cuts.
 
-use std::{env, process::Command, thread};
+use std::{env, thread, time::Duration};
+
+use crate::documentation::sandbox::isolated;
 
 /// This variable is set where all cuts belong to the test: in its own namespaces, and in a guest of `cargo xtask kernels`.
 const OWNED: &str = "NETSPLIT_TEST_OWNS";
-
-/// The shell stays as the first process, and reaps orphans.
-const ISOLATE: &str = r#"set -e
-while umount --lazy /sys/fs/bpf 2>/dev/null; do :; done
-mount -t bpf bpf /sys/fs/bpf
-mkdir -p /run/netns
-mount -t tmpfs --make-shared tmpfs /run/netns
-ip link set lo up
-"$@"
-exit"#;
 
 /// Runs the calling test again with processes, mounts and a network of its own, and calls `test` only there.
 pub(crate) fn on_own_host(test: fn()) {
     if env::var_os(OWNED).is_some() {
         return test();
     }
-    let mut again = Command::new("unshare");
-    again.args([
-        "--pid",
-        "--mount",
-        "--net",
-        "--fork",
-        "--kill-child",
-        "--mount-proc",
-        "sh",
-        "-c",
-        ISOLATE,
-        "sh",
-    ]);
+    let (mut again, _labs) = isolated(Duration::from_mins(20));
     again.arg(env::current_exe().unwrap()).args([
         "--exact",
         "--nocapture",

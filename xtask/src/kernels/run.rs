@@ -59,8 +59,7 @@ const OLDEST: Kernel = Kernel {
     debian: Some("bullseye"),
     skips: &[
         "tcx",
-        // These need a guest only for its modules, or for a kernel of their own. One guest is enough.
-        "cut::interfaces::",
+        // This needs a guest only for a kernel of its own. One guest is enough.
         "revert_all::each_host",
         // These need answers by XDP.
         "cut::composition::a_cut_by_xdp",

@@ -8,6 +8,7 @@ mod error;
 #[allow(dead_code, reason = "each crate uses its own part")]
 mod fake_host;
 mod holders;
+mod lasting;
 mod left_behind;
 mod link;
 mod manager;
@@ -48,6 +49,9 @@ pub fn perform(
     let node = act.node.as_ref().map(|name| context::node_of(name, cluster, services)).transpose()?;
     let context =
         ActionContext { cluster, services, node: node.as_ref(), timeout: act.timeout, stop, until_end };
+    if let Some(node) = &node {
+        until_end.lasting.make_way(&node.name, &act.operation);
+    }
     match &act.operation {
         Operation::Kill { server, signal } => server::kill(*server, *signal, &context),
         Operation::Pause(server) => server::pause(*server, false, &context),

@@ -6,16 +6,16 @@ use crate::{
     context::ActionContext,
     error::ActError,
     said,
-    server::{runs_again, shut_down, started},
+    server::{is_started, runs_again, shut_down, started},
 };
 use netsplit_cut::cut;
 use netsplit_host::{Process, ProcessError, is_own, reboot_soon};
 use netsplit_model::{
-    agent::ActionOutcome,
+    agent::{ActionOutcome, Operation},
     clock::wait_until,
     cluster::{Node, Server, Target},
     cut::CutStatus,
-    events::LeftBehind,
+    events::{LastingFault, LeftBehind},
 };
 
 /// How often a wait checks whether it should end.
@@ -109,7 +109,10 @@ pub(crate) fn reboot(
         }
         return Err(error.into());
     }
+    let (lasting, look) = (&context.until_end.lasting, first.map(|first| is_started(first, node)));
+    lasting.watch(&node.name, LastingFault::Power, Some(span), move || look.as_ref()?());
     wait_until(span, GLANCE, context.stop);
+    lasting.make_way(&node.name, &Operation::Power(true));
     manager.switch(node, true)?;
     let Some(first) = first else { return Ok(said(format!("{} is on again", node.name))) };
     let pid = started(first, node, context.timeout, context.stop)?;
@@ -149,6 +152,7 @@ pub(crate) fn power(on: bool, context: &ActionContext<'_>) -> Result<ActionOutco
         })
     });
     manager.switch(node, false)?;
+    context.until_end.lasting.watch(&node.name, LastingFault::Power, None, is_started(first, node));
     Ok(said(format!("{} is off", node.name)))
 }
 

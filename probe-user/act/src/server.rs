@@ -17,11 +17,14 @@ use netsplit_model::{
     causes::in_a_line,
     clock::wait_for,
     cluster::{Node, Server},
-    events::LeftBehind,
+    events::{EndedBy, LastingFault, LeftBehind},
 };
 
 /// How long the end of a run waits for a server to end, and for one to start.
 const SERVER_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// How long a process may take to obey SIGSTOP or SIGKILL.
+const SETTLING: Duration = Duration::from_secs(2);
 
 /// Sends a signal. After SIGKILL it waits until the process has ended; after other signals it does not wait. If the
 /// server is not running at the end of the run, it is started again.
@@ -63,6 +66,7 @@ pub(crate) fn pause(
     let process = Process::of(server, node)?;
     let what = named(server, node, &process);
     let record = Note::of(&NotedChange::of_server(server, node, None), context.cluster);
+    let watched = Process::of(server, node)?;
     let paused = if alone { process.pause_alone() } else { process.pause() }?;
     let stopped = match paused.count() {
         _ if alone => format!("{what} is stopped, and its children go on"),
@@ -70,6 +74,13 @@ pub(crate) fn pause(
         several => format!("{what} is stopped, {several} processes in all"),
     };
     context.until_end.push(record, move || Ok((paused.resume() > 0).then(|| format!("{what} goes on"))));
+    context.until_end.lasting.watch(&node.name, LastingFault::Pause(server), None, move || {
+        // A process runs for a moment before it stops, and before it dies.
+        if watched.ended_within(SETTLING, &|| watched.is_paused()) {
+            return Some(EndedBy::Exit);
+        }
+        (!watched.is_paused()).then_some(EndedBy::Other)
+    });
     Ok(said(stopped))
 }
 
@@ -89,7 +100,26 @@ pub(crate) fn stop(server: Server, context: &ActionContext<'_>) -> Result<Action
     runs_again(server, context, node);
     let what = named(server, node, &process);
     shut_down(server, context, node, &process)?;
+    // If a manager of the cluster starts PostgreSQL again, the scenario is about that.
+    let has_unit = || context.manager(node).is_some_and(|manager| manager.stop(server, node).is_some());
+    if server != Server::Postgres || !node.leaves_to_manager(server) && has_unit() {
+        context.until_end.lasting.watch(
+            &node.name,
+            LastingFault::Stop(server),
+            None,
+            is_started(server, node),
+        );
+    }
     Ok(said(format!("{what} has ended")))
+}
+
+/// Returns a look at whether something has started a server. A process that is only slow to end does not count.
+pub(crate) fn is_started(server: Server, node: &Node) -> impl Fn() -> Option<EndedBy> + Send + use<> {
+    let node = node.clone();
+    move || {
+        let process = Process::of(server, &node).ok()?;
+        (!process.ended_within(SETTLING / 4, &|| false)).then_some(EndedBy::Other)
+    }
 }
 
 /// Shuts a server down as its service manager does, and waits for its end.

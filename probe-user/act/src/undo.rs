@@ -2,8 +2,12 @@
 
 use std::{iter, sync::Mutex};
 
-use crate::{link::DownLink, notes::Note};
-use netsplit_model::{agent::PutBack, events::LeftBehind, lock};
+use crate::{lasting::Lasting, link::DownLink, notes::Note};
+use netsplit_model::{
+    agent::PutBack,
+    events::{EndedBy, EventSink, LeftBehind},
+    lock,
+};
 
 /// The result of undoing something: what was done, `None` if there was nothing to do, or what could not be undone.
 pub type Undone = Result<Option<String>, LeftBehind>;
@@ -17,9 +21,17 @@ pub struct UntilEnd {
     actions: Mutex<Vec<(Option<Note>, Undo)>>,
     /// The links that are down. They come up first, because servers and requests need them.
     pub(crate) links: Mutex<Vec<DownLink>>,
+    pub(crate) lasting: Lasting,
 }
 
 impl UntilEnd {
+    /// Returns one that also watches whether faults last, and reports their ends.
+    pub fn reporting(events: EventSink) -> Self {
+        let mut new = Self::default();
+        new.lasting.events = Some(events);
+        new
+    }
+
     /// Adds something to undo, even if its action fails. `note` is the change's note on this host. It stays if the change cannot be undone.
     pub fn push(&self, note: Option<Note>, undo: impl FnOnce() -> Undone + Send + 'static) {
         lock(&self.actions).push((note, Box::new(undo)));
@@ -27,6 +39,7 @@ impl UntilEnd {
 
     /// Undoes everything, and returns what was done and what failed.
     pub fn undo(&self) -> PutBack {
+        self.lasting.end_all(EndedBy::Netsplit);
         let links = iter::from_fn(|| lock(&self.links).pop()).map(DownLink::end);
         summary(links.chain(iter::from_fn(|| lock(&self.actions).pop()).map(|(note, undo)| {
             let undone = undo();
@@ -39,9 +52,17 @@ impl UntilEnd {
 
     /// Undoes everything, and logs what failed.
     pub fn end(&self) {
-        for left in self.undo().failed {
+        self.give_up();
+    }
+
+    /// Does the same, and returns whether there was anything to undo.
+    pub fn give_up(&self) -> bool {
+        self.lasting.end_all(EndedBy::AgentGone);
+        let PutBack { done, failed, .. } = self.undo();
+        for left in &failed {
             tracing::error!(%left, "an action of the scenario cannot be undone");
         }
+        !done.is_empty() || !failed.is_empty()
     }
 }
 

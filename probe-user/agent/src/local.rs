@@ -19,7 +19,8 @@ use netsplit_cut::{
     probe::{ProbeHosts, Prover, ThisMachine, probe_edges},
 };
 use netsplit_host::{
-    Following, Process, ServiceManager, check_whereabouts, identify, installed_servers, is_own, secrets,
+    Following, Process, ServiceManager, check_whereabouts, identify, installed_servers, is_own, own_name,
+    secrets,
 };
 use netsplit_model::{
     agent::{ActionRequest, Agent, Answer, HostFacts, RefusalReason, Refused, Request, StopCheck, Watching},
@@ -27,7 +28,7 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::Inventory,
     cut::{CutId, CutRehearsal, CutStatus},
-    events::{Event, EventSink, Reverted, Source},
+    events::{Event, EventSink, OrphanedActions, Reverted, Source},
     lock,
     proof::PlannedEdge,
 };
@@ -63,18 +64,19 @@ impl Local {
         Self {
             cluster: None,
             services: None,
+            until_end: UntilEnd::reporting(events.clone()),
             events: secrets::masking(events),
             ready: Mutex::default(),
             own_cuts: Mutex::default(),
-            until_end: UntilEnd::default(),
             watch: Mutex::default(),
             expected: Mutex::default(),
             following: OnceLock::new(),
         }
     }
 
-    /// Reverts the cuts that the agent made for its cluster, undoes what actions left behind, and ends the observers.
-    pub(crate) fn end(&self) {
+    /// Reverts the cuts that the agent made for its cluster, and undoes what actions left behind.
+    pub(crate) fn end_faults(&self) {
+        let since = BootInstant::now();
         lock(&self.ready).clear();
         for mut own_cut in std::mem::take(&mut *lock(&self.own_cuts)).into_values() {
             let in_force = BootInstant::now();
@@ -83,8 +85,21 @@ impl Local {
                 self.events.send(Event::now(Some(&last.node), Source::Cut, None, end).seen_at(in_force));
             }
         }
-        self.until_end.end();
-        drop(lock(&self.watch).take());
+        if self.until_end.give_up()
+            && let Some(cluster) = &self.cluster
+        {
+            let orphaned = OrphanedActions { host: own_name(cluster) };
+            self.events.send(Event::now(None, Source::Agent, None, orphaned).seen_at(since));
+        }
+    }
+
+    /// Does the same, and ends the observers. If the run `goes_on` with another agent, the clients' rows stay.
+    pub(crate) fn end(&self, goes_on: bool) {
+        self.end_faults();
+        let watch = lock(&self.watch).take();
+        if let Some(watch) = watch.filter(|_| goes_on) {
+            watch.hand_over();
+        }
     }
 
     fn cluster(&self) -> Result<&Inventory, Refused> {
@@ -322,6 +337,7 @@ impl Local {
             }
             Request::NodeRoles => return Ok(Answer::NodeRoles(observed(self.cluster()?).node_roles())),
             Request::ReadIds { node, run, within } => return self.read_ids(&node, &run, within, stop),
+            Request::WithoutData(nodes) => lock(&self.watch).iter().for_each(|watch| watch.leave_out(&nodes)),
             Request::EndClients => lock(&self.watch).iter_mut().for_each(Watch::end_clients),
             Request::EndWatch { last_check } => {
                 let watch = lock(&self.watch).take();

@@ -54,6 +54,14 @@ impl Watch {
         observed(inventory).start_clients(&mut self.0, order)
     }
 
+    pub(crate) fn leave_out(&self, without_data: &[Vec<String>]) {
+        self.0.leave_out(without_data);
+    }
+
+    pub(crate) fn hand_over(self) {
+        self.0.hand_over();
+    }
+
     /// Stops these clients in less than a second.
     pub fn end_clients(&mut self) {
         self.0.end_clients();

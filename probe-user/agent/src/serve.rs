@@ -2,7 +2,7 @@
 //!
 //! **Invariant: what the agent did for a session ends with it.** A session ends when its newest connection closes, when the
 //! agent is asked to end (SIGTERM, SIGINT, SIGHUP), or after a long silence. If the agent is killed, the kernel ends its cuts with
-//! their leases.
+//! their leases. During a run, a closed connection ends only the faults at once.
 
 mod door;
 mod outbox;

@@ -193,7 +193,7 @@ fn processor_time() -> Duration {
 }
 
 /// Returns the most memory that this process had resident, in KiB (`proc_pid_status(5)`).
-fn peak_memory() -> Option<f64> {
+pub(crate) fn peak_memory() -> Option<f64> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
     peak.trim().strip_suffix(" kB")?.parse().ok()

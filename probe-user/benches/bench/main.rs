@@ -8,6 +8,7 @@ mod far;
 mod flood;
 mod kernel;
 mod load;
+mod night;
 mod observers;
 mod packet;
 mod reaction;
@@ -72,6 +73,8 @@ enum Name {
     Agents,
     /// What observers and clients cost a cluster. It starts a lab, so a quick run leaves it out.
     Observers,
+    /// What a simulated run of eight hours costs the controller. Its report stays in `night`.
+    Night,
 }
 
 fn main() -> ExitCode {
@@ -138,6 +141,7 @@ fn run(args: &Args) -> Result<String, Failure> {
             Name::Unconcerned => unconcerned::measure(args.quick),
             Name::Load => load::measure(args.quick),
             Name::Agents => agents::measure(args.quick),
+            Name::Night => night::measure(args.quick, &args.out.join("night")),
             Name::Observers => observers::measure(),
         };
         eprintln!("bench: {name:?} took {:.0} s", began.elapsed().as_secs_f64());

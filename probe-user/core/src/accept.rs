@@ -42,7 +42,21 @@ pub struct Accept {
     /// table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latency: Option<TimeLimit>,
-    /// Whether the run ends its faults as soon as `outage`, `split_brain` or `stale_reads` can no longer be met. The default is `false`, if no
+    /// The largest acceptable number of outages of a client, or `any`. An outage lasts at least 2 s. The default is `any`, if no table sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outages: Option<CountLimit>,
+    /// The longest acceptable sum of a client's outages, such as `1m`, or `any`. The default is `any`, if no table sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub total_outage: Option<TimeLimit>,
+    /// The largest acceptable number of writes of all clients that are stored more than once, or `any`. The default is `any`, if no table
+    /// sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stored_twice: Option<CountLimit>,
+    /// The largest acceptable number of writes of all clients that are stored although they failed, or `any`. The default is `any`, if no
+    /// table sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_but_stored: Option<CountLimit>,
+    /// Whether the run ends its faults as soon as `outage`, `outages`, `total_outage`, `split_brain` or `stale_reads` can no longer be met. The default is `false`, if no
     /// table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub abort: Option<bool>,
@@ -97,6 +111,8 @@ impl Accept {
         let number = |key| table.optional(key).map(|value| value.own()).transpose();
         let (lost_writes, anywhere) = (number("lost_writes"), number("lost_writes_anywhere"));
         let (stale_reads, recovery, latency) = (span("stale_reads"), span("recovery"), span("latency"));
+        let (outages, total_outage) = (number("outages"), span("total_outage"));
+        let (stored_twice, failed_but_stored) = (number("stored_twice"), number("failed_but_stored"));
         let because = table.optional("because").map(|value| value.text()).transpose();
         let abort = table.optional("abort").map(|value| value.boolean()).transpose();
         let (place, problems) = (table.span(), table.problems());
@@ -110,6 +126,10 @@ impl Accept {
             stale_reads: stale_reads?,
             recovery: recovery?,
             latency: latency?,
+            outages: outages?,
+            total_outage: total_outage?,
+            stored_twice: stored_twice?,
+            failed_but_stored: failed_but_stored?,
             abort: abort?,
             because,
         };
@@ -151,6 +171,10 @@ impl Accept {
             stale_reads: self.stale_reads.or(outer.stale_reads),
             recovery: self.recovery.or(outer.recovery),
             latency: self.latency.or(outer.latency),
+            outages: self.outages.or(outer.outages),
+            total_outage: self.total_outage.or(outer.total_outage),
+            stored_twice: self.stored_twice.or(outer.stored_twice),
+            failed_but_stored: self.failed_but_stored.or(outer.failed_but_stored),
             abort: self.abort.or(outer.abort),
             because: (!reasons.is_empty()).then(|| reasons.join(" ")),
         }
@@ -221,8 +245,9 @@ impl<'de> Deserialize<'de> for CountLimit {
 }
 
 impl CountLimit {
+    /// Returns the number; `None` for any.
     #[expect(clippy::cast_precision_loss, reason = "no limit is as large as 2^53")]
-    fn number(self) -> Option<f64> {
+    pub fn number(self) -> Option<f64> {
         match self {
             Self::AtMost(most) => Some(most as f64),
             Self::Any(_) => None,
@@ -231,7 +256,8 @@ impl CountLimit {
 }
 
 impl TimeLimit {
-    fn seconds(self) -> Option<f64> {
+    /// Returns the time in seconds; `None` for any.
+    pub fn seconds(self) -> Option<f64> {
         match self {
             Self::AtMost(most) => Some(most.as_secs_f64()),
             Self::Any => None,

@@ -5,6 +5,7 @@
 //! After that, the rule's counters are reported at most once a second, and once more at the end.
 
 use std::{
+    cell::RefCell,
     fs,
     sync::mpsc::{self, RecvTimeoutError, Sender},
     thread::{self, JoinHandle},
@@ -17,8 +18,9 @@ use crate::{
 };
 use netsplit_model::{
     causes::in_a_line,
-    cut::CutId,
-    events::{Event, EventSink, HitSummary, Source, Unenforced},
+    clock::BootInstant,
+    cut::{CutId, CutStatus},
+    events::{Event, EventSink, HitSummary, Reverted, Source, Unenforced},
     packet::Packet,
     policy::{PlannedRule, part_of},
 };
@@ -51,7 +53,9 @@ impl HitCount {
             let report = |node: &str, place: &Unenforced| {
                 events.send(Event::now(Some(node), Source::Kernel, None, place.clone()));
             };
-            if let Err(error) = try_watch_enforcement(deadline, &stopped, || parts_of(&cut), report) {
+            let seen = RefCell::new(names.iter().map(|node| (node.clone(), BootInstant::now())).collect());
+            let read = || read_and_report_removals(&cut, deadline, &mut seen.borrow_mut(), &events);
+            if let Err(error) = try_watch_enforcement(deadline, &stopped, read, report) {
                 let unread = Unenforced::unread(cut.to_string(), in_a_line(&error));
                 for node in &names {
                     report(node, &unread);
@@ -76,6 +80,32 @@ impl HitCount {
         });
         Ok(Self { stop: vec![stop, stop_watch], threads: vec![thread, watch] })
     }
+}
+
+/// Reads a cut, and reports its end on each node that has lost it before the deadline. `seen` has the other nodes, each with the last moment
+/// at which it had the cut.
+fn read_and_report_removals(
+    cut: &CutId,
+    deadline: BootInstant,
+    seen: &mut Vec<(String, BootInstant)>,
+    events: &EventSink,
+) -> Result<Vec<CutStatus>, CutError> {
+    let has = |parts: &[CutStatus], node: &str| parts.iter().any(|part| part.node == node);
+    let (began, mut parts) = (BootInstant::now(), parts_of(cut)?);
+    if seen.iter().any(|(node, _)| !has(&parts, node)) {
+        // Another command may have been changing the tables.
+        thread::sleep(2 * GLANCE);
+        parts = parts_of(cut)?;
+    }
+    let is_due = BootInstant::now() >= deadline;
+    for (node, at) in seen.extract_if(.., |(node, _)| !is_due && !has(&parts, node)) {
+        let end = Reverted { cut: cut.to_string(), why: Reverted::REMOVED.to_owned(), rules: Vec::new() };
+        events.send(Event::now(Some(&node), Source::Cut, None, end).seen_at(at));
+    }
+    for (_, at) in seen {
+        *at = began;
+    }
+    Ok(parts)
 }
 
 impl Drop for HitCount {

@@ -189,6 +189,10 @@ impl Fleet {
     /// Gives each host the clients that run there.
     fn start_clients(&self, order: &ClientsOrder, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
         let mut by_host: BTreeMap<usize, Vec<ClientOrder>> = BTreeMap::new();
+        // The host of `app` needs the order if its agent has to be replaced.
+        if let Some(place) = &self.client {
+            by_host.entry(self.members.place_of(place)?).or_default();
+        }
         for client in &order.clients {
             by_host.entry(self.members.place_of(&client.plan.from)?).or_default().push(client.clone());
         }
@@ -461,6 +465,7 @@ impl Agent for Fleet {
                 self.tell_all(&request, stop)
             }
             Request::ExpectCluster(_)
+            | Request::WithoutData(_)
             | Request::Moved(_)
             | Request::Repeat(_)
             | Request::Seen { .. }

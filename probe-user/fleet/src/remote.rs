@@ -58,10 +58,10 @@ struct Connection {
     opening: Mutex<()>,
     /// The purpose of the agent's watch, if it watches.
     watching: Mutex<Option<Watching>>,
-    /// The clients that run on the host beside `app`, if any do.
+    /// The clients that a new agent has to start.
     clients: Mutex<Option<ClientsOrder>>,
-    /// The commands that the agent runs again and again, if there are any.
-    repeated: Mutex<Option<Request>>,
+    /// The requests that add to the watch, and that a new agent needs, too.
+    additions: Mutex<Vec<Request>>,
     /// The last addresses of the pods, if one has moved.
     moved: Mutex<Option<Request>>,
     /// The run for which the host is reserved, if it is.
@@ -179,7 +179,7 @@ impl Connection {
             opening: Mutex::default(),
             watching: Mutex::default(),
             clients: Mutex::default(),
-            repeated: Mutex::default(),
+            additions: Mutex::default(),
             moved: Mutex::default(),
             reserved: Mutex::default(),
             is_live_view: AtomicBool::new(false),
@@ -243,7 +243,7 @@ impl Agent for Remote {
                 *lock(&connection.watching) = Some(*whom);
             }
             Request::StartClients(order) => *lock(&connection.clients) = Some(order.clone()),
-            Request::Repeat(_) => *lock(&connection.repeated) = Some(request.clone()),
+            Request::Repeat(_) | Request::WithoutData(_) => lock(&connection.additions).push(request.clone()),
             Request::Moved(_) => *lock(&connection.moved) = Some(request.clone()),
             Request::EndClients => *lock(&connection.clients) = None,
             Request::EndWatch { .. } => *lock(&connection.watching) = None,

@@ -241,6 +241,8 @@ impl Session {
 
     /// Ends the session while the value is kept, and waits until the agent has undone everything.
     pub(crate) fn hang_up(&self) {
+        // Otherwise the agent would wait for a new connection.
+        let _ = self.link.ask(Request::EndWatch { last_check: Duration::ZERO }, &|| false);
         self.link.hung_up.store(true, Ordering::Relaxed);
         drop(lock(&self.link.input).take());
         self.wait_for_end();

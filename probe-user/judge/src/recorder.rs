@@ -140,6 +140,11 @@ impl Recorder {
         lock(&self.kept).get(seen..).unwrap_or_default().to_vec()
     }
 
+    /// Looks at the events so far without copying them. `look` must send no event.
+    pub(crate) fn read<T>(&self, look: impl FnOnce(&[Event]) -> T) -> T {
+        look(&lock(&self.kept))
+    }
+
     /// Returns the events so far as the file has them: without secrets.
     pub fn masked_events(&self) -> Vec<Event> {
         self.events().into_iter().map(|event| self.secrets.in_event(event)).collect()
@@ -148,11 +153,17 @@ impl Recorder {
     /// Writes all events that were sent before this call, and returns every event, sorted by the boot clock.
     ///
     /// After [`RecordError::Write`] the file is incomplete. To have all events even then, call [`Recorder::masked_events`] first.
-    pub fn finish(mut self) -> Result<Vec<Event>, RecordError> {
-        self.end()?;
-        let mut events = self.masked_events();
+    pub fn finish(self) -> Result<Vec<Event>, RecordError> {
+        let (mut events, written) = self.into_events();
         events.sort_by_key(|event| event.boot_ns);
-        Ok(events)
+        written.map(|()| events)
+    }
+
+    /// Returns all events without secrets, in the order of arrival, and whether the file has them.
+    pub(crate) fn into_events(mut self) -> (Vec<Event>, Result<(), RecordError>) {
+        let written = self.end();
+        let events = std::mem::take(&mut *lock(&self.kept));
+        (events.into_iter().map(|event| self.secrets.in_event(event)).collect(), written)
     }
 
     fn end(&mut self) -> Result<(), RecordError> {

@@ -95,6 +95,8 @@ pub enum Request {
     ClusterIdentity,
     /// Let clients use only the cluster with this identity. Their host may reach nothing but a load balancer, and so cannot ask for it.
     ExpectCluster(ClusterIdentity),
+    /// Say which nodes have no data, for each group in its order. Clients that choose a node leave them out.
+    WithoutData(Vec<Vec<String>>),
     /// Reach the pods at these addresses from now on, in place of those in the inventory. Observers and clients go on.
     Moved(PodAddresses),
     /// Say which hooks would enforce each rule of a node, without changing anything. Answer: a [`PlannedHooks`] for each.

@@ -6,7 +6,7 @@
 //! The session of a run can go on over a new connection ([`ToAgent::Join`]). Both ends then repeat what may not have arrived, and ignore
 //! what they get twice.
 
-use std::net::SocketAddr;
+use std::{net::SocketAddr, time::Duration};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,9 @@ pub const PROTOCOL: u32 = match u32::from_str_radix(env!("NETSPLIT_PROTOCOL"), 1
     Ok(version) => version,
     Err(_) => panic!("build.rs writes 32 bits in hexadecimal"),
 };
+
+/// How long the observers and clients of a run wait for a new connection. Their agent removes no rows before that.
+pub const GRACE: Duration = Duration::from_secs(15);
 
 /// What an agent in an ephemeral container is there for. It gets that as its second argument, in JSON, after the word `pod`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

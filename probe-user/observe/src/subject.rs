@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Condvar, Mutex, PoisonError},
+    sync::{Arc, Condvar, Mutex, OnceLock, PoisonError},
     time::Duration,
 };
 
@@ -22,11 +22,18 @@ pub struct Reporter {
     awaited: Awaited,
     /// The group that it reports on, unless that is the first.
     group: Option<Word>,
+    /// Set if another agent goes on with the run.
+    pub(crate) handed_over: Arc<OnceLock<()>>,
 }
 
 impl Reporter {
     pub fn new(sink: EventSink) -> Self {
-        Self { sink, awaited: Awaited::default(), group: None }
+        Self { sink, awaited: Awaited::default(), group: None, handed_over: Arc::default() }
+    }
+
+    /// Returns whether another agent goes on with the run, and needs the clients' rows.
+    pub fn is_handed_over(&self) -> bool {
+        self.handed_over.get().is_some()
     }
 
     /// Returns the reporter for the observers and clients of another group than the first.
@@ -38,7 +45,7 @@ impl Reporter {
             }
             all.send(if event.is_of_one_group() { event.in_group(group) } else { event });
         });
-        Self { sink, awaited: self.awaited.clone(), group: Some(group) }
+        Self { sink, group: Some(group), ..self.clone() }
     }
 
     /// Returns the name under which the watch waits for something of this reporter.

@@ -23,7 +23,8 @@ use netsplit_model::{
     agent::{RepeatedCommand, Watching},
     clients::APP,
     cluster::{Inventory, Target},
-    events::{EventSink, Source, Trouble, Watched},
+    events::{EventSink, NodeRole, Source, Trouble, Watched},
+    lock,
 };
 
 /// What a kind of system watches inside the nodes, beside their roles and their processes.
@@ -225,6 +226,20 @@ impl Watcher {
     /// unknown whether rows were lost.
     pub fn stop(mut self, last_check: Duration) {
         self.end(last_check);
+    }
+
+    /// Ends all observers, and leaves the clients' rows to the next agent.
+    pub fn hand_over(self) {
+        self.reporter.handed_over.get_or_init(|| ());
+    }
+
+    /// Tells the clients of each group which nodes on other hosts have no data.
+    pub fn leave_out(&self, without_data: &[Vec<String>]) {
+        for (group, nodes) in self.groups.iter().zip(without_data) {
+            for node in nodes {
+                lock(&group.roles).entry(node.clone()).or_insert(NodeRole::WithoutData);
+            }
+        }
     }
 
     fn end(&mut self, last_check: Duration) {

@@ -32,7 +32,12 @@ pub(crate) fn refusals(run: &Run<'_>) -> Option<Cause> {
     let takeovers = run.takeovers();
     let is_final =
         |at| !takeovers.iter().any(|one| at <= later(one.event.boot_ns, 1) && one.event.boot_ns <= soon(at));
-    let all: Vec<_> = all.filter(|(_, said)| is_final(said.event.boot_ns)).collect();
+    // What the clean-up has caused does not explain the time before it.
+    let is_of_steps = |at| {
+        run.history.clean_up.is_none_or(|end| at <= end || !run.outage().is_some_and(|it| it.lasts_at(end)))
+    };
+    let all: Vec<_> =
+        all.filter(|(_, said)| is_final(said.event.boot_ns) && is_of_steps(said.event.boot_ns)).collect();
     let (why, first) = *all.iter().find(|(why, _)| *why == Refusal::Lag).or(all.first())?;
     let from = first.event.boot_ns;
     let elected = run.all::<Option<LeaderKey>>().find(|(event, key)| event.boot_ns > from && key.is_some());

@@ -5,6 +5,7 @@ mod claims;
 mod clients;
 mod copies;
 mod coverage;
+mod digest;
 mod figures;
 mod groups;
 mod health;
@@ -32,6 +33,7 @@ pub use baseline::lacks_for_a_fault;
 pub use claims::Claims;
 pub use clients::ClientsMet;
 pub use coverage::{Coverage, RESOLUTION, Unseen, app, sources_of_lead, watched_by};
+pub use digest::Digest;
 pub use figures::{
     Accepted, ClientResult, CutOff, Figure, Figures, Speed, Speeds, Uncounted, at_most, longest_wait,
     stale_reads,
@@ -39,7 +41,7 @@ pub use figures::{
 pub use groups::{
     Group, by_group, in_any_group, leaders_of_groups, named_by_group, role_in_groups, transitions_of_all,
 };
-pub use health::{Health, checkpoint, health, put_back};
+pub use health::{Health, checkpoint, clean_up, end_of_steps, health, put_back};
 pub use history::{ClientHistory, History, Read, RoleHistory, Write, as_app, blind_spots, unseen};
 pub use holders::{AddressHolders, HANDOVER, two_holders};
 pub use kubernetes::{KubernetesView, MarkedTwice, PrimaryMark};

@@ -6,17 +6,18 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClientResult, ClientsMet, Figures, MarkedTwice, Outage, PrimaryMark, Speed, Transition, TransitionKind,
-    TwoPrimaries, View, Zero, ZeroFrom, checkpoint,
+    ClientResult, ClientsMet, Figures, History, MarkedTwice, Outage, PrimaryMark, Speed, Transition,
+    TransitionKind, TwoPrimaries, View, Zero, ZeroFrom, checkpoint,
     clients::clients_met,
     outages, transitions, two_holders, two_primaries,
     zero::{in_order, milliseconds, zero},
 };
 use netsplit_model::{
+    clients::APP,
     clock::BootInstant,
     events::{
-        Checkpoint, ClientWrite, Event, EventKind, InsideState, NodeRole, OfKind, RowsFound, StepMark,
-        WriteOutcome,
+        Checkpoint, ClientWrite, Event, EventKind, InsideState, NodeRole, OfKind, RowsFound, RowsKept,
+        StepMark, WriteOutcome,
     },
 };
 
@@ -235,6 +236,11 @@ impl Metrics {
             self.writes_lost = Some(rows.lost.len() as u64);
             self.writes_duplicated = Some(rows.duplicated.len() as u64);
             self.writes_unacknowledged = Some(rows.unacknowledged.len() as u64);
+        } else if payloads::<RowsKept>(ordered).next().is_some() {
+            // An `app` that has started again does not know its earlier writes.
+            let history = History::of(ordered, zero);
+            self.writes_lost =
+                history.client(APP).and_then(|app| history.lost_by(app)).map(|lost| lost.len() as u64);
         }
     }
 
@@ -291,6 +297,8 @@ pub fn member_back(ordered: &[&Event]) -> Option<(BootInstant, BootInstant)> {
     }
     let last = revert.into_iter().chain(actions.iter().map(|(_, _, end)| *end)).max()?;
     let mut begins = starts.max();
+    // A PostgreSQL can be back before its manager or its proxy has missed it.
+    let is_away = |view: &View, node: &str| is_away(view, node) || view.inside_now(node) == Some(&None);
     let mut view = View::default();
     let mut was_away = false;
     // A record without a baseline keeps the meaning with which its steps have waited.

@@ -39,6 +39,12 @@ impl Outage {
         self.length() >= WRITE_PAUSE
     }
 
+    /// Returns whether writes had stopped, and were not seen to be back at this moment.
+    pub fn lasts_at(&self, at: BootInstant) -> bool {
+        // The attempt that meets a fault can begin a moment after it.
+        self.is_stop() && self.begin < at + WRITE_PAUSE / 10 && at <= self.end.unwrap_or(self.seen_until)
+    }
+
     /// Returns the parts of a wait in which the client worked, and was seen. There is at least one, which can be empty.
     ///
     /// A short gap does not divide a stop that was seen on both sides of it.

@@ -22,7 +22,9 @@ fn tone(row: &InWords<'_>) -> Tone {
         Accepted::No => Tone::Bad,
         Accepted::Unknown => Tone::Change,
         // A lost write is not good news, even if a reason makes it acceptable.
-        Accepted::Yes if row.figure.value.is_none() || row.needs_reason() => Tone::Change,
+        Accepted::Yes if row.figure.value.is_none() || row.needs_reason() || row.shows_surplus() => {
+            Tone::Change
+        }
         // Nothing says that it is acceptable.
         Accepted::Yes
             if row.figure.limit.is_none()
@@ -77,14 +79,20 @@ impl ReportFigure {
 pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
     let mut links = OF_FIGURES.iter().map(|number| format!("#{}", anchor(number)));
     let mut waited = waited_longer(&result.figures);
+    let mut whose = whose_outage(result);
     let did_harm = !harms(&result.figures).is_empty();
     let each = all_rows(&result.figures).map(|row| {
         let Figure { value, at_least, rests_on, accepted, .. } = row.figure;
-        let is_open = *at_least || value.is_none() || row.is_about_latency() || row.is_about_copies();
+        let is_open = *at_least
+            || value.is_none()
+            || row.is_about_latency()
+            || row.is_about_copies()
+            || row.shows_surplus();
         let limit =
             row.limit().filter(|_| value.is_some_and(|value| value > 0.0 || *accepted != Accepted::Yes));
         let limit = limit.map(|limit| format!("the limit is {limit}"));
-        let note: Vec<_> = limit.into_iter().chain(is_open.then(|| rests_on.clone())).collect();
+        let note: Vec<_> =
+            whose.take().into_iter().chain(limit).chain(is_open.then(|| rests_on.clone())).collect();
         let figure =
             ReportFigure::of(&row, note.join("; "), !note.is_empty(), links.next().unwrap_or_default());
         // The outage comes first.
@@ -99,6 +107,18 @@ pub(super) fn of_run(result: &RunResult) -> Vec<ReportFigure> {
         figure
     });
     each.collect()
+}
+
+/// Names the client behind the RTO, and the step that has ended the fault meanwhile.
+fn whose_outage(result: &RunResult) -> Option<String> {
+    let client = result.figures.outage_of.as_ref()?;
+    // netsplit does not know whether a system's commands keep a connection.
+    let has_commands = result.environment.as_ref().is_some_and(|on| on.kind().profile().is_probed_by_writes);
+    let whose = if has_commands { format!("the client {client}") } else { client_in_words(client) };
+    let step = result.outage_ended_after.as_ref();
+    let step =
+        step.map(|step| format!("; writes came back only after the step `{step}` had ended the fault"));
+    Some(format!("for {whose}{}", step.unwrap_or_default()))
 }
 
 /// Returns one of the three figures for each group, unless all are 0.
@@ -139,7 +159,12 @@ fn by_clients(figure: ReportFigure, result: &RunResult) -> ReportFigure {
     let others: Vec<_> =
         losers().filter(|it| !it.beside && !it.counts).map(|it| client_in_words(&it.name)).collect();
     let was_seen = result.clients.iter().any(|client| client.seen_then_lost > Some(0));
-    let mut figure = figure.with(was_seen.then(|| "clients had read rows that are gone".to_owned()));
+    let gone = if lost(&|_| true) == Some(0) && !rpo.at_least {
+        "clients had read rows that were never acknowledged, and that are gone"
+    } else {
+        "clients had read rows that are gone"
+    };
+    let mut figure = figure.with(was_seen.then(|| gone.to_owned()));
     if nodes.is_empty() && others.is_empty() {
         return figure;
     }
@@ -224,7 +249,9 @@ fn worst_of_others<'r>(
 ) -> Vec<ReportFigure> {
     let rows =
         runs.flat_map(|(name, directory, figures)| all_rows(figures).map(move |row| (row, name, directory)));
-    let mut rows: Vec<_> = rows.filter(|(row, ..)| row.is_about_pods() || row.is_about_copies()).collect();
+    let mut rows: Vec<_> = rows
+        .filter(|(row, ..)| row.is_about_pods() || row.is_about_copies() || row.shows_surplus())
+        .collect();
     let value = |row: &InWords<'_>| row.figure.value.unwrap_or_default();
     rows.sort_by(|(one, ..), (other, ..)| other.name.cmp(one.name).then(value(other).total_cmp(&value(one))));
     rows.dedup_by_key(|(row, ..)| row.name);

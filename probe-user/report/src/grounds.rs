@@ -10,13 +10,14 @@ use netsplit_judge::{
 pub(crate) fn sentences(result: &RunResult) -> Vec<(Tone, String)> {
     let grounds = &result.grounds;
     let is_known = |ground: &&Ground| **ground != Ground::default();
-    let fault = Some(&grounds.fault)
-        .filter(|fault| fault.holds != Accepted::Yes && result.verdict != RunVerdict::Invalid);
+    let fault = Some(&grounds.fault).filter(|fault| {
+        (fault.holds != Accepted::Yes || grounds.late_by_s.is_some()) && result.verdict != RunVerdict::Invalid
+    });
     let (fault, recovery) = (fault.filter(is_known), Some(&grounds.recovery).filter(is_known));
     let sentence = |ground: &Ground| {
         let tone = match ground.holds {
-            Accepted::Yes => Tone::Good,
-            Accepted::Unknown => Tone::Change,
+            Accepted::Yes if *ground != grounds.fault => Tone::Good,
+            Accepted::Yes | Accepted::Unknown => Tone::Change,
             Accepted::No => Tone::Bad,
         };
         (tone, format!("{}.", capitalised(&ground.said)))

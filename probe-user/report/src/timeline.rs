@@ -175,6 +175,9 @@ pub(crate) fn words(what: TransitionKind, from: &str, to: &str) -> Option<(Tone,
         TransitionKind::CutReverted if to == Reverted::POD_GONE => {
             (Tone::Cut, "cut ended with its pod".to_owned())
         }
+        TransitionKind::CutReverted if to == Reverted::REMOVED => {
+            (Tone::Bad, "cut last seen; another command has ended it".to_owned())
+        }
         TransitionKind::CutReverted if to == Reverted::AGENT_GONE => {
             (Tone::Bad, "cut ended, because its agent was lost".to_owned())
         }

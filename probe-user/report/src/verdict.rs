@@ -25,7 +25,11 @@ pub(super) fn verdict_word(result: &RunResult) -> (&'static str, Tone) {
 
 /// Returns the colour for runs that have passed. Lost writes and a split brain are never green.
 pub(super) fn tone_of_pass<'f>(runs: impl IntoIterator<Item = &'f Figures>) -> Tone {
-    if runs.into_iter().all(|figures| harms(figures).is_empty()) { Tone::Good } else { Tone::Change }
+    if runs.into_iter().all(|figures| harms(figures).is_empty() && !has_unjudged_outages(figures)) {
+        Tone::Good
+    } else {
+        Tone::Change
+    }
 }
 
 /// What is said of an outage that is not judged.
@@ -34,6 +38,12 @@ pub(super) const NO_LIMIT: &str = "No limit was set for it (`outage` in `[accept
 /// Returns whether the outage can be longer than what was seen, and has no limit. Nothing then says that it is acceptable.
 pub(super) fn has_open_outage(figures: &Figures) -> bool {
     figures.outage.at_least && figures.outage.limit.is_none()
+}
+
+/// Returns whether there were several outages, and neither their number nor their sum has a limit.
+fn has_unjudged_outages(figures: &Figures) -> bool {
+    figures.outages.is_some()
+        && figures.outages.iter().chain(&figures.total_outage).all(|it| it.limit.is_none())
 }
 
 /// Returns the verdict in one sentence. It names a figure that decides, and leaves its value to the tile.
@@ -47,7 +57,13 @@ pub(super) fn sentence(result: &RunResult) -> String {
     let harms = harms(&result.figures);
     match result.verdict {
         RunVerdict::Pass if !harms.is_empty() => {
-            format!("{expected}, but it did harm that the scenario allows: {}.", in_a_row(harms, "and"))
+            let has_lost = result.figures.uncounted.iter().any(|met| met.lost_writes > 0);
+            let is_allowed = has_lost || all_rows(&result.figures).any(|row| row.needs_reason());
+            let which = if is_allowed { "the scenario allows" } else { "breaks no limit" };
+            format!("{expected}, but it did harm that {which}: {}.", in_a_row(harms, "and"))
+        }
+        RunVerdict::Pass if has_unjudged_outages(&result.figures) => {
+            format!("{expected}, but writes stopped several times, and the scenario sets no limit for that.")
         }
         RunVerdict::Pass if has_open_outage(&result.figures) => {
             format!(

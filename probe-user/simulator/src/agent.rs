@@ -16,16 +16,16 @@ use netsplit_model::{
     clock::{BootInstant, VirtualTime},
     cluster::{Inventory, Target},
     cut::{Backend, Cut, CutId, CutRequest, CutStatus, RuleStatus},
-    events::{EventSink, Reverted, Source},
+    events::{EndedBy, EventSink, Gap, GapCause, Reverted, Source, Watched},
     lock,
-    policy::{PlannedRule, Roles},
+    policy::{NodePlan, PlannedRule, Roles},
     system::RunNumber,
 };
 
 use crate::{
-    Fault, OBSERVER,
-    case::NODES,
-    clients::TABLE,
+    Case, Ending, Fault, Hindrance,
+    case::{NODES, place},
+    outbox::event,
     time::{Ms, instant, milliseconds},
     world::World,
 };
@@ -36,19 +36,36 @@ const ROUND_TRIP: Ms = 10;
 #[derive(Clone)]
 pub(crate) struct SharedWorld(pub(crate) Arc<Mutex<World>>);
 
+impl SharedWorld {
+    pub(crate) fn of(case: &Case) -> Self {
+        Self(Arc::new(Mutex::new(World::new(case.clone()))))
+    }
+}
+
 impl VirtualTime for SharedWorld {
     fn now(&self) -> BootInstant {
         instant(lock(&self.0).now())
     }
 
     fn sleep(&self, span: Duration) {
-        lock(&self.0).pass(milliseconds(span));
+        let world = &mut *lock(&self.0);
+        world.pass(milliseconds(span));
+        let since = world.now();
+        world.pass_until(|world| !world.out.has(Hindrance::Suspended));
+        if world.now() > since {
+            let (why, until) = ("the controller stalled".to_owned(), Some(instant(world.now())));
+            let gap = Gap { of: vec![Watched::Steps], cause: GapCause::Stall, why, until };
+            world.out.sink.send(event(since, None, Source::Scenario, gap));
+        }
     }
 }
 
 impl Connect for SharedWorld {
     fn connect(&self, cluster: &Inventory, events: EventSink) -> Result<Box<dyn Agent + '_>, Refused> {
-        lock(&self.0).out.sink = events;
+        let world = &mut *lock(&self.0);
+        world.report_to(events);
+        let node = cluster.nodes.iter().find(|node| node.transport == *cluster.observed_from());
+        world.out.place = node.map(|node| place(&node.name));
         let app = cluster.clients_of_run(&Roles::default()).expect("no client needs a role").remove(0).plan;
         Ok(Box::new(SimulatedAgent { world: &self.0, app, prepared: Mutex::default() }))
     }
@@ -74,14 +91,15 @@ impl SimulatedAgent<'_> {
     fn answer(&self, world: &mut World, request: Request) -> Result<Answer, Refused> {
         match request {
             Request::Describe => return Ok(Answer::Host(HostFacts::default())),
-            Request::Watch(_) => world.watch(self.app.clone()),
+            Request::Watch(_) => world.watch(&self.app),
+            Request::Roles => return Ok(Answer::Roles(Roles::led_by(Some(NODES[0])))),
             Request::Seen { .. } => {}
-            Request::StartClients(order) => {
-                for client in order.clients {
-                    world.clients.start(client.plan, world.case.system, &mut world.out);
+            Request::StartClients(order) => world.each(|world| {
+                for client in &order.clients {
+                    world.clients.start(client.plan.clone(), world.case.system, &mut world.out);
                 }
                 world.out.schedule.begin(&world.case.disturbances, true, world.out.now);
-            }
+            }),
             Request::Prepare(request) => {
                 *lock(&self.prepared) = Some(*request);
                 return Ok(Answer::Prepared("c0ffee".parse().expect("a good id")));
@@ -90,11 +108,11 @@ impl SimulatedAgent<'_> {
                 let request = lock(&self.prepared).take().expect("a prepared cut");
                 return Ok(Answer::Cut(commit(world, id, &request)));
             }
-            Request::Follow { .. } => hit(world),
+            Request::Follow { .. } => world.each(hit),
             Request::Revert(_) => return revert(world),
             Request::Act(action) => return Ok(Answer::Outcome(act(world, &action))),
             Request::PutBack => return Ok(Answer::PutBack(put_back(world))),
-            Request::ReadIds { node, .. } => return read_ids(world, place(&node)),
+            Request::ReadIds { node, run, .. } => return read_ids(world, place(&node), &run),
             Request::EndClients => world.end_clients(),
             Request::EndWatch { last_check } => world.end_watch(milliseconds(last_check)),
             other => panic!("the simulator has no answer to {other:?}"),
@@ -103,24 +121,17 @@ impl SimulatedAgent<'_> {
     }
 }
 
-fn place(node: &str) -> usize {
-    NODES.iter().position(|name| *name == node).expect("a node of the inventory")
-}
-
 /// Waits until a host answers. A lost connection is always opened again.
 fn reach(world: &mut World, host: usize) {
     world.pass_until(|world| world.out.answers(host));
 }
 
 fn commit(world: &mut World, id: CutId, request: &CutRequest) -> Cut {
-    let plan = &request.plan.nodes[0];
-    let node = place(&plan.node);
+    let Some(&Fault::Cut { node, lease }) = world.case.script.faults.last() else {
+        panic!("the cut is the last fault")
+    };
     reach(world, node);
-    world.begin_fault();
-    world.cluster.isolate(node, true, world.out.now);
     let deadline = instant(world.now()) + request.lease;
-    let has_for = world.case.script.faults.iter().any(|it| matches!(it, Fault::Cut { lease: Some(_), .. }));
-    world.truth.cut_due = has_for.then(|| world.now() + milliseconds(request.lease));
     let rule = |rule: &PlannedRule| RuleStatus {
         counter: 0,
         rule: rule.clone(),
@@ -130,7 +141,7 @@ fn commit(world: &mut World, id: CutId, request: &CutRequest) -> Cut {
         first: None,
         last: None,
     };
-    let status = CutStatus {
+    let status = |plan: &NodePlan| CutStatus {
         id: id.clone(),
         node: plan.node.clone(),
         target: Target::Local,
@@ -141,68 +152,83 @@ fn commit(world: &mut World, id: CutId, request: &CutRequest) -> Cut {
         rules: plan.rules.iter().map(rule).collect(),
         edges: Vec::new(),
     };
-    world.cut = Some((node, status.clone()));
-    Cut {
-        id,
-        deadline,
-        in_force: None,
-        clock_error_us: None,
-        nodes: vec![status],
-        closed_sockets: BTreeMap::new(),
-    }
+    let nodes: Vec<_> = request.plan.nodes.iter().map(status).collect();
+    world.each(|own| {
+        own.begin_cut(node, nodes.clone());
+        own.truth.cut_due = lease.map(|_| own.now() + milliseconds(request.lease));
+    });
+    Cut { id, deadline, in_force: None, clock_error_us: None, nodes, closed_sockets: BTreeMap::new() }
 }
 
 fn hit(world: &mut World) {
-    let Some((node, status)) = &mut world.cut else { return };
+    let Some((_, parts)) = &mut world.cut else { return };
+    let (node, status) = (place(&parts[0].node), &mut parts[0]);
     let now = Some(instant(world.out.now));
     for rule in &mut status.rules {
         (rule.packets, rule.bytes, rule.first, rule.last) = (1, 74, now, now);
     }
     world.truth.first_hit = Some(world.out.now);
     for hits in Reverted::of(status).rules {
-        world.out.tell(*node, Some(*node), Source::Kernel, hits);
+        world.out.tell(node, Some(node), Source::Kernel, hits);
     }
 }
 
 fn revert(world: &mut World) -> Result<Answer, Refused> {
-    world.truth.cut_due = world.truth.cut_due.into_iter().chain([world.now()]).min();
+    world.each(|own| own.truth.cut_due = own.truth.cut_due.into_iter().chain([own.now()]).min());
     if let Some((node, _)) = world.cut {
+        note_clean_up(world);
         reach(world, node);
     }
-    let last = world.end_cut(Reverted::REVERT);
-    last.map(|last| Answer::Parts(vec![last]))
-        .ok_or_else(|| Refused::of(RefusalReason::NoSuchCut, "no such cut is in force".to_owned()))
+    let last = world.cut.clone().map(|(_, parts)| Answer::Parts(parts));
+    world.each(|own| own.end_cut(Reverted::REVERT));
+    last.ok_or_else(|| Refused::of(RefusalReason::NoSuchCut, "no such cut is in force".to_owned()))
+}
+
+fn note_clean_up(world: &mut World) {
+    if world.case.script.ending == Ending::Open {
+        world.each(|own| own.truth.clean_up = own.truth.clean_up.or(Some(own.now())));
+    }
 }
 
 fn act(world: &mut World, action: &ActionRequest) -> ActionOutcome {
     let node = place(action.node.as_deref().expect("an action on a node"));
-    let stops = matches!(action.operation, Operation::Stop(_));
-    if stops {
-        world.begin_fault();
+    if matches!(action.operation, Operation::Stop(_)) {
+        world.each(World::begin_fault);
+        reach(world, node);
+        world.each(|own| own.begin_stop(node));
     } else {
-        world.truth.started = Some(world.now());
+        world.each(|own| own.truth.stop_due = Some(own.now()));
+        reach(world, node);
+        world.each(|own| {
+            own.end_stop(EndedBy::Netsplit);
+            own.truth.restored = Some(own.now());
+        });
     }
-    reach(world, node);
-    world.stop(node, stops);
     ActionOutcome { said: "done".to_owned(), request: None }
 }
 
 fn put_back(world: &mut World) -> PutBack {
-    world.reach_all();
-    let stopped = (0..OBSERVER).find(|node| world.cluster.is_stopped(*node));
+    world.each(|own| own.truth.stop_due = own.truth.stop_due.or(Some(own.now())));
+    let stopped = world.stopped.map(|(node, _)| node);
     if let Some(node) = stopped {
+        note_clean_up(world);
         reach(world, node);
-        world.stop(node, false);
+        world.each(|own| own.end_stop(EndedBy::Netsplit));
+    }
+    world.reach_all();
+    if stopped.is_some() {
+        world.each(|own| own.truth.restored = Some(own.now()));
     }
     let done = stopped.map(|node| format!("started the server on {}", NODES[node]));
     PutBack { done: done.into_iter().collect(), ..PutBack::default() }
 }
 
-fn read_ids(world: &mut World, node: usize) -> Result<Answer, Refused> {
+fn read_ids(world: &mut World, node: usize, run: &str) -> Result<Answer, Refused> {
     world.reach_all();
+    let run: RunNumber = run.parse().expect("a number");
+    let world = world.shard.as_deref().filter(|_| run.group() > 0).unwrap_or(world);
     if world.out.is_lost(node) || !world.cluster.state.nodes[node].runs {
         return Err(Refused::of(RefusalReason::Host, "`read` failed".to_owned()));
     }
-    let run: RunNumber = TABLE.parse().expect("a number");
     Ok(Answer::Ids(world.cluster.rows(node).map(|(client, row)| run.id(client, row)).collect()))
 }

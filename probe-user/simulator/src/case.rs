@@ -5,10 +5,13 @@ use std::fmt::Write;
 use fastrand::Rng;
 use netsplit_model::cluster::Inventory;
 
-use crate::{Disturbance, Script, time::Ms};
+use crate::{Disturbance, Hindrance, Script, time::Ms};
 
 /// The nodes. Each runs on a host of its name, and the first one leads at the beginning.
 pub(crate) const NODES: [&str; 3] = ["n1", "n2", "n3"];
+
+/// The name of the second group.
+pub(crate) const SHARD: &str = "b";
 
 /// All that decides one simulation.
 #[derive(Clone, Debug)]
@@ -17,6 +20,20 @@ pub struct Case {
     pub behaviour: Behaviour,
     pub script: Script,
     pub disturbances: Vec<Disturbance>,
+    pub observer: Place,
+    /// The behaviour of a second group on the same nodes.
+    pub shard: Option<Behaviour>,
+}
+
+/// Where the outside view and the applications are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Place {
+    /// On a host that no cut touches.
+    Apart,
+    /// Where the runner puts them. The leader is the inventory's last node, and each cut has rules on all nodes.
+    Chosen,
+    /// On the first leader.
+    OnLeader,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,12 +90,30 @@ impl Default for Behaviour {
 
 impl Case {
     pub fn draw(seed: u64) -> Self {
+        let (mut case, rng) = (Self::plain(seed), &mut Rng::with_seed(!seed));
+        let (after, lasts) = (rng.u64(500..9000), rng.u64(3000..25_000));
+        let of_fault = |hindrance| Disturbance { hindrance, is_early: false, after, lasts };
+        match rng.u8(..12) {
+            0 => case.disturbances.push(of_fault(Hindrance::Undone)),
+            1 => case.disturbances.push(of_fault(Hindrance::Suspended)),
+            2 | 3 if case.script.faults.len() == 1 => {
+                (case.observer, case.disturbances) =
+                    (pick(rng, [Place::Chosen, Place::OnLeader]), Vec::new());
+            }
+            4 | 5 if case.system != System::Patroni => case.shard = Some(Behaviour::draw(rng, case.system)),
+            _ => {}
+        }
+        case
+    }
+
+    /// Draws a case with one group and an observer apart, in which only a lost host changes the length of a fault.
+    pub fn plain(seed: u64) -> Self {
         let rng = &mut Rng::with_seed(seed);
         let system = pick(rng, [System::Patroni, System::Patroni, System::Commands, System::Quorum]);
         let (behaviour, script) = (Behaviour::draw(rng, system), Script::draw(rng));
         let count = pick(rng, [0, 0, 1, 1, 1, 2, 3]);
         let disturbances = (0..count).map(|_| Disturbance::draw(rng, system)).collect();
-        Self { system, behaviour, script, disturbances }
+        Self { system, behaviour, script, disturbances, observer: Place::Apart, shard: None }
     }
 }
 
@@ -100,21 +135,32 @@ impl Behaviour {
     }
 }
 
-impl System {
-    pub(crate) fn inventory(self) -> Inventory {
-        let (head, of_node) = match self {
-            Self::Patroni => (
+impl Case {
+    /// Returns the text of the scenario's file.
+    pub(crate) fn scenario(&self) -> String {
+        self.script.text(self.system, self.observer)
+    }
+
+    pub(crate) fn inventory(&self) -> Inventory {
+        let (head, of_node) = match self.system {
+            System::Patroni => (
                 "scope = 'main'\ntimings = { ttl = 20, loop_wait = 1, retry_timeout = 3 }",
                 "socket_dir = '/run'",
             ),
-            Self::Commands | Self::Quorum => (
+            System::Commands | System::Quorum => (
                 "[system]\nkind = 'commands'\nfailover = '8s'\nevery = '250ms'\ntimeout = '1s'\n\
                  role = 'role'\nwrite = 'write'\nread = 'read'\nserver.db.unit = 'db'",
                 "",
             ),
         };
-        let mut text = format!("{head}\n[observer]\ntransport = 'ssh:mon'\n");
-        for (name, last) in NODES.iter().zip(1..) {
+        let groups = if self.shard.is_some() { format!("groups = ['a', '{SHARD}']") } else { String::new() };
+        let (observer, first) = match self.observer {
+            Place::Apart => ("[observer]\ntransport = 'ssh:mon'", 0),
+            Place::OnLeader => ("[observer]\ntransport = 'ssh:n1'", 0),
+            Place::Chosen => ("", 1),
+        };
+        let mut text = format!("{head}\n{groups}\n{observer}\n");
+        for (name, last) in NODES.iter().cycle().skip(first).zip(1..=NODES.len()) {
             let node = format!("name = '{name}'\ntransport = 'ssh:{name}'\naddress = '192.0.2.{last}'");
             let _ = writeln!(text, "[[node]]\n{node}\n{of_node}");
         }
@@ -129,4 +175,8 @@ pub(crate) fn one_in(rng: &mut Rng, cases: u8) -> bool {
 pub(crate) fn pick<T: Copy, const N: usize>(rng: &mut Rng, all: [T; N]) -> T {
     // The generator gives other numbers for `usize` on a machine with 32 bits.
     all[usize::from(rng.u8(..u8::try_from(N).expect("a short list")))]
+}
+
+pub(crate) fn place(node: &str) -> usize {
+    NODES.iter().position(|name| *name == node).expect("a node of the inventory")
 }

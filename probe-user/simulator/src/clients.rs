@@ -25,8 +25,6 @@ const TIMEOUT: Ms = 1000;
 const BACK_OFF: Ms = 200;
 /// The result of a write that is in flight when its client ends.
 const UNFINISHED: (WriteOutcome, &str) = (WriteOutcome::Unknown, "the run ended first");
-/// The table of all clients. For a system that commands describe, it is the number of the run.
-pub(crate) const TABLE: &str = "424242";
 pub(crate) const DATABASE: &str = "postgres";
 
 /// The clients in the order of the run, `app` first.
@@ -40,6 +38,8 @@ pub(crate) struct Client {
     pub(crate) has_ended: bool,
     system: System,
     place: usize,
+    /// The time between two writes of `app` and of a client beside a node, if it is not the usual one.
+    pace: Option<Ms>,
     beside: Option<usize>,
     last_id: u64,
     /// For each session: when its next write is due, and its write in flight.
@@ -64,7 +64,7 @@ impl Clients {
     pub(crate) fn start(&mut self, plan: ClientPlan, system: System, out: &mut Outbox) {
         let beside = plan.name.strip_prefix(BESIDE).and_then(|node| NODES.iter().position(|it| *it == node));
         if plan.does == Does::Write {
-            let (client, database, table) = (plan.name.clone(), DATABASE.to_owned(), TABLE.to_owned());
+            let (client, database, table) = (plan.name.clone(), DATABASE.to_owned(), out.run.to_string());
             let made = system == System::Patroni && plan.name == APP;
             let ready = ClientReady { client, database, table, made, cluster: None };
             out.tell(beside.unwrap_or(OBSERVER), None, Source::Client, ready);
@@ -74,6 +74,7 @@ impl Clients {
             plan,
             acknowledged: BTreeSet::new(),
             has_ended: false,
+            pace: out.is_fast.then_some(100),
             system,
             place: self.0.len(),
             beside,
@@ -100,8 +101,8 @@ impl Client {
         match self.plan.sessions[session] {
             _ if self.plan.does == Does::Read => 1000,
             Session::New if self.plan.timeout == Patience::NEVER => 2000,
-            _ if self.plan.name == APP || self.system != System::Patroni => 250,
-            Session::Kept if self.beside.is_some() => 500,
+            _ if self.plan.name == APP || self.system != System::Patroni => self.pace.unwrap_or(250),
+            Session::Kept if self.beside.is_some() => self.pace.unwrap_or(500),
             _ => 1000,
         }
     }
@@ -172,12 +173,13 @@ impl Client {
 
     fn go_on(&mut self, session: usize, cluster: &mut Cluster, out: &mut Outbox) {
         let Some(attempt) = &mut self.sessions[session].1 else { return };
+        let only = self.beside.or(out.place.filter(|_| out.has(Hindrance::Behind)));
         let result = match attempt.stored_on {
             _ if out.now >= attempt.deadline && self.plan.timeout != Patience::NEVER => {
                 Err((WriteOutcome::Unknown, "no answer in time"))
             }
             Some(node) => Ok(node),
-            None => match cluster.write(self.beside, (self.place, attempt.id), out.now) {
+            None => match cluster.write(only, (self.place, attempt.id), out.now) {
                 Reply::Stored(node) => return attempt.stored_on = Some(node),
                 Reply::Refused(why) => Err((WriteOutcome::Failed, why)),
                 Reply::Silence => return,

@@ -73,10 +73,6 @@ impl Cluster {
         (self.nodes[node].is_stopped, self.nodes[node].since) = (is_stopped, now);
     }
 
-    pub(crate) fn is_stopped(&self, node: usize) -> bool {
-        self.nodes[node].is_stopped
-    }
-
     pub(crate) fn make_table(&mut self, now: Ms) {
         self.nodes[0].log.push((TABLE, now));
     }

@@ -47,6 +47,12 @@ pub enum Hindrance {
     SlowUnmarked(&'static str),
     /// This client begins no operation, and reports nothing.
     Silent(&'static str),
+    /// Someone else ends a fault.
+    Undone,
+    /// The controller does not run.
+    Suspended,
+    /// The cut isolates the node of the outside view and of the applications. It follows from the case, and is not drawn.
+    Behind,
 }
 
 impl Disturbance {

@@ -8,6 +8,7 @@ mod case;
 mod clients;
 mod cluster;
 mod disturbance;
+mod night;
 mod observers;
 mod oracle;
 mod outbox;
@@ -17,8 +18,9 @@ mod time;
 mod truth;
 mod world;
 
-pub use case::{Behaviour, Case, System};
+pub use case::{Behaviour, Case, Place, System};
 pub use disturbance::{Disturbance, Hindrance, OBSERVER};
+pub use night::{Night, night};
 pub use oracle::Contradiction;
 pub use run::{Run, simulate, simulate_all};
 pub use script::{Ending, Expect, Fault, Limits, Recovery, Script};

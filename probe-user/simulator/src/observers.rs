@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use netsplit_model::events::{
     ClusterView, EtcdState, Gap, GapCause, Inside, InsideState, LeaderKey, LeaderUnseen, LostAgent,
-    MemberKey, MemberList, NodeRole, OfKind, Payload, SeenAgain, Source, Standbys, Streaming, WalPosition,
-    WalReceiver, Watched, Writable,
+    MemberKey, MemberList, NodeRole, OfKind, Payload, PortState, RestState, SeenAgain, Source, Standbys,
+    Streaming, WalPosition, WalReceiver, Watched, Writable,
 };
 
 use crate::{
@@ -26,6 +26,7 @@ pub(crate) struct Observers {
     /// The states of the store that its observer has not read yet. A store replays them, but a node does not.
     unread: Vec<State>,
     is_store_unseen: bool,
+    is_behind: bool,
     leader: Last<Option<LeaderKey>>,
     members: [Last<Option<MemberKey>>; 3],
 }
@@ -42,6 +43,7 @@ struct Host {
     position: Last<WalPosition>,
     position_due: Ms,
     role: Last<NodeRole>,
+    rest: Last<RestState>,
 }
 
 /// What an observer has reported last.
@@ -73,7 +75,15 @@ impl Observers {
             );
         }
         let (hosts, members) = Default::default();
-        Self { system, hosts, unread: Vec::new(), is_store_unseen: false, leader: Last(None), members }
+        Self {
+            system,
+            hosts,
+            unread: Vec::new(),
+            is_store_unseen: false,
+            is_behind: false,
+            leader: Last(None),
+            members,
+        }
     }
 
     pub(crate) fn step(&mut self, cluster: &Cluster, clients: &Clients, out: &mut Outbox) {
@@ -98,6 +108,9 @@ impl Observers {
                 out.send(host, event(since, None, Source::Agent, gap));
             }
             match (host, self.system) {
+                (OBSERVER, System::Patroni) if out.place.is_some() => {
+                    self.look_from_a_node(&cluster.state, out);
+                }
                 (OBSERVER, System::Patroni) => self.look_at_store(was_lost, out),
                 (OBSERVER, _) => {}
                 (node, _) => self.look_at_node(node, cluster, out),
@@ -127,6 +140,28 @@ impl Observers {
         } else {
             out.sink.send(event(since, node, Source::Agent, Writable::Unknown(why.clone())));
             out.sink.send(event(since, node, Source::Agent, NodeRole::Unknown(why)));
+        }
+    }
+
+    /// Behind a cut, only the node's own Patroni answers, from an old copy of the store. After the cut, the others answer before etcd does.
+    fn look_from_a_node(&mut self, state: &State, out: &mut Outbox) {
+        let is_behind = out.has(Hindrance::Behind);
+        for (place, node) in state.nodes.iter().enumerate() {
+            let role = if node.leads { "primary" } else { "replica" }.to_owned();
+            let rest = if node.runs && (!is_behind || out.place == Some(place)) {
+                RestState::Answers { status: 200, role, state: "running".to_owned(), timeline: None }
+            } else {
+                RestState::Silent(PortState::TimesOut)
+            };
+            self.hosts[place].rest.saw(out, (OBSERVER, Some(place)), Source::Patroni, rest);
+        }
+        if !is_behind {
+            self.look_at_store(false, out);
+        }
+        if std::mem::replace(&mut self.is_behind, is_behind) != is_behind {
+            let etcd =
+                if is_behind { EtcdState::Unreachable(NO_ANSWER.to_owned()) } else { EtcdState::Reachable };
+            out.tell(OBSERVER, None, Source::Etcd, etcd);
         }
     }
 

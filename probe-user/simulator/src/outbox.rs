@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use netsplit_model::events::{Change, Event, EventSink, OfKind, Source};
+use netsplit_model::{
+    events::{Change, Event, EventSink, OfKind, Source},
+    system::RunNumber,
+};
 
 use crate::{
     Hindrance,
@@ -16,6 +19,12 @@ pub(crate) struct Outbox {
     pub(crate) now: Ms,
     pub(crate) schedule: Schedule,
     pub(crate) sink: EventSink,
+    /// The node of the outside view and of the applications, if they are on one.
+    pub(crate) place: Option<usize>,
+    /// The number of the run in this group, which is also the name of its table.
+    pub(crate) run: RunNumber,
+    /// Whether the clients have the pace of real ones.
+    pub(crate) is_fast: bool,
     /// The events that have not arrived yet, each with its host.
     on_the_way: Vec<(usize, Event)>,
 }
@@ -34,7 +43,16 @@ pub(crate) fn event(at: Ms, node: Option<usize>, source: Source, after: impl OfK
 
 impl Outbox {
     pub(crate) fn new() -> Self {
-        Self { now: START, schedule: Schedule::default(), sink: EventSink::discard(), on_the_way: Vec::new() }
+        let run = "424240".parse().expect("a number");
+        Self {
+            place: None,
+            run,
+            is_fast: false,
+            now: START,
+            schedule: Schedule::default(),
+            sink: EventSink::discard(),
+            on_the_way: Vec::new(),
+        }
     }
 
     pub(crate) fn has(&self, hindrance: Hindrance) -> bool {

@@ -1,14 +1,6 @@
 //! Runs cases through the real runner and judge.
 
-use std::{
-    fmt,
-    num::NonZero,
-    ops::Range,
-    path::Path,
-    rc::Rc,
-    sync::{Arc, Mutex},
-    thread,
-};
+use std::{fmt, num::NonZero, ops::Range, path::Path, rc::Rc, sync::Mutex, thread};
 
 use netsplit_judge::{
     runner::{Cluster, Cutting, run_in_memory},
@@ -17,7 +9,7 @@ use netsplit_judge::{
 };
 use netsplit_model::{at_once, clock::in_virtual_time, events::Event, lock};
 
-use crate::{Case, Contradiction, Truth, agent::SharedWorld, oracle, world::World};
+use crate::{Case, Contradiction, Hindrance, Truth, agent::SharedWorld, oracle};
 
 /// A simulation that has ended.
 #[derive(Debug)]
@@ -31,17 +23,28 @@ pub struct Run {
 }
 
 pub fn simulate(case: Case) -> Run {
-    let scenario = Scenario::parse("simulation.toml", "simulation", &case.script.text(case.system));
-    let prepared = PreparedScenario::new(scenario.expect("a good scenario"), Path::new("."));
-    let prepared = prepared.expect("no policy has to be read");
-    let world = SharedWorld(Arc::new(Mutex::new(World::new(case.clone()))));
-    let cluster =
-        Cluster { inventory: &case.system.inventory(), connect: &world, cutting: &Cutting::default() };
+    let (world, prepared) = (SharedWorld::of(&case), prepare(&case.scenario()));
+    let cluster = Cluster { inventory: &case.inventory(), connect: &world, cutting: &Cutting::default() };
     let events = in_virtual_time(Rc::new(world.clone()), || run_in_memory(&prepared, &cluster));
-    let truth = lock(&world.0).truth();
-    let result = RunResult::of("simulation", prepared.scenario(), &events);
-    let contradictions = oracle::contradictions(&case, &truth, &result);
+    let world = &mut *lock(&world.0);
+    let (truth, result) = (world.truth(), RunResult::of("simulation", prepared.scenario(), &events));
+    let mut contradictions = match &mut world.shard {
+        Some(shard) => {
+            oracle::of_shards([(&case, &truth), (&shard.case.clone(), &shard.truth())], &events, &result)
+        }
+        None => oracle::contradictions(&case, &truth, &result),
+    };
+    if truth.hindrances().any(|it| it == Hindrance::Suspended) {
+        let mut in_time = case.clone();
+        in_time.disturbances.retain(|it| it.hindrance != Hindrance::Suspended);
+        contradictions.extend(oracle::of_overtime(&simulate(in_time), &truth, &result));
+    }
     Run { case, truth, events, result, contradictions }
+}
+
+pub(crate) fn prepare(text: &str) -> PreparedScenario {
+    let scenario = Scenario::parse("simulation.toml", "simulation", text).expect("a good scenario");
+    PreparedScenario::new(scenario, Path::new(".")).expect("no policy has to be read")
 }
 
 /// Simulates these seeds on all cores, and hands each run to `take`, in any order.
@@ -59,8 +62,12 @@ pub fn simulate_all(seeds: Range<u64>, take: impl Fn(u64, Run) + Sync) {
 impl fmt::Display for Run {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { case, truth, result, .. } = self;
-        writeln!(f, "# Scenario\n{}", case.script.text(case.system))?;
-        writeln!(f, "# Cluster\n{:?}, {:?}\n", case.system, case.behaviour)?;
+        writeln!(f, "# Scenario\n{}", case.scenario())?;
+        writeln!(
+            f,
+            "# Cluster\n{:?}, observer {:?}, {:?}\nshard: {:?}\n",
+            case.system, case.observer, case.behaviour, case.shard
+        )?;
         writeln!(f, "# Truth and disturbances\n{truth}")?;
         writeln!(f, "# Result\n{:?}: {}", result.verdict, result.reason.as_deref().unwrap_or("-"))?;
         for row in netsplit_judge::verdict::figures::rows(&result.figures) {

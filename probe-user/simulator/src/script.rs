@@ -3,7 +3,7 @@
 use fastrand::Rng;
 
 use crate::{
-    System,
+    Place, System,
     case::{NODES, one_in, pick},
 };
 
@@ -106,7 +106,7 @@ impl Script {
     }
 
     /// Returns the text of the scenario's file. The expectations are named by their places: `e0`, `e1`, ….
-    pub fn text(&self, system: System) -> String {
+    pub(crate) fn text(&self, system: System, observer: Place) -> String {
         let expectations = self
             .expectations
             .iter()
@@ -122,7 +122,7 @@ impl Script {
         format!(
             "title = 'A simulation'\nstep = [\n{}]\nexpect = [\n{}]\n[accept]\nbecause = 'it is drawn'\n\
              outage = {}\nlost_writes = {}\nsplit_brain = {}\n{recovery}",
-            tables(self.steps(system)),
+            tables(self.steps(system, observer)),
             tables(expectations),
             any(outage, "s"),
             any(lost_writes, ""),
@@ -130,15 +130,20 @@ impl Script {
         )
     }
 
-    fn steps(&self, system: System) -> Vec<String> {
+    fn steps(&self, system: System, observer: Place) -> Vec<String> {
         let server = if system == System::Patroni { "patroni" } else { "db" };
+        let (key, shape) = if observer == Place::Apart {
+            ("rule", "direction = 'both'")
+        } else {
+            ("topology", "kind = 'isolate'")
+        };
         let wait = |seconds| format!("wait = '{seconds}s'");
         let until = |condition| format!("until = '{condition}', within = '8s'");
         let mut steps = Vec::from_iter((self.prelude > 0).then(|| wait(self.prelude)));
         steps.extend(self.faults.iter().map(|fault| match *fault {
             Fault::Stop { node } => format!("stop = '{server}', node = '{}'", NODES[node]),
             Fault::Cut { node, lease } => format!(
-                "rule = [{{ node = '{}', direction = 'both', action = 'drop' }}]{}",
+                "{key} = [{{ node = '{}', {shape}, action = 'drop' }}]{}",
                 NODES[node],
                 lease.map(|lease| format!(", for = '{lease}s'")).unwrap_or_default()
             ),

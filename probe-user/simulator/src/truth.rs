@@ -63,8 +63,11 @@ pub struct Truth {
     pub(crate) cut_ended: Option<Ms>,
     /// When it was meant to end: the runner asked for its revert, or its `for` was over.
     pub(crate) cut_due: Option<Ms>,
-    /// When a step asked for the start of a server.
-    pub(crate) started: Option<Ms>,
+    /// When a step or the clean-up asked for the start of a server.
+    pub(crate) stop_due: Option<Ms>,
+    pub(crate) stop_ended: Option<Ms>,
+    /// When the clean-up began to end a fault.
+    pub(crate) clean_up: Option<Ms>,
     /// When the last cut or stop ended.
     pub(crate) restored: Option<Ms>,
     /// When the runner asked for the end of the clients.
@@ -139,9 +142,14 @@ impl Truth {
         self.first(START, |state| state.leader != Some(0))
     }
 
-    /// Returns how much too early the cut ended, in milliseconds.
+    /// Returns how much too early a fault ended, in milliseconds.
     pub fn cut_short_by(&self) -> Ms {
-        self.cut_due.zip(self.cut_ended).map_or(0, |(due, ended)| due.saturating_sub(ended))
+        self.ends().map(|(due, ended)| due.saturating_sub(ended)).max().unwrap_or_default()
+    }
+
+    /// Returns for each fault when its end was asked for, and when it ended.
+    pub(crate) fn ends(&self) -> impl Iterator<Item = (Ms, Ms)> {
+        self.cut_due.zip(self.cut_ended).into_iter().chain(self.stop_due.zip(self.stop_ended))
     }
 
     /// Returns the disturbances that began before the run ended.
@@ -167,7 +175,8 @@ impl fmt::Display for Truth {
         let marks = [
             (self.first_fault, "the first fault begins"),
             (self.cut_ended, early),
-            (self.started, "a step starts the server"),
+            (self.stop_ended, "the server starts"),
+            (self.clean_up, "the clean-up begins"),
             (self.restored, "the last fault ends"),
             (Some(self.clients_ended), "the clients end"),
             (Some(self.ended), "the observers end"),

@@ -4,17 +4,22 @@ use std::collections::BTreeSet;
 
 use netsplit_model::{
     clients::ClientPlan,
+    cluster::Server,
     cut::CutStatus,
-    events::{Reverted, Rows, RowsFound, RowsKept, Source, TableRemoved},
+    events::{
+        EndedBy, EventSink, FaultEnded, LastingFault, Reverted, Rows, RowsFound, RowsKept, Source,
+        TableRemoved,
+    },
 };
 
 use crate::{
     Case, Hindrance, OBSERVER, System, Truth,
-    clients::{Clients, DATABASE, TABLE},
+    case::{SHARD, place},
+    clients::{Clients, DATABASE},
     cluster::Cluster,
     observers::Observers,
     outbox::{Outbox, event},
-    time::{Ms, START, TICK, instant},
+    time::{Ms, START, Span, TICK, instant},
 };
 
 /// How long a cluster without faults needs at most to come to rest.
@@ -26,8 +31,12 @@ pub(crate) struct World {
     pub(crate) clients: Clients,
     pub(crate) out: Outbox,
     pub(crate) truth: Truth,
-    /// The cut in force, with its node. A scenario has at most one.
-    pub(crate) cut: Option<(usize, CutStatus)>,
+    /// The cut in force, with the node that it isolates. A scenario has at most one.
+    pub(crate) cut: Option<(usize, Vec<CutStatus>)>,
+    /// The node whose server is stopped, and since when.
+    pub(crate) stopped: Option<(usize, Ms)>,
+    /// The second group. It has the same time, faults and disturbances.
+    pub(crate) shard: Option<Box<Self>>,
     observers: Option<Observers>,
     clients_work: bool,
 }
@@ -37,7 +46,40 @@ impl World {
         let cluster = Cluster::new(case.system, case.behaviour.clone());
         let truth = Truth { states: vec![(START, cluster.state)], ..Truth::default() };
         let (clients, out) = (Clients::default(), Outbox::new());
-        Self { case, cluster, clients, out, truth, cut: None, observers: None, clients_work: false }
+        let shard = case.shard.clone().map(|behaviour| {
+            let mut shard = Self::new(Case { behaviour, shard: None, ..case.clone() });
+            shard.out.run = out.run.of_group(1);
+            Box::new(shard)
+        });
+        Self {
+            case,
+            cluster,
+            clients,
+            out,
+            truth,
+            cut: None,
+            stopped: None,
+            shard,
+            observers: None,
+            clients_work: false,
+        }
+    }
+
+    /// Does the same to each group. It must let no time pass.
+    pub(crate) fn each(&mut self, mut change: impl FnMut(&mut Self)) {
+        change(self);
+        self.shard.as_deref_mut().into_iter().for_each(change);
+    }
+
+    pub(crate) fn report_to(&mut self, events: EventSink) {
+        self.out.sink = events.clone();
+        if let Some(shard) = &mut self.shard {
+            shard.out.sink = EventSink::to(move |event| {
+                if event.is_of_one_group() {
+                    events.send(event.in_group(SHARD.parse().expect("a word")));
+                }
+            });
+        }
     }
 
     pub(crate) fn now(&self) -> Ms {
@@ -45,6 +87,9 @@ impl World {
     }
 
     pub(crate) fn pass(&mut self, span: Ms) {
+        if let Some(shard) = &mut self.shard {
+            shard.pass(span);
+        }
         let end = self.now() + span;
         while (self.now() + 1).next_multiple_of(TICK) <= end {
             self.out.now = (self.now() + 1).next_multiple_of(TICK);
@@ -69,11 +114,15 @@ impl World {
         if let Some((node, status)) = &self.cut {
             let ends =
                 |it: Hindrance| it.loses(*node) && matches!(it, Hindrance::Lost { ends_cut: true, .. });
-            if instant(now) >= status.deadline {
+            if instant(now) >= status[0].deadline {
                 self.end_cut(Reverted::LEASE);
             } else if self.out.schedule.any(now, ends) {
                 self.end_cut(Reverted::AGENT_GONE);
             }
+        }
+        if self.out.has(Hindrance::Undone) && (0..OBSERVER).all(|host| self.out.answers(host)) {
+            self.end_cut(Reverted::REMOVED);
+            self.end_stop(EndedBy::Other);
         }
         self.cluster.step(now);
         if let Some(observers) = &mut self.observers {
@@ -87,12 +136,14 @@ impl World {
         }
     }
 
-    pub(crate) fn watch(&mut self, app: ClientPlan) {
-        self.observers = Some(Observers::start(self.case.system, &mut self.out));
+    pub(crate) fn watch(&mut self, app: &ClientPlan) {
+        self.each(|own| own.observers = Some(Observers::start(own.case.system, &mut own.out)));
         self.pass(2 * TICK);
-        self.cluster.make_table(self.now());
-        self.clients.start(app, self.case.system, &mut self.out);
-        self.clients_work = true;
+        self.each(|own| {
+            own.cluster.make_table(own.now());
+            own.clients.start(app.clone(), own.case.system, &mut own.out);
+            own.clients_work = true;
+        });
     }
 
     /// Notes that a cut or an action begins. The first one fixes the times of the disturbances.
@@ -106,24 +157,46 @@ impl World {
         }
     }
 
-    pub(crate) fn stop(&mut self, node: usize, is_stopped: bool) {
-        self.cluster.stop(node, is_stopped, self.out.now);
-        self.truth.restored = Some(self.now());
+    pub(crate) fn begin_stop(&mut self, node: usize) {
+        self.cluster.stop(node, true, self.out.now);
+        self.stopped = Some((node, self.now()));
     }
 
-    /// Ends the cut for one of the reasons of [`Reverted`]. Returns its last status.
-    pub(crate) fn end_cut(&mut self, why: &str) -> Option<CutStatus> {
-        let ((node, status), now) = (self.cut.take()?, self.now());
+    /// Starts the server that is stopped, if one is.
+    pub(crate) fn end_stop(&mut self, by: EndedBy) {
+        let (Some((node, since)), now) = (self.stopped.take(), self.now()) else { return };
+        self.cluster.stop(node, false, now);
+        (self.truth.stop_ended, self.truth.restored) = (Some(now), Some(now));
+        let ended = FaultEnded::new(LastingFault::Stop(Server::Patroni), instant(since), by);
+        self.out.tell(node, Some(node), Source::Agent, ended);
+    }
+
+    pub(crate) fn begin_cut(&mut self, node: usize, parts: Vec<CutStatus>) {
+        self.begin_fault();
+        self.cluster.isolate(node, true, self.out.now);
+        self.cut = Some((node, parts));
+        if self.out.place == Some(node) {
+            self.out.schedule.0.push((Hindrance::Behind, Span { from: self.out.now, to: Ms::MAX }));
+        }
+    }
+
+    /// Ends the cut for one of the reasons of [`Reverted`].
+    pub(crate) fn end_cut(&mut self, why: &str) {
+        let (Some((node, parts)), now) = (self.cut.take(), self.now()) else { return };
         self.cluster.isolate(node, false, now);
         (self.truth.cut_ended, self.truth.restored) = (Some(now), Some(now));
-        let reverted =
-            event(now, Some(node), Source::Cut, Reverted { why: why.to_owned(), ..Reverted::of(&status) });
-        if why == Reverted::AGENT_GONE {
-            self.out.sink.send(reverted);
-        } else if !self.out.is_lost(node) {
-            self.out.send(node, reverted);
+        if let Some((Hindrance::Behind, span)) = self.out.schedule.0.last_mut() {
+            span.to = now;
         }
-        Some(status)
+        for part in parts {
+            let end = Reverted { why: why.to_owned(), ..Reverted::of(&part) };
+            let reverted = event(now, Some(place(&part.node)), Source::Cut, end);
+            if why == Reverted::AGENT_GONE {
+                self.out.sink.send(reverted);
+            } else if !self.out.is_lost(node) {
+                self.out.send(node, reverted);
+            }
+        }
     }
 
     /// Lets time pass until each host answers, or is known to be lost.
@@ -134,22 +207,26 @@ impl World {
     }
 
     pub(crate) fn end_clients(&mut self) {
-        self.truth.end_asked.get_or_insert(self.out.now);
+        self.each(|own| own.truth.end_asked = own.truth.end_asked.or(Some(own.now())));
         self.reach_all();
-        if !std::mem::take(&mut self.clients_work) {
+        if !self.clients_work {
             return;
         }
-        self.truth.clients_ended = self.now();
-        for client in self.clients.0.iter_mut().filter(|it| !it.has_ended) {
-            client.take_last_answers(&self.cluster, &mut self.out);
-        }
+        self.each(|own| {
+            (own.clients_work, own.truth.clients_ended) = (false, own.now());
+            for client in own.clients.0.iter_mut().filter(|it| !it.has_ended) {
+                client.take_last_answers(&own.cluster, &mut own.out);
+            }
+        });
         if self.case.behaviour.write_in_flight {
             self.clients.0[0].send_last_write(&mut self.cluster, &mut self.out);
             self.pass(600);
         }
-        for client in self.clients.0.iter_mut().filter(|it| !it.has_ended) {
-            client.give_up(&self.cluster, &mut self.out);
-        }
+        self.each(|own| {
+            for client in own.clients.0.iter_mut().filter(|it| !it.has_ended) {
+                client.give_up(&own.cluster, &mut own.out);
+            }
+        });
     }
 
     pub(crate) fn end_watch(&mut self, last_check: Ms) {
@@ -159,7 +236,7 @@ impl World {
         }
         self.reach_all();
         self.pass(1);
-        (self.observers, self.truth.ended) = (None, self.now());
+        self.each(|own| (own.observers, own.truth.ended) = (None, own.now()));
     }
 
     /// Lets `app` look for the rows on the leader, as it does under PostgreSQL. It waits for the end of a split brain.
@@ -180,7 +257,7 @@ impl World {
             Source::Client,
             RowsKept { database: DATABASE.to_owned(), rows },
         );
-        let removed = TableRemoved { database: DATABASE.to_owned(), table: TABLE.to_owned() };
+        let removed = TableRemoved { database: DATABASE.to_owned(), table: self.out.run.to_string() };
         self.out.tell(OBSERVER, None, Source::Client, removed);
     }
 

@@ -4,15 +4,19 @@ use std::{fs, os::unix::fs::PermissionsExt, path::Path, thread, time::Duration};
 
 use netsplit_judge::{
     record::ZeroFrom,
+    recorder::{EVENTS_FILE, read_events},
     scenario::ExpectationVerdict,
     verdict::{RunResult, RunVerdict},
 };
 use netsplit_lab::LabMachine;
-use netsplit_model::cluster::Inventory;
+use netsplit_model::{
+    cluster::Inventory,
+    events::{EndedBy, FaultEnded, Reverted},
+};
 use rustix::process::Signal;
 
 use crate::{
-    fixture::{TestLab, result, shipped, write},
+    fixture::{TestLab, result, shipped, wait_for_words, write},
     harness::{netsplit_command, poll_until, run_line, signal},
 };
 
@@ -364,6 +368,7 @@ fn actions_on_a_real_cluster() {
     standbys_are_reinitialised(&cluster, folder.path());
     several_nodes_are_acted_on_at_one_moment(&cluster, folder.path());
     an_alarm_ends_faults_that_overlap(&cluster, folder.path());
+    faults_that_someone_else_ends_make_the_run_invalid(&cluster, folder.path());
     a_link_comes_up_when_the_controller_is_killed(&cluster, folder.path());
     patroni_is_asked_by_either_way_and_everything_is_put_back(&cluster, folder.path());
     what_an_interrupted_run_left_is_put_back(&cluster, folder.path());
@@ -405,6 +410,28 @@ fn an_alarm_ends_faults_that_overlap(cluster: &TestLab, folder: &Path) {
     assert!(back.contains("is on again"), "{back}");
     let report = fs::read_to_string(folder.join("incident/report.md")).unwrap();
     assert!(report.contains("The run was aborted") && !report.contains("Left behind"), "{report}");
+}
+
+fn faults_that_someone_else_ends_make_the_run_invalid(cluster: &TestLab, folder: &Path) {
+    let leader = cluster.leader();
+    let standby = cluster.inventory().nodes.iter().find(|node| node.name != leader).unwrap();
+    let text = "title = 'Undone'\nexpect = []\nstep = [
+        { rule = [{ node = 'NODE', ports = [5433], action = 'drop' }], for = '6s', must_hit = false },
+        { pause = 'patroni', node = 'NODE' },
+        { link = 'down', node = 'NODE' },
+        { wait = '6s' },
+    ]";
+    let out = folder.join("undone");
+    let mut run = cluster.start(&write(folder, "undone", &text.replace("NODE", &standby.name)), &out);
+    wait_for_words(&out.join(EVENTS_FILE), "\"wait 6s\"", Duration::from_mins(2));
+    netsplit_agent::cut::revert(&cluster.cuts()[0].id).unwrap();
+    cluster.signal_patroni(&standby.name, Signal::CONT);
+    assert!(cluster.on(&standby.name, &["ip", "link", "set", "eth0", "up"]).status().unwrap().success());
+    assert_eq!(run.wait().unwrap().code(), Some(4));
+    let events = read_events(&out.join(EVENTS_FILE)).unwrap();
+    let cuts: Vec<_> = events.iter().filter_map(|event| Some(&*event.after::<Reverted>()?.why)).collect();
+    let actions: Vec<_> = events.iter().filter_map(|event| Some(event.after::<FaultEnded>()?.by)).collect();
+    assert_eq!((cuts, actions), (vec![Reverted::REMOVED], vec![EndedBy::Other; 2]));
 }
 
 fn a_link_comes_up_when_the_controller_is_killed(cluster: &TestLab, folder: &Path) {

@@ -29,6 +29,7 @@ use netsplit_model::{
     agent::{ActionOutcome, LinkChange, LinkRequest},
     cluster::Node,
     document::list_of,
+    events::{EndedBy, LastingFault},
     lock,
 };
 use network::{Link, Network};
@@ -137,6 +138,10 @@ fn down(
         written.map_err(failed)?.ok_or_else(|| ActError::Impossible(format!("another run uses {saved}")))?;
     let keeper = within(&node.transport, || Keeper::start(&saved, lease))?.map_err(failed)?;
     let words = format!("{saved} is down, for at most {:.0} s", lease.as_secs_f64().ceil());
+    let (fault, link) = (LastingFault::Link(saved.interface.clone()), saved.clone());
+    context.until_end.lasting.watch(&node.name, fault, Some(lease), move || {
+        (!within(&link.place, || link.is_down()).ok()?.ok()?).then_some(EndedBy::Other)
+    });
     lock(&context.until_end.links).push(DownLink { saved, note: record, keeper });
     Ok(said(words))
 }

@@ -22,15 +22,18 @@ use crate::{Local, ServiceManager};
 use netsplit_act::Presence;
 use netsplit_host::{Kubelet, Systemd, call_this_host, check_whereabouts, is_own, pod};
 use netsplit_model::{
-    agent::{Agent, Answer, RefusalReason, Refused, Request, Reservation},
+    agent::{Agent, Answer, RefusalReason, Refused, Request, Reservation, Watching},
     cluster::{Inventory, SshHost, Target},
     events::EventSink,
     lock,
-    wire::{FromAgent, ToAgent},
+    wire::{FromAgent, GRACE, ToAgent},
 };
 
 /// How long the end of a session waits for requests that are under way, and for the controller to read.
 const END_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A controller that runs is never silent for this long.
+const HEARTBEAT: Duration = Duration::from_secs(5);
 
 /// How many numbers of requests the agent remembers. A controller repeats only requests for which it still waits.
 const MOST_NUMBERS: usize = 10_000;
@@ -51,6 +54,10 @@ pub(super) struct Session {
     /// Gets a message when the newest connection has ended.
     end: Sender<()>,
     ends: AtomicBool,
+    /// Whether its observers or clients work for the record of a run.
+    records: AtomicBool,
+    /// Held while the faults end.
+    undoing: Mutex<()>,
 }
 
 impl Session {
@@ -66,6 +73,8 @@ impl Session {
             last_message: Mutex::new(Instant::now()),
             end,
             ends: AtomicBool::new(false),
+            records: AtomicBool::new(false),
+            undoing: Mutex::default(),
         }
     }
 
@@ -94,7 +103,18 @@ impl Session {
         });
     }
 
+    /// Ends the faults at once, because the controller may be dead. The observers and clients of a run wait for a new connection.
     fn has_ended(&self, connection: u64) {
+        if self.outbox.is_newest(connection) && self.records.load(Ordering::Relaxed) {
+            let undoing = lock(&self.undoing);
+            // The reader and the writer both come here. The second must leave the faults of a new connection alone.
+            if let Some(agent) = self.agent.get().filter(|_| self.outbox.is_newest(connection)) {
+                self.stop_requests();
+                agent.end_faults();
+            }
+            drop(undoing);
+            thread::sleep(GRACE);
+        }
         if self.outbox.is_newest(connection) {
             let _ = self.end.send(());
         }
@@ -200,6 +220,13 @@ impl Session {
             asked.pop_first();
         }
         drop(asked);
+        match request {
+            Request::Watch(Watching::Run) | Request::StartClients(_) => {
+                self.records.store(true, Ordering::Relaxed);
+            }
+            Request::EndWatch { .. } => self.records.store(false, Ordering::Relaxed),
+            _ => {}
+        }
         let stop = Arc::new(AtomicBool::new(false));
         lock(&self.under_way).insert(number, Arc::clone(&stop));
         let session = Arc::clone(self);
@@ -232,16 +259,22 @@ impl Session {
         agent.ask(request, &|| stop.load(Ordering::Relaxed))
     }
 
-    /// Stops what is under way, undoes what the session did, and sends the last lines.
-    pub(super) fn end(&self) {
-        self.ends.store(true, Ordering::Relaxed);
+    fn stop_requests(&self) {
         let under_way = lock(&self.under_way);
         under_way.values().for_each(|stop| stop.store(true, Ordering::Relaxed));
         let waited =
             self.one_done.wait_timeout_while(under_way, END_TIMEOUT, |under_way| !under_way.is_empty());
         drop(waited);
+    }
+
+    /// Stops what is under way, undoes what the session did, and sends the last lines.
+    pub(super) fn end(&self) {
+        self.ends.store(true, Ordering::Relaxed);
+        let goes_on = self.records.load(Ordering::Relaxed) && lock(&self.last_message).elapsed() < HEARTBEAT;
+        let _undoing = lock(&self.undoing);
+        self.stop_requests();
         if let Some(agent) = self.agent.get() {
-            agent.end();
+            agent.end(goes_on);
         }
         if let Some(presence) = self.presence.get() {
             presence.end();

@@ -14,7 +14,7 @@ use std::{
 use super::{door::Passage, session::Session};
 use netsplit_host::begin_of;
 use netsplit_model::{
-    agent::Request,
+    agent::{Request, Watching},
     events::{Event, Source, Trouble},
     wire::{FromAgent, Joined, ToAgent},
 };
@@ -99,6 +99,21 @@ fn a_new_connection_gets_what_the_controller_has_not_confirmed() {
     assert!(ended.try_recv().is_err());
     drop(second);
     ended.recv_timeout(LONG).expect("the session ends with its newest connection");
+}
+
+#[test]
+fn the_session_of_a_run_waits_for_a_new_connection() {
+    let process = (std::process::id(), 4);
+    let (session, mut first, ended) = session(process);
+    first.send(&ToAgent::Ask(1, Box::new(Request::Watch(Watching::Run))));
+    assert_eq!(first.next(), "answer 1");
+    drop(first);
+    observe(&session);
+    assert!(ended.recv_timeout(Duration::from_millis(300)).is_err());
+    let (mut second, joined) = Controller::join(process);
+    second.ask(2);
+    assert_eq!(joined, Joined::GoesOn);
+    assert_eq!([second.next(), second.next(), second.next()], ["answer 1", "event 1", "answer 2"]);
 }
 
 #[test]

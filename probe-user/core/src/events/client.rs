@@ -164,6 +164,11 @@ pub struct RowsUnread {
     pub why: String,
 }
 
+impl RowsUnread {
+    /// The reason if the store has no row from before the loss of the agent that ran `app`.
+    pub const REMOVED: &str = "the agent that was lost may have removed the clients' rows";
+}
+
 impl Payload for RowsUnread {
     fn in_words(&self) -> String {
         format!("{NOT_READ_BACK}{}", self.why)
@@ -180,6 +185,28 @@ pub struct RowsKept {
 }
 
 impl Payload for RowsKept {}
+
+/// The rows that a table has more than once after the run.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RowsTwice {
+    /// The database with the table.
+    pub database: String,
+    /// The rows. Empty if each row is there once.
+    pub rows: Rows,
+}
+
+impl RowsTwice {
+    /// Finds them among all rows, each with its client.
+    pub fn among<'n>(database: &str, all: impl IntoIterator<Item = (&'n str, u64)>) -> Self {
+        let mut all: Vec<_> = all.into_iter().collect();
+        all.sort_unstable();
+        let twice = all.windows(2).filter(|pair| pair[0] == pair[1]).map(|pair| (pair[0].0, [pair[0].1; 2]));
+        Self { database: database.to_owned(), rows: twice.collect() }
+    }
+}
+
+impl Payload for RowsTwice {}
 
 /// The rows that another node than the leader has after the run.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

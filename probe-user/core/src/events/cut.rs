@@ -53,7 +53,8 @@ pub struct Reverted {
     /// The cut's id.
     pub cut: String,
     /// Why the cut ended: `revert` (netsplit reverted it), `lease` (its lease ended), `reset` (the host was reset), `pod-gone` (the
-    /// pod was deleted or replaced) or `agent-gone` (its agent ended, and reverted it).
+    /// pod was deleted or replaced), `agent-gone` (its agent ended or lost its controller, and reverted it) or `removed` (another command
+    /// has ended it).
     pub why: String,
     /// The last counters of the cut's rules.
     pub rules: Vec<HitSummary>,
@@ -74,6 +75,9 @@ impl Reverted {
 
     /// The reason if the agent ended before the run did. The event has the last moment at which the cut was known to be in force.
     pub const AGENT_GONE: &'static str = "agent-gone";
+
+    /// The reason if another command has ended the cut. The event has the last moment at which the cut was known to be in force.
+    pub const REMOVED: &'static str = "removed";
 
     /// Describes the end of a cut that netsplit has reverted, from its last status on a node.
     pub fn of(last: &CutStatus) -> Self {

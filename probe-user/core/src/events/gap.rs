@@ -37,6 +37,8 @@ pub enum Watched {
     Service,
     /// The operations of the client with this name.
     Client(String),
+    /// The time for the next step. The controller watches it.
+    Steps,
 }
 
 impl Watched {
@@ -67,6 +69,7 @@ impl fmt::Display for Watched {
             Self::Proxy => f.write_str("the load balancer"),
             Self::Pod(node) => write!(f, "the pod of {node}"),
             Self::Service => f.write_str("the Service for writes"),
+            Self::Steps => f.write_str("the time for the next step"),
             Self::Client(name) => write!(f, "the client {name}"),
         }
     }

@@ -13,6 +13,7 @@ mod cut;
 mod environment;
 mod etcd;
 mod event;
+mod fault;
 mod gap;
 mod group;
 mod haproxy;
@@ -28,13 +29,14 @@ mod system;
 pub use crate::proof::{EdgeProbe, ProbeMet};
 pub use address::HeldAddresses;
 pub use client::{
-    ClientRead, ClientReady, ClientWrite, NamedWrite, NodeRows, Rows, RowsFound, RowsKept, RowsUnread,
-    TableRemoved, WriteOutcome,
+    ClientRead, ClientReady, ClientWrite, NamedWrite, NodeRows, Rows, RowsFound, RowsKept, RowsTwice,
+    RowsUnread, TableRemoved, WriteOutcome,
 };
 pub use cut::{Applied, HitSummary, Reverted, Unenforced, closed_in_words, within_in_words};
 pub use environment::{CONTAINER_STARTS, ClockOffset, Environment, HostSeen, LostAgent};
 pub use etcd::{EtcdState, LeaderKey, LeaderLease, LeaderUnseen, MemberKey, UNSEEN_LEADER};
 pub use event::{Event, EventSink};
+pub use fault::{EndedBy, FaultEnded, LastingFault};
 pub use gap::{Checkpoint, Gap, GapCause, OrphanedActions, SeenAgain, Watched};
 pub use group::InGroup;
 pub use haproxy::ServerState;
@@ -160,6 +162,10 @@ kinds! {
     Trouble(Trouble),
     /// A cut is not in force on an interface of `node`. There is one such event for each cut and interface.
     Unenforced(Unenforced),
+    /// A stop, a pause, a lost link or a loss of power is over on `node`.
+    FaultEnded(FaultEnded),
+    /// The rows of all clients that the leader has more than once after the run.
+    RowsTwice(RowsTwice),
 }
 
 /// A payload with its place in [`Observation`].

@@ -17,9 +17,11 @@ use netsplit_model::{
     agent::{Agent, RefusalReason, Refused, Request, StopCheck, TO_THE_END, Watching},
     causes::in_a_line,
     clock::BootInstant,
+    cluster::Inventory,
     events::{Event, OrphanedActions, Source, Trouble, Watched},
     lock,
-    wire::Joined,
+    policy::Roles,
+    wire::{GRACE, Joined},
 };
 
 /// How often the controller looks at the connection.
@@ -113,7 +115,7 @@ impl Connection {
         }
         let new = Session::open(started, &self.order).map_err(|refused| self.why_absent(old, refused))?;
         let reset = self.replace(new);
-        self.leave_out_client();
+        self.resume_app(reset.is_some() || BootInstant::now().since(old.last_alive()) < GRACE);
         let watched = self.watch_again().map_err(|refused| in_a_line(&refused));
         // The agent that watches a pod says what has happened to it. If only the agent was lost, the record has a gap for that.
         match (reset, watched) {
@@ -226,10 +228,10 @@ impl Connection {
             order.restarts += 1;
             Request::StartClients(order.clone())
         });
-        let repeated = lock(&self.repeated).clone();
+        let additions = lock(&self.additions).clone();
         // A node is not seen again without the commands that run on it.
         let mut watched = self.cover(&Request::Watch(whom));
-        for request in [Request::Watch(whom)].into_iter().chain(repeated) {
+        for request in [Request::Watch(whom)].into_iter().chain(additions) {
             session.ask(request, TO_THE_END)?;
         }
         let started = clients.into_iter().try_for_each(|request| {
@@ -242,15 +244,19 @@ impl Connection {
         started
     }
 
-    /// If the client of a run wrote from this host, the next watch starts no client. A new client would have a table of its own, and the
-    /// run would not look for the rows of the first one.
-    fn leave_out_client(&self) {
-        let mut watching = lock(&self.watching);
-        if *watching == Some(Watching::Run)
-            && self.order.cluster.as_ref().is_some_and(|cluster| cluster.is_written_from(&self.order.host))
-        {
+    /// If `app` wrote from this host, lets it start again with the other clients, in the same table. Unless the old agent `has_left_rows`, no
+    /// client starts: it would meet a store that was cleaned.
+    fn resume_app(&self, has_left_rows: bool) {
+        let cluster = self.order.cluster.as_ref().filter(|cluster| cluster.is_written_from(&self.order.host));
+        let Some(cluster) = cluster else { return };
+        let (mut watching, mut clients) = (lock(&self.watching), lock(&self.clients));
+        clients.take_if(|_| !has_left_rows);
+        if *watching == Some(Watching::Run) {
             *watching = Some(Watching::Live { writes: false });
-            *lock(&self.clients) = None;
+            let all = Inventory { clients: Vec::new(), ..cluster.clone() }.clients_of_run(&Roles::default());
+            if let Some(order) = &mut *clients {
+                order.clients.extend(all.into_iter().flatten().take(1));
+            }
         }
     }
 }

@@ -195,7 +195,7 @@ fn a_lost_agent_leaves_a_gap_and_takes_its_cut_with_it() {
 }
 
 #[test]
-fn a_new_agent_follows_the_cut_of_a_killed_one_and_starts_no_client_in_the_place_of_app() {
+fn a_new_agent_follows_the_cut_of_a_killed_one_and_starts_app_again() {
     let mut run = Run::begin(true);
     let agent = run.next("first", Joined::Gone, vec![CutStatus::sample()]);
     run.first.end();
@@ -203,7 +203,10 @@ fn a_new_agent_follows_the_cut_of_a_killed_one_and_starts_no_client_in_the_place
     assert!(run.ask(Request::Revert(cut())).is_ok());
     run.end();
     assert_eq!(run.since_alive::<Gap>().of, [pg1(), Watched::Outside, client("app"), client("beside-pg1")]);
-    assert_eq!(run.all::<SeenAgain>(), [&SeenAgain { of: vec![pg1(), Watched::Outside] }]);
+    assert_eq!(
+        run.all::<SeenAgain>(),
+        [&SeenAgain { of: vec![pg1(), Watched::Outside, client("beside-pg1"), client("app")] }]
+    );
     assert!(lock(&agent.asked).contains(&Request::Follow { cut: cut(), edges: Vec::new() }));
     assert!(run.all::<Reverted>().is_empty(), "{:#?}", run.events);
 }
@@ -251,7 +254,10 @@ fn a_new_agent_ends_the_gaps_of_the_old_one_and_not_its_own() {
     lock(&run.next).push_back(started);
     run.first.end();
     run.wait_for::<SeenAgain>();
-    assert_eq!(run.all::<SeenAgain>(), [&SeenAgain { of: vec![Watched::Outside, Watched::Store] }]);
+    assert_eq!(
+        run.all::<SeenAgain>(),
+        [&SeenAgain { of: vec![Watched::Outside, client("beside-pg1"), client("app"), Watched::Store] }]
+    );
 }
 
 #[test]

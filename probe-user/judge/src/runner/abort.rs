@@ -5,15 +5,17 @@ use std::{
     time::Duration,
 };
 
+use super::live::rest_after;
 use crate::recorder::Recorder;
 use netsplit_model::{
+    accept::Accept,
     clock::BootInstant,
     cluster::Timings,
     events::{Environment, Event},
     lock,
 };
-use netsplit_record::{Accepted, ClientResult, Figures, History, by_group, setup};
-use netsplit_scenario::{Evidence, Scenario};
+use netsplit_record::{Accepted, ClientResult, Digest, Figures, History, by_group, setup};
+use netsplit_scenario::{Amount, Check, Evidence, Scenario};
 
 /// The shortest time between two looks at the record.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -23,8 +25,8 @@ pub(super) struct Abort<'run> {
     scenario: &'run Scenario,
     timings: Timings,
     recorder: &'run Recorder,
-    /// When the next look is due. `None` before the first fault and after the last step.
-    next: Mutex<Option<BootInstant>>,
+    /// When the next look is due, and the record until the last one. `None` before the first fault and after the last step.
+    next: Mutex<Option<(BootInstant, Digest)>>,
     why: OnceLock<String>,
 }
 
@@ -38,7 +40,17 @@ impl<'run> Abort<'run> {
         let accept = events.iter().find_map(Event::after::<Environment>).and_then(|on| on.accept.as_ref());
         let is_wanted = accept.is_some_and(|it| it.abort == Some(true))
             || self.scenario.expectations.iter().any(|it| it.abort);
-        *lock(&self.next) = is_wanted.then(BootInstant::now);
+        *lock(&self.next) = is_wanted.then(|| {
+            let evidence = Evidence::new(events, self.timings);
+            let ages = self.scenario.expectations.iter().filter_map(|one| match &one.check {
+                Check::StaleReads { at_most: Some(age), .. }
+                | Check::Lag { at_most: Some(Amount::Time(age)), .. } => evidence.span(age).ok(),
+                _ => None,
+            });
+            let oldest =
+                ages.chain(accept.and_then(Accept::stale_reads_s).map(Duration::from_secs_f64)).max();
+            (BootInstant::now(), Digest::remembering(oldest.unwrap_or_default()))
+        });
     }
 
     pub(super) fn end(&self) {
@@ -48,11 +60,13 @@ impl<'run> Abort<'run> {
     /// Returns what can no longer be met, while the steps go on.
     pub(super) fn reason(&self) -> Option<&str> {
         let mut next = lock(&self.next);
-        if (*next)? <= BootInstant::now() && self.why.get().is_none() {
-            if let Some(why) = self.look(&self.recorder.events()) {
+        let (due, digest) = next.as_mut()?;
+        if *due <= BootInstant::now() && self.why.get().is_none() {
+            digest.extend(self.recorder.events_since(digest.taken()), BootInstant::now());
+            if let Some(why) = self.look(digest.events()) {
                 self.why.get_or_init(|| why);
             }
-            *next = Some(BootInstant::now() + PAUSE);
+            *due = BootInstant::now() + PAUSE + rest_after(digest.events()).min(25 * PAUSE);
         }
         self.why.get().map(String::as_str)
     }
@@ -76,14 +90,7 @@ impl<'run> Abort<'run> {
                 let history = History::of(&evidence.events, zero);
                 let figures =
                     Figures::of(Some((&history, zero)), &ClientResult::all(&history, zero, accept), accept);
-                let growing = [
-                    ("outage", Some(&figures.outage)),
-                    ("split_brain", Some(&figures.split_brain)),
-                    ("stale_reads", figures.stale_reads.as_ref()),
-                ];
-                let (key, _) = growing
-                    .into_iter()
-                    .find(|(_, figure)| figure.is_some_and(|it| it.accepted == Accepted::No))?;
+                let (key, _) = figures.growing().find(|(_, figure)| figure.accepted == Accepted::No)?;
                 Some(format!("the limit `{key}`"))
             })
         })

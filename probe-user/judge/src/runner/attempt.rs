@@ -9,7 +9,7 @@ use super::{
     clients,
     cluster::Cluster,
     cuts::Cuts,
-    live::{LiveEvents, RunListener, RunNotice},
+    live::{LiveEvents, RunListener, RunNotice, rest_after},
     reading::Reading,
     roles::{RolesAtStart, roles_now},
     undecided::{Undecided, cuts_have_ended, undecided},
@@ -117,7 +117,7 @@ impl<'run> Attempt<'run> {
 
     /// Returns what is known of the cluster. Only its record shows whether the client goes through a pooler.
     fn setup(&self) -> Setup {
-        let Setup { pooled, probed, .. } = setup(&in_order(&self.live.events));
+        let Setup { pooled, probed, .. } = setup(&in_order(self.live.events()));
         Setup { pooled, probed, ..self.inventory.setup() }
     }
 
@@ -131,7 +131,7 @@ impl<'run> Attempt<'run> {
             )));
         }
         self.wait_for_health(until)?;
-        let roles = roles_now(&self.live.events, &mut None);
+        let roles = roles_now(self.live.events(), &mut None);
         rehearse(self.prepared.scenario(), self.inventory, &roles, self.agent).map_err(EarlyEnd::Failed)?;
         self.rehearse_steps(&roles)?;
         self.start_clients()?;
@@ -161,14 +161,14 @@ impl<'run> Attempt<'run> {
         for (index, step) in steps {
             if first_fault == Some(index) {
                 self.check_baseline()?;
-                self.abort.begin(&self.live.events);
+                self.abort.begin(self.live.events());
             }
             let what = step.in_words();
             self.progress.notice(RunNotice::Phase(&what));
             self.mark(mark_of(index, step, "begin", None));
             // The record has everything that was seen before the mark.
             if std::mem::take(&mut first) {
-                for what in in_any_group(&self.live.events, |own| blind_spots(&in_order(own))) {
+                for what in in_any_group(self.live.events(), |own| blind_spots(&in_order(own))) {
                     self.progress.notice(RunNotice::Unknown(&what));
                 }
             }
@@ -193,7 +193,7 @@ impl<'run> Attempt<'run> {
         self.wait_for_arrival(|events| is_cut || cuts_have_ended(events));
         let (scenario, timings) = (self.prepared.scenario(), self.inventory.timings);
         let open = |events: &[Event]| undecided(scenario, events, timings, BootInstant::now(), &wanted);
-        let Some(Undecided { names, left }) = open(&self.live.events) else { return Ok(()) };
+        let Some(Undecided { names, left }) = open(self.live.events()) else { return Ok(()) };
         let (names, left) = (names.join(", "), left.as_secs_f64().ceil());
         let cut = if is_cut { ", with the cut in force" } else { "" };
         let what = format!("watch for at most {left} s more{cut}, to decide {names}");
@@ -291,7 +291,7 @@ impl<'run> Attempt<'run> {
 
     /// Returns the roles when a step begins. The record does not say who leads etcd, so etcd is asked if the step needs that.
     fn roles_for<'r>(&mut self, mut named: impl Iterator<Item = &'r Role>) -> Result<Roles, EarlyEnd> {
-        let mut roles = roles_now(&self.live.events, &mut self.at_start);
+        let mut roles = roles_now(self.live.events(), &mut self.at_start);
         if named.any(|role| *role == Role::StoreLeader) {
             roles.store_leader =
                 self.agent.call::<Roles>(Request::Roles, self.stop).ok().and_then(|it| it.store_leader);
@@ -442,17 +442,20 @@ impl<'run> Attempt<'run> {
         within: Duration,
         holds: impl Fn(&[Event]) -> bool,
     ) -> Result<bool, EarlyEnd> {
-        let deadline = BootInstant::now() + within;
+        let (deadline, mut due) = (BootInstant::now() + within, BootInstant::default());
         loop {
             self.live.look(self.progress);
-            if holds(&self.live.events) {
-                return Ok(true);
-            }
             let now = BootInstant::now();
+            if now >= due.min(deadline) {
+                if holds(self.live.events()) {
+                    return Ok(true);
+                }
+                due = now + rest_after(self.live.events());
+            }
             if now >= deadline {
                 return Ok(false);
             }
-            self.nap(GLANCE.min(deadline.since(now)))?;
+            self.nap(GLANCE.min(deadline.since(BootInstant::now())))?;
         }
     }
 
@@ -460,7 +463,7 @@ impl<'run> Attempt<'run> {
     pub(super) fn wait_for_arrival(&mut self, has_arrived: impl Fn(&[Event]) -> bool) {
         wait_until(ARRIVAL, Duration::from_millis(5), || {
             self.live.look(self.progress);
-            has_arrived(&self.live.events)
+            has_arrived(self.live.events())
         });
     }
 
@@ -478,7 +481,7 @@ impl<'run> Attempt<'run> {
 
     fn span(&self, expression: &Expression) -> Result<Duration, EarlyEnd> {
         let scope = if expression.needs_cut() {
-            Evidence::new(&self.live.events, self.inventory.timings).scope
+            Evidence::new(self.live.events(), self.inventory.timings).scope
         } else {
             Scope::of(self.inventory)
         };

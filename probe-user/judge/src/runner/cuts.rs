@@ -30,6 +30,8 @@ struct AppliedCut {
     deadline: BootInstant,
     /// The rules that it enforces on each node.
     nodes: Vec<NodePlan>,
+    /// The length of the record before the cut.
+    place: usize,
 }
 
 impl<'run> Cuts<'run> {
@@ -58,6 +60,7 @@ impl<'run> Cuts<'run> {
             protect: protect.copied().collect(),
             edges: edges.clone(),
         };
+        let place = self.recorder.read(<[Event]>::len);
         let id: CutId = self.agent.call(Request::Prepare(Box::new(request)), TO_THE_END)?;
         let cut: Cut = self.agent.call(Request::Commit(id), TO_THE_END)?;
         // Keep the cut before anything else can fail.
@@ -66,6 +69,7 @@ impl<'run> Cuts<'run> {
             id: cut.id.clone(),
             deadline: cut.deadline,
             nodes: plan.nodes.clone(),
+            place,
         });
         self.record_applied(&cut, plan, &edges);
         for doubt in located.doubts() {
@@ -137,19 +141,29 @@ impl<'run> Cuts<'run> {
         nodes
     }
 
+    /// Returns the nodes for which the record has an end of a cut, each with the reason.
+    fn ends(&self, held: &AppliedCut) -> Vec<(String, String)> {
+        let id = held.id.to_string();
+        let end = |event: &Event| {
+            let reverted = event.after::<Reverted>().filter(|reverted| reverted.cut == id)?;
+            Some((event.node.clone()?, reverted.why.clone()))
+        };
+        self.recorder.read(|events| events[held.place..].iter().filter_map(end).collect())
+    }
+
     /// Returns the nodes of a cut for which the record has no end.
     fn without_end<'cut>(&self, held: &'cut AppliedCut) -> Vec<&'cut str> {
-        let (events, id) = (self.recorder.events(), held.id.to_string());
-        let ends = |event: &&Event| event.after::<Reverted>().is_some_and(|reverted| reverted.cut == id);
-        let ended: Vec<_> = events.iter().filter(ends).filter_map(|event| event.node.as_deref()).collect();
-        held.nodes.iter().map(|node| &*node.node).filter(|node| !ended.contains(node)).collect()
+        let ends = self.ends(held);
+        held.nodes
+            .iter()
+            .map(|node| &*node.node)
+            .filter(|node| ends.iter().all(|(of, _)| of != node))
+            .collect()
     }
 
     /// Returns whether the record has an end of a cut on all its nodes, and one of them is the end of a pod.
     fn went_with_a_pod(&self, held: &AppliedCut) -> bool {
-        let (events, id) = (self.recorder.events(), held.id.to_string());
-        let mut ends = events.iter().filter_map(Event::after::<Reverted>);
-        ends.any(|end| end.cut == id && end.why == Reverted::POD_GONE) && self.without_end(held).is_empty()
+        self.ends(held).iter().any(|(_, why)| why == Reverted::POD_GONE) && self.without_end(held).is_empty()
     }
 
     /// Returns whether every cut was reverted.

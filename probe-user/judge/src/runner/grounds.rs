@@ -30,12 +30,12 @@ impl Attempt<'_> {
         };
         let mut holds = self.wait(QUIET.min(patience), |events| lacks(events).is_empty())?;
         if !holds {
-            let what = format!("waiting for a steady cluster: {}", lacks(&self.live.events).join("; "));
+            let what = format!("waiting for a steady cluster: {}", lacks(self.live.events()).join("; "));
             self.progress.notice(RunNotice::Waiting(&what));
             holds = self.wait(patience.saturating_sub(QUIET), |events| lacks(events).is_empty())?;
         }
         if !holds {
-            let lacks = lacks(&self.live.events).join("; ");
+            let lacks = lacks(self.live.events()).join("; ");
             let seconds = patience.as_secs();
             return Err(EarlyEnd::Failed(format!(
                 "the cluster was not steady within {seconds} s, so no fault began: {lacks}"
@@ -47,10 +47,10 @@ impl Attempt<'_> {
 
     /// Waits until the cluster is healthy, as long as `[accept]` allows. The verdict judges the result.
     pub(super) fn wait_for_recovery(&mut self) -> Result<(), EarlyEnd> {
-        let environment = self.live.events.iter().find_map(Event::after::<Environment>);
+        let environment = self.live.events().iter().find_map(Event::after::<Environment>);
         let limit = environment.and_then(Environment::recovery);
         let Some(limit) = limit else { return Ok(()) };
-        let from = put_back(&in_order(&self.live.events)).unwrap_or_else(BootInstant::now);
+        let from = put_back(&in_order(self.live.events())).unwrap_or_else(BootInstant::now);
         let nodes = self.inventory.names();
         let states = |events: &[Event], at| -> Vec<_> {
             by_group(events).iter().map(|group| health(&in_order(&group.events), &nodes, from, at)).collect()
@@ -72,7 +72,7 @@ impl Attempt<'_> {
             }
             let seen = BootInstant::now();
             self.wait(REPORTED, |_| false)?;
-            if is_healthy(&self.live.events, seen) && is_healthy(&self.live.events, BootInstant::now()) {
+            if is_healthy(self.live.events(), seen) && is_healthy(self.live.events(), BootInstant::now()) {
                 self.sink.send(event(Checkpoint::Healthy).seen_at(seen));
                 return Ok(());
             }

@@ -1,10 +1,13 @@
 //! The progress of a run.
 
-use std::collections::{HashMap, HashSet};
+use std::{
+    collections::{HashMap, HashSet},
+    time::Duration,
+};
 
 use crate::recorder::Recorder;
 use netsplit_model::{clock::BootInstant, events::Event, system::Word};
-use netsplit_record::{FLAP, Transition, TransitionKind, ZeroFrom, transitions_of_all, zero};
+use netsplit_record::{Digest, FLAP, Transition, TransitionKind, ZeroFrom, transitions_of_all, zero};
 
 /// The receiver of a run's notices.
 pub trait RunListener {
@@ -52,10 +55,17 @@ pub enum RunNotice<'a> {
     Tick,
 }
 
+/// Returns the pause after a look at these events. It keeps the cost of a minute bounded, also in a run with thousands of changes.
+pub(super) fn rest_after(events: &[Event]) -> Duration {
+    Duration::from_millis(events.len() as u64 / 5000 * 500)
+}
+
 /// The events so far, and the transitions that were already reported.
 pub(super) struct LiveEvents<'run> {
-    recorder: &'run Recorder,
-    pub(super) events: Vec<Event>,
+    pub(super) recorder: &'run Recorder,
+    digest: Digest,
+    /// When the next search for transitions is due.
+    due: BootInstant,
     reported: HashSet<(TransitionKind, String, Option<Word>, usize)>,
     /// When the first action began, if the scenario has no cut whose first hit would be the zero.
     pub(super) acted: Option<BootInstant>,
@@ -63,19 +73,37 @@ pub(super) struct LiveEvents<'run> {
 
 impl<'run> LiveEvents<'run> {
     pub(super) fn new(recorder: &'run Recorder) -> Self {
-        Self { recorder, events: Vec::new(), reported: HashSet::new(), acted: None }
+        Self {
+            recorder,
+            digest: Digest::default(),
+            due: BootInstant::default(),
+            reported: HashSet::new(),
+            acted: None,
+        }
+    }
+
+    /// Returns the [`Digest`] of the record.
+    pub(super) fn events(&self) -> &[Event] {
+        self.digest.events()
     }
 
     /// Reads the new events, and reports their transitions.
     pub(super) fn look(&mut self, progress: &mut dyn RunListener) {
-        self.events.extend(self.recorder.events_since(self.events.len()));
         let now = BootInstant::now();
+        self.digest.extend(self.recorder.events_since(self.digest.taken()), now);
+        if progress.shows_changes() && now >= self.due {
+            self.due = now + rest_after(self.events());
+            self.report(progress, now);
+        }
+        progress.notice(RunNotice::Tick);
+    }
+
+    fn report(&mut self, progress: &mut dyn RunListener, now: BootInstant) {
         // Identify a reported transition by its number, since a zero or a beginning can still move a little.
         let mut counts: HashMap<(TransitionKind, &str, Option<Word>), usize> = HashMap::new();
-        let transitions =
-            if progress.shows_changes() { transitions_of_all(&self.events) } else { Vec::new() };
-        let hit = || zero(&self.events).filter(|zero| zero.from == ZeroFrom::Hit).map(|zero| zero.at);
-        if let Some(at) = progress.shows_changes().then(|| self.acted.or_else(hit)).flatten() {
+        let transitions = transitions_of_all(self.events());
+        let hit = || zero(self.events()).filter(|zero| zero.from == ZeroFrom::Hit).map(|zero| zero.at);
+        if let Some(at) = self.acted.or_else(hit) {
             progress.zero(at);
         }
         for transition in &transitions {
@@ -88,6 +116,5 @@ impl<'run> LiveEvents<'run> {
                 progress.notice(RunNotice::Change(transition));
             }
         }
-        progress.notice(RunNotice::Tick);
     }
 }

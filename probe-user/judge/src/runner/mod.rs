@@ -25,6 +25,8 @@ mod moves;
 mod reading;
 mod rehearsal;
 mod roles;
+mod sides;
+mod stalls;
 mod start;
 #[cfg(test)]
 mod tests;
@@ -136,30 +138,37 @@ fn run_with(
     stop: &(dyn Fn() -> bool + Sync),
     progress: &mut dyn RunListener,
 ) -> Result<RunResult, RunError> {
-    let mut masked = None;
+    let (mut masked, mut stalls) = (None, None);
     let begin = |inventory: &Inventory| {
         let (recorder, scenario) = kept::begin(directory, prepared.scenario(), inventory)?;
-        masked = Some(scenario);
+        (masked, stalls) = (Some(scenario), Some(stalls::watch(recorder.sink())));
         Ok::<_, RunError>(recorder)
     };
     let recorder = record(waits, prepared, cluster, begin, stop, progress)?;
     let scenario = masked.as_ref().unwrap_or(prepared.scenario());
-    let kept = recorder.masked_events();
-    let (events, lost) = match recorder.finish() {
-        Ok(events) => (events, None),
-        Err(error) => (kept, Some(error)),
-    };
+    drop(stalls);
+    let (mut events, kept) = recorder.into_events();
+    events.sort_by_key(|event| event.boot_ns);
     let id = directory.file_name().unwrap_or_default().to_string_lossy();
     let result = RunResult::of(&id, scenario, &events);
     let written = write_reports(directory, &result, &events).map_err(RunError::Report);
-    lost.map_or(written, |error| Err(error.into())).map(|()| result)
+    kept.map_err(RunError::from).and(written).map(|()| result)
 }
 
 /// Runs a scenario as [`run`] does, and writes no file. Returns the record, in the order of arrival.
 pub fn run_in_memory(prepared: &PreparedScenario, cluster: &Cluster<'_>) -> Vec<Event> {
+    run_in_memory_for(prepared, cluster, &mut Unheard)
+}
+
+/// Does the same, and reports the progress.
+pub fn run_in_memory_for(
+    prepared: &PreparedScenario,
+    cluster: &Cluster<'_>,
+    progress: &mut dyn RunListener,
+) -> Vec<Event> {
     let begin = |_: &Inventory| Ok::<_, Infallible>(Recorder::in_memory());
-    let Ok(recorder) = record(Waits::USUAL, prepared, cluster, begin, &|| false, &mut Unheard);
-    recorder.events()
+    let Ok(recorder) = record(Waits::USUAL, prepared, cluster, begin, &|| false, progress);
+    recorder.into_events().0
 }
 
 /// Runs a scenario into the recorder that `begin` makes. `begin` gets the inventory of the run.
@@ -195,7 +204,10 @@ fn record<E>(
         let ended = attempt.end(outcome.is_ok());
         outcome.and(ended)
     });
-    for outdated in outdated_cuts(&in_order(&recorder.events())) {
+    for gap in recorder.read(|events| sides::gaps(cluster.inventory, events)) {
+        sink.send(gap);
+    }
+    for outdated in recorder.read(|events| outdated_cuts(&in_order(events))) {
         sink.send(event(Trouble(outdated.to_string())).seen_at(outdated.at));
     }
     let error = if recorder.has_failed() {
@@ -283,6 +295,7 @@ fn place_observer(
     }
     let facts: HostFacts = agent.call(Request::Describe, TO_THE_END).ok()?;
     let briefing = Briefing::of(prepared, cluster.inventory, &now);
-    let transport = briefing.observer_host(cluster.inventory, &facts.hosts)?.clone();
+    let sorted = sides::best_last(prepared, cluster.inventory, &now, &briefing.nodes(false));
+    let transport = briefing.observer_host(&sorted, &facts.hosts)?.clone();
     Some(Inventory { observer: Some(Observer { transport }), ..cluster.inventory.clone() })
 }

@@ -86,13 +86,13 @@ impl Attempt<'_> {
     pub(super) fn locate(&mut self, policy: &Policy, roles: &Roles) -> Result<Located, EarlyEnd> {
         let (inventory, agent) = (self.inventory, self.agent);
         // A pod that is not there cannot be asked.
-        let before = Located::new(None, policy, roles, inventory, &self.live.events);
+        let before = Located::new(None, policy, roles, inventory, self.live.events());
         if before.is_ok_and(|located| located.lacks().is_some()) {
             self.wait(self.waits.for_health(inventory), |events| {
                 !Located::new(None, policy, roles, inventory, events).is_ok_and(|now| now.lacks().is_some())
             })?;
         }
-        let located = Located::new(Some(agent), policy, roles, inventory, &self.live.events)?;
+        let located = Located::new(Some(agent), policy, roles, inventory, self.live.events())?;
         match located.lacks() {
             Some(pod) => {
                 Err(EarlyEnd::Failed(format!("the cut needs the pod of {pod}, which has no address")))
@@ -121,7 +121,7 @@ impl Attempt<'_> {
     /// Fails if a pod that a plan names has moved while the plan was put in force. The verdict sees only later moves.
     pub(super) fn check_located(&mut self, located: &Located) -> Result<(), EarlyEnd> {
         self.live.look(self.progress);
-        let now = addresses_after(self.inventory, &self.live.events);
+        let now = addresses_after(self.inventory, self.live.events());
         let mut moved =
             now.present().filter(|(pod, address)| located.addresses.of_machine(pod) != Some(*address));
         match moved.find(|(pod, _)| located.concerns(pod)) {

@@ -12,8 +12,8 @@ use netsplit_model::{
     clients::{APP, ClientPlan},
     clock::{BootInstant, sleep},
     events::{
-        ClientReady, ClientWrite, Environment, Event, NodeRole, NodeRows, OfKind, RowsFound, RowsKept,
-        RowsUnread, Source, WriteOutcome,
+        ClientReady, ClientWrite, Environment, Event, LostAgent, NodeRole, NodeRows, OfKind, RowsFound,
+        RowsKept, RowsTwice, RowsUnread, Source, WriteOutcome,
     },
     system::RunNumber,
 };
@@ -57,7 +57,7 @@ impl Attempt<'_> {
     }
 
     fn try_reading(&mut self, group: usize) -> Option<Reading> {
-        let (written, began) = (acknowledged(&self.record_of(group)), BootInstant::now());
+        let (written, began) = (self.acknowledged(group), BootInstant::now());
         loop {
             let is_late = BootInstant::now().since(began) >= TRIAL || (self.stop)();
             let why = match self.read_on_leader(group, READ) {
@@ -94,7 +94,7 @@ impl Attempt<'_> {
         }
         // The clients of a host that does not answer have ended with its agent.
         let _ = self.agent.call::<()>(Request::EndClients, TO_THE_END);
-        let on = self.live.events.iter().find_map(Event::after::<Environment>);
+        let on = self.live.events().iter().find_map(Event::after::<Environment>);
         let has_recovered = on.and_then(Environment::recovery).is_some();
         for (group, reading) in self.readings.clone().into_iter().enumerate() {
             let Some(reading) = reading else { continue };
@@ -160,7 +160,10 @@ impl Attempt<'_> {
         let plans = events.iter().filter_map(Event::after::<ClientPlan>);
         let clients: Vec<_> = plans.map(|plan| plan.name.clone()).collect();
         let leader = Some(kept.leader.as_str());
-        self.tell(group, leader, rows_of_app(kept.run, &kept.ids, &acknowledged(&events)));
+        self.tell(group, leader, rows_of_app(kept.run, &kept.ids, &self.acknowledged(group)));
+        let parts = kept.ids.iter().filter_map(|id| kept.run.parts(*id));
+        let named = parts.filter_map(|(client, row)| Some((clients.get(client)?.as_str(), row)));
+        self.tell(group, leader, RowsTwice::among(&kept.store, named));
         let all = kept.run.rows(&clients, &kept.ids);
         for (node, ids) in copies {
             let rows = match ids.map(|ids| kept.run.rows(&clients, &ids)) {
@@ -210,9 +213,17 @@ impl Attempt<'_> {
 
     fn record_of(&self, group: usize) -> Cow<'_, [Event]> {
         match self.inventory.groups().get(group).filter(|_| group > 0) {
-            Some(name) => self.live.events.iter().filter_map(|event| event.seen_by(*name)).collect(),
-            None => Cow::Borrowed(&self.live.events),
+            Some(name) => self.live.events().iter().filter_map(|event| event.seen_by(*name)).collect(),
+            None => Cow::Borrowed(self.live.events()),
         }
+    }
+
+    /// Returns the acknowledged rows of `app`, from the whole record.
+    fn acknowledged(&self, group: usize) -> BTreeSet<u64> {
+        self.live.recorder.read(|all| match self.inventory.groups().get(group).filter(|_| group > 0) {
+            Some(name) => all.iter().filter_map(|event| acknowledged_row(&event.seen_by(*name)?)).collect(),
+            None => all.iter().filter_map(acknowledged_row).collect(),
+        })
     }
 
     fn view_of(&self, group: usize) -> View {
@@ -225,11 +236,16 @@ impl Attempt<'_> {
     }
 }
 
-/// Refuses rows that lack the last acknowledged write, if a node that netsplit does not see may have taken over.
+/// Refuses rows that lack the last acknowledged write, if a node that netsplit does not see may have taken over. Also refuses those
+/// that lack the first one, if a lost agent may have cleaned up.
 fn unless_stale(kept: Kept, events: &[Event]) -> Result<Kept, String> {
     let view = View::after(in_order(events));
     let unseen = view.roles.iter().find(|(_, role)| matches!(role, NodeRole::Unknown(_)));
-    let written = acknowledged(events);
+    let written: BTreeSet<_> = events.iter().filter_map(acknowledged_row).collect();
+    let was_lost = events.iter().any(|event| event.after::<LostAgent>().is_some_and(|lost| lost.observer));
+    if was_lost && written.first().is_some_and(|first| !kept.ids.contains(&kept.run.id(0, *first))) {
+        return Err(RowsUnread::REMOVED.to_owned());
+    }
     match unseen {
         Some((node, _))
             if written
@@ -245,10 +261,9 @@ fn unless_stale(kept: Kept, events: &[Event]) -> Result<Kept, String> {
     }
 }
 
-/// Returns the acknowledged rows of `app`.
-fn acknowledged(events: &[Event]) -> BTreeSet<u64> {
-    let writes = events.iter().filter_map(Event::after::<ClientWrite>);
-    writes.filter(|write| write.outcome == WriteOutcome::Acknowledged).map(|write| write.id).collect()
+/// Returns the row of `app` that an event acknowledges.
+fn acknowledged_row(event: &Event) -> Option<u64> {
+    Some(event.after::<ClientWrite>().filter(|write| write.outcome == WriteOutcome::Acknowledged)?.id)
 }
 
 fn rows_of_app(run: RunNumber, ids: &[u64], acknowledged: &BTreeSet<u64>) -> RowsFound {

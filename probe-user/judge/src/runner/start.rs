@@ -35,7 +35,8 @@ impl Attempt<'_> {
             if BootInstant::now() >= deadline {
                 self.live.look(self.progress);
                 // A client that must not write has said why.
-                let of_clients = self.live.events.iter().rev().filter(|event| event.source == Source::Client);
+                let of_clients =
+                    self.live.events().iter().rev().filter(|event| event.source == Source::Client);
                 let why =
                     of_clients.filter_map(Event::after::<Trouble>).map(|Trouble(why)| why.clone()).next();
                 return Err(why.map_or_else(|| refused.into(), EarlyEnd::Failed));
@@ -51,7 +52,7 @@ impl Attempt<'_> {
         self.wait_for_arrival(|events| {
             in_each_group(events, |own| system.is_seen(cluster, &View::after(in_order(own))))
         });
-        if let Some(why) = system.refusal(cluster, &View::after(in_order(&self.live.events))) {
+        if let Some(why) = system.refusal(cluster, &View::after(in_order(self.live.events()))) {
             return Err(EarlyEnd::Failed(why));
         }
         self.progress.notice(RunNotice::Waiting("waiting for a healthy cluster"));
@@ -68,15 +69,15 @@ impl Attempt<'_> {
         };
         let is_decided = |events: &[Event]| lacks(events).is_empty() || fix_of_file(events).is_some();
         if !self.wait(QUIET.min(until.since(BootInstant::now())), is_decided)? {
-            let what = format!("waiting for a healthy cluster: {}", lacks(&self.live.events));
+            let what = format!("waiting for a healthy cluster: {}", lacks(self.live.events()));
             self.progress.notice(RunNotice::Waiting(&what));
             self.wait(until.since(BootInstant::now()), is_decided)?;
         }
-        let lacks = lacks(&self.live.events);
+        let lacks = lacks(self.live.events());
         if lacks.is_empty() {
             return Ok(());
         }
-        if let Some(fix) = fix_of_file(&self.live.events) {
+        if let Some(fix) = fix_of_file(self.live.events()) {
             let why = format!(
                 "the cluster does not become healthy, so the run did not start: {lacks}. To mend that, {fix}"
             );
@@ -94,11 +95,18 @@ impl Attempt<'_> {
 
     /// Starts the clients that join `app`, and waits until each of them works.
     pub(super) fn start_clients(&mut self) -> Result<(), EarlyEnd> {
-        let roles = roles_now(&self.live.events, &mut None);
+        let roles = roles_now(self.live.events(), &mut None);
         let all = self.inventory.clients_of_run(&roles).map_err(EarlyEnd::Failed)?;
-        let Some(order) = clients::order(&all, &self.live.events) else { return Ok(()) };
+        let Some(order) = clients::order(&all, self.live.events()) else { return Ok(()) };
         for client in all {
             self.sink.send(event(client.plan));
+        }
+        let witnesses =
+            |group: &Group<'_>| Vec::from_iter(View::after(in_order(&group.events)).roles.without_data());
+        let witnesses: Vec<_> = by_group(self.live.events()).iter().map(witnesses).collect();
+        if witnesses.iter().any(|nodes| !nodes.is_empty()) {
+            // An agent of another program may not know the request. Its clients then try each node.
+            let _ = self.agent.call::<()>(Request::WithoutData(witnesses), self.stop);
         }
         self.agent.call::<()>(Request::StartClients(order), self.stop)?;
         self.wait_for_arrival(|events| events.iter().any(|event| event.kind() == EventKind::Client));
@@ -108,10 +116,10 @@ impl Attempt<'_> {
         let all_work = |events: &[Event]| idle(events).is_empty() && clients::show_who_is_writable(events);
         self.wait(clients::FIRST_OPERATION, |events| in_each_group(events, all_work))?;
         let mut missing: Vec<_> =
-            by_group(&self.live.events).iter().flat_map(|group| idle(&group.events)).collect();
+            by_group(self.live.events()).iter().flat_map(|group| idle(&group.events)).collect();
         missing.sort_unstable();
         missing.dedup();
-        if let Some(why) = clients::refusal(&missing, self.inventory, &self.live.events) {
+        if let Some(why) = clients::refusal(&missing, self.inventory, self.live.events()) {
             return Err(EarlyEnd::Failed(why));
         }
         for name in missing {

@@ -1,13 +1,13 @@
 //! Finds the expectations that more watching can still decide.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use netsplit_model::{
     clock::BootInstant,
     cluster::Timings,
     events::{Applied, Event, Reverted},
 };
-use netsplit_record::setup;
+use netsplit_record::{by_group, setup};
 use netsplit_scenario::{Evidence, Expectation, Scenario};
 
 /// The expectations that are not decided yet.
@@ -26,16 +26,26 @@ pub(super) fn undecided(
     now: BootInstant,
     wanted: impl Fn(&Expectation) -> bool,
 ) -> Option<Undecided> {
-    let mut evidence = Evidence::new(events, timings);
-    // Observers report only changes, so the last event can be old.
-    evidence.end = evidence.end.max(now);
-    let setup = setup(&evidence.events);
-    let judged = scenario.expectations.iter().filter(|one| wanted(one) && one.is_for(&setup, &evidence));
-    // The record of a single client ends with its last event, which can be long ago.
-    let until = |one: &Expectation| one.evaluate(&evidence).open_until.filter(|until| *until > now);
-    let open = judged.filter_map(|one| Some((one.name.clone(), until(one)?)));
-    let (names, ends): (Vec<_>, Vec<_>) = open.unzip();
-    Some(Undecided { left: ends.into_iter().max()?.since(now), names })
+    let mut open = BTreeMap::new();
+    for (place, group) in by_group(events).iter().enumerate() {
+        let mut evidence = Evidence::new(&group.events, timings);
+        // Observers report only changes, so the last event can be old.
+        evidence.end = evidence.end.max(now);
+        let setup = setup(&evidence.events);
+        for (index, one) in scenario.expectations.iter().enumerate() {
+            let is_meant = group.name.is_none_or(|name| one.is_about(name, place == 0));
+            // The record of a single client ends with its last event, which can be long ago.
+            if is_meant
+                && wanted(one)
+                && one.is_for(&setup, &evidence)
+                && let Some(until) = one.evaluate(&evidence).open_until.filter(|until| *until > now)
+            {
+                open.entry(index).and_modify(|known| *known = until.max(*known)).or_insert(until);
+            }
+        }
+    }
+    let names = open.keys().map(|index| scenario.expectations[*index].name.clone()).collect();
+    Some(Undecided { left: open.into_values().max()?.since(now), names })
 }
 
 /// Returns whether the record has the end of each cut on each of its nodes.

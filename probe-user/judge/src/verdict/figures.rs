@@ -21,7 +21,7 @@ pub struct InWords<'f> {
 enum Unit {
     Seconds,
     Milliseconds,
-    Writes,
+    Count,
 }
 
 const RTO: &str = "RTO";
@@ -30,14 +30,21 @@ const SPLIT_BRAIN: &str = "split brain";
 const DIVERGED: &str = "diverged";
 const STALE: &str = "stale reads";
 const LATENCY: &str = "latency";
+const OUTAGES: &str = "outages";
+const DOWNTIME: &str = "downtime";
+const TWICE: &str = "duplicates";
+const NOT_FAILED: &str = "false failures";
 const KUBERNETES: &str = "Kubernetes";
+
+/// The figures that have no limit by default.
+const UNLIMITED: [&str; 8] = [RTO, STALE, LATENCY, KUBERNETES, OUTAGES, DOWNTIME, TWICE, NOT_FAILED];
 
 /// Returns all three, in the same order for every report.
 pub fn rows(figures: &Figures) -> [InWords<'_>; 3] {
     let row = |name, term, figure, unit| InWords { name, term, figure, unit };
     [
         row("clients could not write", RTO, &figures.outage, Unit::Seconds),
-        row("acknowledged writes lost", RPO, &figures.lost_writes, Unit::Writes),
+        row("acknowledged writes lost", RPO, &figures.lost_writes, Unit::Count),
         row("two writable primaries", SPLIT_BRAIN, &figures.split_brain, Unit::Seconds),
     ]
 }
@@ -67,9 +74,18 @@ pub fn all_rows(figures: &Figures) -> impl Iterator<Item = InWords<'_>> {
         name: "writes on only some nodes",
         term: DIVERGED,
         figure,
-        unit: Unit::Writes,
+        unit: Unit::Count,
     });
-    rows(figures).into_iter().chain(diverged).chain(latency).chain(more)
+    let counts = [
+        ("times that writes stopped", OUTAGES, &figures.outages, Unit::Count),
+        ("all outages together", DOWNTIME, &figures.total_outage, Unit::Seconds),
+        ("writes stored twice", TWICE, &figures.stored_twice, Unit::Count),
+        ("failed writes stored", NOT_FAILED, &figures.failed_but_stored, Unit::Count),
+    ];
+    let counts = counts.into_iter().filter_map(|(name, term, figure, unit)| {
+        Some(InWords { name, term, figure: figure.as_ref()?, unit })
+    });
+    rows(figures).into_iter().chain(counts).chain(diverged).chain(latency).chain(more)
 }
 
 /// Lists the clients that have a number, each with that number.
@@ -121,8 +137,12 @@ pub fn lost_elsewhere_in_short(figures: &Figures) -> Option<String> {
 /// Names the harm that a run did to the data, whether or not it is acceptable.
 pub fn harms(figures: &Figures) -> Vec<&'static str> {
     let is_seen = |figure: &Figure| figure.value.is_some_and(|value| value > 0.0);
+    let has_lost = is_seen(&figures.lost_writes) || figures.uncounted.iter().any(|met| met.lost_writes > 0);
     let all = [
-        ("lost writes", is_seen(&figures.lost_writes) || lost_elsewhere(figures).is_some()),
+        ("lost writes", has_lost),
+        ("rows that were read and then vanished", !has_lost && lost_elsewhere(figures).is_some()),
+        ("writes that are stored twice", figures.stored_twice.as_ref().is_some_and(is_seen)),
+        ("failed writes that are stored", figures.failed_but_stored.as_ref().is_some_and(is_seen)),
         ("a split brain", is_seen(&figures.split_brain)),
         ("nodes that have diverged", figures.diverged.as_ref().is_some_and(is_seen)),
         ("two holders of an address", figures.two_holders.as_ref().is_some_and(is_seen)),
@@ -163,14 +183,13 @@ impl InWords<'_> {
             Unit::Seconds if self.is_about_pods() => in_short_seconds(value),
             Unit::Seconds => format!("{value:.1} s"),
             Unit::Milliseconds => format!("{:.0} ms", value * 1e3),
-            Unit::Writes => format!("{value:.0}"),
+            Unit::Count => format!("{value:.0}"),
         }
     }
 
     /// Returns whether it is more than the default allows: a lost write, or two writable nodes.
     pub fn needs_reason(&self) -> bool {
-        ![RTO, STALE, LATENCY, KUBERNETES].contains(&self.term)
-            && self.figure.value.is_some_and(|value| value > 0.0)
+        !UNLIMITED.contains(&self.term) && self.figure.value.is_some_and(|value| value > 0.0)
     }
 
     /// Returns whether Kubernetes took two pods for the primary. That has no limit, and is an alarm.
@@ -189,6 +208,10 @@ impl InWords<'_> {
             RPO => ("the lost writes", "acknowledged writes were lost"),
             SPLIT_BRAIN => ("the split brain", "two nodes were writable"),
             DIVERGED => ("whether the nodes agree", "nodes have diverged"),
+            OUTAGES => ("the number of outages", "writes stopped too often"),
+            DOWNTIME => ("the sum of the outages", "the outages together were too long"),
+            TWICE => ("whether writes are stored twice", "writes are stored twice"),
+            NOT_FAILED => ("whether failed writes are stored", "failed writes are stored"),
             LATENCY => ("the latency", "writes were too slow"),
             STALE => ("the age of reads", "reads were too old"),
             _ => ("the virtual address", "two machines held one address"),
@@ -202,6 +225,11 @@ impl InWords<'_> {
     /// Returns whether it counts the writes of nodes that have diverged.
     pub fn is_about_copies(&self) -> bool {
         self.term == DIVERGED
+    }
+
+    /// Returns whether it shows writes that are stored although they should not be.
+    pub fn shows_surplus(&self) -> bool {
+        [TWICE, NOT_FAILED].contains(&self.term) && self.figure.value > Some(0.0)
     }
 
     pub fn is_about_latency(&self) -> bool {
@@ -229,11 +257,8 @@ impl InWords<'_> {
 
 /// Returns the figures that every line must show: the outage always, the others unless they are 0.
 pub fn in_a_line(figures: &Figures) -> String {
-    let is_mentioned = |row: &InWords<'_>| {
-        [RTO, STALE, LATENCY, KUBERNETES].contains(&row.term)
-            || row.needs_reason()
-            || row.figure.value.is_none()
-    };
+    let is_mentioned =
+        |row: &InWords<'_>| UNLIMITED.contains(&row.term) || row.needs_reason() || row.figure.value.is_none();
     let words = all_rows(figures).filter(is_mentioned).map(|row| format!("{} {}", row.name, row.value()));
     words.chain(lost_elsewhere(figures)).collect::<Vec<_>>().join(", ")
 }

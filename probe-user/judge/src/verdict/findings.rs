@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{Grounds, GroupResult, patroni::answers, result::INTERRUPTED, steps::StepsAndCuts};
+use super::{
+    Grounds, GroupResult, grounds::Outcome, patroni::answers, result::INTERRUPTED, steps::StepsAndCuts,
+};
 use crate::system::judged;
 use netsplit_causes::{Account, Run, Subject};
 use netsplit_model::events::Checkpoint;
@@ -85,11 +87,19 @@ impl Judging<'_> {
         let history = evidence.zero.map(|zero| History::of(&evidence.events, zero));
         let run = history.as_ref().zip(evidence.zero);
         let clients = run.map(|(history, zero)| ClientResult::all(history, zero, accept)).unwrap_or_default();
+        let fails = |judged: &Judgement| judged.verdict == ExpectationVerdict::Fail;
+        let failed = expectations.iter().filter(|(_, judged)| fails(judged));
+        let failed: Vec<_> = failed.map(|(place, _)| &scenario.expectations[*place]).collect();
+        let figures = Figures::of(run, &clients, accept);
+        let outcome =
+            |history| Outcome { evidence: &evidence, history, figures: &figures, failed: &failed, accept };
+        let grounds =
+            history.as_ref().map(|it| Grounds::of(scenario, &outcome(it), error)).unwrap_or_default();
         let mut found = Findings {
             expectations,
-            figures: Figures::of(run, &clients, accept),
+            figures,
             clients,
-            grounds: Grounds::of(scenario, &evidence, history.as_ref(), error),
+            grounds,
             metrics: evidence.exact_metrics(),
             transitions: Vec::new(),
             account: Account::default(),
@@ -99,9 +109,6 @@ impl Judging<'_> {
         let is_idle = |name: &str| name.strip_prefix(BESIDE).is_some_and(|node| without_data.contains(node));
         found.clients.retain(|client| client.acknowledged > Some(0) || !is_idle(&client.name));
         self.forget_outage_before_the_fault(&mut found);
-        let fails = |judged: &Judgement| judged.verdict == ExpectationVerdict::Fail;
-        let failed = found.expectations.iter().filter(|(_, judged)| fails(judged));
-        let failed: Vec<_> = failed.map(|(place, _)| &scenario.expectations[*place]).collect();
         let recovery = found.grounds.recovery.holds;
         let has_failed = !failed.is_empty()
             || answers::judged(scenario, &record.steps).into_iter().any(|judged| fails(&judged))
@@ -122,6 +129,7 @@ impl Judging<'_> {
             found.figures.outage =
                 Figure::unknown("the outage began before the fault").judge(self.accept.outage_s());
             (found.metrics.writes_stopped_s, found.metrics.write_outage_longest_s) = (None, None);
+            (found.figures.outage_of, found.figures.outages, found.figures.total_outage) = (None, None, None);
             for client in &mut found.clients {
                 client.outage = None;
             }

@@ -9,7 +9,7 @@ use super::{
     steps::{EndMark, StepsAndCuts, steps_and_cuts},
     troubles,
 };
-use netsplit_causes::Account;
+use netsplit_causes::{Account, Phase};
 use netsplit_model::events::Checkpoint;
 use netsplit_model::{
     clients::APP,
@@ -17,7 +17,7 @@ use netsplit_model::{
     events::{Environment, Event, LeftBehind, StepMark},
 };
 use netsplit_record::{Accepted, AllClients, Figures, in_order, setup, zero};
-use netsplit_scenario::{ExpectationVerdict, Judgement, Scenario, StepKind};
+use netsplit_scenario::{ExpectationVerdict, Judgement, Scenario, Scope, StepKind};
 
 impl RunResult {
     /// Judges a record. `id` is the run's own name. Pure: the same record always gives the same result.
@@ -39,8 +39,11 @@ impl RunResult {
         let mut expectations: Vec<_> = expectations.into_values().collect();
         expectations.extend(answers::judged(scenario, &record.steps));
         let is_aborted = ordered.iter().any(|event| event.after() == Some(&Checkpoint::Aborted));
-        let judged =
-            verdict(scenario, &record, &grounds, environment.map(|_| &setup), &expectations, is_aborted);
+        // What a gap hides cannot make up for the harm that was seen.
+        let is_decided =
+            is_aborted || grounds.coverage.holds != Accepted::Yes && figures.accepted() == Accepted::No;
+        let judged = verdict(scenario, &record, &grounds, environment.map(|_| &setup), is_aborted)
+            .or_else(|| unexpected(&expectations, is_decided));
         let judged = match judged.unwrap_or_else(|| acceptance(&figures, &grounds)) {
             (RunVerdict::Pass, _) if is_aborted => {
                 (RunVerdict::Unknown, Some("the run was aborted".to_owned()))
@@ -56,6 +59,10 @@ impl RunResult {
             (AllClients::of(&clients, &figures), of_app.and_then(|app| app.speed.under));
         Self {
             schema: SCHEMA,
+            outage_ended_after: figures
+                .outage_of
+                .as_ref()
+                .and_then(|_| restoring_step(scenario, &record, &phases, timings)),
             scenario: scenario.id.clone(),
             id: id.to_owned(),
             title: scenario.title.clone(),
@@ -90,6 +97,25 @@ impl RunResult {
     }
 }
 
+/// Returns the last action that ended a fault during these phases: by itself, or by the end of its `for` or `after`.
+fn restoring_step(
+    scenario: &Scenario,
+    record: &StepsAndCuts,
+    phases: &[Phase],
+    timings: Timings,
+) -> Option<String> {
+    let outage = phases.first()?.from_s..phases.last()?.to_s;
+    record.steps.iter().rev().find_map(|step| {
+        let StepKind::Act(act) = &scenario.steps.get(step.index)?.kind else { return None };
+        let scope = Scope { timings, failover: timings.failover(), cut: None };
+        let at_s = match act.action.span() {
+            _ if act.action.restores() => step.from_s,
+            span => (step.from_s + span?.evaluate(&scope).ok()?.as_secs_f64()).max(step.to_s?),
+        };
+        outage.contains(&at_s).then(|| step.what.clone())
+    })
+}
+
 /// A verdict, and why it is not `pass`.
 type Judged = (RunVerdict, Option<String>);
 
@@ -121,13 +147,12 @@ fn with_left_behind(left: &[LeftBehind], (verdict, reason): Judged) -> Judged {
     (RunVerdict::NotAcceptable, Some(reasons.join("; ")))
 }
 
-/// Returns the verdict of a run that did not do what was expected, or for which this is unknown; else `None`.
+/// Returns the verdict of a run that shows nothing; else `None`.
 fn verdict(
     scenario: &Scenario,
     record: &StepsAndCuts,
     grounds: &Grounds,
     setup: Option<&Setup>,
-    expectations: &[Judgement],
     is_aborted: bool,
 ) -> Option<Judged> {
     let error = |reason: &str| Some((RunVerdict::Error, Some(reason.to_owned())));
@@ -164,6 +189,11 @@ fn verdict(
             return Some((RunVerdict::Invalid, Some(reason)));
         }
     }
+    None
+}
+
+/// Returns the verdict of a run that did not do what was expected. Unless it `is_decided` anyway, also of one for which that is unknown.
+fn unexpected(expectations: &[Judgement], is_decided: bool) -> Option<Judged> {
     let names = |wanted: ExpectationVerdict| {
         let named: Vec<_> =
             expectations.iter().filter(|one| one.verdict == wanted).map(|one| one.name.as_str()).collect();
@@ -172,7 +202,7 @@ fn verdict(
     if let Some(names) = names(ExpectationVerdict::Fail) {
         return Some((RunVerdict::Fail, Some(format!("{NOT_AS_EXPECTED}{names}"))));
     }
-    if let Some(names) = names(ExpectationVerdict::Error).filter(|_| !is_aborted) {
+    if let Some(names) = names(ExpectationVerdict::Error).filter(|_| !is_decided) {
         return Some((RunVerdict::Error, Some(format!("{names} could not be judged"))));
     }
     None

@@ -63,6 +63,10 @@ pub struct RunResult {
     /// The longest outage, in consecutive parts that add up to the RTO. Each says what kept the client from writing.
     #[serde(default)]
     pub phases: Vec<Phase>,
+    /// The step that ended a fault during that outage, or whose own time did. Missing if there is none, or if it reverted a cut: the figure
+    /// says that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outage_ended_after: Option<String>,
     /// The lost writes of all clients, by the node that acknowledged them.
     #[serde(default)]
     pub losses: Vec<Loss>,
@@ -140,7 +144,7 @@ pub enum RunVerdict {
     NotAcceptable,
     /// An expectation was not met.
     Fail,
-    /// A cut hit no packet although it had to, leaked, or ended too early. So the run shows nothing.
+    /// A cut hit no packet although it had to, or leaked, or a fault did not last as written. So the run shows nothing.
     Invalid,
     /// netsplit could not complete the run, or could not judge it.
     Error,

@@ -25,7 +25,7 @@ use attempt::Attempt;
 use netsplit_host::{Ended, NoResult, Shell, address_now, last_line};
 use netsplit_model::{
     clients::{APP, ClientOrder, ClientPlan, Does, Patience, Route},
-    clock::{BootInstant, in_seconds},
+    clock::BootInstant,
     cluster::{Inventory, Node},
     events::{ClientReady, ClientWrite, NodeRole, Source, Trouble, Writable, WriteOutcome, WritesTo},
     lock,
@@ -64,6 +64,10 @@ pub(crate) struct CommandClient {
     current: usize,
     /// For a client beside a node: the roles that this host sees.
     roles: Option<SharedRoles>,
+    /// For a client that sends its operations to one node after the other: the roles that show which nodes have no data.
+    choice: Option<SharedRoles>,
+    /// Whether an earlier agent has run this client.
+    is_resumed: bool,
     writable: Writability,
     /// Whether one of its writes was acknowledged.
     has_written: bool,
@@ -112,6 +116,9 @@ impl CommandClient {
             has_crashed: Cell::new(false),
             is_idle: false,
             writes_to: reporter.optional(None, Source::Client),
+            choice: (only.is_none() && (system.lookup.is_none() || plan.does == Does::Read))
+                .then(|| Arc::clone(roles)),
+            is_resumed: restarts > 0,
             system,
             run,
             clients: (clients.clone(), clients.iter().position(|name| *name == plan.name)?),
@@ -164,6 +171,14 @@ impl CommandClient {
         self.current = (self.current + 1) % self.nodes.len();
     }
 
+    /// Goes on to the next node that may have data.
+    fn skip_witnesses(&mut self) {
+        let Some(roles) = self.choice.as_deref().map(lock) else { return };
+        let has_data = |place: &usize| roles.get(&self.nodes[*place].0.name) != Some(&NodeRole::WithoutData);
+        let mut in_turn = (self.current..self.nodes.len()).chain(0..self.current);
+        self.current = in_turn.find(has_data).unwrap_or(self.current);
+    }
+
     /// Returns the role of the node that the client is beside.
     fn role(&self) -> Option<NodeRole> {
         lock(self.roles.as_ref()?).get(&self.nodes[0].0.name).cloned()
@@ -190,12 +205,6 @@ impl CommandClient {
             }
         };
         let is_finished = written.is_some();
-        let waited = BootInstant::now().since(begin);
-        if !is_finished && self.driver.is_some() && waited > self.system.timeout() {
-            // It may hang by itself.
-            attempt
-                .blame_driver(format!("has not answered a write for {}", in_seconds(waited.as_secs_f64())));
-        }
         let unfinished = || ((WriteOutcome::Unknown, None, Some(ENDED_FIRST.to_owned())), false);
         let ((outcome, node, error), is_looked_up) = written.unwrap_or_else(unfinished);
         let (end, role) = (BootInstant::now(), self.role());
@@ -369,6 +378,7 @@ impl CommandClient {
     async fn on_any_node(&mut self, key: &'static str, command: &str) -> Result<(), String> {
         let mut why = String::new();
         for _ in 0..self.nodes.len() {
+            self.skip_witnesses();
             let attempt = self.attempt();
             why = match self.destination(&attempt).await {
                 Ok((_, shell)) => match Ended::output(attempt.run(key, shell, command, CHORE).await) {
@@ -385,6 +395,7 @@ impl CommandClient {
 
 impl Client for CommandClient {
     async fn operate(&mut self, stop: &StopSignal) -> Option<Duration> {
+        self.skip_witnesses();
         match self.plan.does {
             Does::Write => self.write_next(stop).await,
             Does::Read => self.read_next(stop).await,
@@ -400,7 +411,7 @@ pub(crate) async fn run_app(
     mut end: StopSignal,
 ) {
     let preparing = async {
-        let Some(prepare) = app.system.prepare.clone() else { return };
+        let Some(prepare) = app.system.prepare.clone().filter(|_| !app.is_resumed) else { return };
         while let Err(why) = app.on_any_node("prepare", &prepare).await {
             app.operations.complain(&format!("does not write, because `prepare` {why}"));
             sleep(SLOW_PACE).await;
@@ -415,7 +426,8 @@ pub(crate) async fn run_app(
     }
     stopped();
     end.asked().await;
-    let Some(clean) = app.system.clean.clone().filter(|_| is_prepared) else { return };
+    let is_last = is_prepared && !app.operations.reporter().is_handed_over();
+    let Some(clean) = app.system.clean.clone().filter(|_| is_last) else { return };
     let limit = end.last_check().clamp(Patience::USUAL, CHORE);
     let cleaned = timeout(limit, app.on_any_node("clean", &clean)).await;
     if let Err(why) = cleaned.unwrap_or_else(|_| Err(NoResult::Late(limit).to_string())) {

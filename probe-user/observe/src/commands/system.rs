@@ -34,6 +34,10 @@ impl<'c> Commands<'c> {
         let apps = self.in_each_group(watcher, order, (RunNumber::random(), 0));
         watcher.groups().iter().for_each(|group| Operations::await_app(&group.reporter));
         watcher.join(APP);
+        Self::spawn_apps(watcher, apps)
+    }
+
+    fn spawn_apps(watcher: &mut Watcher, apps: Vec<CommandClient>) -> Result<(), ObserveError> {
         let (stop, runs) = watcher.client_thread();
         watcher.spawn(&Target::Local, async move |end| {
             let run = |(app, runs)| run_app(app, stop.clone(), || drop(runs), end.clone());
@@ -87,7 +91,12 @@ impl Observed for Commands<'_> {
         let no_number = |_| ObserveError::Client("`app` has no run number".to_owned());
         let run = order.app.table.parse().map_err(no_number)?;
         let new = |client| self.in_each_group(watcher, client, (run, order.restarts));
-        let mut clients: Vec<_> = order.clients.iter().flat_map(new).collect();
+        let [apps, mut clients] = [true, false].map(|is_app| -> Vec<_> {
+            order.clients.iter().filter(|it| (it.plan.name == APP) == is_app).flat_map(new).collect()
+        });
+        if !apps.is_empty() {
+            Self::spawn_apps(watcher, apps)?;
+        }
         let (stop, runs) = watcher.client_thread();
         watcher.spawn(&Target::Local, async move |_| {
             join_all(clients.iter_mut().map(|client| client.work(stop.clone()))).await;

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use super::{Coverage, Unseen};
-use crate::Write;
+use crate::{Write, digest::follows_left_out};
 use netsplit_model::{
     clients::{APP, ClientPlan, Counts, Does, Session},
     clock::BootInstant,
@@ -84,6 +84,10 @@ impl Coverage {
             Observation::SeenAgain(seen) => {
                 for of in &seen.after.of {
                     self.close(of.clone(), Ends::WhenSaid, at);
+                    // The client beside a standby has no next operation.
+                    if matches!(of, Watched::Client(_)) {
+                        self.close(of.clone(), Ends::WithState, at);
+                    }
                 }
             }
             Observation::LostAgent(lost) => self.lose_clients(&lost.after, at),
@@ -133,9 +137,15 @@ impl Coverage {
             Observation::Applied(_) if matches!(self.reader.fault, Some((_, false))) => {
                 self.reader.fault = Some((at, true));
             }
-            Observation::Write(write) => self.write(APP, &Write::of(event, &write.after, Session::Kept)),
+            Observation::Write(write) => {
+                self.write(APP, event, &Write::of(event, &write.after, Session::Kept));
+            }
             Observation::ClientWrite(named) => {
-                self.write(&named.after.client, &Write::of(event, &named.after.write, named.after.session));
+                self.write(
+                    &named.after.client,
+                    event,
+                    &Write::of(event, &named.after.write, named.after.session),
+                );
             }
             Observation::ClientRead(read) => {
                 self.close(Watched::Client(read.after.client.clone()), Ends::WithState, at);
@@ -233,7 +243,7 @@ impl Coverage {
         }
     }
 
-    fn write(&mut self, client: &str, write: &Write) {
+    fn write(&mut self, client: &str, event: &Event, write: &Write) {
         if !self.reader.open.is_empty() {
             self.close(Watched::Client(client.to_owned()), Ends::WithState, write.begin);
         }
@@ -254,7 +264,9 @@ impl Coverage {
         if let Some(gap) = self.gaps.iter_mut().filter(|_| last.waits_since.is_some()).find(has_failed_in) {
             gap.until = gap.until.map(|until| until.max(write.begin));
         }
-        if write.begin.since(last.end) > SILENCE + self.reader.extra_pause {
+        if write.begin.since(last.end) > SILENCE + self.reader.extra_pause
+            && follows_left_out(event).is_none()
+        {
             self.silence(client, last.end, Some(write.begin));
         }
         // A longer wait before the fault makes the baseline fail.

@@ -1,20 +1,18 @@
 //! What one client met: its outage, its lost writes, and its stale reads.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Figure, Speeds};
-use crate::{
-    ClientHistory, History, Outage, Read, Unseen, WRITE_PAUSE, Zero, milliseconds, writes::whole_waits,
-};
+use super::{Figure, Speeds, stale_reads};
+use crate::{ClientHistory, History, Outage, Unseen, WRITE_PAUSE, Zero, milliseconds, writes::whole_waits};
 use netsplit_model::{
     accept::Accept,
     clients::{Counts, Does, Patience, Session},
     clock::{BootInstant, in_seconds},
     cluster::Target,
-    events::{Rows, WriteOutcome},
+    events::{GapCause, Rows, WriteOutcome},
 };
 
 /// A node must go on acknowledging writes for this long before a client counts as cut off from it.
@@ -49,7 +47,13 @@ pub struct ClientResult {
     pub acknowledged: Option<u64>,
     /// The number of its acknowledged writes that were lost. `null` for a client that reads, or if netsplit did not read the rows back.
     pub lost_writes: Option<u64>,
-    /// How stale its stalest read was, in seconds: the time since the first acknowledged write that is newer than all rows that it saw.
+    /// The number of its writes that are stored more than once. Missing if that is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stored_twice: Option<u64>,
+    /// The number of its writes that are stored although they failed. Missing if that is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_but_stored: Option<u64>,
+    /// How stale its stalest read was, in seconds: the time since the first acknowledged write that it lacked, and that the cluster kept.
     /// `null` for a client that writes, or if no read had an answer.
     pub stalest_read: Option<f64>,
     /// The number of rows that the client read, and that were gone after the run. `null` if it read nothing, or if netsplit did not read the
@@ -92,7 +96,15 @@ impl ClientResult {
         let outage = outage(client, history, zero).map(|longest| longest.figure);
         let ages = stale_reads(client, history).into_iter().filter(|(read, _)| !writes && read.end > zero.at);
         let seen: Rows = client.reads.iter().flat_map(|read| read.rows.ranges()).collect();
+        let twice = client.store.as_ref().and_then(|store| history.twice.get(store)).filter(|_| writes);
+        let failed = client.writes.iter().filter(|write| write.outcome == WriteOutcome::Failed);
+        let kept = history.kept_for(client).filter(|_| writes);
         Self {
+            stored_twice: twice.map(|rows| {
+                rows.0.get(&client.name).into_iter().flatten().map(|[first, last]| last - first + 1).sum()
+            }),
+            failed_but_stored: kept
+                .map(|kept| failed.filter(|it| kept.has(&client.name, it.id)).count() as u64),
             name: client.name.clone(),
             from: plan.map(|plan| plan.from.clone()),
             machine: plan.and_then(|plan| plan.machine.clone()),
@@ -117,9 +129,12 @@ impl ClientResult {
 }
 
 /// Returns whether the client writes to whichever node leads. Only such a client has an outage.
-fn is_on_a_route(client: &ClientHistory) -> bool {
+pub(super) fn is_on_a_route(client: &ClientHistory) -> bool {
     !client.is_beside() && client.plan.as_ref().is_none_or(|plan| plan.does == Does::Write)
 }
+
+const CLEANED_UP: &str =
+    "clients still could not write when the steps ended, and netsplit then ended the fault";
 
 /// A gap leaves a figure exact if it can make it longer by only this much.
 const NEGLIGIBLE: Duration = Duration::from_millis(500);
@@ -157,11 +172,19 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
     let hidden = at_most(client, zero.at)
         .filter(|(most, _)| most.is_none_or(|most| most > longest.length() + NEGLIGIBLE));
     if let Some((None, gap)) = hidden {
-        return open(Figure::at_least(seconds, format!("the client was not seen to the end: {}", gap.why)));
+        let what = if gap.cause == GapCause::NoAnswer { "" } else { "the client was not seen to the end: " };
+        return open(Figure::at_least(seconds, format!("{what}{}", gap.why)));
     }
     // An outage that is not over may become the longest one. A write that is in flight for a moment is none.
     if waits.iter().any(|(_, wait)| wait.end.is_none() && wait.is_stop()) {
         return open(Figure::at_least(seconds, "clients still could not write when the run ended"));
+    }
+    let outlasts_steps = |(session, wait): &(Session, Outage)| {
+        history.clean_up.is_some_and(|at| wait.lasts_at(at))
+            && !is_one_slow_connection(client, *session, *wait)
+    };
+    if waits.iter().any(outlasts_steps) {
+        return open(Figure::at_least(seconds, CLEANED_UP));
     }
     let is_within =
         |at: &BootInstant| longest.begin < *at && *at <= longest.end.unwrap_or(longest.seen_until);
@@ -181,7 +204,8 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
             let near = |at: &BootInstant| {
                 client.gaps.iter().any(|gap| gap.is_long() && gap.overlaps(*at, *at + WRITE_PAUSE))
             };
-            let at_most = at_most.filter(|_| !needed_revert && !history.reverts.iter().any(near));
+            let at_most = at_most
+                .filter(|_| !needed_revert && !history.reverts.iter().chain(&history.clean_up).any(near));
             Some(Longest { figure: Figure::at_least(seconds, why), at_most })
         }
         None if needed_revert => {
@@ -196,10 +220,14 @@ pub(super) fn outage(client: &ClientHistory, history: &History, zero: Zero) -> O
 }
 
 /// Returns the longest outage that a gap of the client can hide after `from`, and that gap. The length is `None` if no write was acknowledged
-/// after the gap.
+/// after the gap, or if the client was behind a cut.
 pub fn at_most(client: &ClientHistory, from: BootInstant) -> Option<(Option<Duration>, &Unseen)> {
     let gaps = || client.gaps.iter().filter(|gap| gap.end() > from);
     gaps().next()?;
+    // The acknowledgements of a client behind a cut show nothing about the other side.
+    if let Some(gap) = gaps().find(|gap| gap.cause == GapCause::NoAnswer) {
+        return Some((None, gap));
+    }
     let mut hidden = Vec::new();
     for session in [Session::Kept, Session::New] {
         let Some(first) = client.writes_of(session).find(|it| it.outcome == WriteOutcome::Acknowledged)
@@ -239,33 +267,6 @@ fn is_one_slow_connection(client: &ClientHistory, session: Session, wait: Outage
     let gives_up = client.plan.as_ref().is_some_and(|plan| plan.timeout != Patience::NEVER);
     let mut writes = client.writes_of(session);
     gives_up && session == Session::New && writes.any(|it| it.begin == wait.begin && Some(it.end) == wait.end)
-}
-
-/// Returns each read of the client, with the time for which its answer had been out of date when the read began.
-pub fn stale_reads<'h>(client: &'h ClientHistory, history: &History) -> Vec<(&'h Read, Duration)> {
-    if client.reads.is_empty() {
-        return Vec::new();
-    }
-    let writers = || history.clients.iter().filter(|writer| writer.store == client.store);
-    let begins: BTreeMap<(&str, u64), BootInstant> = writers()
-        .flat_map(|writer| writer.writes.iter().map(|write| ((writer.name.as_str(), write.id), write.begin)))
-        .collect();
-    // For the beginning of each acknowledged write: the first acknowledgement of it, or of a write that began later.
-    let mut first_from: Vec<_> =
-        writers().flat_map(ClientHistory::acknowledged).map(|it| (it.begin, it.end)).collect();
-    first_from.sort_unstable();
-    for place in (1..first_from.len()).rev() {
-        first_from[place - 1].1 = first_from[place - 1].1.min(first_from[place].1);
-    }
-    let age = |read: &Read| {
-        let newest = read.rows.ranges().filter_map(|(writer, [first, last])| {
-            begins.range((writer, first)..=(writer, last)).next_back().map(|(_, begin)| *begin)
-        });
-        let newest = newest.max().unwrap_or_default();
-        let missing = first_from.get(first_from.partition_point(|(begin, _)| *begin <= newest));
-        missing.map(|(_, acknowledged)| read.begin.since(*acknowledged)).unwrap_or_default()
-    };
-    client.reads.iter().map(|read| (read, age(read))).collect()
 }
 
 /// Returns the longest time in which the client could not write during a cut, while the client beside its last node could.

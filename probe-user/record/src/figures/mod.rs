@@ -5,21 +5,25 @@
 //! watched. The figures follow from a [`History`] alone, so they are the same for every system.
 
 mod client;
+mod counts;
 mod groups;
 mod speed;
+mod stale;
 #[cfg(test)]
 mod tests;
 
-pub use client::{ClientResult, CutOff, at_most, longest_wait, stale_reads};
+pub use client::{ClientResult, CutOff, at_most, longest_wait};
 pub use speed::{Speed, Speeds};
+pub use stale::stale_reads;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{History, MarkedTwice, PrimaryMark, TwoPrimaries, Zero, milliseconds};
+use crate::{ClientHistory, History, MarkedTwice, PrimaryMark, TwoPrimaries, Zero, milliseconds};
 use netsplit_model::{
     accept::Accept,
     clients::{APP, Counts, Does, client_in_words},
+    clock::BootInstant,
     events::Watched,
 };
 
@@ -33,6 +37,21 @@ pub struct Figures {
     pub lost_writes: Figure,
     /// How long two nodes were writable at the same time, in seconds (split brain).
     pub split_brain: Figure,
+    /// The client whose wait is the RTO. Missing if no wait reached 2 s.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outage_of: Option<String>,
+    /// The number of outages of 2 s or more, of the worst client that counts. Missing if it had at most one, and no limit is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outages: Option<Figure>,
+    /// The sum of these outages, in seconds. Missing if there was at most one, and no limit is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub total_outage: Option<Figure>,
+    /// The number of writes of all clients that are stored more than once. Missing if none was found, and no limit is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stored_twice: Option<Figure>,
+    /// The number of writes of all clients that are stored although they failed. Missing if none was found, and no limit is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_but_stored: Option<Figure>,
     /// The number of writes that only some nodes have, although the cluster has had time to recover. None is acceptable, unless every split
     /// brain is. Missing if netsplit compared no nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -152,7 +171,15 @@ impl Figures {
         let stale_reads = run
             .and_then(|(history, _)| stalest(history, clients))
             .or_else(|| accept.stale_reads_s().map(|_| Figure::unknown("no client read")));
+        let [outages, total_outage] = counts::outages(run, &outage, accept);
+        let [stored_twice, failed_but_stored] = counts::surplus(run.map(|run| run.0), clients, accept);
+        let longest = run.and_then(|(history, zero)| longest_wait(history, zero));
         Self {
+            outage_of: longest.filter(|(.., wait)| wait.is_stop()).map(|(client, ..)| client.name.clone()),
+            outages,
+            total_outage,
+            stored_twice,
+            failed_but_stored,
             uncounted: uncounted(clients, &outage, anywhere.is_some(), run.map(|(history, _)| history)),
             outage,
             lost_writes: anywhere.unwrap_or(counted),
@@ -172,10 +199,27 @@ impl Figures {
         [&self.outage, &self.lost_writes, &self.split_brain]
     }
 
+    /// Returns the figures that can only grow while a run goes on, each with its key in `[accept]`.
+    pub fn growing(&self) -> impl Iterator<Item = (&'static str, &Figure)> {
+        let all = [
+            ("outage", Some(&self.outage)),
+            ("outages", self.outages.as_ref()),
+            ("total_outage", self.total_outage.as_ref()),
+            ("split_brain", Some(&self.split_brain)),
+            ("stale_reads", self.stale_reads.as_ref()),
+        ];
+        all.into_iter().filter_map(|(key, figure)| Some((key, figure?)))
+    }
+
     pub fn accepted(&self) -> Accepted {
         let all = self
             .each()
             .into_iter()
+            .chain(
+                [&self.outages, &self.total_outage, &self.stored_twice, &self.failed_but_stored]
+                    .into_iter()
+                    .flatten(),
+            )
             .chain(&self.diverged)
             .chain(&self.stale_reads)
             .chain(&self.latency)
@@ -211,8 +255,20 @@ fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> Figure {
             let rests_on = format!("a short gap of a client can hide a pause of {most:.1} s");
             Figure { at_least: true, rests_on, accepted: Accepted::Unknown, ..figure }
         }
+        (None, Accepted::Unknown) if let Some(limit) = limit.filter(|_| outlasts_steps(history)) => {
+            let step = format!("{{ until = \"writing\", within = \"{:.0}s\" }}", limit.ceil());
+            Figure { rests_on: format!("{}; add the last step `{step}`", figure.rests_on), ..figure }
+        }
         _ => figure,
     }
+}
+
+/// Returns whether a client that counts could not write when the clean-up began.
+fn outlasts_steps(history: &History) -> bool {
+    let counted = history.clients.iter().filter(|client| client.counts() == Counts::Always);
+    history
+        .clean_up
+        .is_some_and(|at| counted.flat_map(ClientHistory::waits).any(|(_, wait)| wait.lasts_at(at)))
 }
 
 /// Returns the longest of these outages. It is a lower bound if any of them is.
@@ -290,6 +346,9 @@ fn stalest(history: &History, clients: &[ClientResult]) -> Option<Figure> {
     let blind = readers().find(|client| client.stalest_read.is_none());
     let blind = blind.map(|client| format!("no read of {} had an answer", client.name));
     let blind = blind.or_else(|| readers().find_map(|client| not_seen(history, client)));
+    let is_unread =
+        history.last_takeover.is_some() && readers().any(|client| client.seen_then_lost.is_none());
+    let blind = blind.or(is_unread.then(|| "it is unknown which writes the cluster kept".to_owned()));
     let known = readers().filter_map(|client| Some((client.stalest_read?, &client.name)));
     match (known.max_by(|one, other| one.0.total_cmp(&other.0)), blind) {
         (None, blind) => blind.map(Figure::unknown),
@@ -399,11 +458,16 @@ fn overlap(
     if windows.iter().any(|window| window.end.is_none()) {
         return Err(Figure::at_least(seconds, open));
     }
-    let outlasts = |window: &&TwoPrimaries| {
-        history.reverts.iter().any(|at| window.begin < *at && *at <= window.seen_until)
-    };
-    if windows.iter().any(outlasts) {
+    let lasts =
+        |at: &BootInstant| windows.iter().any(|window| window.begin < *at && *at <= window.seen_until);
+    if history.reverts.iter().any(lasts) {
         return Err(Figure::at_least(seconds, "it ended only after the cut was reverted"));
+    }
+    if history.clean_up.iter().any(lasts) {
+        return Err(Figure::at_least(
+            seconds,
+            "it lasted when the steps ended, and netsplit then ended the fault",
+        ));
     }
     Ok(seconds)
 }

@@ -27,6 +27,8 @@ pub struct History {
     pub no_client: &'static str,
     /// The rows that each store had after the run. A store that was not read is missing.
     pub kept: BTreeMap<String, Rows>,
+    /// The rows that each store had more than once. Older records lack them.
+    pub(crate) twice: BTreeMap<String, Rows>,
     /// Why the rows were not read back, if a system's own description or commands are the reason.
     pub unread: Option<String>,
     pub roles: RoleHistory,
@@ -38,6 +40,8 @@ pub struct History {
     pub fault: Option<(BootInstant, BootInstant)>,
     /// When cuts were ended by the run or by their leases.
     pub reverts: Vec<BootInstant>,
+    /// When the steps ended, if a fault was still in force then.
+    pub clean_up: Option<BootInstant>,
     /// When the lead last went to another node, if it did after the zero.
     pub last_takeover: Option<BootInstant>,
     /// Whether the rows were read from a leader that may have lost them later, because the clients had ended in an outage.
@@ -125,7 +129,7 @@ impl History {
     }
 
     /// Returns the rows that the client's store had after the run.
-    fn kept_for(&self, client: &ClientHistory) -> Option<&Rows> {
+    pub(crate) fn kept_for(&self, client: &ClientHistory) -> Option<&Rows> {
         self.kept.get(client.store.as_ref()?)
     }
 

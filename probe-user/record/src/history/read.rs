@@ -10,9 +10,11 @@ use super::{
     unseen::{hiding_two_writable, leads_after_the_clients},
 };
 use crate::{
-    Coverage, MarkedTwice, PrimaryMark, View, WRITE_PAUSE, Zero, ZeroFrom, app, checkpoint,
+    Coverage, MarkedTwice, PrimaryMark, View, WRITE_PAUSE, Zero, ZeroFrom, app, checkpoint, clean_up,
     copies::{diverged, uncompared},
-    cut_ends, first_action,
+    cut_ends,
+    digest::follows_left_out,
+    first_action,
     holders::two_holders,
     put_back, two_primaries,
 };
@@ -40,6 +42,7 @@ impl History {
             roles: roles(ordered, &coverage, zero),
             diverged: diverged(ordered),
             cuts: cuts(ordered),
+            clean_up: clean_up(ordered),
             fault: fault(ordered),
             // If a cut ends with a reset of its host, that is the cluster's own reaction.
             reverts: cut_ends(ordered)
@@ -112,6 +115,9 @@ impl History {
                 self.entry(&read.after.client).reads.push(seen);
             }
             Observation::RowsFound(found) => self.entry(APP).found_lost = Some(found.after.lost.clone()),
+            Observation::RowsTwice(twice) => {
+                self.twice.insert(twice.after.database.clone(), twice.after.rows.clone());
+            }
             Observation::RowsKept(kept) => {
                 self.kept.insert(kept.after.database.clone(), kept.after.rows.clone());
             }
@@ -158,6 +164,9 @@ pub fn as_app(ordered: &[&Event], client: &ClientHistory) -> Vec<Event> {
     let session = longest.map(|(session, _)| session);
     let replaced = ordered.iter().filter_map(|&event| match &event.observation {
         Observation::Write(_) if client.name != APP => None,
+        Observation::ClientRead(_) | Observation::Log(_) | Observation::Lsn(_) | Observation::InGroup(_) => {
+            None
+        }
         // The client's gaps are known already.
         Observation::Gap(_)
         | Observation::SeenAgain(_)
@@ -175,7 +184,10 @@ pub fn as_app(ordered: &[&Event], client: &ClientHistory) -> Vec<Event> {
         _ => Some(event.clone()),
     });
     let silences = if client.is_beside() {
-        Coverage::of(ordered).silences(&client.name, &client.writes)
+        let joined: BTreeSet<_> = ordered.iter().filter_map(|event| follows_left_out(event)).collect();
+        let mut silences = Coverage::of(ordered).silences(&client.name, &client.writes);
+        silences.retain(|gap| gap.until.is_none_or(|until| !joined.contains(&until)));
+        silences
     } else {
         Vec::new()
     };
@@ -276,7 +288,7 @@ fn system<'e>(ordered: &[&'e Event]) -> Option<&'e SystemFacts> {
 
 fn unread(ordered: &[&Event]) -> Option<String> {
     let said = || ordered.iter().rev().find_map(|event| Some(event.after::<RowsUnread>()?.why.as_str()));
-    system(ordered)?.why_unread().or_else(said).map(str::to_owned)
+    system(ordered).and_then(SystemFacts::why_unread).or_else(said).map(str::to_owned)
 }
 
 /// Returns the node that an event is about, and whether it is seen to be writable from now on. Returns `None` if the event does not

@@ -1,6 +1,8 @@
 //! A lane for each client beside `app` that met something: an outage, lost writes, or stale reads. On some systems, `app` has one for its
 //! lost writes.
 
+use std::collections::BTreeSet;
+
 use super::{CLIENTS, Lane, Record, Span, gaps};
 use crate::system;
 use netsplit_judge::record::{ClientHistory, History, WRITE_PAUSE, stale_reads};
@@ -68,7 +70,7 @@ fn joined(record: &Record<'_>, all: &[Shown], words: impl Fn(&[Shown]) -> String
 }
 
 fn writes(record: &Record<'_>, history: &History, client: &ClientHistory, session: Session) -> Vec<Span> {
-    let lost = history.lost_by(client).unwrap_or_default();
+    let lost = BTreeSet::from_iter(history.lost_by(client).unwrap_or_default());
     let mut stops = client.waits();
     let has_outages = history.has_outages(client, record.zero.at);
     stops.retain(|(of, wait)| has_outages && *of == session && wait.is_stop());
@@ -99,8 +101,10 @@ fn reads(record: &Record<'_>, history: &History, client: &ClientHistory) -> Vec<
     // A reader takes turns with several standbys. Fresh answers between stale ones do not end a stale time.
     let all = ages.iter().map(|(read, _)| {
         let is_near = |at: BootInstant, other: BootInstant| at <= other && other.since(at) < 2 * WRITE_PAUSE;
-        let is_stale = stale.iter().any(|(it, _)| is_near(it.end, read.end))
-            && stale.iter().any(|(it, _)| is_near(read.end, it.end));
+        let earlier = &stale[..stale.partition_point(|(it, _)| it.end <= read.end)];
+        let later = &stale[stale.partition_point(|(it, _)| it.end < read.end)..];
+        let is_stale = earlier.last().is_some_and(|(it, _)| is_near(it.end, read.end))
+            && later.first().is_some_and(|(it, _)| is_near(read.end, it.end));
         (read.begin, read.end, if is_stale { State::Odd } else { State::Well }, read.line)
     });
     joined(record, &all.collect::<Vec<_>>(), |run| {

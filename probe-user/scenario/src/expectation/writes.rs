@@ -7,11 +7,12 @@ use crate::Expression;
 use netsplit_model::{
     clients::{APP, BESIDE, client_in_words},
     clock::BootInstant,
-    events::EventKind,
+    events::{ClientWrite, EventKind, WriteOutcome},
     policy::{Namer, Role},
 };
 use netsplit_record::{
-    ClientHistory, History, TransitionKind, WRITE_PAUSE, app, as_app, at_most as hidden_outage, stops,
+    ClientHistory, History, TransitionKind, WRITE_PAUSE, app, as_app, at_most as hidden_outage, clean_up,
+    put_back, stops,
 };
 
 /// Evaluates an expectation about writes for another client than `app`. In the name of a client beside a node, a role can stand for the node.
@@ -114,13 +115,19 @@ fn at_most_for(evidence: &Evidence<'_>, at_most: &Expression) -> Evaluation {
     if let Some(unknown) = no_writes(evidence, &expected) {
         return unknown;
     }
-    let is_open = stops(&evidence.events, &evidence.coverage).last().is_some_and(|stop| stop.end.is_none());
+    let stops = stops(&evidence.events, &evidence.coverage);
+    let is_open = stops.last().is_some_and(|stop| stop.end.is_none());
+    let was_cut_short =
+        clean_up(&evidence.events).is_some_and(|at| stops.iter().any(|stop| stop.lasts_at(at)));
     let found = match evidence.metrics.write_outage_longest_s {
         None => Evaluation::met(true, expected, never_stopped()),
         Some(longest) => {
             let observed = format!("longest outage: {longest:.1} s");
             let open = format!("{observed}, and clients still could not write when the run ended");
             match (is_open, longest <= at_most) {
+                (false, true) if was_cut_short => {
+                    Evaluation::unknown(expected, format!("{observed}, but netsplit's clean-up has ended it"))
+                }
                 (false, is_short) => Evaluation::met(is_short, expected, observed),
                 (true, false) => Evaluation::met(false, expected, open),
                 (true, true) => {
@@ -133,7 +140,22 @@ fn at_most_for(evidence: &Evidence<'_>, at_most: &Expression) -> Evaluation {
             .at(evidence.metrics.writes_back_s.or(evidence.metrics.writes_stopped_s))
         }
     };
+    let found = match waits_since(evidence).filter(|_| found.verdict == ExpectationVerdict::Pass) {
+        Some(since) => found.open(evidence, since + limit + LAST_ATTEMPT),
+        None => found,
+    };
     unless_longer_hidden(evidence, limit, found)
+}
+
+/// Returns since when the client may be in an outage that the record does not show yet. A write that hangs has no event.
+fn waits_since(evidence: &Evidence<'_>) -> Option<BootInstant> {
+    let mut writes =
+        evidence.events.iter().rev().filter_map(|it| Some((it.boot_ns, it.after::<ClientWrite>()?)));
+    let (last, _) = writes.clone().next()?;
+    let (acknowledged, _) = writes.find(|(_, write)| write.outcome == WriteOutcome::Acknowledged)?;
+    let fault = evidence.first_cut.max(put_back(&evidence.events).filter(|at| Some(*at) != evidence.revert));
+    let is_quiet = evidence.end.since(last) > WRITE_PAUSE / 2;
+    (acknowledged < last || Some(acknowledged) < fault || is_quiet).then_some(acknowledged)
 }
 
 /// Takes back that no outage was longer than the limit, if a gap of the client can hide one.

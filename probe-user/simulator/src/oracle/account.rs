@@ -2,7 +2,7 @@
 
 use netsplit_judge::causes::{Phase, PhaseState};
 
-use super::{Oracle, PACE, RESOLUTION};
+use super::{Oracle, PACE, RESOLUTION, excuses::ALL};
 use crate::{
     case::NODES,
     time::{Ms, Span, seconds},
@@ -35,10 +35,10 @@ impl Oracle<'_> {
                 let truth = format!("it was not so at {}", self.truth.clock(wrong.from.max(inner.from)));
                 self.object(format!("phase {:?}", phase.state), said, truth);
             } else if phase.state == PhaseState::Unknown
-                && !self.is_disturbed
+                && !self.is_hidden_between(ALL, self.moment(phase.from_s), self.moment(phase.to_s))
                 && phase.to_s - phase.from_s >= seconds(RESOLUTION)
             {
-                self.object("vague phase", said, "nothing disturbed the run");
+                self.object("vague phase", said, "no gap touches it");
             }
         }
     }
@@ -54,7 +54,7 @@ impl Oracle<'_> {
             // Only the first leader is ever replaced.
             let is_wrong = |said: &Option<String>, truth: Option<usize>| {
                 said.as_deref()
-                    .map_or(!self.is_disturbed, |said| truth.is_some_and(|truth| NODES[truth] != said))
+                    .map_or(!self.is_hidden(ALL), |said| truth.is_some_and(|truth| NODES[truth] != said))
             };
             if is_wrong(&loss.node, Some(0)) || is_wrong(&loss.led_without, leader) {
                 self.object(

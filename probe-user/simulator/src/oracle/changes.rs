@@ -3,7 +3,7 @@
 use netsplit_judge::record::{Transition, TransitionKind};
 use netsplit_model::clients::APP;
 
-use super::{Fact, Oracle, is_stop};
+use super::{Fact, Oracle, excuses::Need, is_stop};
 use crate::{
     Hindrance,
     case::NODES,
@@ -121,7 +121,11 @@ impl Oracle<'_> {
         for (name, said, moments, is_due) in times {
             let is_right = match said {
                 Some(said) => moments.iter().any(|at| (seconds(*at) - zero - said).abs() <= slack),
-                None => self.is_disturbed || !is_due || moments.is_empty(),
+                None => {
+                    self.is_hidden(&[if name.starts_with("writes") { Need::Clients } else { Need::Lead }])
+                        || !is_due
+                        || moments.is_empty()
+                }
             };
             if !is_right {
                 self.object(format!("metric {name}"), format!("{said:?}"), self.in_words(&moments));

@@ -3,7 +3,7 @@
 use netsplit_judge::scenario::ExpectationVerdict;
 use netsplit_model::clients::APP;
 
-use super::{Fact, Oracle, RESOLUTION, is_stop};
+use super::{Fact, Oracle, RESOLUTION, excuses::Need, is_stop};
 use crate::{
     Expect, Fault, System,
     time::{Ms, Span},
@@ -27,16 +27,37 @@ impl Oracle<'_> {
                 (ExpectationVerdict::Fail, Fact::True) => {
                     self.object(format!("expectation {kind}"), said, "it is met");
                 }
-                (ExpectationVerdict::Error, _) if !self.is_disturbed && !self.may_be_open(*expect) => {
-                    self.object(format!("vague expectation {kind}"), said, "nothing disturbed the run");
+                (ExpectationVerdict::Error, _) if !self.may_be_open(*expect) => {
+                    self.object(format!("vague expectation {kind}"), said, "no gap touches it");
                 }
                 _ => {}
             }
         }
     }
 
-    /// Returns whether the run has ended before the cluster gave the answer.
+    /// Returns whether the expectation may be unknown.
     pub(super) fn may_be_open(&self, expect: Expect) -> bool {
+        let (zero, end) = (self.truth.zero(), self.truth.ended);
+        let (needs, from, to): (&[Need], _, _) = match expect {
+            Expect::WritesContinue { all: true } => (&[Need::Clients, Need::Nodes], zero, end),
+            Expect::WritesContinue { .. } | Expect::WritesStopAtMost(_) | Expect::WritesBack(_) => {
+                (&[Need::Clients], zero, end)
+            }
+            Expect::WritesStopWithin(limit) => (&[Need::Clients], zero, zero + limit * 1000),
+            Expect::LeaderLost(limit) | Expect::NewLeader(limit) => {
+                (&[Need::Lead], zero, zero + limit * 1000)
+            }
+            Expect::LeaderUnchanged => (&[Need::Lead], zero, end),
+            Expect::LeaderIs(_) => (&[Need::Lead], end, end),
+            Expect::NeverTwoWritable | Expect::TwoWritableAtLeast(_) => (&[Need::Nodes], zero, end),
+            Expect::NothingLost { .. } => return self.may_hide_losses() || self.has_ended_first(expect),
+            Expect::MemberBack(_) => (&[Need::Lead, Need::Nodes], zero, end),
+        };
+        self.is_hidden_between(needs, from, to) || self.has_ended_first(expect)
+    }
+
+    /// Returns whether the run has ended before the cluster gave the answer.
+    fn has_ended_first(&self, expect: Expect) -> bool {
         let ends_in_outage = !self.truth.at(self.truth.clients_ended).is_available;
         matches!(expect, Expect::NothingLost { .. }) && !self.has_settled()
             || matches!(expect, Expect::WritesStopAtMost(_) | Expect::WritesBack(_)) && ends_in_outage
@@ -102,7 +123,7 @@ impl Oracle<'_> {
 
     fn members_are_back(&self, limit: u64) -> Fact {
         let truth = self.truth;
-        let from = if self.case.script.stops_a_server() { truth.started } else { truth.cut_ended };
+        let from = if self.case.script.stops_a_server() { truth.stop_due } else { truth.cut_ended };
         let Some(from) = from else { return Fact::Close };
         let back = truth.first(from + 100, |state| self.touched().all(|node| state.nodes[node].serves));
         // The manual lets the expectation fail for a node that never left.

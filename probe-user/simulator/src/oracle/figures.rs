@@ -6,7 +6,7 @@ use netsplit_judge::{
 };
 use netsplit_model::clients::{APP, NEW_CONNECTIONS, PATIENT};
 
-use super::{Fact, Oracle};
+use super::{Fact, Oracle, excuses::Need, is_stop};
 use crate::{
     time::{Span, seconds},
     truth::State,
@@ -17,7 +17,7 @@ pub(super) struct Measure {
     value: f64,
     /// How far a figure may be from the value.
     slack: f64,
-    /// Whether the manual allows a bound although nothing disturbed the run.
+    /// Whether a gap or the manual allows a bound.
     pub(super) may_be_bound: bool,
     pub(super) is_acceptable: Fact,
 }
@@ -32,30 +32,35 @@ impl Oracle<'_> {
     /// Returns the truth about RTO, RPO and split brain.
     pub(super) fn measures(&self) -> [Measure; 3] {
         let (truth, limits) = (self.truth, self.case.script.limits);
-        let time = |length, spans: Vec<Span>, limit: Option<u64>| Measure {
+        let time = |length, spans: Vec<Span>, limit: Option<u64>, need| Measure {
             value: seconds(length),
             slack: seconds(self.slack),
-            may_be_bound: spans.into_iter().any(|span| self.is_cut_short(span)),
+            may_be_bound: self.is_hidden(&[need]) || spans.into_iter().any(|span| self.is_cut_short(span)),
             is_acceptable: limit.map_or(Fact::True, |limit| self.at_most(length, limit)),
         };
         let lost = truth.lost_by(|client| [APP, NEW_CONNECTIONS].contains(&client));
         let lost = Measure {
             value: count(lost),
             slack: 0.0,
-            may_be_bound: !self.has_settled(),
+            may_be_bound: !self.has_settled() || self.may_hide_losses(),
             is_acceptable: limits.lost_writes.is_none_or(|limit| lost <= limit).into(),
         };
-        let mut split = time(truth.split_brain(), truth.spans(State::is_split), limits.split_brain);
+        let mut split =
+            time(truth.split_brain(), truth.spans(State::is_split), limits.split_brain, Need::Nodes);
         if truth.split_brain() == 0 {
             split.slack = 0.0;
         }
-        [time(truth.longest_outage(), truth.outages(), limits.outage), lost, split]
+        [time(truth.longest_outage(), truth.outages(), limits.outage, Need::Clients), lost, split]
     }
 
-    /// Returns whether a time lasted until the cut ended, or until the run did.
+    /// Returns whether a time lasted until the cut ended, until the clean-up, or until the run ended.
     fn is_cut_short(&self, span: Span) -> bool {
         let span = span.widened(self.slack);
-        self.truth.cut_ended.is_some_and(|end| span.contains(end)) || span.to > self.truth.clients_ended
+        [self.truth.cut_due, self.truth.cut_ended, self.truth.clean_up]
+            .into_iter()
+            .flatten()
+            .any(|end| span.contains(end))
+            || span.to > self.truth.clients_ended
     }
 
     /// Returns whether one node led when the clients ended, no other one said so, and the clients had time to write there.
@@ -75,15 +80,32 @@ impl Oracle<'_> {
             );
             if is_misjudged || value.is_some_and(|value| !measure.agrees(value, *at_least)) {
                 self.object(format!("figure {}", row.term), said, truth);
-            } else if (*at_least || value.is_none()) && !self.is_disturbed && !measure.may_be_bound {
+            } else if (*at_least || value.is_none()) && !measure.may_be_bound {
                 self.object(
                     format!("vague figure {}", row.term),
                     said,
-                    format!("nothing disturbed the run, and {truth}"),
+                    format!("no gap touches it, and {truth}"),
                 );
             }
         }
+        self.check_clean_up();
         self.check_clients();
+    }
+
+    /// Checks that an outage which lasted when the steps ended is a bound. It may never have ended by itself.
+    fn check_clean_up(&mut self) {
+        let (Some(at), outage) = (self.truth.clean_up, &self.result.figures.outage) else { return };
+        let lasts =
+            |span: &Span| span.from + self.slack < at && at < span.to && is_stop(span.length()) == Fact::True;
+        let is_closed = outage.value.is_some() && !outage.at_least
+            || outage.limit.is_some() && outage.accepted == Accepted::Yes;
+        if is_closed && self.truth.outages().iter().any(lasts) {
+            self.object(
+                "outage without end",
+                format!("{outage:?}"),
+                "it lasted when the clean-up ended the fault",
+            );
+        }
     }
 
     fn check_clients(&mut self) {

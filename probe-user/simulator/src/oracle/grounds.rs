@@ -2,10 +2,13 @@
 
 use netsplit_judge::record::Accepted;
 
-use super::{Fact, Oracle};
+use super::{
+    Fact, Oracle, PACE,
+    excuses::{ALL, Need},
+};
 use crate::{
     Hindrance, Recovery,
-    time::{Span, seconds},
+    time::{START, Span, seconds},
     truth::State,
 };
 
@@ -22,12 +25,12 @@ impl Oracle<'_> {
             self.object("baseline", "the first fault may begin", "a standby lacked the clients' table");
         }
         // The run does not wait for a recovery that the scenario does not ask for.
-        let may_be_open = self.case.script.limits.recovery == Recovery::Any;
-        let is_steady = if self.is_disturbed { Fact::Close } else { Fact::True };
+        let may_be_open = self.case.script.limits.recovery == Recovery::Any || self.is_recovery_hidden();
+        let is_steady = if self.is_start_hidden() { Fact::Close } else { Fact::True };
         let all = [
             ("baseline", &grounds.baseline, is_steady, false),
-            ("fault", &grounds.fault, self.has_cut_held(), false),
-            ("coverage", &grounds.coverage, self.was_all_seen(), false),
+            ("fault", &grounds.fault, self.have_faults_held(), false),
+            ("coverage", &grounds.coverage, self.was_all_seen(), truth.is_disturbed()),
             ("recovery", &grounds.recovery, self.has_recovered(), may_be_open),
         ];
         for (name, ground, fact, may_be_open) in all {
@@ -37,8 +40,8 @@ impl Oracle<'_> {
                     self.object(format!("ground {name}"), said, "it does not hold");
                 }
                 (Accepted::No, Fact::True) => self.object(format!("ground {name}"), said, "it holds"),
-                (Accepted::Unknown, Fact::True | Fact::False) if !self.is_disturbed && !may_be_open => {
-                    self.object(format!("vague ground {name}"), said, "nothing disturbed the run");
+                (Accepted::Unknown, Fact::True | Fact::False) if !may_be_open => {
+                    self.object(format!("vague ground {name}"), said, "no gap touches it");
                 }
                 _ => {}
             }
@@ -54,21 +57,44 @@ impl Oracle<'_> {
         }
     }
 
-    pub(super) fn has_cut_held(&self) -> Fact {
-        self.at_most(self.truth.cut_short_by(), 0)
+    pub(super) fn is_start_hidden(&self) -> bool {
+        match self.truth.first_fault {
+            Some(fault) => self.is_hidden_between(&[Need::Clients], START, fault),
+            None => self.is_hidden(ALL),
+        }
+    }
+
+    pub(super) fn is_recovery_hidden(&self) -> bool {
+        self.is_hidden_between(ALL, self.truth.restored.unwrap_or(START), self.truth.ended)
+            || self.has_ended_blindly()
+    }
+
+    /// Returns whether each fault lasted as written. One that was late may make the run invalid.
+    pub(super) fn have_faults_held(&self) -> Fact {
+        let faults = Span { from: self.truth.zero(), to: self.truth.restored.unwrap_or_default() };
+        let mut all = self.truth.schedule.0.iter();
+        if all.any(|(it, span)| *it == Hindrance::Suspended && span.overlap(faults) > 0) {
+            return Fact::Close;
+        }
+        let is_late = self.truth.ends().any(|(due, ended)| ended > due + PACE);
+        self.at_most(self.truth.cut_short_by(), 0).min(if is_late { Fact::Close } else { Fact::True })
     }
 
     /// Returns whether nothing was hidden from the first fault until the runner ended the clients.
     fn was_all_seen(&self) -> Fact {
         let watched = Span { from: self.truth.zero(), to: self.truth.end_asked.unwrap_or_default() };
         let hidden = self.truth.schedule.0.iter().map(|(hindrance, span)| match hindrance {
-            Hindrance::Late(_) | Hindrance::SlowUnmarked(_) => 0,
+            Hindrance::Late(_)
+            | Hindrance::SlowUnmarked(_)
+            | Hindrance::Undone
+            | Hindrance::Suspended
+            | Hindrance::Behind => 0,
             // A write in flight goes on, and only a longer silence shows.
             Hindrance::Silent(_) => span.overlap(watched).saturating_sub(2000),
             _ => span.overlap(watched),
         });
         let longest = hidden.max().unwrap_or_default();
-        self.at_most(longest.saturating_sub(super::PACE), 0)
+        self.at_most(longest.saturating_sub(PACE), 0)
     }
 
     fn pause_at_revert(&self) -> u64 {

@@ -1,13 +1,18 @@
 //! The oracle: compares each statement of a result with the truth. It uses the judge's types, and none of its rules.
 //!
-//! A statement may be unknown, or a bound, only if the run was disturbed or the manual says so. It may never be false.
+//! A statement may be unknown, or a bound, only if a disturbance touches what it needs, or if the manual says so. It may never be false.
 
 mod account;
 mod changes;
+mod excuses;
 mod expectations;
 mod figures;
 mod grounds;
+mod shards;
 mod verdict;
+
+pub(crate) use shards::of_shards;
+pub(crate) use verdict::of_overtime;
 
 use std::fmt;
 
@@ -62,20 +67,13 @@ struct Oracle<'run> {
     case: &'run Case,
     truth: &'run Truth,
     result: &'run RunResult,
-    is_disturbed: bool,
     /// How far a time may be from the truth.
     slack: Ms,
     found: Vec<Contradiction>,
 }
 
 pub(crate) fn contradictions(case: &Case, truth: &Truth, result: &RunResult) -> Vec<Contradiction> {
-    let is_disturbed = truth.is_disturbed();
-    // A client can miss a moment between two outages that is shorter than its pace. It then meets them as one.
-    let outages = truth.outages();
-    let near = outages.windows(2).filter(|pair| pair[1].from - pair[0].to < PACE);
-    let joined = near.map(|pair| pair[1].to - pair[0].from - pair[0].length().max(pair[1].length())).max();
-    let slack = if is_disturbed { RESOLUTION } else { PACE } + joined.unwrap_or_default();
-    let mut oracle = Oracle { case, truth, result, is_disturbed, slack, found: Vec::new() };
+    let mut oracle = Oracle::new(case, truth, result);
     oracle.check_verdict();
     oracle.check_grounds();
     oracle.check_transitions();
@@ -89,7 +87,18 @@ pub(crate) fn contradictions(case: &Case, truth: &Truth, result: &RunResult) -> 
     oracle.found
 }
 
-impl Oracle<'_> {
+impl<'run> Oracle<'run> {
+    fn new(case: &'run Case, truth: &'run Truth, result: &'run RunResult) -> Self {
+        let is_disturbed = truth.is_disturbed();
+        // A client can miss a moment between two outages that is shorter than its pace. It then meets them as one.
+        let outages = truth.outages();
+        let near = outages.windows(2).filter(|pair| pair[1].from - pair[0].to < PACE);
+        let joined =
+            near.map(|pair| pair[1].to - pair[0].from - pair[0].length().max(pair[1].length())).max();
+        let slack = if is_disturbed { RESOLUTION } else { PACE } + joined.unwrap_or_default();
+        Self { case, truth, result, slack, found: Vec::new() }
+    }
+
     fn object(&mut self, subject: impl Into<String>, said: impl Into<String>, truth: impl Into<String>) {
         self.found.push(Contradiction { subject: subject.into(), said: said.into(), truth: truth.into() });
     }

@@ -3,8 +3,8 @@
 use netsplit_judge::{record::TransitionKind, scenario::ExpectationVerdict, verdict::RunVerdict};
 use netsplit_model::clients::APP;
 use netsplit_simulator::{
-    Behaviour, Case, Disturbance, Ending, Expect, Fault, Hindrance, Limits, OBSERVER, Recovery, Run, Script,
-    System, simulate,
+    Behaviour, Case, Disturbance, Ending, Expect, Fault, Hindrance, Limits, OBSERVER, Place, Recovery, Run,
+    Script, System, simulate,
 };
 
 /// Returns a case that isolates a node for twelve seconds.
@@ -18,7 +18,14 @@ fn cut(system: System, node: usize, expectations: &[Expect]) -> Case {
         expectations: expectations.to_vec(),
         limits: Limits::default(),
     };
-    Case { system, behaviour: Behaviour::default(), script, disturbances: Vec::new() }
+    Case {
+        system,
+        behaviour: Behaviour::default(),
+        script,
+        disturbances: Vec::new(),
+        observer: Place::Apart,
+        shard: None,
+    }
 }
 
 fn under_the_fault(hindrance: Hindrance, after: u64, lasts: u64) -> Vec<Disturbance> {
@@ -168,4 +175,87 @@ fn a_split_brain_does_not_end_because_a_machine_stalls() {
     let run = truthful(case);
     let end = run.result.transitions.iter().find(|it| it.what == TransitionKind::TwoPrimariesEnd);
     assert!(end.is_some_and(|end| end.at_s > 11.0 && end.earliest_s.is_some()), "{end:?}");
+}
+
+#[track_caller]
+fn assert_verdict(case: &Case, verdict: RunVerdict, words: &str) {
+    let run = truthful(case.clone());
+    assert!(
+        run.result.verdict == verdict && run.result.reason.as_deref().unwrap_or("").contains(words),
+        "{run}"
+    );
+}
+
+#[test]
+fn a_fault_that_someone_else_ends_makes_the_run_invalid() {
+    let mut case = cut(System::Patroni, 1, &[]);
+    case.disturbances = under_the_fault(Hindrance::Undone, 3000, 1000);
+    for (fault, because) in [
+        (Fault::Cut { node: 1, lease: Some(12) }, "another command has ended it"),
+        (Fault::Stop { node: 1 }, "something else has started it"),
+    ] {
+        case.script.faults = vec![fault];
+        assert_verdict(&case, RunVerdict::Invalid, &format!("3.0 s of 12.0 s, because {because}"));
+    }
+}
+
+#[test]
+fn a_fault_that_ends_late_keeps_only_a_verdict_that_does_not_depend_on_that() {
+    for (fault, outage, verdict, words) in [
+        (
+            Fault::Cut { node: 0, lease: None },
+            18,
+            RunVerdict::Invalid,
+            "instead of 12.0 s, because netsplit stalled",
+        ),
+        (Fault::Stop { node: 0 }, 18, RunVerdict::Invalid, "instead of 12.0 s, because netsplit stalled"),
+        (Fault::Cut { node: 0, lease: None }, 8, RunVerdict::NotAcceptable, "8.0 s is acceptable"),
+        (Fault::Cut { node: 1, lease: None }, 8, RunVerdict::Pass, ""),
+    ] {
+        let mut case = cut(System::Patroni, 0, &[Expect::LeaderUnchanged]);
+        (case.script.faults, case.script.limits.outage, case.behaviour.fails_over) =
+            (vec![fault], Some(outage), false);
+        case.disturbances = under_the_fault(Hindrance::Suspended, 5000, 20_000);
+        assert_verdict(&case, verdict, words);
+    }
+}
+
+#[test]
+fn the_clean_up_earns_no_pass() {
+    let mut case = cut(System::Patroni, 0, &[]);
+    (case.script.faults, case.script.ending, case.behaviour.fails_over) =
+        (vec![Fault::Stop { node: 0 }], Ending::Open, false);
+    for (outage, verdict, words) in [
+        (None, RunVerdict::Pass, ""),
+        (Some(8), RunVerdict::NotAcceptable, "at least"),
+        (Some(60), RunVerdict::Unknown, r#"add the last step `{ until = "writing", within = "60s" }`"#),
+    ] {
+        case.script.limits.outage = outage;
+        assert_verdict(&case, verdict, words);
+    }
+    case.script.ending = Ending::Undo;
+    let result = truthful(case).result;
+    assert_eq!(
+        (result.verdict, result.outage_ended_after.as_deref()),
+        (RunVerdict::Pass, Some("start Patroni on n1"))
+    );
+}
+
+#[test]
+fn a_source_behind_the_cut_speaks_only_for_its_side() {
+    let mut case = cut(System::Patroni, 0, &[Expect::NewLeader(8)]);
+    (case.observer, case.script.limits.outage) = (Place::Chosen, Some(8));
+    assert_verdict(&case, RunVerdict::Pass, "");
+    case.observer = Place::OnLeader;
+    assert_verdict(&case, RunVerdict::Error, "e0 could not be judged");
+    case.script.expectations.clear();
+    assert_verdict(&case, RunVerdict::Unknown, "the clients ran on n1, behind the cut");
+}
+
+#[test]
+fn a_run_waits_for_the_expectations_of_each_shard() {
+    let mut case = cut(System::Commands, 0, &[Expect::WritesStopAtMost(20)]);
+    (case.script.ending, case.shard) =
+        (Ending::Open, Some(Behaviour { fails_over: false, ..Behaviour::default() }));
+    assert_verdict(&case, RunVerdict::Fail, "e0");
 }

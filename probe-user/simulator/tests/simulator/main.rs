@@ -1,4 +1,5 @@
 //! The real runner and judge against the simulated cluster.
 
 mod cases;
+mod digest;
 mod seeds;

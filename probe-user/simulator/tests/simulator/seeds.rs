@@ -12,7 +12,7 @@ const FEATURES: &str = "Patroni Commands Quorum Cut Stop failover lost-writes sp
     cut-ends-early NoAnswer StoreUnseen Late Stall Lost Slow SlowUnmarked Silent WritesContinue WritesStopWithin \
     WritesStopAtMost WritesBack LeaderUnchanged LeaderLost NewLeader LeaderIs NeverTwoWritable TwoWritableAtLeast NothingLost \
     MemberBack Pass Unknown NotAcceptable Fail Invalid Error undisturbed NoLeader LeaderDown LeaderReadOnly LeaderUnreachable \
-    LeaderStalled losses";
+    LeaderStalled losses Undone Suspended Behind Chosen shard";
 
 fn name(value: impl std::fmt::Debug) -> String {
     format!("{value:?}").chars().take_while(char::is_ascii_alphabetic).collect()
@@ -27,10 +27,11 @@ fn features(Run { case, truth, result, .. }: &Run) -> Vec<String> {
         ("backlog", case.behaviour.backlog > 0),
         ("write-in-flight", case.behaviour.write_in_flight),
         ("cut-ends-early", truth.cut_short_by() > 0),
+        ("shard", case.shard.is_some()),
         ("losses", !result.losses.is_empty()),
         ("undisturbed", !truth.is_disturbed()),
     ];
-    let mut all = vec![name(case.system), name(result.verdict)];
+    let mut all = vec![name(case.system), name(case.observer), name(result.verdict)];
     all.extend(facts.iter().filter(|(_, is)| *is).map(|(name, _)| (*name).to_owned()));
     all.extend(case.script.faults.iter().map(name));
     all.extend(case.script.expectations.iter().map(name));
@@ -75,8 +76,8 @@ fn rare_coincidences_cause_no_contradiction() {
     ];
     for (what, seeds) in rare {
         for seed in seeds {
-            let run = simulate(Case::draw(*seed));
-            assert!(run.contradictions.is_empty(), "{what}: --seed {seed}\n{run}");
+            let run = simulate(Case::plain(*seed));
+            assert!(run.contradictions.is_empty(), "{what}: {seed}\n{run}");
         }
     }
 }

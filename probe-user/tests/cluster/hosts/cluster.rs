@@ -329,9 +329,10 @@ fn commands_run_on_each_host(cluster: &Cluster) {
     });
 }
 
-/// A step stops each `ssh` of its own netsplit, so these connections stay silent for ever.
+/// A step stops each `ssh` of its own netsplit, so these connections stay silent for ever. It kills those to the clients' host.
 fn a_run_goes_on_over_new_connections(cluster: &Cluster) {
-    let stop = "[[step]]\nrun = ['sh', '-c', 'kill -STOP $(pgrep -P $PPID -x ssh)']\n\n[[step]]\nwait";
+    let signals = r#"kill -STOP $(pgrep -P $PPID -x ssh) && kill -KILL $(pgrep -P $PPID -f " h[a] exec")"#;
+    let stop = &format!("[[step]]\nrun = ['sh', '-c', '{signals}']\n\n[[step]]\nwait");
     fs::write(cluster.hosts.on_laptop("silent.toml"), SHORT.replace("[[step]]\nwait", stop)).unwrap();
     let (output, result): (_, RunResult) = cluster.hosts.run(&["silent.toml"], "silent");
     assert_eq!((output.code, result.verdict), (Some(0), RunVerdict::Pass), "{output:?}");
@@ -421,11 +422,16 @@ fn a_cut_ends_when_its_controller_or_its_agent_is_killed(cluster: &Cluster) {
         Hosts::ALL.iter().chain(&["ha"]).all(|host| cluster.traces(host).is_empty())
     });
 
-    // Another agent takes the place of a killed one, and ends its cut.
+    // Another agent takes the place of a killed one, and ends its cut. The clients of one that was asked to end start again.
     let (mut run, said) = cluster.begin("short.toml", "without-agent");
     cluster.hosts.on("pg2", &["pkill", "-KILL", "netsplit-agent"]);
+    cluster.hosts.on("ha", &["pkill", "-TERM", "netsplit-agent"]);
     said.for_each(drop);
     assert_eq!(run.wait().unwrap().code(), Some(3));
+    let RunResult { grounds, figures, troubles, .. } = cluster.hosts.result("without-agent");
+    assert!(grounds.gaps.iter().all(|gap| gap.to_s.is_some()), "{grounds:#?}");
+    assert_eq!((figures.lost_writes.value, figures.lost_writes.at_least), (Some(0.0), true), "{figures:#?}");
+    assert!(!troubles.iter().any(|said| said.contains("may still be in")), "{troubles:?}");
     assert_eq!(cluster.traces("pg2"), "");
 
     // The network fails for the controller, and comes back after the run. A live view shows the cuts on the other hosts meanwhile.

@@ -1,148 +1,213 @@
-//! Whether each cut was in force for as long as the scenario says.
+//! Compares each fault, as its host saw it, with the scenario: cuts, stops, pauses, links and power.
 
 use std::time::Duration;
 
-use super::Ground;
+use super::{
+    Ground,
+    overtime::Overtime,
+    timetable::{SLACK, Timetable},
+};
 use netsplit_model::{
     clock::{BootInstant, in_seconds},
-    events::{Applied, Checkpoint, Event, OrphanedActions, Payload, Reverted, StepMark, Unenforced},
+    cluster::{Server, Setup},
+    events::{
+        Applied, EndedBy, Event, FaultEnded, LastingFault, OrphanedActions, Payload, Reverted, StepMark,
+        Unenforced,
+    },
 };
-use netsplit_record::{Accepted, outdated_cuts, setup};
-use netsplit_scenario::{ApplyStep, Scenario, StepKind};
+use netsplit_record::{Accepted, RESOLUTION, outdated_cuts, setup};
+use netsplit_scenario::{Evidence, Scenario, StepKind};
 
-/// A cut that ends this much too early has still held. The last moment at which a lost agent was heard is no more exact.
-const SLACK: Duration = Duration::from_secs(1);
+/// A busy host can need this long to end a fault.
+const SLOW_HOST: Duration = Duration::from_secs(5);
 
-pub(super) fn of(scenario: &Scenario, ordered: &[&Event]) -> Ground {
+const AGENT_GONE: &str = "netsplit lost its agent there";
+
+/// A fault on one node.
+struct Fault {
+    name: String,
+    begin: BootInstant,
+    /// When the run began to end it.
+    asked: BootInstant,
+    /// When it was to end by itself.
+    deadline: Option<BootInstant>,
+    /// When it ended, if the record says that.
+    end: Option<BootInstant>,
+    /// Why it ended, if it did so too early. `None` if the scenario allows such an end at any time.
+    because: Option<&'static str>,
+}
+
+/// Returns the ground, and the time for which netsplit was late. The ground does not judge that time.
+pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> (Ground, Option<Overtime>) {
+    let ordered = &evidence.events;
     if let Some(outdated) = outdated_cuts(ordered).first() {
         let fix = "revert such a cut before the pod is replaced, or write its rules without `peers`";
-        return Ground::new(Accepted::No, format!("{outdated}; {fix}"));
+        return (Ground::new(Accepted::No, format!("{outdated}; {fix}")), None);
     }
-    let (mut step, mut cuts) = (None, Vec::new());
-    for (place, event) in ordered.iter().enumerate() {
-        if let Some(mark) = event.after::<StepMark>().filter(|mark| mark.phase == "begin") {
-            step = scenario.steps.get(mark.index);
-        }
+    let ends = ordered
+        .iter()
+        .copied()
+        .filter(|it| it.after::<Reverted>().is_some() || it.after::<Unenforced>().is_some());
+    let run =
+        Run { table: Timetable::of(scenario, evidence), setup: setup(ordered), of_cuts: ends.collect() };
+    let (mut faults, mut doubts) = (Vec::new(), Vec::new());
+    for event in ordered {
         if let Some(applied) = event.after::<Applied>() {
-            let step = step
-                .and_then(|step| if let StepKind::Apply(apply) = &step.kind { Some(apply) } else { None });
-            cuts.push(Cut { scenario, step, applied, event, later: &ordered[place..], ordered });
+            let cut = run.cut(event, applied);
+            doubts.extend(run.unenforced(event, applied, &cut.name));
+            faults.push(cut);
         }
+        faults.extend(event.after().map(|ended| run.action(event, ended)));
     }
-    if let Some(why) = cuts.iter().find_map(Cut::ended_early) {
-        return Ground::new(Accepted::No, why);
-    }
-    if let Some(worst) = cuts.iter().flat_map(Cut::unenforced).min_by_key(|it| it.holds != Accepted::No) {
-        return worst;
+    if let Some(why) = faults.iter().find_map(|fault| fault.ended_early(&run.table)) {
+        return (Ground::new(Accepted::No, why), None);
     }
     let mut steps = ordered.iter().take_while(|event| !event.after().is_some_and(StepMark::is_undo));
-    if let Some(orphaned) = steps.find_map(|event| event.after::<OrphanedActions>()) {
-        return Ground::new(Accepted::Unknown, orphaned.in_words());
+    let orphaned = steps.find_map(|event| event.after::<OrphanedActions>()).map(Payload::in_words);
+    let endless =
+        faults.iter().find(|it| it.end.is_none()).map(|it| format!("the record has no end of {}", it.name));
+    doubts.extend(orphaned.into_iter().chain(endless).map(|said| Ground::new(Accepted::Unknown, said)));
+    let held = if faults.is_empty() {
+        "the record has no fault that had to last"
+    } else {
+        "each fault was in force for as long as the scenario says"
+    };
+    let ground = doubts.into_iter().min_by_key(|it| it.holds != Accepted::No);
+    let late = faults.iter().filter_map(|fault| fault.ended_late(&run.table)).chain(begun_late(&run.table));
+    (ground.unwrap_or_else(|| Ground::new(Accepted::Yes, held)), late.reduce(Overtime::and))
+}
+
+fn seconds(span: Duration) -> String {
+    in_seconds(span.as_secs_f64())
+}
+
+/// Finds the first fault that was late after an earlier one.
+fn begun_late(table: &Timetable<'_>) -> Option<Overtime> {
+    let mut faults = table.steps.iter().filter(|step| step.disturbs());
+    let first = faults.next()?.begin;
+    faults.find_map(|step| {
+        let (from, by) = table.delay(first, step.begin).filter(|(_, by)| *by >= RESOLUTION)?;
+        let said = format!("netsplit stalled, so the step `{}` began up to {} late", step.what, seconds(by));
+        Some(Overtime { from, to: table.end, by, is_slight: false, said })
+    })
+}
+
+impl Fault {
+    /// Returns when it would have ended if no step had been late.
+    fn due(&self, table: &Timetable<'_>) -> BootInstant {
+        let written = self.asked - table.delay(self.begin, self.asked).unwrap_or_default().1;
+        self.deadline.map_or(written, |deadline| deadline.min(written))
     }
-    match cuts.iter().find(|cut| cut.end().is_none()) {
-        Some(cut) => Ground::new(Accepted::Unknown, format!("the record has no end of {}", cut.in_words())),
-        None if cuts.is_empty() => Ground::new(Accepted::Yes, "the run made no cut"),
-        None => Ground::new(Accepted::Yes, "each cut was in force for as long as the scenario says"),
+
+    fn ended_early(&self, table: &Timetable<'_>) -> Option<String> {
+        let (end, because, due) = (self.end?, self.because?, self.due(table));
+        let [held, planned] = [end, due].map(|at| seconds(at.since(self.begin)));
+        (end + SLACK < due).then(|| format!("{} held for {held} of {planned}, because {because}", self.name))
+    }
+
+    fn ended_late(&self, table: &Timetable<'_>) -> Option<Overtime> {
+        let (to, due) = (self.end?, self.due(table));
+        let by = Some(to.since(due)).filter(|by| *by >= SLACK && self.begin <= due)?;
+        let stall = table.delay(self.begin, to).filter(|(_, stalled)| by.min(*stalled) >= RESOLUTION);
+        let because = if stall.is_some() { "netsplit stalled" } else { "netsplit could not end it in time" };
+        let [held, planned] = [to, due].map(|at| seconds(at.since(self.begin)));
+        let said = format!("{} held for {held} instead of {planned}, because {because}", self.name);
+        let from = stall.map_or(due, |(first, _)| first.min(due));
+        Some(Overtime { from, to, by, is_slight: stall.is_none() && by < SLOW_HOST, said })
     }
 }
 
-/// A cut on one node.
-struct Cut<'r> {
-    scenario: &'r Scenario,
-    step: Option<&'r ApplyStep>,
-    applied: &'r Applied,
-    event: &'r Event,
-    /// The events from `event` on.
-    later: &'r [&'r Event],
-    ordered: &'r [&'r Event],
+struct Run<'r> {
+    table: Timetable<'r>,
+    setup: Setup,
+    /// The events that say where a cut is not in force.
+    of_cuts: Vec<&'r Event>,
 }
 
-impl Cut<'_> {
-    fn in_words(&self) -> String {
-        let name = self.step.map_or(&self.applied.cut, |step| &step.name);
-        format!("the cut `{name}` on {}", self.event.node.as_deref().unwrap_or_default())
-    }
-
-    /// Returns its first end. That of a lost agent can be dated a moment before the cut's own event.
-    fn end(&self) -> Option<(BootInstant, &str)> {
-        let mut here = self.ordered.iter().filter(|event| event.node == self.event.node);
-        here.find_map(|event| {
-            Some((event.boot_ns, &*event.after::<Reverted>().filter(|it| it.cut == self.applied.cut)?.why))
-        })
-    }
-
-    fn marks(&self) -> impl DoubleEndedIterator<Item = (BootInstant, &StepMark)> {
-        self.later.iter().filter_map(|event| Some((event.boot_ns, event.after()?)))
-    }
-
-    /// Returns when the run began to revert it, or when its `for` was over.
-    fn planned_end(&self) -> Option<BootInstant> {
-        let reverts_it = |mark: &StepMark| match self.scenario.steps.get(mark.index).map(|step| &step.kind) {
-            Some(StepKind::Revert(Some(name))) => self.step.is_none_or(|step| step.name == *name),
-            Some(StepKind::Revert(None)) => true,
-            _ => false,
+impl Run<'_> {
+    fn cut(&self, event: &Event, applied: &Applied) -> Fault {
+        let (steps, node) = (&self.table.steps, event.node.as_deref().unwrap_or_default());
+        let own = steps
+            .iter()
+            .rev()
+            .filter(|step| step.begin < event.boot_ns || step.end == event.boot_ns)
+            .find_map(|step| match step.kind {
+                Some(StepKind::Apply(apply)) => Some(apply),
+                _ => None,
+            });
+        let name = own.map_or(&applied.cut, |own| &own.name);
+        // The end that a lost agent causes can be dated a moment before the cut's own event.
+        let end = self.of_cuts.iter().filter(|it| it.node == event.node).find_map(|event| {
+            Some((event.boot_ns, &*event.after::<Reverted>().filter(|it| it.cut == applied.cut)?.why))
+        });
+        let was_acted_on = |before: BootInstant| {
+            steps
+                .iter()
+                .any(|step| step.begin <= before + SLACK && (step.acts_on(node) || step.may_act_anywhere()))
         };
-        let put_back = self.later.iter().find(|event| event.after() == Some(&Checkpoint::PutBack));
-        let is_of_steps = |(at, mark): &(BootInstant, &StepMark)| {
-            !mark.is_undo() && !mark.is_end_of_run() && put_back.is_none_or(|it| *at < it.boot_ns)
-        };
-        let by_step = self.marks().find(|(_, mark)| reverts_it(mark));
-        // Without a step for it, the run reverts the cut right after the end of a step.
-        let (end, why) = self.end()?;
-        let after_steps = || match self.marks().filter(is_of_steps).take_while(|(at, _)| *at <= end).last() {
-            Some((at, mark)) if mark.phase == "end" && why == Reverted::REVERT => Some((at, mark)),
-            _ => self.marks().rfind(is_of_steps),
-        };
-        let (reverted, _) = by_step.or_else(after_steps)?;
-        Some(if self.step.is_none_or(|step| step.lease.is_some()) {
-            reverted.min(self.applied.deadline)
-        } else {
-            reverted
-        })
+        let because = end.and_then(|(at, why)| match why {
+            Reverted::RESET | Reverted::POD_GONE if was_acted_on(at) => None,
+            // That is the cluster's own reaction to the cut.
+            Reverted::RESET if self.setup.watchdog == Some(true) => None,
+            Reverted::RESET => Some("its host was reset"),
+            Reverted::POD_GONE => Some("its pod went away"),
+            Reverted::LEASE => Some("its lease ended"),
+            Reverted::REMOVED => Some("another command has ended it"),
+            // In a record without checkpoints, a watch can follow the clean-up.
+            Reverted::REVERT
+                if steps.iter().all(|step| step.end <= at || step.kind.is_none() && at <= step.begin) =>
+            {
+                None
+            }
+            _ => Some(AGENT_GONE),
+        });
+        let asked = self.table.first(|step| {
+            let reverts = |only: &Option<String>| own.is_none() || only.iter().all(|only| only == name);
+            step.begin >= event.boot_ns && matches!(step.kind, Some(StepKind::Revert(only)) if reverts(only))
+        });
+        Fault {
+            name: format!("the cut `{name}` on {node}"),
+            begin: event.boot_ns,
+            asked,
+            deadline: own.is_none_or(|own| own.lease.is_some()).then_some(applied.deadline),
+            end: end.map(|(at, _)| at),
+            because,
+        }
     }
 
-    /// Returns whether a step has acted on its node before this moment. A step without a node, such as `run`, can act on any.
-    fn was_acted_on(&self, before: BootInstant) -> bool {
-        let mut actions =
-            self.ordered.iter().filter_map(|event| event.after::<StepMark>()).filter(|mark| !mark.is_undo());
-        actions.any(|mark| {
-            mark.action.as_ref().is_some_and(|action| {
-                let is_here = action.names().next().is_none()
-                    || action.names().any(|node| Some(node) == self.event.node.as_deref());
-                is_here && action.began <= before + SLACK
-            })
-        })
+    fn action(&self, event: &Event, ended: &FaultEnded) -> Fault {
+        let (node, end) = (event.node.as_deref().unwrap_or_default(), event.boot_ns);
+        let mut meanwhile =
+            self.table.steps.iter().filter(|step| ended.since < step.begin && step.begin <= end + SLACK);
+        let is_supervised = self.setup.watchdog == Some(true) || self.setup.probed;
+        let because = match (ended.by, &ended.fault) {
+            (EndedBy::AgentGone, _) => Some(AGENT_GONE),
+            // The cluster may end a server that hangs.
+            (EndedBy::Netsplit, _) | (EndedBy::Exit, LastingFault::Pause(Server::Postgres)) => None,
+            (EndedBy::Exit, _) if is_supervised => None,
+            _ if meanwhile.any(|step| step.may_act_anywhere() || step.acts_on(node) && end <= step.end) => {
+                None
+            }
+            (EndedBy::Exit, _) => Some("the process has ended"),
+            (_, LastingFault::Stop(_) | LastingFault::Power) => Some("something else has started it"),
+            _ => Some("something else has ended it"),
+        };
+        let asked = self.table.first(|step| {
+            let is_then = ended.since < step.begin && end <= step.end + SLACK / 10;
+            is_then && step.acts_on(node) && (because.is_none() || step.restores())
+        });
+        let name = format!("{} on {node}", ended.fault);
+        Fault { name, begin: ended.since, asked, deadline: ended.deadline, end: Some(end), because }
     }
 
-    /// Returns a ground for each interface on which it was not in force. No packet may have taken an open one.
-    fn unenforced(&self) -> impl Iterator<Item = Ground> {
-        let here = self.ordered.iter().filter(|event| event.node == self.event.node);
+    /// Returns a ground for each interface on which a cut was not in force. No packet may have taken an open one.
+    fn unenforced(&self, event: &Event, applied: &Applied, name: &str) -> impl Iterator<Item = Ground> {
+        let here = self.of_cuts.iter().filter(|it| it.node == event.node);
         let places = here.filter_map(|event| event.after::<Unenforced>());
-        places.filter(|place| place.cut == self.applied.cut).map(|place| {
+        places.filter(|place| place.cut == applied.cut).map(move |place| {
             let was = if place.unread.is_some() { "may not have been" } else { "was not" };
-            let said = format!(
-                "{} {was} in force everywhere: {}; {}",
-                self.in_words(),
-                place.in_words(),
-                place.fix()
-            );
+            let said = format!("{name} {was} in force everywhere: {}; {}", place.in_words(), place.fix());
             Ground::new(if place.open { Accepted::Unknown } else { Accepted::No }, said)
         })
-    }
-
-    fn ended_early(&self) -> Option<String> {
-        let (end, why) = self.end()?;
-        let planned = self.planned_end().filter(|planned| end + SLACK < *planned)?;
-        let because = match why {
-            Reverted::RESET | Reverted::POD_GONE if self.was_acted_on(end) => return None,
-            // That is the cluster's own reaction to the cut.
-            Reverted::RESET if setup(self.ordered).watchdog == Some(true) => return None,
-            Reverted::RESET => "its host was reset",
-            Reverted::POD_GONE => "its pod went away",
-            Reverted::LEASE => "its lease ended",
-            _ => "netsplit lost its agent there",
-        };
-        let [held, planned] = [end, planned].map(|at| in_seconds(at.since(self.event.boot_ns).as_secs_f64()));
-        Some(format!("{} held for {held} of {planned}, because {because}", self.in_words()))
     }
 }

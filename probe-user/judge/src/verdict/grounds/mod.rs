@@ -3,9 +3,13 @@
 mod baseline;
 mod coverage;
 mod fault;
+mod overtime;
 mod recovery;
 #[cfg(test)]
 mod tests;
+mod timetable;
+
+pub(super) use overtime::Outcome;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,8 +18,8 @@ use netsplit_model::{
     events::{GapCause, Watched},
     system::Word,
 };
-use netsplit_record::{Accepted, Figures, History};
-use netsplit_scenario::{Evidence, Scenario};
+use netsplit_record::{Accepted, Figures, milliseconds};
+use netsplit_scenario::Scenario;
 
 /// What a run rests on.
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -24,9 +28,12 @@ pub struct Grounds {
     /// Whether the cluster was healthy before the first fault, every node had what the clients need, and each client that counts wrote
     /// steadily. If not, the verdict is `error`.
     pub baseline: Ground,
-    /// Whether each cut was in force for as long as the scenario says. If not, the verdict is `invalid`. If that is unknown, or whether an
-    /// action has lasted, the run does not pass.
+    /// Whether each fault was in force for as long as the scenario says, or the verdict does not depend on the time for which it was late. If
+    /// not, the verdict is `invalid`. If that is unknown, the run does not pass.
     pub fault: Ground,
+    /// How late netsplit ended or began a fault, in seconds. Missing if it was in time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub late_by_s: Option<f64>,
     /// Whether each observer and each client worked all the time. A statement that needs a gap is unknown, or a bound.
     pub coverage: Ground,
     /// Whether the cluster became healthy after all was put back. It counts for the verdict if `recovery_limit_s` is set.
@@ -79,18 +86,25 @@ impl Default for Ground {
 
 impl Grounds {
     /// Judges the grounds. `error` is the error that ended the run, if one did.
-    pub(super) fn of(
-        scenario: &Scenario,
-        evidence: &Evidence<'_>,
-        history: Option<&History>,
-        error: Option<&str>,
-    ) -> Self {
-        let Some((zero, history)) = evidence.zero.zip(history) else { return Self::default() };
+    pub(super) fn of(scenario: &Scenario, outcome: &Outcome<'_>, error: Option<&str>) -> Self {
+        let Outcome { evidence, history, .. } = *outcome;
+        let Some(zero) = evidence.zero else { return Self::default() };
         let gaps = coverage::gaps(evidence, zero);
         let recovered = recovery::of(evidence);
+        let ((mut fault, overtime), mut late_by_s) = (fault::of(scenario, evidence), None);
+        if let Some(late) = overtime.filter(|_| fault.holds != Accepted::No) {
+            let matters = late.matters(outcome, zero, recovered.ground.holds);
+            late_by_s = (matters || !late.is_slight).then(|| milliseconds(late.by.as_secs_f64()));
+            if matters {
+                fault = Ground::new(Accepted::No, late.said);
+            } else if late_by_s.is_some() && fault.holds == Accepted::Yes {
+                fault.said = format!("{}; the verdict does not depend on that", late.said);
+            }
+        }
         Self {
+            late_by_s,
             baseline: baseline::of(evidence, history, zero, error),
-            fault: fault::of(scenario, &evidence.events),
+            fault,
             coverage: coverage::of(&gaps),
             recovery: recovered.ground,
             gaps,
@@ -103,8 +117,11 @@ impl Grounds {
     pub(super) fn add(&mut self, group: Word, other: Self) {
         let is_later =
             other.healthy_after_s > self.healthy_after_s && other.recovery.holds == self.recovery.holds;
-        let pairs =
-            [(&mut self.baseline, other.baseline, false), (&mut self.recovery, other.recovery, is_later)];
+        let pairs = [
+            (&mut self.baseline, other.baseline, false),
+            (&mut self.fault, other.fault, false),
+            (&mut self.recovery, other.recovery, is_later),
+        ];
         for (own, Ground { holds, said }, is_worse) in pairs {
             if holds > own.holds || is_worse {
                 *own = Ground {

@@ -1,7 +1,12 @@
 //! Tests the figures of runs with several clients.
 
-use crate::verdict::{RunResult, RunVerdict, figures::lost_elsewhere};
-use netsplit_model::events::{HeldAddresses, Source, WalPosition};
+use crate::verdict::{
+    RunResult, RunVerdict,
+    figures::{harms, lost_elsewhere},
+};
+use netsplit_model::events::{
+    ClientRead, GapCause, HeldAddresses, NamedWrite, Observation, RowsTwice, Source, WalPosition, Watched,
+};
 use netsplit_record::{Accepted, ClientResult, story::Story};
 use netsplit_scenario::{ExpectationVerdict, Scenario};
 
@@ -123,4 +128,74 @@ fn a_standby_without_power_does_not_stream() {
     let result =
         judged(&story, "[[expect]]\nthat = 'replication'\nnode = 'pg2'\nstreaming = true\nthroughout = true");
     assert_eq!(result.expectations[0].verdict, ExpectationVerdict::Fail);
+}
+
+#[test]
+fn a_fresh_row_that_is_lost_does_not_make_a_read_fresh() {
+    // pg1 has the rows of `app` up to 0 s, and those of its own client. In the end, these are all of its newest rows.
+    let read = |story: Story, at: f64, of_app: Option<[u64; 2]>| {
+        let story = story.other_write("beside-pg1", "pg1", at - 0.1, 0.01, "acknowledged");
+        let own = story.events.last().and_then(|it| it.after::<NamedWrite>()).unwrap().write.id;
+        let rows =
+            Some(of_app.map(|rows| ("app", rows)).into_iter().chain([("beside-pg1", [own; 2])]).collect());
+        story.tell(
+            at,
+            "pg1",
+            Source::Client,
+            ClientRead { client: "reader".to_owned(), took_ms: 0, rows, error: None },
+        )
+    };
+    let stalest = |story: Story| {
+        let story = story.kept(61.0, |client, end| end <= 0.0 || client == "app" && end >= 5.0);
+        client(&judged(&story, ""), "reader").stalest_read
+    };
+    assert_eq!(stalest(read(cut(), 4.0, Some([17, 17]))), Some(0.0), "lost writes count only as lost");
+    let deposed = read(cut(), 22.0, Some([17, 17]));
+    assert_eq!((stalest(deposed.clone()), stalest(read(deposed, 50.0, None))), (Some(17.0), Some(45.0)));
+}
+
+#[test]
+fn several_outages_have_a_number_and_a_sum() {
+    let crash = |story: Story, at: f64| story.other_write("new-connections", "pg1", at, 5.0, "acknowledged");
+    let story =
+        [6.0, 12.0, 18.0].into_iter().fold(cut(), crash).reverted(30.0, "pg1").kept(61.0, |_, _| true);
+    let figures = judged(&story, "").figures;
+    assert_eq!([figures.outages, figures.total_outage].map(|it| it.unwrap().value), [Some(3.0), Some(15.0)]);
+    assert_eq!(figures.outage_of.as_deref(), Some("new-connections"));
+    let with_gap = story.clone().gap(40.0, Some(45.0), GapCause::Stall, &[Watched::Client("app".to_owned())]);
+    for (story, limit, verdict) in [
+        (&story, "outage = '6s'", RunVerdict::Pass),
+        (&story, "outages = 3", RunVerdict::Pass),
+        (&story, "outages = 2", RunVerdict::NotAcceptable),
+        (&story, "total_outage = '14s'", RunVerdict::NotAcceptable),
+        (&with_gap, "outages = 3", RunVerdict::Unknown),
+    ] {
+        assert_eq!(judged(story, &format!("accept.{limit}")).verdict, verdict, "{limit}");
+    }
+}
+
+#[test]
+fn writes_that_are_stored_twice_or_although_they_failed_count_with_their_keys() {
+    let mut story = cut()
+        .other_write("beside-pg1", "pg1", 1.0, 0.1, "failed")
+        .reverted(30.0, "pg1")
+        .kept(61.0, |_, _| true);
+    if let Observation::RowsKept(kept) = &mut story.events.last_mut().unwrap().observation {
+        kept.after.rows.0.insert("beside-pg1".to_owned(), vec![[1, 9999]]);
+    }
+    assert_eq!(judged(&story, "accept.stored_twice = 0").verdict, RunVerdict::Unknown, "an older record");
+    let rows = [("app", 1), ("beside-pg1", 1), ("beside-pg1", 2), ("beside-pg1", 2), ("beside-pg1", 2)];
+    let story = story.tell(61.0, "", Source::Client, RowsTwice::among("postgres", rows));
+    let result = judged(&story, "");
+    assert_eq!((result.verdict, harms(&result.figures).len()), (RunVerdict::Pass, 2));
+    for key in ["stored_twice", "failed_but_stored"] {
+        let verdicts = [0, 1].map(|most| judged(&story, &format!("accept.{key} = {most}")).verdict);
+        assert_eq!(verdicts, [RunVerdict::NotAcceptable, RunVerdict::Pass], "{key}");
+    }
+}
+
+#[test]
+fn a_row_that_was_never_acknowledged_is_no_lost_write() {
+    let story = cut().write(60.5, 0.4, "unknown").read(60.6, "pg2", 137).kept(61.0, |_, _| true);
+    assert_eq!(harms(&judged(&story, "").figures), ["rows that were read and then vanished"]);
 }

@@ -90,3 +90,25 @@ async fn a_follower_that_has_taken_a_write_has_its_failures_recorded() {
         assert_eq!(outcomes.collect::<Vec<_>>(), recorded, "{codes}");
     }
 }
+
+#[tokio::test]
+async fn a_driver_that_never_answers_has_met_the_cluster() {
+    let events = one_write(APP, "driver = 'sleep 60'\ntimeout = '100ms'", true).await;
+    let write = find::<ClientWrite>(&events).unwrap();
+    assert_eq!(
+        (write.outcome, write.took_ms > 100, find::<Gap>(&events)),
+        (WriteOutcome::Unknown, true, None)
+    );
+}
+
+#[tokio::test]
+async fn app_does_not_write_to_a_witness() {
+    let ((reporter, events), cluster) =
+        (fakes::reporter(), fakes::system("role = 'true'\nwrite = 'true'\ntimeout = '1m'"));
+    let (orders, roles) = (cluster.clients_of_run(&Roles::default()).unwrap(), SharedRoles::default());
+    lock(&roles).insert("a".to_owned(), NodeRole::WithoutData);
+    let mut app =
+        CommandClient::new(&orders[0], (RunNumber::random(), 0), &reporter, &cluster, &roles).unwrap();
+    app.operate(&StopSignal::of(&Sender::new(None))).await;
+    assert_eq!(find(&events.try_iter().collect::<Vec<_>>()), Some(&WritesTo("b".to_owned())));
+}

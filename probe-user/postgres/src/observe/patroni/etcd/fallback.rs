@@ -1,7 +1,8 @@
 //! Asks Patroni for the leader and the members while no member of etcd answers the observer.
 //!
 //! A Patroni that has lost etcd, too, can answer `GET /cluster` from its last copy of the keys. Such an answer never changes. So
-//! the observer asks every Patroni, and reports an answer only if it differs from the previous one of the same node.
+//! the observer asks every Patroni, and reports an answer only if it differs from the previous one of the same node, and if that node is not
+//! catching up with changes that another one has reported.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -11,7 +12,7 @@ use tokio::time::sleep;
 use crate::{
     access::{Access, RestApi},
     observe::{
-        patroni::rest::{Keys, cluster_view},
+        patroni::rest::{Keys, cluster_view, leader_of},
         reach::get_within,
     },
 };
@@ -28,6 +29,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 const SILENCE: Duration = Duration::from_secs(2);
 
 pub(super) struct Fallback {
+    names: Vec<String>,
     apis: Vec<RestApi>,
     keys: Keys,
     has_reported: bool,
@@ -36,6 +38,7 @@ pub(super) struct Fallback {
 impl Fallback {
     pub(super) fn new(reporter: &Reporter, inventory: &Inventory, access: &Access) -> Self {
         Self {
+            names: inventory.nodes.iter().map(|node| node.name.clone()).collect(),
             apis: inventory.nodes.iter().map(|node| access.rest(node)).collect(),
             keys: Keys::optional(reporter, inventory),
             has_reported: false,
@@ -67,14 +70,14 @@ impl Fallback {
                 self.keys.saw_nothing();
                 continue;
             };
-            if view == previous[place] {
-                self.keys.saw_no_change(&known);
-            } else {
+            if is_news(&self.names[place], [&previous[place], &view], &known) {
                 self.keys.saw(&view);
                 self.has_reported = true;
                 known.clone_from(&view);
-                previous[place] = view;
+            } else {
+                self.keys.saw_no_change(&known);
             }
+            previous[place] = view;
         }
     }
 
@@ -82,5 +85,34 @@ impl Fallback {
     pub(super) fn end(&mut self) -> bool {
         self.keys.forget();
         std::mem::take(&mut self.has_reported)
+    }
+}
+
+/// Returns whether a node's answer is newer than what is known.
+fn is_news(node: &str, [before, now]: [&ClusterView; 2], known: &ClusterView) -> bool {
+    let [was, is, known] = [before, now, known].map(leader_of);
+    before != now && (was == known || is == known || is == Some(node) && was != is)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_that_is_behind_does_not_move_the_key_back() {
+        let view = |leader: &str, paused: bool| {
+            let member = format!(r#"{{"name": "{leader}", "role": "leader", "state": "running"}}"#);
+            let members = if leader.is_empty() { "" } else { &member };
+            cluster_view(format!(r#"{{"members": [{members}], "pause": {paused}}}"#).as_bytes()).unwrap()
+        };
+        for (node, was, is, known, expected) in [
+            ("h1", "h3", "", "h3", true),
+            ("h1", "h3", "h1", "", true),
+            ("h3", "h3", "h3", "h1", false),
+            ("h3", "h3", "", "h1", false),
+        ] {
+            let answers = [&view(was, false), &view(is, true)];
+            assert_eq!(is_news(node, answers, &view(known, false)), expected, "{node}: {was} to {is}");
+        }
     }
 }

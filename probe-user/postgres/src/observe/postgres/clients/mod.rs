@@ -191,7 +191,10 @@ impl Setting<'_> {
                 let own_table = (!is_usual).then(|| {
                     ReadBack::new(self.reporter, self.inventory, self.access, &self.own, &way, &table)
                 });
-                let own_table = own_table.transpose().map_err(|error| error.to_string())?;
+                let mut own_table = own_table.transpose().map_err(|error| error.to_string())?;
+                if let Some(table) = &mut own_table {
+                    table.resumed = (self.order.restarts > 0).then(|| plan.name.clone());
+                }
                 let operations = Operations::new(self.reporter, &plan.name, session, Arc::clone(&last_id));
                 let mut writer = Writer::new(operations, &self.own, way.clone(), table.clone());
                 writer.patience = plan.timeout;
@@ -202,7 +205,9 @@ impl Setting<'_> {
                     OnTimeout::Close if is_usual => Late::CloseAndCancel,
                     OnTimeout::Close => Late::Close,
                 };
-                all.push(Box::new(move |stop| Box::pin(write(writer, own_table, stop))));
+                writer.owns_table = plan.name == APP;
+                let shared = self.order.app.database.clone();
+                all.push(Box::new(move |stop| Box::pin(write(writer, own_table, shared, stop))));
             }
         }
         Ok(all)
@@ -231,19 +236,23 @@ impl Setting<'_> {
 }
 
 /// Lets a writer work until it is stopped. With `own_table`, its database may lack the table: it then makes one, and returns the way to
-/// read it back.
+/// read it back. `shared` is the database of `app`.
 async fn write(
     mut writer: Writer,
     mut own_table: Option<ReadBack>,
+    shared: String,
     mut stop: StopSignal,
 ) -> Option<ReadBack> {
-    if let Some(read_back) = &mut own_table {
+    if let Some(read_back) = own_table.as_mut().filter(|_| writer.owns_table) {
+        // An `app` that starts again writes at once, because it may be in an outage.
+        read_back.use_database(&shared);
+    } else if let Some(read_back) = &mut own_table {
         let (database, is_made) = tokio::select! {
             found = writer.find_table() => found,
             () = stop.asked() => return None,
         };
         read_back.use_database(&database);
-        own_table.take_if(|_| !is_made);
+        own_table.take_if(|table| !is_made && (table.resumed.is_none() || database == shared));
     }
     writer.write(stop).await;
     own_table

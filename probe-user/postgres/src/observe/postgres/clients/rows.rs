@@ -15,7 +15,7 @@ use tokio::time::sleep;
 use tokio_postgres::Config;
 
 use super::{
-    OwnCluster,
+    OwnCluster, ROWS_OF_AN_AGENT,
     table::{SCHEMA, Table},
     way::Way,
 };
@@ -27,7 +27,7 @@ use netsplit_host::address_now;
 use netsplit_model::{
     clients::APP,
     cluster::Inventory,
-    events::{NodeRows, Rows, RowsFound, RowsKept, RowsUnread, Source, TableRemoved, Trouble},
+    events::{NodeRows, Rows, RowsFound, RowsKept, RowsTwice, RowsUnread, Source, TableRemoved, Trouble},
 };
 use netsplit_observe::{Reporter, timeout};
 
@@ -46,6 +46,8 @@ pub(super) struct ReadBack {
     /// The database that has the table. Behind pgbouncer, its name can differ from that in the connection string.
     database: String,
     reporter: Reporter,
+    /// The client that has written to the table under an earlier agent, if one has.
+    pub(super) resumed: Option<String>,
 }
 
 impl ReadBack {
@@ -60,8 +62,13 @@ impl ReadBack {
         let login = way.login();
         let database = login.0.get_dbname().unwrap_or_default().to_owned();
         let leader = Leader::new(inventory, access, own, login)?;
-        let mut read_back =
-            Self { leader, table: table.clone(), database: String::new(), reporter: reporter.clone() };
+        let mut read_back = Self {
+            leader,
+            table: table.clone(),
+            database: String::new(),
+            reporter: reporter.clone(),
+            resumed: None,
+        };
         read_back.use_database(&database);
         Ok(read_back)
     }
@@ -74,6 +81,9 @@ impl ReadBack {
     /// Asks for the rows until the leader answers or `limit` has passed. `of_app` are the rows that the client `app` has had acknowledged, if
     /// this is its table.
     pub(super) async fn compare(&self, of_app: Option<&BTreeSet<u64>>, limit: Duration) {
+        if self.reporter.is_handed_over() {
+            return;
+        }
         let mut why = "there was no time to ask".to_owned();
         let asking = async {
             loop {
@@ -90,6 +100,17 @@ impl ReadBack {
                 format!("the leader's rows could not be read back within {} s: {why}", limit.as_secs_f64());
             return self.reporter.send(None, Source::Client, RowsUnread { why });
         };
+        let has_first_rows =
+            |owner: &String| rows.iter().any(|(client, id)| client == owner && *id < ROWS_OF_AN_AGENT);
+        if !self.resumed.iter().all(has_first_rows) {
+            return self.reporter.send(
+                None,
+                Source::Client,
+                RowsUnread { why: RowsUnread::REMOVED.to_owned() },
+            );
+        }
+        let all = rows.iter().map(|(client, id)| (client.as_str(), *id));
+        self.reporter.send(Some(&node), Source::Client, RowsTwice::among(&self.database, all));
         let kept: Rows = rows.iter().map(|(client, id)| (client.as_str(), [*id, *id])).collect();
         if let Some(acknowledged) = of_app {
             let ids: Vec<u64> = rows.iter().filter(|(client, _)| client == APP).map(|(_, id)| *id).collect();
@@ -100,7 +121,7 @@ impl ReadBack {
             Source::Client,
             RowsKept { database: self.database.clone(), rows: kept },
         );
-        if of_app.is_some() && limit > READ_TIMEOUT {
+        if (of_app.is_some() || self.resumed.as_deref() == Some(APP)) && limit > READ_TIMEOUT {
             let others = self.leader.nodes.keys().filter(|other| **other != node);
             join_all(others.map(|other| self.report_rows_of(other))).await;
         }
@@ -157,6 +178,9 @@ impl ReadBack {
 
     /// Removes the table, or says that it may still be there.
     pub(super) async fn remove(&self) {
+        if self.reporter.is_handed_over() {
+            return;
+        }
         let removal = async {
             let (_, session) = self.leader.session().await?;
             self.drop_table(&self.table, &session).await?;

@@ -42,7 +42,7 @@ pub(super) struct Writer {
     own: OwnCluster,
     operations: Operations,
     /// Whether this client has made the table. Only it makes the table again, because the owner has to remove it.
-    owns_table: bool,
+    pub(super) owns_table: bool,
     /// The open session, and whether its server has said that it is writable.
     session: Option<(PostgresSession, bool)>,
     period: Duration,

@@ -1,0 +1,178 @@
+//! The side of a cut on which the outside view and the clients are. A source behind the cut speaks only for its side.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
+
+use super::attempt::event;
+use netsplit_model::{
+    clients::{APP, BESIDE, NEW_CONNECTIONS, PATIENT},
+    clock::BootInstant,
+    cluster::{Inventory, Node, Target},
+    events::{Applied, EtcdState, Event, EventKind, Gap, GapCause, Reverted, Watched},
+    policy::{Action, PlannedRule, PortRange, Roles, Targets, resolve},
+};
+use netsplit_record::{ClientHistory, History, RESOLUTION, View, before, by_group, in_order, zero};
+use netsplit_scenario::PreparedScenario;
+
+/// The rules of a cut, each with the node that enforces it.
+type Rules<'r> = Vec<(&'r str, &'r PlannedRule)>;
+
+/// Returns the nodes from which a cut parts this one, and not everyone else.
+fn parted_from<'c>(own: &Node, cluster: &'c Inventory, rules: &Rules<'_>) -> Vec<&'c str> {
+    let peers = |of: &Node| {
+        rules.iter().filter(|(on, _)| *on == of.name).map(|(_, it)| &it.peers).collect::<Vec<_>>()
+    };
+    let shuns_all = |node: &Node| peers(node).into_iter().any(Vec::is_empty);
+    let names =
+        |node: &Node, other: &Node| peers(node).into_iter().flatten().any(|it| it.contains(&other.address));
+    let others = cluster.nodes.iter().filter(|other| other.name != own.name && !shuns_all(other));
+    others
+        .filter(|other| shuns_all(own) || names(own, other) || names(other, own))
+        .map(|it| &*it.name)
+        .collect()
+}
+
+/// Returns the rules that cut nearly all ports, and so also those of the clients.
+fn wide<'r>(rules: &Rules<'r>) -> Rules<'r> {
+    let is_wide =
+        |ports: &[PortRange]| ports.is_empty() || ports.iter().any(|it| it.last - it.first > u16::MAX / 2);
+    let cuts = |rule: &PlannedRule| matches!(rule.action, Action::Drop | Action::Reject | Action::Reset);
+    rules
+        .iter()
+        .copied()
+        .filter(|(_, it)| cuts(it) && is_wide(&it.ports) && is_wide(&it.peer_ports))
+        .collect()
+}
+
+/// Returns the cluster with the best place for the outside view as its last node: the one that the cuts part from the fewest others, and if
+/// possible not the leader. A node that they isolate is left out, unless no other one stays up.
+pub(super) fn best_last(
+    prepared: &PreparedScenario,
+    cluster: &Inventory,
+    roles: &Roles,
+    acted_on: &BTreeSet<&str>,
+) -> Inventory {
+    let (targets, roles) =
+        (Targets { cluster: Some(cluster), local: Target::Local }, roles.clone().at_the_start());
+    let plans =
+        prepared.policies.iter().flatten().filter_map(|policy| resolve(policy, &targets, &roles).ok());
+    let plans: Vec<_> = plans.flat_map(|plan| plan.nodes).collect();
+    let all = plans.iter().flat_map(|plan| plan.rules.iter().map(|rule| (&*plan.node, rule))).collect();
+    let mut sorted = cluster.clone();
+    sorted.nodes.sort_by_cached_key(|node| {
+        Reverse((parted_from(node, cluster, &all).len(), roles.leader.as_ref() == Some(&node.name)))
+    });
+    let is_isolated = |node: &Node| 2 * parted_from(node, cluster, &wide(&all)).len() > cluster.nodes.len();
+    let stays_up = |node: &Node| !acted_on.contains(&*node.name);
+    if cluster.nodes.iter().any(|node| stays_up(node) && !is_isolated(node)) {
+        sorted.nodes.retain(|node| !stays_up(node) || !is_isolated(node));
+    }
+    sorted
+}
+
+/// A time in which the observer's node was on the smaller side of a cut.
+struct Behind<'c> {
+    node: &'c str,
+    /// The nodes on the other side.
+    others: Vec<&'c str>,
+    /// Whether it led, and the cut surely kept the other side's clients from it.
+    has_led_alone: bool,
+    from: BootInstant,
+    to: BootInstant,
+}
+
+/// Returns a gap for each time in which the outside view, or a client in its place, could not see the other side of a cut.
+pub(super) fn gaps(cluster: &Inventory, events: &[Event]) -> Vec<Event> {
+    let ordered = in_order(events);
+    let all = times_behind(cluster, &ordered);
+    let is_watched = cluster.profile().lead.is_in_store;
+    let mut gaps: Vec<_> =
+        all.iter().filter(|_| is_watched).filter_map(|it| it.of_the_view(&ordered)).collect();
+    // A client that the operator has put there stands for the applications there.
+    let is_placed = cluster.client.as_ref().is_some_and(|client| client.from.is_some());
+    let Some(zero) = zero(events).filter(|_| !is_placed && !all.is_empty()) else { return gaps };
+    for (place, group) in by_group(events).iter().enumerate() {
+        let history = History::of(&in_order(&group.events), zero);
+        for client in [APP, NEW_CONNECTIONS, PATIENT].into_iter().filter_map(|name| history.client(name)) {
+            let own = all.iter().flat_map(|behind| behind.of_a_client(client, &history));
+            gaps.extend(
+                own.map(|gap| group.name.filter(|_| place > 0).into_iter().fold(gap, Event::in_group)),
+            );
+        }
+    }
+    gaps
+}
+
+fn times_behind<'c>(cluster: &'c Inventory, ordered: &[&Event]) -> Vec<Behind<'c>> {
+    let Some(own) = cluster.nodes.iter().find(|node| node.transport == *cluster.observed_from()) else {
+        return Vec::new();
+    };
+    let mut cuts = BTreeMap::<&str, (BootInstant, Option<BootInstant>, Rules<'_>)>::new();
+    for event in ordered {
+        if let Some((applied, node)) = event.after::<Applied>().zip(event.node.as_deref()) {
+            let (.., rules) = cuts.entry(&applied.cut).or_insert((event.boot_ns, None, Vec::new()));
+            rules.extend(applied.rules.iter().map(|rule| (node, rule)));
+        } else if let Some((_, to, _)) = event.after::<Reverted>().and_then(|end| cuts.get_mut(&*end.cut)) {
+            *to = Some(event.boot_ns);
+        }
+    }
+    let behind = |(from, to, rules): (BootInstant, Option<BootInstant>, Rules<'_>)| {
+        let (others, count) = (parted_from(own, cluster, &rules), cluster.nodes.len());
+        let has_led = View::after(before(ordered, from)).holder() == Some(&own.name);
+        let has_led_alone = has_led && parted_from(own, cluster, &wide(&rules)) == others;
+        let to = to.or(Some(ordered.last()?.boot_ns))?;
+        (2 * others.len() > count || 2 * others.len() == count && has_led).then_some(Behind {
+            node: &own.name,
+            others,
+            has_led_alone,
+            from,
+            to,
+        })
+    };
+    cuts.into_values().filter_map(behind).collect()
+}
+
+impl Behind<'_> {
+    fn gap(&self, of: Watched, what: &str, from: BootInstant, until: Option<BootInstant>) -> Event {
+        let why = format!("{what} on {}, behind the cut; name another host in [observer]", self.node);
+        event(Gap { of: vec![of], cause: GapCause::NoAnswer, why, until }).seen_at(from)
+    }
+
+    /// Returns a gap if neither the store nor the other side answered. The node's own Patroni answers from an old copy then.
+    fn of_the_view(&self, ordered: &[&Event]) -> Option<Event> {
+        let mut view = View::default();
+        let blind = before(ordered, self.to).filter(|event| View::holds(event.kind())).find(|event| {
+            view.take(event);
+            let answers = |node: &&str| view.rest.get(*node).is_some_and(|rest| rest.status().is_some());
+            event.boot_ns > self.from && view.etcd != Some(true) && !self.others.iter().any(answers)
+        })?;
+        let mut later = ordered.iter().filter(|event| event.boot_ns > blind.boot_ns);
+        let until = if view.etcd.is_some() {
+            later.find(|event| event.after() == Some(&EtcdState::Reachable)).map(|event| event.boot_ns)
+        } else {
+            let news = later.find(|event| event.kind() == EventKind::LeaderKey && event.boot_ns > self.to);
+            Some(news.map_or(self.to + RESOLUTION, |event| event.boot_ns))
+        };
+        Some(self.gap(Watched::Outside, "its observers ran", self.from, until))
+    }
+
+    /// Returns a gap while the client wrote to a leader that only it could reach. Returns another one if it waited until the cut ended, while
+    /// the other side took writes.
+    fn of_a_client(&self, client: &ClientHistory, history: &History) -> Vec<Event> {
+        let gap =
+            |from, until| self.gap(Watched::Client(client.name.clone()), "the clients ran", from, until);
+        let waits = client.waits().into_iter().map(|(_, wait)| wait);
+        let wait = waits.filter(|it| {
+            it.is_stop() && it.begin < self.to && it.end.is_none_or(|end| self.to < end + RESOLUTION)
+        });
+        let wait = wait.min_by_key(|it| it.begin);
+        let stopped = wait.map_or(self.to, |wait| wait.begin.max(self.from));
+        let beside = self.others.iter().filter_map(|node| history.client(&format!("{BESIDE}{node}")));
+        let taken = beside.filter_map(|it| Some(it.acknowledged().find(|write| write.begin > stopped)?.end));
+        let taken = taken.min().filter(|from| *from < self.to).zip(wait);
+        let alone = (self.has_led_alone && self.from < stopped).then(|| gap(self.from, Some(stopped)));
+        alone.into_iter().chain(taken.map(|(from, wait)| gap(from, wait.end))).collect()
+    }
+}

@@ -1,0 +1,32 @@
+//! Notices when the controller does not run, as on a laptop that is closed. Its steps are late then.
+
+use std::{
+    sync::mpsc::{self, RecvTimeoutError, Sender},
+    thread,
+    time::Duration,
+};
+
+use super::attempt::event;
+use netsplit_model::{
+    clock::BootInstant,
+    events::{EventSink, Gap, GapCause, Watched},
+};
+use netsplit_record::RESOLUTION;
+
+const TICK: Duration = Duration::from_millis(200);
+
+/// Records each stall as a gap, until the result is dropped.
+pub(super) fn watch(events: EventSink) -> Sender<()> {
+    let (end, ended) = mpsc::channel();
+    thread::spawn(move || {
+        let mut last = BootInstant::now();
+        while ended.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
+            let since = std::mem::replace(&mut last, BootInstant::now());
+            if last.since(since) >= TICK + RESOLUTION {
+                let (of, why) = (vec![Watched::Steps], "netsplit's controller stalled".to_owned());
+                events.send(event(Gap { of, cause: GapCause::Stall, why, until: Some(last) }).seen_at(since));
+            }
+        }
+    });
+    end
+}

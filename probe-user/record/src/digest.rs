@@ -1,0 +1,154 @@
+//! The record of a run that goes on, without its old routine. A look at it costs as much after a night as after a minute.
+//!
+//! **Invariant: it has the transitions, outages and gaps of the whole record.** Counts of writes, and the peaks of old lags and reads, need
+//! the whole record.
+
+use std::{
+    collections::{BTreeMap, HashSet},
+    time::Duration,
+};
+
+use crate::{WRITE_PAUSE, patroni::decision, zero};
+use netsplit_model::{
+    clients::{APP, Session},
+    clock::BootInstant,
+    events::{ClientWrite, Environment, Event, EventKind, Observation, WriteOutcome},
+    system::Word,
+};
+
+/// Reads stay for this long, and all other events for twice as long at least.
+const RECENT: Duration = Duration::from_secs(15);
+
+/// The events that a run needs for its decisions, in the order of their arrival.
+#[derive(Debug, Default)]
+pub struct Digest {
+    events: Vec<Event>,
+    /// How many events it has got.
+    taken: usize,
+    /// The largest age of a read, or lag, that it has to show.
+    memory: Duration,
+    thinned: BootInstant,
+}
+
+/// Events of which each repeats the one before it: their group, their kind, and who sends them.
+type Series<'e> = (Option<Word>, EventKind, Option<&'e str>, &'e str, [usize; 2]);
+
+impl Digest {
+    /// Returns one that also shows reads and lags of this age.
+    pub fn remembering(memory: Duration) -> Self {
+        Self { memory, ..Self::default() }
+    }
+
+    pub fn events(&self) -> &[Event] {
+        &self.events
+    }
+
+    /// Returns how many events it has got.
+    pub fn taken(&self) -> usize {
+        self.taken
+    }
+
+    /// Takes the next events of the record. They all stay until the next call.
+    pub fn extend(&mut self, events: Vec<Event>, now: BootInstant) {
+        if now.since(self.thinned) >= RECENT / 3 {
+            self.thinned = now;
+            let (stays, joined) = self.choose(now);
+            for place in joined {
+                join(&mut self.events[place].observation);
+            }
+            let mut stays = stays.into_iter();
+            self.events.retain(|_| stays.next() == Some(true));
+        }
+        self.taken += events.len();
+        self.events.extend(events);
+    }
+
+    /// Returns whether each event stays, and the places of those that follow one which does not.
+    fn choose(&self, now: BootInstant) -> (Vec<bool>, Vec<usize>) {
+        let (events, old) = (&self.events, now - (2 * RECENT + self.memory));
+        let extra = events.iter().find_map(Event::after).map(Environment::extra_pause).unwrap_or_default();
+        let zero = zero(events).map(|zero| zero.at);
+        let (mut stays, mut joined) = (vec![true; events.len()], Vec::new());
+        // The last event of each series, and whether it repeats the one before it.
+        let (mut last, mut logged) = (BTreeMap::<Series<'_>, (usize, bool)>::new(), HashSet::new());
+        for (place, event) in events.iter().enumerate() {
+            match own(event).1 {
+                Observation::ClientRead(_) => stays[place] = event.boot_ns + RECENT > now,
+                _ if event.boot_ns > old => {}
+                Observation::Log(log) if log.after.level == "INFO" && decision(&log.after).is_none() => {
+                    let is_late = Some(event.boot_ns) >= zero;
+                    stays[place] = logged.insert((&event.node, &log.after.text, is_late));
+                }
+                // Expectations about the log count from these.
+                Observation::Step(_) | Observation::Reverted(_) => logged.clear(),
+                Observation::Hit(hit) if hit.after.last == zero => {}
+                _ if let Some(series) = series(event) => {
+                    let before =
+                        last.get(&series).copied().filter(|(it, _)| repeats(&events[*it], event, extra));
+                    if let Some((between, true)) = before {
+                        stays[between] = false;
+                        joined.push(place);
+                    }
+                    last.insert(series, (place, before.is_some()));
+                }
+                _ => {}
+            }
+        }
+        (stays, joined)
+    }
+}
+
+fn own(event: &Event) -> (Option<Word>, &Observation) {
+    match &event.observation {
+        Observation::InGroup(own) => (Some(own.after.group), &own.after.event),
+        other => (None, other),
+    }
+}
+
+fn series(event: &Event) -> Option<Series<'_>> {
+    let ((group, seen), node) = (own(event), event.node.as_deref());
+    let (node, name, numbers) = match seen {
+        Observation::Write(_) => (None, APP, [0; 2]),
+        Observation::ClientWrite(it) => {
+            (None, &*it.after.client, [(it.after.session == Session::New).into(), 0])
+        }
+        Observation::Hit(it) => (node, &*it.after.cut, [it.after.rule, it.after.part.unwrap_or_default()]),
+        Observation::Lsn(_) | Observation::Lease(_) => (node, "", [0; 2]),
+        _ => return None,
+    };
+    Some((group, seen.kind(), node, name, numbers))
+}
+
+/// Returns an event's write, when that began, and whether writes before it were left out.
+fn write(event: &Event) -> Option<(&ClientWrite, BootInstant, bool)> {
+    let (write, is_joined) = match own(event).1 {
+        Observation::Write(it) => (&it.after, it.before.is_some()),
+        Observation::ClientWrite(it) => (&it.after.write, it.before.is_some()),
+        _ => return None,
+    };
+    Some((write, event.boot_ns - Duration::from_millis(write.took_ms), is_joined))
+}
+
+/// Returns whether the next event of a series shows nothing new. `extra` is what a slow pace adds to the pause between two writes.
+fn repeats(last: &Event, next: &Event, extra: Duration) -> bool {
+    let Some(((before, ..), (write, begin, is_joined))) = write(last).zip(write(next)) else { return true };
+    let is_acknowledged = |it: &ClientWrite| it.outcome == WriteOutcome::Acknowledged;
+    (is_acknowledged(before), &last.node, before.pooled) == (is_acknowledged(write), &next.node, write.pooled)
+        && (!is_acknowledged(write) || next.boot_ns.since(begin) < WRITE_PAUSE)
+        && (is_joined || begin.since(last.boot_ns) <= WRITE_PAUSE + extra)
+}
+
+/// Notes that writes like this one came before it. No client sends a write with a `before`.
+fn join(observation: &mut Observation) {
+    match observation {
+        Observation::InGroup(own) => join(&mut own.after.event),
+        Observation::Write(it) => it.before = Some(it.after.clone()),
+        Observation::ClientWrite(it) => it.before = Some(it.after.clone()),
+        _ => {}
+    }
+}
+
+/// Returns when a write began, if a digest has left out the writes before it. Its client was not silent then.
+pub(crate) fn follows_left_out(event: &Event) -> Option<BootInstant> {
+    write(event).and_then(|(_, begin, is_joined)| is_joined.then_some(begin))
+}

@@ -1,0 +1,81 @@
+//! The number and the sum of the outages, and the writes that are stored although they should not be.
+
+#![expect(clippy::cast_precision_loss, reason = "a client writes ten rows a second")]
+
+use super::{ClientResult, Figure, client::is_on_a_route};
+use crate::{ClientHistory, History, Outage, Unseen, Zero, milliseconds, writes::whole_waits};
+use netsplit_model::{
+    accept::{Accept, CountLimit, TimeLimit},
+    clients::{Counts, Does, Session, client_in_words},
+    events::GapCause,
+};
+
+/// Returns the number of outages and their sum, each of the worst client that counts. Each is there if it has a limit, or if a client had
+/// several outages.
+pub(super) fn outages(run: Option<(&History, Zero)>, rto: &Figure, accept: &Accept) -> [Option<Figure>; 2] {
+    let limits =
+        [accept.outages.and_then(CountLimit::number), accept.total_outage.and_then(TimeLimit::seconds)];
+    let Some((history, zero)) = run.filter(|_| rto.value.is_some()) else {
+        return limits.map(|limit| limit.map(|_| Figure::unknown(&rto.rests_on).judge(limit)));
+    };
+    let counted = history.clients.iter().filter(|it| it.counts() == Counts::Always && is_on_a_route(it));
+    let each =
+        counted.clone().flat_map(|it| [Session::Kept, Session::New].map(|session| stops(it, session, zero)));
+    let (count, sum) =
+        each.fold((0, 0.0_f64), |(count, sum), own| (count.max(own.len()), sum.max(own.iter().sum())));
+    let unseen = counted
+        .clone()
+        .find_map(|it| Some(format!("{} was not seen all the time: {}", it.name, it.unseen.as_ref()?)));
+    let open = unseen.clone().or_else(|| rto.at_least.then(|| rto.rests_on.clone()));
+    let figure = |value, open: Option<String>, limit: Option<f64>| {
+        let exact = || Figure::exactly(value, "all times of 2 s or more without an acknowledgement");
+        (count > 1 || limit.is_some())
+            .then(|| open.map_or_else(exact, |why| Figure::at_least(value, why)).judge(limit))
+    };
+    [figure(count as f64, unseen, limits[0]), figure(milliseconds(sum), open, limits[1])]
+}
+
+/// Returns the seconds that were seen of each outage of a session. A gap does not make two outages of one.
+fn stops(client: &ClientHistory, session: Session, zero: Zero) -> Vec<f64> {
+    let seen = |wait: Outage| {
+        let parts =
+            wait.without(&client.gaps).into_iter().filter(|it| it.is_stop() && it.seen_until > zero.at);
+        parts.map(|part| part.seconds()).reduce(|one, other| one + other)
+    };
+    whole_waits(client.writes_of(session)).into_iter().filter(Outage::is_stop).filter_map(seen).collect()
+}
+
+/// Returns the writes of all clients that are stored twice, and those that are stored although they failed. Each is there if it has a
+/// limit, or is above 0.
+pub(super) fn surplus(
+    history: Option<&History>,
+    clients: &[ClientResult],
+    accept: &Accept,
+) -> [Option<Figure>; 2] {
+    let mut gaps = history.iter().flat_map(|history| &history.clients).flat_map(|client| &client.gaps);
+    let lost = gaps.find(|gap| gap.cause == GapCause::Connection);
+    let figure =
+        |count: fn(&ClientResult) -> Option<u64>, limit: Option<CountLimit>, gap: Option<&Unseen>| {
+            let (mut writers, limit) =
+                (clients.iter().filter(|it| it.does == Does::Write), limit.and_then(CountLimit::number));
+            let sum = writers.clone().filter_map(count).reduce(|one, other| one + other);
+            let whose = |it: &ClientResult| {
+                Some(format!("{} from {}", count(it).filter(|own| *own > 0)?, client_in_words(&it.name)))
+            };
+            let mut said: Vec<_> = writers.clone().filter_map(whose).collect();
+            let unread = writers
+                .find(|it| count(it).is_none())
+                .map(|it| format!("the rows of {} were not read back", it.name));
+            let open = unread.or(gap.map(|gap| format!("not all writes were recorded: {}", gap.why)));
+            let at_least = open.is_some() && sum.is_some();
+            said.extend(open.or(sum.is_none().then(|| "no client wrote".to_owned())));
+            let rests_on =
+                if said.is_empty() { "the leader's rows after the run".to_owned() } else { said.join("; ") };
+            (limit.is_some() || sum > Some(0))
+                .then(|| Figure::new(sum.map(|sum| sum as f64), at_least, rests_on).judge(limit))
+        };
+    [
+        figure(|it| it.stored_twice, accept.stored_twice, None),
+        figure(|it| it.failed_but_stored, accept.failed_but_stored, lost),
+    ]
+}

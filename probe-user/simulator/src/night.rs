@@ -1,0 +1,101 @@
+//! A run of many hours with as many events as a real one, for the bench.
+
+use std::{cell::RefCell, rc::Rc, time::Duration};
+
+use netsplit_judge::{
+    runner::{Cluster, Cutting, RunNotice, run_in_memory_for},
+    scenario::Scenario,
+};
+use netsplit_model::{
+    clock::{BootInstant, VirtualTime, in_virtual_time},
+    events::{Event, HitSummary, LogEntry, Source},
+    lock,
+};
+use rustix::time::{ClockId, clock_gettime};
+
+use crate::{
+    Behaviour, Case, Fault, OBSERVER, System,
+    agent::SharedWorld,
+    run::prepare,
+    time::{START, instant},
+};
+
+/// A standby is cut off. All that reads the record meanwhile is in use: the progress, `until` and `abort`.
+const SCENARIO: &str = "title = 'A night'
+accept = { outage = '30s', abort = true }
+step = [
+  { rule = [{ node = 'n3', direction = 'both', action = 'drop' }] },
+  { until = 'new-leader', within = 'MINUTESm' },
+  { revert = true },
+]
+expect = [{ that = 'leader-unchanged', abort = true }, { that = 'no-acknowledged-write-lost', client = '*' }]";
+
+#[derive(Debug)]
+pub struct Night {
+    pub scenario: Scenario,
+    pub events: Vec<Event>,
+    /// The controller's processor time in each minute, without that of the simulated world.
+    pub minutes: Vec<Duration>,
+}
+
+/// A clock that adds what only a long run notices, and measures the time between two sleeps.
+struct Clock {
+    world: SharedWorld,
+    /// The processor time at the end of the last sleep, and that of each minute.
+    used: RefCell<(Duration, Vec<Duration>)>,
+}
+
+fn processor_time() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
+}
+
+impl VirtualTime for Clock {
+    fn now(&self) -> BootInstant {
+        self.world.now()
+    }
+
+    fn sleep(&self, span: Duration) {
+        let second = || self.now().since(instant(START)).as_secs();
+        let ((woke, minutes), before) = (&mut *self.used.borrow_mut(), second());
+        let minute = usize::try_from(before / 60).expect("a short run");
+        minutes.resize(minute + 1, Duration::ZERO);
+        minutes[minute] += processor_time().saturating_sub(*woke);
+        self.world.sleep(span);
+        if second() > before {
+            let world = &mut *lock(&self.world.0);
+            for node in 0..OBSERVER {
+                let text = format!("no action. I am (node {node}), a secondary, and following a leader (n1)");
+                world.out.tell(
+                    node,
+                    Some(node),
+                    Source::Log,
+                    LogEntry { level: "INFO".to_owned(), text, written: None },
+                );
+            }
+            if let Some((node, parts)) = &mut world.cut {
+                (parts[0].rules[0].packets, parts[0].rules[0].last) = (before, Some(instant(world.out.now)));
+                world.out.tell(*node, Some(*node), Source::Kernel, HitSummary::all_of(&parts[0]).remove(0));
+            }
+        }
+        *woke = processor_time();
+    }
+}
+
+/// Simulates a run under Patroni whose cut lasts for so many minutes.
+pub fn night(minutes: usize) -> Night {
+    let mut case = Case {
+        system: System::Patroni,
+        behaviour: Behaviour::default(),
+        disturbances: Vec::new(),
+        ..Case::plain(0)
+    };
+    case.script.faults = vec![Fault::Cut { node: 2, lease: None }];
+    let (world, prepared) =
+        (SharedWorld::of(&case), prepare(&SCENARIO.replace("MINUTES", &minutes.to_string())));
+    lock(&world.0).out.is_fast = true;
+    let cluster = Cluster { inventory: &case.inventory(), connect: &world, cutting: &Cutting::default() };
+    let clock = Rc::new(Clock { world: world.clone(), used: RefCell::new((processor_time(), Vec::new())) });
+    let events =
+        in_virtual_time(clock.clone(), || run_in_memory_for(&prepared, &cluster, &mut |_: RunNotice<'_>| {}));
+    Night { scenario: prepared.scenario().clone(), events, minutes: clock.used.take().1 }
+}

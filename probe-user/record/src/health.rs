@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use crate::{Coverage, Unseen, View, app, lacks_now, stops, watched_by, writing};
+use crate::{Coverage, Unseen, View, WRITE_PAUSE, Write, app, lacks_now, stops, watched_by, writing};
 use netsplit_model::{
+    clients::Session,
     clock::BootInstant,
     events::{
         Checkpoint, ClientWrite, EndedBy, Event, FaultEnded, GapCause, NodeRole, Reverted, StepMark, Watched,
@@ -68,6 +69,9 @@ pub fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootIn
         matches!(event.after(), Some(NodeRole::Unknown(_)))
             && !coverage.is_blind(watched_by(event).as_slice(), event.boot_ns + Duration::from_nanos(1))
     };
+    let mut later = ordered.iter().filter(|event| event.boot_ns > now);
+    let next = later.find_map(|event| Some(Write::of(event, event.after()?, Session::Kept)));
+    let hangs = next.is_some_and(|write| write.begin + WRITE_PAUSE < now);
     let so_far = ordered.iter().copied().take_while(|event| event.boot_ns <= now);
     let ordered = &so_far.filter(|event| !is_blink(event)).collect::<Vec<_>>();
     let of_nodes =
@@ -93,7 +97,8 @@ pub fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootIn
     let idle = coverage.gaps(&app()).find(is_present).filter(|_| writing(ordered).is_none()).cloned();
     let lacks = if idle.is_some() { view.lacks(nodes) } else { lacks_now(ordered, nodes) };
     let last_write = ordered.iter().rev().find_map(|event| event.after::<ClientWrite>());
-    let is_acknowledged = last_write.is_some_and(|write| write.outcome == WriteOutcome::Acknowledged);
+    let is_acknowledged =
+        !hangs && last_write.is_some_and(|write| write.outcome == WriteOutcome::Acknowledged);
     // No write has ended since the last step began, and none has failed.
     if idle.is_none()
         && !lacks.is_empty()

@@ -156,12 +156,18 @@ fn verdict(
     is_aborted: bool,
 ) -> Option<Judged> {
     let error = |reason: &str| Some((RunVerdict::Error, Some(reason.to_owned())));
+    // A step cannot start a server that something else has started.
+    let mut failed =
+        record.steps.iter().filter(|step| step.error.is_some()).filter_map(|it| scenario.steps.get(it.index));
+    let was_undone = grounds.fault.holds == Accepted::No
+        && grounds.late_by_s.is_none()
+        && failed.any(|step| matches!(&step.kind, StepKind::Act(act) if act.action.restores()));
     match &record.end {
         EndMark::Missing => {
             return error("the record ends before the run did: netsplit was killed, or the file is cut off");
         }
-        EndMark::Failed(reason) => return error(reason),
-        EndMark::Whole => {}
+        EndMark::Failed(reason) if !was_undone => return error(reason),
+        EndMark::Failed(_) | EndMark::Whole => {}
     }
     let Some(setup) = setup else {
         return error("the record does not describe the cluster, so no time limit can be computed");

@@ -2,7 +2,7 @@
 
 use super::{GapRecord, Ground};
 use netsplit_model::{
-    clock::in_seconds,
+    clock::{BootInstant, in_seconds},
     events::{Checkpoint, GapCause, Watched},
 };
 use netsplit_record::{Accepted, RESOLUTION, Unseen, Zero, checkpoint};
@@ -16,7 +16,17 @@ pub(super) fn gaps(evidence: &Evidence<'_>, zero: Zero) -> Vec<GapRecord> {
     let from = checkpoint(&evidence.events, Checkpoint::Baseline).unwrap_or(zero.at);
     let to = checkpoint(&evidence.events, Checkpoint::End).unwrap_or(evidence.end);
     let all = evidence.coverage.all().iter().filter(|gap| gap.overlaps(from, to));
+    // The agent of a lab is a part of the controller, and reports the same stall.
+    let is_same = |own: &Unseen, other: &Unseen| {
+        let is_near =
+            |one: BootInstant, other: BootInstant| one.max(other).since(one.min(other)) < RESOLUTION / 4;
+        other.of != own.of
+            && other.cause == own.cause
+            && is_near(own.since, other.since)
+            && is_near(own.end(), other.end())
+    };
     let is_told = |gap: &&Unseen| match gap.cause {
+        _ if gap.of == Watched::Steps => !evidence.coverage.all().iter().any(|other| is_same(gap, other)),
         GapCause::Stall => true,
         GapCause::Connection => gap.is_long(),
         _ => gap.end().min(to).since(gap.since) >= RESOLUTION,

@@ -22,6 +22,7 @@ use netsplit_scenario::{Evidence, Scenario, StepKind};
 const SLOW_HOST: Duration = Duration::from_secs(5);
 
 const AGENT_GONE: &str = "netsplit lost its agent there";
+const REMOVED: &str = "another command has ended it";
 
 /// A fault on one node.
 struct Fault {
@@ -102,7 +103,9 @@ impl Fault {
     fn ended_early(&self, table: &Timetable<'_>) -> Option<String> {
         let (end, because, due) = (self.end?, self.because?, self.due(table));
         let [held, planned] = [end, due].map(|at| seconds(at.since(self.begin)));
-        (end + SLACK < due).then(|| format!("{} held for {held} of {planned}, because {because}", self.name))
+        // An agent looks for its cut only every few seconds.
+        let verb = if because == REMOVED { "was last seen after" } else { "held for" };
+        (end + SLACK < due).then(|| format!("{} {verb} {held} of {planned}, because {because}", self.name))
     }
 
     fn ended_late(&self, table: &Timetable<'_>) -> Option<Overtime> {
@@ -152,7 +155,7 @@ impl Run<'_> {
             Reverted::RESET => Some("its host was reset"),
             Reverted::POD_GONE => Some("its pod went away"),
             Reverted::LEASE => Some("its lease ended"),
-            Reverted::REMOVED => Some("another command has ended it"),
+            Reverted::REMOVED => Some(REMOVED),
             // In a record without checkpoints, a watch can follow the clean-up.
             Reverted::REVERT
                 if steps.iter().all(|step| step.end <= at || step.kind.is_none() && at <= step.begin) =>

@@ -1,9 +1,11 @@
 //! Tests the grounds on made-up records.
 
 use crate::verdict::{RunResult, RunVerdict};
+use netsplit_model::cluster::Server;
 use netsplit_model::cut::{CutStatus, HookKind, HookStatus};
 use netsplit_model::events::{
-    Checkpoint, ClientReady, GapCause, Observation, OrphanedActions, Reverted, Source, WalPosition, Watched,
+    Checkpoint, ClientReady, EndedBy, FaultEnded, GapCause, LastingFault, Observation, OrphanedActions,
+    Reverted, Source, StepMark, WalPosition, Watched,
 };
 use netsplit_record::{
     Accepted, in_order, lacks_for_a_fault,
@@ -229,4 +231,44 @@ fn a_stall_at_the_end_hides_the_recovery_only_if_it_is_long_and_came_first() {
 fn a_node_that_goes_down_while_the_rows_are_read_has_not_recovered() {
     let story = ended(steps().writing(-8.0, 30.0), 20.05, Reverted::REVERT).stopped(30.2, "pg3");
     assert_eq!(judged(story, 30.0, "", "").verdict, RunVerdict::NotAcceptable);
+}
+
+#[test]
+fn only_the_scenario_and_the_cluster_may_end_the_fault_of_an_action() {
+    use {
+        EndedBy::{AgentGone, Exit, Other},
+        LastingFault::{Link, Pause, Power, Stop},
+        RunVerdict::{Invalid, Pass},
+    };
+    let text = "title = 't'\nexpect = []\nstep = [{ stop = 'patroni', node = 'pg2' }, { wait = '20s' }, { start = 'patroni', node = 'pg2' }]";
+    let scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
+    let link = || Link("eth0".to_owned());
+    for (fault, by, deadline, error, verdict) in [
+        (Stop(Server::Patroni), Other, None, Some("it runs already"), Invalid),
+        (Power, Other, Some(10.0), None, Invalid),
+        (link(), AgentGone, None, None, Invalid),
+        (link(), Other, Some(3.2), None, Pass),
+        (Pause(Server::Patroni), Exit, None, None, Invalid),
+        (Pause(Server::Postgres), Exit, None, None, Pass),
+    ] {
+        let mut ended = FaultEnded::new(fault, boot(0.0), by);
+        ended.deadline = deadline.map(boot);
+        let last = StepMark {
+            index: 2,
+            phase: "end".to_owned(),
+            error: error.map(str::to_owned),
+            ..StepMark::default()
+        };
+        let story =
+            Story::healthy().writing(-8.0, 30.0).step(-0.1, 0, "stop", "begin").acted(-0.1, 0.0, "pg2");
+        let story = story.step(0.0, 1, "wait", "begin").tell(3.0, "pg2", Source::Agent, ended.clone());
+        let story = story.step(20.0, 1, "wait", "end").step(20.0, 2, "start", "begin").tell(
+            20.1,
+            "",
+            Source::Scenario,
+            last,
+        );
+        let result = RunResult::of("r", &scenario, &story.rows(30.5, &[]).over(31.0, 3, error).events);
+        assert_eq!(result.verdict, verdict, "{ended:?}: {:?}", result.reason);
+    }
 }

@@ -50,9 +50,13 @@ impl Story {
         self
     }
 
-    /// Adds a read that sees the rows of `app` up to this one.
+    /// Adds a read that sees the rows of `app` up to this one, and those that others had written by then.
     pub fn read(self, at: f64, node: &str, last: u64) -> Self {
-        let rows = Some([(APP, [1, last])].into_iter().collect());
+        let until =
+            self.events.iter().find(|it| it.after::<ClientWrite>().is_some_and(|write| write.id == last));
+        let then = self.events.iter().filter(|it| until.is_some_and(|until| it.boot_ns <= until.boot_ns));
+        let others = then.filter_map(|it| it.after::<NamedWrite>()).map(|it| (&*it.client, [it.write.id; 2]));
+        let rows = Some(others.chain([(APP, [1, last])]).collect());
         self.tell(
             at,
             node,

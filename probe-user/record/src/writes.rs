@@ -42,7 +42,7 @@ impl Outage {
     /// Returns whether writes had stopped, and were not seen to be back at this moment.
     pub fn lasts_at(&self, at: BootInstant) -> bool {
         // The attempt that meets a fault can begin a moment after it.
-        self.is_stop() && self.begin < at + WRITE_PAUSE / 10 && at <= self.end.unwrap_or(self.seen_until)
+        self.is_stop() && self.begin < at + WRITE_PAUSE / 10 && at < self.end.unwrap_or(self.seen_until)
     }
 
     /// Returns the parts of a wait in which the client worked, and was seen. There is at least one, which can be empty.

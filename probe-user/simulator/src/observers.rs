@@ -103,7 +103,7 @@ impl Observers {
                 continue;
             }
             if let Some(since) = self.hosts[host].stalled_since.take() {
-                let (of, until) = (watched(host, clients), Some(instant(out.now)));
+                let (of, until) = (watched(self.system, host, clients), Some(instant(out.now)));
                 let gap = Gap { of, cause: GapCause::Stall, why: "the machine stalled".to_owned(), until };
                 out.send(host, event(since, None, Source::Agent, gap));
             }
@@ -116,7 +116,7 @@ impl Observers {
                 (node, _) => self.look_at_node(node, cluster, out),
             }
             if was_lost {
-                out.tell(host, None, Source::Agent, SeenAgain { of: watched(host, clients) });
+                out.tell(host, None, Source::Agent, SeenAgain { of: watched(self.system, host, clients) });
             }
         }
     }
@@ -129,8 +129,12 @@ impl Observers {
         let lost =
             LostAgent { host: NODES.get(host).unwrap_or(&"mon").to_string(), observer: host == OBSERVER };
         let (why, node) = (lost.in_words(), Some(host));
-        let gap =
-            Gap { of: watched(host, clients), cause: GapCause::Connection, why: why.clone(), until: None };
+        let gap = Gap {
+            of: watched(self.system, host, clients),
+            cause: GapCause::Connection,
+            why: why.clone(),
+            until: None,
+        };
         out.sink.send(event(since, None, Source::Agent, lost));
         out.sink.send(event(since, None, Source::Agent, gap));
         if host == OBSERVER {
@@ -247,7 +251,8 @@ pub(crate) fn role(place: usize, state: &State, out: &Outbox) -> NodeRole {
 }
 
 /// Returns all that the agent of a host watches.
-fn watched(host: usize, clients: &Clients) -> Vec<Watched> {
+fn watched(system: System, host: usize, clients: &Clients) -> Vec<Watched> {
     let own = NODES.get(host).map_or(Watched::Outside, |node| Watched::Node((*node).to_owned()));
-    [own].into_iter().chain(clients.on(host).map(Watched::Client)).collect()
+    let own = Some(own).filter(|_| host != OBSERVER || system == System::Patroni);
+    own.into_iter().chain(clients.on(host).map(Watched::Client)).collect()
 }

@@ -7,7 +7,7 @@ use std::{
 
 use super::attempt::event;
 use netsplit_model::{
-    clients::{APP, BESIDE, NEW_CONNECTIONS, PATIENT},
+    clients::{APP, BESIDE, NEW_CONNECTIONS, PATIENT, READER},
     clock::BootInstant,
     cluster::{Inventory, Node, Target},
     events::{Applied, EtcdState, Event, EventKind, Gap, GapCause, Reverted, Watched},
@@ -77,8 +77,9 @@ struct Behind<'c> {
     node: &'c str,
     /// The nodes on the other side.
     others: Vec<&'c str>,
-    /// Whether it led, and the cut surely kept the other side's clients from it.
-    has_led_alone: bool,
+    has_led: bool,
+    /// Whether the cut surely had the clients' ports.
+    is_wide: bool,
     from: BootInstant,
     to: BootInstant,
 }
@@ -95,7 +96,9 @@ pub(super) fn gaps(cluster: &Inventory, events: &[Event]) -> Vec<Event> {
     let Some(zero) = zero(events).filter(|_| !is_placed && !all.is_empty()) else { return gaps };
     for (place, group) in by_group(events).iter().enumerate() {
         let history = History::of(&in_order(&group.events), zero);
-        for client in [APP, NEW_CONNECTIONS, PATIENT].into_iter().filter_map(|name| history.client(name)) {
+        for client in
+            [APP, NEW_CONNECTIONS, PATIENT, READER].into_iter().filter_map(|name| history.client(name))
+        {
             let own = all.iter().flat_map(|behind| behind.of_a_client(client, &history));
             gaps.extend(
                 own.map(|gap| group.name.filter(|_| place > 0).into_iter().fold(gap, Event::in_group)),
@@ -121,12 +124,13 @@ fn times_behind<'c>(cluster: &'c Inventory, ordered: &[&Event]) -> Vec<Behind<'c
     let behind = |(from, to, rules): (BootInstant, Option<BootInstant>, Rules<'_>)| {
         let (others, count) = (parted_from(own, cluster, &rules), cluster.nodes.len());
         let has_led = View::after(before(ordered, from)).holder() == Some(&own.name);
-        let has_led_alone = has_led && parted_from(own, cluster, &wide(&rules)) == others;
+        let is_wide = parted_from(own, cluster, &wide(&rules)) == others;
         let to = to.or(Some(ordered.last()?.boot_ns))?;
         (2 * others.len() > count || 2 * others.len() == count && has_led).then_some(Behind {
             node: &own.name,
             others,
-            has_led_alone,
+            has_led,
+            is_wide,
             from,
             to,
         })
@@ -163,6 +167,9 @@ impl Behind<'_> {
     fn of_a_client(&self, client: &ClientHistory, history: &History) -> Vec<Event> {
         let gap =
             |from, until| self.gap(Watched::Client(client.name.clone()), "the clients ran", from, until);
+        if client.name == READER {
+            return self.is_wide.then(|| gap(self.from, Some(self.to))).into_iter().collect();
+        }
         let waits = client.waits().into_iter().map(|(_, wait)| wait);
         let wait = waits.filter(|it| {
             it.is_stop() && it.begin < self.to && it.end.is_none_or(|end| self.to < end + RESOLUTION)
@@ -172,7 +179,8 @@ impl Behind<'_> {
         let beside = self.others.iter().filter_map(|node| history.client(&format!("{BESIDE}{node}")));
         let taken = beside.filter_map(|it| Some(it.acknowledged().find(|write| write.begin > stopped)?.end));
         let taken = taken.min().filter(|from| *from < self.to).zip(wait);
-        let alone = (self.has_led_alone && self.from < stopped).then(|| gap(self.from, Some(stopped)));
+        let alone =
+            (self.has_led && self.is_wide && self.from < stopped).then(|| gap(self.from, Some(stopped)));
         alone.into_iter().chain(taken.map(|(from, wait)| gap(from, wait.end))).collect()
     }
 }

@@ -23,11 +23,11 @@ pub(super) fn outages(run: Option<(&History, Zero)>, rto: &Figure, accept: &Acce
         counted.clone().flat_map(|it| [Session::Kept, Session::New].map(|session| stops(it, session, zero)));
     let (count, sum) =
         each.fold((0, 0.0_f64), |(count, sum), own| (count.max(own.len()), sum.max(own.iter().sum())));
-    let unseen = counted
-        .clone()
-        .find_map(|it| Some(format!("{} was not seen all the time: {}", it.name, it.unseen.as_ref()?)));
-    let open = unseen.clone().or_else(|| rto.at_least.then(|| rto.rests_on.clone()));
-    let figure = |value, open: Option<String>, limit: Option<f64>| {
+    // The RTO and the ground `coverage` have the reasons.
+    let unseen =
+        counted.clone().any(|it| it.unseen.is_some()).then_some("a client was not seen all the time");
+    let open = unseen.or(rto.at_least.then_some("an outage can be longer than what was seen"));
+    let figure = |value, open: Option<&str>, limit: Option<f64>| {
         let exact = || Figure::exactly(value, "all times of 2 s or more without an acknowledgement");
         (count > 1 || limit.is_some())
             .then(|| open.map_or_else(exact, |why| Figure::at_least(value, why)).judge(limit))

@@ -13,8 +13,8 @@ use netsplit_model::{
     policy::{Role, Roles},
 };
 use netsplit_record::{
-    Coverage, Metrics, Transition, View, Zero, before, cut_ends, first_action, in_order, leaders_of_groups,
-    member_back, metrics, new_leader, setup, sources_of_lead, touched, transitions, zero,
+    Coverage, Metrics, Transition, TransitionKind, View, Zero, before, cut_ends, first_action, in_order,
+    leaders_of_groups, member_back, metrics, new_leader, setup, sources_of_lead, touched, transitions, zero,
 };
 
 /// The record of one run, prepared once for all its expectations.
@@ -77,7 +77,7 @@ impl<'run> Evidence<'run> {
         let Metrics { detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s, .. } =
             &mut metrics;
         for at_s in [detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s] {
-            at_s.take_if(|at_s| was_seen_late(&transitions, *at_s));
+            at_s.take_if(|at_s| was_seen_late(&transitions, *at_s, false));
         }
         // A successor shows only that the old leader, which was not seen, has lost the lead by now.
         let ended = transitions.iter().find(|it| Some(it.at_s) == metrics.leader_lost_s);
@@ -121,7 +121,7 @@ impl<'run> Evidence<'run> {
     pub fn exact_metrics(&self) -> Metrics {
         let mut metrics = self.metrics.clone();
         let mut times = metrics.writes_stopped_s.into_iter().chain(metrics.writes_back_s);
-        if times.any(|at_s| was_seen_late(&self.transitions, at_s)) {
+        if times.any(|at_s| was_seen_late(&self.transitions, at_s, true)) {
             (metrics.writes_stopped_s, metrics.writes_back_s) = (None, None);
         }
         metrics
@@ -201,9 +201,11 @@ impl<'run> Evidence<'run> {
     }
 }
 
-/// Returns whether a change at this time was seen after a gap. Several changes have the time at which a gap ends.
-fn was_seen_late(transitions: &[Transition], at_s: f64) -> bool {
-    transitions.iter().any(|change| change.at_s.total_cmp(&at_s).is_eq() && change.earliest_s.is_some())
+/// Returns whether a change of the writes, or another one, at this time was seen after a gap. Several changes have the time at which a gap ends.
+fn was_seen_late(transitions: &[Transition], at_s: f64, of_writes: bool) -> bool {
+    let kinds = [TransitionKind::WritesStopped, TransitionKind::WritesBack];
+    let mut meant = transitions.iter().filter(|change| kinds.contains(&change.what) == of_writes);
+    meant.any(|change| change.at_s.total_cmp(&at_s).is_eq() && change.earliest_s.is_some())
 }
 
 /// Returns what shows whether the nodes serve that had a cut or an action.

@@ -5,7 +5,7 @@ use netsplit_model::clients::APP;
 
 use super::{Fact, Oracle, RESOLUTION, excuses::Need, is_stop};
 use crate::{
-    Expect, Fault, System,
+    Expect, Fault, Hindrance, System,
     time::{Ms, Span},
     truth::State,
 };
@@ -124,7 +124,10 @@ impl Oracle<'_> {
     fn members_are_back(&self, limit: u64) -> Fact {
         let truth = self.truth;
         let from = if self.case.script.stops_a_server() { truth.stop_due } else { truth.cut_ended };
-        let Some(from) = from else { return Fact::Close };
+        // A node that someone else has started is back before its step.
+        let Some(from) = from.filter(|_| truth.hindrances().all(|it| it != Hindrance::Undone)) else {
+            return Fact::Close;
+        };
         let back = truth.first(from + 100, |state| self.touched().all(|node| state.nodes[node].serves));
         // The manual lets the expectation fail for a node that never left.
         let away = truth.spans(|state| self.touched().any(|node| !state.nodes[node].is_member));

@@ -15,7 +15,9 @@ pub(crate) fn of_overtime(in_time: &Run, truth: &Truth, result: &RunResult) -> O
     let is_verdict =
         matches!(result.verdict, RunVerdict::Pass | RunVerdict::NotAcceptable | RunVerdict::Fail);
     let oracle = Oracle::new(&in_time.case, &in_time.truth, &in_time.result);
-    let why = oracle.objection(result.verdict).filter(|_| is_longer && is_verdict)?;
+    let unsaid =
+        result.grounds.late_by_s.is_none().then_some("it is shorter, and the result does not say that");
+    let why = oracle.objection(result.verdict).or(unsaid).filter(|_| is_longer && is_verdict)?;
     Some(Contradiction {
         subject: "verdict after a longer fault".to_owned(),
         said: format!("{:?}: {}", result.verdict, result.reason.as_deref().unwrap_or("-")),

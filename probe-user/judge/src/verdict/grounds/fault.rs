@@ -158,7 +158,8 @@ impl Run<'_> {
             Reverted::REMOVED => Some(REMOVED),
             // In a record without checkpoints, a watch can follow the clean-up.
             Reverted::REVERT
-                if steps.iter().all(|step| step.end <= at || step.kind.is_none() && at <= step.begin) =>
+                if own.is_none()
+                    || steps.iter().all(|step| step.end <= at || step.kind.is_none() && at <= step.begin) =>
             {
                 None
             }
@@ -168,6 +169,9 @@ impl Run<'_> {
             let reverts = |only: &Option<String>| own.is_none() || only.iter().all(|only| only == name);
             step.begin >= event.boot_ns && matches!(step.kind, Some(StepKind::Revert(only)) if reverts(only))
         });
+        // Without its step, it is unknown when the cut was to be reverted.
+        let asked =
+            end.filter(|(_, why)| own.is_none() && *why == Reverted::REVERT).map_or(asked, |(at, _)| at);
         Fault {
             name: format!("the cut `{name}` on {node}"),
             begin: event.boot_ns,

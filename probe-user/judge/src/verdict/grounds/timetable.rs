@@ -7,7 +7,7 @@ use netsplit_model::{
     events::{Acted, StepMark, Watched},
 };
 use netsplit_record::end_of_steps;
-use netsplit_scenario::{Evidence, Scenario, StepKind};
+use netsplit_scenario::{Evidence, Scenario, Step, StepKind};
 
 /// A fault that ends this much too early or too late is as written. The last moment at which a host saw it is no more exact.
 pub(super) const SLACK: Duration = Duration::from_secs(1);
@@ -55,7 +55,11 @@ impl<'r> Timetable<'r> {
         let mut steps: Vec<Done<'r>> = Vec::new();
         for event in evidence.events.iter().take_while(|event| event.boot_ns <= end) {
             let Some(mark) = event.after::<StepMark>().filter(|mark| !mark.is_undo()) else { continue };
-            let (at, kind) = (event.boot_ns, scenario.steps.get(mark.index).map(|step| &step.kind));
+            // People change the scenario of a stored run, to judge it again. Another `wait` there does not make the run late.
+            let is_same =
+                |step: &&Step| !matches!(step.kind, StepKind::Wait(_)) || step.in_words() == mark.what;
+            let (at, kind) =
+                (event.boot_ns, scenario.steps.get(mark.index).filter(is_same).map(|step| &step.kind));
             if mark.phase == "begin" {
                 steps.push(Done { kind, what: &mark.what, begin: at, end: at, action: None });
             } else if let Some(last) = steps.last_mut() {

@@ -12,8 +12,9 @@ fn no_format_says_pass_without_the_writes_that_were_lost_beside_a_node() {
     let story =
         Story::healthy().with_clients().writing(-8.0, 30.0).applied(0.0, "pg1").hit(0.5, "pg1", 0.0, 9);
     let story =
-        story.others_write("beside-pg1", "pg1", -8.0, 5.0).others_write("new-connections", "pg1", -8.0, 30.0);
-    let story = story.read(9.0, "pg2", 17).reverted(20.0, "pg1");
+        story.others_write("beside-pg1", "pg1", -8.0, 0.0).others_write("new-connections", "pg1", -8.0, 30.0);
+    // pg2 has none of the rows that are lost.
+    let story = story.read(9.0, "pg2", 17).others_write("beside-pg1", "pg1", 0.0, 5.0).reverted(20.0, "pg1");
     let events =
         story.kept(31.0, |client, end| client != "beside-pg1" || end < 0.0).over(32.0, 1, None).events;
     let scenario =

@@ -14,7 +14,7 @@ use netsplit_model::{
     events::{Environment, Event},
     lock,
 };
-use netsplit_record::{Accepted, ClientResult, Digest, Figures, History, by_group, setup};
+use netsplit_record::{Digest, Figures, History, by_group, setup};
 use netsplit_scenario::{Amount, Check, Evidence, Scenario};
 
 /// The shortest time between two looks at the record.
@@ -87,10 +87,7 @@ impl<'run> Abort<'run> {
             });
             failed.map(|one| format!("the expectation `{}`", one.name)).or_else(|| {
                 let (accept, zero) = accept.as_ref().zip(evidence.zero)?;
-                let history = History::of(&evidence.events, zero);
-                let figures =
-                    Figures::of(Some((&history, zero)), &ClientResult::all(&history, zero, accept), accept);
-                let (key, _) = figures.growing().find(|(_, figure)| figure.accepted == Accepted::No)?;
+                let key = Figures::broken_limit(&History::of(&evidence.events, zero), zero, accept)?;
                 Some(format!("the limit `{key}`"))
             })
         })

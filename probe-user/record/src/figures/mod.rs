@@ -211,6 +211,12 @@ impl Figures {
         all.into_iter().filter_map(|(key, figure)| Some((key, figure?)))
     }
 
+    /// Returns the key of a limit that a run has broken for good, if there is one.
+    pub fn broken_limit(history: &History, zero: Zero, accept: &Accept) -> Option<&'static str> {
+        let figures = Self::of(Some((history, zero)), &ClientResult::all(history, zero, accept), accept);
+        figures.growing().find(|(_, figure)| figure.accepted == Accepted::No).map(|(key, _)| key)
+    }
+
     pub fn accepted(&self) -> Accepted {
         let all = self
             .each()

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use netsplit_model::{accept::Accept, clients::Counts, clock::BootInstant};
-use netsplit_record::{Accepted, ClientHistory, ClientResult, Figures, History, Transition, Zero, before};
+use netsplit_record::{Accepted, ClientHistory, Figures, History, Transition, Zero, before};
 use netsplit_scenario::{Check, Evidence, Expectation};
 
 /// A failover that a fault has begun can show this long after its end.
@@ -96,8 +96,6 @@ impl Overtime {
         if !failed.is_empty() {
             return failed.iter().any(|one| one.has_failed_for_good(&then));
         }
-        let history = History::of(&then.events, zero);
-        let figures = Figures::of(Some((&history, zero)), &ClientResult::all(&history, zero, accept), accept);
-        figures.growing().any(|(_, figure)| figure.accepted == Accepted::No)
+        Figures::broken_limit(&History::of(&then.events, zero), zero, accept).is_some()
     }
 }

@@ -22,7 +22,8 @@ const GLANCE: Duration = Duration::from_millis(500);
 /// The faults in force. Without a receiver for their ends, it watches none.
 #[derive(Default)]
 pub(crate) struct Lasting {
-    pub(crate) events: Option<EventSink>,
+    /// The lock keeps `UntilEnd` unwind-safe.
+    pub(crate) events: Mutex<Option<EventSink>>,
     all: Mutex<Vec<Watch>>,
 }
 
@@ -42,7 +43,7 @@ impl Lasting {
         span: Option<Duration>,
         look: impl Fn() -> Option<EndedBy> + Send + 'static,
     ) {
-        let Some(events) = self.events.clone() else { return };
+        let Some(events) = lock(&self.events).clone() else { return };
         let mut ended = FaultEnded::new(fault.clone(), BootInstant::now(), EndedBy::AgentGone);
         ended.deadline = span.map(|span| ended.since + span);
         let ((end, asked), name) = (mpsc::channel(), node.to_owned());
@@ -109,7 +110,7 @@ mod tests {
     #[test]
     fn each_fault_ends_once_and_names_what_has_ended_it() {
         let (sender, events) = mpsc::channel();
-        let lasting = Lasting { events: Some(EventSink::new(sender)), ..Lasting::default() };
+        let lasting = Lasting { events: Mutex::new(Some(EventSink::new(sender))), ..Lasting::default() };
         let stop = LastingFault::Stop(Server::Patroni);
         lasting.watch("a", stop.clone(), None, || Some(EndedBy::Other));
         let first = events.recv_timeout(Duration::from_mins(1));

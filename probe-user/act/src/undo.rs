@@ -28,7 +28,7 @@ impl UntilEnd {
     /// Returns one that also watches whether faults last, and reports their ends.
     pub fn reporting(events: EventSink) -> Self {
         let mut new = Self::default();
-        new.lasting.events = Some(events);
+        new.lasting.events = Mutex::new(Some(events));
         new
     }
 

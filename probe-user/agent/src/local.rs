@@ -312,6 +312,11 @@ impl Local {
                 let found = inspect(self.cluster()?, self.services.as_ref(), &|| self.identity())?;
                 return Ok(Answer::Findings(found));
             }
+            Request::Dependents => {
+                let cluster = Some(self.cluster()?).filter(|it| it.why_no_client().is_none());
+                let found = cluster.map(|it| observed(it).dependents(&|| self.identity()));
+                return Ok(Answer::Findings(found.unwrap_or_default()));
+            }
             Request::Reserve(run) => act::reserve(&run, self.cluster()?, &self.until_end, PATRONI)?,
             Request::Status => return Ok(Answer::Parts(cut::status()?)),
             Request::OtherHosts => return Ok(Answer::OtherHosts(cut::other_hosts()?)),

@@ -1,14 +1,36 @@
 //! The words with which a server says that it cannot go on.
 
-use crate::Run;
+use crate::{
+    Run,
+    postgres_log::{FATAL, PANIC, without_code},
+};
 use netsplit_model::{
     clock::BootInstant,
     events::{Event, LogEntry},
     visible::in_short,
 };
 
-/// The beginnings of such words in a log, the worst first.
-const MARKS: [&str; 3] = ["PANIC:", "FATAL:", "No space left on device"];
+const NO_SPACE: &str = "No space left on device";
+
+/// Words that only an English message has. In another language, netsplit cannot tell a reason from [`ROUTINE`].
+const ENGLISH: [&str; 16] = [
+    "not",
+    "cannot",
+    "the",
+    "is",
+    "are",
+    "has",
+    "of",
+    "with",
+    "failed",
+    "invalid",
+    "incorrect",
+    "unrecognized",
+    "already",
+    "contains",
+    "denied",
+    "must",
+];
 
 /// What a server calls fatal whenever it stops or starts, or when another one does.
 const ROUTINE: [&str; 9] = [
@@ -43,15 +65,29 @@ pub struct Fatal<'r> {
     pub words: &'r str,
 }
 
-/// Returns the fatal words of a line, after the place of their mark in [`MARKS`]. One error can quote another, which is then the reason.
+/// Returns the fatal words of a line, after their rank. The worst have 0. One error can quote another, which is then the reason.
 fn in_line(line: &str) -> Option<(usize, &str)> {
-    let (rank, at) = MARKS.iter().enumerate().find_map(|(rank, mark)| Some((rank, line.rfind(mark)?)))?;
-    let reason = line[at + MARKS[rank].len()..].trim_start();
-    // If a connection of the node itself was refused, its own words come first.
-    let is_of_a_stranger =
-        LOGIN.iter().any(|words| reason.contains(words)) && !line[..at].contains("connect");
-    let is_routine = ROUTINE.iter().any(|words| reason.starts_with(words));
-    (!is_routine && !is_of_a_stranger).then_some((rank, line[at..].trim_end()))
+    let last = |levels: &[&str], text: &str| {
+        let mut heads = text.rmatch_indices(':').map(|(at, _)| &text[..at]);
+        heads.find_map(|head| levels.iter().find_map(|level| head.strip_suffix(level))).map(str::len)
+    };
+    if let Some(at) = last(&PANIC, line) {
+        return Some((0, line[at..].trim_end()));
+    }
+    let Some(at) = last(&FATAL, line) else { return Some((2, line[line.rfind(NO_SPACE)?..].trim_end())) };
+    let (before, words) = line.split_at(at);
+    let reason = without_code(words.split_once(':')?.1.trim_start());
+    let is_a_reason = if LOGIN.iter().any(|words| reason.contains(words)) {
+        // If a connection of the node itself was refused, its own words come first.
+        before.contains("connect")
+            || before.contains("psycopg")
+            || before.contains("pg_rewind:")
+            || last(&FATAL, before).is_some()
+    } else {
+        reason.split(' ').any(|word| ENGLISH.contains(&word))
+            && !ROUTINE.iter().any(|words| reason.starts_with(words))
+    };
+    is_a_reason.then_some((1, words.trim_end()))
 }
 
 /// Returns the worst words in a node's log between two moments. Of equal ones, it returns the last.
@@ -97,6 +133,14 @@ mod tests {
             ("FATAL:  the database system is starting up", None),
             ("FATAL:  terminating walreceiver process due to administrator command", None),
             ("LOG:  redo starts", None),
+            ("FATAL:  57P03: the database system is starting up", None),
+            ("FATAL:  das Datenbanksystem startet", None),
+            ("FATAL:  kein pg_hba.conf-Eintrag", None),
+            (
+                "ВАЖНО:  не удалось: ВАЖНО:  в pg_hba.conf нет записи",
+                Some("ВАЖНО:  в pg_hba.conf нет записи"),
+            ),
+            ("12:00 [7] PANIK:  konnte nicht schreiben", Some("PANIK:  konnte nicht schreiben")),
         ] {
             assert_eq!(in_line(line).map(|(_, words)| words), words, "{line}");
         }

@@ -8,6 +8,7 @@ pub mod fatal;
 mod kubernetes;
 mod losses;
 mod phases;
+mod postgres_log;
 mod roles;
 mod run;
 mod shutdown;
@@ -19,6 +20,7 @@ pub use losses::{Loss, Lost};
 use netsplit_record::{Accepted, Figures};
 use netsplit_scenario::{Check, Expectation};
 pub use phases::{Phase, PhaseState};
+pub use postgres_log::LogFilter;
 pub use roles::BY_ROLES;
 pub use run::{Run, Takeover, earlier, lasted, later, synchronous};
 

@@ -7,7 +7,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use sha2::{Digest, Sha256};
+use sha2::{Digest, Sha512};
 
 use netsplit_model::{
     agent::{RefusalReason, Refused},
@@ -50,7 +50,8 @@ impl Binary {
         for file in env::var_os("NETSPLIT_AGENT").map(PathBuf::from).into_iter().chain(files) {
             let Ok(content) = fs::read(&file) else { continue };
             if machine_of(&content) == Some(machine) {
-                let hash = Sha256::digest(&content);
+                // Without instructions for SHA, this one is the faster.
+                let hash = Sha512::digest(&content);
                 let hash = hash.first_chunk().map_or(0, |first| u64::from_be_bytes(*first));
                 let version = env!("CARGO_PKG_VERSION");
                 return Ok(Self { name: format!("{NAME}-{version}-{machine}-{hash:016x}"), content, file });

@@ -162,6 +162,15 @@ impl Fleet {
         done.into_iter().collect::<Result<(), _>>().map(|()| Answer::Done)
     }
 
+    /// Lets all hosts check their parts of the cluster.
+    fn inspect(&self, request: &Request, stop: &StopCheck<'_>) -> Result<Answer, Refused> {
+        self.introduce_cluster(stop);
+        let mut found = at_once(&self.members.0, |member| member.ask(request.clone(), stop));
+        let in_pods = self.in_pods.iter().filter(|_| matches!(request, Request::Inspect));
+        found.extend(in_pods.map(|(cluster, _)| Ok(inspect_logs(cluster))));
+        findings(found)
+    }
+
     /// Tells the client's host which cluster the observer's host sees. If that fails, the client asks the Patronis itself.
     fn introduce_cluster(&self, stop: &StopCheck<'_>) {
         let places =
@@ -450,12 +459,7 @@ impl Agent for Fleet {
                 findings(found)
             }
             // A cluster is also seen from hosts without a node.
-            Request::Inspect => {
-                self.introduce_cluster(stop);
-                let mut found = at_once(&self.members.0, |member| member.ask(Request::Inspect, stop));
-                found.extend(self.in_pods.iter().map(|(cluster, _)| Ok(inspect_logs(cluster))));
-                findings(found)
-            }
+            Request::Inspect | Request::Dependents => self.inspect(&request, stop),
             Request::Watch(_) => {
                 if let Some((cluster, events)) = &self.in_pods {
                     *lock(&self.api_watch) = Some(ApiWatch::begin(cluster, events));

@@ -142,6 +142,13 @@ pub fn containers_of_project(project: &str) -> BTreeMap<String, bool> {
     listed(&[&label, "--all"]).into_iter().map(|name| (name.clone(), running.contains(&name))).collect()
 }
 
+/// Returns the command that prints the output of a running container.
+pub fn logs_of_container(name: &str, options: &[&str]) -> Result<Command, ContainerError> {
+    let mut logs = command_of(Container::named(name)?.engine);
+    logs.arg("logs").args(options).arg(name);
+    Ok(logs)
+}
+
 fn listed(options: &[&str]) -> Vec<String> {
     let names = |engine| {
         let mut list = command_of(engine);

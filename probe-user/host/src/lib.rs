@@ -36,7 +36,7 @@ mod versions;
 
 pub use address::{address_towards, names_of, resolve, resolve_beside};
 pub(crate) use container::{Container, command_of};
-pub use container::{ContainerError, containers_of_project, names_of_containers, path_on};
+pub use container::{ContainerError, containers_of_project, logs_of_container, names_of_containers, path_on};
 pub use described::note_process;
 pub use ended::{Ended, NoResult, last_line};
 pub use lookup::{addresses_held, look_up};
@@ -56,6 +56,7 @@ pub use privilege::{
 };
 pub use process::{Paused, Process, ProcessError};
 pub use program::{Program, ProgramError, helper};
+pub use resolver::lookup_host;
 pub use scope::give_scope;
 pub use services::{Kubelet, ServiceManager, Systemd, manager_of, reboot_soon};
 pub use shell::{EXIT, Shell};

@@ -23,6 +23,7 @@ use crate::{
     is_own,
     netlink::ask,
     on_own_thread, pids,
+    resolver::PLACE,
 };
 use netsplit_model::{
     agent::NamespaceId,
@@ -94,6 +95,10 @@ pub fn within<T: Send>(target: &Target, work: impl FnOnce() -> T + Send) -> Resu
         return Ok(work());
     }
     let file = File::open(namespace_file(target)?).map_err(|source| unopened(target, source))?;
+    let work = || {
+        PLACE.set(Some(target.clone()));
+        work()
+    };
     enter(&file, work).map_err(|source| NamespaceError::Enter { target: target.clone(), source })
 }
 

@@ -1,9 +1,10 @@
 //! Resolves a name as the programs at a target do: with their files, and from their network namespace.
 
 use std::{
+    cell::RefCell,
     fs::{self, File},
     io::{self, Read as _},
-    net::{IpAddr, ToSocketAddrs},
+    net::{IpAddr, SocketAddr, ToSocketAddrs},
     path::Path,
     process::Command,
 };
@@ -18,6 +19,24 @@ use netsplit_model::{causes::in_a_line, cluster::Target};
 
 /// The most bytes that netsplit reads of a container's file.
 const MOST_BYTES: u64 = 16 << 20;
+
+thread_local! {
+    /// The target whose network namespace this thread has entered.
+    pub(crate) static PLACE: RefCell<Option<Target>> = const { RefCell::new(None) };
+}
+
+/// Resolves a name for a connection from the calling thread. [`within`] a container, the container's resolver is asked before this machine's.
+pub async fn lookup_host(name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    let container = PLACE.with_borrow(Clone::clone).filter(|it| matches!(it, Target::Container(_)));
+    if let Some(container) = container.filter(|_| name.parse::<IpAddr>().is_err()) {
+        let name = name.to_owned();
+        let found = tokio::task::spawn_blocking(move || with_files_of_container(&container, &name)).await?;
+        if let Some(found) = found.ok().filter(|it| !it.is_empty()) {
+            return Ok(found.into_iter().map(|address| (address, port).into()).collect());
+        }
+    }
+    Ok(tokio::net::lookup_host((name, port)).await?.collect())
+}
 
 /// Returns the addresses of a name, or why netsplit cannot look for them.
 pub(crate) fn addresses_at(place: &Target, name: &str) -> Result<Vec<IpAddr>, String> {

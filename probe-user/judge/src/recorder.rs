@@ -1,6 +1,7 @@
 //! Writes the observers' events to `events.jsonl`, and keeps them in memory.
 
 use std::{
+    collections::BTreeMap,
     fs::{self, File},
     io::{self, BufRead, BufReader, BufWriter, Write},
     path::{Path, PathBuf},
@@ -13,6 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use netsplit_causes::LogFilter;
 use netsplit_model::{
     events::{
         Change, Event, EventSink, LeaderUnseen, LogUnread, NOT_READ_BACK, Observation, OfKind, RowsUnread,
@@ -101,6 +103,21 @@ impl Recorder {
             }
         });
         Self { sink: EventSink::new(sender), secrets, kept, ending, failed, writer: Some(writer) }
+    }
+
+    /// Leaves out what applications have caused in the logs, except for the `searched` texts.
+    pub(crate) fn filtering_logs(mut self, searched: Vec<String>) -> Self {
+        let (sink, filters) = (self.sink(), Mutex::new(BTreeMap::<Option<String>, LogFilter>::new()));
+        self.sink = EventSink::to(move |mut event| {
+            if let Observation::Log(change) = &mut event.observation {
+                let kept =
+                    lock(&filters).entry(event.node.clone()).or_default().kept(&change.after, &searched);
+                let Some(after) = kept else { return };
+                **change = Change { before: None, after };
+            }
+            sink.send(event);
+        });
+        self
     }
 
     /// Makes a recorder without a file and without a thread. It has each event as soon as it is sent.

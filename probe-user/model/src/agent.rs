@@ -195,6 +195,8 @@ pub enum Request {
     LeftBehind { undo: bool },
     /// Refuse a plan that would cut a protected address or the agent's SSH session, and change nothing. Only the host knows its tunnels.
     CheckWayIn { plan: Plan, cut_own_session: bool, protect: Vec<Protected> },
+    /// Look for what the clients would disturb, and change nothing. Answer: a [`CheckResult`] for each route that was tried.
+    Dependents,
 }
 
 /// What an agent answers. Each [`Request`] names the type of its answer; it is `Done` if the request names none.

@@ -45,6 +45,11 @@ pub trait Observed {
     /// Starts the clients that join `app`.
     fn start_clients(&self, watcher: &mut Watcher, order: &ClientsOrder) -> Result<(), ObserveError>;
 
+    /// Looks for what depends on the cluster, and would meet the writes of the clients on this host. Changes nothing.
+    fn dependents(&self, _identity: Identity<'_>) -> Vec<CheckResult> {
+        Vec::new()
+    }
+
     /// Tries what a run needs inside a node that this process can enter.
     fn examine_node(&self, _node: &Node) -> Result<Examined, ObserveError> {
         Ok(Examined::default())

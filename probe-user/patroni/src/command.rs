@@ -1,7 +1,10 @@
 //! Writes the command that measures a piece of advice: a comparison on labs that resemble the run's cluster.
 
 use netsplit_causes::{Advice, Run};
-use netsplit_model::cluster::{LocalConnection, Timings, lab_setting};
+use netsplit_model::{
+    cluster::{LocalConnection, Timings, lab_setting},
+    events::Standbys,
+};
 use netsplit_scenario::{ApplyStep, CutSource, SCENARIO, StepKind};
 
 /// The names of a lab's nodes.
@@ -94,12 +97,22 @@ fn lab_options(run: &Run<'_>, varied: &str, with: &[String]) -> Vec<String> {
 /// Returns the settings of a cluster that is no lab, as far as they are known and differ from a lab's.
 fn known_settings(run: &Run<'_>) -> Vec<String> {
     let setup = &run.setup;
+    // The inventory says only whether synchronous mode is on. The standbys before the fault show its form.
+    let before = run
+        .environment
+        .nodes
+        .iter()
+        .filter_map(|node| run.last::<Option<Standbys>>(node, run.zero.at)?.1.as_ref());
+    let states: Vec<_> = before.flat_map(|all| all.values().map(|it| it.sync_state.as_str())).collect();
+    let count = states.iter().filter(|state| **state == "sync").count();
     let on = [
-        ("failsafe_mode", setup.failsafe),
-        ("synchronous_mode", setup.synchronous),
-        ("synchronous_mode_strict", setup.synchronous_strict),
+        ("failsafe_mode", "true", setup.failsafe),
+        ("synchronous_mode", if states.contains(&"quorum") { "quorum" } else { "true" }, setup.synchronous),
+        ("synchronous_mode_strict", "true", setup.synchronous_strict),
+        ("synchronous_node_count", &count.to_string(), setup.synchronous.filter(|_| count > 1)),
     ];
-    let on = on.into_iter().filter(|(_, is)| *is == Some(true)).map(|(key, _)| format!("{key}=true"));
+    let on =
+        on.into_iter().filter(|(.., is)| *is == Some(true)).map(|(key, value, _)| format!("{key}={value}"));
     let start = setup.primary_start_timeout.map(|seconds| format!("primary_start_timeout={seconds}"));
     let route = (setup.haproxy == Some(false)).then(|| format!("{}=hosts", lab_setting::ROUTE));
     on.chain(start).chain(route).collect()

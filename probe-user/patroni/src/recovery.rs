@@ -56,9 +56,14 @@ fn is_of_the_host(fatal: Fatal<'_>) -> bool {
 }
 
 fn access(fatal: Fatal<'_>) -> Option<Advice> {
+    let mut words = fatal.words.split(|it: char| it.is_whitespace() || "\"«»,".contains(it));
+    let effect = match words.find(|word| ["127.0.0.1", "::1", "[local]"].contains(word)) {
+        Some(own) => format!("must allow this login from {own}, on every node. Before a rewind, Patroni asks its own PostgreSQL for the timeline."),
+        None => "must allow this user from the other nodes, on every node. Anyone on those hosts can then try this login.".to_owned(),
+    };
     fatal.words.contains("pg_hba.conf").then(|| Advice {
         setting: "pg_hba.conf".to_owned(),
-        effect: "must allow this user from the other nodes, on every node. Anyone on those hosts can then try this login.".to_owned(),
+        effect,
         command: None,
     })
 }

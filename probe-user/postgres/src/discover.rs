@@ -9,7 +9,6 @@ mod virtual_address;
 use std::{
     fs,
     net::{IpAddr, SocketAddr},
-    path::{Path, PathBuf},
     time::Duration,
 };
 
@@ -18,12 +17,14 @@ use serde_json::{Map, Value};
 use crate::{
     access::Access,
     observe::{
+        patroni::log::OUTPUT,
         postgres::{
             inside::{physical_slots, replication_peers},
             pgbouncer,
         },
         reach::get_within,
     },
+    postmaster::socket_dir,
 };
 use endpoints::{etcd, port_of, with_port};
 use haproxy::haproxies;
@@ -128,6 +129,17 @@ fn postgres_of(place: &Target, config: &PatroniConfig) -> Option<SocketAddr> {
     let (hosts, port) = named.rsplit_once(':')?;
     let addresses = hosts.split(',').filter_map(|host| resolve(place, &format!("{}:{port}", host.trim())));
     addresses.min_by_key(|address| address.ip().is_loopback())
+}
+
+/// Returns where the stderr of a Patroni in a container leads: to a file, or to the output of the container's first process.
+fn log_in_container(container: &Target, patroni: &Process) -> Option<LogLocation> {
+    let stderr = fs::read_link(format!("/proc/{}/fd/2", patroni.pid())).ok()?;
+    if path_on(container, &stderr).ok()?.is_file() {
+        return Some(LogLocation::File(stderr));
+    }
+    let of_first = path_on(container, "/proc/1/fd".as_ref()).ok()?;
+    let is_shared = |number: &&str| fs::read_link(of_first.join(number)).is_ok_and(|it| it == stderr);
+    ["1", "2"].iter().any(is_shared).then(|| LogLocation::File(OUTPUT.into()))
 }
 
 fn way_in(client: SocketAddr, server: SocketAddr) -> Protected {
@@ -249,7 +261,9 @@ impl Discovery {
         let unit = || process.as_ref().and_then(|process| unit_of(process.pid())).map(LogLocation::Journal);
         node.patroni_log = match config.path_in("log.dir") {
             Some(folder) => Some(LogLocation::File(folder.join("patroni.log"))),
-            None if matches!(node.transport, Target::Container(_)) => None,
+            None if matches!(node.transport, Target::Container(_)) => {
+                process.as_ref().and_then(|it| log_in_container(&node.transport, it))
+            }
             None if node.transport.pod().is_some() => file().or_else(|| pod::log_of(process.as_ref()?)),
             None => file().or_else(unit),
         };
@@ -384,17 +398,6 @@ fn member(place: &Target, value: &Value) -> Option<Node> {
     let api = api.and_then(|host| resolve_beside(node.address, place, host)).map(|address| address.ip());
     node.rest_address = api.filter(|address| !address.is_loopback());
     Some(node)
-}
-
-/// Returns the folder of the Unix socket, which is the fifth line of `postmaster.pid`.
-fn socket_dir(target: &Target, data_dir: &Path) -> Option<PathBuf> {
-    postmaster_line(target, data_dir, 4).map(PathBuf::from)
-}
-
-/// Returns a line of `postmaster.pid`, counted from 0, unless it is empty.
-pub(crate) fn postmaster_line(target: &Target, data_dir: &Path, index: usize) -> Option<String> {
-    let text = fs::read_to_string(path_on(target, &data_dir.join("postmaster.pid")).ok()?).ok()?;
-    text.lines().nth(index).filter(|line| !line.is_empty()).map(str::to_owned)
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ mod fake_host;
 #[allow(dead_code, reason = "each crate uses its own part")]
 mod fake_reporter;
 mod observe;
+mod postmaster;
 mod system;
 #[cfg(test)]
 mod tests_of_moves;

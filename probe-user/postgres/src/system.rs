@@ -138,6 +138,10 @@ impl Observed for Postgres<'_> {
         Ok(())
     }
 
+    fn dependents(&self, identity: Identity<'_>) -> Vec<CheckResult> {
+        examine::dependents(&self.cluster, self.access(), identity)
+    }
+
     fn examine_node(&self, node: &Node) -> Result<Examined, ObserveError> {
         if self.whole.witnesses().contains(&node.name) {
             return Ok(Examined::default());

@@ -71,18 +71,13 @@ impl Briefing {
         let setup = cluster.setup();
         // Only a run shows whether clients go through a pooler, and what the kubelet probes.
         let has_pods = !cluster.pods().is_empty();
-        let outages =
-            [(false, false), (true, false), (false, has_pods), (true, has_pods)].map(|(pooled, probed)| {
-                longest_outage(
-                    scenario,
-                    Scope::of(cluster),
-                    &PatroniSetup { pooled, probed, ..setup.clone() },
-                )
-            });
+        let setups = [(false, false), (true, false), (false, has_pods), (true, has_pods)]
+            .map(|(pooled, probed)| PatroniSetup { pooled, probed, ..setup.clone() });
+        let outages = setups.each_ref().map(|setup| longest_outage(scenario, Scope::of(cluster), setup));
         let machines = cluster.with_lab_machines();
         let mut steps = Vec::new();
         for (step, policy) in scenario.steps.iter().zip(&prepared.policies) {
-            if !step.is_for(&setup) {
+            if !setups.iter().any(|setup| step.is_for(setup)) {
                 continue;
             }
             let on = match (&step.kind, policy) {
@@ -131,7 +126,9 @@ impl Briefing {
                         },
                     )
                 }
-                _ => continue,
+                // The operator's consent rests on this list, so a new kind of step must be named here.
+                (StepKind::Apply(_), None) => Ok(Vec::new()),
+                (StepKind::Wait(_) | StepKind::Until(_) | StepKind::Revert(_), _) => continue,
             };
             // A role such as the new leader has no node yet.
             let on = on.unwrap_or_default();

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{Scenario, StepKind, When};
-use netsplit_model::cluster::{Inventory, LocalConnection, PatroniSetup, Server, Store, lab_setting};
+use netsplit_model::cluster::{Inventory, LocalConnection, PatroniSetup, Server, Store, Target, lab_setting};
 
 /// The allowed number of etcd members.
 pub(crate) const MEMBERS: RangeInclusive<i64> = 1..=9;
@@ -67,7 +67,7 @@ pub struct LabNeeds {
     /// The number of etcd members.
     #[schemars(range(min = *MEMBERS.start(), max = *MEMBERS.end()))]
     pub etcd_members: Option<u8>,
-    /// Whether a machine without power must stay off for as long as the step says. The machines of a lab can do that. A host starts
+    /// Whether a machine without power must stay off for as long as the step says. Containers and the machines of a lab can do that. A host starts
     /// again at once.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(default)]
@@ -167,7 +167,9 @@ impl LabNeeds {
                 ),
             });
         }
-        if self.stays_off && inventory.lab.is_none() {
+        let has_only_containers =
+            inventory.nodes.iter().all(|node| matches!(node.transport, Target::Container(_)));
+        if self.stays_off && inventory.lab.is_none() && !has_only_containers {
             unmet.push(
                 "a machine must stay off for as long as the scenario says, but hosts start again at once"
                     .to_owned(),

@@ -95,6 +95,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let mut findings: Vec<CheckResult> = agent.call(Request::Examine, TO_THE_END).map_err(refused)?;
     if let Some(cluster) = &cluster {
         let mut of_cluster: Vec<CheckResult> = agent.call(Request::Inspect, TO_THE_END).map_err(refused)?;
+        of_cluster.extend(agent.call::<Vec<CheckResult>>(Request::Dependents, TO_THE_END).map_err(refused)?);
         of_cluster.sort_by(|one, other| one.place.cmp(&other.place));
         findings.extend(of_cluster);
         findings.extend(without_leader(cluster, &*agent).filter(|_| away.is_empty()));

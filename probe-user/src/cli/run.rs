@@ -2,6 +2,7 @@
 
 mod briefing;
 mod cluster;
+mod dependents;
 mod list;
 mod progress;
 mod reserve;

@@ -1,4 +1,4 @@
-//! Tests a short hunt on two labs: it records what it tried, it can be continued, and no lab is left.
+//! Tests a short hunt on a lab: it records what it tried, it can be continued, and no lab is left.
 
 use std::fs;
 
@@ -15,7 +15,7 @@ fn a_hunt_goes_on_in_its_directory() {
     let out = folder.path().join("out");
     let hunt = || {
         let mut hunt = netsplit_command();
-        hunt.args(["hunt", "--lab", "fast", "--labs", "2", "--for", "30s", "--seed", "1"]);
+        hunt.args(["hunt", "--lab", "fast", "--for", "30s", "--seed", "1"]);
         let said = hunt.args(["--name", name.0.as_str(), "--out"]).arg(&out).output().unwrap();
         assert!(out.join("result.json").exists(), "{said:?}");
         let result: HuntResult = result(&out);

@@ -286,13 +286,14 @@ fn a_driver_that_crashes_is_named_and_makes_the_outage_a_bound() {
     assert!(output.out.contains("`driver` has ended with exit code 1: boom"), "{output:?}");
 }
 
-/// The first step opens a session that lists the others after eight seconds. Some operators stop PostgreSQL as the second step does.
+/// The first step opens a session that lists the others after eight seconds. Some operators stop PostgreSQL as the third step does, here behind a cut.
 const SMART: &str = r#"title = "A smart shutdown"
 accept.recovery = "any"
 expect = []
 step = [
   { run = ["sh", "-c", """psql -XAtU postgres -h DIR -c 'SELECT 0' -c 'SELECT pg_sleep(8)' -c 'SELECT query FROM pg_stat_activity' > LIST 2>&1 &
 until test -s LIST; do sleep 0.1; done"""] },
+  { rule = [{ node = "n1", ports = [5432], action = "drop" }] },
   { run = ["sh", "-c", "kill -TERM $(head -1 DIR/data/postmaster.pid)"] },
   { wait = "10s" },
 ]
@@ -303,10 +304,21 @@ fn only_the_clients_hold_a_smart_shutdown() {
     let (name, folder) = (Name::new("smart"), tempfile::tempdir().unwrap());
     // An operator waits for the old primary to stop.
     up(&name, &["repmgr", "--set", "ATTEMPTS=60"], INSERT, INSERT);
-    let dir = Lab::open(&name.0).unwrap().inventory().nodes[0].dir.clone().unwrap();
+    let mut cluster = Lab::open(&name.0).unwrap().inventory().clone();
+    let (dir, inventory) = (cluster.nodes[0].dir.clone().unwrap(), folder.path().join("inventory.toml"));
+    (cluster.nodes[0].data_dir, cluster.nodes[0].socket_dir) = (None, None);
+    cluster.save(&inventory).unwrap();
     let (list, out) = (folder.path().join("list"), folder.path().join("out"));
     let steps = SMART.replace("DIR", dir.to_str().unwrap()).replace("LIST", list.to_str().unwrap());
-    let output = run(&name, &write(folder.path(), "smart.toml", &steps), &[], &out);
+    let output = output_of(
+        netsplit_command()
+            .arg("run")
+            .arg(write(folder.path(), "smart.toml", &steps))
+            .arg("--cluster")
+            .arg(inventory)
+            .arg("--out")
+            .arg(&out),
+    );
     let sessions = std::fs::read_to_string(list).unwrap();
     assert!(sessions.contains("INSERT"), "{sessions} {output:?}");
     assert!(
@@ -314,5 +326,8 @@ fn only_the_clients_hold_a_smart_shutdown() {
         "{sessions}"
     );
     let run: RunResult = result(&out);
-    assert!(run.phases.iter().any(|it| it.because.contains("beside-n1 held it")), "{output:?}");
+    assert!(
+        run.phases.iter().any(|it| it.because.contains("of netsplit's clients, which stay")),
+        "{output:?}"
+    );
 }

@@ -215,3 +215,22 @@ mod privileged {
         }
     }
 }
+
+#[test]
+fn a_command_finds_a_script_beside_its_file() {
+    let project = project();
+    let file = project.path().join("cluster.toml");
+    let text = fs::read_to_string(&file).unwrap().replace("cat role", "sh $NETSPLIT_FILE_DIR/role.sh");
+    fs::write(file, text).unwrap();
+    fs::write(project.path().join("role.sh"), "cat role").unwrap();
+    assert_says(&project, "run plain.toml --cluster cluster.toml --dry-run", 0, &["b leads now"]);
+}
+
+#[test]
+fn the_comparison_of_the_guide_is_complete() {
+    let mut code = include_str!("../../../docs/own-system.md").split('`');
+    let line = code.find_map(|it| it.strip_prefix("netsplit compare ")).unwrap();
+    let project = project();
+    assert_says(&project, "examples policies", 0, &[]);
+    assert_says(&project, &format!("compare {line} --list"), 0, &["reject"]);
+}

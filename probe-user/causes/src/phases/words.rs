@@ -7,7 +7,7 @@ use crate::{
     Explained, Run,
     fatal::{self, quoted},
     run::earlier,
-    shutdown::held_by_sessions,
+    shutdown::{held_by_clients, held_by_sessions},
 };
 use netsplit_model::{
     clock::BootInstant,
@@ -34,7 +34,9 @@ pub(crate) fn in_words(run: &Run<'_>, system: &dyn Explained) -> Vec<Phase> {
             to_s: seconds(stretch.to),
             state: stretch.seen.state,
             node: stretch.seen.node.clone(),
-            because: sentence(run, system, stretch) + &quotation.unwrap_or_default(),
+            because: sentence(run, system, stretch)
+                + &quotation.unwrap_or_default()
+                + &held_by_sessions(run, wait, stretch).unwrap_or_default(),
             changes: Vec::new(),
         }
     };
@@ -77,10 +79,7 @@ fn sentence(run: &Run<'_>, system: &dyn Explained, stretch: &Stretch) -> String 
         }
         (PhaseState::NoRoute, _) => format!("{node} was writable, but the Service did not lead to it alone."),
         (PhaseState::Refused, By::Port(PortState::Answers(words))) => {
-            format!(
-                "{node} refused new connections.{}",
-                held_by_sessions(run, node, words, stretch.from, stretch.to)
-            )
+            format!("{node} refused new connections.{}", held_by_clients(run, node, words, stretch))
         }
         (PhaseState::Refused, By::Port(_)) => format!("{node} refused new connections."),
         (PhaseState::Refused, _) => "The client's writes ended with errors.".to_owned(),

@@ -14,3 +14,8 @@ pub use plan::{
     APP, BESIDE, ClientOrder, ClientPlan, ClientsOrder, Counts, NEW_CONNECTIONS, PATIENT, READER, Route,
     client_in_words,
 };
+
+/// The query for all that a new table in the schema `netsplit`, or its rows, would reach. Each row of its answer names one such thing.
+///
+/// A slot with `pgoutput` gets only what a publication has. The triggers of three extensions only log, or keep their own catalogues.
+pub const DEPENDENTS: &str = include_str!("dependents.sql");

@@ -39,7 +39,8 @@ pub struct Node {
     /// PostgreSQL's data directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data_dir: Option<PathBuf>,
-    /// Patroni's log: the path of a file, `journal:` and the name of Patroni's systemd unit, or `kubectl` for the output of a pod's container.
+    /// Patroni's log: the path of a file, `journal:` and the name of Patroni's systemd unit, `/dev/stderr` for the output of a container, or
+    /// `kubectl` for that of a pod.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub patroni_log: Option<LogLocation>,

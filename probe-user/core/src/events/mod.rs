@@ -45,8 +45,8 @@ pub use kubernetes::{KubernetesUnseen, PodState, ServiceState};
 pub use patroni::{ClusterMember, ClusterView, LogEntry, LogUnread, MemberList, RestState, UNREAD_LOG};
 pub use pgbouncer::PoolerState;
 pub use postgres::{
-    Inside, InsideState, OpenSession, PeerPort, PortState, ServerProcess, Standbys, Streaming, WalPosition,
-    WalReceiver, inside_in_words,
+    Inside, InsideState, OpenSession, PeerPort, PortState, ServerProcess, SmartShutdown, Standbys, Streaming,
+    WalPosition, WalReceiver, inside_in_words,
 };
 pub use state::State;
 pub use step::{Acted, Answered, LeftBehind, StepMark};
@@ -166,6 +166,8 @@ kinds! {
     FaultEnded(FaultEnded),
     /// The rows of all clients that the leader has more than once after the run.
     RowsTwice(RowsTwice),
+    /// PostgreSQL on `node` is stopping, and waits for open sessions.
+    SmartShutdown(SmartShutdown),
 }
 
 /// A payload with its place in [`Observation`].

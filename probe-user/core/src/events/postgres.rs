@@ -173,6 +173,24 @@ pub fn inside_in_words(inside: Option<&Inside>) -> &'static str {
     }
 }
 
+/// The sessions for which a smart shutdown waited when netsplit's observers left.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SmartShutdown {
+    /// The number of sessions of netsplit's clients.
+    pub of_clients: usize,
+    /// The number of all others that netsplit's login may see.
+    pub of_others: usize,
+}
+
+impl SmartShutdown {
+    pub fn new(of_clients: usize, of_others: usize) -> Self {
+        Self { of_clients, of_others }
+    }
+}
+
+impl Payload for SmartShutdown {}
+
 /// A position in the WAL, such as `0/3000148`.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(transparent)]

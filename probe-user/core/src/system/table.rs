@@ -58,6 +58,9 @@ pub struct System {
     /// The folder in which `driver` starts, on the hosts that have it. The default is the folder of this file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub driver_dir: Option<PathBuf>,
+    /// The folder that commands get as `NETSPLIT_FILE_DIR`, to find their scripts. The default is the folder of this file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file_dir: Option<PathBuf>,
     /// The command that prints the ids that the node at `$NETSPLIT_ADDRESS` has, one a line. It runs on each node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read: Option<String>,
@@ -201,6 +204,7 @@ impl System {
             witnesses: Vec::new(),
             driver: None,
             driver_dir: None,
+            file_dir: None,
             setup: None,
             lab_nodes: Vec::new(),
             role: None,
@@ -239,12 +243,15 @@ impl System {
         self.write.is_some() || self.driver.is_some()
     }
 
-    /// Lets `driver` start in the folder of the file that describes the system, unless that names another one.
+    /// Makes the folders absolute. They begin at that of the file that describes the system.
     pub(crate) fn is_from(&mut self, file: &Path) {
+        let folder = path::absolute(file).ok().and_then(|file| Some(file.parent()?.to_owned()));
+        let whole = |own: Option<PathBuf>| {
+            folder.as_ref().map(|it| own.map_or_else(|| it.clone(), |own| it.join(own)))
+        };
+        self.file_dir = whole(self.file_dir.take());
         if self.driver.is_some() {
-            let folder = path::absolute(file).ok().and_then(|file| Some(file.parent()?.to_owned()));
-            self.driver_dir =
-                folder.map(|it| self.driver_dir.as_ref().map_or(it.clone(), |own| it.join(own)));
+            self.driver_dir = whole(self.driver_dir.take());
         }
     }
 

@@ -14,6 +14,10 @@ impl Inventory {
             ("ADDRESS", Some(node.address.to_string())),
             ("INDEX", index.map(|index| (index + 1).to_string())),
             ("DIR", node.dir.as_ref().map(|dir| dir.display().to_string())),
+            (
+                "FILE_DIR",
+                self.system.as_ref().and_then(|it| Some(it.file_dir.as_ref()?.display().to_string())),
+            ),
             ("FIRST", self.nodes.first().map(|first| first.address.to_string())),
             ("NODES", Some(each(|node| node.address.to_string()))),
             ("MEMBERS", Some(each(|node| format!("{}={}", node.name, node.address)))),

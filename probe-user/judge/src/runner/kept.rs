@@ -11,7 +11,7 @@ use netsplit_model::{
     cluster::Inventory,
     secrets::{KNOWN, Secrets},
 };
-use netsplit_scenario::Scenario;
+use netsplit_scenario::{Check, Condition, Scenario, StepKind};
 
 /// Makes the directory of a run. Returns its recorder, and the scenario as the directory keeps it. The record is judged by that one, because
 /// both have the same masks.
@@ -26,11 +26,24 @@ pub(super) fn begin(
     // The run's progress and the journal of its suite have them, too.
     KNOWN.learn(|known| known.extend(&secrets));
     let kept = masked(scenario, &secrets);
-    let recorder = Recorder::masking(directory, Arc::new(secrets))?;
+    let recorder =
+        Recorder::masking(directory, Arc::new(secrets))?.filtering_logs(searched_in_logs(scenario));
     let path = directory.join(SCENARIO);
     fs::write(&path, &kept.text).map_err(|source| RunError::Keep { path, source })?;
     inventory.clone().without_passwords().save(&directory.join(INVENTORY))?;
     Ok((recorder, kept))
+}
+
+fn searched_in_logs(scenario: &Scenario) -> Vec<String> {
+    let of_steps = scenario.steps.iter().filter_map(|step| match &step.kind {
+        StepKind::Until(until) if let Condition::Logged(logged) = &until.condition => Some(logged),
+        _ => None,
+    });
+    let of_expectations = scenario.expectations.iter().filter_map(|one| match &one.check {
+        Check::LogContains(logged, _) | Check::LogLacks(logged) => Some(logged),
+        _ => None,
+    });
+    of_steps.chain(of_expectations).map(|logged| logged.text.clone()).collect()
 }
 
 fn masked(scenario: &Scenario, secrets: &Secrets) -> Scenario {

@@ -26,6 +26,9 @@ impl CheckResult {
     /// The name of the check whether netsplit's client can write.
     pub const CLIENT: &str = "client";
 
+    /// The name of the check whether the clients' table would reach something that depends on the database.
+    pub const DEPENDENTS: &str = "dependents";
+
     /// The name of the check whether a machine's servers run.
     pub const PROCESSES: &str = "processes";
 

@@ -39,6 +39,17 @@ pub fn commands(cluster: &Inventory) -> Vec<CheckResult> {
     findings
 }
 
+/// Returns what the table of netsplit's own `prepare` would reach, if anything. The first node asks for all.
+pub(super) fn dependents(cluster: &Inventory) -> Option<CheckResult> {
+    let command = cluster.system.as_ref()?.search_for_dependents()?;
+    let node = cluster.nodes.first().filter(|node| is_here(&node.transport))?;
+    let found = Shell::on(cluster, node).succeed(&command, COMMAND_TIMEOUT, &|| false).ok()?;
+    let fix = "name another `database` in [postgres], or write `prepare`, `write`, `read` and `clean` for a table of your own";
+    let seen =
+        format!("the table of the clients would reach {}", found.lines().collect::<Vec<_>>().join(", "));
+    (!found.is_empty()).then(|| CheckResult::fails(CheckResult::DEPENDENTS, Ability::Missing, seen, fix))
+}
+
 /// `ready` is about all groups, so it runs only with the first.
 fn of_group(cluster: &Inventory, system: &System, is_first: bool) -> Vec<CheckResult> {
     let roles = node_roles(cluster);

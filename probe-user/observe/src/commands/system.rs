@@ -10,7 +10,7 @@ use super::{CommandClient, Group, node_roles, run_app};
 use crate::{Identity, InsideObservers, ObserveError, Observed, Operations, Watcher};
 use netsplit_model::events::NodeRole;
 use netsplit_model::{
-    agent::Watching,
+    agent::{CheckResult, Watching},
     at_once,
     clients::{APP, ClientOrder, ClientsOrder},
     cluster::{Inventory, Target},
@@ -62,6 +62,10 @@ impl<'c> Commands<'c> {
 }
 
 impl Observed for Commands<'_> {
+    fn dependents(&self, _: Identity<'_>) -> Vec<CheckResult> {
+        self.0.by_group().iter().filter_map(super::examine::dependents).collect()
+    }
+
     fn node_roles(&self) -> BTreeMap<String, NodeRole> {
         node_roles(self.0)
     }

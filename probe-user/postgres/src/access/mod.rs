@@ -10,6 +10,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use tokio_postgres::{Config, config::SslMode};
 
 pub(crate) use connect::{
@@ -21,7 +22,7 @@ use netsplit_host::{ConfigError, PatroniConfig};
 use netsplit_tls::{Tls, TlsError};
 
 use crate::system::has_patroni;
-use netsplit_host::{is_here, is_own, socket_address_now};
+use netsplit_host::{is_here, is_own, lookup_host, socket_address_now};
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Certificates, Inventory, Login, Node},
@@ -29,6 +30,9 @@ use netsplit_model::{
 
 /// The section of Patroni's configuration with its own login for PostgreSQL.
 const SUPERUSER: &str = "postgresql.authentication.superuser";
+
+/// The `application_name` of the sessions that observers keep.
+pub(crate) const OBSERVER: &str = "netsplit-observer";
 
 /// The certificates and logins with which this host reaches the cluster's servers.
 #[derive(Clone, Debug, Default)]
@@ -149,7 +153,8 @@ impl Access {
 
     /// Returns the same for an observer.
     pub(crate) fn of_observer(&self) -> (Config, Connector) {
-        let (login, mut connector) = self.over_network();
+        let (mut login, mut connector) = self.over_network();
+        login.application_name(OBSERVER);
         connector.is_of_observer = true;
         (login, connector)
     }
@@ -177,9 +182,18 @@ impl RestApi {
     }
 }
 
+/// Resolves a name for the place of the thread that sends the request.
+struct Resolver;
+
+impl Resolve for Resolver {
+    fn resolve(&self, name: Name) -> Resolving {
+        Box::pin(async move { Ok(Box::new(lookup_host(name.as_str(), 0).await?.into_iter()) as Addrs) })
+    }
+}
+
 /// With a proxy from the environment, requests would go to the proxy, not to the cluster.
-fn http(tls: Option<&Tls>) -> reqwest::ClientBuilder {
-    let builder = reqwest::Client::builder().no_proxy();
+pub(crate) fn http(tls: Option<&Tls>) -> reqwest::ClientBuilder {
+    let builder = reqwest::Client::builder().no_proxy().dns_resolver(Arc::new(Resolver));
     match tls {
         Some(tls) => builder.use_preconfigured_tls(tls.config()),
         None => builder,

@@ -10,12 +10,12 @@ use std::{
 use serde_json::Value;
 
 use super::{
-    ANSWER_TIMEOUT, Discovery, endpoints::port_of, haproxy::haproxies, postmaster_line, socket_dir,
-    virtual_address::HostAddresses,
+    ANSWER_TIMEOUT, Discovery, endpoints::port_of, haproxy::haproxies, virtual_address::HostAddresses,
 };
 use crate::{
     access::Access,
     observe::postgres::session::{OpenError, PostgresSession},
+    postmaster::{Line, data_dir, socket, socket_dir},
 };
 use netsplit_host::{PatroniConfig, Process, block_on, environment_of};
 use netsplit_model::{
@@ -44,14 +44,11 @@ impl Discovery {
             self.unknown.push(format!("whether {} has a database: {}", node.name, in_a_line(&error)));
             Vec::new()
         });
-        // A postmaster works in its data directory.
-        let mut folders =
-            postmasters.iter().filter_map(|one| fs::read_link(format!("/proc/{}/cwd", one.pid())).ok());
-        let Some(data_dir) = folders.next() else {
+        let Some(data_dir) = postmasters.iter().find_map(data_dir) else {
             let haproxies = haproxies(&node, &mut self.unknown);
             return self.described(&target, Inventory::new("", Timings::none(), Vec::new()), haproxies);
         };
-        let port = postmaster_line(&target, &data_dir, 3).and_then(|port| port.trim().parse().ok());
+        let port = Line::Port.of(&target, &data_dir).and_then(|port| port.parse().ok());
         node.postgres_port = port.unwrap_or(node.postgres_port);
         node.socket_dir = socket_dir(&target, &data_dir);
         node.data_dir = Some(data_dir);
@@ -134,8 +131,7 @@ async fn refused_login(node: &Node, access: &Access) -> Option<String> {
             Err(OpenError::NoLogin(why)) => Some(format!("{way}: {why}")),
             _ => None,
         };
-    if let Some(folder) = &node.socket_dir {
-        let socket = folder.join(format!(".s.PGSQL.{}", node.postgres_port));
+    if let Ok(socket) = socket(node) {
         let opened = PostgresSession::open_inside(&access.postgres(), &socket, ANSWER_TIMEOUT).await;
         if let Some(why) = refusal("at its Unix socket", opened) {
             return Some(why);

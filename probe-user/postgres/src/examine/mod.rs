@@ -1,5 +1,6 @@
 //! The checks of `netsplit doctor --cluster` for PostgreSQL. Nothing is stopped or cut.
 
+mod dependents;
 mod patroni;
 mod postgres;
 
@@ -10,6 +11,7 @@ use crate::{
     observe::postgres::{clients::OwnCluster, haproxy::inspect_haproxy, members::Members},
     system::has_patroni,
 };
+pub(crate) use dependents::dependents;
 use netsplit_host::{NamespaceError, block_on, is_here, within};
 use netsplit_model::{
     agent::{Ability, CheckResult},
@@ -20,7 +22,7 @@ use netsplit_model::{
 use netsplit_observe::{Examined, Identity, ObserveError};
 pub use patroni::log::judge_log;
 use patroni::{log::log, rest::from_outside, rewind::rewind};
-use postgres::{client, from_inside, roles_by_sql};
+use postgres::{client, from_inside, language, roles_by_sql};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -33,6 +35,7 @@ pub(crate) fn node(cluster: &Inventory, node: &Node, access: &Access) -> Result<
         found.findings.extend((node.patroni_log != Some(LogLocation::Kubectl)).then(|| log(cluster, node)));
         if found.has_session {
             found.findings.extend(block_on(rewind(cluster, node, access))?);
+            found.findings.extend(block_on(language(node, access))?);
         }
     }
     Ok(found)

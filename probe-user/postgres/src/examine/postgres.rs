@@ -17,7 +17,6 @@ use crate::{
         },
     },
 };
-use netsplit_host::path_on;
 use netsplit_model::{
     agent::{Ability, CheckResult},
     cluster::{Client, Inventory, Node, Target},
@@ -42,11 +41,19 @@ pub(super) async fn from_inside(node: &Node, access: &Access) -> CheckResult {
     }
 }
 
+/// Returns a warning if the node's PostgreSQL writes its log in another language than English.
+pub(super) async fn language(node: &Node, access: &Access) -> Option<CheckResult> {
+    let locale = first_value(&session_inside(node, access).await.ok()?, "SHOW lc_messages").await.ok()?;
+    (!["", "C", "POSIX", "en"].contains(&locale.split(['_', '.']).next()?)).then(|| {
+        let seen =
+            format!("`lc_messages` is {locale}, so a report quotes only a PANIC or a refusal by pg_hba.conf");
+        CheckResult::fails("PostgreSQL's log", Ability::Lacking, seen, "set `lc_messages` to `C`")
+    })
+}
+
 /// Opens a session over a node's Unix socket.
 pub(super) async fn session_inside(node: &Node, access: &Access) -> Result<PostgresSession, String> {
-    let folder = node.socket_dir.as_ref().ok_or("the inventory names no `socket_dir`")?;
-    let socket = folder.join(format!(".s.PGSQL.{}", node.postgres_port));
-    let socket = path_on(&node.transport, &socket).map_err(|error| error.to_string())?;
+    let socket = crate::postmaster::socket(node)?;
     let session = PostgresSession::open_inside(&access.postgres(), &socket, ANSWER_TIMEOUT).await;
     session.map_err(|why| format!("{}: {}", socket.display(), String::from(why)))
 }

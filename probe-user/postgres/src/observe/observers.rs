@@ -4,7 +4,7 @@ use super::{
     patroni::{etcd, rest},
     postgres::{
         haproxy, inside::PostgresInside, open_session::KeptSession, peers::PeerObserver, pgbouncer::Pooler,
-        port::PortObserver, session::socket_of,
+        port::PortObserver,
     },
 };
 use crate::{access::Access, system::has_patroni};
@@ -77,8 +77,8 @@ fn of_postgres(
     access: &Access,
 ) {
     let has_patroni = has_patroni(inventory);
-    if let Some(socket) = socket_of(node) {
-        let inside = PostgresInside::new(reporter, node, access, socket);
+    if node.socket_dir.is_some() {
+        let inside = PostgresInside::new(reporter, node, access);
         observers
             .add(if has_patroni { inside } else { inside.with_role(reporter, node) }, PostgresInside::run);
     }

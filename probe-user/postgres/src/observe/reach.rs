@@ -2,7 +2,6 @@
 
 use std::{fmt::Display, io, net::SocketAddr, time::Duration};
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
@@ -11,7 +10,7 @@ use tokio::{
 
 use crate::access::{RestApi, as_observer, plain_socket};
 use netsplit_host::socket_address_now;
-use netsplit_model::{causes::in_a_line, cluster::Login, events::PortState};
+use netsplit_model::{causes::in_a_line, events::PortState};
 use netsplit_observe::timeout;
 
 /// While a SYN has no answer, another connection is tried after this time. The kernel repeats a SYN only after a second
@@ -19,7 +18,7 @@ use netsplit_observe::timeout;
 /// rate of ICMP.
 const RETRY: Duration = Duration::from_millis(250);
 
-/// The longest answer to a `GET` that is read. `HAProxy`'s statistics have some hundred bytes for each server.
+/// The longest answer to a `GET` that is read.
 const LONGEST_ANSWER: u64 = 16 * 1024 * 1024;
 
 /// The text for a service that ends the connection before it sends anything.
@@ -68,21 +67,18 @@ pub(super) async fn get(api: &RestApi, path: &str) -> io::Result<(u16, Vec<u8>)>
     let stream = connect(api.address).await?;
     let address = socket_address_now(api.address);
     match &api.tls {
-        Some(tls) => ask(tls.connect(address.ip(), stream).await?, address, path, None).await,
-        None => ask(stream, address, path, None).await,
+        Some(tls) => ask(tls.connect(address.ip(), stream).await?, address, path).await,
+        None => ask(stream, address, path).await,
     }
 }
 
 /// Sends a `GET`, and returns the answer's status and body. With HTTP/1.0, the answer ends with the connection.
-pub(super) async fn ask(
+async fn ask(
     mut stream: impl AsyncRead + AsyncWrite + Unpin,
     host: impl Display,
     path: &str,
-    login: Option<&Login>,
 ) -> io::Result<(u16, Vec<u8>)> {
-    let login = login.map(|login| STANDARD.encode(format!("{}:{}", login.user, login.password)));
-    let login = login.map(|login| format!("Authorization: Basic {login}\r\n")).unwrap_or_default();
-    stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: {host}\r\n{login}\r\n").as_bytes()).await?;
+    stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: {host}\r\n\r\n").as_bytes()).await?;
     let mut answer = Vec::new();
     let read = stream.take(LONGEST_ANSWER).read_to_end(&mut answer).await;
     // A server may end a TLS connection without saying so first. The answer's length shows whether it is complete.

@@ -43,6 +43,9 @@ pub enum Refusal {
     NotTheBest,
 }
 
+/// What newer versions write in place of `*` in strict mode.
+const PLACEHOLDER: &str = "__patroni_strict_sync_replica_placeholder__";
+
 /// Parts of entries, in lower case.
 const DEMOTIONS: [(&str, Demotion); 12] = [
     ("self because dcs is not accessible", Demotion::NoStore),
@@ -116,6 +119,7 @@ pub fn renews_the_key(text: &str) -> bool {
 /// Returns the sorted names in a list as Python prints it.
 fn names(list: &str) -> Vec<String> {
     let names = list.split(',').map(|name| name.trim_matches(|c| " '\"[]()".contains(c)));
+    let names = names.map(|name| if name == PLACEHOLDER { "*" } else { name });
     let mut names: Vec<String> = names.filter(|name| !name.is_empty()).map(str::to_owned).collect();
     names.sort_unstable();
     names
@@ -195,6 +199,10 @@ mod tests {
             (
                 "Assigning synchronous_standby_names to ANY 1 (\"pg-3\",pg2)",
                 Some(synchronous(&["pg-3", "pg2"])),
+            ),
+            (
+                "Assigning synchronous_standby_names to ANY 1 (__patroni_strict_sync_replica_placeholder__)",
+                Some(synchronous(&["*"])),
             ),
             ("Assigning synchronous_standby_names to *", Some(synchronous(&["*"]))),
             ("DCS is not accessible", None),

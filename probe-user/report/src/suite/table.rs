@@ -14,7 +14,7 @@ use netsplit_judge::{
 };
 
 pub(super) const HEADER: [&str; 9] =
-    ["ID", "Test scenario", "Commands", "Observations", "Measured", "RTO", "RPO", "Split brain", "Verdict"];
+    ["ID", "Test scenario", "Commands", "Expected", "Measured", "RTO", "RPO", "Split brain", "Verdict"];
 
 /// The word beside the verdict of a row in which the cluster contradicts the procedure's observation.
 pub(super) const DIFFERS: &str = "DIFFERS";

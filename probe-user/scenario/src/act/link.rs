@@ -58,10 +58,6 @@ impl LinkStep {
 }
 
 impl ClusterAction for LinkStep {
-    fn is_announced(&self) -> bool {
-        true
-    }
-
     fn span(&self) -> Option<&Expression> {
         self.lease.as_ref()
     }

@@ -45,10 +45,6 @@ fn read(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
 }
 
 impl ClusterAction for DeletePod {
-    fn is_announced(&self) -> bool {
-        true
-    }
-
     fn in_words(&self, place: &str) -> String {
         let grace = self.grace.as_ref().map(|grace| format!(", with a grace of {grace}")).unwrap_or_default();
         format!("delete the pod{}{grace}", place.replacen(" on ", " of ", 1))

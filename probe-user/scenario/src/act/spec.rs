@@ -54,9 +54,9 @@ pub trait ClusterAction: fmt::Debug + Send + Sync {
         false
     }
 
-    /// Returns whether the question before a run has to name this step. It sums up the others as actions on servers and hosts.
+    /// Returns whether the question before a run names this step. It names every action.
     fn is_announced(&self) -> bool {
-        false
+        true
     }
 
     /// Returns the roles that the action names, except that of the step's `node`.

@@ -66,10 +66,21 @@ pub(super) fn find(args: &Args, file: &Path, old: Option<Inventory>) -> miette::
     nodes.sort_by(|one, other| one.name.cmp(&other.name));
     nodes.dedup_by(|one, other| one.transport == other.transport);
     let mut all = Inventory { kubernetes, ..cluster(nodes) };
-    leave_out_strangers(&mut all, &guessed, &mut found.unknown);
+    let roles = leave_out_strangers(&mut all, &guessed, &mut found.unknown);
     if all.nodes.is_empty() {
         let help = "`role` has to print a role in each node, or [system.server] has to name a program that runs there";
         return Err(miette!(help = help, "{} has no node of this system", listed(&args.targets, " ")));
+    }
+    // With shards, `none` can also mean a node of another one.
+    if all.groups().is_empty()
+        && all.nodes.iter().all(|node| roles.get(&node.name) == Some(&NodeRole::WithoutData))
+    {
+        let help = "let `role` print `leader`, `follower` or `peer` on the nodes with data; if their server wants a password, put that into `env`";
+        return Err(miette!(
+            help = help,
+            "no node has data: `role` prints `none` on {}",
+            listed(all.names(), ", ")
+        ));
     }
     found.unknown.extend(
         had_witnesses.then(|| "which nodes have no data: name them as `witnesses` in [system]".to_owned()),
@@ -146,16 +157,20 @@ fn addresses_of(place: usize, machines: &[(Node, Vec<IpAddr>)]) -> Vec<IpAddr> {
     own
 }
 
-/// Leaves out the containers of a project in which `role` prints no role, and no server of the system runs.
-fn leave_out_strangers(cluster: &mut Inventory, guessed: &[Target], unknown: &mut Vec<String>) {
+/// Leaves out the containers of a project in which `role` prints no role, and no server of the system runs. Returns the roles that it saw.
+fn leave_out_strangers(
+    cluster: &mut Inventory,
+    guessed: &[Target],
+    unknown: &mut Vec<String>,
+) -> BTreeMap<String, NodeRole> {
     let whole = cluster.clone().spelled_out();
-    if guessed.is_empty()
+    if !whole.nodes.iter().any(|node| node.transport.is_here())
         || whole
             .system
             .as_ref()
             .is_none_or(|it| it.role.is_none() && whole.nodes.iter().all(|node| node.server.is_empty()))
     {
-        return;
+        return BTreeMap::new();
     }
     let agent: &dyn Agent = &Local::of(whole.clone(), None, EventSink::discard());
     let roles: BTreeMap<String, NodeRole> = agent.call(Request::NodeRoles, TO_THE_END).unwrap_or_default();
@@ -181,6 +196,7 @@ fn leave_out_strangers(cluster: &mut Inventory, guessed: &[Target], unknown: &mu
             }
         }
     }
+    roles
 }
 
 #[cfg(test)]

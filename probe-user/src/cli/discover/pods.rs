@@ -4,6 +4,7 @@ mod list;
 mod login;
 mod named;
 mod objects;
+mod secrets;
 mod services;
 mod table;
 #[cfg(test)]

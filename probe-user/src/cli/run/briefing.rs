@@ -17,17 +17,20 @@ use rustix::{
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::reserve::no_run;
+use super::{
+    dependents::{spare, spare_in},
+    reserve::no_run,
+};
 use crate::cli::{
     ExitCode,
-    agent::{HostConnector, refused, roles_of, this_machine},
+    agent::{HostConnector, reachable, refused, roles_of, this_machine},
     doctor::joined,
     exit::Interrupted,
-    output::{Format, say, width},
+    output::{Format, listed, say, width},
 };
 use netsplit_judge::{
     runner::{Connect, Cutting, needs_rehearsal, rehearse, rehearse_steps},
-    scenario::{BriefAction, Briefing, PreparedScenario, Step, StepKind},
+    scenario::{BriefAction, BriefStep, Briefing, PreparedScenario},
 };
 use netsplit_model::clients::BESIDE;
 use netsplit_model::{
@@ -63,9 +66,6 @@ pub(in crate::cli) struct DryRun {
     clients: Vec<String>,
     /// What each scenario would do.
     scenarios: Vec<Briefing>,
-    /// The steps that the question before a run names one by one.
-    #[serde(skip)]
-    announced: BTreeSet<String>,
 }
 
 impl DryRun {
@@ -75,12 +75,8 @@ impl DryRun {
         roles: Roles,
     ) -> Self {
         let mut all = cluster.clone();
-        let mut announced = BTreeSet::new();
         let scenarios = scenarios.inspect(|prepared| {
             all = all.with_clients(&prepared.scenario().clients);
-            let is_announced =
-                |step: &&Step| matches!(&step.kind, StepKind::Act(act) if act.action.is_announced());
-            announced.extend(prepared.scenario().steps.iter().filter(is_announced).map(Step::in_words));
         });
         let scenarios = scenarios.map(|prepared| Briefing::of(prepared, cluster, &roles)).collect();
         let writes = cluster.why_no_client().is_none();
@@ -96,7 +92,6 @@ impl DryRun {
             writes,
             clients,
             scenarios,
-            announced,
         }
     }
 
@@ -158,11 +153,17 @@ pub(super) fn dry_run<'p>(
     let asks_hosts = |prepared: &&PreparedScenario| {
         needs_rehearsal(prepared.scenario(), cluster) || !prepared.policies_on(cluster).is_empty()
     };
+    let writes = cluster.why_no_client().is_none();
     let agent = if scenarios.iter().any(asks_hosts) {
         HostConnector.connect(cluster, EventSink::discard()).map_err(refused)?
+    } else if writes {
+        reachable(cluster).0
     } else {
         this_machine()
     };
+    if writes {
+        spare(cluster, &*agent)?;
+    }
     rehearse_all(&scenarios, cluster, cutting, &roles, &*agent)?;
     let dry_run = DryRun::of(scenarios.into_iter(), cluster, roles);
     format.print(&dry_run, |_| in_words(&dry_run, width()))?;
@@ -176,6 +177,7 @@ fn rehearse_all(
     roles: &Roles,
     agent: &dyn Agent,
 ) -> miette::Result<()> {
+    spare_in(scenarios, cluster)?;
     scenarios.iter().try_for_each(|prepared| {
         let cannot = |why: &str| format!("`{}` cannot run: {why}", prepared.scenario().id);
         rehearse(prepared.scenario(), cluster, roles, agent).map_err(|why| miette!("{}", cannot(&why)))?;
@@ -387,33 +389,36 @@ fn lacks(findings: &[CheckResult]) -> Vec<String> {
     lines
 }
 
-fn with_fix(one: &CheckResult) -> String {
+pub(super) fn with_fix(one: &CheckResult) -> String {
     let fix = one.fix.as_ref().map(|fix| format!(" ({fix})")).unwrap_or_default();
     format!("{one}{fix}")
 }
 
-fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
-    let named = |cuts: bool| {
-        let mut names: BTreeSet<_> = dry_run.scenarios.iter().flat_map(|one| one.nodes(cuts)).collect();
-        let later = dry_run.scenarios.iter().flat_map(|one| &one.steps);
-        let later = later.filter(|step| step.cuts == cuts).any(|step| step.on.is_empty());
-        // Any node may have a role that is given only later. Other machines have none, so these stay as the steps name them.
-        if later {
-            names.extend(cluster.names());
+/// Returns a line for each different step that cuts or acts, with the machines that it means now.
+fn steps(dry_run: &DryRun) -> Vec<String> {
+    let mut lines = Vec::new();
+    for BriefStep { step, cuts, on } in dry_run.scenarios.iter().flat_map(|one| &one.steps) {
+        let nodes: BTreeSet<_> = on.iter().filter_map(|action| action.node.as_deref()).collect();
+        let now = listed(&nodes, ", ");
+        let line = match (cuts, on.is_empty()) {
+            (true, true) => format!("  cut packets on any node ({step})"),
+            (true, false) => format!("  cut packets on {now} ({step})"),
+            (false, _) if nodes.iter().all(|node| step.contains(node)) => format!("  {step}"),
+            (false, _) => format!("  {step} (now {now})"),
+        };
+        if !lines.contains(&line) {
+            lines.push(line);
         }
-        (!names.is_empty()).then(|| names.into_iter().collect::<Vec<_>>().join(", "))
-    };
+    }
+    lines
+}
+
+fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
     let longest =
         |seconds: fn(&Briefing) -> f64| span(dry_run.scenarios.iter().map(seconds).fold(0.0, f64::max));
     let mut lines =
         vec![format!("On the cluster `{}`, which netsplit did not make, it will do this:", dry_run.cluster)];
-    lines.extend(named(true).map(|nodes| format!("  cut packets on {nodes}")));
-    lines
-        .extend(named(false).map(|nodes| format!("  stop, start, kill or reboot servers or hosts: {nodes}")));
-    let steps = dry_run.scenarios.iter().flat_map(|one| &one.steps);
-    let is_special = |step: &&String| dry_run.announced.contains(*step);
-    let special: BTreeSet<_> = steps.map(|step| &step.step).filter(is_special).collect();
-    lines.extend(special.into_iter().map(|step| format!("  {step}")));
+    lines.extend(steps(dry_run));
     let commands = dry_run.scenarios.iter().flat_map(|one| &one.commands);
     let commands: BTreeSet<_> =
         commands.map(|it| format!("  {} on {}", it.what, it.node.as_deref().unwrap_or_default())).collect();
@@ -442,7 +447,6 @@ mod tests {
 
     use super::*;
     use crate::cli::schema::tests::assert_fits;
-    use netsplit_judge::scenario::BriefStep;
     use netsplit_model::{
         agent::Answer,
         cluster::{Node, Target, Timings},
@@ -477,7 +481,6 @@ mod tests {
             leader: Some("pg1".to_owned()),
             writes: true,
             scenarios: vec![briefing],
-            announced: BTreeSet::new(),
         }
     }
 
@@ -561,15 +564,22 @@ mod tests {
                 && !summary(&silent, &standby).concat().contains("write")
         );
         assert_fits("dry-run", &sample());
-        // A machine without PostgreSQL has no role, and is named beside the nodes that may have one.
-        let mut machine = sample();
-        let action = BriefAction {
-            node: Some("etcd1".to_owned()),
-            target: "ssh:etcd1".parse().unwrap(),
-            what: "stop etcd".to_owned(),
-        };
-        let step = BriefStep { step: "stop etcd on etcd1".to_owned(), cuts: false, on: vec![action] };
-        machine.scenarios[0].steps.push(step);
-        assert!(summary(&machine, &cluster(&["pg1", "pg2"])).concat().contains("hosts: etcd1, pg1, pg2"));
+    }
+
+    #[test]
+    fn the_question_names_every_action() {
+        let (folder, cluster) = (tempfile::tempdir().unwrap(), cluster(&["pg1", "pg2"]));
+        let file = folder.path().join("x.toml");
+        for (step, line) in [
+            ("switchover = '@any-replica', via = 'patronictl'", "  switchover from @leader to @any-replica"),
+            ("maintenance = true", "maintenance"),
+            ("run = ['true'], when = { pooled = true }", "  run true"),
+            ("pause = 'patroni', node = '@leader'", "  pause Patroni on @leader (now pg1)"),
+        ] {
+            std::fs::write(&file, format!("title = 't'\nexpect = []\nstep = [{{ {step} }}]")).unwrap();
+            let suite = netsplit_judge::suite::Suite::load(std::slice::from_ref(&file)).unwrap();
+            let said = steps(&DryRun::of(suite.scenarios(), &cluster, Roles::led_by(Some("pg1"))));
+            assert!(said.len() == 1 && said[0].contains(line), "{said:?}");
+        }
     }
 }

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::briefing::{inspect, span};
+use super::{
+    briefing::{inspect, span},
+    dependents::spare,
+};
 use crate::cli::{
     HostCannot,
     agent::{is_in, reachable},
@@ -56,6 +59,7 @@ pub(in crate::cli) fn reserve(
         let (why, fix) = in_force(&cuts, cluster, BootInstant::now());
         return Err(no_run(cluster, &why, Some(fix)));
     }
+    spare(cluster, &*agent)?;
     let stop = labs[0].stop;
     let Some(cluster) = labs[0].given.as_mut().filter(|_| !is_lab) else { return Ok(None) };
     inspect(cluster, &*agent, needs_client, stop)?;

@@ -126,7 +126,7 @@ impl Why {
             Self::NotFound { peer: Role::Service(_), .. } => "`kubectl get services` lists them; write `service:NAMESPACE/NAME` for another namespace",
             Self::NotFound { .. } | Self::Unasked { .. } => "write its address instead",
             Self::NoProcess { .. } => "`ps -eo user,unit,cgroup,comm` shows the names of the programs there",
-            Self::NoNode { role: Role::StoreLeader } => "[etcd] needs the endpoint of each member, and the machines of those that are no nodes",
+            Self::NoNode { role: Role::StoreLeader } => "[etcd] needs the endpoint of each member, and the machines of those that are no nodes; if etcd does not serve /metrics there, its `login` may need the role `root`",
             Self::NoNode { role: Role::Sync } => "turn synchronous_mode on in Patroni, or name another role",
             Self::NoNode { .. } => "name another role, or a node",
             Self::NoHost { role: Role::Dcs } => {

@@ -293,3 +293,27 @@ fn an_old_primary_that_stays_on_its_timeline_cannot_rejoin() {
         );
     }
 }
+
+#[test]
+fn a_refused_local_login_is_not_blamed_on_the_other_nodes() {
+    let refusal = "psycopg2.OperationalError: FATAL:  no pg_hba.conf entry for replication connection from host \"127.0.0.1\", user \"r\"";
+    let found = causes(&Story::failover().log(45.0, "pg1", "ERROR", refusal));
+    let advice = found.into_iter().find(|it| it.name == "not-back").unwrap().change.unwrap();
+    assert!(advice.effect.starts_with("must allow this login from 127.0.0.1"), "{advice:?}");
+}
+
+#[test]
+fn the_suggested_lab_has_the_quorum_of_the_cluster() {
+    let story =
+        stopped().tell(-9.0, "pg1", Source::Postgres, Some(only("pg2", "quorum"))).streaming(0.5, "pg1", &[]);
+    let mut story = story
+        .set_up(|it| (it.synchronous, it.synchronous_strict) = (Some(true), Some(true)))
+        .writing(30.0, 31.0);
+    for event in &mut story.events {
+        if let Observation::Environment(change) = &mut event.observation {
+            change.after.lab = None;
+        }
+    }
+    let command = causes(&story).into_iter().find_map(|it| it.change?.command).unwrap();
+    assert!(command.contains("--set synchronous_mode=quorum"), "{command}");
+}

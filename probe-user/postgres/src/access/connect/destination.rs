@@ -2,11 +2,10 @@
 
 use std::{io, net::SocketAddr, time::Duration};
 
-use tokio::net::lookup_host;
 use tokio_postgres::{Config, config};
 
 use super::{Connector, Server};
-use netsplit_host::{address_now, with_addresses_now};
+use netsplit_host::{address_now, lookup_host, with_addresses_now};
 use netsplit_model::{
     clients::Patience,
     libpq::{Host, SessionKind},
@@ -77,7 +76,7 @@ impl Destination {
         }
         let addresses = match host.address {
             Some(address) => vec![(address, host.port).into()],
-            None => lookup_host((host.name.as_str(), host.port)).await?.collect(),
+            None => lookup_host(&host.name, host.port).await?,
         };
         let servers = addresses.into_iter().map(|address| Server::Tcp { name: host.name.clone(), address });
         Ok(self.ordered(servers.collect()))

@@ -7,8 +7,8 @@ use std::{
     process::Command,
 };
 
-use crate::observe::patroni::log::journal_has;
-use netsplit_host::path_on;
+use crate::observe::patroni::log::{container_of, journal_has};
+use netsplit_host::{logs_of_container, path_on};
 use netsplit_model::{
     agent::{Ability, CheckResult},
     cluster::{Inventory, LogLocation, Node},
@@ -52,6 +52,14 @@ pub fn judge_log(cluster: &Inventory, tail: Result<(String, Vec<u8>), String>) -
 /// Returns where the log is, and its end.
 fn tail(node: &Node) -> Result<(String, Vec<u8>), String> {
     match node.patroni_log.as_ref().ok_or("the inventory names none")? {
+        LogLocation::File(file) if let Some(name) = container_of(&node.transport, file) => {
+            let mut logs = logs_of_container(name, &["--tail", "500"]).map_err(|error| error.to_string())?;
+            let asked = logs.output().map_err(|error| error.to_string())?;
+            if !asked.status.success() {
+                return Err(in_short(String::from_utf8_lossy(&asked.stderr).trim(), 200));
+            }
+            Ok(("the container's output".to_owned(), [asked.stdout, asked.stderr].concat()))
+        }
         LogLocation::File(file) => {
             let there = path_on(&node.transport, file).map_err(|error| error.to_string())?;
             match end_of(&there) {

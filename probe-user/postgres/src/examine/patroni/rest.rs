@@ -79,6 +79,8 @@ fn fix<'a>(why: &str, otherwise: &'a str) -> &'a str {
          one in Patroni's configuration"
     } else if why.contains("user name is empty") {
         "etcd asks for a login: add login = { user = \"…\", password = \"…\" } to [etcd], or leave out that table"
+    } else if why.contains("etcdserver: permission denied") {
+        "let the user of etcd read Patroni's keys, or name another `login` in [etcd]"
     } else {
         otherwise
     }

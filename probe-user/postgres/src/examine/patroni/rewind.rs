@@ -3,8 +3,13 @@
 //! The old primary's Patroni logs in to the new primary in two ways. Its user `rewind`, or else its superuser, connects to
 //! `postgresql.database`: that login asks for the checkpoint, and runs `pg_rewind`. Its user `replication` reads the timeline's history over a
 //! replication connection. A healthy cluster never uses the first login, and never the second from the primary's address.
+//!
+//! Before that, Patroni asks its own PostgreSQL for the timeline, over a local replication connection.
 
-use std::{fs, net::IpAddr};
+use std::{
+    fs,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr},
+};
 
 use ipnet::IpNet;
 use serde::Deserialize;
@@ -20,9 +25,8 @@ use netsplit_model::{
     cluster::{Inventory, Node, is_truthy},
 };
 
-/// The query for the lines about TCP, in the file's order. Only a superuser may read them.
-const LINES: &str =
-    "SELECT row_to_json(line) FROM pg_hba_file_rules line WHERE type LIKE 'host%' AND error IS NULL";
+/// The query for the lines, in the file's order. Only a superuser may read them.
+const LINES: &str = "SELECT row_to_json(line) FROM pg_hba_file_rules line WHERE error IS NULL";
 
 /// A line of `pg_hba.conf`.
 #[derive(Debug, Deserialize)]
@@ -31,7 +35,8 @@ struct Line {
     kind: String,
     database: Vec<String>,
     user_name: Vec<String>,
-    address: String,
+    /// `None` for the Unix socket.
+    address: Option<String>,
     netmask: Option<IpAddr>,
     auth_method: String,
 }
@@ -56,8 +61,11 @@ enum Fit {
 pub(crate) async fn rewind(cluster: &Inventory, node: &Node, access: &Access) -> Vec<CheckResult> {
     let Ok(config) = PatroniConfig::of(node) else { return Vec::new() };
     let Some(lines) = lines(node, access).await else { return Vec::new() };
-    let logins = logins(&config, &dynamic(node).unwrap_or_default());
-    logins.iter().filter_map(|login| warning(cluster, node, &lines, login)).collect()
+    let dynamic = dynamic(node).unwrap_or_default();
+    let logins = logins(&config, &dynamic);
+    let of_replication = logins.iter().find(|login| login.database.is_none());
+    let local = of_replication.and_then(|login| local_warning(&lines, login, &local_ways(&config, &dynamic)));
+    logins.iter().filter_map(|login| warning(cluster, node, &lines, login)).chain(local).collect()
 }
 
 async fn lines(node: &Node, access: &Access) -> Option<Vec<Line>> {
@@ -73,10 +81,7 @@ fn dynamic(node: &Node) -> Option<Value> {
 
 /// Returns the logins that Patroni needs to find out that a member has diverged, and to rewind it. There are none if it never does that.
 fn logins(config: &PatroniConfig, dynamic: &Value) -> Vec<Login> {
-    let is_on = |key: &str| {
-        let own = format!("postgresql.{key}");
-        if config.has(&own) { config.flag(&own) } else { is_truthy(&dynamic["postgresql"][key]) }
-    };
+    let is_on = |key| is_on(config, dynamic, key);
     if !is_on("use_pg_rewind") && !is_on("remove_data_directory_on_diverged_timelines") {
         return Vec::new();
     }
@@ -88,8 +93,48 @@ fn logins(config: &PatroniConfig, dynamic: &Value) -> Vec<Login> {
     all.into_iter().filter_map(|(user, database)| Some(Login { user: user?, database })).collect()
 }
 
+fn is_on(config: &PatroniConfig, dynamic: &Value, key: &str) -> bool {
+    let own = format!("postgresql.{key}");
+    if config.has(&own) { config.flag(&own) } else { is_truthy(&dynamic["postgresql"][key]) }
+}
+
+/// Returns the addresses from which Patroni's local replication connection may come. `None` stands for the Unix socket.
+fn local_ways(config: &PatroniConfig, dynamic: &Value) -> Vec<Option<IpAddr>> {
+    if is_on(config, dynamic, "use_unix_socket_repl") {
+        return vec![None];
+    }
+    let listen = config.text("postgresql.listen").unwrap_or_default();
+    let hosts = listen.rsplit_once(':').map_or(&*listen, |(hosts, _)| hosts);
+    let hosts: Vec<_> = hosts.split(',').map(|host| host.trim_matches([' ', '[', ']'])).collect();
+    let has = |some: &[&str]| hosts.iter().any(|host| some.contains(host));
+    let all: Vec<IpAddr> = if has(&["*", "localhost", "0.0.0.0", "127.0.0.1"]) {
+        let by_ipv6 = has(&["*", "localhost", "::", "::1"]).then_some(Ipv6Addr::LOCALHOST.into());
+        [Ipv4Addr::LOCALHOST.into()].into_iter().chain(by_ipv6).collect()
+    } else {
+        hosts[0].parse().into_iter().filter(|it: &IpAddr| !it.is_unspecified()).collect()
+    };
+    all.into_iter().map(Some).collect()
+}
+
+fn local_warning(lines: &[Line], login: &Login, ways: &[Option<IpAddr>]) -> Option<CheckResult> {
+    let user = &login.user;
+    let line = |way: &Option<IpAddr>| match way {
+        Some(address) => format!("`host replication {user} {} scram-sha-256`", IpNet::from(*address)),
+        None => format!("`local replication {user} scram-sha-256`"),
+    };
+    (!ways.is_empty() && ways.iter().all(|way| refuses(lines, login, *way))).then(|| {
+        let seen = format!(
+            "pg_hba.conf does not let `{user}` connect for replication from the node itself: Patroni cannot read the timeline of its running \
+             PostgreSQL, and so does not rewind it"
+        );
+        let lines = ways.iter().map(line).collect::<Vec<_>>().join(" and ");
+        let fix = format!("add {lines} to `pg_hba` of Patroni or to the file, before any line that rejects it");
+        CheckResult::fails("pg_rewind", Ability::Lacking, seen, &fix)
+    })
+}
+
 fn warning(cluster: &Inventory, node: &Node, lines: &[Line], login: &Login) -> Option<CheckResult> {
-    let is_refused = |other: &&Node| other.addresses().all(|address| refuses(lines, login, address));
+    let is_refused = |other: &&Node| other.addresses().all(|address| refuses(lines, login, Some(address)));
     let refused: Vec<_> =
         cluster.nodes.iter().filter(|other| other.name != node.name).filter(is_refused).collect();
     let from = IpNet::from(refused.first()?.address);
@@ -110,7 +155,7 @@ fn warning(cluster: &Inventory, node: &Node, lines: &[Line], login: &Login) -> O
 }
 
 /// Returns whether PostgreSQL is certain to refuse a login. The first line that fits decides.
-fn refuses(lines: &[Line], login: &Login, from: IpAddr) -> bool {
+fn refuses(lines: &[Line], login: &Login, from: Option<IpAddr>) -> bool {
     let decision =
         lines.iter().find_map(|line| match (line.fit(login, from), line.auth_method == "reject") {
             (Fit::No, _) | (Fit::Perhaps, true) => None,
@@ -120,7 +165,7 @@ fn refuses(lines: &[Line], login: &Login, from: IpAddr) -> bool {
 }
 
 impl Line {
-    fn fit(&self, login: &Login, from: IpAddr) -> Fit {
+    fn fit(&self, login: &Login, from: Option<IpAddr>) -> Fit {
         let certain = |fits| if fits { Fit::Yes } else { Fit::No };
         let database = |word: &String| match (word.as_str(), &login.database) {
             (word, None) => certain(word == "replication"),
@@ -136,13 +181,15 @@ impl Line {
                 certain(word == "all" || *word == login.user)
             }
         };
-        let network = self.address.parse().ok().zip(self.netmask);
-        let address = match network.and_then(|(address, mask)| IpNet::with_netmask(address, mask).ok()) {
-            Some(network) => certain(network.contains(&from)),
-            None if self.address == "all" => Fit::Yes,
-            None => Fit::Perhaps,
+        let network = |named: &str| IpNet::with_netmask(named.parse().ok()?, self.netmask?).ok();
+        let address = match (self.address.as_deref(), from) {
+            (None, None) | (Some("all"), Some(_)) => Fit::Yes,
+            (Some(named), Some(from)) => {
+                network(named).map_or(Fit::Perhaps, |it| certain(it.contains(&from)))
+            }
+            _ => Fit::No,
         };
-        let kind = if self.kind == "host" { Fit::Yes } else { Fit::Perhaps };
+        let kind = if ["host", "local"].contains(&&*self.kind) { Fit::Yes } else { Fit::Perhaps };
         let lists = [self.database.iter().map(database).max(), self.user_name.iter().map(user).max()];
         lists.into_iter().flatten().fold(address.min(kind), Fit::min)
     }
@@ -165,7 +212,8 @@ mod tests {
             kind: kind.to_owned(),
             database: list(database),
             user_name: list(user),
-            address: network.map_or(address.to_owned(), |network| network.addr().to_string()),
+            address: (kind != "local")
+                .then(|| network.map_or(address.to_owned(), |network| network.addr().to_string())),
             netmask: network.map(|network| network.netmask()),
             auth_method: method.to_owned(),
         }
@@ -199,6 +247,28 @@ mod tests {
             assert!(seen.contains("from pg2 (10.0.0.2)"), "{seen}");
             let added = line(fix.split('`').nth(1).unwrap());
             assert_eq!(warning(&cluster, &cluster.nodes[0], &[added], login), None, "{fix}");
+        }
+    }
+
+    #[test]
+    fn patroni_also_connects_to_its_own_server() {
+        for (settings, allowed, missing) in [
+            ("listen: '0.0.0.0:5432'", "host replication all 10.0.0.0/24 md5", Some("rep 127.0.0.1/32 ")),
+            ("listen: '0.0.0.0:5432'", "local replication all - md5", Some("rep 127.0.0.1/32 ")),
+            ("listen: '*:5432'", "host replication all ::1/128 md5", None),
+            ("listen: '10.0.0.1:5432'", "host replication all 10.0.0.0/24 md5", None),
+            ("listen: '10.0.0.1:5432'", "host replication all 127.0.0.1/32 md5", Some("rep 10.0.0.1/32 ")),
+            ("use_unix_socket_repl: true", "host replication all all md5", Some("`local replication rep ")),
+            ("use_unix_socket_repl: true", "local replication all - md5", None),
+        ] {
+            let ways =
+                local_ways(&PatroniConfig::parsed(&format!("postgresql: {{{settings}}}"), &[]), &Value::Null);
+            let fix = local_warning(&[line(allowed)], &login("rep", None), &ways).and_then(|it| it.fix);
+            assert_eq!(
+                fix.map(|it| it.contains(missing.unwrap())),
+                missing.map(|_| true),
+                "{settings}: {allowed}"
+            );
         }
     }
 

@@ -10,19 +10,19 @@ mod rows;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt, io,
-    net::{self, ToSocketAddrs},
     path::{Path, PathBuf},
     time::Duration,
 };
 
+use reqwest::{Url, redirect::Policy};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpStream, UnixStream},
+    net::UnixStream,
     task::spawn_blocking,
 };
 
-use crate::{access::haproxy_files, observe::reach::ask};
-use netsplit_host::{is_here, path_on, within};
+use crate::access::{haproxy_files, http};
+use netsplit_host::{block_on, is_here, path_on, within};
 use netsplit_model::{
     agent::{Ability, CheckResult},
     causes::in_a_line,
@@ -149,7 +149,7 @@ impl Statistics {
         let sections = configs.flat_map(|files| {
             HaproxyConfig::parse_with(&files.text, files.environment, &|_| Some([0, 0, 0, 0].into())).sections
         });
-        let port = reqwest::Url::parse(&url).ok().and_then(|url| url.port_or_known_default());
+        let port = Url::parse(&url).ok().and_then(|url| url.port_or_known_default());
         let mut at_port =
             sections.filter(|section| section.binds.iter().any(|bind| Some(bind.port()) == port));
         let login = at_port.find_map(|section| section.login);
@@ -192,26 +192,28 @@ async fn show_stat(socket: &Path) -> io::Result<Vec<u8>> {
 
 /// Asks a statistics page for its CSV, from the network of this target.
 async fn get(target: &Target, url: &str, login: Option<&Login>) -> io::Result<Vec<u8>> {
-    let url = url.trim_start_matches("http://");
-    let (host, path) = url.split_once('/').unwrap_or((url, ""));
-    let (place, server) = (target.clone(), host.to_owned());
-    // The socket stays in the network namespace in which it is made.
-    let stream = spawn_blocking(move || within(&place, || connect(&server)).map_err(io::Error::other)?);
-    let stream = TcpStream::from_std(stream.await.map_err(io::Error::other)??)?;
-    match ask(stream, host, &format!("/{path};csv"), login).await? {
-        (200, body) => Ok(body),
+    let scheme = if url.contains("://") { "" } else { "http://" };
+    let url = Url::parse(&format!("{scheme}{url}")).map_err(io::Error::other)?;
+    let client =
+        http(None).timeout(2 * ANSWER_TIMEOUT).redirect(Policy::none()).build().map_err(io::Error::other)?;
+    let mut request = client.get(format!("{url};csv"));
+    if let Some(Login { user, password }) = login {
+        request = request.basic_auth(user, Some(password));
+    }
+    let asking = async move {
+        let answer = request.send().await?;
+        Ok::<_, reqwest::Error>((answer.status().as_u16(), answer.bytes().await?))
+    };
+    let place = target.clone();
+    let answer =
+        spawn_blocking(move || within(&place, || block_on(asking)).map_err(io::Error::other)?).await??;
+    match answer.map_err(|error| io::Error::other(in_a_line(&error.without_url())))? {
+        (200, body) => Ok(body.into()),
         (401, _) => {
             Err(io::Error::other("it asks for a login, and `stats auth` in haproxy.cfg does not say it"))
         }
         (status, _) => Err(io::Error::other(format!("it answers with the HTTP status {status}"))),
     }
-}
-
-fn connect(host: &str) -> io::Result<net::TcpStream> {
-    let address = host.to_socket_addrs()?.next().ok_or(io::ErrorKind::AddrNotAvailable)?;
-    let stream = net::TcpStream::connect_timeout(&address, ANSWER_TIMEOUT)?;
-    stream.set_nonblocking(true)?;
-    Ok(stream)
 }
 
 /// Reads the statistics once, if this process can. A run waits for those that the inventory names, so it cannot begin without them.
@@ -268,6 +270,9 @@ mod tests {
     #[tokio::test]
     async fn a_page_has_the_same_statistics() {
         assert_eq!(page_of(fakes::says(PAGE)).await.unwrap(), b"# pxname,");
+        let chunks =
+            b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n4\r\n# px\r\n5\r\nname,\r\n0\r\n\r\n";
+        assert_eq!(page_of(fakes::says(chunks)).await.unwrap(), b"# pxname,");
         let refused = page_of(fakes::says(b"HTTP/1.0 401 Unauthorized\r\n\r\n")).await.unwrap_err();
         assert!(refused.to_string().contains("asks for a login"), "{refused}");
     }

@@ -15,21 +15,24 @@
 //! Between queries the session is idle outside a transaction: it holds no lock and no snapshot. A smart shutdown would wait for it, so the observer
 //! leaves then. Other sessions can still write, so the last state holds until the control file shows that they have ended.
 
-use std::{fs, path::PathBuf, pin::pin, time::Duration};
+use std::{pin::pin, time::Duration};
 
 use tokio::time::Instant;
 use tokio_postgres::{Config, SimpleQueryRow};
 
-use super::{
-    own_errors::socket_on,
-    session::{OpenError, PostgresSession, StatementError, socket_of},
+use super::session::{OpenError, PostgresSession, StatementError};
+use crate::{
+    access::{Access, OBSERVER},
+    postmaster::{socket, waits_for_sessions},
 };
-use crate::{access::Access, discover::postmaster_line};
-use netsplit_host::{Process, path_on};
+use netsplit_host::Process;
 use netsplit_model::{
     clock::BootInstant,
-    cluster::{Node, Server, Target},
-    events::{Inside, InsideState, NodeRole, Source, Standbys, Streaming, Trouble, WalPosition, WalReceiver},
+    cluster::{Node, Server},
+    events::{
+        Inside, InsideState, NodeRole, SmartShutdown, Source, Standbys, Streaming, Trouble, WalPosition,
+        WalReceiver,
+    },
 };
 use netsplit_observe::{Reporter, Subject, poll, timeout};
 
@@ -41,10 +44,6 @@ const WAITS: u32 = 5;
 
 /// A fast shutdown ends each session at once. One that answers this often belongs to a smart shutdown. The first answer may be older.
 const SMART: u32 = 4;
-
-/// The place of `state` in the control file, and its values for a standby and a primary that run (`pg_control.h`).
-const STATE_AT: usize = 16;
-const IN_SERVICE: [u32; 2] = [5, 6];
 
 const LSN_PERIOD: Duration = Duration::from_secs(1);
 
@@ -107,11 +106,11 @@ pub(crate) async fn role_of(node: &Node, access: &Access) -> NodeRole {
 }
 
 async fn first_column(node: &Node, access: &Access, sql: &str) -> Result<Vec<String>, String> {
-    let Some(socket) = socket_of(node) else { return Ok(Vec::new()) };
-    let socket = path_on(&node.transport, &socket).map_err(|error| error.to_string())?;
-    let session = PostgresSession::open_inside(&access.postgres(), &socket, ANSWER_TIMEOUT).await?;
-    let rows = session.run_within(ANSWER_TIMEOUT, sql).await?;
-    Ok(rows.iter().filter_map(|row| row.get(0)).map(str::to_owned).collect())
+    if node.socket_dir.is_none() {
+        return Ok(Vec::new());
+    }
+    let session = PostgresSession::open_inside(&access.postgres(), &socket(node)?, ANSWER_TIMEOUT).await?;
+    Ok(session.first_column(ANSWER_TIMEOUT, sql).await?)
 }
 
 /// The observer of one PostgreSQL's own state.
@@ -123,14 +122,13 @@ pub(crate) struct PostgresInside {
     lsn_due: Instant,
     /// How often in a row the server has answered although it was stopping.
     outlived: u32,
+    shutdown: Subject<SmartShutdown>,
     trouble: Subject<Trouble>,
 }
 
 /// The observer's session, and what it needs to open the next one.
 struct Asker {
     config: Config,
-    /// The socket, as the node's own processes see it.
-    socket: (Target, PathBuf),
     session: Option<PostgresSession>,
     /// The highest timeline that this session has seen in recovery. The control file lags behind the received WAL, and
     /// a server in recovery never returns to an older timeline.
@@ -147,11 +145,11 @@ struct States {
 }
 
 impl PostgresInside {
-    pub(crate) fn new(reporter: &Reporter, node: &Node, access: &Access, socket: PathBuf) -> Self {
-        let socket = (node.transport.clone(), socket);
+    pub(crate) fn new(reporter: &Reporter, node: &Node, access: &Access) -> Self {
+        let config = access.postgres().application_name(OBSERVER).clone();
         Self {
             node: node.clone(),
-            asker: Asker { config: access.postgres(), socket, session: None, followed: 0 },
+            asker: Asker { config, session: None, followed: 0 },
             states: States {
                 role: None,
                 inside: reporter.subject(Some(&node.name), Source::Postgres),
@@ -161,6 +159,7 @@ impl PostgresInside {
             lsn: reporter.optional(Some(&node.name), Source::Postgres),
             lsn_due: Instant::now(),
             outlived: 0,
+            shutdown: reporter.optional(Some(&node.name), Source::Postgres),
             trouble: reporter.trouble(Some(&node.name), Source::Postgres),
         }
     }
@@ -176,11 +175,10 @@ impl PostgresInside {
     }
 
     async fn look(&mut self) {
-        if !self.waits_for_sessions() {
+        if !waits_for_sessions(&self.node) {
             self.outlived = 0;
         } else if self.outlived >= SMART {
-            self.asker.session = None;
-            return;
+            return self.leave().await;
         }
         let answer = self.answer().await;
         match answer {
@@ -198,21 +196,28 @@ impl PostgresInside {
         self.asker.session = None;
     }
 
-    /// Returns whether the server is stopping, and has not begun its last checkpoint. One that is killed leaves its files as they were.
-    fn waits_for_sessions(&self) -> bool {
-        let (target, Some(folder)) = (&self.node.transport, &self.node.data_dir) else { return false };
-        let state = || {
-            let control = fs::read(path_on(target, &folder.join("global/pg_control")).ok()?).ok()?;
-            Some(u32::from_ne_bytes(*control.get(STATE_AT..)?.first_chunk()?))
-        };
-        postmaster_line(target, folder, 7).is_some_and(|status| status.trim() == "stopping")
-            && state().is_some_and(|state| IN_SERVICE.contains(&state))
-            && Process::of(Server::Postgres, &self.node).is_ok()
+    /// Ends the sessions of all observers, and reports those that stay. An observer behind a cut cannot end its own.
+    async fn leave(&mut self) {
+        let Some(session) = self.asker.session.take() else { return };
+        let all = "FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name";
+        let staying = format!("SELECT application_name = 'netsplit' {all} <> '{OBSERVER}'");
+        let limit = WAITS * ANSWER_TIMEOUT;
+        if let Ok(staying) = session.first_column(limit, &staying).await {
+            let of_clients = staying.iter().filter(|is_client| *is_client == "t").count();
+            self.shutdown.forget();
+            self.shutdown.saw(SmartShutdown::new(of_clients, staying.len() - of_clients));
+        }
+        let ending = format!(
+            "SELECT pg_terminate_backend(pid) {all} = '{OBSERVER}' AND pid <> pg_backend_pid() AND client_port > 0"
+        );
+        if let Err(StatementError::Refused(_, why)) = session.run_within(limit, &ending).await {
+            self.trouble.saw(format!("an observer's session may hold the smart shutdown: {why}"));
+        }
     }
 
     /// Asks the server, and reports while it does not answer. Returns the answer, and the beginning of the last wait for it.
     async fn answer(&mut self) -> Option<(BootInstant, Result<SimpleQueryRow, OpenError>)> {
-        let mut asking = pin!(self.asker.ask());
+        let mut asking = pin!(self.asker.ask(&self.node));
         for _ in 0..WAITS {
             let since = BootInstant::now();
             if let Ok(answer) = timeout(ANSWER_TIMEOUT, &mut asking).await {
@@ -278,14 +283,14 @@ impl States {
 
 impl Asker {
     /// Does not end by a timeout before the observer has stopped waiting.
-    async fn ask(&mut self) -> Result<SimpleQueryRow, OpenError> {
+    async fn ask(&mut self, node: &Node) -> Result<SimpleQueryRow, OpenError> {
         let no_row = || OpenError::Own("an answer without a row".to_owned());
         if let Some(session) = &self.session
             && let Ok(rows) = session.run(LOOK).await
         {
             return rows.into_iter().next().ok_or_else(no_row);
         }
-        let socket = socket_on(&self.socket.0, &self.socket.1)?;
+        let socket = socket(node)?;
         let limit = 2 * WAITS * ANSWER_TIMEOUT;
         let session =
             PostgresSession::open_inside(&self.config, &socket, limit).await.inspect_err(|why| {
@@ -344,11 +349,12 @@ mod tests {
         events::{Event, EventKind},
     };
 
-    /// Returns the first events of an observer whose socket is `socket` in the server's folder.
+    /// Returns the first events of an observer whose socket is in the server's folder.
     async fn first_events(server: &Postmaster) -> Vec<Event> {
-        let ((reporter, events), node) = (fakes::reporter(), server.node());
+        let ((reporter, events), node) =
+            (fakes::reporter(), Node { socket_dir: server.node().data_dir, ..server.node() });
         let access = Access::of(&Inventory::new("main", Timings::DEFAULT, vec![node.clone()]));
-        let observer = PostgresInside::new(&reporter, &node, &access, server.data_dir().join("socket"));
+        let observer = PostgresInside::new(&reporter, &node, &access);
         tokio::select! {
             () = observer.with_role(&reporter, &node).run() => unreachable!("it goes on forever"),
             events = fakes::next_events(&events) => events,
@@ -358,7 +364,7 @@ mod tests {
     #[tokio::test]
     async fn a_server_that_only_does_not_answer_is_unseen_and_not_stopped() {
         let server = Postmaster::start();
-        let _listens = UnixListener::bind(server.data_dir().join("socket")).unwrap();
+        let _listens = UnixListener::bind(server.data_dir().join(".s.PGSQL.5432")).unwrap();
         let events = first_events(&server).await;
         let kinds: Vec<_> = events.iter().map(Event::kind).collect();
         assert_eq!(kinds, [EventKind::Role, EventKind::Inside], "replication is as it was");
@@ -372,7 +378,7 @@ mod tests {
         let server = Postmaster::start();
         let is_silent = async || first_events(&server).await[1].after() == Some(&InsideState::Silent);
         assert!(is_silent().await, "missing");
-        let listens = UnixListener::bind(server.data_dir().join("socket")).unwrap();
+        let listens = UnixListener::bind(server.data_dir().join(".s.PGSQL.5432")).unwrap();
         let _paused = Process::of(Server::Postgres, &server.node()).unwrap().pause().unwrap();
         server.wait_for_state('T');
         assert!(is_silent().await, "paused");

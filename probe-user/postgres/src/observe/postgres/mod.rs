@@ -6,7 +6,7 @@ pub(crate) mod haproxy;
 pub(crate) mod inside;
 pub(crate) mod members;
 pub(crate) mod open_session;
-mod own_errors;
+pub(crate) mod own_errors;
 pub(crate) mod peers;
 pub(crate) mod pgbouncer;
 pub(crate) mod port;

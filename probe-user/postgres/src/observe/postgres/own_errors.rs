@@ -22,7 +22,7 @@ pub(super) fn is_own(error: &(dyn Error + 'static)) -> bool {
 }
 
 /// Returns where a node's Unix socket is now. A container that was started again has its files elsewhere.
-pub(super) fn socket_on(node: &Target, socket: &Path) -> Result<PathBuf, OpenError> {
+pub(crate) fn socket_on(node: &Target, socket: &Path) -> Result<PathBuf, OpenError> {
     path_on(node, socket).map_err(|error| {
         if error.is_down() { OpenError::Down(error.to_string()) } else { OpenError::Own(error.to_string()) }
     })

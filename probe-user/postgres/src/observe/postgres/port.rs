@@ -29,7 +29,7 @@ use tokio::{
 use tokio_postgres::{Config, error::SqlState};
 
 use crate::{
-    access::Access,
+    access::{Access, OBSERVER},
     observe::reach::{connect, port_state},
 };
 use netsplit_model::{
@@ -112,7 +112,7 @@ async fn first_word(address: SocketAddr, login: &Config) -> io::Result<Seen> {
     let parameters = [
         ("user", login.get_user().unwrap_or("postgres")),
         ("database", login.get_dbname().unwrap_or("postgres")),
-        ("application_name", "netsplit"),
+        ("application_name", OBSERVER),
     ];
     frontend::startup_message(parameters, &mut message)?;
     stream.write_all(&message).await?;

@@ -9,7 +9,7 @@ use std::{
         fd::AsRawFd,
         unix::{fs::MetadataExt, net},
     },
-    path::{Path, PathBuf},
+    path::Path,
     time::Duration,
 };
 
@@ -32,7 +32,7 @@ use tokio_postgres::{
 use super::{cancelled_waits::CancelledWaits, own_errors::is_own};
 use crate::access::{ConnectError, Connector, Destination, Reconnect};
 use netsplit_host::on_own_thread;
-use netsplit_model::{causes::in_a_line, cluster::Node};
+use netsplit_model::causes::in_a_line;
 use netsplit_observe::timeout;
 
 /// How long the end of a session may take.
@@ -226,6 +226,21 @@ impl PostgresSession {
         Ok(rows.collect())
     }
 
+    /// Returns the values in the first column of a query's answer.
+    pub(crate) async fn first_column(
+        &self,
+        limit: Duration,
+        sql: &str,
+    ) -> Result<Vec<String>, StatementError> {
+        Ok(self
+            .run_within(limit, sql)
+            .await?
+            .iter()
+            .filter_map(|row| row.get(0))
+            .map(str::to_owned)
+            .collect())
+    }
+
     /// Like [`Self::run`], but waits at most `limit` for the answer.
     pub(crate) async fn run_within(
         &self,
@@ -240,11 +255,6 @@ impl Drop for Driver {
     fn drop(&mut self) {
         self.0.abort();
     }
-}
-
-/// Returns the Unix socket of a node's PostgreSQL, as the node's own processes see it.
-pub(crate) fn socket_of(node: &Node) -> Option<PathBuf> {
-    Some(node.socket_dir.as_ref()?.join(format!(".s.PGSQL.{}", node.postgres_port)))
 }
 
 pub(crate) fn stream_to(socket: &Path) -> io::Result<UnixStream> {

@@ -3,7 +3,7 @@
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::Value;
 
-use super::{DiscoveredCluster, PodSearch};
+use super::{DiscoveredCluster, PodSearch, secrets::secrets_of};
 use crate::cli::output::say;
 use netsplit_fleet::kubernetes::{Kubectl, PodObject};
 use netsplit_model::{agent::FoundInPod, causes::in_a_line, cluster::Client, libpq::Settings};
@@ -56,30 +56,30 @@ impl PodSearch {
 
 /// Returns the name of the operator's Secret for applications, and its login as the end of a connection string.
 fn login_of(pod: &PodObject) -> Result<(String, String), String> {
-    let label = |key: &str| pod.metadata.labels.get(key);
-    let of_cloudnative = label("cnpg.io/cluster").map(|name| format!("{name}-app"));
-    // Percona's operator has the labels of Crunchy's. Their first user is named after the cluster.
-    let of_crunchy =
-        label("postgres-operator.crunchydata.com/cluster").map(|name| format!("{name}-pguser-{name}"));
-    let name = of_cloudnative.or(of_crunchy).ok_or("no operator that netsplit knows has made the pod")?;
     let kubectl = Kubectl { namespace: Some(pod.metadata.namespace.clone()) };
-    let secret: Option<Value> = kubectl
-        .get(&["secret", &name])
-        .map_err(|refused| format!("the Secret {name} cannot be read ({})", in_a_line(&refused)))?;
-    let login = secret
-        .as_ref()
-        .and_then(login_in)
-        .ok_or_else(|| format!("there is no Secret {name} with a login"))?;
-    Ok((name, login))
+    let object =
+        |kind: &str, name: &str| kubectl.get::<Value>(&[kind, name]).ok().flatten().unwrap_or_default();
+    let mut refusals = Vec::new();
+    for (name, database) in secrets_of(&object("pod", &pod.metadata.name), object) {
+        match kubectl.get::<Value>(&["secret", &name]).map(|secret| login_in(&secret?, database)) {
+            Ok(Some(login)) => return Ok((name, login)),
+            Ok(None) => refusals.push(format!("there is no Secret {name} with a login")),
+            Err(why) => refusals.push(format!("the Secret {name} cannot be read ({})", in_a_line(&why))),
+        }
+    }
+    Err(refusals
+        .into_iter()
+        .next()
+        .unwrap_or_else(|| "no operator that netsplit knows has made the pod".to_owned()))
 }
 
-fn login_in(secret: &Value) -> Option<String> {
-    let setting = |key: &str, field: &str| {
-        let value = String::from_utf8(STANDARD.decode(secret["data"][field].as_str()?).ok()?).ok()?;
-        Some(format!(" {key}='{}'", value.replace('\\', "\\\\").replace('\'', "\\'")))
-    };
-    let user = setting("user", "user").or_else(|| setting("user", "username"))?;
-    Some(user + &setting("password", "password")? + &setting("dbname", "dbname").unwrap_or_default())
+fn login_in(secret: &Value, database: Option<String>) -> Option<String> {
+    let field = |name: &str| String::from_utf8(STANDARD.decode(secret["data"][name].as_str()?).ok()?).ok();
+    let setting =
+        |key: &str, value: &str| format!(" {key}='{}'", value.replace('\\', "\\\\").replace('\'', "\\'"));
+    let user = setting("user", &field("user").or_else(|| field("username"))?);
+    let database = field("dbname").or(database).map(|name| setting("dbname", &name));
+    Some(user + &setting("password", &field("password")?) + &database.unwrap_or_default())
 }
 
 #[cfg(test)]
@@ -90,7 +90,7 @@ mod tests {
     fn a_password_stays_one_value() {
         let password = r"a' host=elsewhere \";
         let secret = serde_json::json!({"data": {"username": STANDARD.encode("app"), "password": STANDARD.encode(password)}});
-        let settings = Settings::parse(&format!("host=rw{}", login_in(&secret).unwrap())).unwrap();
+        let settings = Settings::parse(&format!("host=rw{}", login_in(&secret, None).unwrap())).unwrap();
         assert_eq!(
             ["host", "user", "password"].map(|key| settings.get(key)),
             ["rw", "app", password].map(Some)

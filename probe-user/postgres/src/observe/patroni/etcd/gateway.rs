@@ -75,9 +75,15 @@ impl Gateway {
 
     /// Returns the endpoint's address if its member leads etcd.
     pub(crate) async fn as_leader(&self) -> Option<IpAddr> {
-        let status: Value = self.ask("/maintenance/status", &json!({})).await.ok()?;
-        endpoint_address(&self.endpoint)
-            .filter(|_| status["leader"].is_string() && status["leader"] == status["header"]["member_id"])
+        let leads = if let Ok(status) = self.ask::<Value>("/maintenance/status", &json!({})).await {
+            status["leader"].is_string() && status["leader"] == status["header"]["member_id"]
+        } else {
+            // Some releases of 3.5 and 3.6 give the status only to the role `root`. The metrics need no login.
+            let metrics =
+                async { self.http.get(format!("{}/metrics", self.endpoint)).send().await?.text().await };
+            self.in_time(metrics).await.ok()?.ok()?.lines().any(|line| line == "etcd_server_is_leader 1")
+        };
+        endpoint_address(&self.endpoint).filter(|_| leads)
     }
 
     /// Returns all members.
@@ -347,6 +353,20 @@ mod tests {
     fn gateway_with_login(endpoint: &str) -> Gateway {
         let (inventory, access) = with_login(&[endpoint]);
         gateways(&inventory, &access).unwrap().remove(0).patient()
+    }
+
+    #[tokio::test]
+    async fn the_metrics_say_who_leads_if_only_root_gets_the_status() {
+        for leads in [false, true] {
+            let endpoint = fakes::gateway(move |path, _| match path {
+                "/metrics" => {
+                    (200, format!("etcd_server_has_leader 1\netcd_server_is_leader {}\n", u8::from(leads)))
+                }
+                _ => (403, r#"{"message":"etcdserver: permission denied"}"#.to_owned()),
+            });
+            let http = Access::default().etcd_client().build().unwrap();
+            assert_eq!(Gateway::new(&http, &endpoint).patient().as_leader().await.is_some(), leads);
+        }
     }
 
     #[tokio::test]

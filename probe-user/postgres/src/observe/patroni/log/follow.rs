@@ -1,5 +1,4 @@
-//! Reads a log as it grows: a file, even if it is rotated or truncated, or does not exist yet; or a unit's messages in systemd's
-//! journal.
+//! Reads a log as it grows: a file, even if it is rotated or truncated, or does not exist yet; or what a program prints.
 
 use std::{
     fmt,
@@ -7,13 +6,14 @@ use std::{
     io::{self, Read, Seek, SeekFrom},
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::Command,
     time::Duration,
 };
 
-use rustix::io::ioctl_fionbio;
-
-use super::entries::Entries;
+use super::{
+    entries::Entries,
+    programs::{Journal, Output, container_of},
+};
 use netsplit_host::path_on;
 use netsplit_model::{
     causes::in_a_line,
@@ -26,7 +26,7 @@ use netsplit_observe::{Reporter, Sight, Subject, poll};
 const PERIOD: Duration = Duration::from_millis(250);
 
 /// The most bytes that are read at once. The rest waits for the next read.
-const MOST: u64 = 1024 * 1024;
+pub(super) const MOST: u64 = 1024 * 1024;
 
 /// One node's log.
 pub(crate) struct NodeLog {
@@ -51,6 +51,9 @@ impl NodeLog {
     pub(crate) fn new(reporter: &Reporter, node: &Node) -> Option<Self> {
         let mut trouble = reporter.trouble(Some(&node.name), events::Source::Log);
         let (source, readable) = match node.patroni_log.clone()? {
+            cluster::LogLocation::File(path) if let Some(name) = container_of(&node.transport, &path) => {
+                (LogSource::Output(Output::of(name)), true)
+            }
             cluster::LogLocation::File(path) => {
                 let target = node.transport.clone();
                 let there = path_on(&target, &path).unwrap_or_default();
@@ -64,7 +67,7 @@ impl NodeLog {
             cluster::LogLocation::Kubectl => return None,
             cluster::LogLocation::Journal(unit) => {
                 let readable = journal_has(&unit).unwrap_or_default();
-                (LogSource::Journal(JournalReader { unit, reader: None }), readable)
+                (LogSource::Journal(Journal::of(unit)), readable)
             }
         };
         if readable {
@@ -141,7 +144,8 @@ enum LogSource {
         path: PathBuf,
         file: Followed,
     },
-    Journal(JournalReader),
+    Journal(Journal),
+    Output(Output),
 }
 
 impl LogSource {
@@ -155,6 +159,7 @@ impl LogSource {
                 file.read()
             }
             Self::Journal(journal) => journal.read(),
+            Self::Output(output) => output.read(),
         }
     }
 }
@@ -164,55 +169,8 @@ impl fmt::Display for LogSource {
         match self {
             Self::File { path, .. } => path.display().fmt(f),
             Self::Journal(journal) => write!(f, "of {} in the journal", journal.unit),
+            Self::Output(output) => write!(f, "in the output of {}", output.container),
         }
-    }
-}
-
-/// The messages of a unit, from now on. `journalctl` reads them: the journal's files have no stable format for others.
-struct JournalReader {
-    unit: String,
-    reader: Option<Child>,
-}
-
-impl JournalReader {
-    fn read(&mut self) -> io::Result<Vec<u8>> {
-        if self.reader.is_none() {
-            let mut command = Command::new("journalctl");
-            command.args(["--follow", "--lines=0", "--output=cat", "--unit", &self.unit]);
-            let reader = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
-            if let Some(output) = &reader.stdout {
-                ioctl_fionbio(output, true)?;
-            }
-            self.reader = Some(reader);
-        }
-        let mut bytes = Vec::new();
-        let Some(output) = self.reader.as_mut().and_then(|reader| reader.stdout.as_mut()) else {
-            return Ok(bytes);
-        };
-        match output.take(MOST).read_to_end(&mut bytes) {
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(bytes),
-            // It has ended. The next read starts it again.
-            Ok(0) => {
-                self.stop();
-                Err(io::Error::other("journalctl ended; is the host's journal readable?"))
-            }
-            Ok(_) => Ok(bytes),
-            Err(error) => Err(error),
-        }
-    }
-
-    fn stop(&mut self) {
-        if let Some(mut reader) = self.reader.take() {
-            // If it has ended, there is nothing to do.
-            let _ = reader.kill();
-            let _ = reader.wait();
-        }
-    }
-}
-
-impl Drop for JournalReader {
-    fn drop(&mut self) {
-        self.stop();
     }
 }
 

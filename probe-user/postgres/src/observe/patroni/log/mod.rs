@@ -7,6 +7,8 @@
 
 mod entries;
 mod follow;
+mod programs;
 
 pub use entries::Entries as LogEntries;
 pub(crate) use follow::{NodeLog, follow, journal_has};
+pub(crate) use programs::{OUTPUT, container_of};

@@ -88,7 +88,9 @@ impl App {
             self.read_back.compare(Some(acknowledged), stop.last_check()).await;
             self.read_back.remove_abandoned().await;
         }
-        self.read_back.remove().await;
+        if self.writer.has_sent_create {
+            self.read_back.remove().await;
+        }
     }
 }
 

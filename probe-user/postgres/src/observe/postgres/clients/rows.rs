@@ -245,7 +245,7 @@ impl Leader {
         Ok((leader.clone(), self.session_with(&leader).await?))
     }
 
-    async fn session_with(&self, node: &str) -> Result<PostgresSession, String> {
+    pub(crate) async fn session_with(&self, node: &str) -> Result<PostgresSession, String> {
         let address = self.nodes.get(node);
         let (address, port) = address.ok_or_else(|| format!("{node} leads, and is not in the inventory"))?;
         let mut refusals = Vec::new();

@@ -6,10 +6,8 @@ use tokio_postgres::{CancelToken, Config, NoTls, SimpleQueryRow};
 
 use crate::{
     access::{Access, CONNECT, Connector, Destination, Reconnect, connector},
-    observe::postgres::{
-        own_errors::socket_on,
-        session::{OpenError, PostgresSession, StatementError, socket_of, stream_to},
-    },
+    observe::postgres::session::{OpenError, PostgresSession, StatementError, stream_to},
+    postmaster,
 };
 use netsplit_model::{
     clients::Patience,
@@ -22,8 +20,8 @@ use netsplit_observe::{Reporter, limit, timeout};
 #[derive(Clone)]
 pub(super) struct Way {
     destination: Destination,
-    /// The node, and its Unix socket as the node sees it. Without them, `destination` names the hosts.
-    socket: Option<(Node, PathBuf)>,
+    /// The node whose Unix socket the client uses. Without it, `destination` names the hosts.
+    socket: Option<Node>,
 }
 
 /// The answer to a statement.
@@ -54,7 +52,7 @@ impl Way {
 
     /// Returns `None` if the node's socket is unknown.
     pub(super) fn by_socket(login: &Config, node: &Node) -> Option<Self> {
-        let socket = Some((node.clone(), socket_of(node)?));
+        let socket = Some(node.socket_dir.is_some().then(|| node.clone())?);
         Some(Self { destination: Destination::of(login, &connector()), socket })
     }
 
@@ -71,7 +69,7 @@ impl Way {
 
     /// Returns the name of the node, if the way is its Unix socket.
     pub(super) fn node(&self) -> Option<&str> {
-        self.socket.as_ref().map(|(node, _)| node.name.as_str())
+        self.socket.as_ref().map(|node| node.name.as_str())
     }
 
     /// Returns the login, without a host.
@@ -86,10 +84,8 @@ impl Way {
         }
     }
 
-    /// Returns where the socket is now. A container that was started again has its files elsewhere.
     fn socket_now(&self) -> Option<Result<PathBuf, OpenError>> {
-        let (node, socket) = self.socket.as_ref()?;
-        Some(socket_on(&node.transport, socket))
+        self.socket.as_ref().map(postmaster::socket)
     }
 
     /// Runs a statement. If the answer takes too long and `cancels` is set, asks the server to cancel it, and waits a little longer.

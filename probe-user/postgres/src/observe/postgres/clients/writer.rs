@@ -23,7 +23,7 @@ use super::{
 };
 use crate::observe::postgres::session::{PostgresSession, StatementError};
 use netsplit_model::{
-    clients::{Does, Patience, Session},
+    clients::{DEPENDENTS, Does, Patience, Session},
     clock::BootInstant,
     events::{ClientReady, ClientWrite, Source, WriteOutcome},
 };
@@ -43,6 +43,8 @@ pub(super) struct Writer {
     operations: Operations,
     /// Whether this client has made the table. Only it makes the table again, because the owner has to remove it.
     pub(super) owns_table: bool,
+    /// Whether it has sent the statement that makes the table. A `DROP` of a table that is not there would still fire event triggers.
+    pub(super) has_sent_create: bool,
     /// The open session, and whether its server has said that it is writable.
     session: Option<(PostgresSession, bool)>,
     period: Duration,
@@ -62,6 +64,7 @@ impl Writer {
             table,
             own: own.clone(),
             owns_table: false,
+            has_sent_create: false,
             session: None,
             period: period(operations.client(), Does::Write, operations.session()),
             operations,
@@ -82,6 +85,14 @@ impl Writer {
                 let look = timeout(Patience::USUAL, self.table.look(&session)).await;
                 let look = look.map_err(|_| StatementError::late())??;
                 if !look.has_table {
+                    let dependents = session.first_column(Patience::USUAL, DEPENDENTS).await?;
+                    if !dependents.is_empty() {
+                        return Err(format!(
+                            "it would reach {}; name another `dbname`",
+                            dependents.join(", ")
+                        ));
+                    }
+                    self.has_sent_create = true;
                     let made = self.table.make(&session).await;
                     // Without an answer, the table may be there at the next attempt.
                     has_tried |= !matches!(made, Err(StatementError::Refused(..)));

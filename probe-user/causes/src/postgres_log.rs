@@ -1,0 +1,205 @@
+//! Reads the lines of PostgreSQL's log, in any language, and keeps the statements and values of applications out of a record.
+//!
+//! A message of any level can quote them, and a function can log any text. So the filter keeps only messages that it knows.
+
+use std::{borrow::Cow, mem};
+
+use serde_json::Value;
+
+use netsplit_model::events::LogEntry;
+
+/// The two highest levels, in the languages of PostgreSQL 15.
+pub(crate) const PANIC: [&str; 8] =
+    ["PANIC", "PANIK", "PANICO", "ПАНИКА", "ПАНІКА", "პანიკა", "손상", "比致命错误还过分的错误"];
+pub(crate) const FATAL: [&str; 8] =
+    ["FATAL", "FATALE", "FATALT", "ВАЖНО", "ФАТАЛЬНО", "ფატალური", "치명적오류", "致命错误"];
+
+/// The beginnings of messages about the server itself, with `|` between them.
+const OF_THE_SERVER: &str = "starting PostgreSQL|listening on |database system |the database system |received fast shutdown|\
+    received smart shutdown|received immediate shutdown|received promote request|received SIGHUP|aborting any active|aborting startup|\
+    shutting down|abnormal database system|terminating any other|terminating wal|all server processes terminated|server process (PID|\
+    startup process (PID|checkpoint starting|checkpoint complete|restartpoint |entering standby mode|redo starts|redo done|\
+    consistent recovery state|archive recovery complete|archive command failed|restored log file|selected new timeline|new timeline |\
+    new target timeline|requested timeline|requested WAL segment|requested starting point|highest timeline|fetching timeline history|\
+    started streaming|restarted WAL streaming|replication terminated|waiting for WAL|invalid record length|standby \"|replication slot \"|\
+    canceling wait for synchronous|could not connect to the primary|could not receive data from WAL|could not start WAL streaming|\
+    could not extend file|could not write to file|could not fsync|could not bind|could not create lock file|data directory \"|\
+    lock file \"|configuration file \"|redirecting log output";
+
+/// The beginnings of lines in which Patroni's tools quote the answer to their own statement.
+const OF_TOOLS: [&str; 3] = ["pg_rewind: ", "pg_basebackup: ", "psycopg"];
+
+/// The length in bytes from which a line may have been split. PostgreSQL sends at most 900 to syslog at a time.
+const SPLIT_FROM: usize = 800;
+
+const QUOTES: [char; 5] = ['"', '«', '»', '„', '“'];
+
+/// What stands for text that is left out.
+const LEFT_OUT: &str = "[…]";
+
+/// The filter for the log of one node, into which both Patroni and PostgreSQL may write.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct LogFilter {
+    /// Whether the next line may be the rest of a long one.
+    is_split: bool,
+    /// Whether a field of `csvlog` is still open.
+    is_in_field: bool,
+}
+
+impl LogFilter {
+    /// Returns what a record keeps of the next entry. Of a line that is left out, it keeps the `searched` texts that the line has.
+    pub fn kept(&mut self, entry: &LogEntry, searched: &[String]) -> Option<LogEntry> {
+        let mut lines = entry.text.split('\n');
+        let mut kept: Vec<Cow<'_, str>> = Vec::new();
+        if LogEntry::LEVELS.contains(&&*entry.level) || entry.text.is_empty() {
+            kept.extend(lines.next().map(Cow::from));
+        }
+        kept.extend(lines.filter_map(|line| self.line(line)));
+        let shown = kept.join("\n");
+        let hidden = searched.iter().filter(|text| entry.text.contains(*text) && !shown.contains(*text));
+        kept.extend(hidden.map(|text| format!("{LEFT_OUT} {text} {LEFT_OUT}").into()));
+        (!kept.is_empty()).then(|| LogEntry { text: kept.join("\n"), ..entry.clone() })
+    }
+
+    fn line<'l>(&mut self, line: &'l str) -> Option<Cow<'l, str>> {
+        let was_split = mem::take(&mut self.is_split);
+        let kept = if line.starts_with('\t') || line.contains("] #011") {
+            // PostgreSQL indents the later lines of a message. syslog writes the tab as a number.
+            None
+        } else if line.starts_with('{') && line.contains("\"error_severity\"") {
+            of_json(line).map(Cow::from)
+        } else if is_csv(line) || self.is_in_field {
+            self.is_in_field = (self.is_in_field && !is_csv(line)) != (line.matches('"').count() % 2 == 1);
+            None
+        } else if OF_TOOLS.iter().any(|tool| line.starts_with(tool)) {
+            Some(line.into())
+        } else if let Some((head, message)) = split(line) {
+            harmless(head, message).map(|message| format!("{head}:  {message}").into())
+        } else {
+            (!was_split).then(|| line.into())
+        };
+        self.is_split = kept.is_none() && line.len() >= SPLIT_FROM;
+        kept
+    }
+}
+
+/// Splits a line of PostgreSQL behind its level. In every language, that has no small Latin letter, and two spaces follow it.
+fn split(line: &str) -> Option<(&str, &str)> {
+    let mut parts = line.match_indices(":  ").map(|(at, mark)| (&line[..at], &line[at + mark.len()..]));
+    parts.find(|(head, _)| {
+        head.trim_end().ends_with(|last: char| last.is_ascii_uppercase() || !last.is_ascii())
+    })
+}
+
+/// Returns a message without the SQLSTATE that `log_error_verbosity = verbose` puts before it.
+pub(crate) fn without_code(message: &str) -> &str {
+    message.split_once(": ").filter(|(code, _)| is_code(code)).map_or(message, |(_, rest)| rest)
+}
+
+fn is_code(word: &str) -> bool {
+    word.len() == 5
+        && word.bytes().all(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase())
+        && word.bytes().any(|byte| byte.is_ascii_digit())
+}
+
+/// Returns what a record keeps of a message. `head` ends with its level.
+fn harmless<'m>(head: &str, message: &'m str) -> Option<Cow<'m, str>> {
+    let is = |levels: &[&str]| levels.iter().any(|level| head.ends_with(level));
+    let is_known = is(&["LOG", "WARNING", "ERROR", "FATAL"])
+        && OF_THE_SERVER.split('|').any(|words| without_code(message).starts_with(words));
+    if is_known || is(&PANIC) || is(&FATAL) && message.contains("pg_hba.conf") {
+        return Some(message.into());
+    }
+    let quoted = message.split_once(QUOTES).map(|(before, rest)| {
+        format!("{before}{LEFT_OUT}{}", rest.rsplit_once(QUOTES).map_or("", |(_, after)| after))
+    });
+    is(&FATAL).then(|| quoted.map_or(message.into(), Cow::from))
+}
+
+/// Reads a line of `jsonlog`, or of `CloudNativePG`, which has the same fields in `record`.
+fn of_json(line: &str) -> Option<String> {
+    let all: Value = serde_json::from_str(line).ok()?;
+    let fields = all.get("record").unwrap_or(&all);
+    let (level, message) = (fields["error_severity"].as_str()?, fields["message"].as_str()?.lines().next()?);
+    Some(format!("{level}:  {}", harmless(level, message)?))
+}
+
+/// Returns whether a record of `csvlog` begins in this line. Its 13th field is the SQLSTATE.
+fn is_csv(line: &str) -> bool {
+    line.starts_with(|first: char| first.is_ascii_digit())
+        && split(line.split(',').next().unwrap_or_default()).is_none()
+        && line.split(',').nth(12).is_some_and(is_code)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Filters each line as an entry of its own, as if the log were read after each.
+    fn kept(log: &str, searched: &[String]) -> String {
+        let mut filter = LogFilter::default();
+        let entries =
+            log.lines().map(|line| LogEntry::plain(line).unwrap_or_else(|| LogEntry::foreign(line)));
+        entries.filter_map(|entry| Some(filter.kept(&entry, searched)?.text)).collect::<Vec<_>>().join("\n")
+    }
+
+    #[test]
+    fn nothing_of_an_application_is_kept() {
+        let long = format!("LOG:  statement: {0}\n{0} 4711\n4711", "x".repeat(SPLIT_FROM));
+        for log in [
+            "12:00 [7] ERROR:  invalid input syntax for type integer: \"4711\"",
+            "12:00 [7] DETAIL:  Key (card)=(4711) already exists.",
+            "12:00 [7] STATEMENT:  INSERT\n\t'FATAL:  4711'\n[5-2] #011 4711",
+            "12:00 [7] STATEMENT:  checkpoint starting 4711",
+            "12:00 [7] LOG:  duration: 9 ms  execute <unnamed>: SELECT 'PANIC:  4711'",
+            "WARNING:  a function says 4711",
+            "2026-01-26 14:02:35 UTC:10.0.0.1(5):app@shop:[7]:ERROR:  4711",
+            "user=app,db=shopERROR:  4711",
+            "12:00 [7] INSTRUCTION :  SELECT 4711\n12:00 [7] ОПЕРАТОР:  SELECT 4711\n\u{fffd}:  4711",
+            r#"{"error_severity":"ERROR","message":"4711","statement":"SELECT 4711"}"#,
+            r#"{"level":"info","record":{"error_severity":"LOG","message":"statement: 4711"}}"#,
+            "2026-01-26 14:02:35.1 UTC,\"app\",\"shop\",7,\"[local]\",6.1,1,\"SELECT\",2026,3/2,0,ERROR,22012,\"no\",,\"SELECT\n4711\n4711\",,",
+            &long,
+        ] {
+            assert_eq!(kept(&format!("{log}\nserver promoting"), &[]), "server promoting", "{log}");
+        }
+    }
+
+    #[test]
+    fn what_the_servers_say_of_themselves_is_kept() {
+        for line in [
+            "12:00 [7] LOG:  00000: received smart shutdown request",
+            "12:00 [7] PANIK:  konnte nicht in Datei »pg_wal/x« schreiben",
+            "12:00 [7] FATAL:  no pg_hba.conf entry for replication connection from host \"127.0.0.1\"",
+            "pg_rewind: error: could not fetch remote file \"x\": ERROR:  permission denied",
+            "    except Exception:  # any",
+        ] {
+            assert_eq!(kept(line, &[]), line);
+        }
+        assert_eq!(
+            kept("FATAL:  invalid value for \"a\": \"4711\" here", &[]),
+            "FATAL:  invalid value for […] here"
+        );
+        assert_eq!(
+            kept(r#"{"error_severity":"PANIC","message":"full","statement":"4711"}"#, &[]),
+            "PANIC:  full"
+        );
+    }
+
+    #[test]
+    fn a_statement_inside_a_traceback_is_left_out() {
+        let mut entry = LogEntry::plain("2026-01-26 14:02:35,835 ERROR: got ERROR:  own").unwrap();
+        entry.text += "\n  File x\nSTATEMENT:  4711\n\t4711\nKeyError";
+        assert_eq!(
+            LogFilter::default().kept(&entry, &[]).unwrap().text,
+            "got ERROR:  own\n  File x\nKeyError"
+        );
+    }
+
+    #[test]
+    fn an_expectation_still_finds_its_text() {
+        let searched = ["duplicate key", "deadlock"].map(str::to_owned);
+        assert_eq!(kept("ERROR:  duplicate key 4711", &searched), "[…] duplicate key […]");
+    }
+}

@@ -1,0 +1,40 @@
+//! Refuses a run whose clients would disturb what depends on the database, such as a subscriber.
+
+use super::{briefing::with_fix, reserve::no_run};
+use crate::cli::{
+    agent::{reachable, refused},
+    output::say,
+};
+use netsplit_judge::scenario::PreparedScenario;
+use netsplit_model::{
+    agent::{Ability, Agent, CheckResult, Request, TO_THE_END},
+    cluster::Inventory,
+};
+
+/// Does that for the inventory's clients, and warns of what a failover would break. `agent` is connected to the cluster.
+pub(super) fn spare(cluster: &Inventory, agent: &dyn Agent) -> miette::Result<()> {
+    for warning in warnings(cluster, agent)? {
+        say(&format!("warning: {}", with_fix(&warning)));
+    }
+    Ok(())
+}
+
+/// Does that for the clients of scenarios that have a route of their own.
+pub(super) fn spare_in(scenarios: &[&PreparedScenario], cluster: &Inventory) -> miette::Result<()> {
+    let mut lists: Vec<_> = scenarios.iter().map(|it| &it.scenario().clients).collect();
+    lists.retain(|clients| clients.iter().any(|it| it.connect.is_some()));
+    lists.dedup();
+    lists.into_iter().try_for_each(|clients| {
+        let cluster = cluster.with_clients(clients);
+        warnings(&cluster, &*reachable(&cluster).0).map(drop)
+    })
+}
+
+fn warnings(cluster: &Inventory, agent: &dyn Agent) -> miette::Result<Vec<CheckResult>> {
+    let mut found: Vec<CheckResult> = agent.call(Request::Dependents, TO_THE_END).map_err(refused)?;
+    if let Some(harm) = found.iter().find(|it| it.verdict == Ability::Missing) {
+        return Err(no_run(cluster, &harm.seen, harm.fix.clone()));
+    }
+    found.retain(|it| it.verdict == Ability::Lacking);
+    Ok(found)
+}

@@ -39,10 +39,10 @@ pub(super) fn boot(kernel: &Kernel, image: &Image, archive: &Path, tests: &[&str
     qemu.args(["-nodefaults", "-no-user-config", "-nographic", "-serial", "stdio", "-no-reboot"]);
     qemu.arg("-kernel").arg(image.kernel()).arg("-initrd").arg(archive);
     // Without `reboot=t`, the kernel first tries for 20 s to reboot through a keyboard controller, which is
-    // missing.
+    // missing. Without `norandmaps`, qemu translates a program again at each start, which doubles the time.
     qemu.args([
         "-append",
-        "console=ttyS0 quiet oops=panic panic=-1 reboot=t mitigations=off init_on_alloc=0",
+        "console=ttyS0 quiet oops=panic panic=-1 reboot=t mitigations=off init_on_alloc=0 norandmaps",
     ]);
     let mut guest = last(&qemu);
     guest.stdin(Stdio::null()).stdout(Stdio::piped());

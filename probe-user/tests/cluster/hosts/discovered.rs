@@ -347,21 +347,20 @@ fn the_procedure_passes_on_a_hardened_cluster() {
         assert!(run.err.contains(&format!("`{other}` is for another cluster")), "{}", run.err);
         assert!(result.left_out.iter().any(|one| one.id == other), "{:?}", result.left_out);
     }
-    assert!(result.scenario("primary-isolation-complete").is_some(), "one row forces a failover");
+    assert!(result.scenario("primary-process-3").is_some(), "one row forces a failover");
     assert_eq!(result.environments.len(), 1, "{:#?}", result.environments);
 }
 
-/// One row for each thing that differs from a lab: a crash under systemd, reboots, a cut with a watchdog, and the rows that hosts cannot run.
-/// Other tests on hosts run `primary-process-4`, `primary-isolation-1` and the rows with `patronictl`. `procedure::every_row_passes` runs all
+/// One row for each thing that differs from a lab: a crash under systemd, reboots, and the rows that hosts cannot run.
+/// Other tests on hosts run `primary-process-4`, `primary-isolation-1`, a complete isolation and the rows with `patronictl`. `procedure::every_row_passes` runs all
 /// rows, on labs.
-const ROWS: [&str; 7] = [
+const ROWS: [&str; 6] = [
     "log-1",
     "log-1-quiet",
     "standby-process-3",
     "primary-process-1",
     "primary-process-3",
     "primary-process-3-power",
-    "primary-isolation-complete",
 ];
 
 /// Makes the suite `some/rows` on the laptop. The laptop's `policies` are those of the repository, so nothing there may change.

@@ -84,7 +84,7 @@ fn in_line(line: &str) -> Option<(usize, &str)> {
             || before.contains("pg_rewind:")
             || last(&FATAL, before).is_some()
     } else {
-        reason.split(' ').any(|word| ENGLISH.contains(&word))
+        reason.split(':').next()?.split(' ').any(|word| ENGLISH.contains(&word))
             && !ROUTINE.iter().any(|words| reason.starts_with(words))
     };
     is_a_reason.then_some((1, words.trim_end()))
@@ -135,6 +135,7 @@ mod tests {
             ("LOG:  redo starts", None),
             ("FATAL:  57P03: the database system is starting up", None),
             ("FATAL:  das Datenbanksystem startet", None),
+            ("FATAL:  konnte nicht verbinden: server closed the connection", None),
             ("FATAL:  kein pg_hba.conf-Eintrag", None),
             (
                 "ВАЖНО:  не удалось: ВАЖНО:  в pg_hba.conf нет записи",

@@ -167,8 +167,8 @@ impl LabNeeds {
                 ),
             });
         }
-        let has_only_containers =
-            inventory.nodes.iter().all(|node| matches!(node.transport, Target::Container(_)));
+        let has_only_containers = !inventory.nodes.is_empty()
+            && inventory.nodes.iter().all(|node| matches!(node.transport, Target::Container(_)));
         if self.stays_off && inventory.lab.is_none() && !has_only_containers {
             unmet.push(
                 "a machine must stay off for as long as the scenario says, but hosts start again at once"

@@ -40,6 +40,7 @@ use netsplit_report::{Paint, closing, details, main_timeline, suite::write as wr
 pub(super) use briefing::DryRun;
 use briefing::{dry_run, refuse_unmet};
 pub(super) use cluster::RunClusterArgs;
+pub(super) use dependents::spare;
 pub(super) use progress::ProgressOutput;
 pub(super) use reserve::reserve;
 pub(super) use settings::complete;

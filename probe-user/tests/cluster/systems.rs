@@ -314,12 +314,12 @@ fn only_the_clients_hold_a_smart_shutdown() {
         netsplit_command()
             .arg("run")
             .arg(write(folder.path(), "smart.toml", &steps))
-            .arg("--cluster")
+            .args(["--yes", "--cluster"])
             .arg(inventory)
             .arg("--out")
             .arg(&out),
     );
-    let sessions = std::fs::read_to_string(list).unwrap();
+    let sessions = std::fs::read_to_string(list).unwrap_or_default();
     assert!(sessions.contains("INSERT"), "{sessions} {output:?}");
     assert!(
         !sessions.contains("netsplit_look") && !sessions.lines().any(|it| it == "SELECT 1"),

@@ -45,15 +45,11 @@ impl System {
             "CREATE SCHEMA IF NOT EXISTS netsplit; CREATE TABLE IF NOT EXISTS {TABLE} (id bigint PRIMARY KEY)"
         );
         let refusal = r#"found=$(search) || exit; [ -z "$found" ] || { echo the table would reach $found >&2; exit 1; }"#;
-        // The schema stays while it has the table of another group or run.
-        let remove = format!(
-            "DROP TABLE IF EXISTS {TABLE}; DO 'BEGIN DROP SCHEMA netsplit; EXCEPTION WHEN OTHERS THEN NULL; END'"
-        );
         let mut usual = vec![
             (&mut self.role, "role".to_owned()),
             (&mut self.prepare, format!("{}{refusal}\n{}", search(), on_each(create))),
             (&mut self.read, format!("sql -c \"TABLE {TABLE}\"")),
-            (&mut self.clean, on_each(remove)),
+            (&mut self.clean, on_each(format!("DROP TABLE IF EXISTS {TABLE}"))),
         ];
         if self.driver.is_none() {
             usual.push((&mut self.write, format!("sql -c \"INSERT INTO {TABLE} VALUES ($NETSPLIT_ID)\"")));

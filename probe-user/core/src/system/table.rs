@@ -58,7 +58,8 @@ pub struct System {
     /// The folder in which `driver` starts, on the hosts that have it. The default is the folder of this file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub driver_dir: Option<PathBuf>,
-    /// The folder that commands get as `NETSPLIT_FILE_DIR`, to find their scripts. The default is the folder of this file.
+    /// The folder that commands get as `NETSPLIT_FILE_DIR`, to find their scripts. If this table uses the variable, the default is the folder
+    /// of this file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file_dir: Option<PathBuf>,
     /// The command that prints the ids that the node at `$NETSPLIT_ADDRESS` has, one a line. It runs on each node.
@@ -249,7 +250,11 @@ impl System {
         let whole = |own: Option<PathBuf>| {
             folder.as_ref().map(|it| own.map_or_else(|| it.clone(), |own| it.join(own)))
         };
-        self.file_dir = whole(self.file_dir.take());
+        // A file that needs no folder stays as it is, so that it can move.
+        let is_needed = serde_json::to_string(self).is_ok_and(|all| all.contains("NETSPLIT_FILE_DIR"));
+        if is_needed || self.file_dir.is_some() {
+            self.file_dir = whole(self.file_dir.take());
+        }
         if self.driver.is_some() {
             self.driver_dir = whole(self.driver_dir.take());
         }

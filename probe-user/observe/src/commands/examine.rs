@@ -39,10 +39,9 @@ pub fn commands(cluster: &Inventory) -> Vec<CheckResult> {
     findings
 }
 
-/// Returns what the table of netsplit's own `prepare` would reach, if anything. The first node asks for all.
-pub(super) fn dependents(cluster: &Inventory) -> Option<CheckResult> {
+/// Returns what the table of netsplit's own `prepare` would reach, if anything.
+pub(super) fn dependents(cluster: &Inventory, node: &Node) -> Option<CheckResult> {
     let command = cluster.system.as_ref()?.search_for_dependents()?;
-    let node = cluster.nodes.first().filter(|node| is_here(&node.transport))?;
     let found = Shell::on(cluster, node).succeed(&command, COMMAND_TIMEOUT, &|| false).ok()?;
     let fix = "name another `database` in [postgres], or write `prepare`, `write`, `read` and `clean` for a table of your own";
     let seen =
@@ -104,6 +103,9 @@ fn lookup(cluster: &Inventory, system: &System) -> Option<CheckResult> {
 
 /// Writes one id on the leader, and looks for it.
 fn write_and_read(cluster: &Inventory, system: &System, leader: &Node) -> Vec<CheckResult> {
+    if dependents(cluster, leader).is_some() {
+        return Vec::new();
+    }
     let run = RunNumber::random();
     let id = run.id(0, 1);
     let connect = cluster.client.as_ref().map(|client| client.connect.as_str());

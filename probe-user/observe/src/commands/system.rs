@@ -6,8 +6,9 @@ use std::iter::repeat_n;
 
 use futures_util::future::join_all;
 
-use super::{CommandClient, Group, node_roles, run_app};
+use super::{CommandClient, Group, examine::dependents, node_roles, run_app};
 use crate::{Identity, InsideObservers, ObserveError, Observed, Operations, Watcher};
+use netsplit_host::is_here;
 use netsplit_model::events::NodeRole;
 use netsplit_model::{
     agent::{CheckResult, Watching},
@@ -63,7 +64,9 @@ impl<'c> Commands<'c> {
 
 impl Observed for Commands<'_> {
     fn dependents(&self, _: Identity<'_>) -> Vec<CheckResult> {
-        self.0.by_group().iter().filter_map(super::examine::dependents).collect()
+        // The first node asks for all.
+        let first = self.0.nodes.first().filter(|node| is_here(&node.transport));
+        self.0.by_group().iter().filter_map(|group| dependents(group, first?)).collect()
     }
 
     fn node_roles(&self) -> BTreeMap<String, NodeRole> {

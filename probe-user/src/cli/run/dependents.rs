@@ -12,7 +12,7 @@ use netsplit_model::{
 };
 
 /// Does that for the inventory's clients, and warns of what a failover would break. `agent` is connected to the cluster.
-pub(super) fn spare(cluster: &Inventory, agent: &dyn Agent) -> miette::Result<()> {
+pub(in crate::cli) fn spare(cluster: &Inventory, agent: &dyn Agent) -> miette::Result<()> {
     for warning in warnings(cluster, agent)? {
         say(&format!("warning: {}", with_fix(&warning)));
     }

@@ -13,9 +13,10 @@ use miette::IntoDiagnostic;
 use super::hosts::{self, HostReport, PERIOD};
 use crate::cli::{
     HostCannot,
-    agent::{agent_here, check_whereabouts, namespace_of, this_machine},
+    agent::{agent_here, check_whereabouts, namespace_of, reachable, this_machine},
     cluster::partly_located,
     output::say,
+    run::spare,
 };
 use netsplit_fleet::kubernetes::{ApiWatch, PodLogs, SeenAddresses};
 use netsplit_judge::record::Transition;
@@ -61,6 +62,9 @@ impl Feed {
                 "netsplit's client does not write to `{}`: {why}",
                 inventory.name()
             );
+        }
+        if writes {
+            spare(&inventory, &*reachable(&inventory).0)?;
         }
         let (sender, events) = mpsc::channel();
         let (addresses, sink) = SeenAddresses::of(&inventory, EventSink::new(sender));

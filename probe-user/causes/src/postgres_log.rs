@@ -53,6 +53,7 @@ impl LogFilter {
         let mut lines = entry.text.split('\n');
         let mut kept: Vec<Cow<'_, str>> = Vec::new();
         if LogEntry::LEVELS.contains(&&*entry.level) || entry.text.is_empty() {
+            self.is_split = false;
             kept.extend(lines.next().map(Cow::from));
         }
         kept.extend(lines.filter_map(|line| self.line(line)));
@@ -125,10 +126,11 @@ fn of_json(line: &str) -> Option<String> {
     Some(format!("{level}:  {}", harmless(level, message)?))
 }
 
-/// Returns whether a record of `csvlog` begins in this line. Its 13th field is the SQLSTATE.
+/// Returns whether a record of `csvlog` begins in this line. Its 12th field is the level, and its 13th the SQLSTATE.
 fn is_csv(line: &str) -> bool {
     line.starts_with(|first: char| first.is_ascii_digit())
-        && split(line.split(',').next().unwrap_or_default()).is_none()
+        && line.split(',').nth(11).is_some_and(|level| level.starts_with(char::is_alphabetic))
+        && line.split(',').take(11).all(|field| split(field).is_none())
         && line.split(',').nth(12).is_some_and(is_code)
 }
 
@@ -195,6 +197,12 @@ mod tests {
             LogFilter::default().kept(&entry, &[]).unwrap().text,
             "got ERROR:  own\n  File x\nKeyError"
         );
+    }
+
+    #[test]
+    fn a_long_statement_takes_no_line_of_the_next_entry() {
+        let log = format!("LOG:  {}\n2026-01-26 14:02:35,835 ERROR: no\nTraceback", "x".repeat(SPLIT_FROM));
+        assert_eq!(kept(&log, &[]), "no\nTraceback");
     }
 
     #[test]

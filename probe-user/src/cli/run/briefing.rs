@@ -564,6 +564,18 @@ mod tests {
                 && !summary(&silent, &standby).concat().contains("write")
         );
         assert_fits("dry-run", &sample());
+        // A machine without PostgreSQL is named, too.
+        let mut machine = sample();
+        let action = BriefAction {
+            node: Some("etcd1".to_owned()),
+            target: "ssh:etcd1".parse().unwrap(),
+            what: "stop etcd".to_owned(),
+        };
+        let step = BriefStep { step: "stop etcd on @dcs".to_owned(), cuts: false, on: vec![action] };
+        machine.scenarios[0].steps.push(step);
+        assert!(
+            summary(&machine, &cluster(&["pg1", "pg2"])).concat().contains("stop etcd on @dcs (now etcd1)")
+        );
     }
 
     #[test]

@@ -72,21 +72,23 @@ fn data_dir_by_port(node: &Node) -> Option<PathBuf> {
     own.next().filter(|_| own.next().is_none())
 }
 
+/// Returns the data directory that the lock file of the node's socket names.
+pub(crate) fn data_dir_by_socket(node: &Node) -> Option<PathBuf> {
+    let mut lock = socket(node).ok()?.into_os_string();
+    lock.push(".lock");
+    Line::DataDir.in_file(lock.as_ref()).map(PathBuf::from)
+}
+
 /// Returns whether the server is stopping, and has not begun its last checkpoint. One that is killed leaves its files as they were.
 pub(crate) fn waits_for_sessions(node: &Node) -> bool {
-    let by_socket = || {
-        let mut lock = socket(node).ok()?.into_os_string();
-        lock.push(".lock");
-        Line::DataDir.in_file(lock.as_ref()).map(PathBuf::from)
-    };
-    let Some(folder) = node.data_dir.clone().or_else(by_socket) else { return false };
+    let Some(folder) = &node.data_dir else { return false };
     let state = || {
         let control = fs::read(path_on(&node.transport, &folder.join("global/pg_control")).ok()?).ok()?;
         Some(u32::from_ne_bytes(*control.get(STATE_AT..)?.first_chunk()?))
     };
-    Line::Status.of(&node.transport, &folder).is_some_and(|status| status == "stopping")
+    Line::Status.of(&node.transport, folder).is_some_and(|status| status == "stopping")
         && state().is_some_and(|state| IN_SERVICE.contains(&state))
-        && Process::of(Server::Postgres, &Node { data_dir: Some(folder), ..node.clone() }).is_ok()
+        && Process::of(Server::Postgres, node).is_ok()
 }
 
 #[cfg(test)]

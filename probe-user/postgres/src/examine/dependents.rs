@@ -16,7 +16,7 @@ use netsplit_host::{block_on, is_here, within};
 use netsplit_model::{
     agent::{Ability, CheckResult},
     clients::{APP, DEPENDENTS, Does},
-    cluster::{Inventory, without_password},
+    cluster::Inventory,
     document::in_a_row,
 };
 use netsplit_observe::Identity;
@@ -81,10 +81,9 @@ async fn of_client(
         let seen = format!("{table} would reach {}", in_a_row(&reached, "and"));
         let other = if database == "netsplit" { "netsplit2" } else { "netsplit" };
         let change = match (client, &cluster.client) {
-            (APP, None) => format!(
-                "add [client] with `connect = \"{} dbname={other}\"` to the inventory",
-                without_password(connect)
-            ),
+            (APP, None) => {
+                format!("add [client] with `connect = \"{connect} dbname={other}\"` to the inventory")
+            }
             (APP, _) => format!("write `dbname={other}` in `connect` of [client]"),
             _ => format!("write `dbname={other}` in the client's `connect`"),
         };

@@ -23,7 +23,7 @@ use tokio_postgres::{Config, SimpleQueryRow};
 use super::session::{OpenError, PostgresSession, StatementError};
 use crate::{
     access::{Access, OBSERVER},
-    postmaster::{socket, waits_for_sessions},
+    postmaster::{data_dir_by_socket, socket, waits_for_sessions},
 };
 use netsplit_host::Process;
 use netsplit_model::{
@@ -175,6 +175,9 @@ impl PostgresInside {
     }
 
     async fn look(&mut self) {
+        if self.node.data_dir.is_none() && self.asker.session.is_some() {
+            self.node.data_dir = data_dir_by_socket(&self.node);
+        }
         if !waits_for_sessions(&self.node) {
             self.outlived = 0;
         } else if self.outlived >= SMART {

@@ -52,8 +52,8 @@ impl Way {
 
     /// Returns `None` if the node's socket is unknown.
     pub(super) fn by_socket(login: &Config, node: &Node) -> Option<Self> {
-        let socket = Some(node.socket_dir.is_some().then(|| node.clone())?);
-        Some(Self { destination: Destination::of(login, &connector()), socket })
+        node.socket_dir.as_ref()?;
+        Some(Self { destination: Destination::of(login, &connector()), socket: Some(node.clone()) })
     }
 
     /// Returns the way with the same login to any server at this address.

@@ -3,8 +3,10 @@
 //! A Patroni that has lost etcd, too, can answer `GET /cluster` from its last copy of the keys. Such an answer never changes. So
 //! the observer asks every Patroni, and reports an answer only if it differs from the previous one of the same node, and if that node is not
 //! catching up with changes that another one has reported.
+//!
+//! A Patroni can also go back in time: after a cut, it may read from a member of etcd that has not caught up yet. Timelines show that.
 
-use std::{convert::Infallible, time::Duration};
+use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::time::sleep;
@@ -54,6 +56,8 @@ impl Fallback {
             (place, body.and_then(|(_, body)| cluster_view(&body).ok()))
         };
         let mut previous = vec![known.clone(); self.apis.len()];
+        let mut leaders = Leaders::default();
+        leaders.take(&known);
         let mut requests: FuturesUnordered<_> =
             (0..self.apis.len()).map(|place| ask(place, Duration::ZERO)).collect();
         loop {
@@ -70,9 +74,14 @@ impl Fallback {
                 self.keys.saw_nothing();
                 continue;
             };
+            if leaders.outdate(&self.names[place], &view) {
+                self.keys.saw_no_change(&known);
+                continue;
+            }
             if is_news(&self.names[place], [&previous[place], &view], &known) {
                 self.keys.saw(&view);
                 self.has_reported = true;
+                leaders.take(&view);
                 known.clone_from(&view);
             } else {
                 self.keys.saw_no_change(&known);
@@ -94,9 +103,71 @@ fn is_news(node: &str, [before, now]: [&ClusterView; 2], known: &ClusterView) ->
     before != now && (was == known || is == known || is == Some(node) && was != is)
 }
 
+/// The nodes that were reported as leaders.
+#[derive(Default)]
+struct Leaders {
+    /// The highest timeline on which each has led.
+    timelines: BTreeMap<String, Option<u32>>,
+    last: Option<String>,
+}
+
+impl Leaders {
+    fn take(&mut self, view: &ClusterView) {
+        if let Some(leader) = leader_of(view) {
+            let highest = self.timelines.entry(leader.to_owned()).or_default();
+            *highest = view.members[leader].timeline.max(*highest);
+            self.last = Some(leader.to_owned());
+        }
+    }
+
+    /// Returns whether a node's answer is from before the last leader took over. That leader itself is believed, because an old
+    /// leader can really take the key back.
+    fn outdate(&self, node: &str, view: &ClusterView) -> bool {
+        let Some(last) = self.last.as_deref().filter(|last| *last != node) else { return false };
+        let timeline = |name: &str| view.members.get(name)?.timeline;
+        let has_led_so = |name: &str| self.timelines.get(name).is_some_and(|led| timeline(name) <= *led);
+        timeline(last).is_some_and(|it| Some(it) < self.timelines[last])
+            || leader_of(view).is_some_and(|leader| leader != last && has_led_so(leader))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_answer_from_a_member_of_etcd_that_lags_does_not_move_the_key_back() {
+        let view = |leader: &str, timelines: [u32; 3]| {
+            let member = |(name, timeline)| {
+                let role = if name == leader { "leader" } else { "replica" };
+                serde_json::json!({"name": name, "role": role, "state": "running", "timeline": timeline})
+            };
+            let members: Vec<_> = ["old", "new", "third"].into_iter().zip(timelines).map(member).collect();
+            cluster_view(serde_json::json!({ "members": members }).to_string().as_bytes()).unwrap()
+        };
+        let mut leaders = Leaders::default();
+        for leader in ["old", "", "old", "", "new"] {
+            assert!(!leaders.outdate("third", &view(leader, [1, 1, 1])), "{leader}");
+            leaders.take(&view(leader, [1, 1, 1]));
+        }
+        assert!(leaders.outdate("old", &view("old", [1, 1, 1])), "before the promotion shows");
+        leaders.take(&view("new", [1, 2, 1]));
+        for (node, leader, timelines, expected) in [
+            ("old", "old", [1, 1, 1], true),
+            ("third", "old", [1, 1, 1], true),
+            ("third", "", [1, 1, 1], true),
+            ("third", "", [1, 2, 1], false),
+            ("third", "third", [1, 2, 1], false),
+            ("third", "old", [2, 2, 2], false),
+            ("new", "old", [1, 2, 1], false),
+        ] {
+            assert_eq!(
+                leaders.outdate(node, &view(leader, timelines)),
+                expected,
+                "{node}: {leader} {timelines:?}"
+            );
+        }
+    }
 
     #[test]
     fn a_node_that_is_behind_does_not_move_the_key_back() {

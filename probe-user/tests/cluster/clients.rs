@@ -140,15 +140,17 @@ fn refused_connections_and_stale_reads_are_measured() {
     let age = || {
         sql(&lab, "mon", &replica, "SELECT extract(epoch FROM now() - max(at)) FROM own")?.parse::<f64>().ok()
     };
-    let (Reported { result, .. }, said, ages) = run(lab.inventory(), &scenario, |over| {
+    let (Reported { result, end, .. }, said, ages) = run(lab.inventory(), &scenario, |over| {
         insert();
         thread::sleep(PACE);
         every(PACE, over, || insert().and_then(|_| Some(age()?.max(age()?))))
     });
     assert_eq!(result.verdict, RunVerdict::NotAcceptable, "{said}");
+    // The standby catches up at the primary's next retransmission. That can come after netsplit's clients have ended.
+    let meanwhile = ages.iter().filter(|(at, _)| *at <= end);
     assert_near(
         client(&result, "reader").stalest_read,
-        ages.iter().map(|(_, age)| *age).fold(0.0, f64::max),
+        meanwhile.map(|(_, age)| *age).fold(0.0, f64::max),
         &said,
     );
 

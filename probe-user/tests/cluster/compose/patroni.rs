@@ -21,6 +21,8 @@ const HAPROXY: &str = "global\n  maxconn 100\ndefaults\n  mode tcp\n  timeout co
     listen primary\n  bind *:5000\n  option httpchk HEAD /primary\n  \
     server pg1 pg1:5432 check port 8008\n  server pg2 pg2:5432 check port 8008\n";
 
+const SOCKET: &str = "global\n  stats socket /tmp/haproxy.sock\n";
+
 /// The local replication connection of Patroni is missing.
 const BOOTSTRAP: &str = "bootstrap:
   dcs:
@@ -79,6 +81,7 @@ fn a_cluster_is_taken_as_it_is_and_left_as_it_was() {
     assert!(refused.out.is_empty() && refused.complaint().contains("no node has data"), "{refused:?}");
 
     a_subscriber_still_works_after_a_run(&project, cluster);
+    haproxy_is_watched_by_the_socket_in_its_container(&project);
     a_container_with_another_address_is_lost(&project);
 }
 
@@ -86,7 +89,7 @@ fn up() -> Project {
     let project = Project::new("patroni");
     let folder = project.folder.path();
     run("chmod", &["755", folder.to_str().unwrap()]);
-    fs::write(folder.join("haproxy.cfg"), HAPROXY).unwrap();
+    fs::write(folder.join("haproxy.cfg"), format!("{SOCKET}{HAPROXY}")).unwrap();
     fs::write(folder.join("patroni.yml"), BOOTSTRAP).unwrap();
     let all = || SERVICES.into_iter().zip(11..).map(|(name, last)| (name, format!("10.99.1.{last}")));
     let service = |(name, address): (&str, String)| {
@@ -118,6 +121,8 @@ fn up() -> Project {
     output_of(&mut project.compose("up -d")).data();
     let streams = "until psql -XAth haproxy -p 5000 -c 'TABLE pg_stat_replication' | grep -q 'pg[12].*streaming'; do sleep 1; done";
     run("podman", &["exec", &project.shop(), "timeout", "120", "sh", "-c", streams]);
+    // HAProxy has both now. The file decides whether netsplit finds the page or the socket.
+    fs::write(folder.join("haproxy.cfg"), HAPROXY).unwrap();
     project
 }
 
@@ -183,6 +188,18 @@ fn a_subscriber_still_works_after_a_run(project: &Project, mut cluster: Inventor
     });
 }
 
+fn haproxy_is_watched_by_the_socket_in_its_container(project: &Project) {
+    let without_page = HAPROXY.replace("  stats enable\n  stats uri /\n", "");
+    fs::write(project.folder.path().join("haproxy.cfg"), format!("{SOCKET}{without_page}")).unwrap();
+    let found = project.netsplit(&format!("discover compose:{} --out -", project.name)).data();
+    assert!(found.contains("/tmp/haproxy.sock"), "{found}");
+    // The next run begins only if it sees HAProxy's servers.
+    let file = project.folder.path().join("inventory.toml");
+    let mut cluster = Inventory::load(&file).unwrap();
+    cluster.haproxy = Inventory::parse(&found, "found").unwrap().haproxy;
+    cluster.save(&file).unwrap();
+}
+
 fn a_container_with_another_address_is_lost(project: &Project) {
     let (name, folder) = (&project.name, project.folder.path());
     let link = format!("{name}_net {name}_pg2_1");
@@ -198,4 +215,5 @@ fn a_container_with_another_address_is_lost(project: &Project) {
     let ran = project.netsplit("run moved.toml --cluster inventory.toml --yes --out moved");
     let reason = result::<RunResult>(&folder.join("moved")).reason.unwrap_or_default();
     assert!(ran.code == Some(3) && reason.contains("netsplit has lost pg2"), "{ran:?}");
+    assert!(fs::read_to_string(folder.join("moved/events.jsonl")).unwrap().contains(r#""kind":"server""#));
 }

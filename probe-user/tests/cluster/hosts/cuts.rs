@@ -271,12 +271,14 @@ fn hosts_that_refuse_say_what_to_do() {
     refused(&cut("pg2"), &["Host key verification failed"]);
     fs::write(&known_hosts, keys).unwrap();
 
-    // No folder has space for the agent. The operator's folder in /run/user exists only while he is logged in, or lingers.
-    // systemd makes that folder, and then mounts its own tmpfs there.
-    let full = "loginctl enable-linger dba; systemctl start user-runtime-dir@$(id -u dba); \
-        cd /home/dba; mkdir .cache .netsplit; for folder in .cache .netsplit /run/user/$(id -u dba) /var/tmp /tmp /dev/shm; do \
+    // No folder has space for the agent. systemd removes the operator's folder in /run/user some seconds after a logout, and mounts a
+    // new one at the next login. So systemd itself has to make it small.
+    let full = "mkdir -p /etc/systemd/logind.conf.d; \
+        printf '[Login]\\nRuntimeDirectorySize=1M\\n' > /etc/systemd/logind.conf.d/small.conf; \
+        systemctl restart systemd-logind; own=/run/user/$(id -u dba); mount -o remount,size=1m $own || ! mountpoint $own; \
+        cd /home/dba; mkdir -p .cache .netsplit; for folder in .cache .netsplit /var/tmp /tmp /dev/shm; do \
         mount -t tmpfs -o size=4k,mode=1777 full $folder; done";
-    served.hosts.on("pg3", &["sh", "-c", full]);
+    served.hosts.on("pg3", &["sh", "-ec", full]);
     refused(&cut("pg3"), &["full"]);
     // The installed agent is of another build.
     let installed = served.hosts.file("pg3", AGENT);

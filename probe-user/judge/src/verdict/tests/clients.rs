@@ -5,7 +5,8 @@ use crate::verdict::{
     figures::{harms, lost_elsewhere},
 };
 use netsplit_model::events::{
-    ClientRead, GapCause, HeldAddresses, NamedWrite, Observation, RowsTwice, Source, WalPosition, Watched,
+    ClientRead, GapCause, HeldAddresses, NamedWrite, Observation, PortState, RowsTwice, Source, WalPosition,
+    Watched,
 };
 use netsplit_record::{Accepted, ClientResult, story::Story};
 use netsplit_scenario::{ExpectationVerdict, Scenario};
@@ -198,4 +199,23 @@ fn writes_that_are_stored_twice_or_although_they_failed_count_with_their_keys() 
 fn a_row_that_was_never_acknowledged_is_no_lost_write() {
     let story = cut().write(60.5, 0.4, "unknown").read(60.6, "pg2", 137).kept(61.0, |_, _| true);
     assert_eq!(harms(&judged(&story, "").figures), ["rows that were read and then vanished"]);
+}
+
+#[test]
+fn a_record_without_a_list_of_sessions_names_the_clients_that_held_a_smart_shutdown() {
+    let because = |words: &str| {
+        let story = cut().tell(0.1, "pg1", Source::Postgres, PortState::Answers(words.to_owned()));
+        let story = story.others_write("beside-pg1", "pg1", 0.0, 20.0).other_write(
+            "new-connections",
+            "",
+            1.0,
+            0.9,
+            "failed",
+        );
+        let story = story.others_write("new-connections", "pg1", 20.5, 60.0);
+        judged(&story, "").phases.into_iter().map(|phase| phase.because).collect::<String>()
+    };
+    let said = because("the database system is shutting down");
+    assert!(said.contains("waited for open sessions: beside-pg1 held it"), "{said}");
+    assert!(!because("sorry, too many clients already").contains("shutdown"));
 }

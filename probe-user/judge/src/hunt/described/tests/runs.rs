@@ -165,3 +165,16 @@ fn a_system_that_keeps_its_writes_has_no_find() {
     let result = hunt(folder.path(), false, 5);
     assert_eq!((result.runs, result.errors, result.finds.len()), (5, 0, 0));
 }
+
+#[test]
+fn two_labs_share_a_hunt_and_give_each_run_its_own_number() {
+    let (folder, runs) = (tempfile::tempdir().unwrap(), [0, 0].map(AtomicUsize::new));
+    let [mut one, mut other] =
+        runs.each_ref().map(|runs| Pool { cluster: cluster(), loses: false, runs, trouble: None });
+    let settings = HuntSettings { seed: 1, for_s: 600, labs: 2, by_chance: false };
+    let stop = || runs.iter().all(|runs| runs.load(Ordering::Relaxed) > 1);
+    let result =
+        run(&settings, folder.path(), &mut [&mut one, &mut other], &stop, &mut Said(String::new())).unwrap();
+    assert!(stop() && result.runs >= 2 && result.errors == 0, "{result:?}");
+    assert_eq!(hunt(folder.path(), false, 1).runs, result.runs + 1, "the journal has the runs of both");
+}

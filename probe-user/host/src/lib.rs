@@ -51,8 +51,8 @@ pub use patroni::PATRONICTL_CONFIG;
 pub(crate) use patroni::PatroniProcess;
 pub use patroni_config::{ConfigError, PatroniConfig};
 pub use privilege::{
-    POD_PRIVILEGE_FIX, PRIVILEGE_FIX, drop_unneeded_capabilities, missing_capabilities, missing_for_ebpf,
-    privilege_fix,
+    POD_PRIVILEGE_FIX, PRIVILEGE_FIX, drop_unneeded_capabilities, is_in_user_namespace, missing_capabilities,
+    missing_for_ebpf, privilege_fix,
 };
 pub use process::{Paused, Process, ProcessError};
 pub use program::{Program, ProgramError, helper};

@@ -34,7 +34,19 @@ pub fn missing_capabilities() -> Vec<&'static str> {
 
 /// Returns the capabilities that this thread lacks to cut by eBPF, and to see all cuts of the machine.
 pub fn missing_for_ebpf() -> Vec<&'static str> {
-    missing_from(effective())
+    let missing = missing_from(effective());
+    if missing.is_empty() && is_in_user_namespace() {
+        vec!["CAP_BPF outside its user namespace"]
+    } else {
+        missing
+    }
+}
+
+/// Returns whether this process has another user namespace than the machine, as under `unshare -U`. Its capabilities then count for
+/// the networks that were made in there, and never for eBPF.
+pub fn is_in_user_namespace() -> bool {
+    // `PROC_USER_INIT_INO`
+    std::fs::read_link("/proc/self/ns/user").is_ok_and(|it| it.as_os_str() != "user:[4026531837]")
 }
 
 fn effective() -> CapabilitySet {
@@ -56,7 +68,13 @@ pub const PRIVILEGE_FIX: &str = "run it as root, or give it all that it needs wi
 
 /// Returns the fix for this process.
 pub fn privilege_fix() -> &'static str {
-    if crate::pod::is_in_pod() { POD_PRIVILEGE_FIX } else { PRIVILEGE_FIX }
+    if crate::pod::is_in_pod() {
+        POD_PRIVILEGE_FIX
+    } else if is_in_user_namespace() {
+        "in a user namespace, only its root can cut, and only by nft; for eBPF, run netsplit as the machine's root"
+    } else {
+        PRIVILEGE_FIX
+    }
 }
 
 /// The fix in a pod.

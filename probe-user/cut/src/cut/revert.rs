@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::status::{named, warn_of_unseen_cuts};
+use super::status::{could_miss_own_cuts, named, warn_of_unseen_cuts};
 use crate::backend::{
     CutError, CutNamespace, ENFORCERS, Enforcer, Held, NamespaceLock, RevertScope, check_ebpf_privilege,
     check_privilege,
@@ -65,10 +65,7 @@ fn revert_within(id: &CutId, targets: Option<&[Target]>) -> Result<Vec<CutStatus
     match (failed, unread) {
         (Some(error), _) => Err(error),
         (None, Some(error)) if ended.is_empty() => Err(error),
-        // In a pod, the controller takes the container for eBPF if there is one.
-        (None, None) if ended.is_empty() && netsplit_host::pod::is_in_pod() => {
-            Err(CutError::NoSuchCut(id.clone()))
-        }
+        (None, None) if ended.is_empty() && !could_miss_own_cuts() => Err(CutError::NoSuchCut(id.clone())),
         // The cut may be where this process cannot look.
         (None, None) if ended.is_empty() => check_ebpf_privilege().and(Err(CutError::NoSuchCut(id.clone()))),
         (None, unread) => {

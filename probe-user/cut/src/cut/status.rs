@@ -21,12 +21,17 @@ pub fn status() -> Result<Vec<CutStatus>, CutError> {
     Ok(cuts)
 }
 
+/// Returns whether the operator can have cuts by eBPF here that a process without their capabilities does not see. In a pod, the
+/// controller takes the container for eBPF if there is one. In a user namespace, no one can make them.
+pub(super) fn could_miss_own_cuts() -> bool {
+    !netsplit_host::pod::is_in_pod() && !netsplit_host::is_in_user_namespace()
+}
+
 /// Warns once if this process has only the capabilities for nft.
 pub(super) fn warn_of_unseen_cuts() {
     static WARNED: Once = Once::new();
     let lacks = missing_for_ebpf().join(", ");
-    // In a pod, the controller takes the container for eBPF if there is one.
-    if !lacks.is_empty() && !netsplit_host::pod::is_in_pod() {
+    if !lacks.is_empty() && could_miss_own_cuts() {
         WARNED.call_once(|| {
             tracing::warn!(
                 "netsplit lacks {lacks}, so it sees only cuts by nft, in the network namespaces that it can enter"

@@ -218,7 +218,8 @@ fn auto_uses_nft_if_ebpf_cannot_be_loaded_and_says_why() {
     assert_eq!(doctor.code, Some(0), "cuts can be made by nft: {doctor:?}");
     assert!(doctor.out.contains("seccomp") && !doctor.out.contains("CONFIG_BPF_SYSCALL"), "{doctor:?}");
 
-    let without_nft = |arguments: &[&str]| without_ebpf_after("PATH=/nowhere", arguments);
+    let hidden = "nft=$(command -v nft) && mount -t tmpfs none ${nft%/*} && PATH=/nowhere";
+    let without_nft = |arguments: &[&str]| without_ebpf_after(hidden, arguments);
     let doctor = without_nft(&["doctor"]);
     assert!(doctor.code == Some(3) && doctor.out.contains("no cut can be made: cut by auto"), "{doctor:?}");
     without_nft(&[&asked[..], &["--dry-run"]].concat()).assert_ends(3, "`nft` is not installed");

@@ -126,7 +126,7 @@ impl Enforcer for Ebpf {
     fn clear(&self, scope: RevertScope) -> Result<Cleared, CutError> {
         // The folder exists only while there is a datapath. Where only nft can cut, its cuts must end without an error.
         if let Some(why) = self.missing()
-            && !folder::root().exists()
+            && (!folder::root().exists() || netsplit_host::is_in_user_namespace())
         {
             if !is_out_of_reach() {
                 tracing::warn!("netsplit did not look for cuts by eBPF: {why}");

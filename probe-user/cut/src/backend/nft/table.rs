@@ -1,6 +1,8 @@
 //! Reads and changes netsplit's tables in the calling thread's network namespace with nft.
 
 use std::{
+    env,
+    ffi::OsString,
     fs::File,
     io::{self, Seek, Write},
     os::unix::process::CommandExt,
@@ -15,7 +17,7 @@ pub(super) use super::{
     listing::read,
     netlink::{counters, families},
 };
-use netsplit_host::{namespace_id, within_file};
+use netsplit_host::{is_in_user_namespace, namespace_id, within_file};
 use netsplit_model::cluster::Target;
 use rustix::{
     fs::{MemfdFlags, memfd_create},
@@ -74,10 +76,7 @@ pub(super) fn nft(doing: &'static str, arguments: &[&str], input: &str) -> Resul
     tracing::trace!(input, "nft {arguments:?}");
     let mut nft = Command::new("nft");
     nft.args(arguments).stdin(whole(input).map_err(NftError::Run)?);
-    if !geteuid().is_root() {
-        // nft gets a capability that this user lacks, so it must not be the user's own program.
-        nft.env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin");
-    }
+    nft.env("PATH", search_path());
     // SAFETY: between fork and exec these make system calls, and allocate nothing.
     unsafe { nft.pre_exec(end_with_this_thread).pre_exec(pass_on_net_admin) };
     let output = nft.output().map_err(|error| match error.kind() {
@@ -93,6 +92,18 @@ pub(super) fn nft(doing: &'static str, arguments: &[&str], input: &str) -> Resul
     let said = complaint.lines().next().map_or_else(no_reason, |line| line.trim().to_owned());
     tracing::debug!(%complaint, input, "nft refused");
     Err(NftError::Refused { doing, said })
+}
+
+/// Returns the folders in which nft can be. An ordinary user's `PATH` lacks `/usr/sbin`, also under `unshare -r`.
+fn search_path() -> OsString {
+    // Otherwise nft gets a capability that this user lacks, so it must not be the user's own program.
+    let is_trusted = geteuid().is_root() || is_in_user_namespace();
+    let mut path = env::var_os("PATH").filter(|_| is_trusted).unwrap_or_default();
+    if !path.is_empty() {
+        path.push(":");
+    }
+    path.push("/usr/sbin:/usr/bin:/sbin:/bin");
+    path
 }
 
 /// Returns a file with the whole input. With a pipe, nft would run half a script if netsplit was killed while it wrote.

@@ -5,6 +5,7 @@
 mod agent;
 mod apply;
 mod check;
+mod client;
 mod cluster;
 mod compare;
 mod completions;
@@ -49,11 +50,13 @@ pub use output::say_error;
 /// force, always for a limited time. `run` does so to a cluster, and judges what the cluster did. It tests any cluster that
 /// an inventory describes, and knows PostgreSQL under Patroni best.
 ///
-/// Where to begin: `doctor` says what works on this machine, `examples` writes the folder `policies`, `lab setup` installs the
+/// Where to begin: `client` shows what one program does under a fault, and needs no root.
+/// `doctor` says what works on this machine, `examples` writes the folder `policies`, `lab setup` installs the
 /// servers for a cluster, `lab up` makes one, `run` tests a cluster with a scenario.
 #[derive(Debug, Parser)]
 #[command(name = "netsplit", version, propagate_version = true)]
 #[command(after_help = "Examples:
+  netsplit client --to db1:5432 -- psql -h db1 -c 'select 1'
   netsplit doctor
   netsplit examples policies
   netsplit lab setup
@@ -85,6 +88,7 @@ pub struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Verb {
+    Client(client::Args),
     Check(check::Args),
     Explain(explain::Args),
     Apply(apply::Args),
@@ -108,6 +112,9 @@ enum Verb {
     /// Keep a link down, and bring it up again. The step `link` starts it, and tells it what to do.
     #[command(hide = true)]
     KeepLink,
+    /// Run one case. `netsplit client` starts it, and tells it what to do.
+    #[command(hide = true)]
+    ClientCase,
 }
 
 impl Cli {
@@ -123,6 +130,10 @@ impl Cli {
     pub fn run(self) -> miette::Result<ExitCode> {
         self.pods.install();
         match self.verb {
+            Verb::Client(args) => client::run(&args),
+            Verb::ClientCase => {
+                Ok(crate::client::inside::serve().map_or(ExitCode::HostCannot, |()| ExitCode::Success))
+            }
             Verb::Check(args) => check::run(&args),
             Verb::Explain(args) => explain::run(&args),
             Verb::Apply(args) => apply::run(&args),

@@ -68,6 +68,7 @@ pub(super) fn documents() -> Vec<Document> {
         document("comparison-result", "A comparison's result.json", written::<compare::Comparison>),
         document("hunt-journal", "A line of a hunt's hunt.jsonl", written::<hunt::HuntJournalEntry>),
         document("hunt-result", "A hunt's result.json", written::<hunt::HuntResult>),
+        document("client", "What netsplit client prints", written::<crate::client::result::Tried>),
         document("check", "What netsplit check prints", written::<check::FileResults>),
         document("plan", "What netsplit apply --dry-run prints", written::<PrintedPlan<'_>>),
         document("apply", "What netsplit apply prints", written::<apply::Applied<'_>>),

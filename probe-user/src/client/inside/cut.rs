@@ -1,0 +1,117 @@
+//! The fault itself: an ordinary cut of the packets that arrive at the server's port.
+
+use std::{collections::HashSet, io, net::SocketAddr, rc::Rc, time::Duration};
+
+use rustix::net::{AddressFamily, SocketFlags, SocketType, ipproto, socket_with};
+use tokio::{
+    net::UdpSocket,
+    task::{spawn_blocking, spawn_local},
+    time::sleep,
+};
+
+use crate::client::job::{Action, Job, Trouble};
+use netsplit_agent::{
+    backend::{Enforcer, Meter, Nft},
+    cut::{CutError, apply, revert},
+};
+use netsplit_model::{
+    causes::in_a_line,
+    cluster::Target,
+    cut::{BackendChoice, CutId, CutRequest, DEFAULT_LEASE, TcFlavour},
+    policy::{self, NodePlan, Plan, PlannedRule, PortRange},
+};
+
+/// A cut in force. It ends with its network.
+pub(super) struct Cut {
+    id: CutId,
+    meters: Vec<Box<dyn Meter>>,
+}
+
+fn trouble(error: impl std::error::Error + 'static) -> Trouble {
+    Trouble::Host(format!("the cut failed: {}", in_a_line(&error)))
+}
+
+impl Cut {
+    /// Cuts the connections from these ports. Without ports, cuts all.
+    pub(super) async fn apply(job: &Job, action: Action, from: &[u16]) -> Result<Self, Trouble> {
+        let request = request(job, action, from);
+        let work = move || {
+            let id = apply(&request)?.id;
+            Ok::<_, CutError>(Self { meters: Nft.meters(&id)?, id })
+        };
+        if action == Action::Reject {
+            for is_ipv4 in job.to.addresses.iter().map(SocketAddr::is_ipv4).collect::<HashSet<_>>() {
+                spawn_local(repeat_errors(is_ipv4));
+            }
+        }
+        spawn_blocking(work).await.map_err(trouble)?.map_err(trouble)
+    }
+
+    pub(super) fn packets_hit(&mut self) -> Result<u64, Trouble> {
+        let of = |meter: &mut Box<dyn Meter>| {
+            Ok(meter.read().map_err(trouble)?.sums.values().map(|it| it.packets).sum::<u64>())
+        };
+        self.meters.iter_mut().map(of).sum()
+    }
+
+    pub(super) async fn revert(self) -> Result<(), Trouble> {
+        spawn_blocking(move || revert(&self.id)).await.map_err(trouble)?.map(drop).map_err(trouble)
+    }
+}
+
+fn request(job: &Job, action: Action, from: &[u16]) -> CutRequest {
+    let only = |port| PortRange { first: port, last: port };
+    let rule = PlannedRule {
+        action: match action {
+            Action::Drop => policy::Action::Drop,
+            Action::Reject => policy::Action::Reject,
+            Action::Reset => policy::Action::Reset,
+        },
+        addresses: job.to.addresses.iter().map(|it| it.ip().into()).collect(),
+        ports: job.to.addresses.iter().take(1).map(|it| only(it.port())).collect(),
+        peer_ports: from.iter().copied().map(only).collect(),
+        ..PlannedRule::sample()
+    };
+    let node = NodePlan { node: Target::Local.to_string(), target: Target::Local, rules: vec![rule] };
+    CutRequest {
+        id: None,
+        plan: Plan { description: "a case of netsplit client".to_owned(), nodes: vec![node] },
+        lease: job.patience + job.within + DEFAULT_LEASE,
+        // Root could use eBPF, but its pins would outlive this network.
+        choice: BackendChoice::Nft,
+        flavour: TcFlavour::Auto,
+        // The user's SSH session is in another network.
+        cut_own_session: true,
+        protect: Vec::new(),
+        edges: Vec::new(),
+    }
+}
+
+/// Sends each ICMP error of the cut again, a moment later. On `lo`, the error arrives while connect(2) still locks the socket, and TCP
+/// ignores it. The program would fail a second later than behind a router.
+async fn repeat_errors(is_ipv4: bool) -> io::Result<()> {
+    let (family, protocol, header, unreachable) = if is_ipv4 {
+        (AddressFamily::INET, ipproto::ICMP, 20, 3)
+    } else {
+        (AddressFamily::INET6, ipproto::ICMPV6, 0, 1)
+    };
+    let raw =
+        socket_with(family, SocketType::RAW, SocketFlags::CLOEXEC | SocketFlags::NONBLOCK, Some(protocol))?;
+    let (socket, mut known) = (Rc::new(UdpSocket::from_std(raw.into())?), HashSet::new());
+    let mut packet = [0; 1500];
+    loop {
+        let (length, from) = socket.recv_from(&mut packet).await?;
+        let Some(error @ [kind, _, _, _, quoted @ ..]) = packet.get(header..length) else { continue };
+        if *kind == unreachable && known.insert(quoted.to_vec()) {
+            let (socket, error) = (Rc::clone(&socket), error.to_vec());
+            spawn_local(async move {
+                // On a busy machine, the program can be in that call for a while.
+                for pause in [1, 20, 200] {
+                    sleep(Duration::from_millis(pause)).await;
+                    socket.send_to(&error, from).await?;
+                }
+                io::Result::Ok(())
+            });
+        }
+    }
+}

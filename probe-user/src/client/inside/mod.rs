@@ -1,0 +1,52 @@
+//! The process of one case. It runs the command in a new network, and stands in for the servers there.
+
+mod controller;
+mod cut;
+mod names;
+mod network;
+mod options;
+mod output;
+mod program;
+mod relay;
+mod sockets;
+mod watch;
+
+use std::{io, rc::Rc};
+
+use rustix::process::setsid;
+use tokio::{
+    signal::unix::{SignalKind, signal},
+    task::LocalSet,
+};
+
+use super::job::{Job, Seen, Trouble};
+use controller::Controller;
+use netsplit_host::block_on;
+
+/// Does the controller's job. Call it before any thread starts: only then can a process enter a user namespace.
+pub(crate) fn serve() -> io::Result<()> {
+    // Signals from the terminal now reach only the controller, and the command cannot wait for a password there.
+    setsid()?;
+    let (controller, job) = Controller::listen()?;
+    let controller = Rc::new(controller);
+    let outcome = run(job, &controller);
+    program::end_all();
+    controller.report(outcome)
+}
+
+fn run(job: Job, controller: &Rc<Controller>) -> Result<Seen, Trouble> {
+    // The user's entry can come from a server of the host's network.
+    let command = program::command(&job.command).map_err(Trouble::cannot("find the user who called sudo"))?;
+    network::enter()?;
+    let work = async {
+        let mut terminated = signal(SignalKind::terminate()).map_err(Trouble::cannot("catch signals"))?;
+        let relay = relay::Relay::start(job, controller)?;
+        names::relay(controller);
+        tokio::select! {
+            seen = watch::run(&relay, command) => seen,
+            () = controller.gone() => Err(Trouble::Interrupted),
+            _ = terminated.recv() => Err(Trouble::Interrupted),
+        }
+    };
+    block_on(LocalSet::new().run_until(work)).map_err(Trouble::cannot("start an event loop"))?
+}

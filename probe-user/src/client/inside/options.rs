@@ -1,0 +1,63 @@
+//! The options of sockets that rustix does not have.
+
+use std::{
+    io,
+    os::fd::{AsFd, AsRawFd},
+};
+
+use libc::{c_int, sock_filter, sock_fprog, socklen_t};
+
+/// Reads an option that consists of numbers of 32 bits.
+pub(super) fn numbers<const N: usize>(socket: impl AsFd, level: c_int, name: c_int) -> io::Result<[u32; N]> {
+    let mut value = [0; N];
+    let mut length = socklen_t::try_from(size_of_val(&value)).map_err(io::Error::other)?;
+    // SAFETY: the kernel writes at most `length` bytes to `value`, and any bytes are valid numbers.
+    let result = unsafe {
+        libc::getsockopt(socket.as_fd().as_raw_fd(), level, name, value.as_mut_ptr().cast(), &raw mut length)
+    };
+    if result == 0 { Ok(value) } else { Err(io::Error::last_os_error()) }
+}
+
+/// Returns how many packets a socket has discarded (`SK_MEMINFO_DROPS`).
+pub(super) fn drops(socket: impl AsFd) -> io::Result<u32> {
+    numbers::<9>(socket, libc::SOL_SOCKET, libc::SO_MEMINFO).map(|[.., drops]| drops)
+}
+
+/// Lets a TCP socket discard segments with data before it acknowledges them, or ends that. A listener passes this on to its new
+/// connections.
+pub(super) fn discard_data(socket: impl AsFd, discards: bool) -> io::Result<()> {
+    // Classic BPF (socket(7), `SO_ATTACH_FILTER`). The packet begins at its TCP header.
+    const LOAD_BYTE: u16 = 0x30;
+    const SHIFT_RIGHT: u16 = 0x74;
+    const MULTIPLY: u16 = 0x24;
+    const KEEP: u16 = 0x07;
+    const LOAD_LENGTH: u16 = 0x80;
+    const IF_ABOVE_KEPT: u16 = 0x2d;
+    const RETURN: u16 = 0x06;
+    let line = |code, k| sock_filter { code, jt: 0, jf: 0, k };
+    let mut filter = [
+        line(LOAD_BYTE, 12),
+        line(SHIFT_RIGHT, 4),
+        line(MULTIPLY, 4),
+        line(KEEP, 0),
+        line(LOAD_LENGTH, 0),
+        sock_filter { jf: 1, ..line(IF_ABOVE_KEPT, 0) },
+        line(RETURN, if discards { 0 } else { u32::MAX }),
+        line(RETURN, u32::MAX),
+    ];
+    let program =
+        sock_fprog { len: filter.len().try_into().map_err(io::Error::other)?, filter: filter.as_mut_ptr() };
+    let length = socklen_t::try_from(size_of_val(&program)).map_err(io::Error::other)?;
+    let socket = socket.as_fd().as_raw_fd();
+    // SAFETY: the kernel only reads `program` and `filter`, which outlive the call.
+    let result = unsafe {
+        libc::setsockopt(
+            socket,
+            libc::SOL_SOCKET,
+            libc::SO_ATTACH_FILTER,
+            (&raw const program).cast(),
+            length,
+        )
+    };
+    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}

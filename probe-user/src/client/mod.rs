@@ -1,0 +1,16 @@
+//! A client under drop, reject and reset: runs a user's command once for each case, each time in a network of its own.
+//!
+//! `cases` chooses the faults, and `runs` starts a process for each. That process is `inside`: it relays the command's connections,
+//! cuts them, and reports what it has [`job::Seen`]. `result`, `table` and `advice` are pure. `docs/design/client.md` has the reasons.
+
+mod advice;
+pub(crate) mod cases;
+mod give_up;
+mod input;
+pub(crate) mod inside;
+pub(crate) mod job;
+pub(crate) mod result;
+pub(crate) mod runs;
+pub(crate) mod servers;
+pub(crate) mod table;
+mod turns;

@@ -1,0 +1,57 @@
+//! The servers that the command can reach.
+
+use std::{
+    io,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs},
+    time::Duration,
+};
+
+use serde::{Deserialize, Serialize};
+
+use netsplit_model::at_once;
+
+/// How long an address may take to accept a connection, if its name has others.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Server {
+    /// `HOST:PORT`, as the user wrote it.
+    pub(crate) name: String,
+    /// All have the same port.
+    pub(crate) addresses: Vec<SocketAddr>,
+}
+
+/// Checks that a text is `HOST:PORT`.
+pub(crate) fn host_and_port(text: &str) -> Result<String, &'static str> {
+    let is_name = |host: &str| !host.is_empty() && !host.contains([':', '/', '@', ' ']);
+    let is_good = text.rsplit_once(':').is_some_and(|(host, port)| {
+        port.parse::<u16>().is_ok_and(|port| port > 0)
+            && (is_name(host) || text.parse::<SocketAddr>().is_ok())
+    });
+    is_good.then(|| text.to_owned()).ok_or("write HOST:PORT, such as db1:5432, 10.0.0.5:6379 or [::1]:443")
+}
+
+impl Server {
+    /// Resolves a name. Of several addresses, it keeps those that accept a connection: a program tries the next address only if
+    /// one fails to connect, and the relay would accept on all.
+    pub(crate) fn find(name: &str) -> io::Result<Self> {
+        let mut addresses: Vec<_> = name.to_socket_addrs()?.map(as_on_the_wire).collect();
+        addresses.sort();
+        addresses.dedup();
+        if addresses.len() > 1 {
+            let tried = at_once(&addresses, |it| TcpStream::connect_timeout(it, PATIENCE).map(|_| *it));
+            let (open, closed): (Vec<_>, Vec<_>) = tried.into_iter().partition(Result::is_ok);
+            addresses = if open.is_empty() { closed } else { open }.into_iter().collect::<Result<_, _>>()?;
+        }
+        Ok(Self { name: name.to_owned(), addresses })
+    }
+}
+
+pub(super) fn as_on_the_wire(mut address: SocketAddr) -> SocketAddr {
+    address.set_ip(match address.ip().to_canonical() {
+        IpAddr::V4(Ipv4Addr::UNSPECIFIED) => Ipv4Addr::LOCALHOST.into(),
+        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Ipv6Addr::LOCALHOST.into(),
+        other => other,
+    });
+    address
+}

@@ -46,7 +46,7 @@ pub(crate) fn held_by_sessions(run: &Run<'_>, wait: Wait<'_>, stretch: &Stretch)
 pub(crate) fn held_by_clients(run: &Run<'_>, node: &str, words: &str, stretch: &Stretch) -> String {
     let holders = run.history.clients.iter().filter(|client| {
         client.acknowledged().any(|it| {
-            it.node.as_deref() == Some(node) && later(stretch.from, 1) < it.begin && it.end <= stretch.to
+            it.node.as_deref() == Some(node) && later(stretch.from, 1) < it.begin && it.end < stretch.to
         })
     });
     let holders: Vec<_> = holders.map(|client| client.name.as_str()).collect();

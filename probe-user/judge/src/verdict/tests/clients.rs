@@ -212,7 +212,7 @@ fn a_record_without_a_list_of_sessions_names_the_clients_that_held_a_smart_shutd
             0.9,
             "failed",
         );
-        let story = story.others_write("new-connections", "pg1", 20.5, 60.0);
+        let story = story.port(20.2, "pg1", "accepts").others_write("new-connections", "pg1", 20.5, 60.0);
         judged(&story, "").phases.into_iter().map(|phase| phase.because).collect::<String>()
     };
     let said = because("the database system is shutting down");

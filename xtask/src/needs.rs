@@ -66,6 +66,8 @@ pub(crate) enum Group {
     Browser,
     /// The tools that the tests of cuts need.
     Kernel,
+    /// The clients that the tests of `netsplit client` run.
+    Clients,
     /// The program with which tests list the eBPF objects of the kernel.
     Bpftool,
     /// The tools that `cargo xtask bench` needs.
@@ -129,6 +131,7 @@ pub(crate) fn missing(groups: &[Group], patroni: Option<&str>) -> Missing {
             Group::Browser => browser(&mut all),
             Group::Bpftool => bpftool(&mut all),
             Group::Kernel => kernel(needs),
+            Group::Clients => clients(needs),
             Group::Bench => bench(needs),
             Group::Guests => guests(&mut all),
             Group::Fuzz => needs.program("c++", &["g++"]),
@@ -284,6 +287,13 @@ fn kernel(needs: &mut Needs) {
         ("pytest", &["python3-pytest"]),
     ] {
         needs.program(program, packages);
+    }
+}
+
+fn clients(needs: &mut Needs) {
+    needs.program("curl", &["curl"]);
+    if !Path::new("/usr/lib/python3/dist-packages/psycopg").is_dir() {
+        needs.packages("psycopg", &["python3-psycopg"]);
     }
 }
 

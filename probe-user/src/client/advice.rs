@@ -19,7 +19,7 @@ pub(super) fn of(case: &Case) -> String {
         .to_owned();
     }
     let Some(socket) = &case.socket else {
-        return "It had no connection to the server, and still ran. If it retries, set a deadline for all its tries together."
+        return "It had given up its connection, but still ran. If it retries, set a deadline for all its tries together."
             .to_owned();
     };
     let details = socket.details.as_ref();

@@ -5,7 +5,7 @@ use std::num::NonZeroUsize;
 use clap::ValueEnum;
 
 use super::{
-    job::{Action, Fault, Job, Moment, Seen},
+    job::{Action, Fault, Job, Moment, Seen, UnderFault},
     turns::{Answer, Turn},
 };
 
@@ -85,13 +85,9 @@ impl Planned {
     /// their work differently each time.
     pub(super) fn repeated(&self, seen: &Seen) -> Option<Fault> {
         let meant = self.fault.turn.as_ref()?;
-        let had_the_answer = meant.answer == Answer::Awaited
-            && seen
-                .turns
-                .iter()
-                .any(|it| it.connection == meant.connection && it.received_so_far >= meant.received_so_far);
+        let did_not_wait = |under: &UnderFault| meant.answer == Answer::Awaited && under.sockets == 0;
         let last = seen.turns.iter().rfind(|turn| self.is_last && has(turn, self.fault.moment));
-        (seen.exit_code == Some(0) && (seen.under_fault.is_none() || had_the_answer)).then(|| Fault {
+        (seen.exit_code == Some(0) && seen.under_fault.as_ref().is_none_or(did_not_wait)).then(|| Fault {
             turn: Some(last.unwrap_or(meant).clone()),
             is_repeated: true,
             ..self.fault

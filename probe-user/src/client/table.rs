@@ -19,7 +19,7 @@ pub(crate) fn span(seconds: f64) -> String {
     match seconds {
         ..20.0 => format!("{} s", tenths(seconds)),
         ..120.0 => format!("{seconds:.0} s"),
-        ..7200.0 => format!("{:.0} min", seconds / 60.0),
+        ..6000.0 => format!("{:.0} min", seconds / 60.0),
         _ => format!("{} h", tenths(seconds / 3600.0)),
     }
 }
@@ -106,7 +106,7 @@ impl Tried {
         }
         if let Some(turn) = self.only_turn().filter(|_| self.turns > 1) {
             lines.push(format!(
-                "It sent and waited in turn {turn} of {}. `--every-turn` tries all.",
+                "The open connection was cut in turn {turn} of {}. A turn is a request with its answer; `--every-turn` tries all.",
                 self.turns
             ));
         }

@@ -9,8 +9,6 @@ pub(super) struct Turn {
     /// The number of its request on that connection. 0 stands for the greeting of a server that speaks first.
     pub(super) request: usize,
     pub(super) sent: usize,
-    /// All bytes that the program had got on this connection at the end of the turn.
-    pub(super) received_so_far: usize,
     pub(super) answer: Answer,
     pub(super) is_tls_handshake: bool,
     /// Whether the request looks like a goodbye.
@@ -54,12 +52,13 @@ impl Turns {
     }
 
     pub(super) fn sent(&mut self, connection: usize, bytes: &[u8]) {
-        let &Turn { request, received_so_far, answer, .. } = self.current(connection);
+        let &Turn { request, answer, .. } = self.current(connection);
         if request == 0 || answer != Answer::None {
-            let is_tls_handshake = matches!(bytes, [HANDSHAKE, 3, 0..=3, ..]);
+            let is_tls_handshake =
+                matches!(bytes.strip_prefix(&CHANGE_CIPHER_SPEC).unwrap_or(bytes), [HANDSHAKE, 3, 0..=3, ..]);
             self.current[connection] = self.all.len();
             let request = request + 1;
-            self.all.push(Turn { connection, request, received_so_far, is_tls_handshake, ..Turn::default() });
+            self.all.push(Turn { connection, request, is_tls_handshake, ..Turn::default() });
         }
         let turn = &mut self.all[self.current[connection]];
         turn.is_goodbye = ends_with_alert(bytes) || turn.sent == 0 && is_quit(bytes);
@@ -69,7 +68,6 @@ impl Turns {
     /// `is_open` says whether the program still has its socket.
     pub(super) fn received(&mut self, connection: usize, bytes: &[u8], is_open: bool) {
         let turn = &mut self.all[self.current[connection]];
-        turn.received_so_far += bytes.len();
         if turn.answer == Answer::None {
             let is_tls_data = matches!(bytes, [DATA, 3, 3, ..]) && bytes.len() != HIDDEN_ALERT_LENGTH;
             let is_awaited = is_open && (!turn.is_goodbye || is_tls_data);
@@ -91,6 +89,9 @@ impl Turns {
 const ALERT: u8 = 21;
 const HANDSHAKE: u8 = 22;
 const DATA: u8 = 23;
+
+/// This record can precede a second hello.
+const CHANGE_CIPHER_SPEC: [u8; 6] = [20, 3, 3, 0, 1, 1];
 
 /// TLS 1.3 sends an alert as data: a header of 5 bytes, the alert's 2, its true type, and a tag of 16.
 const HIDDEN_ALERT_LENGTH: usize = 24;

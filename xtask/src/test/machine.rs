@@ -20,6 +20,11 @@ impl Machine {
     pub(super) fn lacks(&self, need: Need) -> Option<String> {
         match need {
             Need::Privileges => self.privileges.clone().err(),
+            Need::UserNamespaces => {
+                let line = "--reuid=65534 --regid=65534 --clear-groups unshare --map-root-user --net true";
+                let works = command::output(Command::new("setpriv").args(line.split(' '))).is_some();
+                (!works).then(|| "this machine forbids user namespaces to ordinary users".to_owned())
+            }
             Need::Debian12 => (!debian::is_bookworm()).then(|| "this machine is no Debian 12".to_owned()),
             Need::Component(name) => {
                 let verb = name.trim_start_matches("rust");

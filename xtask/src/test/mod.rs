@@ -216,10 +216,10 @@ mod tests {
 
     #[test]
     fn the_usual_and_the_quick_tests_install_nothing_heavy() {
-        use Group::{Bpftool, Browser, Demo, Kernel, Openssl, Shellcheck, Tests};
+        use Group::{Bpftool, Browser, Clients, Demo, Kernel, Openssl, Shellcheck, Tests};
         assert_eq!(
             Plan::of(&USUAL, |_| None).groups(),
-            [Tests, Shellcheck, Demo, Kernel, Bpftool, Browser, Openssl]
+            [Tests, Shellcheck, Demo, Kernel, Bpftool, Openssl, Clients, Browser]
         );
         assert_eq!(Plan::of(&Args { quick: true, ..USUAL }, |_| None).groups(), [Tests, Kernel, Openssl]);
     }
@@ -229,7 +229,8 @@ mod tests {
         let plan = Plan::of(&USUAL, without_root);
         assert_eq!(
             plan.reasons(),
-            "  failovers on labs\n  what netsplit leaves in the kernel\n  cuts\n      no root"
+            "  failovers on labs\n  what netsplit leaves in the kernel\n  psql, psycopg and curl under faults\n  \
+            netsplit client, and cuts without root\n  cuts\n      no root"
         );
         assert!(!plan.groups().contains(&Group::Demo));
         plan.check(false).unwrap();

@@ -8,7 +8,7 @@ use crate::{
     kernels, lint,
     needs::{Group, tool_command},
 };
-use Need::{Component, Debian12, Installed, Privileges};
+use Need::{Component, Debian12, Installed, Privileges, UserNamespaces};
 
 pub(super) struct Part {
     pub(super) name: &'static str,
@@ -41,6 +41,8 @@ pub(super) enum Weight {
 pub(super) enum Need {
     /// The right to make namespaces, to change networks, and to load eBPF programs.
     Privileges,
+    /// An ordinary user may make a user namespace with a network.
+    UserNamespaces,
     Debian12,
     /// A component of rustup.
     Component(&'static str),
@@ -189,6 +191,28 @@ pub(super) const PARTS: &[Part] = &[
         weight: Weight::Usual,
         needs: &[Privileges, TOOLS, Installed(Group::Kernel), Installed(Group::Bpftool)],
         work: Work::Tests("binary(kernel) & test(/^(left_behind::|revert_all::|explain::a_killed)/)"),
+    },
+    Part {
+        name: "psql, psycopg and curl under faults",
+        kind: Kind::Kernel,
+        weight: Weight::Usual,
+        needs: &[
+            Privileges,
+            UserNamespaces,
+            TOOLS,
+            Installed(Group::Kernel),
+            Installed(Group::Demo),
+            Installed(Group::Openssl),
+            Installed(Group::Clients),
+        ],
+        work: Work::Tests("binary(kernel) & test(/^client::real::/)"),
+    },
+    Part {
+        name: "netsplit client, and cuts without root",
+        kind: Kind::Kernel,
+        weight: Weight::Usual,
+        needs: &[Privileges, UserNamespaces, TOOLS, Installed(Group::Kernel)],
+        work: Work::Tests("binary(kernel) & test(/^client::/)"),
     },
     Part {
         name: "cuts",

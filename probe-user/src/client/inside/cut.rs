@@ -12,7 +12,7 @@ use tokio::{
 use crate::client::job::{Action, Job, Trouble};
 use netsplit_agent::{
     backend::{Enforcer, Meter, Nft},
-    cut::{CutError, apply, revert},
+    cut::{CutError, Ready, revert},
 };
 use netsplit_model::{
     causes::in_a_line,
@@ -21,41 +21,61 @@ use netsplit_model::{
     policy::{self, NodePlan, Plan, PlannedRule, PortRange},
 };
 
-/// A cut in force. It ends with its network.
+/// A cut that is prepared or in force. It ends with its network.
 pub(super) struct Cut {
     id: CutId,
-    meters: Vec<Box<dyn Meter>>,
+    /// `None` once it is in force.
+    ready: Option<Ready>,
+    meter: Option<Box<dyn Meter>>,
 }
 
 fn trouble(error: impl std::error::Error + 'static) -> Trouble {
     Trouble::Host(format!("the cut failed: {}", in_a_line(&error)))
 }
 
+/// Lets the relay go on while nft works.
+async fn beside<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, CutError> + Send + 'static,
+) -> Result<T, Trouble> {
+    spawn_blocking(work).await.map_err(trouble)?.map_err(trouble)
+}
+
 impl Cut {
-    /// Cuts the connections from these ports. Without ports, cuts all.
-    pub(super) async fn apply(job: &Job, action: Action, from: &[u16]) -> Result<Self, Trouble> {
-        let request = request(job, action, from);
-        let work = move || {
-            let id = apply(&request)?.id;
-            Ok::<_, CutError>(Self { meters: Nft.meters(&id)?, id })
-        };
+    /// Prepares to cut the connections from these ports. Without ports, it cuts all.
+    pub(super) async fn prepare(job: &Job, action: Action, from: &[u16]) -> Result<Self, Trouble> {
         if action == Action::Reject {
             for is_ipv4 in job.to.addresses.iter().map(SocketAddr::is_ipv4).collect::<HashSet<_>>() {
                 spawn_local(repeat_errors(is_ipv4));
             }
         }
-        spawn_blocking(work).await.map_err(trouble)?.map_err(trouble)
+        let request = request(job, action, from);
+        let ready = beside(|| Ready::prepare(request)).await?;
+        Ok(Self { id: ready.id().clone(), ready: Some(ready), meter: None })
     }
 
+    pub(super) async fn enforce(&mut self) -> Result<(), Trouble> {
+        let Some(ready) = self.ready.take() else { return Ok(()) };
+        beside(|| ready.commit()).await.map(drop)
+    }
+
+    /// The first call after [`enforce`](Self::enforce) starts nft. Later ones are quick.
     pub(super) fn packets_hit(&mut self) -> Result<u64, Trouble> {
-        let of = |meter: &mut Box<dyn Meter>| {
-            Ok(meter.read().map_err(trouble)?.sums.values().map(|it| it.packets).sum::<u64>())
-        };
-        self.meters.iter_mut().map(of).sum()
+        if self.ready.is_none() && self.meter.is_none() {
+            let gone = || Trouble::Host("another program has ended the cut of a case; try again".to_owned());
+            self.meter = Some(Nft.meters(&self.id).map_err(trouble)?.pop().ok_or_else(gone)?);
+        }
+        let Some(meter) = &mut self.meter else { return Ok(0) };
+        Ok(meter.read().map_err(trouble)?.sums.values().map(|sum| sum.packets).sum())
+    }
+
+    /// Does the same, but fails if the cut is no longer there. Root's `revert --all` ends it, too.
+    pub(super) fn all_packets_hit(&mut self) -> Result<u64, Trouble> {
+        self.meter = None;
+        self.packets_hit()
     }
 
     pub(super) async fn revert(self) -> Result<(), Trouble> {
-        spawn_blocking(move || revert(&self.id)).await.map_err(trouble)?.map(drop).map_err(trouble)
+        beside(move || revert(&self.id)).await.map(drop)
     }
 }
 

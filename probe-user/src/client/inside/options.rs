@@ -47,17 +47,19 @@ pub(super) fn discard_data(socket: impl AsFd, discards: bool) -> io::Result<()> 
     ];
     let program =
         sock_fprog { len: filter.len().try_into().map_err(io::Error::other)?, filter: filter.as_mut_ptr() };
-    let length = socklen_t::try_from(size_of_val(&program)).map_err(io::Error::other)?;
-    let socket = socket.as_fd().as_raw_fd();
-    // SAFETY: the kernel only reads `program` and `filter`, which outlive the call.
+    set(socket, libc::SOL_SOCKET, libc::SO_ATTACH_FILTER, &program)
+}
+
+/// Sends a segment without data, which the peer's kernel acknowledges. A socket does that when it leaves the repair mode.
+pub(super) fn probe(socket: impl AsFd) -> io::Result<()> {
+    [1, 0].iter().try_for_each(|mode: &c_int| set(&socket, libc::IPPROTO_TCP, libc::TCP_REPAIR, mode))
+}
+
+fn set<T>(socket: impl AsFd, level: c_int, name: c_int, value: &T) -> io::Result<()> {
+    let length = socklen_t::try_from(size_of::<T>()).map_err(io::Error::other)?;
+    // SAFETY: for this file's options, the kernel only reads `value` and what that points to. Both outlive the call.
     let result = unsafe {
-        libc::setsockopt(
-            socket,
-            libc::SOL_SOCKET,
-            libc::SO_ATTACH_FILTER,
-            (&raw const program).cast(),
-            length,
-        )
+        libc::setsockopt(socket.as_fd().as_raw_fd(), level, name, std::ptr::from_ref(value).cast(), length)
     };
     if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }

@@ -23,9 +23,14 @@ pub(super) async fn run(relay: &Relay, command: Command) -> Result<Seen, Trouble
     let job = &relay.job;
     let action = job.fault.as_ref().map(|fault| fault.action);
     let mut cut = None;
-    if let Some(action) = action.filter(|_| relay.is_for(Moment::Connect)) {
-        cut = Some(Cut::apply(job, action, &[]).await?);
-        relay.stage.send_replace(Stage::InForce);
+    // The run without a fault prepares a cut, too. So a machine without nft is refused before the command runs.
+    if !job.only_open || action.is_none() {
+        let cut = cut.insert(Cut::prepare(job, action.unwrap_or(Action::Drop), &[]).await?);
+        if relay.is_for(Moment::Connect) {
+            cut.enforce().await?;
+            cut.packets_hit()?;
+            relay.stage.send_replace(Stage::InForce);
+        }
     }
     let program = Program::start(command)?;
     let watch = Watch { relay, program: &program };
@@ -82,6 +87,9 @@ impl Watch<'_> {
         cut: Option<Cut>,
     ) -> Result<Option<UnderFault>, Trouble> {
         let (relay, job, started) = (self.relay, &self.relay.job, self.program.started);
+        if beginning.port.is_some() {
+            relay.settler.before_cut().await;
+        }
         let mut met = self.sockets();
         let mut ports: Vec<_> =
             met.iter().map(|it| it.port).chain(beginning.port).filter(|_| job.only_open).collect();
@@ -90,8 +98,9 @@ impl Watch<'_> {
         let mut cut = match cut {
             Some(cut) => cut,
             None if job.only_open && ports.is_empty() => return Ok(None),
-            None => Cut::apply(job, action, &ports).await?,
+            None => Cut::prepare(job, action, &ports).await?,
         };
+        cut.enforce().await?;
         relay.stage.send_replace(Stage::InForce);
         met.retain(|socket| beginning.port.is_none_or(|port| port == socket.port));
         let (mut gave_up, mut open, mut goes_on) = (None, Vec::new(), true);
@@ -110,7 +119,7 @@ impl Watch<'_> {
         let still_cut = open.iter().filter(|socket| !job.only_open || ports.contains(&socket.port));
         let waiting =
             still_cut.max_by_key(|it| (is_among(it, &met), it.state != State::Idle)).map(Open::read);
-        let packets_hit = cut.packets_hit()?;
+        let packets_hit = cut.all_packets_hit()?;
         let recovered_after = self.recovery(beginning, cut).await?;
         let moved = relay.traffic.borrow_mut().moved.take().map(|(name, at)| (name, at - started));
         let began = beginning.at - started;

@@ -15,11 +15,12 @@ use tokio::{io::Interest, net::TcpStream, task::spawn_local, time::sleep};
 
 use super::{Relay, Stage};
 use crate::client::{
+    give_up::State,
     inside::{
-        options::{discard_data, drops, numbers},
+        options::{discard_data, drops, numbers, probe},
         sockets,
     },
-    job::Moment,
+    job::{Action, Moment},
     turns::{Answer, Turn},
 };
 
@@ -113,7 +114,7 @@ impl Connection {
             }
             let is_first = self.turn().is_some_and(|turn| turn.answer == Answer::None);
             if is_first {
-                self.relay.settler.wait(&self.program).await;
+                self.relay.settler.before_answer(&self.program).await;
                 // The request was shorter than in the run without a fault, or the server speaks first.
                 if self.waits_now().is_some() {
                     self.relay.begin(Some(self.port));
@@ -122,7 +123,11 @@ impl Connection {
             self.outlast_fault().await;
             if let Peer::Cut(number) = self.peer {
                 let mut traffic = self.relay.traffic.borrow_mut();
-                traffic.turns.received(number, bytes, !is_first || self.is_established() || self.is_open());
+                traffic.turns.received(
+                    number,
+                    bytes,
+                    !is_first || self.is_established() || self.of_program().is_some(),
+                );
                 traffic.has_answers = true;
             }
             self.note_exchange();
@@ -135,12 +140,21 @@ impl Connection {
     }
 
     /// Begins the fault when the socket has discarded a request. The program's kernel sends that again, and then meets the cut.
-    async fn catch_request(self: Rc<Self>, earlier_drops: u32) {
-        while drops(&self.program).is_ok_and(|now| now == earlier_drops) {
+    async fn catch_request(self: Rc<Self>, mut known_drops: u32) {
+        while let Ok(now) = drops(&self.program) {
+            // The kernel also counts the program's keepalive probes as discarded.
+            if now != known_drops && self.of_program().is_none_or(|socket| socket.state != State::Idle) {
+                break;
+            }
+            known_drops = now;
             sleep(Duration::from_millis(5)).await;
         }
         self.relay.begin(Some(self.port));
         self.relay.reaches(Stage::InForce).await;
+        if self.relay.job.fault.as_ref().is_some_and(|fault| fault.action == Action::Reset) {
+            // The cut resets the answer to this probe. Otherwise the reset would wait for the next retransmission.
+            let _ = probe(&self.program);
+        }
         self.relay.note(discard_data(&self.program, false));
     }
 
@@ -178,9 +192,9 @@ impl Connection {
             .is_ok_and(|[first]| first.to_ne_bytes()[0] == 1)
     }
 
-    /// Returns whether the program still has its socket. After a FIN it may still read, and a FIN can be lost in the cut.
-    fn is_open(&self) -> bool {
-        sockets::to(&self.relay.job.to.addresses).iter().any(|socket| socket.port == self.port)
+    /// Returns the program's socket, if it still has that. After a FIN it may still read, and a FIN can be lost in the cut.
+    fn of_program(&self) -> Option<sockets::Open> {
+        sockets::to(&self.relay.job.to.addresses).into_iter().find(|socket| socket.port == self.port)
     }
 
     /// Notes the first data that passes after the fault began.
@@ -191,7 +205,11 @@ impl Connection {
             Peer::Further(name) if self.is_new && traffic.moved.is_none() => {
                 traffic.moved = Some((name.clone(), Instant::now()));
             }
-            Peer::Cut(_) if has_begun && traffic.recovered.is_none() && (self.is_new || self.is_open()) => {
+            Peer::Cut(_)
+                if has_begun
+                    && traffic.recovered.is_none()
+                    && (self.is_new || self.of_program().is_some()) =>
+            {
                 traffic.recovered = Some(Instant::now());
             }
             Peer::Further(_) | Peer::Cut(_) => {}

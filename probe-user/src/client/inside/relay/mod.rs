@@ -65,7 +65,7 @@ pub(super) struct Relay {
     /// Each has the name of its further server, or none if it stands for `--to`.
     listeners: Vec<(TcpListener, Option<String>)>,
     controller: Rc<Controller>,
-    settler: Settler,
+    pub(super) settler: Settler,
 }
 
 pub(super) fn listen(address: SocketAddr) -> io::Result<TcpListener> {

@@ -18,7 +18,7 @@ const LONGEST: Duration = Duration::from_millis(200);
 const IN_ALL: Duration = Duration::from_millis(1500);
 
 #[derive(Default)]
-pub(super) struct Settler {
+pub(in crate::client::inside) struct Settler {
     /// Empty if they have to be listed again.
     processes: RefCell<Vec<u32>>,
     spent: Cell<Duration>,
@@ -31,15 +31,23 @@ impl Settler {
     }
 
     /// Waits until all threads of the program sleep, and the relay has read all from this socket.
-    pub(super) async fn wait(&self, socket: &TcpStream) {
+    pub(super) async fn before_answer(&self, socket: &TcpStream) {
         let (began, limit) = (Instant::now(), LONGEST.min(IN_ALL.saturating_sub(self.spent.get())));
+        self.wait(limit, || ioctl_fionread(socket).is_ok_and(|unread| unread > 0)).await;
+        self.spent.update(|spent| spent + began.elapsed());
+    }
+
+    /// Waits until all threads of the program sleep. If it has closed its socket by then, it did not wait for an answer.
+    pub(in crate::client::inside) async fn before_cut(&self) {
+        self.wait(LONGEST, || false).await;
+    }
+
+    async fn wait(&self, limit: Duration, is_pending: impl Fn() -> bool) {
+        let began = Instant::now();
         // One look can miss a thread that wakes another.
-        while began.elapsed() < limit
-            && ((0..2).any(|_| self.runs()) || ioctl_fionread(socket).is_ok_and(|unread| unread > 0))
-        {
+        while began.elapsed() < limit && ((0..2).any(|_| self.runs()) || is_pending()) {
             sleep(Duration::from_millis(1)).await;
         }
-        self.spent.update(|spent| spent + began.elapsed());
     }
 
     fn runs(&self) -> bool {

@@ -1,6 +1,7 @@
-//! The commands for contributors: `cargo xtask setup`, `api`, `bench`, `build-ebpf`, `demo`, `dist`,
+//! The commands for contributors: `cargo xtask setup`, `advice`, `api`, `bench`, `build-ebpf`, `demo`, `dist`,
 //! `fuzz`, `kernels`, `simulate`, `test`, `torture`.
 
+mod advice;
 mod api;
 mod bench;
 mod build_ebpf;
@@ -40,6 +41,7 @@ struct Cli {
 #[derive(Debug, Subcommand)]
 enum Verb {
     Setup(setup::Args),
+    Advice(advice::Args),
     Api(api::Args),
     BuildEbpf(build_ebpf::Args),
     Demo(demo::Args),
@@ -56,6 +58,7 @@ fn main() -> ExitCode {
     let cli = Cli::parse();
     let done = command::catch_signals().and_then(|()| match &cli.verb {
         Verb::Setup(args) => setup::run(args),
+        Verb::Advice(args) => advice::run(args),
         Verb::Api(args) => api::run(args),
         Verb::BuildEbpf(args) => build_ebpf::run(args),
         Verb::Demo(args) => demo::run(args),

@@ -250,6 +250,11 @@ impl Local {
                 .map_err(|why| Refused::of(RefusalReason::Request, why)),
             Request::Describe => Ok(Answer::Host(self.describe())),
             Request::Roles => Ok(Answer::Roles(observed(self.cluster()?).roles()?)),
+            Request::Settings => {
+                let unknown =
+                    || Refused::of(RefusalReason::Host, "the cluster's settings are unknown".to_owned());
+                observed(self.cluster()?).settings().map(Answer::Configured).ok_or_else(unknown)
+            }
             Request::ClusterIdentity => {
                 let unknown =
                     || Refused::of(RefusalReason::Host, "the cluster's identity is unknown".to_owned());

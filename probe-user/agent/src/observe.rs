@@ -13,11 +13,11 @@ use netsplit_model::{
 pub use netsplit_observe::ObserveError;
 use netsplit_observe::{Identity, Watcher};
 pub use netsplit_postgres::LogEntries;
-use netsplit_postgres::look_inside;
+use netsplit_postgres::{ServerLogs, look_inside};
 
 /// The running observers of a cluster. They end with [`Watch::stop`], or when this is dropped.
 #[derive(Debug)]
-pub struct Watch(Watcher);
+pub struct Watch(Watcher, #[expect(dead_code, reason = "it works until it is dropped")] Option<ServerLogs>);
 
 impl Watch {
     /// Starts every observer for which the inventory has data, and the client if it is to write.
@@ -32,10 +32,11 @@ impl Watch {
         identity: Identity<'_>,
     ) -> Result<Self, ObserveError> {
         let inventory = &inventory.clone().spelled_out();
+        let logs = (watching == Watching::Run).then(|| ServerLogs::follow(inventory, sink.clone()));
         let mut watcher = Watcher::new(inventory, sink);
         let inside = observed(inventory).start(&mut watcher, watching, identity)?;
         look_inside(&mut watcher, inventory, inside)?;
-        Ok(Self(watcher))
+        Ok(Self(watcher, logs))
     }
 
     pub(crate) fn repeat(

@@ -98,15 +98,6 @@ pub fn of<'r>(run: &Run<'r>, node: &str, from: BootInstant, to: BootInstant) -> 
     found.min_by_key(|((rank, _), _)| *rank).map(|((_, words), event)| Fatal { event, words })
 }
 
-/// Returns the first such words that a client got as its error between two moments. A server can end before it has written its log.
-pub(crate) fn of_clients<'r>(run: &Run<'r>, from: BootInstant, to: BootInstant) -> Option<&'r str> {
-    let writes =
-        run.history.clients.iter().flat_map(|client| client.writes.iter().map(move |it| (client, it)));
-    let then = writes.filter(|(_, write)| (from..=to).contains(&write.end));
-    let errors = then.filter_map(|(client, write)| Some((write.end, run.error_of(client, write)?)));
-    errors.filter(|(_, error)| in_line(error).is_some()).min().map(|(_, error)| error)
-}
-
 /// Returns the first line of a server's or a client's words as a quotation.
 pub fn quoted(words: &str) -> String {
     let line = words.lines().next().unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ");

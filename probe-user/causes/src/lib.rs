@@ -7,8 +7,10 @@
 pub mod fatal;
 mod kubernetes;
 mod losses;
+mod news;
 mod phases;
 mod postgres_log;
+mod recovery;
 mod roles;
 mod run;
 mod shutdown;
@@ -19,6 +21,7 @@ use serde::{Deserialize, Serialize};
 pub use losses::{Loss, Lost};
 use netsplit_record::{Accepted, Figures};
 use netsplit_scenario::{Check, Expectation};
+pub use news::{LineLimit, Quote};
 pub use phases::{Phase, PhaseState};
 pub use postgres_log::LogFilter;
 pub use roles::BY_ROLES;
@@ -64,6 +67,9 @@ pub struct Cause {
     /// The setting that would change it. Missing if netsplit knows none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<Advice>,
+    /// The lines that were new in this time, the most telling first. They are evidence, and need not be the cause.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub evidence: Vec<Quote>,
 }
 
 /// What a cause explains.
@@ -108,7 +114,16 @@ pub struct Advice {
 
 impl Cause {
     pub fn new(name: &str, about: Subject, what: String, because: String, events: Vec<Witness>) -> Self {
-        Self { name: name.to_owned(), about, part: None, what, because, events, change: None }
+        Self {
+            name: name.to_owned(),
+            about,
+            part: None,
+            what,
+            because,
+            events,
+            change: None,
+            evidence: Vec::new(),
+        }
     }
 
     /// Names the phase or the loss that it explains.
@@ -188,6 +203,14 @@ impl Account {
         for cause in &causes {
             if let Some(phase) = cause.part.and_then(|part| phases.get_mut(part)) {
                 cause.add_to(&mut phase.because, &mut phase.changes);
+            }
+        }
+        let has_recovered = !failures.contains(&Subject::Recovery);
+        if !has_recovered || run.longest_phase(|_| true).is_some() {
+            let mut news = news::News::of(run);
+            news.add_to(&mut phases);
+            if !has_recovered {
+                recovery::add_evidence(run, &mut news, &mut causes);
             }
         }
         let mut losses = Vec::new();

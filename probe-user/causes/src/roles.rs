@@ -1,15 +1,15 @@
 //! The causes that follow from roles and clients alone, and so exist for every system. netsplit knows no setting of such a system.
 
 use crate::{
-    Cause, Explained, Finder, Run, Subject, Witness,
+    Cause, Explained, Finder, PhaseState, Run, Subject, Witness,
     fatal::quoted,
-    run::{lasted, later},
+    run::{earlier, lasted, later},
 };
 use netsplit_model::{
     clock::BootInstant,
     events::{Applied, NodeRole},
 };
-use netsplit_record::{Transition, WRITE_PAUSE, sources_of_lead};
+use netsplit_record::{ClientHistory, Transition, WRITE_PAUSE, Write, sources_of_lead};
 
 /// The account of a system of which netsplit knows only roles and clients.
 pub const BY_ROLES: &dyn Explained = &ByRoles;
@@ -42,6 +42,14 @@ fn failover(run: &Run<'_>) -> Option<Cause> {
     let outage = run.outage()?;
     let takeover = takeovers(run, outage.begin, outage.end?).last()?;
     let (old, new) = takeover.from.as_deref().zip(takeover.to.as_deref())?;
+    // If the old peer took writes again at the same time, the application only happened to ask another one first.
+    let then = earlier(takeover.at, 1).max(later(outage.begin, 1))..later(takeover.at, 2);
+    let mut writes = run.history.clients.iter().flat_map(ClientHistory::acknowledged);
+    let is_of_old = |write: &Write| write.node.as_deref() == Some(old) && then.contains(&write.end);
+    let had_stalled = run.phases.iter().any(|phase| phase.seen.state == PhaseState::LeaderStalled);
+    if takeover.is_among_peers() && had_stalled && writes.any(is_of_old) {
+        return None;
+    }
     let (shows, did, moved) = if takeover.is_among_peers() {
         ("acknowledges a write", "took the application's writes", "application")
     } else {

@@ -10,7 +10,7 @@ use netsplit_model::{
     clients::APP,
     clock::{BootInstant, in_seconds},
     cluster::{PatroniSetup, Target, lab_setting},
-    events::{ClientWrite, Environment, Event, LeaderKey, NamedWrite, OfKind, Standbys},
+    events::{ClientWrite, Configured, Environment, Event, LeaderKey, NamedWrite, OfKind, Standbys},
 };
 use netsplit_record::{
     ClientHistory, History, Outage, View, Write, Zero, app, before, longest_wait, setup, stops, watched_by,
@@ -183,6 +183,14 @@ impl<'r> Run<'r> {
     /// Returns the value with which the lab was made. `None` if it has the default, or if the cluster is no lab.
     pub fn lab_value(&self, key: &str) -> Option<&'r str> {
         lab_setting::value(&self.environment.lab.as_ref()?.set, key)
+    }
+
+    /// Returns a setting as the cluster had it when the run began. `None` if it has the default, or is not known.
+    pub fn setting(&self, key: &str) -> Option<&'r str> {
+        match self.all::<Configured>().next() {
+            Some((_, configured)) => configured.settings.get(key).map(String::as_str),
+            None => self.lab_value(key),
+        }
     }
 
     /// Returns a moment in words, such as `9.3 s`.

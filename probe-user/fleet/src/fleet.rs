@@ -406,7 +406,9 @@ impl Agent for Fleet {
                 let said = self.node_roles(stop).ok().filter(|said| said.values().any(NodeRole::is_up));
                 said.map(|said| Answer::Roles(Roles::said_by(&said))).ok_or(refused)
             }),
-            Request::ClusterIdentity => self.members.of(&self.observer)?.agent.ask(request, stop),
+            Request::ClusterIdentity | Request::Settings => {
+                self.members.of(&self.observer)?.agent.ask(request, stop)
+            }
             Request::Preview { ref node, .. } | Request::Decide { ref node, .. } => {
                 self.members.of(&node.target)?.agent.ask(request, stop)
             }

@@ -14,7 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_causes::LogFilter;
+use netsplit_causes::{LineLimit, LogFilter};
 use netsplit_model::{
     events::{
         Change, Event, EventSink, LeaderUnseen, LogUnread, NOT_READ_BACK, Observation, OfKind, RowsUnread,
@@ -108,7 +108,14 @@ impl Recorder {
     /// Leaves out what applications have caused in the logs, except for the `searched` texts.
     pub(crate) fn filtering_logs(mut self, searched: Vec<String>) -> Self {
         let (sink, filters) = (self.sink(), Mutex::new(BTreeMap::<Option<String>, LogFilter>::new()));
+        let (secrets, limits) = (Arc::clone(&self.secrets), Mutex::new(BTreeMap::<_, LineLimit>::new()));
         self.sink = EventSink::to(move |mut event| {
+            if let Observation::ServerLine(change) = &mut event.observation {
+                let log = (event.node.clone(), change.after.server.clone());
+                let kept = lock(&limits).entry(log).or_default().kept(&change.after, event.boot_ns, &secrets);
+                let Some(after) = kept else { return };
+                **change = Change { before: None, after };
+            }
             if let Observation::Log(change) = &mut event.observation {
                 let kept =
                     lock(&filters).entry(event.node.clone()).or_default().kept(&change.after, &searched);

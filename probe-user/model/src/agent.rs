@@ -197,6 +197,8 @@ pub enum Request {
     CheckWayIn { plan: Plan, cut_own_session: bool, protect: Vec<Protected> },
     /// Look for what the clients would disturb, and change nothing. Answer: a [`CheckResult`] for each route that was tried.
     Dependents,
+    /// Ask the cluster from the observer's place for its settings. Answer: [`Configured`](crate::events::Configured).
+    Settings,
 }
 
 /// What an agent answers. Each [`Request`] names the type of its answer; it is `Done` if the request names none.
@@ -226,6 +228,7 @@ pub enum Answer {
     Removed(Removed),
     Outcome(ActionOutcome),
     PutBack(PutBack),
+    Configured(crate::events::Configured),
 }
 
 /// A command of a scenario, and a node on which it runs.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::{InsideObservers, ObserveError, Watcher};
-use netsplit_model::events::NodeRole;
+use netsplit_model::events::{Configured, NodeRole};
 use netsplit_model::{
     agent::{CheckResult, Watching},
     clients::{ClientsOrder, ClusterIdentity},
@@ -26,6 +26,11 @@ pub trait Observed {
 
     /// Reads the cluster's identity, if it has one and the observer's place is on this host.
     fn identity(&self) -> Option<ClusterIdentity> {
+        None
+    }
+
+    /// Reads the settings that are in force, if the system has some that netsplit knows.
+    fn settings(&self) -> Option<Configured> {
         None
     }
 

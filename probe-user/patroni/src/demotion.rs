@@ -58,19 +58,31 @@ pub(crate) fn without_the_store(run: &Run<'_>) -> Option<Cause> {
         }
         advice
     } else {
-        let effect = "keeps the primary without the store, as long as it reaches the REST API of every member. The primary then sends \
-            them a request in each round.";
+        let effect = "keeps the primary without the store, as long as it reaches the REST API of every member. Each has 2 s to answer, \
+            in each round.";
         let advice =
             command::advice(run, &Varied { key: "failsafe_mode", from: "false", to: "true" }, &[], effect);
-        advice.filter(|_| all_answer(&run.view(at)))
+        // netsplit can reach a primary that its standbys cannot.
+        let unreached = format!("Request failed to {node}:");
+        let is_apart = log(run).any(|said| {
+            said.text.starts_with(&unreached)
+                && (at..later(at, timings.ttl + SLACK)).contains(&said.event.boot_ns)
+        });
+        advice.filter(|_| all_answer(&run.view(at)) && !is_apart)
     };
     // If clients had lost this primary before, it would not help them to keep it.
     let is_wanted = outage.is_none_or(|outage| at <= later(outage.begin, SLACK));
-    let near = |from: BootInstant, to: BootInstant| from <= later(at, 2 * SLACK) && at < to;
+    // A demotion does not explain a phase that had begun well before it.
+    let near =
+        |from: BootInstant, to: BootInstant| from <= later(at, 2 * SLACK) && at < to.min(later(from, SLACK));
     let is_demoted = |state| matches!(state, PhaseState::LeaderDown | PhaseState::LeaderReadOnly);
-    let first =
-        run.phases.iter().find(|it| near(it.from, it.to) && is_demoted(it.seen.state)).map(|it| it.from);
-    let part = run.longest_phase(|it| first.map_or(near(it.from, it.to), |from| it.from == from));
+    let own = || {
+        run.phases
+            .iter()
+            .filter(|it| near(it.from, it.to) && it.seen.node.as_deref().is_none_or(|it| it == node))
+    };
+    let first = own().find(|it| is_demoted(it.seen.state)).or_else(|| own().max_by_key(|it| it.length()));
+    let part = run.longest_phase(|it| first.is_some_and(|first| first.from == it.from));
     let what = format!("{node} demoted itself at {}.", run.when(at));
     let cause = Cause::new("demoted-without-store", Subject::Outage, what, because, events);
     Some(cause.in_part(part).advising(change.filter(|_| is_wanted)))
@@ -102,8 +114,9 @@ fn more_patience(run: &Run<'_>, timings: Timings, at: BootInstant) -> Option<Adv
     }
     let ttl = timings.ttl.max(timings.loop_wait + 2 * retry);
     let effect = format!(
-        "lets Patroni wait longer for the store. It needs `ttl={ttl}`, so a failover takes longer. A primary that is cut off takes writes \
-         for longer."
+        "lets Patroni wait longer for the store. It needs `ttl={ttl}`, so a failover takes {} s longer. A primary that is cut off takes writes \
+         for about {retry} s.",
+        ttl - timings.ttl
     );
     let (from, to) = (timings.retry_timeout.to_string(), retry.to_string());
     command::advice(

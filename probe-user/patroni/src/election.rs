@@ -55,7 +55,7 @@ pub(crate) fn refusals(run: &Run<'_>) -> Option<Cause> {
     );
     let events = each.values().map(|said| said.witness(run)).collect();
     let cause = if why == Refusal::Lag {
-        let varied = Varied { key: KEY, from: run.lab_value(KEY).unwrap_or("1048576"), to: "1073741824" };
+        let varied = Varied { key: KEY, from: run.setting(KEY).unwrap_or("1048576"), to: "1073741824" };
         let effect =
             "lets a standby take over that lacks up to 1 GiB of WAL. The writes in that WAL are then lost.";
         let because = format!("{nodes} lacked more WAL than `{KEY}` allows.");
@@ -70,7 +70,9 @@ pub(crate) fn refusals(run: &Run<'_>) -> Option<Cause> {
         Cause::new("not-promoted", Subject::Outage, what, because, events)
     };
     let part = run.longest_phase(|it| {
-        it.seen.state == PhaseState::NoLeader && it.from <= until && from <= later(it.to, 1)
+        it.seen.state == PhaseState::NoLeader
+            && it.from <= until
+            && from <= soon(it.from).min(later(it.to, 1))
     });
     Some(cause.in_part(part))
 }
@@ -111,9 +113,19 @@ pub(crate) fn key_was_kept(run: &Run<'_>) -> Option<Cause> {
     let witness =
         last.map_or_else(|| run.witness(held, format!("{old} has the leader key")), |said| said.witness(run));
     let what = format!("{old} kept the leader key for {} of the outage.", lasted(outage.begin, until));
-    let kept =
-        if last.is_some_and(|said| said.event.boot_ns > last_round) { "kept renewing" } else { "kept" };
-    let because = format!("Patroni on {old} {kept} its leader key, so no standby could take over.");
+    // A store that is down or has no quorum lets no key expire. So only renewals all through that time show who kept it.
+    let renewals =
+        log(run).filter(|said| said.node == old && renews_the_key(said.text)).map(|said| said.event.boot_ns);
+    let in_a_chain =
+        |last, next| if (last..=later(last, timings.ttl).min(until)).contains(&next) { next } else { last };
+    let last_renewal = renewals.fold(outage.begin, in_a_chain);
+    let because = if last_renewal <= last_round || later(last_renewal, ELECTION) < renewed {
+        format!("The leader key of {old} stayed for longer than `ttl`, so no standby could take over.")
+    } else if gone.is_some() {
+        format!("Patroni on {old} kept renewing its leader key until {}.", run.when(last_renewal))
+    } else {
+        format!("Patroni on {old} kept renewing its leader key, so no standby could take over.")
+    };
     Some(Cause::new("leader-kept-key", Subject::Outage, what, because, vec![witness]).in_part(Some(part)))
 }
 
@@ -144,7 +156,10 @@ pub(crate) fn key_had_to_expire(run: &Run<'_>) -> Option<Cause> {
     ];
     // If the server has said why it failed, that is the thing to change.
     let helps = fatal::of(run, &old, earlier(outage.begin, 1), gone.boot_ns).is_none()
-        && gone.boot_ns.since(outage.begin) > Duration::from_secs(ELECTION);
+        && gone.boot_ns.since(outage.begin) > Duration::from_secs(ELECTION)
+        // If no standby took the free key, something else kept them, and would do so with any `ttl`.
+        && takeover.event.boot_ns <= later(gone.boot_ns, timings.loop_wait + ELECTION)
+        && !run.view(gone.boot_ns).list.is_some_and(|list| list.paused);
     let change = shorter_ttl(run, timings).filter(|_| helps);
     Some(Cause::new("leader-key", Subject::Outage, what, because, events).in_part(part).advising(change))
 }
@@ -184,9 +199,15 @@ fn shorter_ttl(run: &Run<'_>, timings: Timings) -> Option<Advice> {
     let (mut with, mut effect) = (Vec::new(), "is the shortest that Patroni accepts.".to_owned());
     if timings.loop_wait + 2 * timings.retry_timeout > ttl {
         with.extend(["loop_wait=5".to_owned(), "retry_timeout=7".to_owned()]);
-        effect += " It needs `loop_wait=5` and `retry_timeout=7`, or less.";
+        effect = format!(
+            "{effect} It needs `loop_wait=5` and `retry_timeout=7`. An interruption of about 7 s can then demote the primary, instead of {} s.",
+            timings.retry_timeout
+        );
+    } else {
+        let [now, then] = [timings.ttl, ttl].map(|ttl| ttl - timings.loop_wait);
+        effect =
+            format!("{effect} A primary that hangs for {then} s can then lose the lead, instead of {now} s.");
     }
-    effect += " Shorter faults then cause a failover, too.";
     command::advice(
         run,
         &Varied { key: "ttl", from: &timings.ttl.to_string(), to: &ttl.to_string() },

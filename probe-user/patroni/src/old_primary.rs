@@ -36,7 +36,9 @@ pub(crate) fn stayed_writable(run: &Run<'_>) -> Option<Cause> {
             (None, Some((event, _))) => ("did not answer", event),
             (None, None) => return None,
         };
-        let effect = "lets a watchdog device reset the host of a leader whose Patroni stops working. The host also reboots if Patroni is only slow.";
+        // Patroni sets the watchdog to 5 s less than `ttl`, and feeds it once in each round.
+        let spare = run.environment.timings.ttl.saturating_sub(run.environment.timings.loop_wait + 5);
+        let effect = &format!("lets a watchdog device reset the host of a leader whose Patroni stops working. The host also reboots if Patroni only stalls for {spare} s.");
         let advice = command::advice(run, &Varied { key: "watchdog", from: "false", to: "true" }, &[], effect);
         // A container has no watchdog of its own.
         let change = advice.filter(|_| !run.is_in_containers()).map(|advice| advice.called("watchdog.mode=required"));

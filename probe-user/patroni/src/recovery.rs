@@ -93,7 +93,7 @@ fn rewind_failed(run: &Run<'_>, own: &[Said<'_>]) -> Option<Cause> {
             .shown_by(error.into_iter().chain([&own[last]]).map(|said| said.witness(run)).collect())
             .advising(command::advice(
                 run,
-                &Varied { key: KEY, from: run.lab_value(KEY).unwrap_or("false"), to: "true" },
+                &Varied { key: KEY, from: run.setting(KEY).unwrap_or("false"), to: "true" },
                 &[],
                 effect,
             )),
@@ -128,6 +128,11 @@ fn not_rewound(run: &Run<'_>, takeover: &Takeover<'_>, own: &[Said<'_>]) -> Opti
                 run.witness(seen, format!("{old} is read-only on timeline {}", inside.timeline)),
                 follows.witness(run),
             ])
-            .advising(command::advice(run, &Varied { key: KEY, from: "false", to: "true" }, &[], effect)),
+            .advising(command::advice(
+                run,
+                &Varied { key: KEY, from: run.setting(KEY).unwrap_or("false"), to: "true" },
+                &[],
+                effect,
+            )),
     )
 }

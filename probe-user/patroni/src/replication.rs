@@ -15,12 +15,14 @@ use netsplit_record::patroni::Decision;
 /// The seconds within which commits go on after their standby was replaced.
 const SLACK: u64 = 4;
 
+const SENDER: &str = "postgresql.parameters.wal_sender_timeout";
+const COMMIT: &str = "postgresql.parameters.synchronous_commit";
+
 /// The proposed `wal_sender_timeout`, in seconds.
 const SENDER_TIMEOUT: u64 = 10;
 
 /// Commits waited for a synchronous standby that was silent, or for any standby in strict mode.
 pub(crate) fn wait_for_a_standby(run: &Run<'_>) -> Option<Cause> {
-    const KEY: &str = "postgresql.parameters.wal_sender_timeout";
     let part = run.longest_phase(|phase| phase.seen.state == PhaseState::WaitsForStandby)?;
     let (phase, timings) = (&run.phases[part], run.environment.timings);
     let primary = phase.seen.node.as_deref()?;
@@ -82,9 +84,9 @@ pub(crate) fn wait_for_a_standby(run: &Run<'_>) -> Option<Cause> {
         ),
         None => format!("That was {all}, and Patroni chose no other one."),
     };
-    let effect = "ends a silent stream sooner, so that Patroni chooses another standby. A standby that stalls for that long must connect again.";
+    let effect = "ends a silent stream sooner, so that Patroni chooses another standby. A standby that stalls for 10 s must connect again.";
     let varied =
-        Varied { key: KEY, from: run.lab_value(KEY).unwrap_or("60s"), to: &format!("{SENDER_TIMEOUT}s") };
+        Varied { key: SENDER, from: run.setting(SENDER).unwrap_or("60s"), to: &format!("{SENDER_TIMEOUT}s") };
     let helps = phase.to > later(phase.from, SENDER_TIMEOUT + SLACK)
         && (run.setup.synchronous_strict != Some(true) || standbys.iter().flatten().count() > names.len());
     Some(
@@ -122,7 +124,7 @@ pub(crate) fn lost(run: &Run<'_>, lost: &Lost<'_>) -> Option<Cause> {
             run,
             &Varied {
                 key: "check_timeline",
-                from: run.lab_value("check_timeline").unwrap_or("false"),
+                from: run.setting("check_timeline").unwrap_or("false"),
                 to: "true",
             },
             &[],
@@ -130,6 +132,19 @@ pub(crate) fn lost(run: &Run<'_>, lost: &Lost<'_>) -> Option<Cause> {
         );
         let because = format!("{new} had never followed {old}, so it was on an older WAL timeline.");
         return Some(cause("older-timeline", because, events).advising(change));
+    }
+    let commit =
+        run.setting(COMMIT).filter(|it| ["local", "off", "false", "no", "0"].contains(&&*it.to_lowercase()));
+    let price = format!(
+        "Commits take one more round trip, and hang for up to {} if it goes silent.",
+        run.setting(SENDER).map_or("60 s".to_owned(), |it| format!("`wal_sender_timeout={it}`"))
+    );
+    if let Some(from) = commit.filter(|_| run.setup.synchronous == Some(true)) {
+        let effect = format!("makes each commit wait for the synchronous standby. {price}");
+        let change = command::advice(run, &Varied { key: COMMIT, from, to: "on" }, &[], &effect);
+        let because =
+            format!("`synchronous_commit` is `{from}`, so {old} did not wait for its synchronous standby.");
+        return Some(cause("local-commit", because, events).advising(change));
     }
     let was_asynchronous = streamed.map(|(_, standbys)| synchronous(standbys.as_ref()).is_empty());
     if run.setup.synchronous == Some(true)
@@ -140,9 +155,13 @@ pub(crate) fn lost(run: &Run<'_>, lost: &Lost<'_>) -> Option<Cause> {
     events.extend(
         streamed.map(|(event, _)| run.witness(event, format!("{new} is an asynchronous standby of {old}"))),
     );
-    let effect = "makes each commit wait for the standby that may take over. Commits are slower, and hang while it does not answer.";
+    let with = Vec::from_iter(commit.map(|_| format!("{COMMIT}=on")));
+    let needs = commit
+        .map(|it| format!(" It needs `synchronous_commit=on`, which is `{it}` now."))
+        .unwrap_or_default();
+    let effect = format!("makes each commit wait for the standby that may take over.{needs} {price}");
     let change =
-        command::advice(run, &Varied { key: "synchronous_mode", from: "false", to: "true" }, &[], effect);
+        command::advice(run, &Varied { key: "synchronous_mode", from: "false", to: "true" }, &with, &effect);
     let because = format!("Replication is asynchronous, so {old} did not wait for a standby.");
     Some(cause("asynchronous-replication", because, events).advising(change))
 }

@@ -93,7 +93,7 @@ pub(crate) fn no_connect_timeout(run: &Run<'_>) -> Option<Cause> {
     let node = silent.node.as_ref()?;
     let mut events = witnesses(run, client, hung, other);
     events.push(run.witness(silent, format!("connections to {node} time out")));
-    let effect = "in the applications' connection string lets libpq go on to the next host. It then also gives up a host that is only slow.";
+    let effect = "in the applications' connection string lets libpq go on to the next host. It then also gives up a host that takes 2 s to answer.";
     let with = [format!("{}=hosts", lab_setting::ROUTE)];
     let advice = command::advice(
         run,

@@ -26,5 +26,8 @@ pub use discover::{discover, discover_chosen, discover_machine};
 pub use examine::judge_log;
 #[cfg(test)]
 use netsplit_observe::Reporter;
-pub use observe::{patroni::log::LogEntries, postgres::clients::identity_now};
+pub use observe::{
+    patroni::log::{LogEntries, ServerLogs},
+    postgres::clients::identity_now,
+};
 pub use system::{Postgres, look_inside};

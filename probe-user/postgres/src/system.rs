@@ -17,12 +17,12 @@ use crate::{
         },
     },
 };
-use netsplit_host::{block_on, is_here};
+use netsplit_host::{block_on, is_here, within};
 use netsplit_model::{
     agent::{CheckResult, Watching},
     clients::{ClientsOrder, ClusterIdentity},
     cluster::{Inventory, Node, Observer, Server},
-    events::{NodeRole, Source, Trouble},
+    events::{Configured, NodeRole, Source, Trouble},
     policy::Roles,
 };
 use netsplit_observe::{Examined, Identity, InsideObservers, ObserveError, Observed, Watcher};
@@ -95,6 +95,13 @@ impl Observed for Postgres<'_> {
 
     fn identity(&self) -> Option<ClusterIdentity> {
         is_here(self.whole.observed_from()).then(|| identity_now(self.whole).ok())?
+    }
+
+    fn settings(&self) -> Option<Configured> {
+        let cluster = Some(&self.cluster).filter(|it| has_patroni(it))?;
+        within(cluster.observed_from(), || block_on(examine::configured(cluster, &Access::of(cluster))))
+            .ok()?
+            .ok()?
     }
 
     fn has_known_servers(&self) -> bool {

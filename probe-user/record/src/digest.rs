@@ -73,7 +73,9 @@ impl Digest {
         let (mut last, mut logged) = (BTreeMap::<Series<'_>, (usize, bool)>::new(), HashSet::new());
         for (place, event) in events.iter().enumerate() {
             match own(event).1 {
-                Observation::ClientRead(_) => stays[place] = event.boot_ns + RECENT > now,
+                Observation::ClientRead(_) | Observation::ServerLine(_) => {
+                    stays[place] = event.boot_ns + RECENT > now
+                }
                 _ if event.boot_ns > old => {}
                 Observation::Log(log) if log.after.level == "INFO" && decision(&log.after).is_none() => {
                     let is_late = Some(event.boot_ns) >= zero;

@@ -4,7 +4,7 @@ use crate::{
     causes, clients, figures,
     html::facts_of_run,
     numbers,
-    summary::{Summary, proposed},
+    summary::{Summary, cited, proposed},
     table::plain,
     text::{code, paragraphs, with_code},
     timeline::{Line, signed, timeline, together},
@@ -66,6 +66,7 @@ fn summary(result: &RunResult) -> Vec<String> {
         lines.extend(one.bar.first().map(|_| "The phases of the outage:\n".to_owned()));
         for note in &one.notes {
             lines.push(format!("- **{}**: {}", plain(&note.label), with_code(&note.text)));
+            lines.extend(note.evidence.iter().map(|quote| format!("  - Seen: {}", plain(&cited(quote)))));
             lines.extend(
                 note.changes.iter().map(|advice| format!("  - Change: {}", with_code(&proposed(advice)))),
             );

@@ -8,10 +8,11 @@ use crate::{
     figures::{self, ReportFigure},
     grounds,
     text::grouped,
+    timeline::signed,
     verdict::{left_behind, sentence, unmet, verdict_word},
 };
 use netsplit_judge::{
-    causes::{Advice, Cause, Loss, Phase, PhaseState, Subject},
+    causes::{Advice, Cause, Loss, Phase, PhaseState, Quote, Subject, quoted},
     verdict::{RunResult, figures::accepted_because},
 };
 use netsplit_model::clock::in_seconds;
@@ -19,8 +20,9 @@ use netsplit_model::clock::in_seconds;
 /// A shorter pause of writes is not divided.
 const SHORTEST_S: f64 = 1.0;
 
-/// The number of phases, of losses and of further expectations that get a line. The details have all.
+/// The number of phases, of quoted lines, of losses and of further expectations that get a line. The details have all.
 const MOST_PHASES: usize = 4;
+const MOST_QUOTES: usize = 4;
 const MOST_LOSSES: usize = 2;
 const MOST_UNMET: usize = 2;
 
@@ -54,6 +56,7 @@ pub(crate) struct Note<'r> {
     pub(crate) state: Option<PhaseState>,
     pub(crate) text: String,
     pub(crate) changes: Vec<&'r Advice>,
+    pub(crate) evidence: Vec<&'r Quote>,
 }
 
 impl<'r> Summary<'r> {
@@ -120,6 +123,7 @@ fn of_phases(phases: &[Phase]) -> Vec<Note<'_>> {
     let mut seconds: Vec<_> =
         all.iter().map(|(_, same)| sum(same)).chain((rest > 0.0).then_some(rest)).collect();
     round_together(&mut seconds);
+    let shown = best_quotes(phases);
     let mut labels = seconds.into_iter().map(in_seconds);
     let notes = all.iter().zip(labels.by_ref()).map(|(((state, _), same), label)| {
         let fullest = same.iter().rev().max_by_key(|phase| phase.because.len());
@@ -128,6 +132,7 @@ fn of_phases(phases: &[Phase]) -> Vec<Note<'_>> {
             state: Some(*state),
             text: fullest.map(|phase| phase.because.clone()).unwrap_or_default(),
             changes: same.iter().flat_map(|phase| &phase.changes).collect(),
+            evidence: same.iter().flat_map(|phase| &phase.evidence).filter(|it| shown.contains(it)).collect(),
         }
     });
     let mut notes: Vec<_> = notes.collect();
@@ -136,8 +141,28 @@ fn of_phases(phases: &[Phase]) -> Vec<Note<'_>> {
         state: None,
         text: "The remaining phases together.".to_owned(),
         changes: Vec::new(),
+        evidence: Vec::new(),
     }));
     notes
+}
+
+/// Returns the lines that have room: the first of each phase, the longest phase first, and then their second and third ones.
+fn best_quotes(phases: &[Phase]) -> Vec<&Quote> {
+    let mut longest: Vec<_> = phases.iter().collect();
+    longest.sort_by(|one, other| length(other).total_cmp(&length(one)));
+    let of_rank = |rank| longest.iter().filter_map(move |phase| phase.evidence.get(rank));
+    (0..MOST_QUOTES).flat_map(of_rank).take(MOST_QUOTES).collect()
+}
+
+/// Returns a new line with its place, time and count.
+pub(crate) fn cited(quote: &Quote) -> String {
+    let on = if quote.nodes.is_empty() { String::new() } else { format!(" on {}", quote.nodes.join(", ")) };
+    let times = match (quote.times, quote.at_least) {
+        (1, false) => "once at".to_owned(),
+        (times, false) => format!("{times} times from"),
+        (times, true) => format!("{times} or more times from"),
+    };
+    format!("{} ({}{on}; {times} {} s)", quoted(&quote.text), quote.source, signed(quote.at_s))
 }
 
 /// Rounds seconds to tenths so that they add up to their rounded sum.
@@ -161,7 +186,7 @@ fn of_losses(losses: &[Loss]) -> Vec<Note<'_>> {
             if losses.len() == 1 { "Lost writes".to_owned() } else { format!("{} lost", count(loss)) };
         let is_new = |advice: &&Advice| notes.iter().all(|note| !note.changes.contains(advice));
         let changes = loss.changes.iter().filter(is_new).collect();
-        notes.push(Note { label, state: None, text: loss.because.clone(), changes });
+        notes.push(Note { label, state: None, text: loss.because.clone(), changes, evidence: Vec::new() });
     }
     let rest = losses[shown..].iter().map(count).reduce(|one, other| one + other);
     let by = losses[shown..].iter().map(|loss| loss.node.as_deref().unwrap_or("an unknown node"));
@@ -172,6 +197,7 @@ fn of_losses(losses: &[Loss]) -> Vec<Note<'_>> {
         state: None,
         text,
         changes: Vec::new(),
+        evidence: Vec::new(),
     }));
     notes
 }
@@ -185,7 +211,13 @@ fn of_cause(cause: &Cause) -> Note<'_> {
         Subject::Recovery => ("Recovery", whole()),
         _ => ("Also", whole()),
     };
-    Note { label: label.to_owned(), state: None, text, changes: cause.change.iter().collect() }
+    Note {
+        label: label.to_owned(),
+        state: None,
+        text,
+        changes: cause.change.iter().collect(),
+        evidence: cause.evidence.iter().collect(),
+    }
 }
 
 /// Returns a piece of advice as a sentence with code.

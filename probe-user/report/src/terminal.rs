@@ -2,7 +2,7 @@
 
 use super::{
     Paint, Tone, causes, clients, figures, numbers,
-    summary::{Explanation, Summary, length, proposed},
+    summary::{Explanation, Summary, cited, length, proposed},
     text::trimmed,
     timeline::{Line, is_main, signed, timeline, timeline_of, together},
     verdict::{edge_tone, expectation_sign},
@@ -115,6 +115,7 @@ fn explanation(Explanation { bar, notes }: &Explanation<'_>, paint: Paint) -> Ve
             None => note.label.clone(),
         };
         lines.push(format!("  {} {}", paint.bold(&format!("{label:13}")), note.text));
+        lines.extend(note.evidence.iter().map(|quote| format!("  {:13} Seen: {}", "", cited(quote))));
         lines.extend(note.changes.iter().map(|advice| format!("  {:13} Change: {}", "", proposed(advice))));
     }
     lines

@@ -90,6 +90,9 @@ impl Agent for SimulatedAgent<'_> {
 impl SimulatedAgent<'_> {
     fn answer(&self, world: &mut World, request: Request) -> Result<Answer, Refused> {
         match request {
+            Request::Settings => {
+                return Err(Refused::of(RefusalReason::Host, "they are as written".to_owned()));
+            }
             Request::Describe => return Ok(Answer::Host(HostFacts::default())),
             Request::Watch(_) => world.watch(&self.app),
             Request::Roles => return Ok(Answer::Roles(Roles::led_by(Some(NODES[0])))),

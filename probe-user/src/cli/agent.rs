@@ -1,6 +1,12 @@
 //! The agents that a command needs: of this machine, and of other hosts and pods.
 
-use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    path::Path,
+    sync::Arc,
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
 use super::{ExitCode, HostCannot};
 use netsplit_agent::{Local, ServiceManager, Systemd};
@@ -15,7 +21,7 @@ use netsplit_model::{
     clients::DeclaredClient,
     cluster::{Inventory, Misplaced, Node, Observer, Target},
     cut::{BackendChoice, CutStatus},
-    events::EventSink,
+    events::{EventSink, Source},
     policy::Roles,
 };
 
@@ -28,8 +34,16 @@ const OTHER_NAME: Duration = Duration::from_secs(3);
 /// Connects to the hosts of a cluster.
 pub(crate) struct HostConnector;
 
+/// Whether the user has asked for records without logs.
+pub(super) static NO_LOGS: AtomicBool = AtomicBool::new(false);
+
 impl Connect for HostConnector {
     fn connect(&self, cluster: &Inventory, events: EventSink) -> Result<Box<dyn Agent>, Refused> {
+        let events = EventSink::to(move |event| {
+            if event.source != Source::Log || !NO_LOGS.load(Ordering::Relaxed) {
+                events.send(event);
+            }
+        });
         let hosts = hosts_of(cluster);
         if hosts.is_empty() {
             return Ok(Box::new(agent_here(cluster, &events)));

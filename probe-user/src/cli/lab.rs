@@ -5,6 +5,7 @@ mod setup;
 mod status;
 pub(super) mod system;
 mod up;
+pub(super) mod warnings;
 
 use std::ffi::OsString;
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Advice, Run};
+use crate::{Advice, Quote, Run};
 use netsplit_model::{clients::Session, clock::BootInstant};
 use netsplit_record::{ClientHistory, Outage, View};
 use state::Moment;
@@ -38,6 +38,9 @@ pub struct Phase {
     /// The settings that would shorten it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Advice>,
+    /// The lines that were new in this time, the most telling first. They are evidence, and need not be the cause.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub evidence: Vec<Quote>,
 }
 
 /// What kept a client from writing.

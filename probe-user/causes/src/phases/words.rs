@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use super::{Phase, PhaseState, Stretch, Wait, state::By};
 use crate::{
     Explained, Run,
-    fatal::{self, quoted},
-    run::earlier,
+    fatal::quoted,
     shutdown::{held_by_clients, held_by_sessions},
 };
 use netsplit_model::{
@@ -15,9 +14,6 @@ use netsplit_model::{
     events::{NodeRole, PortState},
 };
 use netsplit_record::{WRITE_PAUSE, milliseconds};
-
-/// The seconds by which a server's last words can come before an observer misses it.
-const LAST_WORDS: u64 = 3;
 
 /// Returns the phases of the longest outage. They quote the same words only once.
 pub(crate) fn in_words(run: &Run<'_>, system: &dyn Explained) -> Vec<Phase> {
@@ -38,6 +34,7 @@ pub(crate) fn in_words(run: &Run<'_>, system: &dyn Explained) -> Vec<Phase> {
                 + &quotation.unwrap_or_default()
                 + &held_by_sessions(run, wait, stretch).unwrap_or_default(),
             changes: Vec::new(),
+            evidence: Vec::new(),
         }
     };
     run.phases.iter().map(phase).collect()
@@ -103,7 +100,7 @@ fn met(port: &PortState) -> &'static str {
     }
 }
 
-/// Says that no node ran, or that the store did not answer, if that was so in the middle of a phase.
+/// Says that no node ran, that the store did not answer, or that no failover was allowed, if that was so in the middle of a phase.
 fn absent(run: &Run<'_>, stretch: &Stretch) -> &'static str {
     let view = run.view(stretch.from + stretch.length() / 2);
     let is_down = |node: &String| {
@@ -112,24 +109,19 @@ fn absent(run: &Run<'_>, stretch: &Stretch) -> &'static str {
     match (run.evidence.nodes.iter().all(is_down), view.etcd) {
         (true, _) => " All nodes were down.",
         (_, Some(false)) => " The configuration store did not answer netsplit.",
+        _ if view.list.as_ref().is_some_and(|list| list.paused) => {
+            " Maintenance mode was on, in which no standby takes over."
+        }
         _ => "",
     }
 }
 
 /// Returns who has said why a phase lasted, and the words.
 fn quotation(run: &Run<'_>, wait: Wait<'_>, stretch: &Stretch) -> Option<(&'static str, String)> {
-    let of_server = || {
-        let (node, from) = (stretch.seen.node.as_deref()?, earlier(stretch.from, LAST_WORDS));
-        let logged = fatal::of(run, node, from, stretch.to).map(|fatal| ("Its log says", fatal.words));
-        let (who, words) =
-            logged.or_else(|| Some(("A client got", fatal::of_clients(run, from, stretch.to)?)))?;
-        Some((who, quoted(words)))
-    };
     let of_client =
         || Some(("The client got", quoted(run.usual_error(wait.client, stretch.from, stretch.to)?)));
     match (stretch.seen.state, &stretch.seen.by) {
         (_, By::Port(PortState::Answers(words))) => Some(("It said", quoted(words))),
-        (PhaseState::LeaderDown | PhaseState::LeaderReadOnly | PhaseState::LeaderStalled, _) => of_server(),
         (PhaseState::Refused, _) => of_client(),
         (PhaseState::ClientSearches, _) if stretch.length() >= WRITE_PAUSE => of_client(),
         _ => None,

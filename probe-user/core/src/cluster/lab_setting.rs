@@ -10,6 +10,32 @@ pub const ROUTE: &str = "client.route";
 /// `connect_timeout` in the clients' connection string, in seconds. The default is 0, which means no limit.
 pub const CONNECT_TIMEOUT: &str = "client.connect_timeout";
 
+/// The first words of all keys but the timings: Patroni's dynamic configuration, and the lab's own.
+pub const FIRST_WORDS: &[&str] = &[
+    "check_timeline",
+    "client",
+    "failsafe_mode",
+    "haproxy",
+    "ignore_slots",
+    "master_start_timeout",
+    "master_stop_timeout",
+    "max_timelines_history",
+    "maximum_lag_on_failover",
+    "maximum_lag_on_syncnode",
+    "member_slots_ttl",
+    "pause",
+    "permanent_replication_slots",
+    "permanent_slots",
+    "postgresql",
+    "primary_start_timeout",
+    "primary_stop_timeout",
+    "slots",
+    "standby_cluster",
+    "synchronous_mode",
+    "synchronous_mode_strict",
+    "synchronous_node_count",
+];
+
 /// Returns whether the lab itself reads this key or setting, and not Patroni.
 pub fn is_own(key: &str) -> bool {
     key.starts_with("haproxy.") || key.starts_with("client.")

@@ -22,6 +22,7 @@ mod kubernetes;
 mod patroni;
 mod pgbouncer;
 mod postgres;
+mod server;
 mod state;
 mod step;
 mod system;
@@ -48,6 +49,7 @@ pub use postgres::{
     Inside, InsideState, OpenSession, PeerPort, PortState, ServerProcess, SmartShutdown, Standbys, Streaming,
     WalPosition, WalReceiver, inside_in_words,
 };
+pub use server::{Configured, ServerLine};
 pub use state::State;
 pub use step::{Acted, Answered, LeftBehind, StepMark};
 pub use system::{CommandResult, NOT_READ_BACK, NodeRole, Writable, WritesTo};
@@ -168,6 +170,10 @@ kinds! {
     RowsTwice(RowsTwice),
     /// PostgreSQL on `node` is stopping, and waits for open sessions.
     SmartShutdown(SmartShutdown),
+    /// A new line in the log of another server than Patroni on the machine `node`.
+    ServerLine(ServerLine),
+    /// The settings that were in force when the run began.
+    Configured(Configured),
 }
 
 /// A payload with its place in [`Observation`].
@@ -195,7 +201,7 @@ pub enum Source {
     Prober,
     /// Patroni: its REST API, read from outside the node, and its process.
     Patroni,
-    /// Patroni's log, read on the node.
+    /// A server's log, read on the node.
     Log,
     /// etcd, which netsplit watches for changes.
     Etcd,

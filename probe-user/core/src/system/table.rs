@@ -97,6 +97,10 @@ pub struct System {
     /// The packages of Debian that a lab needs. `netsplit lab setup --system FILE` installs them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub packages: Vec<String>,
+    /// Log files on each node, from which reports quote. A relative path begins at the node's `dir`. netsplit itself finds the logs of a
+    /// lab's servers, of units, of containers and of pods.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub logs: Vec<PathBuf>,
     /// More environment variables for all commands. In a lab, `--set NAME=VALUE` changes one.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, String>,
@@ -221,6 +225,7 @@ impl System {
             user: None,
             nodes: None,
             packages: Vec::new(),
+            logs: Vec::new(),
             env: BTreeMap::new(),
             server: BTreeMap::new(),
         }

@@ -1,4 +1,4 @@
-//! Follows Patroni's log in pods with `kubectl logs`, for the nodes that have `patroni_log = "kubectl"`.
+//! Follows Patroni's log in pods with `kubectl logs`, for the nodes that have `patroni_log = "kubectl"`, and the output of other systems' pods.
 //!
 //! Each line has the time at which the container runtime got it. So the controller can go on behind the last line that it has read: after
 //! a restart of the container, in a new pod, or when the API server is back. While it cannot, a trouble says that the log is not read.
@@ -28,7 +28,7 @@ use netsplit_model::{
     at_once,
     clock::{BootInstant, wait_until},
     cluster::{Inventory, LogLocation, Pod},
-    events::{Event, EventSink, LogEntry, LogUnread, OfKind, Source},
+    events::{Event, EventSink, LogEntry, LogUnread, OfKind, ServerLine, Source},
 };
 
 /// An entry is complete if no line follows within this time.
@@ -68,8 +68,13 @@ impl PodLogs {
     pub fn follow(cluster: &Inventory, events: &EventSink) -> Self {
         let over = Arc::new(AtomicBool::new(false));
         let ((begins, begun), (runs, ended)) = (mpsc::channel(), mpsc::channel::<()>());
-        for (node, pod) in PodOutput::all(cluster) {
-            let follower = Follower::new(pod, node, events.clone());
+        let of_patroni =
+            PodOutput::all(cluster, Some(&LogLocation::Kubectl)).into_iter().map(|it| (it, events.clone()));
+        let of_others = PodOutput::all(cluster, None).into_iter().filter(|_| cluster.system.is_some());
+        for ((node, pod), events) in
+            of_patroni.chain(of_others.map(|it| (it, as_server_lines(events.clone()))))
+        {
+            let follower = Follower::new(pod, node, events);
             let (over, begins, runs) = (Arc::clone(&over), begins.clone(), runs.clone());
             thread::spawn(move || {
                 follower.run(begins, &|| over.load(Ordering::Relaxed));
@@ -82,6 +87,18 @@ impl PodLogs {
     }
 }
 
+/// Returns a sink for the output of another system than Patroni. No verdict depends on that, so it has no gaps.
+fn as_server_lines(events: EventSink) -> EventSink {
+    EventSink::to(move |event| {
+        let Some(LogEntry { level, text, .. }) = event.after() else { return };
+        let text = if level.is_empty() { text.clone() } else { format!("{level}: {text}") };
+        for line in text.lines() {
+            let line = ServerLine::new("output", line);
+            events.send(Event::now(event.node.as_deref(), Source::Log, None, line).seen_at(event.boot_ns));
+        }
+    })
+}
+
 impl Drop for PodLogs {
     fn drop(&mut self) {
         self.over.store(true, Ordering::Relaxed);
@@ -92,7 +109,7 @@ impl Drop for PodLogs {
 
 /// Tries whether these logs can be read and understood.
 pub(crate) fn inspect_logs(cluster: &Inventory) -> Vec<CheckResult> {
-    at_once(PodOutput::all(cluster), |(node, pod)| {
+    at_once(PodOutput::all(cluster, Some(&LogLocation::Kubectl)), |(node, pod)| {
         let read = || {
             let container = pod.container()?.ok_or_else(|| {
                 Refused::of(
@@ -150,11 +167,10 @@ struct PodOutput {
 }
 
 impl PodOutput {
-    /// Returns the nodes whose log the controller reads.
-    fn all(cluster: &Inventory) -> Vec<(String, Self)> {
+    /// Returns the nodes that have this `patroni_log`.
+    fn all(cluster: &Inventory, log: Option<&LogLocation>) -> Vec<(String, Self)> {
         let named = cluster.kubernetes.as_ref().and_then(|kubernetes| kubernetes.container.clone());
-        let pods =
-            cluster.pods().into_iter().filter(|(node, _)| node.patroni_log == Some(LogLocation::Kubectl));
+        let pods = cluster.pods().into_iter().filter(|(node, _)| node.patroni_log.as_ref() == log);
         pods.map(|(node, pod)| (node.name.clone(), Self { pod: pod.clone(), named: named.clone() })).collect()
     }
 

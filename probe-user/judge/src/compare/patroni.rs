@@ -5,6 +5,7 @@ use super::{
     measure::{Measure, Unit::Seconds, known, measure},
 };
 use netsplit_model::cluster::Timings;
+pub(super) use netsplit_model::cluster::lab_setting::FIRST_WORDS as SETTINGS;
 
 pub(super) const MEASURES: &[Measure] = &[
     measure("rest_timeouts", "REST API timed out", Seconds, |of| known(of.clients.rest_timeouts_s)),
@@ -15,32 +16,6 @@ pub(super) const MEASURES: &[Measure] = &[
 /// Keys of a scenario's `[lab]` table.
 pub(super) const LAB: [&str; 7] =
     ["local", "patroni", "watchdog", "etcd_members", "ttl", "loop_wait", "retry_timeout"];
-
-/// The first words of the keys that are settings of a lab: Patroni's dynamic configuration, and the lab's own.
-pub(super) const SETTINGS: [&str; 22] = [
-    "check_timeline",
-    "client",
-    "failsafe_mode",
-    "haproxy",
-    "ignore_slots",
-    "master_start_timeout",
-    "master_stop_timeout",
-    "max_timelines_history",
-    "maximum_lag_on_failover",
-    "maximum_lag_on_syncnode",
-    "member_slots_ttl",
-    "pause",
-    "permanent_replication_slots",
-    "permanent_slots",
-    "postgresql",
-    "primary_start_timeout",
-    "primary_stop_timeout",
-    "slots",
-    "standby_cluster",
-    "synchronous_mode",
-    "synchronous_mode_strict",
-    "synchronous_node_count",
-];
 
 /// Returns the keys of `[lab]` that a level of `timings` stands for, as in `netsplit lab up --timings`.
 pub(super) fn timings(level: &str) -> Result<[(&'static str, u64); 3], VariantError> {

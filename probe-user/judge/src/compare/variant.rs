@@ -166,7 +166,7 @@ impl Texts {
         let in_list = if value.is_array() { None } else { self.set(key, &field, &list)?.ok() };
         let is_bare = matches!(field, FieldPath::Cuts(_)) && !key.contains('.');
         // No field of a rule resembles the long names of settings.
-        let meant = nearest(key, SETTINGS).filter(|meant| meant.contains('_'));
+        let meant = nearest(key, SETTINGS.iter().copied()).filter(|meant| meant.contains('_'));
         if let Some(meant) = meant.filter(|_| is_bare && in_list.is_none()) {
             return Err(mistyped_setting(key, meant));
         }
@@ -226,7 +226,7 @@ impl Texts {
 
 fn no_such_place(key: &str) -> VariantError {
     let words = || LAB.into_iter().chain(["backend", "timings"]);
-    let help = match nearest(key, words().chain(SETTINGS)) {
+    let help = match nearest(key, words().chain(SETTINGS.iter().copied())) {
         Some(meant) => format!("did you mean `{meant}`?"),
         None if key.contains('.') => {
             "count steps, rules and expectations from 1, as in step.2.wait, rule.1.action or expect.1.within"

@@ -123,13 +123,6 @@ impl<'run> Attempt<'run> {
 
     /// Waits for a healthy cluster until this moment, then runs the steps.
     pub(super) fn go(&mut self, until: BootInstant) -> Result<(), EarlyEnd> {
-        let unmet = self.prepared.unmet(self.inventory);
-        if !unmet.is_empty() {
-            return Err(EarlyEnd::Failed(format!(
-                "the cluster is not the one that the scenario needs: {}",
-                unmet.join("; ")
-            )));
-        }
         self.wait_for_health(until)?;
         let roles = roles_now(self.live.events(), &mut None);
         rehearse(self.prepared.scenario(), self.inventory, &roles, self.agent).map_err(EarlyEnd::Failed)?;

@@ -25,6 +25,7 @@ mod moves;
 mod reading;
 mod rehearsal;
 mod roles;
+mod settings;
 mod sides;
 mod stalls;
 mod start;
@@ -56,7 +57,7 @@ use netsplit_model::{
     causes::{Failure, full_disk, in_a_line},
     clock::{BootInstant, sleep},
     cluster::{Inventory, InventoryError, Observer},
-    events::{Event, EventSink, StepMark, Trouble},
+    events::{Configured, Event, EventSink, StepMark, Trouble},
     policy::Roles,
 };
 use netsplit_record::{in_order, outdated_cuts};
@@ -193,14 +194,35 @@ fn record<E>(
     let sink = recorder.sink();
     let agent = located.as_ref().map_err(Clone::clone).and_then(|_| connector.connect(cluster, &sink));
     let facts = agent.as_ref().ok().and_then(|agent| agent.call(Request::Describe, TO_THE_END).ok());
+    let unmet = prepared.unmet(inventory);
+    let asked = agent.as_ref().ok().filter(|_| !inventory.timings.is_none());
+    let configured = asked.and_then(|agent| agent.call::<Configured>(Request::Settings, stop).ok());
+    let (in_force, differences) = configured.as_ref().map(|it| settings::in_force(inventory, it)).unzip();
+    if let Some(all) = differences.filter(|all| !all.is_empty()) {
+        tracing::warn!(
+            "the inventory differs from the settings in force, by which this run is judged: {}",
+            all.join("; ")
+        );
+    }
+    let cluster = &Cluster { inventory: in_force.as_ref().unwrap_or(inventory), ..*cluster };
     let environment = environment::environment(scenario, cluster.inventory, facts.unwrap_or_default());
     sink.send(event(environment));
+    if let Some(configured) = configured {
+        sink.send(event(configured));
+    }
 
     let outcome = agent.map_err(EarlyEnd::from).and_then(|agent| {
         // Nothing is done to a cluster that the record would not show.
         let stop = || stop() || recorder.has_failed();
         let mut attempt = Attempt::new(prepared, cluster, &recorder, &*agent, &stop, progress, waits);
-        let outcome = attempt.go(until);
+        let outcome = if unmet.is_empty() {
+            attempt.go(until)
+        } else {
+            Err(EarlyEnd::Failed(format!(
+                "the cluster is not the one that the scenario needs: {}",
+                unmet.join("; ")
+            )))
+        };
         let ended = attempt.end(outcome.is_ok());
         outcome.and(ended)
     });

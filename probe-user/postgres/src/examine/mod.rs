@@ -20,6 +20,7 @@ use netsplit_model::{
     cluster::{Inventory, LogLocation, Node},
 };
 use netsplit_observe::{Examined, Identity, ObserveError};
+pub(crate) use patroni::configured::configured;
 pub use patroni::log::judge_log;
 use patroni::{log::log, rest::from_outside, rewind::rewind};
 use postgres::{client, from_inside, language, roles_by_sql};

@@ -6,7 +6,7 @@ use super::signature;
 use crate::{
     figures,
     page::{code, prose},
-    summary::{Explanation, Summary, length, proposed},
+    summary::{Explanation, Summary, cited, length, proposed},
 };
 use netsplit_judge::{
     causes::{Phase, PhaseState},
@@ -44,6 +44,7 @@ fn explanation(Explanation { bar: phases, notes }: &Explanation<'_>) -> Markup {
                 dd {
                     (code(&note.text))
                     @for advice in &note.changes { " " span.advice { b { "Change: " } (code(&proposed(advice))) } }
+                    @for quote in &note.evidence { div.seen { "Seen: " (cited(quote)) } }
                 }
             }
         }

@@ -88,6 +88,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         system: args.system.options(&args.settings.dynamic)?,
         ..Options::default()
     };
+    super::warnings::warn_of_settings(&options);
     let output = ProgressOutput::begin("{spinner} {msg} {elapsed:.dim}", None);
     let mut stages = Stages { started: Instant::now(), output, last: None };
     let made = Lab::up(&options, &mut |progress| {

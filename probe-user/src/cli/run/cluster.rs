@@ -1,12 +1,14 @@
 //! Selects the cluster of a run: an existing one, or a lab for this run only.
 
+use std::sync::atomic::Ordering;
+
 use miette::miette;
 
 use super::briefing::agreed;
 use crate::cli::{
-    agent::check_whereabouts,
+    agent::{NO_LOGS, check_whereabouts},
     cluster::{ClusterArgs, located, report},
-    lab::{Preset, SystemArgs},
+    lab::{Preset, SystemArgs, warnings::warn_of_settings},
     labs::Labs,
     protect::ProtectArgs,
 };
@@ -48,6 +50,9 @@ pub(in crate::cli) struct RunClusterArgs {
     /// With --lab: give a node one of Patroni's tags, for example `pg3.nofailover=true`.
     #[arg(long, value_name = "NODE.TAG=VALUE", value_parser = Setting::tag, requires = "lab", conflicts_with = "system")]
     tag: Vec<Setting>,
+    /// Record no line of any log. Reports then quote none, and expectations about a log are not judged.
+    #[arg(long)]
+    no_logs: bool,
     /// Begin without a question on a cluster that netsplit did not make.
     #[arg(long)]
     yes: bool,
@@ -66,10 +71,12 @@ impl RunClusterArgs {
         stop: &'s (dyn Fn() -> bool + Sync),
     ) -> miette::Result<(Vec<Labs<'s>>, Option<Occupied>)> {
         let cutting = self.protect.cutting(backend)?;
+        NO_LOGS.store(self.no_logs, Ordering::Relaxed);
         let Some(options) = self.options(purpose)? else {
             let (inventory, occupied) = self.standing()?;
             return Ok((vec![Labs::on(inventory, cutting, stop)], occupied));
         };
+        warn_of_settings(&options);
         let of = |options| Labs::of(options, cutting.clone(), stop);
         let Some(count) = numbered else { return Ok((vec![of(options)], None)) };
         Ok(((1..=count).map(|number| of(options.numbered(number))).collect(), None))

@@ -142,6 +142,9 @@ impl MadeUpAgent<'_> {
         let refused = |said: &str| Err(Refused::of(RefusalReason::Host, said.to_owned()));
         let reset = || Refused::of(RefusalReason::Reset, "pg3 does not answer".to_owned());
         match request {
+            Request::Settings => {
+                return Err(Refused::of(RefusalReason::Host, "they are as written".to_owned()));
+            }
             Request::Describe => return Ok(Answer::Host(HostFacts::default())),
             Request::LookUp(..) => return Ok(Answer::Found(Vec::new())),
             Request::Watch(_) => self.watch(),

@@ -1,5 +1,6 @@
 //! The checks of `netsplit doctor` that only a cluster under Patroni has.
 
+pub(super) mod configured;
 pub(super) mod log;
 pub(super) mod rest;
 pub(super) mod rewind;

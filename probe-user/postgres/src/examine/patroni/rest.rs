@@ -65,7 +65,7 @@ pub(crate) async fn from_outside(
 }
 
 /// Returns what a Patroni answers, or `None` if it refuses or is silent.
-async fn answer(api: &RestApi, path: &str) -> Option<Map<String, Value>> {
+pub(super) async fn answer(api: &RestApi, path: &str) -> Option<Map<String, Value>> {
     let (status, body) = get_within(ANSWER_TIMEOUT, api, path).await.ok()?;
     if status == 200 { serde_json::from_slice(&body).ok() } else { None }
 }

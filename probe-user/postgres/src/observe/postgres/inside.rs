@@ -30,8 +30,8 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{Node, Server},
     events::{
-        Inside, InsideState, NodeRole, SmartShutdown, Source, Standbys, Streaming, Trouble, WalPosition,
-        WalReceiver,
+        Inside, InsideState, NodeRole, ServerLine, SmartShutdown, Source, Standbys, Streaming, Trouble,
+        WalPosition, WalReceiver,
     },
 };
 use netsplit_observe::{Reporter, Subject, poll, timeout};
@@ -55,6 +55,8 @@ const LSN_PERIOD: Duration = Duration::from_secs(1);
 ///
 /// A standby's name is its `application_name`, which Patroni sets to the member's name. If two connections have the
 /// same name, the one that streams counts, or else the younger one. A base backup is not a standby.
+///
+/// The last column has what processes wait for, other than for work.
 const PREPARE: &str = "
 PREPARE netsplit_look AS
 SELECT pg_is_in_recovery(),
@@ -72,7 +74,10 @@ SELECT pg_is_in_recovery(),
                    ORDER BY state IS NOT DISTINCT FROM 'streaming', backend_start)
           FROM pg_stat_replication
          WHERE application_name <> 'pg_basebackup'),
-       (SELECT coalesce(status, 'unknown') FROM pg_stat_wal_receiver)";
+       (SELECT coalesce(status, 'unknown') FROM pg_stat_wal_receiver),
+       (SELECT string_agg(DISTINCT format('%s process waits for %s (%s)', backend_type, wait_event, wait_event_type), ';')
+          FROM pg_stat_get_activity(NULL)
+         WHERE wait_event_type NOT IN ('Activity', 'Client', 'Extension', 'Timeout') OR wait_event = 'RecoveryApplyDelay')";
 
 const LOOK: &str = "EXECUTE netsplit_look";
 
@@ -105,7 +110,7 @@ pub(crate) async fn role_of(node: &Node, access: &Access) -> NodeRole {
     }
 }
 
-async fn first_column(node: &Node, access: &Access, sql: &str) -> Result<Vec<String>, String> {
+pub(crate) async fn first_column(node: &Node, access: &Access, sql: &str) -> Result<Vec<String>, String> {
     if node.socket_dir.is_none() {
         return Ok(Vec::new());
     }
@@ -120,6 +125,9 @@ pub(crate) struct PostgresInside {
     states: States,
     lsn: Subject<WalPosition>,
     lsn_due: Instant,
+    /// What processes have waited for in each look since the last LSN.
+    waits: Vec<String>,
+    reporter: Reporter,
     /// How often in a row the server has answered although it was stopping.
     outlived: u32,
     shutdown: Subject<SmartShutdown>,
@@ -158,6 +166,8 @@ impl PostgresInside {
             },
             lsn: reporter.optional(Some(&node.name), Source::Postgres),
             lsn_due: Instant::now(),
+            waits: Vec::new(),
+            reporter: reporter.clone(),
             outlived: 0,
             shutdown: reporter.optional(Some(&node.name), Source::Postgres),
             trouble: reporter.trouble(Some(&node.name), Source::Postgres),
@@ -246,7 +256,23 @@ impl PostgresInside {
         self.states.saw(BootInstant::now(), InsideState::Answers(inside));
         self.states.replication.saw(standbys);
         self.states.receiver.saw(receiver(row.try_get(5).ok().flatten()));
+        let waits: Vec<_> = row
+            .try_get(6)
+            .ok()
+            .flatten()
+            .unwrap_or_default()
+            .split_terminator(';')
+            .map(str::to_owned)
+            .collect();
+        self.waits.retain(|wait| waits.contains(wait));
         if Instant::now() >= self.lsn_due {
+            for wait in std::mem::replace(&mut self.waits, waits) {
+                self.reporter.send(
+                    Some(&self.node.name),
+                    Source::Postgres,
+                    ServerLine::new("pg_stat_activity", &wait),
+                );
+            }
             self.lsn.saw(WalPosition(lsn));
             self.lsn_due = Instant::now() + LSN_PERIOD;
         }

@@ -137,7 +137,7 @@ pub(crate) fn journal_has(unit: &str) -> io::Result<bool> {
 }
 
 /// Where a log is read.
-enum LogSource {
+pub(super) enum LogSource {
     File {
         target: Target,
         /// The file's path on the node.
@@ -149,7 +149,13 @@ enum LogSource {
 }
 
 impl LogSource {
-    fn read(&mut self) -> io::Result<Vec<u8>> {
+    /// Follows a node's file from its current end.
+    pub(super) fn file(target: &Target, path: PathBuf) -> Self {
+        let file = Followed::from_the_end(&path_on(target, &path).unwrap_or_default());
+        Self::File { target: target.clone(), path, file }
+    }
+
+    pub(super) fn read(&mut self) -> io::Result<Vec<u8>> {
         match self {
             Self::File { target, path, file } => {
                 // A container that was started again has its files elsewhere.
@@ -176,7 +182,7 @@ impl fmt::Display for LogSource {
 
 /// A file that is read as it grows.
 #[derive(Debug)]
-struct Followed {
+pub(super) struct Followed {
     path: PathBuf,
     open: Option<Open>,
 }

@@ -8,7 +8,9 @@
 mod entries;
 mod follow;
 mod programs;
+mod servers;
 
 pub use entries::Entries as LogEntries;
 pub(crate) use follow::{NodeLog, follow, journal_has};
 pub(crate) use programs::{OUTPUT, container_of};
+pub use servers::ServerLogs;

@@ -1,0 +1,70 @@
+//! Reads the events that have words of a server, of the proxy, of the store or of a client.
+
+use serde_json::Value;
+
+use super::kind::without_header;
+use netsplit_model::events::{
+    ClientWrite, EtcdState, Event, InsideState, LogEntry, NodeRole, Observation, ServerState,
+};
+use netsplit_record::WRITE_PAUSE;
+
+/// Returns who has said what in an event.
+pub(super) fn words_in(event: &Event) -> Option<(&str, String)> {
+    // A client that gives up by itself has heard nothing.
+    let of_client = |write: &ClientWrite| {
+        let has_waited = u128::from(write.took_ms) >= WRITE_PAUSE.as_millis() * 9 / 10;
+        Some((CLIENT, write.error.clone().filter(|_| !has_waited)?))
+    };
+    match &event.observation {
+        Observation::Log(entry) => Some(("patroni", of_entry(&entry.after)?)),
+        Observation::ServerLine(line) => Some((&line.after.server, of_line(&line.after.text))),
+        Observation::Server(server) if server.after.proxy == "primary" => {
+            Some(("HAProxy's check", of_check(&server.after)))
+        }
+        Observation::EtcdReachable(state) if let EtcdState::Unreachable(why) = &state.after => {
+            Some(("a request to etcd", why.clone()))
+        }
+        Observation::Role(role) if let NodeRole::Down(why) = &role.after => {
+            Some(("the role check", why.clone()))
+        }
+        Observation::Inside(state) if let InsideState::Refuses(why) = &state.after => {
+            Some(("postgres", why.clone()))
+        }
+        Observation::Write(write) => of_client(&write.after),
+        Observation::ClientWrite(named) => of_client(&named.after.write),
+        _ => None,
+    }
+}
+
+pub(super) const CLIENT: &str = "a client";
+
+/// A traceback ends with its error.
+fn of_entry(entry: &LogEntry) -> Option<String> {
+    let mut lines = entry.text.lines();
+    let first = lines.next()?;
+    let error = lines.rfind(|line| line.contains(": ") && !line.starts_with([' ', '\t']));
+    let line = of_line(error.filter(|_| entry.text.contains(LogEntry::TRACEBACK)).unwrap_or(first));
+    Some(if ["", "INFO"].contains(&&*entry.level) { line } else { format!("{}: {line}", entry.level) })
+}
+
+/// Of a line in JSON, only the level, the message and the error count.
+fn of_line(line: &str) -> String {
+    let Ok(Value::Object(fields)) = serde_json::from_str(line) else {
+        return without_header(line).trim().to_owned();
+    };
+    let parts: Vec<_> =
+        ["level", "msg", "message", "error"].iter().filter_map(|key| fields.get(*key)?.as_str()).collect();
+    if parts.is_empty() { line.to_owned() } else { parts.join(": ") }
+}
+
+/// The codes are those of `check_status` in `HAProxy`'s management guide.
+fn of_check(server: &ServerState) -> String {
+    let meaning = match server.check.split('/').next().unwrap_or_default() {
+        "L4TOUT" => ", the connection timed out",
+        "L4CON" => ", the connection failed",
+        "L6TOUT" | "L7TOUT" => ", the answer timed out",
+        "L6RSP" | "L7RSP" => ", the answer was invalid",
+        _ => "",
+    };
+    format!("{} by {}{meaning}", server.status, server.check)
+}

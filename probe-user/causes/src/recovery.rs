@@ -1,0 +1,29 @@
+//! The evidence for a node that did not come back, in every system.
+
+use crate::{Cause, Run, Subject, Witness, news::News};
+use netsplit_record::put_back;
+
+/// Adds a node's new lines to the system's own cause, or else makes a cause of them.
+pub(crate) fn add_evidence(run: &Run<'_>, news: &mut News<'_>, causes: &mut Vec<Cause>) -> Option<()> {
+    let since = put_back(&run.evidence.events)?;
+    let own = causes.iter_mut().find(|cause| cause.about == Subject::Recovery);
+    let said = own.as_ref().map(|cause| cause.because.clone()).unwrap_or_default();
+    let mut absent = run.evidence.nodes.iter().filter(|node| !run.evidence.last.serves(node));
+    let (node, evidence) = absent.find_map(|node| {
+        // A server can have ended with its error before the last step.
+        let mut found = [since, run.zero.at].into_iter().map(|from| news.of_node(node, from, &said));
+        Some((node, found.find(|quotes| !quotes.is_empty())?))
+    })?;
+    if let Some(own) = own {
+        own.evidence = evidence;
+        return Some(());
+    }
+    let seen = Witness {
+        line: evidence[0].line,
+        at_s: evidence[0].at_s,
+        shows: format!("{node} has a new kind of line"),
+    };
+    let (what, because) = (format!("{node} did not come back."), "netsplit knows no cause.".to_owned());
+    causes.push(Cause { evidence, ..Cause::new("not-back", Subject::Recovery, what, because, vec![seen]) });
+    Some(())
+}

@@ -205,7 +205,7 @@ impl Account {
                 cause.add_to(&mut phase.because, &mut phase.changes);
             }
         }
-        let has_recovered = !failures.contains(&Subject::Recovery);
+        let has_recovered = !failures.contains(&Subject::Recovery) && !recovery::ends_with_a_node_down(run);
         if !has_recovered || run.longest_phase(|_| true).is_some() {
             let mut news = news::News::of(run);
             news.add_to(&mut phases);

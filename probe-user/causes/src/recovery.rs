@@ -1,7 +1,18 @@
 //! The evidence for a node that did not come back, in every system.
 
 use crate::{Cause, Run, Subject, Witness, news::News};
+use netsplit_model::events::NodeRole;
 use netsplit_record::put_back;
+
+/// A step that fails, such as the start of a server, ends the run before its recovery is judged.
+pub(crate) fn ends_with_a_node_down(run: &Run<'_>) -> bool {
+    run.has_failed
+        && run
+            .evidence
+            .nodes
+            .iter()
+            .any(|node| matches!(run.evidence.last.roles.of(node), Some(NodeRole::Down(_))))
+}
 
 /// Adds a node's new lines to the system's own cause, or else makes a cause of them.
 pub(crate) fn add_evidence(run: &Run<'_>, news: &mut News<'_>, causes: &mut Vec<Cause>) -> Option<()> {
@@ -23,7 +34,8 @@ pub(crate) fn add_evidence(run: &Run<'_>, news: &mut News<'_>, causes: &mut Vec<
         at_s: evidence[0].at_s,
         shows: format!("{node} has a new kind of line"),
     };
-    let (what, because) = (format!("{node} did not come back."), "netsplit knows no cause.".to_owned());
+    let (what, because) =
+        (format!("{node} did not serve when the run ended."), "netsplit knows no cause.".to_owned());
     causes.push(Cause { evidence, ..Cause::new("not-back", Subject::Recovery, what, because, vec![seen]) });
     Some(())
 }

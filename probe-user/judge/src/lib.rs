@@ -24,7 +24,5 @@ pub use netsplit_scenario as scenario;
 
 /// The account of a run: where the time of its outage went, who acknowledged its lost writes, and which setting would change that.
 pub mod causes {
-    pub use netsplit_causes::{
-        Advice, Cause, Loss, Phase, PhaseState, Quote, Subject, Witness, fatal::quoted,
-    };
+    pub use netsplit_causes::{Advice, Cause, Loss, Phase, PhaseState, Quote, Subject, Witness};
 }

@@ -74,7 +74,7 @@ impl Digest {
         for (place, event) in events.iter().enumerate() {
             match own(event).1 {
                 Observation::ClientRead(_) | Observation::ServerLine(_) => {
-                    stays[place] = event.boot_ns + RECENT > now
+                    stays[place] = event.boot_ns + RECENT > now;
                 }
                 _ if event.boot_ns > old => {}
                 Observation::Log(log) if log.after.level == "INFO" && decision(&log.after).is_none() => {

@@ -12,7 +12,7 @@ use crate::{
     verdict::{left_behind, sentence, unmet, verdict_word},
 };
 use netsplit_judge::{
-    causes::{Advice, Cause, Loss, Phase, PhaseState, Quote, Subject, quoted},
+    causes::{Advice, Cause, Loss, Phase, PhaseState, Quote, Subject},
     verdict::{RunResult, figures::accepted_because},
 };
 use netsplit_model::clock::in_seconds;
@@ -162,7 +162,7 @@ pub(crate) fn cited(quote: &Quote) -> String {
         (times, false) => format!("{times} times from"),
         (times, true) => format!("{times} or more times from"),
     };
-    format!("{} ({}{on}; {times} {} s)", quoted(&quote.text), quote.source, signed(quote.at_s))
+    format!("«{}» ({}{on}; {times} {} s)", quote.in_short(), quote.source, signed(quote.at_s))
 }
 
 /// Rounds seconds to tenths so that they add up to their rounded sum.

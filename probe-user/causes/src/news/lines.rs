@@ -4,15 +4,14 @@ use serde_json::Value;
 
 use super::kind::without_header;
 use netsplit_model::events::{
-    ClientWrite, EtcdState, Event, InsideState, LogEntry, NodeRole, Observation, ServerState,
+    ClientWrite, EtcdState, Event, InsideState, LogEntry, NodeRole, Observation, ServerState, WriteOutcome,
 };
-use netsplit_record::WRITE_PAUSE;
 
 /// Returns who has said what in an event.
 pub(super) fn words_in(event: &Event) -> Option<(&str, String)> {
     // A client that gives up by itself has heard nothing.
     let of_client = |write: &ClientWrite| {
-        let has_waited = u128::from(write.took_ms) >= WRITE_PAUSE.as_millis() * 9 / 10;
+        let has_waited = write.took_ms >= 900 && write.outcome == WriteOutcome::Unknown;
         Some((CLIENT, write.error.clone().filter(|_| !has_waited)?))
     };
     match &event.observation {
@@ -66,5 +65,5 @@ fn of_check(server: &ServerState) -> String {
         "L6RSP" | "L7RSP" => ", the answer was invalid",
         _ => "",
     };
-    format!("{} by {}{meaning}", server.status, server.check)
+    format!("{}{meaning}", server.check)
 }

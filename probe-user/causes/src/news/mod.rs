@@ -47,6 +47,18 @@ pub struct Quote {
     pub line: Option<usize>,
 }
 
+impl Quote {
+    /// Returns the text for one line of a report. A long one loses its middle, because an error often stands at the end.
+    pub fn in_short(&self) -> String {
+        const HALF: usize = 75;
+        let all: Vec<char> = self.text.split_whitespace().collect::<Vec<_>>().join(" ").chars().collect();
+        if all.len() <= 2 * HALF + 1 {
+            return String::from_iter(all);
+        }
+        all[..HALF].iter().chain(&['…']).chain(&all[all.len() - HALF..]).collect()
+    }
+}
+
 /// A time that needs an explanation.
 #[derive(Clone, Copy)]
 struct Window<'w> {

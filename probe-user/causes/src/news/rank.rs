@@ -7,21 +7,25 @@ use crate::{Run, earlier, later};
 use netsplit_model::events::Event;
 
 /// A line with less weight is not shown.
-pub(super) const LEAST: f64 = 1.5;
+pub(super) const LEAST: f64 = 2.0;
 
 /// Parts of words, with `|` between them, and the weight of a line that has one.
-const WORDS: [(&str, f64); 5] = [
+const WORDS: [(&str, f64); 6] = [
     ("panic|critical|corrupt", 3.0),
-    ("fatal|error|exception|warn|fail|cannot|can't|could not|unable| not |timed out|timeout", 1.0),
+    ("fatal", 1.0),
+    (
+        "fatal|error|exception|warn|fail|cannot|can't|could not|unable|invalid|wrong| not |timed out|timeout",
+        1.0,
+    ),
     // They name a reason.
     (
-        "exceed|no space|out of memory|too many|denied|not allowed|not enough|quota|expired|waits for|pause|read-only|by signal|removed",
+        "exceed|no space|out of memory|too many|denied|not allowed|not enough|quota|expired|waits for|pause|read-only|by signal|been removed",
         2.0,
     ),
     // They only say that a peer is away, or that a server stops or starts. The phase says that, too.
     (
-        "connection refused|connection reset|no route|max retries|connect to|closed|broken pipe|no response|terminating|shutting down|starting up",
-        -2.5,
+        "connection refused|connection reset|no route|max retries|connect to|closed|aborted connection|broken pipe|no response|terminating|shutting down|starting up",
+        -3.0,
     ),
     // It is no reason here.
     ("max retries exceeded", -2.0),
@@ -35,7 +39,7 @@ pub(super) fn weight(
     window: Window<'_>,
     run: &Run<'_>,
 ) -> f64 {
-    let text = quote.text.to_lowercase();
+    let text = quote.in_short().to_lowercase();
     let of_words: f64 =
         WORDS.iter().filter(|(words, _)| words.split('|').any(|it| text.contains(it))).map(|it| it.1).sum();
     let (first, last) = (then[0].boot_ns.max(window.from), then[then.len() - 1].boot_ns);
@@ -47,7 +51,14 @@ pub(super) fn weight(
     let end = run.phases.last().map_or(window.to, |phase| phase.to.max(window.to));
     let goes_on = all.iter().filter(|event| event.boot_ns > later(end, 2)).count() > 1;
     let is_at_the_end = first > earlier(window.to, 1).max(later(window.from, 1));
-    let signs = [(is_of_node, 1.0), (goes_on, -1.0), (is_at_the_end, -2.0), (quote.source == CLIENT, -0.5)];
+    let is_at_the_start = run.phases.first().is_some_and(|phase| first < later(phase.from, 1));
+    let signs = [
+        (is_of_node, 1.0),
+        (is_at_the_start, 1.0),
+        (goes_on, -1.0),
+        (is_at_the_end, -2.0),
+        (quote.source == CLIENT, -0.5),
+    ];
     1.0 + of_words + 2.0 * share - lateness
         + signs.iter().filter(|(holds, _)| *holds).map(|it| it.1).sum::<f64>()
 }

@@ -5,8 +5,8 @@ use netsplit_causes::{Cause, PhaseState, Subject};
 use netsplit_model::{
     cluster::Timings,
     events::{
-        ClientWrite, EventKind, GapCause, NodeRole, Observation, PortState, Source, Standbys, Streaming,
-        Watched, WriteOutcome,
+        ClientWrite, Configured, EventKind, GapCause, NodeRole, Observation, PortState, ServerLine, Source,
+        Standbys, Streaming, Watched, WriteOutcome,
     },
 };
 use netsplit_record::story::Story;
@@ -129,7 +129,7 @@ fn a_server_s_fatal_words_are_quoted_once_and_take_the_place_of_advice() {
     let story = with_timings(story.inside(31.2, "pg2", true, 2).writing(33.0, 35.0), Timings::DEFAULT);
     assert_eq!(advice(&story, "leader-key").as_deref(), Some(""));
     let story = story.log(28.0, "pg1", "INFO", "Leader key released");
-    let said: String = result(&story).phases.into_iter().map(|phase| phase.because).collect();
+    let said = format!("{:?}", result(&story).phases);
     assert_eq!(said.matches("No space left on device").count(), 1, "{said}");
     assert!(!said.contains("ttl"), "{said}");
 }
@@ -316,4 +316,77 @@ fn the_suggested_lab_has_the_quorum_of_the_cluster() {
     }
     let command = causes(&story).into_iter().find_map(|it| it.change?.command).unwrap();
     assert!(command.contains("--set synchronous_mode=quorum"), "{command}");
+}
+
+fn said(story: Story, at: f64, node: &str, text: &str) -> Story {
+    story.tell(at, node, Source::Log, ServerLine::new("db", text))
+}
+
+/// The primary is lost at 0, its key expires after 29 s, and pg2 takes that at this moment.
+fn elected_at(at: f64) -> Story {
+    let story =
+        stopped().port(1.0, "pg1", "times-out").silent(3.0, "pg1").leader(29.0, None).leader(at, Some("pg2"));
+    with_timings(story.inside(at + 0.2, "pg2", true, 2).writing(at + 1.0, at + 3.0), Timings::DEFAULT)
+}
+
+#[test]
+fn a_phase_quotes_what_was_new_in_it() {
+    let mut story = said(elected_at(60.0), -3.0, "pg3", "ERROR: backup 1 failed");
+    for at in (30..60).step_by(3).map(f64::from) {
+        story = said(story, at, "pg2", &format!("ERROR: backup {at} failed"));
+        story = said(story, at, "pg2", "ERROR: cannot connect to pg1: Connection refused");
+        story = said(story, at, "pg3", &format!("2026-01-26 14:02:35 ERROR: request {at} was turned down"));
+    }
+    let phases = result(&said(story, 62.0, "pg2", "PANIC: too late")).phases;
+    assert_eq!(phases[0].evidence, []);
+    let [quote] = &phases[1].evidence[..] else { panic!("{phases:?}") };
+    assert_eq!(
+        (&*quote.text, &*quote.nodes[0], quote.at_s, quote.times),
+        ("ERROR: request 30 was turned down", "pg3", 30.0, 10)
+    );
+}
+
+#[test]
+fn a_late_refusal_does_not_explain_the_time_before_it_and_no_ttl_would_help() {
+    let story = elected_at(120.0).log(
+        80.0,
+        "pg3",
+        "INFO",
+        "following a different leader because I am not allowed to promote",
+    );
+    assert_eq!(result(&story).phases[1].because, "There was no leader.");
+    assert_eq!(
+        [advice(&story, "not-promoted"), advice(&story, "leader-key")],
+        [Some(String::new()), Some(String::new())]
+    );
+}
+
+#[test]
+fn one_late_renewal_is_not_called_a_series() {
+    let because = |renewals: &[f64]| {
+        let story = stopped().port(1.0, "pg1", "times-out").writing(50.0, 52.0);
+        result(&renewals.iter().fold(story, |story, at| story.log(*at, "pg1", "INFO", RENEWS)))
+            .phases
+            .remove(0)
+            .because
+    };
+    assert!(because(&[10.0, 25.0, 40.0]).contains("kept renewing"));
+    assert!(because(&[49.0]).contains("stayed for longer than `ttl`"));
+}
+
+#[test]
+fn synchronous_mode_is_advised_together_with_commits_that_wait() {
+    let local =
+        Configured::new([("postgresql.parameters.synchronous_commit".to_owned(), "local".to_owned())].into());
+    let story = Story::failover().without(|it| it.kind() == EventKind::RowsFound).rows(61.0, &[16]).tell(
+        -9.5,
+        "",
+        Source::Scenario,
+        local,
+    );
+    let with = |is_on| {
+        result(&story.clone().set_up(|it| it.synchronous = Some(is_on))).losses.remove(0).changes.remove(0)
+    };
+    assert!(with(false).command.unwrap().ends_with("--set postgresql.parameters.synchronous_commit=on"));
+    assert_eq!(with(true).setting, "postgresql.parameters.synchronous_commit=on");
 }

@@ -206,9 +206,12 @@ impl Account {
             }
         }
         let has_recovered = !failures.contains(&Subject::Recovery) && !recovery::ends_with_a_node_down(run);
-        if !has_recovered || run.longest_phase(|_| true).is_some() {
+        let has_outage = run.longest_phase(|_| true).is_some();
+        if !has_recovered || has_outage {
             let mut news = news::News::of(run);
-            news.add_to(&mut phases);
+            if has_outage {
+                news.add_to(&mut phases);
+            }
             if !has_recovered {
                 recovery::add_evidence(run, &mut news, &mut causes);
             }

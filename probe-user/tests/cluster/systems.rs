@@ -99,7 +99,10 @@ fn sentinel_loses_the_writes_beside_an_isolated_primary() {
     let losses = ["app", "beside-n2", "beside-n3"].map(|client| run.lost_by(client));
     assert!(losses[0] <= 1 && losses[1..] == [0, 0], "{losses:?}");
     assert!(run.result.causes.iter().any(|cause| cause.name == "old-leader-wrote"), "{output:?}");
-    assert!(fs::read_to_string(out.join("events.jsonl")).unwrap().contains("+switch-master"), "Sentinel's log is kept");
+    assert!(
+        std::fs::read_to_string(out.join("events.jsonl")).unwrap().contains("+switch-master"),
+        "Sentinel's log is kept"
+    );
 }
 
 /// With `min-replicas-to-write`, the old primary stops before a new one begins.

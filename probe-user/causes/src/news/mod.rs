@@ -14,15 +14,16 @@ pub use kind::LineLimit;
 use kind::{ALL_UP_TO, kind_of};
 use netsplit_model::{
     clock::BootInstant,
-    events::{Event, ServerLine},
+    events::{Event, EventKind, ServerLine},
 };
 use netsplit_record::first_action;
 
 /// A shorter phase gets lines only if it is the longest.
 const LONG: Duration = Duration::from_secs(3);
 
-/// The seconds by which a line can come before the phase that it belongs to.
+/// The seconds by which a line can come before the phase that it belongs to. Queues can hide a reason for longer before an outage begins.
 const SHORTLY: u64 = 3;
+const BEFORE_THE_OUTAGE: u64 = 10;
 
 /// The most lines for the longest phase, and for each other.
 const MOST: [usize; 2] = [3, 2];
@@ -41,7 +42,7 @@ pub struct Quote {
     pub at_s: f64,
     /// How many there were in this time.
     pub times: u32,
-    /// Whether there can have been more, because the record keeps only some lines of a frequent kind.
+    /// Whether there can have been more. The record keeps only some lines of a frequent kind, and only the changes of a check.
     pub at_least: bool,
     /// The first one's line in `events.jsonl`, from 1.
     pub line: Option<usize>,
@@ -113,7 +114,8 @@ impl<'r> News<'r> {
     }
 
     fn best(&mut self, window: Window<'_>, most: usize, is_wanted: impl Fn(&Event) -> bool) -> Vec<Quote> {
-        let time = earlier(window.from, SHORTLY)..=window.to;
+        let is_first = self.run.phases.first().is_some_and(|phase| phase.from == window.from);
+        let time = earlier(window.from, if is_first { BEFORE_THE_OUTAGE } else { SHORTLY })..=window.to;
         let mut ranked = Vec::new();
         for (kind, all) in &self.kinds {
             let then: Vec<_> =
@@ -149,7 +151,11 @@ impl<'r> News<'r> {
             nodes,
             at_s: self.run.zero.seconds(first.boot_ns),
             times: later.iter().map(times).fold(1, u32::saturating_add),
-            at_least: first.after::<ServerLine>().is_some() && in_all >= ALL_UP_TO as usize,
+            at_least: match first.kind() {
+                EventKind::ServerLine => in_all >= ALL_UP_TO as usize,
+                EventKind::Log | EventKind::Write | EventKind::ClientWrite => false,
+                _ => true,
+            },
             line: first.line,
         })
     }

@@ -13,10 +13,7 @@ pub(super) const LEAST: f64 = 2.0;
 const WORDS: [(&str, f64); 6] = [
     ("panic|critical|corrupt", 3.0),
     ("fatal", 1.0),
-    (
-        "fatal|error|exception|warn|fail|cannot|can't|could not|unable|invalid|wrong| not |timed out|timeout",
-        1.0,
-    ),
+    ("fatal|error|exception|warn|fail|cannot|can't|could not|unable|wrong| not |timed out|timeout", 1.0),
     // They name a reason.
     (
         "exceed|no space|out of memory|too many|denied|not allowed|not enough|quota|expired|waits for|pause|read-only|by signal|been removed",
@@ -24,7 +21,7 @@ const WORDS: [(&str, f64); 6] = [
     ),
     // They only say that a peer is away, or that a server stops or starts. The phase says that, too.
     (
-        "connection refused|connection reset|no route|max retries|connect to|closed|aborted connection|broken pipe|no response|terminating|shutting down|starting up",
+        "connection refused|connection reset|no route|max retries|connect to|connection to |closed|closing|aborted connection|broken pipe|no response|terminating|shutting down|starting up",
         -3.0,
     ),
     // It is no reason here.
@@ -54,7 +51,7 @@ pub(super) fn weight(
     let is_at_the_start = run.phases.first().is_some_and(|phase| first < later(phase.from, 1));
     let signs = [
         (is_of_node, 1.0),
-        (is_at_the_start, 1.0),
+        (is_at_the_start, 1.25),
         (goes_on, -1.0),
         (is_at_the_end, -2.0),
         (quote.source == CLIENT, -0.5),

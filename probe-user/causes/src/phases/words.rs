@@ -100,19 +100,23 @@ fn met(port: &PortState) -> &'static str {
     }
 }
 
-/// Says that no node ran, that the store did not answer, or that no failover was allowed, if that was so in the middle of a phase.
-fn absent(run: &Run<'_>, stretch: &Stretch) -> &'static str {
+/// Says that several nodes were down, that the store did not answer, or that no failover was allowed, if that was so in the middle of a phase.
+fn absent(run: &Run<'_>, stretch: &Stretch) -> String {
     let view = run.view(stretch.from + stretch.length() / 2);
     let is_down = |node: &String| {
         view.inside_now(node) == Some(&None) || matches!(view.roles.of(node), Some(NodeRole::Down(_)))
     };
-    match (run.evidence.nodes.iter().all(is_down), view.etcd) {
-        (true, _) => " All nodes were down.",
-        (_, Some(false)) => " The configuration store did not answer netsplit.",
-        _ if view.list.as_ref().is_some_and(|list| list.paused) => {
-            " Maintenance mode was on, in which no standby takes over."
-        }
-        _ => "",
+    let down: Vec<_> = run.evidence.nodes.iter().filter(|node| is_down(node)).collect();
+    if down.len() == run.evidence.nodes.len() {
+        " All nodes were down.".to_owned()
+    } else if view.etcd == Some(false) {
+        " The configuration store did not answer netsplit.".to_owned()
+    } else if view.list.as_ref().is_some_and(|list| list.paused) {
+        " Maintenance mode was on, in which no standby takes over.".to_owned()
+    } else if down.len() > 1 {
+        format!(" {} were down.", in_a_row(down, "and"))
+    } else {
+        String::new()
     }
 }
 

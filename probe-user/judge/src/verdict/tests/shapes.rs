@@ -234,3 +234,25 @@ fn a_client_is_cut_off_only_if_the_node_does_not_answer_it_under_the_cut() {
         assert_eq!(client.cut_off.is_some(), expected, "{outcome}: {client:?}");
     }
 }
+
+#[test]
+fn a_move_explains_no_stall_that_ended_on_the_old_peer_too() {
+    for (old_is_back, is_a_cause) in [(18.0, false), (25.0, true)] {
+        let is_in_outage = |event: &Event| {
+            let end = if event.node.as_deref() == Some("pg1")
+                && event.after::<netsplit_model::events::NamedWrite>().is_some()
+            {
+                old_is_back
+            } else {
+                18.0
+            };
+            (10.0..end).contains(&event.boot_ns.seconds_after(boot(0.0)))
+        };
+        let story = peers().without(|event| event.source == Source::Client && is_in_outage(event));
+        let story =
+            story.tell(1.0, "pg1", Source::Client, WritesTo("pg1".to_owned())).write(17.9, 8.0, "unknown");
+        let result =
+            judged(moves(story.other_write("beside-pg1", "", 17.9, 8.0, "unknown"), 18.0, "pg1", "pg3"));
+        assert_eq!(result.causes.iter().any(|it| it.name == "failover"), is_a_cause, "{:?}", result.phases);
+    }
+}

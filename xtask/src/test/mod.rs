@@ -189,6 +189,11 @@ impl Plan {
             Some(all) if self.is_quick => phases.nextest("quick tests", &format!("({all}) - ({LONG})"))?,
             Some(all) => phases.nextest("tests without a cluster", &all)?,
         }
+        // nextest runs no doctests. They belong to the last part.
+        let has_unit_tests = self.parts.last().map(|part| part.name) == PARTS.last().map(|part| part.name);
+        if self.has_nextest && has_unit_tests && !self.is_quick {
+            phases.phase("doctests", || command::run(self.cargo_test().args(["--quiet", "--doc"])))?;
+        }
         // These come last and alone: on full processors, clusters miss their own time limits.
         let Some(all) = filter(&clusters) else { return Ok(()) };
         let _priority = Raised::now();
